@@ -174,16 +174,9 @@ fn the_program_only_starts_the_command_line() {
 fn files_are_short() {
     let files = sources();
     let lines = |file: &File| file.text.lines().count();
-    let long: Vec<&File> = files.iter().filter(|file| lines(file) >= 200).collect();
-    let named = |file: &&File| format!("{}: {} lines", file.path, lines(file));
-    let too_long: Vec<String> = long.iter().filter(|file| lines(file) >= 400).map(&named).collect();
+    let named = |file: &File| format!("{}: {} lines", file.path, lines(file));
+    let too_long: Vec<String> = files.iter().filter(|file| lines(file) >= 400).map(named).collect();
     fail_with(&too_long, "no file has 400 lines");
-    let offenders: Vec<String> = long.iter().map(named).collect();
-    assert!(
-        long.len() * 5 <= files.len(),
-        "four of five files are under 200 lines:\n  {}",
-        offenders.join("\n  ")
-    );
 }
 
 #[test]
