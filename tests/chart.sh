@@ -39,7 +39,8 @@ fetch chart-packages-1 pip kubernetes-validate==1.37.0 \
   cloudcoil.models.prometheus-operator==0.80.1.0 yamllint==1.38.0
 helm=$tools/helm-4.1.4/helm/helm
 python=$tools/chart-packages-1/bin/python
-cargo build --locked --quiet
+# The same build as in the step `test` of .ci/run.
+cargo test --locked --no-run --quiet --test config
 oncegate=$target/debug/oncegate
 
 render() { "$helm" template api "$chart" --namespace payments "$@"; }

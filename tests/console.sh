@@ -21,7 +21,8 @@ install_packages() {
 
 name=console-$(sha256sum <"$packages/package-lock.json" | cut -c1-12)
 fetch "$name" install_packages
-cargo build --locked --quiet
+# The same build as in the step `test` of .ci/run.
+cargo test --locked --no-run --quiet --test config
 export ONCEGATE=$target/debug/oncegate ONCEGATE_CONSOLE_TOOLS=$tools/$name
 CHROMIUM=$(command -v chromium)
 export CHROMIUM
