@@ -34,7 +34,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::{net::TcpListener, time::sleep};
 
-use crate::domain::Clock;
+use crate::domain::{Clock, without_bom};
 
 /// How long `slow` takes.
 const SLOW: Duration = Duration::from_secs(3);
@@ -85,7 +85,7 @@ pub(super) async fn serve(listener: TcpListener) {
 }
 
 async fn charge(State(charges): State<Charges>, headers: HeaderMap, body: Bytes) -> Response {
-    let Ok(order) = serde_json::from_slice::<Order>(&body) else {
+    let Ok(order) = serde_json::from_slice::<Order>(without_bom(&body)) else {
         let text = "send JSON like {\"amount\": 1999, \"currency\": \"eur\"}\n";
         return (StatusCode::BAD_REQUEST, text).into_response();
     };

@@ -24,6 +24,7 @@ mod upgrade;
 
 #[cfg(test)]
 pub(crate) use self::clock::ClockControl;
+pub(crate) use self::fingerprint::without_bom;
 pub use self::{
     certificate::{CertificateName, CertificateNames, ClientCertificate},
     client_request::{ClientRequest, StoredKey},

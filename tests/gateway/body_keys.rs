@@ -125,3 +125,21 @@ async fn the_api_is_asked_about_a_lost_payment_by_the_key_of_its_body() {
     let shown = run_with(&lookup, &[], "X-Api-Key: alice-secret\n").await;
     assert!(shown.status.success(), "{shown:?}");
 }
+
+#[tokio::test]
+async fn a_key_in_an_array_is_found_and_a_bom_makes_no_difference() {
+    let rules = "key: { from: /items/0/ref }, fingerprint: { body: json, ignore: [/items/0/at] }";
+    let (upstream, gateway, _home) = start(rules).await;
+    let order = |bom: &str, key: &str, at: u8, amount: u8| {
+        pay(format!("{bom}{}", json!({ "items": [{ "ref": key, "at": at, "amount": amount }] })))
+    };
+    for (key, first) in [("r1", ""), ("r2", "\u{feff}")] {
+        assert_eq!(gateway.ask(&order(first, key, 1, 5)).await.status, 201);
+        assert!(upstream.last().body.starts_with(first.as_bytes()));
+        for bom in ["", "\u{feff}"] {
+            assert!(gateway.ask(&order(bom, key, 2, 5)).await.is_replay(), "{key} {bom:?}");
+            assert_eq!(gateway.ask(&order(bom, key, 1, 6)).await.code(), "key-reused");
+        }
+    }
+    assert_eq!(upstream.count(), 2);
+}

@@ -9,6 +9,7 @@ use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
 use super::super::problem::{Code, Problem};
+use crate::domain::without_bom;
 
 /// Bytes: enough for the largest answer that a ledger stores, in base64, and its headers.
 const MAX_BODY: usize = 1 << 20;
@@ -31,7 +32,7 @@ pub(super) async fn read<T: DeserializeOwned>(body: Body) -> Result<T, Problem> 
             return Err(Problem::bad_request("the connection broke in the middle of the body"));
         }
     };
-    serde_json::from_slice(&bytes).map_err(|error| {
+    serde_json::from_slice(without_bom(&bytes)).map_err(|error| {
         Problem::bad_request(format_args!("the body does not match the API: {error}"))
     })
 }

@@ -23,6 +23,8 @@ pub(super) fn count(digest: &mut Digest, headers: &HeaderMap, body: &[u8], recip
     match &recipe.body {
         BodyMode::None => return digest.tag(Counted::Nothing.tag()),
         BodyMode::Json { ignore } if readable => {
+            let skips_bom = recipe.version >= Recipe::SKIPS_BOM;
+            let body = if skips_bom { json::without_bom(body) } else { body };
             if let Some(text) = json::canonical(body, ignore) {
                 digest.tag(Counted::Json.tag());
                 return digest.bytes(&text);

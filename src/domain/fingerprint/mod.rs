@@ -14,6 +14,7 @@ use std::{fmt, sync::Arc};
 use bytes::Bytes;
 use http::{HeaderMap, Method};
 
+pub(crate) use self::json::without_bom;
 pub use self::{
     json::{MemberError, is_json_pointer, text_member},
     outline::{Outline, Part},
@@ -57,7 +58,10 @@ impl Fingerprint {
     /// Returns the same as [`Subject::matches`], but hashes the request again only if the stored
     /// recipe is a different one.
     pub fn is_retry_of(&self, stored: &Self, subject: &Subject) -> bool {
-        if self.recipe == stored.recipe && Recipe::is_known(stored.recipe.version) {
+        if self.recipe == stored.recipe
+            && Recipe::is_known(stored.recipe.version)
+            && (self.digest == stored.digest || !stored.recipe.finds_bom(&subject.body))
+        {
             self.digest == stored.digest
         } else {
             subject.matches(stored)
@@ -114,8 +118,13 @@ impl Subject {
     /// Whether this request is a retry of the one that `stored` was computed from, by the *stored*
     /// recipe. If the version of that is unknown, no request matches.
     pub fn matches(&self, stored: &Fingerprint) -> bool {
-        Recipe::is_known(stored.recipe.version)
-            && self.fingerprint(&stored.recipe).digest == stored.digest
+        let recipe = &stored.recipe;
+        let is_equal = |request: &Self| request.fingerprint(recipe).digest == stored.digest;
+        // The first request may have been the same JSON without a byte order mark.
+        let unmarked =
+            || Self { body: self.body.slice_ref(without_bom(&self.body)), ..self.clone() };
+        Recipe::is_known(recipe.version)
+            && (is_equal(self) || recipe.finds_bom(&self.body) && is_equal(&unmarked()))
     }
 }
 

@@ -1,7 +1,11 @@
 //! Which parts of a request are compared, and how.
 
+use std::sync::Arc;
+
 use http::HeaderName;
 use serde::{Deserialize, Serialize};
+
+use super::json::without_bom;
 
 /// How a fingerprint is computed. It is stored with the record, so that a retry is compared by the
 /// recipe of the first request even if the configuration has changed since.
@@ -31,7 +35,7 @@ pub enum BodyMode {
     #[default]
     Raw,
     /// By the canonical form of RFC 8785, without the members at these JSON pointers (RFC 6901).
-    /// The `Content-Type` doesn't matter.
+    /// The `Content-Type` doesn't matter. Since version 3, a byte order mark is skipped.
     Json { ignore: Vec<String> },
     /// By the decoded fields of a URL-encoded form. Only the values of one name must keep their
     /// order. Since version 2, a form is compared byte for byte if the order could matter in
@@ -48,7 +52,10 @@ pub enum BodyMode {
 
 impl Recipe {
     /// The newest version that this build knows.
-    const NEWEST: u8 = 2;
+    const NEWEST: u8 = 3;
+
+    /// The first version that reads JSON after a byte order mark.
+    pub(super) const SKIPS_BOM: u8 = 3;
 
     /// The newest recipe for `body`.
     ///
@@ -60,6 +67,17 @@ impl Recipe {
             BodyMode::Raw | BodyMode::Json { .. } | BodyMode::None => 1,
         };
         Self { version, body, headers, authority }
+    }
+
+    /// The recipe for JSON that begins with a byte order mark. `None` for all other bodies, whose
+    /// records stay readable for earlier releases.
+    pub(crate) fn for_bom(&self, body: &[u8]) -> Option<Arc<Self>> {
+        let version = self.version.max(Self::SKIPS_BOM);
+        self.finds_bom(body).then(|| Arc::new(Self { version, ..self.clone() }))
+    }
+
+    pub(super) fn finds_bom(&self, body: &[u8]) -> bool {
+        matches!(self.body, BodyMode::Json { .. }) && without_bom(body).len() < body.len()
     }
 
     pub fn is_known(version: u8) -> bool {

@@ -12,6 +12,8 @@ pub(in crate::gateway) async fn fingerprint(
     scope: Option<Scope>,
     threads: &FairSemaphore,
 ) -> Fingerprint {
+    let for_bom = recipe.for_bom(&subject.body);
+    let recipe = for_bom.as_ref().unwrap_or(recipe);
     if subject.body.len() <= max_at_once(&recipe.body) {
         return subject.fingerprint(recipe);
     }

@@ -55,7 +55,7 @@ pub struct Settings {
     pub methods: Vec<Method>,
     /// The request header that carries the key.
     pub header: HeaderName,
-    /// Where a JSON body has the key, as a JSON pointer through objects. Requests need no header then.
+    /// Where a JSON body has the key, as a JSON pointer. Requests need no header then.
     /// Each request needs a key, whatever `required` says.
     pub key_in_body: Option<Arc<str>>,
     /// Whether a request without a key is refused. Otherwise it passes through.

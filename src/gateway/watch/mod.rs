@@ -141,7 +141,7 @@ impl Run {
         let key = KeyId::new(shared.secret.as_deref(), namespace, &scope, &key);
         let subject = Arc::new(Subject { body, ..subject });
         let mut fingerprint = fingerprint(&subject, &settings.recipe, None, &shared.hashing).await;
-        fingerprint.outline = Some(subject.outline(&settings.recipe));
+        fingerprint.outline = Some(subject.outline(&fingerprint.recipe));
         let route = &*settings.route;
         let origin = Origin {
             route: Arc::clone(&settings.route),

@@ -239,7 +239,7 @@ proptest! {
     #[test]
     fn a_fingerprint_from_the_future_is_named(
         mut stored in prop_oneof![record(), intent()],
-        version in 3_u8..,
+        version in 4_u8..,
     ) {
         let fingerprint = match &mut stored {
             Stored::Intent { intent, .. } => &mut intent.fingerprint,

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use super::canonical;
+use super::{canonical, pointer::array_index, without_bom};
 
 /// Why a text can't be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -16,19 +16,23 @@ pub enum MemberError {
     NotText,
 }
 
-/// Returns the text at `pointer`, a JSON pointer through objects. Returns `None` if the body is empty or
+/// Returns the text at `pointer`, a JSON pointer (RFC 6901). Returns `None` if the body is empty or
 /// has no such member.
 ///
 /// Needs memory in proportion to the body.
 pub fn text_member(body: &[u8], pointer: &str) -> Result<Option<String>, MemberError> {
+    let body = without_bom(body);
     if body.is_empty() {
         return Ok(None);
     }
     let canonical = canonical(body, &[]).ok_or(MemberError::NotJson)?;
     let mut value = str::from_utf8(&canonical).map_err(|_| MemberError::NotJson)?;
     for step in pointer.split('/').skip(1) {
-        let name = step.replace("~1", "/").replace("~0", "~");
-        match find(value, &name)? {
+        let found = match value.strip_prefix('[') {
+            Some(elements) => array_index(step).and_then(|index| element(elements, index)),
+            None => find(value, &step.replace("~1", "/").replace("~0", "~"))?,
+        };
+        match found {
             Some(found) => value = found,
             None => return Ok(None),
         }
@@ -56,6 +60,14 @@ fn find<'a>(text: &'a str, wanted: &str) -> Result<Option<&'a str>, MemberError>
         rest = next.strip_prefix(',').unwrap_or_default();
     }
     Ok(found)
+}
+
+/// The element at `index`. `elements` is the canonical text after an opening bracket.
+fn element(mut elements: &str, index: usize) -> Option<&str> {
+    for _ in 0..index {
+        elements = split_value(elements).1.strip_prefix(',')?;
+    }
+    Some(split_value(elements).0).filter(|value| !value.is_empty())
 }
 
 /// Splits canonical text after the value that it begins with.
@@ -114,6 +126,17 @@ mod tests {
     }
 
     #[test]
+    fn a_pointer_enters_arrays() {
+        let body = br#"{"a":[{"r":"],"},[],["x","y"],"z"],"b":{"0":"o"}}"#;
+        for (pointer, text) in [("/a/0/r", "],"), ("/a/2/1", "y"), ("/a/3", "z"), ("/b/0", "o")] {
+            assert_eq!(text_member(body, pointer), Ok(Some(text.to_owned())), "{pointer}");
+        }
+        for pointer in ["/a/1/0", "/a/2/2", "/a/4", "/a/-", "/a/03", "/a/+3", "/a/r", "/a/3/0"] {
+            assert_eq!(text_member(body, pointer), Ok(None), "{pointer}");
+        }
+    }
+
+    #[test]
     fn a_body_without_the_member_has_none() {
         for body in
             ["", "{}", "[]", "7", r#""idempotency_key""#, r#"{"a":{"idempotency_key":"x"}}"#]
@@ -132,7 +155,7 @@ mod tests {
             r#"{"idempotency_key":"a"} {"idempotency_key":"b"}"#,
             r#"{"idempotency_key":"a",}"#,
             r#"{"idempotency_key":"a\ud800"}"#,
-            "\u{feff}{\"idempotency_key\":\"a\"}",
+            "\u{feff}\u{feff}{\"idempotency_key\":\"a\"}",
             "idempotency_key=a",
         ] {
             assert_eq!(key(body), Err(MemberError::NotJson), "{body}");

@@ -16,6 +16,11 @@ pub use self::{
 /// Bounds the recursion. Deeper texts are compared byte for byte.
 const MAX_DEPTH: usize = 128;
 
+/// Skips the byte order mark that some programs write before JSON (RFC 8259 section 8.1).
+pub(crate) fn without_bom(json: &[u8]) -> &[u8] {
+    json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json)
+}
+
 /// Returns the canonical form of `body`, without the values at the pointers in `ignore`.
 ///
 /// Returns `None` if the body is not JSON, is nested deeper than [`MAX_DEPTH`], contains a lone

@@ -21,11 +21,13 @@ pub(super) fn below_name<'a>(pointers: &[&'a str], name: &str) -> Vec<&'a str> {
 
 /// Returns the rest of each pointer that leads through the element `index`.
 pub(super) fn below_index<'a>(pointers: &[&'a str], index: usize) -> Vec<&'a str> {
-    below(pointers, |step| {
-        // An index has no sign and no leading zero.
-        let plain = step == "0" || step.starts_with(|first| matches!(first, '1'..='9'));
-        plain && step.parse() == Ok(index)
-    })
+    below(pointers, |step| array_index(step) == Some(index))
+}
+
+/// Reads a step as an index, which has no sign and no leading zero.
+pub(super) fn array_index(step: &str) -> Option<usize> {
+    let is_plain = step == "0" || step.starts_with(|first| matches!(first, '1'..='9'));
+    step.parse().ok().filter(|_| is_plain)
 }
 
 /// Allocates only if a pointer leads on, so this costs nothing without pointers.

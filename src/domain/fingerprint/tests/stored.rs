@@ -27,7 +27,7 @@ fn comparing_two_fingerprints_gives_the_same_result_as_hashing_again() {
 
 #[test]
 fn a_recipe_of_an_unknown_version_matches_nothing() {
-    let newer = Recipe { version: 3, ..(*recipe(BodyMode::Raw)).clone() };
+    let newer = Recipe { version: 4, ..(*recipe(BodyMode::Raw)).clone() };
     let stored = subject("a").fingerprint(&Arc::new(newer));
     assert!(!subject("a").matches(&stored));
     assert!(!stored.is_retry_of(&stored, &subject("a")));
@@ -84,4 +84,16 @@ fn the_stored_form_of_a_recipe_never_changes() {
     assert_eq!(stored(BodyMode::Form), (1, vec![2], end.clone()));
     assert_eq!(stored(BodyMode::Multipart), (1, vec![3], end.clone()));
     assert_eq!(stored(BodyMode::None), (1, vec![4], end));
+}
+
+#[test]
+fn json_with_a_bom_that_was_stored_byte_for_byte_is_still_compared_that_way() {
+    let then = recipe(BodyMode::Json { ignore: vec![] });
+    let stored = subject("\u{feff}[1]").fingerprint(&then);
+    assert_eq!(stored.digest, subject("\u{feff}[1]").fingerprint(&recipe(BodyMode::Raw)).digest);
+    for (body, is_retry) in [("\u{feff}[1]", true), ("\u{feff}[ 1]", false)] {
+        let now = subject(body).fingerprint(&then.for_bom(body.as_bytes()).unwrap());
+        assert_eq!(now.is_retry_of(&stored, &subject(body)), is_retry, "{body}");
+    }
+    assert_eq!(then.for_bom(b"[1]"), None);
 }
