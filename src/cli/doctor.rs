@@ -1,6 +1,6 @@
 //! Formats the output of `oncegate doctor`.
 
-use std::path::Path;
+use std::{collections::BTreeSet, path::Path};
 
 use crate::{
     config::Warning,
@@ -26,7 +26,9 @@ pub(super) fn configuration(file: &Path, warnings: &[Warning]) -> Finding {
         0 => Finding::ok("configuration", format!("{file} passes, no warnings")),
         number => {
             let s = if number == 1 { "" } else { "s" };
-            let detail = format!("{file} passes, {number} warning{s}: see `oncegate check`");
+            let mut detail = format!("{file} passes, {number} warning{s}: see `oncegate check`");
+            let names: BTreeSet<_> = warnings.iter().filter_map(Warning::name).collect();
+            detail.extend(names.into_iter().flat_map(|name| [" [", name, "]"]));
             Finding::new(Severity::Warn, "configuration", detail)
         }
     }

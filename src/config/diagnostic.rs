@@ -93,6 +93,11 @@ impl Warning {
         &self.0.field
     }
 
+    /// The name for `allow`, with which the text ends.
+    pub(crate) fn name(&self) -> Option<&str> {
+        Some(self.0.text.strip_suffix(']')?.rsplit_once(" [")?.1)
+    }
+
     pub(super) fn new(source: &Source, span: Span, field: &str, text: &str) -> Self {
         Self(Diagnostic::new(source, span, field, text))
     }

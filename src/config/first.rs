@@ -1,6 +1,6 @@
 //! Writes a first configuration file.
 
-use super::{Environment, parse};
+use super::{Environment, parse, path_pattern};
 
 /// What a first configuration needs to know.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,8 +52,13 @@ routes:
 
     /// What is wrong with the answers, and what to write.
     pub fn mistake(&self, environment: &dyn Environment) -> Option<String> {
-        let errors = parse("", self.text().as_bytes(), environment).err()?;
-        errors.first().map(|error| error.text().to_owned())
+        match parse("", self.text().as_bytes(), environment) {
+            Ok(loaded) => {
+                let prefix = &loaded.config.routes.first()?.matching.path_prefix;
+                path_pattern::is_pattern(prefix).then(|| path_pattern::ADVICE.to_owned())
+            }
+            Err(errors) => errors.first().map(|error| error.text().to_owned()),
+        }
     }
 
     /// The last part of the path, if it can be the name of a route.

@@ -8,6 +8,7 @@ mod environment;
 mod fields;
 mod first;
 mod model;
+mod path_pattern;
 mod reader;
 mod reload;
 mod report;

@@ -23,6 +23,7 @@ mod health;
 mod hosts;
 mod http2;
 mod https;
+mod ignored_keys;
 mod keys;
 mod ledger;
 mod limits;

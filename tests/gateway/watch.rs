@@ -175,3 +175,12 @@ async fn a_reload_does_not_stop_the_protection_of_a_route() {
     assert!(gateway.ask(&post("k")).await.is_replay());
     assert_eq!(upstream.count(), 1);
 }
+
+#[tokio::test]
+async fn a_scope_that_hides_duplicates_gets_a_warning() {
+    let (upstream, home) = (Upstream::start(), Home::new());
+    home.write(&watching(&upstream));
+    home.change("X-Api-Key", "Authorization");
+    let checked = run(&["check", "--config", home.file().to_str().unwrap()]).await;
+    assert!(format!("{checked:?}").contains("[scope-authorization]"), "{checked:?}");
+}

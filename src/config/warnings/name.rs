@@ -42,6 +42,7 @@ names! {
     LongWait                "long-wait"               "A retry can wait longer than most clients do."
     NamespaceMissing        "namespace-missing"       "The name of a route is a part of its keys."
     NamespaceShared         "namespace-shared"        "Two routes with one namespace find keys or callers in other headers."
+    PathPattern             "path-pattern"            "A `path_prefix` looks like a pattern, such as `/:id`, but is compared literally."
     PlainReference          "plain-reference"         "A value has `$NAME` without braces."
     ProxyHeaders            "proxy-headers"           "`proxy_headers` has no effect without `trusted_proxies`."
     RecordsWithoutTls       "records-without-tls"     "Stored answers travel to PostgreSQL in clear text."

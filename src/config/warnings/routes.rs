@@ -10,7 +10,10 @@ use http::{
 use super::{Warnings, find, name::Name};
 use crate::{
     arbiter::{Disposition, Responses},
-    config::model::{Bypass, Config, Route},
+    config::{
+        model::{Bypass, Config, Route},
+        path_pattern,
+    },
     domain::{BodyMode, ScopeSource},
     gateway::{idempotency::Settings, proxy},
     ledger::Takeover,
@@ -65,11 +68,18 @@ impl Warnings<'_> {
                 "no keyed route protects requests that come here; leave it out",
             );
         }
-        if let Some(rules) = &route.idempotency {
+        if path_pattern::is_pattern(&route.matching.path_prefix) {
+            let field = ["routes", index, "match", "path_prefix"];
+            self.warn(Name::PathPattern, &field, path_pattern::ADVICE);
+        }
+        // What weakens protection also distorts the report of a watched route.
+        if let Some(rules) = route.idempotency.as_ref().or(route.watched.as_ref()) {
             self.scope(index, rules);
             self.duplicates(index, rules);
             self.retention(index, rules, config.upstream_of(route));
             self.responses(index, &rules.policy.responses);
+        }
+        if let Some(rules) = &route.idempotency {
             self.namespace(earlier, index, rules);
         }
     }

@@ -1,0 +1,32 @@
+//! A route that protects less than its author meant does not go unnoticed.
+
+use crate::support::{Config, Gateway, Home, Upstream, run};
+
+const PATTERN: &str = "/v1/payments/:id/refund";
+
+fn with_pattern(upstream: &Upstream) -> Config {
+    Config::to(upstream.address).route(&format!(
+        "name: refunds, match: {{ path_prefix: '{PATTERN}' }}, \
+         idempotency: {{ scope: [X-Api-Key], header: X-Refund-Key }}"
+    ))
+}
+
+#[tokio::test]
+async fn init_refuses_a_pattern_and_check_doctor_and_the_start_warn() {
+    let (upstream, home) = (Upstream::start(), Home::new());
+    let (file, url) = (home.file(), format!("http://{}", upstream.address));
+    let file = file.to_str().unwrap();
+    let init = ["init", "--config", file, "--upstream", &url, "--path", PATTERN, "--caller", "A"];
+    let refused = run(&init).await;
+    assert!(format!("{refused:?}").contains("--path: the path looks like"), "{refused:?}");
+    assert!(!home.file().exists());
+
+    home.write(&with_pattern(&upstream));
+    for command in ["check", "doctor"] {
+        let output = run(&[command, "--config", file]).await;
+        assert!(format!("{output:?}").contains("[path-pattern]"), "{output:?}");
+        assert_eq!(output.status.code(), Some(0), "{output:?}");
+    }
+    let (gateway, _home) = Gateway::start(&with_pattern(&upstream)).await;
+    gateway.logged_where("the warning", |event| event.to_string().contains("path-pattern")).await;
+}
