@@ -1,6 +1,7 @@
 //! The path of a request through the gateway, step by step.
 
 use std::{
+    collections::HashSet,
     convert::Infallible,
     future::Future,
     net::IpAddr,
@@ -10,7 +11,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use http::{HeaderMap, HeaderName, Request, Response};
+use http::{HeaderMap, HeaderName, Method, Request, Response};
 use http_body::Body;
 use tokio::time::Instant;
 use tower::{Layer, Service};
@@ -22,7 +23,7 @@ use super::{
     http2,
     idempotency::{Idempotency, IdempotencyLayer, Settings, Shared},
     observe::{Observation, Observed, ObservedBody},
-    problem::{KnownOutcome, Problem, refuse},
+    problem::{IDEMPOTENCY_KEY, KnownOutcome, Problem, refuse},
     proxy::{Forward, RequestBody, Upstream, UpstreamBody},
     refusal::unkeyed,
     routes::{Bypassed, Routes},
@@ -33,7 +34,7 @@ use crate::{
     BoxError,
     arbiter::Share,
     domain::{Code, Connection, Peer, ScopeSource},
-    telemetry::{Access, KeyedAccess, Outcome, RouteMetrics},
+    telemetry::{Access, IgnoredKeys, KeyedAccess, Outcome, RouteMetrics},
 };
 
 /// The body of an answer of the [`Gateway`].
@@ -50,7 +51,7 @@ struct Inner {
     shared: Shared,
     trusted_proxies: TrustedProxies,
     unmatched: RouteMetrics,
-    /// The headers that carry a key on any route.
+    /// The headers that carry a key on any route, each once.
     key_headers: Vec<HeaderName>,
     /// Whether a route looks for keys in bodies.
     has_keys_in_bodies: bool,
@@ -71,6 +72,7 @@ pub struct Route {
     errors: ErrorFormat,
     pub(super) names: Arc<Observed>,
     metrics: RouteMetrics,
+    ignored_keys: IgnoredKeys,
 }
 
 // === impl Route ===
@@ -96,6 +98,7 @@ impl Route {
                 upstream: Arc::from(upstream.name()),
             }),
             metrics: RouteMetrics::new(name),
+            ignored_keys: IgnoredKeys::new(name),
         }
     }
 
@@ -145,8 +148,8 @@ impl Gateway {
     /// The first of `routes` that matches gets a request.
     pub fn new(routes: Vec<Route>, shared: Shared, trusted_proxies: TrustedProxies) -> Self {
         let unmatched = RouteMetrics::unmatched();
-        let key_headers =
-            routes.iter().filter_map(|route| route.identity.first().cloned()).collect();
+        let named = routes.iter().filter_map(|route| route.identity.first().cloned());
+        let key_headers: HashSet<_> = named.chain([IDEMPOTENCY_KEY]).collect();
         let has_keys_in_bodies =
             routes.iter().filter_map(|route| route.keyed.as_ref()).any(Idempotency::reads_bodies);
         let routes = Routes::new(routes);
@@ -155,7 +158,7 @@ impl Gateway {
             shared,
             trusted_proxies,
             unmatched,
-            key_headers,
+            key_headers: key_headers.into_iter().collect(),
             has_keys_in_bodies,
         }))
     }
@@ -166,6 +169,12 @@ impl Gateway {
             return problem;
         }
         problem.check_key(headers, &self.0.key_headers)
+    }
+
+    /// Whether the client relies on a key. Other methods are idempotent without one.
+    fn expects_protection<B>(&self, request: &Request<B>) -> bool {
+        matches!(*request.method(), Method::POST | Method::PATCH)
+            && self.0.key_headers.iter().any(|name| request.headers().contains_key(name))
     }
 
     async fn answer(&self, request: &mut Request<RequestBody>) -> Response<GatewayBody> {
@@ -214,7 +223,13 @@ impl Gateway {
                 let answered = keyed.clone().call(std::mem::take(request)).await;
                 answered.map(|response| (response, None)).map_err(unkeyed)
             }
-            Ok((route, None)) => self.stream(route, request, &request_id).await,
+            Ok((route, None)) => {
+                if route.watched.is_none() && self.expects_protection(request) {
+                    let name = &route.names.route;
+                    route.ignored_keys.record(name, request, request_id.as_str(), started);
+                }
+                self.stream(route, request, &request_id).await
+            }
             Err(problem) => Err(problem),
         };
         let (mut response, permit) = match answered {

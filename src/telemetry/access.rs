@@ -49,7 +49,7 @@ const TARGET: &str = "access";
 const MAX_METHOD: usize = 32;
 
 /// Bytes of a path that are logged.
-const MAX_PATH: usize = 1024;
+pub(super) const MAX_PATH: usize = 1024;
 
 // === impl Access ===
 

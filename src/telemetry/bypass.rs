@@ -1,15 +1,16 @@
 //! Requests that get past a keyed route: a count of all, and a log line now and then.
 
-use std::{
-    fmt,
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::fmt;
 
+use http::Request;
 use metrics::{Counter, counter};
 use tokio::time::Instant;
 
-use super::{access::cut, names};
+use super::{
+    access::{MAX_PATH, cut},
+    names,
+    sampler::LogSampler,
+};
 
 /// A request that ran unprotected because it named another host than `keyed_route`.
 #[derive(Clone, Copy, Debug)]
@@ -25,19 +26,15 @@ pub struct Bypass<'a> {
 /// Counts and logs the requests of one route that get past keyed ones.
 pub struct BypassMetrics {
     requests: Counter,
-    log: Mutex<Log>,
+    log: LogSampler,
 }
 
-#[derive(Debug, Default)]
-struct Log {
-    last_line: Option<Instant>,
-    /// Requests since then.
-    requests: u64,
+/// Counts and logs the requests of one route whose idempotency key has no effect.
+#[derive(Debug)]
+pub(crate) struct IgnoredKeys {
+    requests: Counter,
+    log: LogSampler,
 }
-
-/// Between two log lines about one route. The operator allowed these requests, so one example is
-/// enough.
-const LOG_INTERVAL: Duration = Duration::from_hours(1);
 
 /// Bytes of a host that are logged; no valid name is longer.
 const MAX_HOST: usize = 253;
@@ -48,14 +45,12 @@ impl BypassMetrics {
     /// A handle for the route of this name from the configuration.
     pub fn new(route: &str) -> Self {
         let requests = counter!(names::REQUESTS_UNPROTECTED, "route" => route.to_owned());
-        Self { requests, log: Mutex::default() }
+        Self { requests, log: LogSampler::new() }
     }
 
     pub fn record(&self, bypass: &Bypass<'_>) {
         self.requests.increment(1);
-        let mut log = self.log.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some(requests) = log.count(Instant::now()) else { return };
-        drop(log);
+        let Some(requests) = self.log.count(Instant::now()) else { return };
         tracing::warn!(
             route = bypass.route,
             keyed_route = bypass.keyed_route,
@@ -73,30 +68,25 @@ impl fmt::Debug for BypassMetrics {
     }
 }
 
-// === impl Log ===
+// === impl IgnoredKeys ===
 
-impl Log {
-    /// Counts a request. Returns the number since the last line if it is time for another one.
-    fn count(&mut self, now: Instant) -> Option<u64> {
-        self.requests += 1;
-        if self.last_line.is_some_and(|last| now.duration_since(last) < LOG_INTERVAL) {
-            return None;
-        }
-        self.last_line = Some(now);
-        Some(std::mem::take(&mut self.requests))
+impl IgnoredKeys {
+    /// Exports zero at once, so that an alert sees the first request as an increase.
+    pub(crate) fn new(route: &str) -> Self {
+        let requests = counter!(names::KEYS_IGNORED, "route" => route.to_owned());
+        Self { requests, log: LogSampler::new() }
     }
-}
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_first_request_is_logged_and_then_one_an_hour() {
-        let (mut log, start) = (Log::default(), Instant::now());
-        assert_eq!(log.count(start), Some(1));
-        assert_eq!(log.count(start + LOG_INTERVAL / 2), None);
-        assert_eq!(log.count(start + LOG_INTERVAL), Some(2));
-        assert_eq!(log.count(start + LOG_INTERVAL), None);
+    pub(crate) fn record<B>(&self, route: &str, request: &Request<B>, id: &str, now: Instant) {
+        self.requests.increment(1);
+        let Some(requests) = self.log.count(now) else { return };
+        tracing::warn!(
+            route,
+            method = request.method().as_str(),
+            path = &*cut(request.uri().path(), MAX_PATH),
+            request_id = id,
+            requests,
+            "request has an idempotency key, but its route does not protect it"
+        );
     }
 }

@@ -33,12 +33,13 @@ pub(super) const MILLISECONDS: [f64; 14] =
     [0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 25.0, 50.0, 100.0, 200.0, 500.0, 1000.0, 2500.0, 5000.0];
 
 /// Every metric except those of the process, which [`process`](super::process) writes.
-pub(super) const ALL: [Description; 43] = [
+pub(super) const ALL: [Description; 44] = [
     counter(names::REQUESTS, "Requests, by how they ended."),
     counter(
         names::REQUESTS_UNPROTECTED,
         "Requests that a keyed route would protect under another host.",
     ),
+    counter(names::KEYS_IGNORED, "Requests with a key header that their route does not protect."),
     histogram(names::REQUEST_DURATION, "Whole requests, by how they ended."),
     histogram(
         names::LEDGER_DURATION,

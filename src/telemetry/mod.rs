@@ -23,6 +23,7 @@ mod process;
 mod queue;
 mod recorder;
 pub mod records;
+mod sampler;
 mod samples;
 #[cfg(test)]
 mod tests;
@@ -30,6 +31,7 @@ pub mod trace;
 mod unknown;
 mod upstream;
 
+pub(crate) use self::bypass::IgnoredKeys;
 pub use self::{
     access::{Access, KeyedAccess},
     audit::{Action, Decision},

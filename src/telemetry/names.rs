@@ -4,6 +4,8 @@
 pub const REQUESTS: &str = "oncegate_requests_total";
 /// Requests that a keyed route would protect under another host.
 pub const REQUESTS_UNPROTECTED: &str = "oncegate_requests_unprotected_total";
+/// POST and PATCH requests with a key header that their route does not protect.
+pub(crate) const KEYS_IGNORED: &str = "oncegate_keys_ignored_total";
 /// Whole requests, from the end of the request's head to the end of the answer's body.
 pub const REQUEST_DURATION: &str = "oncegate_request_duration_seconds";
 /// The time that the ledger adds to a request.

@@ -98,6 +98,11 @@ impl Metrics {
         self.samples.all()
     }
 
+    /// The requests of the last 15 minutes whose key had no effect, by route.
+    pub(crate) fn keys_ignored(&self) -> BTreeMap<String, u64> {
+        self.samples.keys_ignored()
+    }
+
     /// The calls of the last minute, by the name of their upstream.
     pub fn recent_calls(&self) -> BTreeMap<String, RecentCalls> {
         self.samples.recent_calls()

@@ -44,8 +44,7 @@ impl Health for Healthy {
 /// The text of `/metrics` after every metric was used.
 fn rendered() -> String {
     let healthy: std::sync::Arc<dyn Health> = std::sync::Arc::new(Healthy);
-    let address = "10.0.0.1:80".to_owned();
-    report_health("payments".into(), address, std::sync::Arc::downgrade(&healthy));
+    report_health("payments".into(), "10.0.0.1:80".into(), std::sync::Arc::downgrade(&healthy));
     let recorder = recorder::recorder();
     let metrics = Metrics::new(recorder.handle(), log::DroppedLines::default());
     ::metrics::with_local_recorder(&recorder, || {
@@ -58,6 +57,7 @@ fn rendered() -> String {
         }
         let bypass = Bypass { route: "rest", keyed_route: "charges", host: "a", request_id: "r-1" };
         BypassMetrics::new("rest").record(&bypass);
+        IgnoredKeys::new("rest");
         UpstreamMetrics::new("payments").call_ended(None, Duration::from_secs(1));
         ensemble::watch_notified("/dedup");
         ensemble::session_lost(ensemble::SessionLoss::Lease);

@@ -38,6 +38,13 @@ test("an unknown key appears, is resolved, and the retry gets the answer", async
   await page.getByRole("heading", { name: "No money at risk" }).waitFor();
 });
 
+test("a key that no route protects is reported", async () => {
+  const { gateway } = await start({ prefix: "/:version/charges" });
+  const page = await open(gateway);
+  await gateway.pay("order-1");
+  await page.getByText("1 request on route rest").waitFor();
+});
+
 test("a key is freed only by somebody who has checked, and then the retry runs", async () => {
   const { upstream, gateway } = await start();
   await gateway.cut("order-7");

@@ -59,7 +59,7 @@ export class Gateway {
   }
 
   #configuration() {
-    const { upstream, token, durability, probe } = this.#settings;
+    const { upstream, token, durability, probe, prefix } = this.#settings;
     return `
 listen: { address: "${this.address ?? "127.0.0.1:0"}" }
 admin: { address: "${this.admin ?? "127.0.0.1:0"}"${token ? `, token: ${token}` : ""} }
@@ -67,9 +67,10 @@ ledger: { kind: embedded, embedded: ${durability === "memory" ? "{ durability: m
 upstreams: { payments: { endpoints: ["http://${upstream}"] } }
 routes:
   - name: charges
-    match: { path_prefix: / }
+    match: { path_prefix: "${prefix ?? "/"}" }
     upstream: payments
     idempotency: { scope: [X-Api-Key], namespace: charges, ${probe ? `probe: ${probe}` : "store_key: true"} }
+${prefix ? "  - { name: rest, match: { path_prefix: / }, upstream: payments }" : ""}
 `;
   }
 

@@ -1,6 +1,6 @@
 //! A route that protects less than its author meant does not go unnoticed.
 
-use crate::support::{Config, Gateway, Home, Upstream, run};
+use crate::support::{Config, Gateway, Home, Upstream, post, run};
 
 const PATTERN: &str = "/v1/payments/:id/refund";
 
@@ -29,4 +29,24 @@ async fn init_refuses_a_pattern_and_check_doctor_and_the_start_warn() {
     }
     let (gateway, _home) = Gateway::start(&with_pattern(&upstream)).await;
     gateway.logged_where("the warning", |event| event.to_string().contains("path-pattern")).await;
+}
+
+#[tokio::test]
+async fn keys_on_an_unprotected_route_are_counted_and_the_first_is_logged() {
+    let upstream = Upstream::start();
+    let (gateway, _home) = Gateway::start(&with_pattern(&upstream).rules("mode: watch")).await;
+    let refund = || post("k").to("/v1/payments/7/refund?card=secret-number");
+    let unkeyed = || refund().without("Idempotency-Key");
+    let counted = [refund(), refund().method("PATCH"), unkeyed().header("X-Refund-Key", "k")];
+    for request in [unkeyed(), refund().method("PUT"), post("watched")].iter().chain(&counted) {
+        gateway.ask(request).await;
+    }
+
+    assert_eq!(upstream.count(), 6);
+    gateway.metric_is("oncegate_keys_ignored_total", &[("route", "plain")], 3.0).await;
+    gateway.metric_is("oncegate_keys_ignored_total", &[], 3.0).await;
+    let message = "request has an idempotency key, but its route does not protect it";
+    assert_eq!(gateway.logged(message).await["path"], "/v1/payments/7/refund");
+    assert_eq!(gateway.events().iter().filter(|event| event["message"] == message).count(), 1);
+    assert!(!gateway.log_text().contains("secret-number"));
 }

@@ -40,6 +40,16 @@ tests:
       - { expr: *firing, eval_time: 3m, exp_samples: [{ labels: '{alertname="OncegateKeysUnknown"}', value: 1 }] }
       - { expr: *firing, eval_time: 6m, exp_samples: [] }
 
+  - name: one request with a key takes an unprotected route
+    interval: 1m
+    input_series:
+      - { series: 'oncegate_build_info{job="gw"}', values: "1x70" }
+      - { series: 'oncegate_keys_ignored_total{job="gw", route="rest"}', values: "0x4 1x65" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 4m, exp_samples: [] }
+      - { expr: *firing, eval_time: 6m, exp_samples: [{ labels: '{alertname="OncegateKeysIgnored"}', value: 1 }] }
+      - { expr: *firing, eval_time: 67m, exp_samples: [] }
+
   - name: the gateway itself answers two of a hundred requests with 503
     interval: 10s
     input_series:

@@ -52,6 +52,19 @@ groups:
             keys release`.
           runbook_url: docs/runbook.md#oncegatekeysunknown
 
+      - alert: OncegateKeysIgnored
+        expr: sum by (namespace, job, route) (increase(oncegate_keys_ignored_total[1h])) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: 'route {{ $labels.route }} ignores the idempotency keys of requests'
+          description: >-
+            Clients send POST or PATCH requests with a key, but this route does not protect them.
+            Each retry runs again.
+          steps: >-
+            1. Find an example in the log: search for `does not protect it`. 2. Run `oncegate check`.
+            3. Correct the `match` of the protected route, or add one for this path.
+          runbook_url: docs/runbook.md#oncegatekeysignored
+
       - alert: OncegateRefuses
         expr: >-
           sum by (namespace, job) (rate(oncegate_requests_total{outcome=~"session_lost|ledger_unavailable|record_unreadable|answer_not_stored|overloaded"}[5m]))

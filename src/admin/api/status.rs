@@ -24,6 +24,7 @@ pub(super) async fn show(
         "ready": trouble.is_none(),
         "trouble": trouble,
         "unknown_keys": unknown,
+        "keys_ignored": metrics.keys_ignored(),
         "routes": routes.collect::<Vec<_>>(),
     });
     answer(status.to_string())

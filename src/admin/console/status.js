@@ -1,6 +1,6 @@
 // The status line, and the ledger behind the gateway.
 
-import { dot, element, fill, find, table } from "./dom.js";
+import { dot, element, fill, find, table, write } from "./dom.js";
 import { short, span } from "./time.js";
 import { several } from "./words.js";
 
@@ -10,6 +10,7 @@ let ledger = null;
 export function showStatus(next) {
   status = next;
   showLine();
+  showIgnored(status.keys_ignored);
   fill(
     find("version"),
     element("span", {}, `oncegate ${status.version}`),
@@ -17,6 +18,20 @@ export function showStatus(next) {
     element("a", { href: "api/v1/openapi.json" }, "API"),
     element("a", { href: "metrics" }, "Metrics"),
   );
+}
+
+/**
+ * Warns about requests whose key had no effect.
+ * @param {Record<string, number>} counts by route
+ */
+function showIgnored(counts) {
+  const routes = Object.entries(counts).map(
+    ([route, count]) => `${several(count, "request")} on route ${route}`,
+  );
+  const warning =
+    `Idempotency keys were ignored in the last 15 minutes: ${routes.join(", ")}. ` +
+    "Their retries run again. The log has an example with its path.";
+  write(find("ignored"), routes.length ? warning : "");
 }
 
 export function showLedger(next) {

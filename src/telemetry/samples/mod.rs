@@ -61,6 +61,8 @@ pub(super) struct Samples(Arc<Mutex<State>>);
 struct State {
     last: Option<(BootInstant, Totals)>,
     samples: VecDeque<Sample>,
+    /// The ignored keys of each sample, by route.
+    keys_ignored: VecDeque<BTreeMap<String, u64>>,
     /// The calls since the previous sample, by upstream.
     recent: VecDeque<(BootInstant, BTreeMap<String, Calls>)>,
 }
@@ -81,12 +83,12 @@ impl Samples {
         }
         let ledger = difference(&totals.ledger, &earlier.ledger, Histogram::since);
         let latency = |(phase, times): (String, Histogram)| Some((phase, times.latency()?));
-        let mut requests =
-            difference(&totals.requests, &earlier.requests, |now, then| now.saturating_sub(*then));
-        requests.retain(|_, count| *count > 0);
+        let requests = increases(&totals.requests, &earlier.requests);
         if state.samples.len() == MAX_SAMPLES {
             state.samples.pop_front();
+            state.keys_ignored.pop_front();
         }
+        state.keys_ignored.push_back(increases(&totals.keys_ignored, &earlier.keys_ignored));
         state.samples.push_back(Sample {
             at: clock.wall(),
             elapsed: now.since(before),
@@ -103,6 +105,15 @@ impl Samples {
     /// The oldest first.
     pub(super) fn all(&self) -> Vec<Sample> {
         self.state().samples.iter().cloned().collect()
+    }
+
+    /// The sum over all samples, by route.
+    pub(super) fn keys_ignored(&self) -> BTreeMap<String, u64> {
+        let mut sums: BTreeMap<String, u64> = BTreeMap::new();
+        for (route, count) in self.state().keys_ignored.iter().flatten() {
+            *sums.entry(route.clone()).or_default() += count;
+        }
+        sums
     }
 
     /// By the name of the upstream.
@@ -123,6 +134,16 @@ impl Samples {
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// The counters that have grown, and by how much.
+fn increases(
+    now: &BTreeMap<String, u64>,
+    earlier: &BTreeMap<String, u64>,
+) -> BTreeMap<String, u64> {
+    let mut counts = difference(now, earlier, |now, then| now.saturating_sub(*then));
+    counts.retain(|_, count| *count > 0);
+    counts
 }
 
 /// Subtracts each value of `earlier` by `since`. What is new there counts from zero.

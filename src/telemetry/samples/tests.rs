@@ -4,7 +4,9 @@ use http::StatusCode;
 use metrics_exporter_prometheus::PrometheusRecorder;
 
 use super::*;
-use crate::telemetry::{Outcome, Phase, RouteMetrics, UpstreamMetrics, recorder::recorder};
+use crate::telemetry::{
+    IgnoredKeys, Outcome, Phase, RouteMetrics, UpstreamMetrics, recorder::recorder,
+};
 
 struct Sampled {
     recorder: PrometheusRecorder,
@@ -74,4 +76,17 @@ async fn a_sample_after_a_pause_says_how_long_it_was_and_old_ones_go() {
     let kept = sampled.samples.all();
     assert_eq!(kept.len(), 180);
     assert!(kept.iter().all(|sample| sample.elapsed == INTERVAL));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_ignored_key_is_shown_for_fifteen_minutes() {
+    let sampled = Sampled::new();
+    let ignored = metrics::with_local_recorder(&sampled.recorder, || IgnoredKeys::new("rest"));
+    ignored.record("rest", &http::Request::new(()), "r-1", tokio::time::Instant::now());
+    for _ in 0..MAX_SAMPLES {
+        sampled.sample_after(INTERVAL).await;
+        assert_eq!(sampled.samples.keys_ignored(), BTreeMap::from([("rest".to_owned(), 1)]));
+    }
+    sampled.sample_after(INTERVAL).await;
+    assert!(sampled.samples.keys_ignored().is_empty());
 }

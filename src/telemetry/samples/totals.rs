@@ -10,6 +10,8 @@ use crate::telemetry::names;
 pub(super) struct Totals {
     /// By outcome.
     pub(super) requests: BTreeMap<String, u64>,
+    /// By route, without those that have none.
+    pub(super) keys_ignored: BTreeMap<String, u64>,
     /// By phase.
     pub(super) ledger: BTreeMap<String, Histogram>,
     /// By name.
@@ -49,6 +51,9 @@ impl Totals {
         match line.name {
             names::REQUESTS => *self.requests.entry(label("outcome")).or_default() += line.value,
             names::KEYS_IN_FLIGHT => self.keys_in_flight += line.value,
+            names::KEYS_IGNORED if line.value > 0 => {
+                self.keys_ignored.insert(label("route"), line.value);
+            }
             names::WAITERS => self.waiters += line.value,
             name => match name.strip_suffix("_bucket") {
                 Some(names::LEDGER_DURATION) => {
