@@ -3,6 +3,7 @@
 use std::{
     future::Future,
     sync::{Arc, atomic::Ordering},
+    time::Duration,
 };
 
 use tokio::{
@@ -11,11 +12,11 @@ use tokio::{
 };
 
 use super::{
-    Arbiter, Attempt, Call, Execution, Refusal, Unanswered, Verdict,
+    Arbiter, Attempt, Call, Execution, Judged, Refusal, Unanswered, Verdict,
     flight::{Ending, Follower, Phase, Role},
 };
 use crate::{
-    domain::Record,
+    domain::{KeyId, Record, StoredBody},
     ledger::KeyState,
     telemetry::{self, Happened, RouteMetrics, trace::Step},
 };
@@ -43,11 +44,21 @@ impl Arbiter {
         E: FnOnce(Attempt) -> F + Send + 'static,
         F: Future<Output = Execution<L>> + Send + 'static,
     {
+        self.judge_or_return(call, execute).await.verdict
+    }
+
+    /// Like [`judge`](Self::judge), but returns a request whose key is taken. It may follow a redirect.
+    pub(crate) async fn judge_or_return<L, E, F>(&self, call: Call, execute: E) -> Judged<L, E>
+    where
+        L: Send + 'static,
+        E: FnOnce(Attempt) -> F + Send + 'static,
+        F: Future<Output = Execution<L>> + Send + 'static,
+    {
         // Not in the attempt's task, so that a request whose client leaves meanwhile never begins.
         if let Some(opening) = self.0.ledger.opening(call.wait_until)
             && let Err(error) = opening.await
         {
-            return Verdict::Refused(call.begin_failed(&error));
+            return Verdict::Refused(call.begin_failed(&error)).into();
         }
         loop {
             if let Some(hit) = self.0.cache.get(&call.key) {
@@ -55,7 +66,7 @@ impl Arbiter {
                 if matches!(verdict, Verdict::Replay { .. }) {
                     hit.replayed();
                 }
-                return verdict;
+                return Judged::unexecuted(verdict, &call, execute);
             }
             match self.0.flights.enter(call.key) {
                 Role::Leader(leader) => {
@@ -67,16 +78,37 @@ impl Arbiter {
                     // If the task panicked, the request may have been sent or not. The answer must
                     // assume that it was.
                     let reason = Unanswered::Interrupted;
-                    return response
-                        .await
-                        .unwrap_or(Verdict::Refused(Refusal::Unanswered { reason, can_settle }));
+                    let refusal = Refusal::Unanswered { reason, can_settle };
+                    return response.await.unwrap_or_else(|_| Verdict::Refused(refusal).into());
                 }
                 Role::Follower(follower) => match self.follow(&call, follower).await {
-                    WaitResult::Verdict(verdict) => return verdict,
+                    WaitResult::Verdict(verdict) => {
+                        return Judged::unexecuted(verdict, &call, execute);
+                    }
                     WaitResult::StartOver => {}
                 },
             }
         }
+    }
+
+    /// Reads the record of `key` on behalf of `call`, with the time until it expires. Cancel safe.
+    pub(crate) async fn completed(
+        &self,
+        key: KeyId,
+        call: &Call,
+    ) -> Result<Option<(Arc<Record>, Duration)>, Refusal> {
+        let (ledger, cache) = (&self.0.ledger, &self.0.cache);
+        if let Some(record) = cache.get(&key).map(|hit| hit.record()) {
+            let remaining = ledger.remaining(&record);
+            return Ok(Some((record, remaining)));
+        }
+        let read = ledger.completed(key).await.map_err(|error| call.begin_failed(&error))?;
+        let Some(record) = read else { return Ok(None) };
+        let remaining = ledger.remaining(&record);
+        if matches!(record.response.body, StoredBody::Kept(_)) {
+            cache.insert(key, &record, remaining);
+        }
+        Ok(Some((record, remaining)))
     }
 
     async fn follow<L>(&self, call: &Call, follower: Follower) -> WaitResult<L> {

@@ -13,7 +13,7 @@ use tokio::{
 };
 
 use super::{
-    Arbiter, Attempt, Call, Execution, NotSent, Refusal, Unanswered, Verdict,
+    Arbiter, Attempt, Call, Execution, Judged, NotSent, Refusal, Unanswered, Verdict,
     flight::{Ending, Leader},
     judge::replay_or_refuse,
     queue::QueueWait,
@@ -48,7 +48,7 @@ impl Arbiter {
         call: Call,
         leader: Leader,
         execute: E,
-        reply: oneshot::Sender<Verdict<L>>,
+        reply: oneshot::Sender<Judged<L, E>>,
     ) where
         L: Send + 'static,
         E: FnOnce(Attempt) -> F + Send + 'static,
@@ -57,7 +57,7 @@ impl Arbiter {
         let call = Arc::new(call);
         let mut fingerprint = call.fingerprint.clone();
         let (begun, is_asking) = self.begin_or_inquire(&call).await;
-        let verdict = match begun {
+        let judged: Judged<L, E> = match begun {
             Ok(Begun::Owner(hold)) => {
                 // Followers are compared with what the ledger stores, which can have an older recipe.
                 fingerprint.clone_from(hold.fingerprint());
@@ -78,7 +78,7 @@ impl Arbiter {
                         let reason = Unanswered::SessionLost;
                         let refusal = Refusal::Unanswered { reason, can_settle: true };
                         leader.end(fingerprint, Ending::Refused(refusal));
-                        drop(reply.send(Verdict::Refused(refusal)));
+                        drop(reply.send(Verdict::Refused(refusal).into()));
                         return self.finish_without_lock(&call, hold, execution, until).await;
                     }
                 };
@@ -91,30 +91,29 @@ impl Arbiter {
                 );
                 let event = if is_lost { Transition::SessionExpired } else { Transition::Released };
                 call.log(event, place.as_ref(), attempt);
-                verdict
+                verdict.into()
             }
             Ok(Begun::Completed(record)) => {
                 self.0.cache.insert(call.key, &record, self.0.ledger.remaining(&record));
-                replay_or_refuse(&call, record, false)
+                Judged::unexecuted(replay_or_refuse(&call, record, false), &call, execute)
             }
             Ok(Begun::FingerprintMismatch(state, differs)) => {
-                Verdict::Refused(Refusal::KeyReused(state, differs))
+                let verdict = Verdict::Refused(Refusal::KeyReused(state, differs));
+                Judged::unexecuted(verdict, &call, execute)
             }
-            Ok(Begun::InProgress) => Verdict::Refused(Refusal::InProgress),
+            Ok(Begun::InProgress) => Verdict::Refused(Refusal::InProgress).into(),
             Ok(Begun::Unknown(intent)) => {
                 call.trace.link(intent.origin.trace);
                 call.remember(Happened::Refused, Some((intent.attempt, intent.token)));
-                Verdict::Refused(if is_asking {
-                    Refusal::AskingUpstream
-                } else {
-                    Refusal::OutcomeUnknown
-                })
+                let refusal =
+                    if is_asking { Refusal::AskingUpstream } else { Refusal::OutcomeUnknown };
+                Verdict::Refused(refusal).into()
             }
-            Err(error) => Verdict::Refused(call.begin_failed(&error)),
+            Err(error) => Verdict::Refused(call.begin_failed(&error)).into(),
         };
-        leader.end(fingerprint, Ending::of(&verdict));
+        leader.end(fingerprint, Ending::of(&judged.verdict));
         // This fails if the client has left. Its answer is stored all the same.
-        drop(reply.send(verdict));
+        drop(reply.send(judged));
     }
 
     pub(super) async fn begin(&self, call: &Arc<Call>) -> Result<Begun, LedgerError> {

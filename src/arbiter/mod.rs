@@ -31,6 +31,7 @@ use std::{
 
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
+pub(crate) use self::verdict::Judged;
 use self::{cache::ReplayCache, flight::Flights, stored::StoredBytes};
 pub use self::{
     cache::Replays,

@@ -65,7 +65,8 @@ impl Arbiter {
                 let (attempt, status) = ((record.attempt, record.token), record.response.status);
                 call.remember(Happened::Answered(status), Some(attempt));
                 let bytes = record.response.stored_bytes();
-                self.0.stored.add(call.permit.scope(), bytes, call.policy.retention.completed);
+                let retention = record.response.retention(call.policy.retention.completed);
+                self.0.stored.add(call.permit.scope(), bytes, retention);
                 self.0.cache.insert(call.key, &record, self.0.ledger.remaining(&record));
                 Verdict::Executed { live, record }
             }

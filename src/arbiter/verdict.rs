@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// A keyed request whose body has been read.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Call {
     pub key: KeyId,
     pub subject: Arc<Subject>,
@@ -98,6 +98,29 @@ pub enum Verdict<L> {
         joined: bool,
     },
     Refused(Refusal),
+}
+
+/// A verdict, with the request itself if its key belongs to a different one.
+pub(crate) struct Judged<L, E> {
+    pub(crate) verdict: Verdict<L>,
+    /// The call, and the function that would have executed it.
+    pub(crate) returned: Option<Box<(Call, E)>>,
+}
+
+// === impl Judged ===
+
+impl<L, E> Judged<L, E> {
+    /// For a call that was not executed.
+    pub(super) fn unexecuted(verdict: Verdict<L>, call: &Call, execute: E) -> Self {
+        let is_reused = matches!(verdict, Verdict::Refused(Refusal::KeyReused(..)));
+        Self { verdict, returned: is_reused.then(|| Box::new((call.clone(), execute))) }
+    }
+}
+
+impl<L, E> From<Verdict<L>> for Judged<L, E> {
+    fn from(verdict: Verdict<L>) -> Self {
+        Self { verdict, returned: None }
+    }
 }
 
 // === impl Call ===

@@ -108,8 +108,9 @@ impl fmt::Display for AttemptId {
 
 impl Intent {
     /// Turns the attempt into a record with its answer, which expires `retention.completed` after
-    /// `now`.
+    /// `now`. A redirect is kept longer, for its next hop.
     pub fn complete(self, response: StoredResponse, now: Timestamp) -> Record {
+        let retention = response.retention(self.retention.completed);
         Record {
             attempt_id: self.attempt_id,
             attempt: self.attempt,
@@ -118,7 +119,7 @@ impl Intent {
             origin: self.origin,
             response,
             completed_at: now,
-            expires_at: now.after(self.retention.completed),
+            expires_at: now.after(retention),
         }
     }
 }

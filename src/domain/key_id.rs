@@ -20,6 +20,9 @@ const MIN_DIGITS: usize = 4;
 impl KeyId {
     const LABEL: &str = "oncegate key 1";
 
+    /// How many redirects a client can follow with one key.
+    pub(crate) const MAX_HOPS: usize = 5;
+
     /// Returns the same id on every gateway with the same secret. Allocates nothing.
     pub fn new(
         secret: Option<&Secret>,
@@ -32,6 +35,21 @@ impl KeyId {
         digest.bytes(scope.as_bytes());
         digest.bytes(key.as_str().as_bytes());
         Self(digest.finish())
+    }
+
+    /// The ids of the requests that follow this key's redirects, in order.
+    pub(crate) fn hops(self) -> impl Iterator<Item = Self> {
+        (1..=Self::MAX_HOPS).map(move |hop| {
+            let mut digest = Digest::new(None, "oncegate hop 1");
+            digest.bytes(&self.0);
+            digest.number(hop);
+            Self(digest.finish())
+        })
+    }
+
+    /// Whether `other` is this key or one of its hops.
+    pub(crate) fn leads_to(self, other: Self) -> bool {
+        self == other || self.hops().any(|hop| hop == other)
     }
 
     /// The id of no key. Gateways with the same secret have the same one.
@@ -137,6 +155,8 @@ mod tests {
         // Computed independently of this code, from the documented encoding.
         let golden = "1a73d42dead056a4393e7fda801a6bacd919cdf3f9b3ff54f8a0601c212464c5";
         assert_eq!(id(None, "charges", "alice", "order-1").to_string(), golden);
+        let hop = "274ce352c08d95e56e3e1c312bc113ae22d606236822057bd4a654a35e2ec59c";
+        assert_eq!(golden.parse::<KeyId>().unwrap().hops().next().unwrap().to_string(), hop);
     }
 
     #[test]

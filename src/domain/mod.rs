@@ -13,6 +13,7 @@ mod key_id;
 mod peer;
 mod probed;
 mod record;
+mod redirect;
 mod request_permit;
 mod response;
 mod scope;
@@ -24,7 +25,6 @@ mod upgrade;
 
 #[cfg(test)]
 pub(crate) use self::clock::ClockControl;
-pub(crate) use self::fingerprint::without_bom;
 pub use self::{
     certificate::{CertificateName, CertificateNames, ClientCertificate},
     client_request::{ClientRequest, StoredKey},
@@ -50,3 +50,4 @@ pub use self::{
     trace::TracePoint,
     upgrade::{UpgradeGuard, UpgradeWatch},
 };
+pub(crate) use self::{fingerprint::without_bom, redirect::NextHop};

@@ -1,12 +1,12 @@
 //! An upstream's answer as it is stored and replayed.
 
-use std::fmt;
+use std::{fmt, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 use http::{HeaderMap, HeaderValue, StatusCode, header::LOCATION};
 use hyper::ext::ReasonPhrase;
 
-use super::AttemptId;
+use super::{AttemptId, NextHop};
 
 /// A stored answer.
 #[derive(Clone, PartialEq, Eq)]
@@ -52,11 +52,24 @@ impl StoredResponse {
         matches!(self.body, StoredBody::Dropped)
     }
 
+    pub(crate) fn next_hop(&self) -> Option<NextHop> {
+        NextHop::read(self.status, &self.headers)
+    }
+
+    /// How long it is stored on a route with this `retention.completed`.
+    pub(crate) fn retention(&self, completed: Duration) -> Duration {
+        self.next_hop().map_or(completed, |hop| hop.retention.max(completed))
+    }
+
     /// Drops the body and all headers but `Location`, by which a caller finds what was made.
     #[must_use]
     pub fn into_tombstone(self) -> Self {
         let location = self.headers.get(LOCATION).filter(|value| value.len() <= MAX_LOCATION);
-        let headers = location.map(|value| (LOCATION, value.clone())).into_iter().collect();
+        let mut headers = location.map(|value| (LOCATION, value.clone())).into_iter().collect();
+        // The first client gets the whole redirect, and follows it.
+        if let Some(hop) = self.next_hop() {
+            hop.write(&mut headers);
+        }
         Self { headers, body: StoredBody::Dropped, ..self }
     }
 

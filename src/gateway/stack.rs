@@ -150,8 +150,9 @@ impl Gateway {
         let unmatched = RouteMetrics::unmatched();
         let named = routes.iter().filter_map(|route| route.identity.first().cloned());
         let key_headers: HashSet<_> = named.chain([IDEMPOTENCY_KEY]).collect();
-        let has_keys_in_bodies =
-            routes.iter().filter_map(|route| route.keyed.as_ref()).any(Idempotency::reads_bodies);
+        let layers: Vec<_> = routes.iter().filter_map(|route| route.keyed.as_ref()).collect();
+        Idempotency::share_retention(&layers);
+        let has_keys_in_bodies = layers.into_iter().any(Idempotency::reads_bodies);
         let routes = Routes::new(routes);
         Self(Arc::new(Inner {
             routes,

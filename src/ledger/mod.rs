@@ -74,6 +74,14 @@ pub trait Ledger: fmt::Debug + Send + Sync + 'static {
     /// Takes the key's lock and writes the intent, or returns why the request may not run.
     fn begin(&self, begin: Begin) -> BoxFuture<'_, Result<Begun, LedgerError>>;
 
+    /// Reads the record of a completed key, and begins nothing. Sees every commit that has returned.
+    /// A large body may be left out.
+    ///
+    /// By default it finds nothing, so a request that follows a redirect is refused.
+    fn completed(&self, _key: KeyId) -> BoxFuture<'_, Result<Option<Arc<Record>>, LedgerError>> {
+        Box::pin(ready(Ok(None)))
+    }
+
     /// How much longer retries get this `record`, by the ledger's own time. This machine's wall clock
     /// must not prolong it. With zero, the record is not cached in memory.
     fn remaining(&self, _record: &Record) -> Duration {

@@ -31,6 +31,7 @@ mod many_keys;
 mod observe;
 mod probe;
 mod proxy_header;
+mod redirects;
 mod release;
 mod reload;
 mod replay;

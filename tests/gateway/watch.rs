@@ -184,3 +184,16 @@ async fn a_scope_that_hides_duplicates_gets_a_warning() {
     let checked = run(&["check", "--config", home.file().to_str().unwrap()]).await;
     assert!(format!("{checked:?}").contains("[scope-authorization]"), "{checked:?}");
 }
+
+#[tokio::test]
+async fn following_a_redirect_is_no_mismatch_and_its_retry_is_one_duplicate() {
+    let upstream = Upstream::scripted(|received| match &*received.target {
+        "/v1/charges" => crate::redirects::moved("/v1/charges/"),
+        _ => answer("201 Created", "", "paid"),
+    });
+    let (gateway, _home) = Gateway::start(&watching(&upstream)).await;
+    for target in ["/v1/charges", "/v1/charges/"].repeat(2) {
+        gateway.ask(&post("k").to(target)).await;
+    }
+    counted(&gateway, &[("requests", 4), ("duplicates", 1), ("mismatches", 0)]).await;
+}

@@ -3,7 +3,7 @@
 use tokio::task::JoinSet;
 
 use crate::{
-    shared::{Gateway, Upstream, ask, post, soon},
+    shared::{Gateway, Upstream, answer, ask, post, soon},
     support::{Deployment, KazooClient, hang_up},
 };
 
@@ -83,4 +83,21 @@ async fn another_request_under_the_key_is_refused_by_every_gateway_in_every_stat
         assert_eq!((completed.status, completed.code()), (422, "key-reused".into()));
     }
     assert_eq!(upstream.count(), 1);
+}
+
+#[tokio::test]
+async fn a_client_follows_redirects_from_gateway_to_gateway_and_each_hop_runs_once() {
+    let upstream = Upstream::scripted(|received| match &*received.target {
+        "/v1/charges" => answer("307 Temporary Redirect", "Location: charges/\r\n", ""),
+        "/v1/charges/" => answer("308 Permanent Redirect", "Location: eu\r\n", ""),
+        _ => answer("201 Created", "", "paid"),
+    });
+    let deployment = Deployment::to(upstream.address).await;
+    let gateways = [deployment.gateway().await, deployment.gateway().await];
+    let hops = [("/v1/charges", 307), ("/v1/charges/", 308), ("/v1/charges/eu", 201)];
+    for ((target, status), gateway) in hops.repeat(2).into_iter().zip(gateways.iter().cycle()) {
+        assert_eq!(gateway.ask(&post("k").to(target)).await.status, status, "{target}");
+    }
+    assert_eq!(gateways[1].ask(&post("k").to("/v1/charges/us")).await.code(), "key-reused");
+    assert_eq!(upstream.count(), 3);
 }

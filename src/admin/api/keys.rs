@@ -17,7 +17,7 @@ use super::{
     Answered, Api, answer, body, view,
 };
 use crate::{
-    domain::{CertificateName, CertificateNames, KeyId, Timestamp},
+    domain::{CertificateName, CertificateNames, KeyId, NextHop, Timestamp},
     ledger::{DecideError, KeyState, Query},
 };
 
@@ -87,7 +87,16 @@ pub(super) async fn lookup(State(api): State<Api>, request: Request) -> Answered
         };
         Problem::new(code, error)
     })?;
-    shown(&api, key).await
+    let mut entry = api.operator.show(key).await?.ok_or_else(|| absent(&key))?;
+    // After a redirect, the last hop has the outcome of the operation.
+    for hop in key.hops() {
+        if !entry.answer.as_ref().is_some_and(|it| it.headers.contains(&NextHop::HEADER)) {
+            break;
+        }
+        let Some(next) = api.operator.show(hop).await? else { break };
+        entry = next;
+    }
+    Ok(answer(view::entry(&entry, &*api.directory)))
 }
 
 pub(super) async fn shown(api: &Api, key: KeyId) -> Result<Response, Problem> {

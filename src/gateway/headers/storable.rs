@@ -6,9 +6,10 @@ use http::{
 };
 
 use super::{IDEMPOTENCY_ERROR_SOURCE, IDEMPOTENCY_EXPIRES, hop, present::remove_where};
+use crate::domain::NextHop;
 
 /// Headers about one message or one moment, not about the result of the operation.
-static NOT_REPLAYED: [HeaderName; 7] = [
+static NOT_REPLAYED: [HeaderName; 8] = [
     CONTENT_LENGTH,
     DATE,
     SERVER,
@@ -16,6 +17,7 @@ static NOT_REPLAYED: [HeaderName; 7] = [
     WWW_AUTHENTICATE,
     IDEMPOTENCY_ERROR_SOURCE,
     IDEMPOTENCY_EXPIRES,
+    NextHop::HEADER,
 ];
 
 /// Returns the header lines to store. It removes those for one connection, those of

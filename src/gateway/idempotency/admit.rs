@@ -48,7 +48,7 @@ pub(super) struct KeyedRequest<'a, B> {
 
 pub(super) async fn admit<B>(
     KeyedRequest { request, key, id }: KeyedRequest<'_, B>,
-    KeyedRoute { shared, settings, metrics }: &KeyedRoute,
+    KeyedRoute { shared, settings, metrics, .. }: &KeyedRoute,
 ) -> Result<Admitted, Problem>
 where
     B: Body<Data = Bytes>,

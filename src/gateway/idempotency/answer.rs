@@ -8,7 +8,7 @@ use http::{HeaderMap, HeaderValue, Response, StatusCode};
 use super::{Settings, execute::Live};
 use crate::{
     arbiter::{Disposition, Refusal, Share, Verdict},
-    domain::{Record, StoredBody, StoredResponse},
+    domain::{NextHop, Record, StoredBody, StoredResponse},
     gateway::{
         RequestId, ResponseBody,
         buffer::counted,
@@ -74,6 +74,9 @@ fn stored<B>(response: &StoredResponse, body: Bytes) -> Response<ResponseBody<B>
         answer.extensions_mut().insert(reason.clone());
     }
     answer.headers_mut().clone_from(&response.headers);
+    if response.status.is_redirection() {
+        answer.headers_mut().remove(NextHop::HEADER);
+    }
     answer
 }
 

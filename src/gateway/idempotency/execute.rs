@@ -12,11 +12,13 @@ use tower::Service;
 use super::{
     OpensGate, Settings,
     in_use::{self, can_say_in_use, says_in_use},
+    layer::KeyedRoute,
+    redirect,
 };
 use crate::{
     BoxError,
     arbiter::{Attempt, Disposition, Execution, Share},
-    domain::{StoredBody, StoredResponse, Subject},
+    domain::{NextHop, StoredBody, StoredResponse, Subject},
     gateway::{
         ResponseBody,
         buffer::{BodyBuffer, Overflow, counted},
@@ -46,14 +48,16 @@ pub(super) struct Reserved {
 pub(super) async fn execute<S, ReqBody, ResBody>(
     mut service: S,
     request: Request<ReqBody>,
+    subject: &Subject,
     attempt: Attempt,
-    settings: &Settings,
+    route: &KeyedRoute,
     Reserved { room, in_flight }: Reserved,
 ) -> Execution<Live<ResBody>>
 where
     S: Service<Request<ReqBody>, Response = Response<ResBody>, Error: Into<BoxError>>,
     ResBody: Body<Data = Bytes, Error: Into<BoxError>> + Unpin,
 {
+    let (settings, scope) = (&route.settings, in_flight.scope());
     match settings.opens_gate {
         OpensGate::Layer if attempt.gate.open().is_err() => return Execution::Lapsed,
         OpensGate::Layer | OpensGate::Service => {}
@@ -98,7 +102,7 @@ where
             (StoredBody::Dropped, ResponseBody::resumed(read, rest, in_flight))
         }
     };
-    let stored = StoredResponse {
+    let mut stored = StoredResponse {
         status: parts.status,
         reason: reason(&parts),
         headers: headers::storable(
@@ -109,6 +113,10 @@ where
         body,
     }
     .compact();
+    if let Some(location) = NextHop::location(&subject.method, parts.status, &parts.headers) {
+        let next = Box::pin(redirect::next_hop(subject, location, scope, route)).await;
+        next.write(&mut stored.headers);
+    }
     let live = Response::from_parts(parts, live);
     if is_in_use {
         Execution::InUse { response: stored, live }

@@ -114,6 +114,7 @@ mod in_use;
 mod key;
 mod layer;
 mod receive;
+mod redirect;
 mod service;
 mod settings;
 #[cfg(test)]

@@ -1,10 +1,12 @@
 //! The service of the layer.
 
 use std::{
+    collections::HashMap,
     future::Future,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, ready},
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -18,10 +20,11 @@ use super::{
     execute::{self, Live, Reserved},
     key::in_header,
     layer::KeyedRoute,
+    redirect,
 };
 use crate::{
     BoxError,
-    arbiter::{Refusal, Verdict},
+    arbiter::{Judged, Refusal, Verdict},
     domain::{IdempotencyKey, RequestPermit},
     gateway::{RequestId, ResponseBody, problem::refuse},
     telemetry::{KeyedAccess, Outcome},
@@ -69,6 +72,18 @@ impl<S> Idempotency<S> {
             && own.header == other.header
             && own.key_in_body == other.key_in_body
             && own.scope.source == other.scope.source
+    }
+
+    /// Makes the redirects of each layer outlive the keys of all layers with its namespace.
+    pub(in crate::gateway) fn share_retention(layers: &[&Self]) {
+        let mut longest: HashMap<&str, Duration> = HashMap::new();
+        for Self { route, .. } in layers {
+            let life = longest.entry(&route.settings.namespace).or_default();
+            *life = route.max_key_life().max(*life);
+        }
+        for Self { route, .. } in layers {
+            route.namespace_life.get_or_init(|| longest[&*route.settings.namespace]);
+        }
     }
 
     fn expects_key<B>(&self, request: &Request<B>) -> bool {
@@ -150,15 +165,22 @@ impl<S> Idempotency<S> {
         let (executing, subject) = (Arc::clone(&route), Arc::clone(&call.subject));
         let reserved = Reserved { room: Arc::clone(&room), in_flight: Arc::clone(&call.permit) };
         let permit = parts.extensions.get::<RequestPermit>().cloned();
-        let verdict = shared
+        let Judged { mut verdict, returned } = shared
             .arbiter
-            .judge::<Live<ResBody>, _, _>(call, move |attempt| async move {
+            .judge_or_return::<Live<ResBody>, _, _>(call, move |attempt| async move {
                 let _permit = permit;
                 let settings = &executing.settings;
                 let request = execute::request::<ReqBody>(parts, &subject, &attempt, settings);
-                execute::execute(inner, request, attempt, settings, reserved).await
+                execute::execute(inner, request, &subject, attempt, &executing, reserved).await
             })
             .await;
+        if let Some(request) = returned {
+            // Boxed, so that the futures of all other requests stay small.
+            verdict = match Box::pin(redirect::follow(verdict, *request, &route)).await {
+                Ok(verdict) => verdict,
+                Err(problem) => return refuse(&problem, settings.errors, &request_id),
+            };
+        }
         if let (Verdict::Refused(Refusal::KeyReused(_, Some(part))), Some(access)) =
             (&verdict, &access)
         {

@@ -112,7 +112,7 @@ impl ProbedRoute {
         let is_caller = |value: Option<&str>| {
             let scope = self.scope(value, known.caller);
             let id = scope.map(|scope| KeyId::new(secret, &self.settings.namespace, &scope, key));
-            known.id.map(|wanted| id == Some(wanted))
+            known.id.map(|wanted| id.is_some_and(|id| id.leads_to(wanted)))
         };
         let wanted = Wanted {
             keys: Some(&[known.value.as_bytes(), key.as_str().as_bytes()]),

@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     arbiter::Disposition,
-    domain::{Caller, Connection, IdempotencyKey, KeyId, Origin, Part, Scope, Subject},
+    domain::{Caller, Connection, IdempotencyKey, KeyId, NextHop, Origin, Part, Scope, Subject},
     ledger::WatchedRequest,
     telemetry::Chain,
 };
@@ -100,10 +100,15 @@ impl Watched {
 // === impl Comparison ===
 
 impl Comparison {
-    /// Forgets the request if protection would let a retry run.
+    /// Forgets the request if protection would let the next one with its key run.
     pub(super) fn answered<B>(mut self, answer: &Result<Response<B>, UpstreamError>) {
         let Some(run) = &self.0 else { return };
+        let is_redirect = |answer: &Response<B>| {
+            NextHop::location(&run.subject.method, answer.status(), answer.headers()).is_some()
+        };
         let ran = match answer {
+            // The request that follows the redirect stands for the operation.
+            Ok(answer) if is_redirect(answer) => false,
             Ok(answer) if answer.extensions().get::<NotSentByBalancer>().is_some() => false,
             Ok(answer) => {
                 let responses = &run.watched.settings.policy.responses;

@@ -1,11 +1,13 @@
-//! Reads stored keys for an operator.
+//! Reads stored keys without locking them.
+
+use std::sync::Arc;
 
 use super::{
     core::Core,
     store::{Found, Place, StoreError},
 };
 use crate::{
-    domain::KeyId,
+    domain::{KeyId, Record},
     ledger::{
         Entry, KeyState, LedgerError,
         codec::{Stored, decode_note},
@@ -24,6 +26,15 @@ pub(super) fn held_entry(core: &Core, key: &KeyId) -> Result<Option<Entry>, Ledg
     let found = core.store.find(key).map_err(|error| read_failed(core, &error))?;
     let value = read(core, found)?;
     Ok(value.map(|Value { stored, place }| entry(*key, stored, place.is_none())))
+}
+
+/// Reads the record of a key, if it is completed.
+pub(super) fn completed(core: &Core, key: &KeyId) -> Result<Option<Arc<Record>>, LedgerError> {
+    let found = core.store.find(key).map_err(|error| read_failed(core, &error))?;
+    Ok(match read(core, found)? {
+        Some(Value { stored: Stored::Completed(record), .. }) => Some(Arc::new(record)),
+        Some(_) | None => None,
+    })
 }
 
 pub(super) fn entry(key: KeyId, stored: Stored, is_held: bool) -> Entry {

@@ -53,7 +53,7 @@ pub use self::{
 use super::{Begin, Begun, BoxFuture, KeyRules, Ledger, LedgerError, codec::Stored};
 use crate::{
     BoxError,
-    domain::{Cause, Clock, FencingToken, Record, Timestamp},
+    domain::{Cause, Clock, FencingToken, KeyId, Record, Timestamp},
 };
 
 /// A ledger for one process. See the [module docs](self).
@@ -195,6 +195,10 @@ fn orphan(now: Timestamp, value: &Bytes) -> (Timestamp, Option<Vec<u8>>) {
 impl Ledger for Embedded {
     fn begin(&self, begin: Begin) -> BoxFuture<'_, Result<Begun, LedgerError>> {
         Box::pin(begin::begin(&self.core, begin))
+    }
+
+    fn completed(&self, key: KeyId) -> BoxFuture<'_, Result<Option<Arc<Record>>, LedgerError>> {
+        Box::pin(async move { entry::completed(&self.core, &key) })
     }
 
     fn remaining(&self, record: &Record) -> Duration {

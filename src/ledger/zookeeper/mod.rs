@@ -141,6 +141,10 @@ impl Ledger for ZooKeeper {
         Box::pin(begin::begin(&self.core, begin))
     }
 
+    fn completed(&self, key: KeyId) -> BoxFuture<'_, Result<Option<Arc<Record>>, LedgerError>> {
+        Box::pin(operator::completed(&self.core, key))
+    }
+
     fn remaining(&self, record: &Record) -> Duration {
         record.expires_at.since(self.core.time().now())
     }

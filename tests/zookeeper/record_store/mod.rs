@@ -145,3 +145,29 @@ async fn answers_in_postgresql_are_replayed_also_without_zookeeper() {
     assert_eq!((answer.status, answer.code()), (503, "ledger-unavailable".into()));
     assert_eq!(upstream.count(), 23);
 }
+
+#[tokio::test]
+async fn a_redirect_that_never_expires_is_followed_from_postgresql() {
+    let upstream = Upstream::scripted(|received| match &*received.target {
+        "/v1/charges" => answer("307 Temporary Redirect", "Location: charges/\r\n", ""),
+        _ => answer("201 Created", "", "receipt"),
+    });
+    let database = Database::new().await;
+    let deployment = Deployment::to(upstream.address)
+        .await
+        .ledger(database.records(&[1, 2], ""))
+        .rules("retention: { unknown: never }");
+    let gateway = deployment.gateway().await;
+    // So many records leave ZooKeeper without delay.
+    for number in 0..20 {
+        assert_eq!(gateway.ask(&post(&format!("k{number}"))).await.status, 307);
+    }
+    moved(&[&gateway], 20).await;
+
+    let gateway = deployment.gateway().await;
+    for is_replay in [false, true] {
+        let paid = gateway.ask(&post("k0").to("/v1/charges/")).await;
+        assert_eq!((paid.status, paid.is_replay()), (201, is_replay));
+    }
+    assert_eq!(upstream.executions("k0"), 2);
+}

@@ -2,6 +2,7 @@
 
 mod memory;
 mod new_key;
+mod redirects;
 mod retries;
 
 use std::{

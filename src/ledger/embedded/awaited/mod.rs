@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use super::{Embedded, OpenError, Settings, Stats, core::closed, store::file::wait_until_free};
 use crate::{
     BoxError,
-    domain::Record,
+    domain::{KeyId, Record},
     ledger::{Begin, Begun, BoxFuture, KeyRules, Ledger, LedgerError},
     telemetry::Chain,
 };
@@ -138,6 +138,10 @@ impl Ledger for Awaited {
 
     fn begin(&self, begin: Begin) -> BoxFuture<'_, Result<Begun, LedgerError>> {
         self.ask(|ledger| ledger.begin(begin))
+    }
+
+    fn completed(&self, key: KeyId) -> BoxFuture<'_, Result<Option<Arc<Record>>, LedgerError>> {
+        self.ask(|ledger| ledger.completed(key))
     }
 
     fn remaining(&self, record: &Record) -> Duration {

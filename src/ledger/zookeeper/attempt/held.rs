@@ -217,7 +217,8 @@ impl HeldKey {
         if let Some(stat) = stat {
             self.core.time().observe(stat.mtime);
             record.completed_at = self.core.time().at(stat.mtime);
-            record.expires_at = record.completed_at.after(self.intent.retention.completed);
+            let retention = record.response.retention(self.intent.retention.completed);
+            record.expires_at = record.completed_at.after(retention);
         }
         record
     }

@@ -201,6 +201,22 @@ pub(super) async fn read_entry(
     })
 }
 
+/// Reads the record of a key, if it is completed.
+pub(super) async fn completed(core: &Core, key: KeyId) -> Result<Option<Arc<Record>>, LedgerError> {
+    let session = fresh_session(core, &key).await?;
+    if let Some((_, found)) = read(core, &session, key).await? {
+        return Ok(match found.stored {
+            Stored::Completed(record) if !found.is_expired => Some(Arc::new(record)),
+            Stored::Completed(_) | Stored::Intent { .. } => None,
+        });
+    }
+    let Some(store) = &core.records else { return Ok(None) };
+    Ok(match store.look_again(&session, key, Instant::now() + core.settings.timeout).await? {
+        records::Found::Completed(record) => Some(record.into()),
+        records::Found::Absent { .. } => None,
+    })
+}
+
 /// Reads a key's nodes and its record at one moment. `None` without a record.
 async fn read(
     core: &Core,

@@ -1,0 +1,120 @@
+//! Lets a client follow a redirect with the same key.
+//!
+//! The redirect stays stored, because some APIs redirect after they have acted. The request that follows
+//! it is a *hop*, and runs at most once under a key id of its own.
+//!
+//! A hop is found only through the redirects before it. Without them, its retry would run as a new
+//! key. So a redirect is stored twice as long as a key can be, and hops begin only in the first half.
+
+use std::{future::Future, sync::Arc, time::Duration};
+
+use tokio::time::Instant;
+
+use super::{fingerprint::fingerprint, layer::KeyedRoute};
+use crate::{
+    arbiter::{Attempt, Call, Execution, NotSent, Policy, Refusal, Verdict},
+    domain::{Code, KeyId, NextHop, Part, Scope, Subject},
+    gateway::problem::{KnownOutcome, Problem},
+    ledger::{KeyState, Takeover},
+};
+
+/// A request that follows a stored redirect.
+struct Hop {
+    key: KeyId,
+    /// The time until the first of the redirects before it expires.
+    remaining: Duration,
+}
+
+/// A redirect of a hop expires this fraction of a key's life before the one that leads to it. That leaves
+/// time for its commit.
+const MARGIN_DIVISOR: u32 = 16;
+
+/// The note to store with a redirect of `subject` to `location`.
+pub(super) async fn next_hop(
+    subject: &Subject,
+    location: &str,
+    scope: Option<Scope>,
+    route: &KeyedRoute,
+) -> NextHop {
+    let next = Arc::new(subject.redirected(location));
+    let next = fingerprint(&next, &route.settings.recipe, scope, &route.shared.hashing).await;
+    NextHop { digest: next.digest, retention: route.max_namespace_life() * 2 }
+}
+
+/// Judges a request whose key is taken once more if it is a hop. Otherwise returns `refused`.
+///
+/// Cancel safe: it only reads until the arbiter has the request.
+pub(super) async fn follow<L, E, F>(
+    refused: Verdict<L>,
+    (mut call, execute): (Call, E),
+    route: &KeyedRoute,
+) -> Result<Verdict<L>, Problem>
+where
+    L: Send + 'static,
+    E: FnOnce(Attempt) -> F + Send + 'static,
+    F: Future<Output = Execution<L>> + Send + 'static,
+{
+    // A key in progress may be completed by now: another gateway can replay the redirect before this
+    // one learns that its commit has succeeded.
+    let Verdict::Refused(Refusal::KeyReused(
+        KeyState::Completed | KeyState::InProgress,
+        None | Some(Part::Host | Part::Path | Part::Query),
+    )) = refused
+    else {
+        return Ok(refused);
+    };
+    let started = Instant::now();
+    let Some(Hop { key, remaining }) = find(&call, route).await? else { return Ok(refused) };
+    call.key = key;
+    let life = route.max_key_life();
+    let is_too_late = remaining < life;
+    if is_too_late {
+        call.policy = Arc::new(Policy { takeover: Takeover::Never, ..Policy::clone(&call.policy) });
+    }
+    let execute = move |attempt| async move {
+        if is_too_late {
+            return Execution::NotSent;
+        }
+        let mut execution = execute(attempt).await;
+        if let Execution::Answered { stored, .. } = &mut execution
+            && let Some(next) = stored.next_hop()
+        {
+            let left = remaining.saturating_sub(started.elapsed() + life / MARGIN_DIVISOR);
+            NextHop { retention: next.retention.min(left), ..next }.write(&mut stored.headers);
+        }
+        execution
+    };
+    let verdict = route.shared.arbiter.judge(call, execute).await;
+    let is_unsent = matches!(
+        verdict,
+        Verdict::Refused(Refusal::NotSent { reason: NotSent::UpstreamUnreachable, .. })
+    );
+    if is_too_late && is_unsent {
+        return Err(refusal("The redirect of this key is too old to be followed.".to_owned()));
+    }
+    Ok(verdict)
+}
+
+/// Walks along the stored redirects of the key until one leads to this request.
+async fn find(call: &Call, KeyedRoute { shared, .. }: &KeyedRoute) -> Result<Option<Hop>, Problem> {
+    let subject = Arc::new(call.subject.normalized());
+    let (mut key, mut hops, mut remaining) = (call.key, call.key.hops(), Duration::MAX);
+    while let Some((record, left)) = shared.arbiter.completed(key, call).await?
+        && let Some(next) = record.response.next_hop()
+    {
+        key = hops.next().ok_or_else(|| {
+            refusal(format!("This key was redirected more than {} times.", KeyId::MAX_HOPS))
+        })?;
+        remaining = remaining.min(left);
+        let recipe = &record.fingerprint.recipe;
+        let own = fingerprint(&subject, recipe, call.permit.scope(), &shared.hashing).await;
+        if own.digest == next.digest {
+            return Ok(Some(Hop { key, remaining }));
+        }
+    }
+    Ok(None)
+}
+
+fn refusal(detail: String) -> Problem {
+    Problem::new(Code::KeyReused, KnownOutcome::Completed, detail)
+}
