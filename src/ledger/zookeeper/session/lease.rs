@@ -79,7 +79,11 @@ impl Beats {
         Self { terms, counted: requested_at, waiting: Vec::new() }
     }
 
+    /// Never renews a lease that has ended: attempts that saw the end rely on the session ending, too.
     pub(crate) fn acknowledged(&mut self, sent: BootInstant, acknowledged: BootInstant) {
+        if acknowledged >= self.lease_until() {
+            return;
+        }
         let proof = self.terms.proof();
         let is_proved = |beat: &Beat| beat.acknowledged.after(proof) <= sent;
         for beat in self.waiting.iter().filter(|beat| is_proved(beat)) {

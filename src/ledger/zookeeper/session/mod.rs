@@ -160,15 +160,13 @@ impl Session {
     /// Whether its locks are ours at this moment. Cheap, and right even if this process was paused
     /// just now.
     pub(crate) fn is_leased(&self) -> bool {
-        !self.lost.is_cancelled() && self.clock.boot() < self.lease_until()
+        !self.lost.is_cancelled() && !self.lease_left().is_zero()
     }
 
     pub(crate) fn lease_left(&self) -> Duration {
-        self.lease_until().since(self.clock.boot())
-    }
-
-    fn lease_until(&self) -> BootInstant {
-        lock(&self.beats).lease_until()
+        // Reads the clock under the lock, like `record_write`. So no renewal follows a result of zero.
+        let beats = lock(&self.beats);
+        beats.lease_until().since(self.clock.boot())
     }
 
     /// Shortens the lease if it relies on a longer session timeout. Returns whether it did.
@@ -287,7 +285,8 @@ impl Session {
     }
 
     fn record_write(&self, sent: BootInstant) {
-        lock(&self.beats).acknowledged(sent, self.clock.boot());
+        let mut beats = lock(&self.beats);
+        beats.acknowledged(sent, self.clock.boot());
     }
 }
 

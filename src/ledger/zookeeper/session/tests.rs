@@ -44,6 +44,16 @@ fn a_write_counts_once_a_later_one_proves_that_the_leader_knows() {
     assert_eq!(left(&beats, 0), Duration::from_secs(11));
 }
 
+#[test]
+fn a_late_heartbeat_does_not_revive_a_lease_that_has_ended() {
+    for (reply, lease_until) in [(9_999, 11_000), (10_000, 10_000), (10_001, 10_000)] {
+        let mut beats = Beats::new(TERMS, at(0));
+        beats.acknowledged(at(1_000), at(1_010));
+        beats.acknowledged(at(3_000), at(reply));
+        assert_eq!(beats.lease_until(), at(lease_until), "{reply}");
+    }
+}
+
 // A gateway pauses for 8 s and sends one heartbeat. Then its follower loses the leader.
 #[test]
 fn after_a_pause_the_lease_is_short() {
