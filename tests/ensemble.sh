@@ -7,6 +7,8 @@
 #   ensemble.sh kill N         kills server N with SIGKILL
 #   ensemble.sh pause N        pauses server N; `resume N` continues it
 #   ensemble.sh restart N      restarts server N
+#   ensemble.sh backup N       copies the data of server N
+#   ensemble.sh restore N      restarts server N with that copy; `wipe N` restarts it without data
 #   ensemble.sh heal           resumes and starts all servers, and waits until they work
 #   ensemble.sh wait           waits until all running servers work
 #   ensemble.sh leader         prints the number of the leader
@@ -184,6 +186,19 @@ signal_server() {
   kill "-$2" "$(pid_of "$1")"
 }
 
+back_up() {
+  rm -rf -- "${dir:?}/backup"
+  signal_server "$1" STOP
+  cp -a "$dir/$1/data/version-2" "$dir/backup"
+  signal_server "$1" CONT
+}
+
+# replace_data N restore|wipe
+replace_data() {
+  rm -rf -- "${dir:?}/$1/data/version-2"
+  [[ $2 == wipe ]] || cp -a "$dir/backup" "$dir/$1/data/version-2"
+}
+
 wait_all() {
   local server
   for ((server = 1; server <= size; server++)); do
@@ -225,6 +240,7 @@ destroy)
   each end_server all TERM
   # Deletes only what `start` created, because the folder can contain other files.
   for ((server = 1; server <= size; server++)); do rm -rf -- "${dir:?}/$server"; done
+  rm -rf -- "${dir:?}/backup"
   rmdir -- "$dir" 2>/dev/null || true
   ;;
 kill) each end_server "${2:-}" KILL ;;
@@ -232,6 +248,13 @@ pause) each signal_server "${2:-}" STOP ;;
 resume) each signal_server "${2:-}" CONT ;;
 restart)
   each end_server "${2:-}" TERM
+  each start_server "${2:-}"
+  wait_all
+  ;;
+backup) each back_up "${2:-}" ;;
+restore | wipe)
+  each end_server "${2:-}" KILL
+  each replace_data "${2:-}" "$1"
   each start_server "${2:-}"
   wait_all
   ;;

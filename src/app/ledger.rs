@@ -24,7 +24,7 @@ use crate::{
         CurrentRules, Entry, KeyState, Ledger, Operator, Query,
         embedded::{self, Awaited, Durability},
         records::{self, Postgres, RecordStore},
-        zookeeper::{self, RecordsError, ZooKeeper},
+        zookeeper::{self, LossError, RecordsError, ZooKeeper},
     },
     telemetry::{Chain, unknown_keys},
 };
@@ -213,6 +213,17 @@ pub async fn leave_records(config: &Config) -> Result<(), RecordsError> {
 /// Goes on without the answers that the record store has lost.
 pub async fn accept_loss(config: &Config, reason: &str) -> Result<(), RecordsError> {
     zookeeper::accept_loss(&with_records(config)?, reason).await
+}
+
+/// Continues without the keys that the ledger has lost.
+pub(crate) async fn accept_ledger_loss(config: &Config, reason: &str) -> Result<(), LossError> {
+    match &config.ledger.kind {
+        LedgerKind::ZooKeeper(ensemble, records) => {
+            let settings = zookeeper_settings(config, ensemble, records.as_deref());
+            zookeeper::accept_ledger_loss(&settings, reason).await
+        }
+        LedgerKind::Embedded(_) => Err(LossError::OtherKind),
+    }
 }
 
 fn with_records(config: &Config) -> Result<zookeeper::Settings, RecordsError> {

@@ -17,6 +17,7 @@ mod workers;
 
 use std::net::SocketAddr;
 
+pub(crate) use self::ledger::accept_ledger_loss;
 pub use self::{
     directory::key_id,
     doctor::doctor,

@@ -17,6 +17,8 @@ use crate::domain::{BootInstant, Clock, KeyId, Record};
 pub(super) struct ReplayCache {
     records: Cache<KeyId, Arc<Cached>, ByMemory>,
     clock: Clock,
+    /// The generation of the ledger that the records are from.
+    generation: AtomicU64,
 }
 
 struct Cached {
@@ -55,7 +57,20 @@ impl ReplayCache {
         // Only a hint. The cache also remembers half as many keys that it has dropped, and doesn't
         // count them.
         let items = usize::try_from(capacity / (16 * 1024)).unwrap_or(usize::MAX).max(1);
-        Self { records: Cache::with_weighter(items, capacity, ByMemory), clock }
+        Self {
+            records: Cache::with_weighter(items, capacity, ByMemory),
+            clock,
+            generation: AtomicU64::new(0),
+        }
+    }
+
+    /// Drops all records if the ledger has another generation. A lost key can get another response
+    /// there, and all gateways must replay the same one.
+    pub(super) fn follow(&self, generation: u64) {
+        if self.generation.load(Ordering::Acquire) != generation {
+            self.records.clear();
+            self.generation.store(generation, Ordering::Release);
+        }
     }
 
     pub(super) fn get(&self, key: &KeyId) -> Option<Hit> {

@@ -61,6 +61,7 @@ impl Arbiter {
             return Verdict::Refused(call.begin_failed(&error)).into();
         }
         loop {
+            self.0.cache.follow(self.0.ledger.generation());
             if let Some(hit) = self.0.cache.get(&call.key) {
                 let verdict = replay_or_refuse(&call, hit.record(), false);
                 if matches!(verdict, Verdict::Replay { .. }) {
@@ -98,6 +99,7 @@ impl Arbiter {
         call: &Call,
     ) -> Result<Option<(Arc<Record>, Duration)>, Refusal> {
         let (ledger, cache) = (&self.0.ledger, &self.0.cache);
+        cache.follow(self.0.ledger.generation());
         if let Some(record) = cache.get(&key).map(|hit| hit.record()) {
             let remaining = ledger.remaining(&record);
             return Ok(Some((record, remaining)));

@@ -8,6 +8,7 @@ use clap_complete::Shell;
 use super::{
     init::Init,
     keys::{Keys, Name, Report},
+    ledger::Ledger,
 };
 
 /// An HTTP reverse proxy that makes retries safe: each Idempotency-Key runs at most once.
@@ -97,6 +98,12 @@ pub(super) enum Command {
     ///
     /// Exits with 0 on success, 1 if the gateway doesn't answer, 2 if the command line is wrong.
     Report(Report),
+    /// Manage the ledger as a whole.
+    ///
+    /// Exits with 0 on success, 1 if the change is refused, 2 if the configuration or the command line
+    /// has errors.
+    #[command(subcommand)]
+    Ledger(Ledger),
     /// Set up the record store in PostgreSQL, or stop using it.
     ///
     /// Exits with 0 on success, 1 if the change is refused, 2 if the configuration has errors.

@@ -13,6 +13,7 @@ use super::{
     Exit, arguments, doctor,
     init::{self, Init, InitError},
     keys::{self, Keys, Name, Output, Report},
+    ledger::Ledger,
     probe,
 };
 use crate::{
@@ -124,6 +125,15 @@ pub(super) fn print(text: impl Display) -> Exit {
 
 pub(super) fn health(url: &str) -> Exit {
     with_runtime(admin::health_check(url))
+}
+
+pub(super) fn ledger(command: &Ledger) -> Exit {
+    match command {
+        Ledger::AcceptLoss { config, reason } => change(config, async |config| {
+            let text = "the gateways accept keys within seconds; retries of lost keys run again\n";
+            app::accept_ledger_loss(config, reason).await.map(|()| text)
+        }),
+    }
 }
 
 pub(super) fn records(command: &arguments::Records) -> Exit {

@@ -5,6 +5,7 @@ mod commands;
 mod doctor;
 mod init;
 mod keys;
+mod ledger;
 mod manual;
 mod probe;
 
@@ -37,6 +38,7 @@ pub fn main() -> ExitCode {
         Command::Keys(keys) => commands::keys(&keys),
         Command::Probe { name, config } => commands::probe(&name, &config),
         Command::Report(report) => commands::report(&report),
+        Command::Ledger(ledger) => commands::ledger(&ledger),
         Command::Records(records) => commands::records(&records),
         Command::Completions { shell } => commands::print(manual::completions(shell)),
         Command::Man => commands::print(manual::page()),

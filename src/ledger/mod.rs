@@ -88,6 +88,11 @@ pub trait Ledger: fmt::Debug + Send + Sync + 'static {
         Duration::ZERO
     }
 
+    /// Changes when an operator accepts that the ledger has lost records. Cached ones are then void.
+    fn generation(&self) -> u64 {
+        0
+    }
+
     /// The size of all stored answers in bytes, if the ledger keeps count of it.
     fn stored_bytes(&self) -> Option<u64> {
         None

@@ -33,7 +33,7 @@ pub(super) const MILLISECONDS: [f64; 14] =
     [0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 25.0, 50.0, 100.0, 200.0, 500.0, 1000.0, 2500.0, 5000.0];
 
 /// Every metric except those of the process, which [`process`](super::process) writes.
-pub(super) const ALL: [Description; 44] = [
+pub(super) const ALL: [Description; 46] = [
     counter(names::REQUESTS, "Requests, by how they ended."),
     counter(
         names::REQUESTS_UNPROTECTED,
@@ -52,6 +52,12 @@ pub(super) const ALL: [Description; 44] = [
     counter(names::UPSTREAM_CONNECTIONS, "Connections to an upstream, by what happened to them."),
     gauge(names::KEYS_IN_FLIGHT, Unit::Count, "Keys that this process is executing."),
     gauge(names::WAITERS, Unit::Count, "Requests that wait for a key that another request holds."),
+    gauge(names::LEDGER_CREATED, Unit::Seconds, "When the ledger was created."),
+    gauge(
+        names::LEDGER_STOPPED,
+        Unit::Count,
+        "1 while the ledger is stopped after a loss of data.",
+    ),
     gauge(names::KEYS_STORED, Unit::Count, "Records in the ledger."),
     counter(names::PROBES, "Questions to upstreams about unknown outcomes, by result."),
     gauge(names::STORED_BYTES, Unit::Bytes, "Bytes of the records in the ledger."),

@@ -93,6 +93,7 @@ pub fn ensemble(serving: u32, all: u32) {
 /// Starts counters at zero. Otherwise a series would begin with its first event, and no rate or
 /// alert would see that event.
 pub fn register(root: &str) {
+    super::ledger_stopped(false);
     counter!(names::ZK_WATCH_NOTIFICATIONS, "prefix" => root.to_owned()).absolute(0);
     for loss in [SessionLoss::Expired, SessionLoss::Lease, SessionLoss::Auth] {
         counter!(names::ZK_SESSION_EXPIRED, "reason" => loss.label()).absolute(0);

@@ -15,6 +15,7 @@ mod health;
 mod key_events;
 mod lock_event;
 pub mod log;
+mod loss;
 mod metrics;
 pub mod names;
 mod outcome;
@@ -31,7 +32,6 @@ pub mod trace;
 mod unknown;
 mod upstream;
 
-pub(crate) use self::bypass::IgnoredKeys;
 pub use self::{
     access::{Access, KeyedAccess},
     audit::{Action, Decision},
@@ -53,4 +53,8 @@ pub use self::{
     samples::{INTERVAL as SAMPLE_INTERVAL, Latency, RecentCalls, Sample},
     unknown::unknown_keys,
     upstream::{ConnectionEvent, UpstreamMetrics},
+};
+pub(crate) use self::{
+    bypass::IgnoredKeys,
+    loss::{ledger_created, ledger_stopped},
 };

@@ -70,6 +70,7 @@ fn rendered() -> String {
         certificates_reloaded(ReloadResult::Applied);
         certificate_expires("listen.tls.certificate", Some(Timestamp::from_millis(1)));
         ensemble::register("/dedup");
+        ledger_created(Timestamp::from_millis(1));
         drop(ensemble::LiveLock::new("charges"));
         ensemble::SessionMetrics::new(0).state(ensemble::SessionState::Connected);
         ensemble::OperationMetrics::new()
@@ -115,7 +116,6 @@ fn every_name_is_documented() {
     let source = include_str!("names.rs");
     let names = source.lines().filter_map(|line| line.strip_suffix("\";")?.split_once(" = \""));
     let names: BTreeSet<_> = names.map(|(_, name)| name.to_owned()).collect();
-
     assert_eq!(names, documented().into_keys().collect());
 }
 

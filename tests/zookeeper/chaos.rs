@@ -120,8 +120,15 @@ async fn whatever_fails_no_key_runs_twice_and_no_answer_changes() {
         workers.spawn(work(Arc::clone(&shared)));
     }
 
-    for _ in 0..FAULTS {
-        let (kind, target) = (dice.roll(6), dice.roll(GATEWAYS));
+    for fault in 0..FAULTS {
+        // Every run begins with an election and a follower that falls behind.
+        let (kind, target) = if fault < 2
+            && let Which::Number(leader) = deployment.ensemble.leader().await
+        {
+            [(4, leader - 1), (5, leader % GATEWAYS)][fault]
+        } else {
+            (dice.roll(6), dice.roll(GATEWAYS))
+        };
         println!("fault {kind} of {target} after {} keys", *shared.settled.borrow());
         match kind {
             0 => links[target].cut(),
@@ -146,6 +153,10 @@ async fn whatever_fails_no_key_runs_twice_and_no_answer_changes() {
             _ => {}
         }
     }
+    // Elections and lagging followers lose nothing. A stop would have changed this node.
+    let history = format!("{}/history", deployment.root);
+    let history = KazooClient::of(&deployment.ensemble).get(&history).await.unwrap();
+    assert!(history.data.is_empty(), "a gateway has stopped the ledger");
     shared.is_over.store(true, Ordering::Relaxed);
     let known = soon("the last word on every key", workers.join_all()).await;
     let known: HashMap<String, Fate> = known.into_iter().flatten().collect();

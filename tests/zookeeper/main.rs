@@ -18,6 +18,7 @@ mod doctor;
 mod duplicates;
 mod groups;
 mod limits;
+mod loss;
 mod lost_replies;
 mod observed;
 mod outage;

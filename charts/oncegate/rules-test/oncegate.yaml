@@ -133,6 +133,28 @@ tests:
       - { expr: *firing, eval_time: 4m, exp_samples: [{ labels: '{alertname="OncegateRecordsLost"}', value: 1 }] }
       - { expr: *firing, eval_time: 9m, exp_samples: [] }
 
+  - name: ZooKeeper loses data, and an operator accepts the loss
+    interval: 10s
+    input_series:
+      - { series: 'oncegate_build_info{job="gw"}', values: "1x60" }
+      - { series: 'oncegate_ledger_stopped{job="gw"}', values: "0x11 1x11 0x30" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m, exp_samples: [] }
+      - { expr: *firing, eval_time: 3m, exp_samples: [{ labels: '{alertname="OncegateLedgerLostData"}', value: 1 }] }
+      - { expr: *firing, eval_time: 5m, exp_samples: [] }
+
+  - name: a new gateway finds the same ledger, and after an outage the next one finds another
+    interval: 1m
+    input_series:
+      - { series: 'oncegate_build_info{job="gw"}', values: "1x140" }
+      - { series: 'oncegate_ledger_created_timestamp_seconds{job="gw", instance="a"}', values: "100x35 stale" }
+      - { series: 'oncegate_ledger_created_timestamp_seconds{job="gw", instance="b"}', values: "_x35 100x10 stale" }
+      - { series: 'oncegate_ledger_created_timestamp_seconds{job="gw", instance="c"}', values: "_x100 200x40" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 40m, exp_samples: [] }
+      - { expr: *firing, eval_time: 102m, exp_samples: [{ labels: '{alertname="OncegateLedgerReplaced"}', value: 1 }] }
+      - { expr: *firing, eval_time: 135m, exp_samples: [] }
+
   - name: answers can't leave ZooKeeper
     interval: 10s
     input_series:

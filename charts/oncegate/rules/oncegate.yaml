@@ -184,6 +184,33 @@ groups:
             in the log. 3. With ZooKeeper, check whether `ledger.zookeeper.auth` has changed.
           runbook_url: docs/runbook.md#oncegaterecordsunreadable
 
+      - alert: OncegateLedgerLostData
+        expr: max by (namespace, job) (oncegate_ledger_stopped) > 0
+        labels: { severity: page }
+        annotations:
+          summary: '{{ $labels.job }} has stopped, because ZooKeeper has lost data'
+          description: >-
+            ZooKeeper lacks writes that it had acknowledged, usually after a restore. Protected
+            requests get 503, because any of them could be the retry of a lost payment.
+          steps: >-
+            1. Start the servers with their newest data, if it exists. 2. Only if the data is gone
+            for good: `oncegate ledger accept-loss`. Retries of lost payments then run again.
+          runbook_url: docs/runbook.md#oncegateledgerlostdata
+
+      - alert: OncegateLedgerReplaced
+        expr: >-
+          max by (namespace, job) (oncegate_ledger_created_timestamp_seconds)
+          != max by (namespace, job) (last_over_time(oncegate_ledger_created_timestamp_seconds[1d] offset 30m))
+        labels: { severity: page }
+        annotations:
+          summary: '{{ $labels.job }} uses another ledger than before'
+          description: >-
+            The ledger does not have the earlier keys, so their retries run again.
+          steps: >-
+            1. If you did not intend this, stop the gateways. 2. Check `ledger` in the configuration,
+            and the volumes of the ledger. 3. Look for duplicate payments in the API.
+          runbook_url: docs/runbook.md#oncegateledgerreplaced
+
       - alert: OncegateRecordsLost
         expr: sum by (namespace, job) (increase(oncegate_records_looks_total{result="behind"}[2m])) > 0
         for: 1m

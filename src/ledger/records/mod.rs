@@ -31,6 +31,11 @@ pub trait RecordStore: fmt::Debug + Send + Sync + 'static {
     /// deployment uses it.
     fn claim(&self, deployment: Uuid) -> BoxFuture<'_, Result<Uuid, StoreError>>;
 
+    /// The deployment that has claimed the store, if that is known.
+    fn owner(&self) -> BoxFuture<'_, Result<Option<Binding>, StoreError>> {
+        Box::pin(std::future::ready(Ok(None)))
+    }
+
     /// From now on, uses no other store than this one.
     fn expect(&self, binding: Binding);
 

@@ -12,6 +12,7 @@ mod contention;
 mod core;
 mod examine;
 mod hints;
+mod loss;
 mod operator;
 mod paths;
 mod pause;
@@ -28,6 +29,7 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::timeout;
 
+pub(crate) use self::loss::{LossError, accept_ledger_loss};
 pub use self::{
     agreement::{RebindError, identity, rebind},
     examine::examine,
@@ -147,6 +149,10 @@ impl Ledger for ZooKeeper {
 
     fn remaining(&self, record: &Record) -> Duration {
         record.expires_at.since(self.core.time().now())
+    }
+
+    fn generation(&self) -> u64 {
+        self.core.sessions.history.generation()
     }
 
     fn change_rules(&self, rules: Arc<dyn KeyRules>) -> BoxFuture<'_, Result<(), BoxError>> {

@@ -70,6 +70,15 @@ impl Layout {
         format!("{}/moved", self.root)
     }
 
+    /// Shows whether the ledger has lost data. The parent of all witnesses.
+    pub(super) fn history(&self) -> String {
+        format!("{}/history", self.root)
+    }
+
+    pub(super) fn witness(&self, name: impl fmt::Display) -> String {
+        format!("{}/history/{name}", self.root)
+    }
+
     pub(super) fn heartbeat(&self, gateway: &str, session: i64) -> String {
         format!("{}/gateways/{gateway}-{session:x}", self.root)
     }

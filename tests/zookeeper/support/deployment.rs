@@ -155,7 +155,9 @@ impl Deployment {
         let mut nodes = peer.tree(&self.root).await;
         nodes.retain(|path, _| {
             let below = &path[self.root.len() + 1..];
-            below.contains('/') && !below.starts_with("gateways/") && !below.starts_with("unknown/")
+            below
+                .split_once('/')
+                .is_some_and(|(parent, _)| !["gateways", "history", "unknown"].contains(&parent))
         });
         nodes
     }

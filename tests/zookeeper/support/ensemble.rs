@@ -235,6 +235,21 @@ impl Ensemble {
         self.restart(Which::Number(number)).await;
     }
 
+    /// Copies the leader's data.
+    pub(crate) async fn backup(&self) {
+        self.control("backup", self.leader().await).await;
+    }
+
+    /// Restarts all servers with the data of the backup.
+    pub(crate) async fn restore(&self) {
+        self.control("restore", Which::All).await;
+    }
+
+    /// Restarts all servers without data.
+    pub(crate) async fn wipe(&self) {
+        self.control("wipe", Which::All).await;
+    }
+
     /// Waits until it serves.
     pub(crate) async fn restart(&self, which: Which) {
         self.control("restart", which).await;

@@ -20,7 +20,7 @@ pub(crate) enum Kind {
     Moved,
     /// Creates a lock node in the queue.
     Contend,
-    /// Another single write, for example a heartbeat.
+    /// A heartbeat, or another single write.
     Write,
     /// A read of a key's node, or of one below it.
     Read,
@@ -107,6 +107,7 @@ fn kind_of_transaction(parts: &[i32]) -> Kind {
         [code::DELETE, code::SET_DATA, ..] => Kind::Commit,
         [code::DELETE, code::DELETE, ..] => Kind::Release,
         [code::SET_DATA, code::DELETE, ..] => Kind::Depart,
+        [code::SET_DATA, code::CHECK, code::SET_DATA] => Kind::Write,
         _ => Kind::Other,
     }
 }

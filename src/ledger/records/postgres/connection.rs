@@ -190,8 +190,8 @@ async fn open(
         && theirs != ours
     {
         return Err(StoreError::Unusable(format!(
-            "the store at {host} belongs to another ledger.zookeeper.root; create a database for \
-             each"
+            "the store at {host} belongs to another ledger.zookeeper.root; if ZooKeeper has lost \
+             that root, run `oncegate ledger accept-loss`; otherwise create a database for each"
         )));
     }
     let look = [Type::BYTEA, Type::TIMESTAMPTZ, Type::UUID];

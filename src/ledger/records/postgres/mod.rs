@@ -4,6 +4,7 @@ mod body;
 mod connection;
 mod error;
 mod examine;
+mod owner;
 mod schema;
 mod server;
 #[cfg(test)]
@@ -231,6 +232,10 @@ impl RecordStore for Postgres {
             }
             self.write(Operation::Claim, async |connection| Ok(connection.store)).await
         })
+    }
+
+    fn owner(&self) -> BoxFuture<'_, Result<Option<Binding>, StoreError>> {
+        Box::pin(self.write(Operation::Claim, async |it| owner::read(&it.client).await))
     }
 
     fn expect(&self, Binding { deployment, store }: Binding) {

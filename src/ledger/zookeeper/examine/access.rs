@@ -73,6 +73,14 @@ impl Examination<'_> {
             format!("does not exist yet; the first gateway can create it below {nearest}")
         };
         self.push(Severity::Ok, subject, detail);
+        let (parent, _) = self.layout.root().rsplit_once('/').unwrap_or_default();
+        if parent.len() > base.len() && !self.settings.ensemble.auth.is_empty() {
+            let detail = format!(
+                "{parent} does not exist, and the first gateway would close it to other users; if \
+                 they need it, create it first"
+            );
+            self.push(Severity::Warn, "parent", detail);
+        }
         self.agreement(&probe).await?;
         let deleted = client.delete(&probe).await;
         drop(self.answered("root", deleted)?);

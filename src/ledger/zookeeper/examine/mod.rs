@@ -6,6 +6,7 @@
 
 mod access;
 mod certificates;
+mod history;
 mod pace;
 mod records;
 pub(super) mod server_status;
@@ -109,6 +110,7 @@ impl Examination<'_> {
         self.ticks(terms).await;
         self.credentials(&client).await?;
         if let Some(home) = self.root(&client).await? {
+            self.findings.extend(history::loss(&client, &self.layout).await);
             self.pace(&client, &home).await?;
         }
         self.packets().await;

@@ -7,7 +7,7 @@ use zookeeper_client::CreateMode;
 
 use super::moved::{self, Moved, MovedError, MovedNode};
 use crate::{
-    domain::KeyId,
+    domain::{KeyId, Timestamp},
     ledger::{
         records::{Range, RecordStore, StoreError},
         zookeeper::{
@@ -59,14 +59,7 @@ pub async fn leave_store(settings: &Settings) -> Result<(), RecordsError> {
     let desk = Desk::open(settings).await?;
     loop {
         let node = desk.read().await?;
-        let all = Range {
-            from: KeyId::from_bytes([0; 32]),
-            to: KeyId::from_bytes([0xff; 32]),
-            now: desk.time.last_expiry(),
-            limit: 1,
-            mark: node.moved.mark,
-        };
-        if !desk.store.list(all).await?.is_empty() {
+        if has_records(&*desk.store, desk.time.last_expiry(), node.moved.mark).await? {
             return Err(RecordsError::InUse);
         }
         let left = Moved { deployment: node.moved.deployment, ..Moved::default() };
@@ -96,6 +89,56 @@ pub async fn accept_loss(settings: &Settings, reason: &str) -> Result<(), Record
     }
 }
 
+/// Binds a ledger that has lost data to the store with its records. The store keeps its ids, so the
+/// connections of running gateways stay valid.
+pub(crate) async fn adopt(
+    client: &Client,
+    layout: &Layout,
+    store: &dyn RecordStore,
+) -> Result<(), RecordsError> {
+    // Without an owner, the store has no records, and the first gateway claims it.
+    let Some(owner) = store.owner().await? else { return Ok(()) };
+    let node = match MovedNode::read(client, layout).await {
+        Err(MovedError::Missing) => None,
+        read => Some(read.map_err(unread)?),
+    };
+    let old = node.as_ref().map(|node| node.moved.clone()).unwrap_or_default();
+    if old.store.is_some_and(|id| id != owner.store) {
+        let reason = "its records are in another store; correct ledger.records.postgres";
+        return Err(RecordsError::Refused(reason.to_owned()));
+    }
+    store.expect(owner);
+    // The mark in a backup does not cover the records that left ZooKeeper later.
+    let mark = Uuid::new_v4();
+    store.copy(&[], mark).await?;
+    let moved = Moved {
+        deployment: Some(owner.deployment),
+        store: Some(owner.store),
+        mark: Some(mark),
+        moving: old.moving || has_records(store, Timestamp::from_millis(0), Some(mark)).await?,
+        ..old
+    };
+    let written = if let Some(node) = node {
+        moved::write(client, layout, &node, &moved).await
+    } else {
+        client
+            .create(&layout.moved(), &moved::encode(&moved), CreateMode::Persistent)
+            .await
+            .map(drop)
+    };
+    written.map_err(refused)
+}
+
+/// Whether the store has a record that expires after `now`.
+async fn has_records(
+    store: &dyn RecordStore,
+    now: Timestamp,
+    mark: Option<Uuid>,
+) -> Result<bool, StoreError> {
+    let (from, to) = (KeyId::from_bytes([0; 32]), KeyId::from_bytes([0xff; 32]));
+    Ok(!store.list(Range { from, to, now, limit: 1, mark }).await?.is_empty())
+}
+
 // === impl Desk ===
 
 impl Desk {
@@ -113,12 +156,7 @@ impl Desk {
     }
 
     async fn read(&self) -> Result<MovedNode, RecordsError> {
-        MovedNode::read(&self.client, &self.layout).await.map_err(|error| match error {
-            MovedError::Request(error) => refused(error),
-            MovedError::Missing | MovedError::Unreadable(_) => {
-                RecordsError::Refused(error.to_string())
-            }
-        })
+        MovedNode::read(&self.client, &self.layout).await.map_err(unread)
     }
 
     /// Returns whether `node` had not changed.
@@ -134,6 +172,13 @@ impl Desk {
 impl Drop for Desk {
     fn drop(&mut self) {
         self.client.close();
+    }
+}
+
+fn unread(error: MovedError) -> RecordsError {
+    match error {
+        MovedError::Request(error) => refused(error),
+        MovedError::Missing | MovedError::Unreadable(_) => RecordsError::Refused(error.to_string()),
     }
 }
 

@@ -11,7 +11,13 @@ pub(super) mod list;
 pub(super) mod moved;
 pub(super) mod mover;
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
 
 use bytes::Bytes;
 use tokio::{
@@ -50,6 +56,8 @@ pub(crate) struct Records {
     time: Arc<ServerTime>,
     /// The newest content of `moved` that this gateway has seen.
     known: watch::Sender<Option<MovedNode>>,
+    /// The generation of the ledger that `known` is from.
+    generation: AtomicU64,
 }
 
 /// What the store has for a key that ZooKeeper doesn't know.
@@ -81,7 +89,14 @@ impl Records {
         time: Arc<ServerTime>,
     ) -> Arc<Self> {
         telemetry::records::register();
-        Arc::new(Self { store, pace, layout, time, known: watch::Sender::new(None) })
+        Arc::new(Self {
+            store,
+            pace,
+            layout,
+            time,
+            known: watch::Sender::new(None),
+            generation: AtomicU64::new(0),
+        })
     }
 
     /// Whether all gateways use the store. There may be others before the first record has left.
@@ -89,8 +104,17 @@ impl Records {
         self.known.borrow().as_ref().is_some_and(|node| node.moved.moving)
     }
 
+    /// Forgets `moved` after a loss of data, because its version and its transaction id went back.
+    fn forget_lost(&self, session: &Session) {
+        if self.generation.load(Ordering::Acquire) < session.generation() {
+            self.known.send_replace(None);
+            self.generation.fetch_max(session.generation(), Ordering::Release);
+        }
+    }
+
     /// Reads `moved`. It shows everything that this session has seen before.
     pub(super) async fn refresh(&self, session: &Session) -> Result<MovedNode, LedgerError> {
+        self.forget_lost(session);
         let node = MovedNode::read(&session.client, &self.layout).await.map_err(unavailable)?;
         if !self.is_known(&node) {
             let reason = "somebody deleted the node `moved` below ledger.zookeeper.root".to_owned();
@@ -124,6 +148,7 @@ impl Records {
         key: KeyId,
         until: Instant,
     ) -> Result<Found, LedgerError> {
+        self.forget_lost(session);
         let known = self.known.borrow().clone();
         let node = match known {
             Some(node) => node,
@@ -220,6 +245,7 @@ impl Records {
                 sleep(MIN_PAUSE).await;
                 continue;
             };
+            self.forget_lost(&session);
             let Ok(read) = session.client.get_and_watch(&self.layout.moved()).await else {
                 sleep(MIN_PAUSE).await;
                 continue;

@@ -111,7 +111,7 @@ pub(super) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
 
 async fn run(core: &Core) {
     let Some(records) = &core.records else { return };
-    let mut mover = None;
+    let (mut mover, mut generation) = (None, 0);
     loop {
         sleep(records.pace.interval).await;
         let Some(session) = elected(core).await else {
@@ -121,6 +121,10 @@ async fn run(core: &Core) {
             }
             continue;
         };
+        if generation != session.generation() {
+            // ZooKeeper has lost data, so a key that was copied can have another record now.
+            (mover, generation) = (None, session.generation());
+        }
         let mover = mover.get_or_insert_with(Mover::default);
         if let Err(error) = mover.round(core, records, &session).await {
             tracing::warn!(fault = %error, "completed records stay in ZooKeeper for now");

@@ -21,9 +21,10 @@ use zookeeper_client::{
 
 pub(crate) use super::op::Op;
 use super::{
-    group::{Servers, Transactions},
+    group::{Servers, Transactions, Transactor},
     op,
     request_error::{Closed, Overdue, RequestError, ServerError},
+    witness::Fence,
 };
 pub(crate) use crate::telemetry::ensemble::Operation;
 use crate::telemetry::ensemble::OperationMetrics;
@@ -36,6 +37,7 @@ pub(crate) struct Client {
     /// For all requests but transactions and heartbeats.
     permits: Arc<Semaphore>,
     transactions: Transactions,
+    order: Arc<tokio::sync::Mutex<()>>,
     acls: Acls<'static>,
     closed: CancellationToken,
     metrics: OperationMetrics,
@@ -79,6 +81,7 @@ impl Client {
             library: Mutex::new(Some(library)),
             permits: Arc::new(Semaphore::new(MAX_IN_FLIGHT - Transactions::MAX_IN_FLIGHT)),
             transactions: Transactions::new(),
+            order: Arc::default(),
             acls,
             closed: CancellationToken::new(),
             metrics,
@@ -250,39 +253,50 @@ impl Client {
 
     /// Sends a heartbeat: a write to the quorum that does not count as one in flight. Waits for its
     /// reply as long as the session lasts.
-    pub(super) async fn beat(&self, path: &str, data: &[u8]) -> Result<Stat, RequestError> {
+    pub(super) async fn beat(
+        &self,
+        path: &str,
+        data: &[u8],
+        fence: &Arc<Fence>,
+    ) -> Result<Stat, RequestError> {
         let started = Instant::now();
-        let reply = {
-            let client = self.lock();
-            client.as_ref().ok_or(RequestError::NotSent(CLOSED))?.set_data(path, data, None)
+        let op =
+            Op::SetData { path: path.to_owned(), data: data.to_vec(), version: op::ANY_VERSION };
+        let results = self.servers(fence)?.apply(vec![Arc::from([op])]).await?;
+        let Some(&MultiWriteResult::SetData { stat }) = results.first() else {
+            return Err(Error::UnexpectedError("a heartbeat has no result".to_owned()).into());
         };
-        let reply = self.closed.run_until_cancelled(reply).await;
-        let stat = reply.ok_or(RequestError::InDoubt(Arc::new(Closed)))??;
         self.metrics.answered(Operation::Heartbeat, started.elapsed());
         Ok(stat)
     }
 
-    /// Applies all of `ops` or none. If they still wait when the session is `lost`, they are not sent.
+    /// Applies all of `ops` or none. If they still wait when the session is lost, they are not sent.
     pub(super) async fn transact(
         &self,
         operation: Operation,
         ops: Vec<Op>,
-        lost: &CancellationToken,
+        fence: &Arc<Fence>,
     ) -> Result<Vec<MultiWriteResult>, RequestError> {
         if op::size(&ops) > MAX_BYTES {
             return Err(RequestError::NotSent("the request is too large for a packet"));
         }
-        let servers = Servers {
-            library: self.lock().clone().ok_or(RequestError::NotSent(CLOSED))?,
-            acls: self.acls,
-            closed: self.closed.clone(),
-        };
+        let servers = self.servers(fence)?;
         let started = Instant::now();
-        let reply = self.transactions.apply(operation, ops, servers, lost).await;
+        let reply = self.transactions.apply(operation, ops, servers, &fence.lost).await;
         if !matches!(reply, Err(RequestError::NotSent(_))) {
             self.metrics.answered(operation, started.elapsed());
         }
         reply
+    }
+
+    fn servers(&self, fence: &Arc<Fence>) -> Result<Servers, RequestError> {
+        Ok(Servers {
+            library: self.lock().clone().ok_or(RequestError::NotSent(CLOSED))?,
+            acls: self.acls,
+            closed: self.closed.clone(),
+            fence: Arc::clone(fence),
+            order: Arc::clone(&self.order),
+        })
     }
 
     async fn call<T, F>(

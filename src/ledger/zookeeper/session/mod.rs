@@ -6,6 +6,7 @@ pub(super) mod connect;
 pub(super) mod error;
 mod group;
 mod heartbeats;
+pub(super) mod history;
 pub(super) mod lease;
 mod op;
 pub(super) mod packets;
@@ -16,6 +17,7 @@ pub(super) mod request_error;
 mod tests;
 pub(super) mod time;
 mod timeouts;
+mod witness;
 
 use std::{
     collections::HashMap,
@@ -37,6 +39,7 @@ use self::{
     lease::{Beats, Terms},
     request_error::RequestError,
     time::ServerTime,
+    witness::Fence,
 };
 use crate::{
     domain::{AttemptId, BootInstant, Clock},
@@ -57,6 +60,7 @@ pub(crate) struct Session {
     /// Cancelled when the lease or the session ends. From then on its locks may be another's.
     pub(crate) lost: CancellationToken,
     pub(crate) terms: Terms,
+    fence: Arc<Fence>,
     clock: Clock,
     time: Arc<ServerTime>,
     beats: Mutex<Beats>,
@@ -82,6 +86,7 @@ pub(super) struct Opened {
     pub(super) heartbeat: Vec<u8>,
     pub(super) candidate: Option<String>,
     pub(super) terms: Terms,
+    fence: Fence,
     /// Before the servers were asked for the session.
     pub(super) requested_at: BootInstant,
     pub(super) clock: Clock,
@@ -132,6 +137,7 @@ impl Session {
             heartbeat,
             candidate,
             terms,
+            fence,
             requested_at,
             clock,
             time,
@@ -143,7 +149,8 @@ impl Session {
             heartbeat_path,
             heartbeat,
             candidate,
-            lost: CancellationToken::new(),
+            lost: fence.lost.clone(),
+            fence: Arc::new(fence),
             terms,
             clock,
             time,
@@ -174,6 +181,11 @@ impl Session {
         lock(&self.beats).limit_timeout(timeout)
     }
 
+    /// The generation of the ledger in which it was opened.
+    pub(crate) fn generation(&self) -> u64 {
+        self.fence.witness.generation
+    }
+
     pub(crate) fn is_connected(&self) -> bool {
         self.client.state() == SessionState::SyncConnected
     }
@@ -182,7 +194,7 @@ impl Session {
     pub(super) async fn beat(&self) -> Result<(), RequestError> {
         let number = self.sent.fetch_add(1, Ordering::SeqCst) + 1;
         let sent = self.clock.boot();
-        let stat = self.client.beat(&self.heartbeat_path, &self.heartbeat).await?;
+        let stat = self.client.beat(&self.heartbeat_path, &self.heartbeat, &self.fence).await?;
         self.record_write(sent);
         self.time.observe(stat.mtime);
         self.acknowledged.send_if_modified(|newest| {
@@ -200,7 +212,7 @@ impl Session {
         ops: Vec<Op>,
     ) -> Result<Vec<MultiWriteResult>, RequestError> {
         let sent = self.clock.boot();
-        let results = self.client.transact(operation, ops, &self.lost).await?;
+        let results = self.client.transact(operation, ops, &self.fence).await?;
         self.record_write(sent);
         Ok(results)
     }

@@ -36,6 +36,9 @@ pub(crate) enum Op {
     },
 }
 
+/// Matches every version.
+pub(super) const ANY_VERSION: i32 = -1;
+
 /// The size of their part of the packet, rounded up.
 pub(super) fn size(ops: &[Op]) -> usize {
     ops.iter().map(Op::size).sum()
@@ -78,10 +81,8 @@ impl Op {
     }
 
     pub(super) fn add_to(&self, writer: &mut MultiWriter<'_>, acls: Acls<'_>) -> Result<(), Error> {
-        /// Matches every version.
-        const ANY: i32 = -1;
         match self {
-            Self::Check { path } => writer.add_check_version(path, ANY),
+            Self::Check { path } => writer.add_check_version(path, ANY_VERSION),
             Self::CheckVersion { path, version } => writer.add_check_version(path, *version),
             Self::CreateContainer { path } => {
                 writer.add_create(path, b"", &CreateMode::Container.with_acls(acls))

@@ -16,6 +16,7 @@ use super::{
     error::OpenError,
     group::MAX_STEPS,
     heartbeats::{beat, lapsed},
+    history::History,
     lease::Terms,
     packets::PacketLimit,
     prepare::prepare,
@@ -46,6 +47,7 @@ pub(crate) struct SessionPool {
     /// Why the last attempt to open a session failed.
     trouble: watch::Sender<Option<Arc<OpenError>>>,
     pub(crate) time: Arc<ServerTime>,
+    pub(crate) history: History,
     pub(super) shortest_timeout: ShortestTimeout,
     pub(super) packets: PacketLimit,
     closing: CancellationToken,
@@ -71,6 +73,7 @@ impl SessionPool {
         let slots =
             (0..settings.ensemble.sessions.max(1)).map(|_| watch::Sender::new(None)).collect();
         Arc::new(Self {
+            history: History::new(layout.clone()),
             settings,
             layout,
             tls,
@@ -252,6 +255,7 @@ impl SessionPool {
         }
         let client = Client::new(library, settings.ensemble.acls(), self.metrics.clone());
         prepare(&client, &self.layout).await?;
+        let fence = self.history.admit(&client, settings).await?;
         let rules = settings.key_rules.get();
         if let Some(rules) = &rules {
             // A gateway with conflicting rules must not decide which record store the ledger uses.
@@ -288,6 +292,7 @@ impl SessionPool {
         } else {
             None
         };
+        self.history.enroll(&client, &fence.witness, &self.time).await?;
         Ok(Arc::new(Session::new(Opened {
             id,
             slot,
@@ -296,6 +301,7 @@ impl SessionPool {
             heartbeat,
             candidate,
             terms,
+            fence,
             requested_at,
             clock: settings.clock.clone(),
             time: Arc::clone(&self.time),
@@ -309,6 +315,7 @@ impl SessionPool {
         let loss = tokio::select! {
             loss = self.ended(session, &metrics) => Some(loss),
             () = beat(session) => Some(SessionLoss::Expired),
+            () = session.lost.cancelled() => Some(SessionLoss::Expired),
             () = lapsed(session, &metrics) => Some(SessionLoss::Lease),
             () = self.closing.cancelled() => None,
         };

@@ -8,10 +8,14 @@ use super::{
     client::Client,
     error::OpenError,
     request_error::{RequestError, ServerError},
+    time::stamp,
 };
-use crate::ledger::zookeeper::paths::{self, Layout};
+use crate::{
+    ledger::zookeeper::paths::{self, Layout},
+    telemetry,
+};
 
-/// Creates the root, its shards, `gateways` and `unknown`. One read if they exist.
+/// Creates the root, its shards, `gateways` and `unknown`. Only reads if they exist.
 pub(crate) async fn prepare(client: &Client, layout: &Layout) -> Result<(), OpenError> {
     let children = client.children(layout.root()).await;
     let existing: HashSet<String> = match children {
@@ -36,14 +40,33 @@ pub(crate) async fn prepare(client: &Client, layout: &Layout) -> Result<(), Open
             creation.map_err(|error| OpenError::root(layout, &error))?;
         }
     }
+    let root = client.exists(layout.root()).await;
+    if let Some(root) = root.map_err(|error| OpenError::root(layout, &error))? {
+        telemetry::ledger_created(stamp(root.ctime));
+    }
     Ok(())
 }
 
+/// Creates the root and its missing parents. Goes up only as far as needed, because the servers check
+/// the right to create a node before they check whether it exists.
 async fn root(client: &Client, layout: &Layout) -> Result<(), OpenError> {
     let root = layout.root();
-    let ends = root.char_indices().skip(1).filter(|(_, c)| *c == '/').map(|(at, _)| at);
-    for end in ends.chain([root.len()]) {
-        create(client, &root[..end]).await.map_err(|error| OpenError::root(layout, &error))?;
+    let mut missing = vec![root];
+    while let Some(path) = missing.pop() {
+        match client.create(path, b"", CreateMode::Persistent).await {
+            Ok(_) if path == root => tracing::warn!(root, "new ledger created, it has no keys"),
+            Ok(_) => tracing::warn!(
+                path,
+                "parent of the root created; with ledger.zookeeper.auth, it is closed to other users"
+            ),
+            Err(error) if error.is_refused_with(&ServerError::NodeExists) => {}
+            Err(error) => match path.rfind('/') {
+                Some(end @ 1..) if error.is_refused_with(&ServerError::NoNode) => {
+                    missing.extend([path, &path[..end]]);
+                }
+                _ => return Err(OpenError::root(layout, &error)),
+            },
+        }
     }
     Ok(())
 }

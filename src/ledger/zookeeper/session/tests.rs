@@ -3,8 +3,13 @@
 use std::time::Duration;
 
 use proptest::prelude::*;
+use zookeeper_client::{MultiWriteResult, Stat};
 
-use super::lease::{Beats, Terms};
+use super::{
+    lease::{Beats, Terms},
+    op::Op,
+    witness::{Fence, Witness},
+};
 use crate::domain::{BootInstant, Clock, Timestamp};
 
 const TERMS: Terms = Terms { timeout: Duration::from_secs(12), tick: Duration::from_secs(2) };
@@ -78,6 +83,38 @@ fn in_normal_operation_most_of_the_lease_is_left() {
     assert!(left(&beats, last) >= Duration::from_millis(8_400), "{:?}", left(&beats, last));
     let latency = Duration::from_millis(6);
     assert!(left(&beats, now) + latency >= TERMS.shortest_lease());
+}
+
+#[test]
+fn a_session_ends_if_its_witness_went_back_whatever_the_transaction_id() {
+    const NEXT_EPOCH: i64 = 2 << 32;
+    let stat = |version, mzxid| Stat {
+        czxid: 1,
+        mzxid,
+        ctime: 0,
+        mtime: 0,
+        version,
+        cversion: 0,
+        aversion: 0,
+        ephemeral_owner: 0,
+        data_length: 0,
+        num_children: 0,
+        pzxid: 1,
+    };
+    for (before, after, is_lost) in [
+        (7, 8, false),
+        (7, 20, false),
+        (i32::MAX, i32::MIN, false),
+        (7, 7, true),
+        (i32::MIN, i32::MAX, true),
+    ] {
+        let witness = Witness::new("/witness".to_owned(), 0);
+        witness.record(&stat(before, 100));
+        let fence = Fence::new(witness.into(), Op::Check { path: "/".to_owned() });
+        let written = MultiWriteResult::SetData { stat: stat(after, NEXT_EPOCH) };
+        let reply = fence.verify(fence.witness.newest(), 0, Ok(vec![written]));
+        assert_eq!([reply.is_err(), fence.lost.is_cancelled()], [is_lost; 2], "{before}, {after}");
+    }
 }
 
 proptest! {

@@ -140,6 +140,6 @@ impl State {
     }
 }
 
-fn stamp(mtime: i64) -> Timestamp {
+pub(super) fn stamp(mtime: i64) -> Timestamp {
     Timestamp::from_millis(u64::try_from(mtime).unwrap_or_default())
 }

@@ -6,6 +6,7 @@ mod blocked;
 mod contract;
 mod faults;
 mod harness;
+mod history;
 mod moved;
 mod queue;
 mod records;

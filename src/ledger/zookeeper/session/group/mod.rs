@@ -25,8 +25,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use zookeeper_client::MultiWriteResult;
 
-pub(super) use self::transactor::Servers;
-use self::transactor::Transactor;
+pub(super) use self::transactor::{Servers, Transactor};
 use super::{
     client::{Operation, REQUEST_TIMEOUT},
     op::{self, Op},

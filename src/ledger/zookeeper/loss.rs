@@ -1,0 +1,62 @@
+//! Lets the gateways continue with a ledger that has lost data.
+
+use super::{
+    paths::Layout,
+    records::admin::{RecordsError, adopt},
+    session::{
+        client::Client,
+        connect::visit,
+        error::OpenError,
+        history::Head,
+        prepare::{create, prepare},
+    },
+    settings::Settings,
+};
+
+/// Why a loss was not accepted.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LossError {
+    #[error("only a ledger in ZooKeeper waits for this command; ledger.kind is another")]
+    OtherKind,
+    #[error(transparent)]
+    Open(#[from] OpenError),
+    #[error(
+        "there is no loss to accept: the ledger is not stopped, and {0} has a session; right after \
+         a restore, wait for ledger.zookeeper.session_timeout and try again"
+    )]
+    NotStopped(String),
+    #[error("could not adopt the record store")]
+    Records(#[from] RecordsError),
+}
+
+/// Begins a new generation of the ledger. Retries of lost keys then run again.
+///
+/// If this is interrupted, the ledger stays stopped, and the call can be repeated.
+pub(crate) async fn accept_ledger_loss(settings: &Settings, reason: &str) -> Result<(), LossError> {
+    let (client, layout) = visit(settings).await?;
+    prepare(&client, &layout).await?;
+    create(&client, &layout.history()).await.map_err(|error| OpenError::root(&layout, &error))?;
+    loop {
+        let mut head = Head::read(&client, &layout).await?;
+        if head.stopped.take().is_none() {
+            ensure_unused(&client, &layout).await?;
+        }
+        let now = settings.clock.wall();
+        if let Some((store, _)) = &settings.records {
+            adopt(&client, &layout, &**store).await?;
+        }
+        // A count alone could repeat a generation that was lost with the data.
+        head.generation = head.generation.saturating_add(1).max(now.as_millis());
+        head.accepted_loss = Some(format!("{}: {reason}", now.to_rfc3339()));
+        if head.write(&client, &layout).await? {
+            return Ok(());
+        }
+    }
+}
+
+/// A new generation ends all sessions, which would abort the payments of working gateways.
+async fn ensure_unused(client: &Client, layout: &Layout) -> Result<(), LossError> {
+    let sessions = client.children(&layout.gateways()).await;
+    let sessions = sessions.map_err(|error| OpenError::root(layout, &error))?;
+    sessions.into_iter().flatten().next().map_or(Ok(()), |name| Err(LossError::NotStopped(name)))
+}

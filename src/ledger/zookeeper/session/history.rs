@@ -1,0 +1,223 @@
+//! Refuses sessions with a ledger that has lost data, until an operator accepts the loss.
+
+use std::{
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::{
+    client::{Client, Op},
+    error::OpenError,
+    prepare::{create, join_all},
+    request_error::{RequestError, ServerError},
+    time::ServerTime,
+    witness::{Fence, Witness},
+};
+use crate::{
+    ledger::zookeeper::{paths::Layout, settings::Settings},
+    telemetry,
+};
+
+/// The content of the node `history`, as JSON. The node is empty until the first loss.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Head {
+    /// Grows with each accepted loss.
+    pub(crate) generation: u64,
+    /// Which gateway noticed a loss that is not accepted yet, and when.
+    pub(crate) stopped: Option<String>,
+    /// When and why an operator last accepted a loss.
+    pub(crate) accepted_loss: Option<String>,
+    /// The version of the node when it was read.
+    #[serde(skip)]
+    version: i32,
+}
+
+/// What this process has seen of the ledger.
+#[derive(Debug)]
+pub(crate) struct History {
+    layout: Layout,
+    witness: Mutex<Arc<Witness>>,
+    /// That of the witness. Every request reads it, so it needs no lock.
+    generation: AtomicU64,
+}
+
+/// While there are more witnesses than this, a starting gateway deletes idle ones.
+const KEPT_WITNESSES: usize = 256;
+
+/// A gateway that returns after this time may find its witness deleted, and stops the ledger.
+const MAX_IDLE: Duration = Duration::from_hours(30 * 24);
+
+/// How many witnesses a starting gateway examines.
+const MAX_EXAMINED: usize = 64;
+
+// === impl Head ===
+
+impl Head {
+    pub(crate) async fn read(client: &Client, layout: &Layout) -> Result<Self, OpenError> {
+        let node = client.get(&layout.history()).await;
+        let Some(node) = node.map_err(|error| OpenError::root(layout, &error))? else {
+            return Ok(Self::default());
+        };
+        let json: &[u8] = if node.data.is_empty() { b"{}" } else { &node.data };
+        let head = serde_json::from_slice(json).map_err(|error| {
+            unusable(layout, format!("its node `history` is unreadable: {error}"))
+        })?;
+        Ok(Self { version: node.stat.version, ..head })
+    }
+
+    /// Returns false if the node has changed since it was read.
+    pub(crate) async fn write(&self, client: &Client, layout: &Layout) -> Result<bool, OpenError> {
+        let json = serde_json::to_vec(self).expect("texts and numbers can be written as JSON");
+        match client.replace(&layout.history(), &json, self.version).await {
+            Ok(()) => Ok(true),
+            Err(error) if error.is_refused_with(&ServerError::BadVersion) => Ok(false),
+            Err(error) => Err(OpenError::root(layout, &error)),
+        }
+    }
+
+    /// Why the ledger is stopped, and what to do about it.
+    pub(crate) fn trouble(&self) -> Option<String> {
+        let noticed = self.stopped.as_ref()?;
+        Some(format!(
+            "ZooKeeper has lost data (noticed by {noticed}), so retries could run again; bring the \
+             data back, or run `oncegate ledger accept-loss`; see OncegateLedgerLostData in the \
+             runbook"
+        ))
+    }
+}
+
+// === impl History ===
+
+impl History {
+    pub(super) fn new(layout: Layout) -> Self {
+        let witness = Mutex::new(new_witness(&layout, 0));
+        Self { layout, witness, generation: AtomicU64::new(0) }
+    }
+
+    pub(crate) fn generation(&self) -> u64 {
+        self.generation.load(Ordering::SeqCst)
+    }
+
+    /// Admits a new session unless the ledger is stopped. Stops it if it lacks a write of this
+    /// process.
+    ///
+    /// Cancel safe: the next call finds the same loss.
+    pub(super) async fn admit(
+        &self,
+        client: &Client,
+        settings: &Settings,
+    ) -> Result<Fence, OpenError> {
+        let layout = &self.layout;
+        let failed = |error| OpenError::root(layout, &error);
+        loop {
+            let witness = Arc::clone(&self.lock());
+            let newest = witness.newest();
+            // Even a refused write passes the quorum. After it, a lagging follower has caught up.
+            create(client, &layout.history()).await.map_err(failed)?;
+            let mut head = Head::read(client, layout).await?;
+            // Before the check for a loss, or a late gateway would stop the ledger again.
+            if head.stopped.is_none() && head.generation > witness.generation {
+                self.advance(&head);
+                continue;
+            }
+            let node = client.exists(&witness.path).await.map_err(failed)?;
+            let is_lost = witness.went_back()
+                || newest.is_some_and(|newest| !node.is_some_and(|node| newest.is_in(&node, 0)));
+            if head.generation < witness.generation || (is_lost && head.stopped.is_none()) {
+                telemetry::ledger_stopped(true);
+                let now = settings.clock.wall().to_rfc3339();
+                head.stopped = Some(format!("{} at {now}", settings.gateway));
+                head.generation = witness.generation;
+                if !head.write(client, layout).await? {
+                    continue;
+                }
+                tracing::error!("ledger stopped, because ZooKeeper has lost acknowledged writes");
+            }
+            telemetry::ledger_stopped(head.stopped.is_some());
+            if let Some(reason) = head.trouble() {
+                return Err(unusable(layout, reason));
+            }
+            let check = Op::CheckVersion { path: layout.history(), version: head.version };
+            return Ok(Fence::new(witness, check));
+        }
+    }
+
+    /// Creates the node of `witness` for its first session. This is the last step of opening one, so
+    /// that a gateway that can't start leaves no node.
+    pub(super) async fn enroll(
+        &self,
+        client: &Client,
+        witness: &Witness,
+        time: &ServerTime,
+    ) -> Result<(), OpenError> {
+        if witness.newest().is_some() {
+            return Ok(());
+        }
+        let failed = |error| OpenError::root(&self.layout, &error);
+        create(client, &witness.path).await.map_err(failed)?;
+        if let Some(stat) = client.exists(&witness.path).await.map_err(failed)? {
+            witness.record(&stat);
+        }
+        if let Err(error) = self.prune(client, time).await {
+            tracing::debug!(fault = %error, "could not delete idle witnesses");
+        }
+        Ok(())
+    }
+
+    /// Deletes some witnesses of processes that have ended.
+    pub(crate) async fn prune(
+        &self,
+        client: &Client,
+        time: &ServerTime,
+    ) -> Result<(), RequestError> {
+        let mut names = client.children(&self.layout.history()).await?.unwrap_or_default();
+        let surplus = names.len().saturating_sub(KEPT_WITNESSES).min(MAX_EXAMINED);
+        // At random, so that live witnesses don't hide the others for good.
+        names.sort_by_cached_key(|_| Uuid::new_v4());
+        let mut deletions = Vec::new();
+        for name in &names[..surplus] {
+            let path = self.layout.witness(name);
+            deletions.push(Box::pin(async move {
+                let stat = client.exists(&path).await?;
+                let is_idle =
+                    stat.is_some_and(|it| time.is_past(time.at(it.mtime).after(MAX_IDLE)));
+                if is_idle { client.delete(&path).await } else { Ok(()) }
+            }));
+        }
+        join_all(deletions).await.into_iter().collect()
+    }
+
+    /// Forgets all writes from before the loss that `head` accepts.
+    fn advance(&self, head: &Head) {
+        let mut witness = self.lock();
+        if head.generation <= witness.generation {
+            return;
+        }
+        if witness.newest().is_some() {
+            let accepted = head.accepted_loss.as_deref();
+            tracing::warn!(accepted, "loss of data accepted, retries of lost keys run again");
+        }
+        *witness = new_witness(&self.layout, head.generation);
+        self.generation.store(head.generation, Ordering::SeqCst);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Arc<Witness>> {
+        self.witness.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn new_witness(layout: &Layout, generation: u64) -> Arc<Witness> {
+    Arc::new(Witness::new(layout.witness(Uuid::new_v4().simple()), generation))
+}
+
+/// Not final: the gateway starts, reports the reason, and continues once that is gone.
+fn unusable(layout: &Layout, reason: String) -> OpenError {
+    OpenError::Root { root: layout.root().to_owned(), reason, is_final: false }
+}

@@ -1,0 +1,133 @@
+//! Notices when the servers have lost a write that they acknowledged.
+//!
+//! Transaction ids can't show that, because the election after a restore raises them. So each process
+//! has a node that only it writes, its *witness*. Every transaction and heartbeat raises the version
+//! of that node. Servers lose writes from the end of their log, so a loss sets the version back.
+
+use std::sync::{
+    Arc, Mutex, MutexGuard, PoisonError,
+    atomic::{AtomicBool, Ordering},
+};
+
+use tokio_util::sync::CancellationToken;
+use zookeeper_client::{MultiWriteResult, Stat};
+
+use super::{
+    op::{ANY_VERSION, Op},
+    request_error::{Closed, RequestError, ServerError},
+};
+
+/// What this process knows about its node. All its sessions share it.
+#[derive(Debug)]
+pub(super) struct Witness {
+    pub(super) path: String,
+    /// The generation of the ledger that it belongs to.
+    pub(super) generation: u64,
+    /// `None` until the node is created.
+    newest: Mutex<Option<Written>>,
+    /// Set for good, because the write that finds a loss also changes the node.
+    went_back: AtomicBool,
+}
+
+/// An acknowledged write of a witness.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Written {
+    version: i32,
+    zxid: i64,
+}
+
+/// Ends a session at its first write to a ledger that has lost data or was stopped.
+#[derive(Debug)]
+pub(super) struct Fence {
+    pub(super) witness: Arc<Witness>,
+    /// Fails once the ledger was stopped.
+    check: Op,
+    /// Cancelled when the session is lost.
+    pub(super) lost: CancellationToken,
+}
+
+// === impl Witness ===
+
+impl Witness {
+    pub(super) fn new(path: String, generation: u64) -> Self {
+        Self { path, generation, newest: Mutex::default(), went_back: AtomicBool::new(false) }
+    }
+
+    /// The newest acknowledged write. Compare it only with requests that are sent after this call.
+    pub(super) fn newest(&self) -> Option<Written> {
+        *self.lock()
+    }
+
+    pub(super) fn record(&self, stat: &Stat) {
+        let mut newest = self.lock();
+        if newest.is_none_or(|newest| newest.zxid < stat.mzxid) {
+            *newest = Some(Written { version: stat.version, zxid: stat.mzxid });
+        }
+    }
+
+    pub(super) fn went_back(&self) -> bool {
+        self.went_back.load(Ordering::SeqCst)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<Written>> {
+        self.newest.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+// === impl Written ===
+
+impl Written {
+    /// Whether the node has this write, and at least `more` later ones.
+    pub(super) fn is_in(self, node: &Stat, more: i32) -> bool {
+        // Versions have 32 bits, and wrap around after some weeks of heavy load.
+        node.mzxid >= self.zxid && node.version.wrapping_sub(self.version) >= more
+    }
+}
+
+// === impl Fence ===
+
+impl Fence {
+    pub(super) fn new(witness: Arc<Witness>, check: Op) -> Self {
+        Self { witness, check, lost: CancellationToken::new() }
+    }
+
+    /// The operations that end every transaction.
+    pub(super) fn ops(&self) -> [Op; 2] {
+        let path = self.witness.path.clone();
+        [self.check.clone(), Op::SetData { path, data: Vec::new(), version: ANY_VERSION }]
+    }
+
+    /// Checks the reply to a transaction of `count` operations and [`ops`](Self::ops). `before` was the
+    /// newest write when it was sent.
+    pub(super) fn verify(
+        &self,
+        before: Option<Written>,
+        count: usize,
+        reply: Result<Vec<MultiWriteResult>, RequestError>,
+    ) -> Result<Vec<MultiWriteResult>, RequestError> {
+        let mut results = match reply {
+            Err(RequestError::Refused { index, error }) if index >= count => {
+                if let ServerError::Other(_) = error {
+                    return Err(RequestError::Refused { index: 0, error });
+                }
+                // The next session finds out why.
+                self.lost.cancel();
+                return Err(RequestError::NotSent("the ledger has lost data"));
+            }
+            reply => reply?,
+        };
+        if let Some(MultiWriteResult::SetData { stat }) = results.last() {
+            if before.is_none_or(|before| before.is_in(stat, 1)) {
+                self.witness.record(stat);
+            } else {
+                self.witness.went_back.store(true, Ordering::SeqCst);
+            }
+        }
+        if self.witness.went_back() {
+            self.lost.cancel();
+            return Err(RequestError::InDoubt(Arc::new(Closed)));
+        }
+        results.truncate(count);
+        Ok(results)
+    }
+}
