@@ -195,6 +195,13 @@ grace 55 --set config.drain_timeout=null
 grace 17 --set config.drain_delay=1ms,config.drain_timeout=1001ms,config.ledger.timeout=9s
 grace 7330 --set config.drain_delay=2m,config.drain_timeout=2h
 
+render --set-json 'podSecurityContext={"runAsUser":null,"runAsGroup":null,"fsGroup":null}' >"$work/ids.yaml"
+grep -E '(runAsUser|runAsGroup|fsGroup):' "$work/ids.yaml" && fail "the pod keeps an id that was removed"
+grep -q 'runAsNonRoot: true' "$work/ids.yaml" || fail "a pod without ids may run as root"
+[[ $(render --set podSecurityContext=null) == "$(render)" ]] ||
+  fail "the values of an older chart give the pod another security context"
+ok "the cluster can assign the pod's ids"
+
 checksum() { render "$@" | sed -n 's/^ *checksum\/config: //p'; }
 [[ $(checksum) != "$(checksum --set config.log.level=warn)" ]] ||
   fail "a change of the configuration does not replace the pods"

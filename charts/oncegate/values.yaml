@@ -138,8 +138,18 @@ resources:
   requests: { cpu: 500m, memory: 256Mi }
   limits: { memory: 1Gi }
 
-# Spreads the pods evenly over nodes and zones, if possible.
-topologySpread: [kubernetes.io/hostname, topology.kubernetes.io/zone]
+# Spreads the pods evenly over these node labels, if possible. Add topology.kubernetes.io/zone
+# only if every node has it: nodes that lack a label are left out of all spreading.
+topologySpread: [kubernetes.io/hostname]
+
+# On OpenShift, which assigns the ids itself, set runAsUser, runAsGroup and fsGroup to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
 
 nameOverride: ""
 fullnameOverride: ""

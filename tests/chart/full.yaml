@@ -47,6 +47,7 @@ secretEnvironment:
   PG_PASSWORD: { secret: postgres, key: password }
 secretFiles:
   - { secret: oncegate-tls, path: /etc/oncegate/tls }
+  - { secret: api.example.com-tls, path: /etc/oncegate/api }
 service:
   type: LoadBalancer
   port: 8080

@@ -51,13 +51,12 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          type: RuntimeDefault
+        {{- with .Values.podSecurityContext }}
+        {{- toYaml . | nindent 8 }}
+        {{- else }}
+        {{- /* `helm upgrade --reuse-values` from a chart without this value. */}}
+        {{- toYaml (dict "runAsNonRoot" true "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532 "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault")) | nindent 8 }}
+        {{- end }}
       {{- with .Values.topologySpread }}
       topologySpreadConstraints:
         {{- range . }}
@@ -132,8 +131,8 @@ spec:
             - name: data
               mountPath: {{ include "oncegate.data" . }}
             {{- end }}
-            {{- range .Values.secretFiles }}
-            - name: {{ .secret }}
+            {{- range $index, $_ := .Values.secretFiles }}
+            - name: secret-{{ $index }}
               mountPath: {{ .path }}
               readOnly: true
             {{- end }}
@@ -146,10 +145,10 @@ spec:
           persistentVolumeClaim:
             claimName: {{ include "oncegate.claim" . }}
         {{- end }}
-        {{- range .Values.secretFiles }}
-        - name: {{ .secret }}
+        {{- range $index, $_ := .Values.secretFiles }}
+        - name: secret-{{ $index }}
           secret:
-            secretName: {{ .secret }}
+            secretName: {{ .secret | quote }}
             # 0440: readable for the gateway's group.
             defaultMode: 288
         {{- end }}

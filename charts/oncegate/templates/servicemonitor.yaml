@@ -18,5 +18,7 @@ spec:
   endpoints:
     - port: admin
       path: /metrics
+      # Otherwise the operator's label `endpoint` replaces the gateway's.
+      honorLabels: true
       interval: {{ .Values.serviceMonitor.interval }}
 {{- end }}
