@@ -1,11 +1,12 @@
-# The image of the gateway. It contains the program and the C library, and runs as a non-root user.
+# The image of the gateway. It contains the binary, the C library and the public CAs, and runs as a
+# non-root user.
 #
 #   docker build -t oncegate .
 #   docker run --read-only --stop-timeout 60 -v "$PWD/oncegate.yaml:/etc/oncegate/oncegate.yaml:ro" oncegate
 #
-# You can replace both base images. BUILDER needs cargo, a C compiler and a shell. RUNTIME needs
-# libgcc, and a C library that is not older than the builder's. A distroless `cc` image is the best
-# choice.
+# You can replace both base images. BUILDER needs cargo, a C compiler, a shell and ca-certificates.
+# RUNTIME needs libgcc, and a C library that is not older than the builder's. A distroless `cc` image
+# is the best choice.
 #
 # To arrange the program by a profile, like a release, run packaging/build.sh first, and add
 # `--build-arg RUSTFLAGS=-Cprofile-use=/build/oncegate.profdata`.
@@ -34,6 +35,9 @@ LABEL org.opencontainers.image.title="oncegate" \
       org.opencontainers.image.licenses="Apache-2.0 OR MIT"
 COPY LICENSE-APACHE LICENSE-MIT /usr/share/doc/oncegate/
 COPY --from=build /build/target/release/oncegate /usr/bin/oncegate
+# For servers whose `tls` names no `ca`. The gateway reads every file in this folder, so the name
+# differs from that of a bundle which RUNTIME may have.
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/public-cas.pem
 # For an embedded ledger: mount a volume here. Everything else can be read-only.
 COPY --from=build --chown=65532:65532 /data /var/lib/oncegate
 USER 65532:65532

@@ -75,7 +75,7 @@ base() {
   rm -r -- "${work:?}/$1"
 }
 
-base builder essential gcc,libc6-dev \
+base builder essential gcc,libc6-dev,ca-certificates \
   PATH=/usr/local/toolchain/bin:/usr/sbin:/usr/bin:/sbin:/bin \
   CARGO_HOME=/usr/local/cargo CARGO_NET_OFFLINE=true \
   CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_OPT_LEVEL=0 \
@@ -194,6 +194,12 @@ if start --rm --network none localhost/oncegate health >"$work/health" 2>&1; the
   fail "a health check without a gateway succeeds: $(cat "$work/health")"
 fi
 ok "the health check works"
+
+# Without a trusted CA, an https endpoint is a configuration error.
+sed 's|http://|https://|' "$work/oncegate.yaml" >"$work/https.yaml"
+start --rm --network none --volume "$work/https.yaml:/etc/oncegate/https.yaml:ro" localhost/oncegate \
+  check --config /etc/oncegate/https.yaml >/dev/null || fail "$(cat "$work/podman.log")"
+ok "it trusts the public CAs"
 
 if podman exec gateway /bin/sh -c true 2>/dev/null; then
   fail "there is a shell"
