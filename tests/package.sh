@@ -219,6 +219,8 @@ old=$(main_pid)
 inside sh -c "kill -KILL $old"
 restarted() { [[ $(main_pid) != "$old" ]] && ready; }
 within 20 restarted || fail "systemd does not restart the new process: $(log)"
+[[ $(inside systemctl show --value --property RestartUSec oncegate) == 2s ]] ||
+  fail "quick failures would use up systemd's limit on starts"
 ok "systemd reloads the new process, and restarts it after a crash"
 
 inside systemctl stop oncegate
