@@ -1,6 +1,8 @@
 //! The TLS settings of connections that the gateway opens.
 
-use rustls::{ClientConfig, SupportedProtocolVersion, version};
+use std::sync::Arc;
+
+use rustls::{ClientConfig, SupportedProtocolVersion, client::WebPkiServerVerifier, version};
 
 use super::{files::Contents, mistake::Mistake};
 
@@ -15,8 +17,12 @@ pub enum Version {
 /// Certificates are always verified. Sessions are resumed, but nothing is ever sent as early data,
 /// because an attacker could repeat it.
 pub fn client_config(contents: &Contents, min_version: Version) -> Result<ClientConfig, Mistake> {
+    let (verifier, ignored) = verifier(contents)?;
+    if let Some(error) = ignored {
+        tracing::warn!(%error, "ignoring a certificate revocation list");
+    }
     let config = ClientConfig::builder_with_protocol_versions(min_version.supported())
-        .with_root_certificates(contents.roots()?);
+        .with_webpki_verifier(verifier);
     let mut config = match contents.identity()? {
         None => config.with_no_client_auth(),
         Some((chain, key)) => {
@@ -26,6 +32,28 @@ pub fn client_config(contents: &Contents, min_version: Version) -> Result<Client
     };
     config.enable_early_data = false;
     Ok(config)
+}
+
+/// Why a client ignores one of the revocation lists in `ca`, if it does.
+pub(crate) fn ignored_revocations(contents: &Contents) -> Option<Mistake> {
+    contents.ca_pem().and_then(|_| verifier(contents).ok()?.1)
+}
+
+/// Uses every revocation list that can be read, and returns what is wrong with another one. That
+/// is no error, because earlier releases start with such a file.
+fn verifier(contents: &Contents) -> Result<(Arc<WebPkiServerVerifier>, Option<Mistake>), Mistake> {
+    // CAs without a revocation list revoke nothing.
+    let builder = WebPkiServerVerifier::builder(Arc::new(contents.roots()?))
+        .allow_unknown_revocation_status();
+    let (mut lists, mut ignored) = (Vec::new(), None);
+    for list in contents.revocations()? {
+        match builder.clone().with_crls([list.clone()]).build() {
+            Ok(_) => lists.push(list),
+            Err(error) => ignored = Some(contents.unusable_revocations(&error)),
+        }
+    }
+    let verifier = builder.with_crls(lists).build();
+    Ok((verifier.map_err(|error| contents.unusable_ca(&error))?, ignored))
 }
 
 // === impl Version ===

@@ -94,6 +94,19 @@ impl Advice {
             );
             return Trouble::new("has a certificate that no trusted authority signed", right);
         }
+        if matches!(wrong, Wrong::Revoked) {
+            let wrong = format!("has a certificate that a list in {section}.ca revokes");
+            return Trouble::new(wrong, "give the server a new key and certificate");
+        }
+        let with_name =
+            "give the server a certificate with its host name as a subject alternative name";
+        if matches!(wrong, Wrong::NotValidForNameContext { presented, .. } if presented.is_empty())
+        {
+            return Trouble::new("has a certificate with only a common name (CN)", with_name);
+        }
+        if matches!(wrong, Wrong::Other(reason) if reason.to_string() == "UnsupportedCertVersion") {
+            return Trouble::new("has an X.509 version 1 certificate", with_name);
+        }
         if matches!(wrong, Wrong::NotValidForName | Wrong::NotValidForNameContext { .. }) {
             let right = format!(
                 "write a name of the certificate in {name}, or give the server a certificate \
@@ -126,7 +139,6 @@ fn presented(wrong: &CertificateError) -> String {
     };
     let names = presented.iter().map(|name| name.split('"').nth(1).unwrap_or(name));
     let names = names.collect::<Vec<_>>().join(", ");
-    let names = if names.is_empty() { "no name" } else { &names };
     format!("{names}, not for {}", expected.to_str())
 }
 

@@ -292,6 +292,13 @@ impl Contents {
         self.files.unusable(self.files.ca_field(), error)
     }
 
+    /// Explains why rustls refuses a revocation list.
+    pub(super) fn unusable_revocations(&self, error: &dyn std::error::Error) -> Mistake {
+        let wrong = format!("has a revocation list that cannot be used ({error})");
+        let right = "create a version 2 list; `openssl ca` does so if `crlnumber` is set";
+        self.files.mistake(self.files.ca_field(), wrong, right)
+    }
+
     /// When the first certificate in each file expires, if that can be read. Skips the authorities
     /// of the system.
     pub fn expiries(&self) -> Vec<(String, Option<Timestamp>)> {

@@ -16,7 +16,7 @@ mod tests;
 
 use std::time::Duration;
 
-pub(crate) use self::names::client_certificate;
+pub(crate) use self::{client::ignored_revocations, names::client_certificate};
 pub use self::{
     client::{Version, client_config},
     expiry::earliest as earliest_expiry,

@@ -106,7 +106,7 @@ const TLS: &[Field] = &[
     Field::optional(
         "ca",
         PATH,
-        "The authorities that signed the servers' certificates, as PEM. By default those of the system.",
+        "The authorities that signed the servers' certificates, and revocation lists, as PEM. By default the authorities of the system.",
     ),
     Field::optional(
         "server_name",

@@ -4,7 +4,7 @@ use super::{Warnings, name::Name};
 use crate::{
     config::model::{Config, LedgerKind},
     domain::Clock,
-    tls::{EXPIRES_SOON, Files},
+    tls::{EXPIRES_SOON, Files, ignored_revocations},
 };
 
 // === impl Warnings ===
@@ -25,6 +25,11 @@ impl Warnings<'_> {
         for files in listen.into_iter().chain(ledger).chain(upstreams.map(|tls| &tls.files)) {
             // The reader has reported mistakes in the files.
             let Ok(contents) = files.load() else { continue };
+            if let Some(mistake) = ignored_revocations(&contents) {
+                let path: Vec<_> = files.section.split('.').chain([mistake.field]).collect();
+                let text = format!("this file {}; {}", mistake.wrong, mistake.right);
+                self.warn(Name::RevocationList, &path, &text);
+            }
             for (field, expiry) in contents.expiries() {
                 if let Some(expiry) = expiry.filter(|expiry| *expiry < soon) {
                     let time = expiry.to_rfc3339();

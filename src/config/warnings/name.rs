@@ -48,6 +48,7 @@ names! {
     RecordsWithoutTls       "records-without-tls"     "Stored answers travel to PostgreSQL in clear text."
     ResponsesRelease        "responses-release"       "A retry can run although the first request may have run."
     RetentionShort          "retention-short"         "A key can expire while clients still retry."
+    RevocationList          "revocation-list"         "A certificate revocation list can't be used."
     RouteUnreachable        "route-unreachable"       "An earlier route takes all requests of this one."
     RunsAgain               "runs-again"              "`unknown_outcome: retry` can run a request more than once."
     ScopeAnonymous          "scope-anonymous"         "Callers that don't identify themselves share their keys."

@@ -1,5 +1,7 @@
 //! Tests with real files, made by `openssl`.
 
+mod servers;
+
 use std::{fs, path::Path, sync::Arc};
 
 use rustls::{CertificateError, pki_types::UnixTime};
