@@ -65,7 +65,12 @@ impl Checker<'_> {
             }
             (
                 Kind::Scalar(scalar),
-                Shape::Number(..) | Shape::Flag | Shape::Text(_) | Shape::Secret | Shape::OneOf(_),
+                Shape::Number(..)
+                | Shape::Flag
+                | Shape::Text(_)
+                | Shape::Secret
+                | Shape::Password
+                | Shape::OneOf(_),
             ) => {
                 if let Err((wrong, right)) = self.scalar(scalar, shape) {
                     self.reject(node, At { span, path }, &wrong, &right);
@@ -78,6 +83,7 @@ impl Checker<'_> {
                 | Shape::Flag
                 | Shape::Text(_)
                 | Shape::Secret
+                | Shape::Password
                 | Shape::OneOf(_)
                 | Shape::Section(_)
                 | Shape::List(_)
@@ -236,11 +242,16 @@ impl Checker<'_> {
             Shape::Flag if matches!(value, "true" | "false") => Ok(()),
             Shape::Flag => Err((format!("{shown} is neither true nor false"), shape.form())),
             Shape::Text(_) if value.trim().is_empty() => Err(("is empty".to_owned(), shape.form())),
-            Shape::Secret if value.is_empty() => Err(("is empty".to_owned(), shape.form())),
+            Shape::Secret | Shape::Password if value.is_empty() => {
+                Err(("is empty".to_owned(), shape.form()))
+            }
+            Shape::Password if value.contains(['\0', '\r', '\n']) => {
+                Err(("contains a line break or a NUL character".to_owned(), shape.form()))
+            }
             Shape::Secret if !value.bytes().all(|byte| byte.is_ascii_graphic()) => {
                 Err(("contains a space or a character that is not ASCII".to_owned(), shape.form()))
             }
-            Shape::Text(_) | Shape::Secret => Ok(()),
+            Shape::Text(_) | Shape::Secret | Shape::Password => Ok(()),
             Shape::OneOf(words) if words.contains(&value) => Ok(()),
             Shape::OneOf(words) => {
                 let right = match meant(value, words) {

@@ -30,6 +30,8 @@ pub(super) enum Shape {
     Text(Text),
     /// Visible ASCII. Never shown in messages.
     Secret,
+    /// A secret that another system has chosen: any text on one line.
+    Password,
     OneOf(&'static [&'static str]),
     Section(&'static [Field]),
     List(&'static Shape),
@@ -103,6 +105,7 @@ impl Shape {
             Self::Number(measure, _) => measure.form().to_owned(),
             Self::Flag => "write `true` or `false`".to_owned(),
             Self::Text(text) => text.form.to_owned(),
+            Self::Password => "write one line of text, preferably from `${NAME}`".to_owned(),
             Self::Secret => {
                 "write visible ASCII characters, preferably 16 or more and from `${NAME}`"
                     .to_owned()

@@ -137,3 +137,17 @@ fn a_certificate_of_the_listener_that_ends_soon_or_lacks_a_host_is_warned_about(
         assert_eq!(has("match.host: the certificate in `listen.tls` is not"), !is_covered);
     }
 }
+
+#[test]
+fn postgresql_takes_the_cas_of_the_system_and_any_password_on_one_line() {
+    let ledger = "{ kind: zookeeper, zookeeper: { servers: ['zk1:2181'] }, records: { postgres: \
+                  { hosts: ['pg:5432'], tls: {}, password: \"PASSWORD\" } } }";
+    let with = |password| support::MINIMAL.replace(PLAIN, &ledger.replace("PASSWORD", password));
+    let shown = format!("{:?}", support::read(&with("bär hunter2")));
+    assert!(shown.contains("ledger.records.postgres.tls") && !shown.contains("hunter2"), "{shown}");
+
+    let broken = with("bär hunter2\\n");
+    let errors = config::parse("x.yaml", broken.as_bytes(), &BTreeMap::new()).unwrap_err();
+    let shown = config::render_errors(&errors);
+    assert!(shown.contains("contains a line break") && !shown.contains("hunter2"), "{shown}");
+}

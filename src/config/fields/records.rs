@@ -47,12 +47,16 @@ const POSTGRES: &[Field] = &[
     ),
     Field::default("database", "oncegate", NAME, "The name of the database."),
     Field::default("user", "oncegate", NAME, "The role that the gateway uses."),
-    Field::optional("password", Shape::Secret, "The password of the role. Use `${NAME}`."),
+    Field::optional("password", Shape::Password, "The password of the role. Use `${NAME}`."),
     Field::default(
         "connections",
         "2",
         COUNT,
         "The number of connections to a server. One carries many requests at a time. The gateway opens another one for writes.",
     ),
-    Field::optional("tls", Shape::Section(tls::ZOOKEEPER), "Encrypts the connections."),
+    Field::optional(
+        "tls",
+        Shape::Section(tls::POSTGRES),
+        "Encrypts the connections. Write `{}` to trust the CAs of the system.",
+    ),
 ];

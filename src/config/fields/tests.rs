@@ -71,6 +71,7 @@ fn write_below(page: &mut String, path: &str, shape: &Shape) {
         | Shape::Flag
         | Shape::Text(_)
         | Shape::Secret
+        | Shape::Password
         | Shape::OneOf(_)
         | Shape::Statuses(_)
         | Shape::Map(..)
@@ -101,7 +102,7 @@ fn values(shape: &Shape) -> String {
         }
         Shape::AnyOf(shapes) => shapes.iter().map(values).collect::<Vec<_>>().join("; or "),
         Shape::Secret => "visible ASCII characters; use `${NAME}`".to_owned(),
-        Shape::Flag | Shape::Text(_) | Shape::OneOf(_) | Shape::NotBuilt(_) => {
+        Shape::Flag | Shape::Text(_) | Shape::Password | Shape::OneOf(_) | Shape::NotBuilt(_) => {
             shape.form().trim_start_matches("write ").to_owned()
         }
     }
@@ -137,6 +138,7 @@ fn choices(shape: &Shape) -> Vec<&'static str> {
         | Shape::Flag
         | Shape::Text(_)
         | Shape::Secret
+        | Shape::Password
         | Shape::Section(_)
         | Shape::List(_)
         | Shape::Filled(_)
@@ -169,6 +171,7 @@ fn each_below(shape: &'static Shape, look: &mut impl FnMut(&'static Field)) {
         | Shape::Flag
         | Shape::Text(_)
         | Shape::Secret
+        | Shape::Password
         | Shape::OneOf(_)
         | Shape::Statuses(_)
         | Shape::Map(..)
@@ -205,6 +208,7 @@ fn each_word(fields: &[Field], above: &str, look: &mut impl FnMut(&str, &'static
             | Shape::Flag
             | Shape::Text(_)
             | Shape::Secret
+            | Shape::Password
             | Shape::OneOf(_)
             | Shape::List(_)
             | Shape::Filled(_)

@@ -32,3 +32,13 @@ pub(super) const ZOOKEEPER: &[Field] = &[
     Field::optional("certificate", PATH, GATEWAY_CERTIFICATE),
     Field::optional("private_key", PATH, PRIVATE_KEY),
 ];
+
+pub(super) const POSTGRES: &[Field] = &[
+    Field::optional(
+        "ca",
+        PATH,
+        "The CAs that signed the servers' certificates, and revocation lists, as PEM. By default the CAs of the system.",
+    ),
+    Field::optional("certificate", PATH, GATEWAY_CERTIFICATE),
+    Field::optional("private_key", PATH, PRIVATE_KEY),
+];

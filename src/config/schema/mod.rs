@@ -78,6 +78,7 @@ fn shape(shape: &Shape) -> Value {
         Shape::Number(measure, _) => text(measure.pattern()),
         Shape::Flag => json!({ "anyOf": [{ "type": "boolean" }, text("true|false")] }),
         Shape::Text(shape) => text(shape.pattern),
+        Shape::Password => text(r"[^\r\n]+"),
         Shape::Secret => text("[!-~]+"),
         Shape::OneOf(words) => json!({ "anyOf": [{ "enum": words }, reference()] }),
         Shape::Section(fields) => Value::Object(section(fields)),
