@@ -6,13 +6,18 @@ CREATE SCHEMA oncegate;
 CREATE TABLE oncegate.store (id uuid NOT NULL DEFAULT gen_random_uuid(), version int NOT NULL, deployment uuid);
 INSERT INTO oncegate.store (version) VALUES (1);
 -- Committed with the records that were copied with it: a server that has it has them, and all before them.
+-- A tag that begins with zeros names an empty row of `record`, and reveals a partition that lacks rows.
 CREATE TABLE oncegate.mark (tag uuid PRIMARY KEY, at timestamptz NOT NULL DEFAULT now());
 CREATE TABLE oncegate.record (
   key        bytea       NOT NULL,                   -- 32 bytes: a key's id; 16 bytes: an attempt's id, for its large body
   expires_at timestamptz NOT NULL,                   -- by the ensemble's time
-  value      bytea       COMPRESSION lz4 NOT NULL,   -- as ledger/codec writes it
+  value      bytea       NOT NULL,                   -- as ledger/codec writes it
   PRIMARY KEY (key, expires_at)
 ) PARTITION BY RANGE (expires_at);
+DO $$ BEGIN
+  ALTER TABLE oncegate.record ALTER value SET COMPRESSION lz4;
+EXCEPTION WHEN feature_not_supported THEN NULL; -- this server was built without lz4
+END $$;
 
 -- Waits for no reader and no writer.
 CREATE FUNCTION oncegate.add_day(day date) RETURNS void LANGUAGE plpgsql SECURITY DEFINER
@@ -38,7 +43,14 @@ BEGIN
 END $$;
 
 -- The gateways' role. Give it a password, or let it use a certificate.
-DO $$ BEGIN CREATE ROLE oncegate LOGIN; EXCEPTION WHEN duplicate_object THEN NULL; END $$;
+DO $$ BEGIN
+  IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = 'oncegate') THEN CREATE ROLE oncegate LOGIN; END IF;
+EXCEPTION
+  WHEN duplicate_object OR unique_violation THEN NULL; -- created at the same time for another database
+  WHEN insufficient_privilege THEN
+    RAISE 'the role oncegate does not exist, and % may not create it', current_user
+      USING HINT = 'Let an administrator run: CREATE ROLE oncegate LOGIN';
+END $$;
 GRANT USAGE ON SCHEMA oncegate TO oncegate;
 GRANT SELECT, UPDATE (deployment) ON oncegate.store TO oncegate;
 GRANT SELECT, INSERT, DELETE ON oncegate.mark TO oncegate;
