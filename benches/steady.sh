@@ -39,7 +39,7 @@ counter() { tests/ensemble.sh mntr 1 | awk -v name="$1" '$1 == name { print $2 }
 # Prints the columns of one line, without the minute.
 sample() {
   local rows bytes log
-  IFS='|' read -r rows bytes log < <(sql "SELECT (SELECT count(*) FROM oncegate.record),
+  IFS='|' read -r rows bytes log < <(sql "SELECT (SELECT count(*) FROM oncegate.record WHERE length(key) = 32),
     (SELECT coalesce(sum(pg_total_relation_size(inhrelid)), 0) FROM pg_inherits
       WHERE inhparent = 'oncegate.record'::regclass),
     pg_wal_lsn_diff(pg_current_wal_lsn(), '$log_start')")

@@ -14,6 +14,7 @@
 #   postgres.sh backup NAME    saves the database NAME of server 1; `restore NAME` puts it back
 #   postgres.sh fill NAME      lets no table of the database NAME grow over 1 MiB, for connections that are
 #                              open; `free NAME` ends that
+#   postgres.sh pooler PORT    runs PgBouncer in transaction mode in front of server 1, until its input ends
 #
 # Server 1 is the primary, and server 2 the standby.
 #
@@ -89,7 +90,7 @@ port = $((base + $1))
 fsync = off
 shared_buffers = 16MB
 max_connections = 200
-wal_level = replica
+wal_level = logical
 hot_standby = on
 wal_receiver_status_interval = 1s
 END
@@ -137,6 +138,35 @@ limit_files() {
   done
 }
 
+# pooler PORT
+pooler() {
+  "$(dirname "${BASH_SOURCE[0]}")/packages.sh" pgbouncer=/usr/sbin/pgbouncer </dev/null
+  local file=$dir/pooler-$1.ini user=()
+  ((EUID != 0)) || user=(-u postgres)
+  cat >"$file" <<END
+[databases]
+* = host=127.0.0.1 port=$((base + 1)) user=oncegate
+[pgbouncer]
+listen_addr = 127.0.0.1
+listen_port = $1
+unix_socket_dir =
+auth_type = any
+pool_mode = transaction
+; Each transaction gets a new server connection.
+server_lifetime = 0
+END
+  /usr/sbin/pgbouncer -q "${user[@]}" "$file" >/dev/null &
+  until (: <"/dev/tcp/127.0.0.1/$1") 2>/dev/null; do
+    kill -0 $! || fail "PgBouncer does not start"
+    sleep 0.05
+  done
+  rm "$file"
+  echo ready
+  cat >/dev/null
+  kill $!
+  wait
+}
+
 bin=$(programs)
 case ${1:-} in
 start)
@@ -170,6 +200,7 @@ restore)
   ;;
 fill) limit_files "$2" $((1024 * 1024)) ;;
 free) limit_files "$2" unlimited ;;
+pooler) pooler "$2" ;;
 promote) as_owner "$bin/pg_ctl" -D "$dir/$2" -w promote >/dev/null ;;
 *) fail "unknown command; see the first lines of $0" ;;
 esac

@@ -22,8 +22,8 @@ use crate::domain::{AttemptId, KeyId, Timestamp};
 ///
 /// - [`look`](Self::look) answers from one snapshot of one server. It may be any server: a primary,
 ///   a replica, or one that has been replaced.
-/// - A failure loses commits only from the end. So a server that has a mark also has everything that
-///   was committed before it.
+/// - A server that has a mark also has everything that was committed before it. A server that is
+///   known to have a gap has no marks.
 /// - A row is never changed. Of several rows of a key, the one that expires last counts.
 /// - Dropping a future cancels nothing that was sent.
 pub trait RecordStore: fmt::Debug + Send + Sync + 'static {
@@ -49,6 +49,8 @@ pub trait RecordStore: fmt::Debug + Send + Sync + 'static {
     ) -> BoxFuture<'_, Result<Option<Bytes>, StoreError>>;
 
     /// Stores `records` and the `mark` in one commit. Rows that exist stay as they are.
+    ///
+    /// A mark without records accepts the server's gaps: it stands for what the server has now.
     fn copy<'a>(
         &'a self,
         records: &'a [Copied],

@@ -26,7 +26,7 @@ pub(super) async fn loses_and_repeats_nothing(ensemble: &Ensemble) {
     database.replicated().await;
     database.server("detach", 2).await;
     pay(&first, "lost", 0..5).await;
-    database.until("SELECT count(*) = 10 FROM oncegate.record").await;
+    database.until("SELECT count(*) = 10 FROM oncegate.record WHERE length(key) = 32").await;
     database.server("kill", 1).await;
     database.server("promote", 2).await;
     pay(&first, "later", 0..5).await;

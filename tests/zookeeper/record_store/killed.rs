@@ -46,7 +46,9 @@ async fn killed_after(step: Step, ensemble: &Ensemble) {
                          AND relation = 'oncegate.mark'::regclass)";
             database.until(waits).await;
         }
-        Step::Copy => database.until("SELECT count(*) = 4 FROM oncegate.record").await,
+        Step::Copy => {
+            database.until("SELECT count(*) = 4 FROM oncegate.record WHERE length(key) = 32").await;
+        }
         Step::Check => {
             link.next(Kind::Depart, Fate::RequestHeld);
             link.holds().await;
@@ -58,7 +60,7 @@ async fn killed_after(step: Step, ensemble: &Ensemble) {
     }
     mover.kill();
     drop(owner);
-    database.until("SELECT count(*) = 4 FROM oncegate.record").await;
+    database.until("SELECT count(*) = 4 FROM oncegate.record WHERE length(key) = 32").await;
 
     repeat(&other, "paid", 0..2).await;
     pay(&other, "later", 0..1).await;

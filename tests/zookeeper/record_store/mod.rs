@@ -12,6 +12,7 @@ use std::{ops::Range, time::Duration};
 
 use tokio::{join, time::timeout};
 
+use self::restore::Lost;
 use crate::{
     shared::{Gateway, Home, Upstream, answer, post, run},
     support::{Database, Deployment, Ensemble, KazooClient, Which},
@@ -83,7 +84,11 @@ async fn no_failure_of_the_record_store_runs_a_payment_twice() {
         Box::pin(failover::loses_and_repeats_nothing(&ensemble)),
         Box::pin(killed::movers_lose_and_repeat_nothing(&ensemble)),
         Box::pin(paused::stores_fail_no_request_in_flight(&ensemble)),
-        Box::pin(restore::stops_new_keys_until_the_loss_is_accepted(&ensemble)),
+        Box::pin(restore::stops_new_keys_until_the_loss_is_accepted(
+            &ensemble,
+            Lost::LatestCommits
+        )),
+        Box::pin(restore::stops_new_keys_until_the_loss_is_accepted(&ensemble, Lost::Partitions)),
         Box::pin(upgrade::keeps_answers_where_all_gateways_find_them(&ensemble)),
         Box::pin(writes::refused_for_lack_of_space(&ensemble)),
         Box::pin(writes::refused_for_lack_of_rights(&ensemble)),

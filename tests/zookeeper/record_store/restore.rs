@@ -6,7 +6,14 @@ use crate::{
     support::{Database, Ensemble},
 };
 
-pub(super) async fn stops_new_keys_until_the_loss_is_accepted(ensemble: &Ensemble) {
+/// What the restored database lacks.
+pub(super) enum Lost {
+    LatestCommits,
+    /// The rows of the partitions, but no mark. Logical replication can have the same result.
+    Partitions,
+}
+
+pub(super) async fn stops_new_keys_until_the_loss_is_accepted(ensemble: &Ensemble, lost: Lost) {
     let database = Database::new().await;
     let upstream = Upstream::scripted(|received| {
         let mut script = answer("201 Created", "", "receipt");
@@ -17,21 +24,27 @@ pub(super) async fn stops_new_keys_until_the_loss_is_accepted(ensemble: &Ensembl
     });
     let deployment = deployment(ensemble, &upstream, &database.records(&[1], ""));
     let (first, second) = (deployment.gateway().await, deployment.gateway().await);
-    database.database("backup").await;
+    if matches!(lost, Lost::LatestCommits) {
+        database.database("backup").await;
+    }
     pay(&first, "lost", 0..5).await;
     moved(&[&first, &second], 5).await;
     let in_flight = post("kept-0");
     let mut client = first.send(&in_flight).await;
     upstream.received(6).await;
 
+    if matches!(lost, Lost::Partitions) {
+        database.sql("TRUNCATE oncegate.record").await;
+        database.database("backup").await;
+    }
     database.database("restore").await;
     upstream.go();
     assert_eq!(client.answer_to(&in_flight).await.status, 201);
     refused(&second, "lost-0").await;
     refused(&second, "new-0").await;
     // The copy of another answer must not hide the loss.
-    let loss = |event: &serde_json::Value| event.to_string().contains("has lost records");
-    first.logged_where("the loss", loss).await;
+    let is_report = |event: &serde_json::Value| event.to_string().contains("has lost records");
+    first.logged_where("the loss", is_report).await;
     refused(&second, "lost-0").await;
     refused(&second, "new-0").await;
     assert_eq!(upstream.count(), 6);

@@ -12,7 +12,8 @@ use crate::{
 };
 
 /// A body has the id of an attempt, which is shorter than a key's.
-const PUT: &str = "INSERT INTO oncegate.record VALUES ($1, $2, $3) ON CONFLICT DO NOTHING";
+const PUT: &str = "INSERT INTO oncegate.record \
+    SELECT $1, $2, $3 FROM pg_advisory_xact_lock($4) ON CONFLICT DO NOTHING";
 
 // === impl Postgres ===
 
@@ -29,8 +30,12 @@ impl Postgres {
             self.write(Operation::Body, async |connection: &Connection| {
                 let (id, body) = (&id.as_bytes()[..], &body[..]);
                 let expires_at = expires_at.to_system_time();
-                let parameters: &[(&(dyn tokio_postgres::types::ToSql + Sync), Type)] =
-                    &[(&id, Type::BYTEA), (&expires_at, Type::TIMESTAMPTZ), (&body, Type::BYTEA)];
+                let parameters: &[(&(dyn tokio_postgres::types::ToSql + Sync), Type)] = &[
+                    (&id, Type::BYTEA),
+                    (&expires_at, Type::TIMESTAMPTZ),
+                    (&body, Type::BYTEA),
+                    (&self.write_lock, Type::INT8),
+                ];
                 connection.client.execute_typed(PUT, parameters).await
             })
             .await
@@ -45,15 +50,11 @@ impl Postgres {
     /// Asks all servers, because a standby may lag behind.
     pub(super) async fn read_body(&self, id: AttemptId) -> Result<Option<Bytes>, StoreError> {
         let at_any_time = Timestamp::from_millis(0);
-        if let Ok(Some(body)) = self.look_anywhere((id.as_bytes(), at_any_time, None)).await {
+        if let Ok((Some(body), _)) = self.look_anywhere((id.as_bytes(), at_any_time, None)).await {
             return Ok(Some(body));
         }
         self.write(Operation::Body, async |connection: &Connection| {
-            let (id, none) = (&id.as_bytes()[..], None::<uuid::Uuid>);
-            let parameters: [&(dyn tokio_postgres::types::ToSql + Sync); 3] =
-                [&id, &at_any_time.to_system_time(), &none];
-            let row = connection.client.query_one(&connection.look, &parameters).await?;
-            Ok(row.try_get::<_, Option<Vec<u8>>>(1)?.map(Bytes::from))
+            Ok(connection.look((id.as_bytes(), at_any_time, None)).await?.value)
         })
         .await
     }

@@ -3,30 +3,29 @@
 use std::{sync::Arc, time::Duration};
 
 use tokio::{
-    sync::watch,
-    task::AbortHandle,
+    sync::{Mutex, watch},
     time::{Instant, timeout},
 };
-use tokio_postgres::{Client, NoTls, Statement, config::SslMode, types::Type};
-use tokio_postgres_rustls::MakeRustlsConnect;
+use tokio_postgres::{Client, types::Type};
 use uuid::Uuid;
 
 use super::{
     SCHEMA_VERSION, Settings,
-    error::{explained, explained_with_tls},
+    connect::{Address, CONNECT_TIMEOUT, Driver, connect},
+    error::explained,
+    look::{Looks, Reply, Wanted},
 };
-use crate::{
-    ledger::records::StoreError,
-    tls::{Version, client_config},
-};
+use crate::ledger::records::StoreError;
 
 /// An open connection. Requests are pipelined, so one carries many at a time.
 pub(super) struct Connection {
     pub(super) client: Client,
-    pub(super) look: Statement,
+    looks: Looks,
     /// The id of the store.
     pub(super) store: Uuid,
-    task: AbortHandle,
+    /// When it was opened, or last failed to be renewed. Locked during a renewal.
+    since: Arc<Mutex<Instant>>,
+    driver: Driver,
 }
 
 /// Which store may be used. Fields are `None` until they are known.
@@ -54,18 +53,16 @@ enum State {
     Failed(StoreError, Instant),
 }
 
-/// How long a server may take to accept a connection.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// After this time a connection is replaced, because its host name may lead elsewhere by now.
+pub(super) const MAX_AGE: Duration = Duration::from_mins(5);
+
+/// The same for a connection whose server lacks records or returns errors.
+pub(super) const MAX_AGE_IF_FAILING: Duration = Duration::from_secs(1);
 
 /// How long a failure counts, so that a server that is down is not asked by every request.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
-const LOOK: &str = "SELECT EXISTS (SELECT FROM oncegate.mark WHERE tag = $3), r.value \
-    FROM (VALUES (1)) one LEFT JOIN LATERAL (SELECT value FROM oncegate.record \
-    WHERE key = $1 AND expires_at > $2 ORDER BY expires_at DESC LIMIT 1) r ON true";
-
-const IDENTITY: &str = "SELECT id, version, deployment, \
-    current_setting('transaction_read_only') = 'off' FROM oncegate.store";
+const IDENTITY: &str = "SELECT id, version, deployment FROM oncegate.store";
 
 const CLAIM: &str = "UPDATE oncegate.store SET deployment = $1 WHERE deployment IS NULL";
 
@@ -104,7 +101,7 @@ impl Lane {
         if must_open {
             let (lane, settings) = (Arc::clone(self), Arc::clone(settings));
             tokio::spawn(async move {
-                let opened = lane.open(&settings, expected).await;
+                let opened = lane.open(&settings, expected, Address::First).await;
                 lane.state.send_replace(match opened {
                     Ok(connection) => State::Open(Arc::new(connection)),
                     Err(error) => State::Failed(error, Instant::now()),
@@ -114,7 +111,10 @@ impl Lane {
         // The sender lives as long as `self`.
         let state = changes.wait_for(|state| !matches!(state, State::Opening)).await;
         match state.as_deref() {
-            Ok(State::Open(connection)) => Ok(Arc::clone(connection)),
+            Ok(State::Open(connection)) => {
+                self.renew(connection, MAX_AGE, settings, expected);
+                Ok(Arc::clone(connection))
+            }
             Ok(State::Failed(error, _)) => Err(error.clone()),
             Ok(State::Closed | State::Opening) | Err(_) => {
                 Err(StoreError::Unavailable("the connection was closed".to_owned()))
@@ -122,11 +122,40 @@ impl Lane {
         }
     }
 
-    /// Closes the connection, because it is late. Never cancels a statement: one that waits for a
-    /// standby would then be reported as committed.
+    /// Replaces `connection` in the background if it is older than `max_age`. It stays in use until
+    /// the new one works, and its statements finish.
+    pub(super) fn renew(
+        self: &Arc<Self>,
+        connection: &Arc<Connection>,
+        max_age: Duration,
+        settings: &Arc<Settings>,
+        expected: Expected,
+    ) {
+        let Ok(mut since) = Arc::clone(&connection.since).try_lock_owned() else { return };
+        if since.elapsed() < max_age {
+            return;
+        }
+        let (lane, settings) = (Arc::clone(self), Arc::clone(settings));
+        let old = Arc::clone(connection);
+        tokio::spawn(async move {
+            match lane.open(&settings, expected, Address::Random).await {
+                Ok(new) => lane.state.send_modify(|state| {
+                    if matches!(state, State::Open(current) if Arc::ptr_eq(current, &old)) {
+                        *state = State::Open(Arc::new(new));
+                    }
+                }),
+                Err(error) => {
+                    tracing::warn!(%error, "could not renew a connection to the record store");
+                }
+            }
+            *since = Instant::now();
+        });
+    }
+
+    /// Closes the current connection.
     pub(super) fn close(&self) {
         if let State::Open(connection) = &*self.state.borrow() {
-            connection.task.abort();
+            connection.close();
         }
     }
 
@@ -134,10 +163,12 @@ impl Lane {
         &self,
         settings: &Settings,
         expected: Expected,
+        address: Address,
     ) -> Result<Connection, StoreError> {
+        let address = if self.writes { Address::Primary } else { address };
         let mut errors = Vec::new();
         for host in &self.hosts {
-            let opened = timeout(2 * CONNECT_TIMEOUT, open(settings, host, expected, self.writes));
+            let opened = timeout(2 * CONNECT_TIMEOUT, open(settings, host, expected, address));
             match opened.await {
                 Ok(Ok(connection)) => return Ok(connection),
                 Ok(Err(error)) if error.is_final() => return Err(error),
@@ -154,9 +185,10 @@ async fn open(
     settings: &Settings,
     host: &str,
     expected: Expected,
-    writes: bool,
+    address: Address,
 ) -> Result<Connection, StoreError> {
-    let (client, task) = connect(settings, host).await?;
+    let writes = address == Address::Primary;
+    let (client, driver) = connect(settings, host, address).await?;
     let failed = |error| explained(host, &error);
     let identity = client.query_typed_opt(IDENTITY, &[]).await.map_err(failed)?;
     let Some(identity) = identity else {
@@ -167,7 +199,6 @@ async fn open(
     let (store, version): (Uuid, i32) =
         (identity.try_get(0).map_err(get)?, identity.try_get(1).map_err(get)?);
     let mut deployment: Option<Uuid> = identity.try_get(2).map_err(get)?;
-    let takes_writes: bool = identity.try_get(3).map_err(get)?;
     if version != SCHEMA_VERSION {
         return Err(StoreError::Unusable(other_version(host, version)));
     }
@@ -176,9 +207,6 @@ async fn open(
             "{host} has another store than the one that this ledger's records are in; correct \
              ledger.records.postgres"
         )));
-    }
-    if writes && !takes_writes {
-        return Err(StoreError::Unavailable(format!("{host} takes no writes")));
     }
     if let (None, Some(ours), true) = (deployment, expected.deployment, writes) {
         client.execute_typed(CLAIM, &[(&ours, Type::UUID)]).await.map_err(failed)?;
@@ -194,9 +222,8 @@ async fn open(
              that root, run `oncegate ledger accept-loss`; otherwise create a database for each"
         )));
     }
-    let look = [Type::BYTEA, Type::TIMESTAMPTZ, Type::UUID];
-    let look = client.prepare_typed(LOOK, &look).await.map_err(failed)?;
-    Ok(Connection { client, look, store, task })
+    let looks = Looks::prepare(&client).await.map_err(failed)?;
+    Ok(Connection { client, looks, store, since: Arc::new(Mutex::new(Instant::now())), driver })
 }
 
 fn other_version(host: &str, version: i32) -> String {
@@ -212,50 +239,18 @@ fn other_version(host: &str, version: i32) -> String {
     )
 }
 
-/// Opens a connection, and starts the task that reads and writes it.
-pub(super) async fn connect(
-    settings: &Settings,
-    server: &str,
-) -> Result<(Client, AbortHandle), StoreError> {
-    let unusable = |wrong: String| StoreError::Unusable(format!("{server}: {wrong}"));
-    let (host, port) = server.rsplit_once(':').unwrap_or((server, "5432"));
-    let port = port.parse().map_err(|_| unusable("its port is not a number".to_owned()))?;
-    let mut config = tokio_postgres::Config::new();
-    config
-        .host(host.trim_start_matches('[').trim_end_matches(']'))
-        .port(port)
-        .dbname(&settings.database)
-        .user(&settings.user)
-        .application_name("oncegate")
-        .connect_timeout(CONNECT_TIMEOUT)
-        .keepalives_idle(Duration::from_secs(30))
-        .ssl_mode(if settings.tls.is_some() { SslMode::Require } else { SslMode::Disable });
-    if let Some(password) = &settings.password {
-        config.password(password.expose());
-    }
-    // The files are read for each connection, so that new certificates need no restart.
-    let Some(files) = &settings.tls else {
-        let connected = config.connect(NoTls).await;
-        let (client, connection) = connected.map_err(|error| explained(server, &error))?;
-        return Ok((client, spawn(connection)));
-    };
-    let tls = files.load().and_then(|contents| client_config(&contents, Version::Tls12));
-    let tls = MakeRustlsConnect::new(tls.map_err(|mistake| unusable(mistake.to_string()))?);
-    let connected = config.connect(tls).await;
-    let (client, connection) =
-        connected.map_err(|error| explained_with_tls(server, &error, files))?;
-    Ok((client, spawn(connection)))
-}
+// === impl Connection ===
 
-fn spawn<T: Send + 'static>(
-    connection: impl Future<Output = Result<T, tokio_postgres::Error>> + Send + 'static,
-) -> AbortHandle {
-    let task = tokio::spawn(async move {
-        if let Err(error) = connection.await {
-            tracing::debug!(fault = %error, "connection to the record store ended");
-        }
-    });
-    task.abort_handle()
+impl Connection {
+    pub(super) async fn look(&self, wanted: Wanted<'_>) -> Result<Reply, tokio_postgres::Error> {
+        self.looks.look(&self.client, wanted).await
+    }
+
+    /// Closes the connection, because it is late. Never cancels a statement: one that waits for a
+    /// standby would then be reported as committed.
+    pub(super) fn close(&self) {
+        self.driver.abort();
+    }
 }
 
 impl std::fmt::Debug for Connection {

@@ -13,6 +13,9 @@ use crate::{
 /// What happened at `host`. Never contains a password.
 pub(super) fn explained(host: &str, error: &Error) -> StoreError {
     let Some(code) = error.code() else {
+        if is_read_only(error) {
+            return StoreError::Unavailable(format!("{host} takes no writes"));
+        }
         return StoreError::Unavailable(format!("{host}: {}", Chain(error)));
     };
     let said = error.as_db_error().map_or_else(|| error.to_string(), |it| it.message().to_owned());
@@ -35,6 +38,14 @@ pub(super) fn explained(host: &str, error: &Error) -> StoreError {
         _ => return StoreError::Unavailable(said),
     };
     StoreError::Unusable(format!("{said}; {remedy}"))
+}
+
+/// Whether the client library gave up because it found no primary.
+fn is_read_only(error: &Error) -> bool {
+    let cause = error.source().and_then(|cause| cause.downcast_ref::<io::Error>());
+    cause.is_some_and(|cause| {
+        cause.kind() == io::ErrorKind::PermissionDenied && cause.raw_os_error().is_none()
+    })
 }
 
 /// What happened when `host` was to use TLS.

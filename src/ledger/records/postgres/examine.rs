@@ -2,7 +2,7 @@
 
 use tokio::time::{Instant, timeout};
 
-use super::{Settings, WRITE_TIMEOUT, connection::Expected, server::ask};
+use super::{Settings, WRITE_TIMEOUT, connect::Address, connection::Expected, server::ask};
 use crate::ledger::{
     Finding,
     records::{Question, StoreError},
@@ -19,7 +19,15 @@ pub(super) async fn examine(
     for host in &settings.hosts {
         let subject = format!("record store {host}");
         let started = Instant::now();
-        let answer = timeout(WRITE_TIMEOUT, ask(settings, host, question.mark)).await;
+        let answer = async {
+            let first = ask(settings, host, Address::First, question.mark).await?;
+            if first.takes_writes {
+                return Ok(first);
+            }
+            // Another address of the name may be the primary.
+            Ok(ask(settings, host, Address::Primary, question.mark).await.unwrap_or(first))
+        };
+        let answer = timeout(WRITE_TIMEOUT, answer).await;
         let answer = answer.unwrap_or_else(|_elapsed| {
             Err(StoreError::Unavailable(format!("{host} does not answer")))
         });

@@ -1,9 +1,12 @@
 //! The record store in PostgreSQL, on any number of servers that replicate each other.
 
 mod body;
+mod connect;
 mod connection;
 mod error;
 mod examine;
+mod look;
+mod marks;
 mod owner;
 mod schema;
 mod server;
@@ -27,8 +30,9 @@ use uuid::Uuid;
 
 pub use self::schema::{SCHEMA_VERSION, schema};
 use self::{
-    connection::{Connection, Expected, Lane},
+    connection::{Connection, Expected, Lane, MAX_AGE_IF_FAILING},
     error::explained,
+    look::Wanted,
 };
 use super::{Binding, Copied, Question, Range, RecordStore, StoreError};
 use crate::{
@@ -65,6 +69,9 @@ pub struct Postgres {
     turn: AtomicUsize,
     /// To the server that takes writes.
     writer: Arc<Lane>,
+    /// The advisory lock that this gateway's inserts take. A commit that waits for a standby never
+    /// notices that its connection has closed. Later ones wait for this lock instead, and do notice.
+    write_lock: i64,
     /// Days that have a partition.
     days: Mutex<HashSet<String>>,
 }
@@ -74,24 +81,12 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 const ADD_DAY: &str = "SELECT oncegate.add_day($1::text::date)";
 
-const COPY: &str = "WITH copied AS (INSERT INTO oncegate.record \
-    SELECT * FROM unnest($1::bytea[], $2::timestamptz[], $3::bytea[]) ON CONFLICT DO NOTHING) \
-    INSERT INTO oncegate.mark (tag) VALUES ($4)";
-
-/// A server that has been demoted fails this, so that a lagging copy of the marks proves nothing.
-const HAS: &str = "SELECT current_setting('transaction_read_only') = 'off', \
-    EXISTS (SELECT FROM oncegate.mark WHERE tag = $1), \
-    EXISTS (SELECT FROM oncegate.mark WHERE tag = $2)";
-
 const LIST: &str = "SELECT key, value FROM oncegate.record \
     WHERE key >= $1 AND key <= $2 AND expires_at > $3 AND length(key) = 32 ORDER BY key LIMIT $4";
 
 /// While the server's clock is more than five minutes off, nothing is deleted.
 const DROP_DAY: &str = "SELECT CASE WHEN abs(extract(epoch FROM now() - $1)) <= 300 \
     THEN oncegate.drop_day($1) END";
-
-const DROP_MARKS: &str = "DELETE FROM oncegate.mark \
-    WHERE at < now() - interval '1 day' AND tag IS DISTINCT FROM $1";
 
 // === impl Postgres ===
 
@@ -107,6 +102,7 @@ impl Postgres {
             expected: Mutex::default(),
             preferred: AtomicUsize::new(0),
             turn: AtomicUsize::new(0),
+            write_lock: Uuid::new_v4().as_u64_pair().1.cast_signed(),
             days: Mutex::default(),
         }
     }
@@ -115,27 +111,29 @@ impl Postgres {
         *lock(&self.expected)
     }
 
-    /// Asks one server. `None` if it has neither a value nor the mark.
+    /// Asks one server. Returns its value, and the connection to it.
     async fn look_at(
         &self,
         lane: &Arc<Lane>,
-        (key, now, mark): (&[u8], Timestamp, Option<Uuid>),
-    ) -> Result<Option<Option<Bytes>>, StoreError> {
+        wanted @ (_, _, mark): Wanted<'_>,
+    ) -> Result<(Option<Bytes>, Arc<Connection>), StoreError> {
         let connection = lane.connection(&self.settings, self.expected()).await?;
-        let now = now.to_system_time();
-        let row = connection.client.query_one(&connection.look, &[&key, &now, &mark]).await;
-        let read = row.and_then(|row| Ok((row.try_get(0)?, row.try_get(1)?)));
-        let (has_mark, value): (bool, Option<Vec<u8>>) =
-            read.map_err(|error| explained(&lane.name(), &error))?;
-        let counts = value.is_some() || has_mark || mark.is_none();
-        Ok(counts.then_some(value.map(Bytes::from)))
+        let error = match connection.look(wanted).await {
+            Ok(reply) if reply.value.is_some() || reply.is_complete || mark.is_none() => {
+                return Ok((reply.value, connection));
+            }
+            Ok(_) => StoreError::Behind,
+            Err(error) => explained(&lane.name(), &error),
+        };
+        lane.renew(&connection, MAX_AGE_IF_FAILING, &self.settings, self.expected());
+        Err(error)
     }
 
     /// Asks one server after the other, the one that answered last first.
     async fn look_anywhere(
         &self,
-        question: (&[u8], Timestamp, Option<Uuid>),
-    ) -> Result<Option<Bytes>, StoreError> {
+        question: Wanted<'_>,
+    ) -> Result<(Option<Bytes>, Arc<Connection>), StoreError> {
         let (first, turn) =
             (self.preferred.load(Ordering::Relaxed), self.turn.fetch_add(1, Ordering::Relaxed));
         let mut failure = StoreError::Unavailable("it has no servers".to_owned());
@@ -143,11 +141,10 @@ impl Postgres {
             let host = (first + number) % self.lanes.len();
             let lane = &self.lanes[host][turn % self.lanes[host].len()];
             match timeout(self.settings.timeout, self.look_at(lane, question)).await {
-                Ok(Ok(Some(answer))) => {
+                Ok(Ok(answer)) => {
                     self.preferred.store(host, Ordering::Relaxed);
                     return Ok(answer);
                 }
-                Ok(Ok(None)) => failure = StoreError::Behind,
                 Ok(Err(error)) if failure != StoreError::Behind => failure = error,
                 Ok(Err(_)) => {}
                 Err(_elapsed) => {
@@ -173,7 +170,7 @@ impl Postgres {
             let written = statements(&connection).await;
             written.map_err(|error| {
                 if error.code() == Some(&SqlState::READ_ONLY_SQL_TRANSACTION) {
-                    self.writer.close();
+                    connection.close();
                 }
                 explained(&self.writer.name(), &error)
             })
@@ -252,7 +249,7 @@ impl RecordStore for Postgres {
             let started = Instant::now();
             let looked = self.look_anywhere((key.as_bytes(), now, mark)).await;
             took(Operation::Look, started.elapsed());
-            looked
+            looked.map(|(value, _)| value)
         })
     }
 
@@ -276,8 +273,9 @@ impl RecordStore for Postgres {
                     (&expiries, Type::TIMESTAMPTZ_ARRAY),
                     (&values, Type::BYTEA_ARRAY),
                     (&mark, Type::UUID),
+                    (&self.write_lock, Type::INT8),
                 ];
-                connection.client.execute_typed(COPY, parameters).await
+                connection.client.execute_typed(marks::COPY, parameters).await
             });
             if let Err(error) = copied.await {
                 // A failover may have lost a partition.
@@ -306,8 +304,10 @@ impl RecordStore for Postgres {
             let has = self.write(Operation::Verify, async |connection| {
                 let parameters: &[(&(dyn tokio_postgres::types::ToSql + Sync), Type)] =
                     &[(&copied, Type::UUID), (&named, Type::UUID)];
-                let row = connection.client.query_typed_one(HAS, parameters).await?;
-                Ok((row.try_get::<_, bool>(0)?, [row.try_get(1)?, row.try_get(2)?]))
+                let row = connection.client.query_typed_one(marks::HAS, parameters).await?;
+                let is_complete: bool = row.try_get(3)?;
+                let has: [bool; 2] = [row.try_get(1)?, row.try_get(2)?];
+                Ok((row.try_get::<_, bool>(0)?, has.map(|has| has && is_complete)))
             });
             let (takes_writes, has) = has.await?;
             if takes_writes {
@@ -320,10 +320,9 @@ impl RecordStore for Postgres {
 
     fn list(&self, range: Range) -> BoxFuture<'_, Result<Vec<(KeyId, Bytes)>, StoreError>> {
         Box::pin(async move {
-            // Afterwards, the preferred server is one that has the mark.
-            self.look_anywhere((range.from.as_bytes(), range.now, range.mark)).await?;
+            // No key is empty, so only a server with all records answers this.
+            let (_, connection) = self.look_anywhere((&[], range.now, range.mark)).await?;
             let lane = &self.lanes[self.preferred.load(Ordering::Relaxed)][0];
-            let connection = lane.connection(&self.settings, self.expected()).await?;
             let (from, to) = (&range.from.as_bytes()[..], &range.to.as_bytes()[..]);
             let limit = i64::try_from(range.limit).unwrap_or(i64::MAX);
             let parameters: &[(&(dyn tokio_postgres::types::ToSql + Sync), Type)] = &[
@@ -333,7 +332,10 @@ impl RecordStore for Postgres {
                 (&limit, Type::INT8),
             ];
             let rows = timeout(WRITE_TIMEOUT, connection.client.query_typed(LIST, parameters));
-            let rows = rows.await.map_err(|_elapsed| late(lane))?;
+            let rows = rows.await.map_err(|_elapsed| {
+                connection.close();
+                late(lane)
+            })?;
             let read = |row: tokio_postgres::Row| {
                 let key: &[u8] = row.try_get(0).ok()?;
                 let value: Vec<u8> = row.try_get(1).ok()?;
@@ -351,7 +353,7 @@ impl RecordStore for Postgres {
     ) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(self.write(Operation::Expire, async move |connection| {
             let client = &connection.client;
-            client.execute_typed(DROP_MARKS, &[(&mark, Type::UUID)]).await?;
+            client.execute_typed(marks::DROP_OLD, &[(&mark, Type::UUID)]).await?;
             let before = before.to_system_time();
             loop {
                 let before = (&before as _, Type::TIMESTAMPTZ);

@@ -7,8 +7,10 @@ use uuid::Uuid;
 
 use super::{
     SCHEMA_VERSION, Settings,
-    connection::{Expected, connect},
+    connect::{Address, connect},
+    connection::Expected,
     error::explained,
+    marks::INCOMPLETE_PARTITIONS,
 };
 use crate::{
     domain::Timestamp,
@@ -28,6 +30,9 @@ pub(super) struct Server {
     is_synchronous: bool,
     /// Of the schema that the role needs but lacks.
     missing_rights: Vec<String>,
+    /// Publications that send the marks, but not the records of new days.
+    partial_publications: Vec<String>,
+    incomplete_partitions: Vec<String>,
 }
 
 /// Why a server can't be used as it should.
@@ -57,7 +62,10 @@ const QUESTION: &str = "SELECT current_setting('server_version'), \
         has_function_privilege('oncegate.add_day(date)', 'EXECUTE')), \
       ('EXECUTE on oncegate.drop_day', \
         has_function_privilege('oncegate.drop_day(timestamptz)', 'EXECUTE')) \
-    ) needed (name, granted) WHERE NOT granted) FROM oncegate.store s";
+    ) needed (name, granted) WHERE NOT granted), \
+    ARRAY(SELECT pubname::text FROM pg_publication_tables WHERE schemaname = 'oncegate' \
+      GROUP BY 1 HAVING bool_or(tablename = 'mark') AND NOT bool_or(tablename = 'record')) \
+    FROM oncegate.store s";
 
 // === impl Server ===
 
@@ -101,6 +109,20 @@ impl Server {
                 minor(format!("{text}; check its replication"))
             };
         }
+        if !self.incomplete_partitions.is_empty() {
+            return fatal(format!(
+                "it lacks records in {}, which logical replication or a restore has skipped; see \
+                 OncegateRecordsLost in the runbook",
+                self.incomplete_partitions.join(", ")
+            ));
+        }
+        if !self.partial_publications.is_empty() {
+            return minor(format!(
+                "subscribers of the publication {} miss the records of new days; publish \
+                 oncegate.record with publish_via_partition_root",
+                self.partial_publications.join(", ")
+            ));
+        }
         let drift = self.now.since(question.now).max(question.now.since(self.now));
         if drift > MAX_DRIFT {
             return minor(format!(
@@ -129,9 +151,10 @@ impl Server {
 pub(super) async fn ask(
     settings: &Settings,
     host: &str,
+    address: Address,
     mark: Option<Uuid>,
 ) -> Result<Server, StoreError> {
-    let (client, _task) = connect(settings, host).await?;
+    let (client, _driver) = connect(settings, host, address).await?;
     let row = client.query_typed_opt(QUESTION, &[(&mark, Type::UUID)]).await;
     let read = row.and_then(|row| {
         let Some(row) = row else { return Ok(None) };
@@ -146,10 +169,19 @@ pub(super) async fn ask(
             max_connections: row.try_get(7)?,
             is_synchronous: row.try_get(8)?,
             missing_rights: row.try_get(9)?,
+            partial_publications: row.try_get(10)?,
+            incomplete_partitions: Vec::new(),
         }))
     });
-    read.map_err(|error| explained(host, &error))?
-        .ok_or_else(|| StoreError::Unusable(format!("{host}: oncegate.store is empty")))
+    let failed = |error| explained(host, &error);
+    let mut server = read
+        .map_err(failed)?
+        .ok_or_else(|| StoreError::Unusable(format!("{host}: oncegate.store is empty")))?;
+    if server.schema == SCHEMA_VERSION && server.missing_rights.is_empty() {
+        let row = client.query_typed_one(INCOMPLETE_PARTITIONS, &[]).await.map_err(failed)?;
+        server.incomplete_partitions = row.try_get(0).map_err(failed)?;
+    }
+    Ok(server)
 }
 
 fn timestamp(time: SystemTime) -> Timestamp {

@@ -2,6 +2,9 @@
 //!
 //! `ONCEGATE_TEST_PG` lists their addresses, the primary's first. `tests/run.sh` starts them.
 
+mod connections;
+mod gaps;
+
 use std::{path::Path, process::Command, time::Duration};
 
 use bytes::Bytes;
@@ -28,13 +31,32 @@ struct Database {
 }
 
 enum Turn {
-    Shared { _guard: RwLockReadGuard<'static, ()> },
-    Alone { _guard: RwLockWriteGuard<'static, ()> },
+    /// The test has a turn for another database.
+    OfAnother,
+    Shared {
+        _guard: RwLockReadGuard<'static, ()>,
+    },
+    Alone {
+        _guard: RwLockWriteGuard<'static, ()>,
+    },
+}
+
+fn script() -> Command {
+    Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/postgres.sh"))
+}
+
+/// Waits for something that a server does on its own.
+async fn until(what: &str, mut is_done: impl AsyncFnMut() -> bool) {
+    let done = async {
+        while !is_done().await {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_mins(2), done).await.expect(what);
 }
 
 fn control(arguments: &[&str]) -> String {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/postgres.sh");
-    let output = Command::new(script).args(arguments).output().unwrap();
+    let output = script().args(arguments).output().unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "postgres.sh {arguments:?}: {errors}");
     String::from_utf8(output.stdout).unwrap()
@@ -74,8 +96,17 @@ impl Database {
 
     /// A store that uses these servers, by their numbers.
     fn store(&self, servers: &[usize]) -> Postgres {
+        self.store_at(servers.iter().map(|number| self.hosts[number - 1].clone()).collect())
+    }
+
+    /// Waits until the query returns true.
+    async fn until(&self, query: &str) {
+        until(query, async || self.sql(query).trim() == "t").await;
+    }
+
+    fn store_at(&self, hosts: Vec<String>) -> Postgres {
         Postgres::new(Settings {
-            hosts: servers.iter().map(|number| self.hosts[number - 1].clone()).collect(),
+            hosts,
             database: self.name.clone(),
             user: "oncegate".to_owned(),
             password: None,
@@ -278,4 +309,19 @@ async fn the_doctor_sees_both_servers_and_missing_rights() {
     database.sql("GRANT INSERT ON oncegate.record TO oncegate");
     let findings = store.examine(lost).await;
     assert!(findings[0].detail.contains("OncegateRecordsLost"), "{findings:?}");
+}
+
+#[tokio::test]
+async fn an_owner_who_may_not_create_roles_can_create_the_schema() {
+    // The first schema has created the gateways' role.
+    let database = Database::shared().await;
+    let name = &database.name;
+    database.sql(&format!(
+        "DROP SCHEMA oncegate CASCADE; CREATE ROLE {name}; ALTER DATABASE {name} OWNER TO {name}; \
+         SET ROLE {name}; {}",
+        schema(0).unwrap()
+    ));
+    database.store(&[1]).copy(&[record(1, DAY, b"answer")], Uuid::new_v4()).await.unwrap();
+    let lz4 = "SELECT count(*) FROM pg_attribute WHERE attname = 'value' AND attcompression = 'l'";
+    assert_eq!(database.sql(lz4).trim(), "2", "the table and its partition");
 }
