@@ -141,7 +141,7 @@ const LISTEN: &[Field] = &[
         "64KiB",
         // The HTTP implementation reads at least 8 KiB at once.
         Shape::Number(Measure::Size, 8 * KIB..=MIB),
-        "The largest request head.",
+        "The largest request head. An HTTP/1 request can also have at most 100 header lines.",
     ),
     Field::default(
         "http2",
