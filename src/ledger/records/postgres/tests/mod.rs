@@ -245,7 +245,9 @@ async fn a_store_belongs_to_one_deployment() {
 
 #[tokio::test]
 async fn a_missing_schema_is_explained() {
-    let database = Database::empty(Turn::Shared { _guard: TURN.read().await });
+    // The role must exist, also if this test is the first.
+    let database = Database::shared().await;
+    database.sql("DROP SCHEMA oncegate CASCADE");
     let refused = database.store(&[1]).look(key(1), now(), None).await.unwrap_err();
     assert!(refused.is_final(), "{refused}");
     assert!(refused.to_string().contains("oncegate records schema"), "{refused}");
