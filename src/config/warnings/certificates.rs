@@ -28,7 +28,7 @@ impl Warnings<'_> {
             if let Some(mistake) = ignored_revocations(&contents) {
                 let path: Vec<_> = files.section.split('.').chain([mistake.field]).collect();
                 let text = format!("this file {}; {}", mistake.wrong, mistake.right);
-                self.warn(Name::RevocationList, &path, &text);
+                self.warn(Name::CertificateCrl, &path, &text);
             }
             for (field, expiry) in contents.expiries() {
                 if let Some(expiry) = expiry.filter(|expiry| *expiry < soon) {
