@@ -21,7 +21,7 @@ use crate::{
     domain::{Cause, Clock},
     gateway::Tally,
     ledger::{
-        CurrentRules, Entry, KeyState, Ledger, Operator, Query,
+        CurrentRules, Entry, KeyState, Ledger, Operator, Query, UnknownRetention,
         embedded::{self, Awaited, Durability},
         records::{self, Postgres, RecordStore},
         zookeeper::{self, LossError, RecordsError, ZooKeeper},
@@ -41,6 +41,8 @@ pub(super) struct Opened {
     pub(super) tally: Tally,
     /// Always knows the number of its records. `None` with ZooKeeper, where the sweeper counts them.
     pub(super) embedded: Option<Arc<Awaited>>,
+    /// Shared with the ledger.
+    pub(super) rules: CurrentRules,
 }
 
 /// Why the ledger could not be opened.
@@ -89,23 +91,28 @@ async fn open_kind(
 ) -> Result<Opened, OpenError> {
     match &config.ledger.kind {
         LedgerKind::Embedded(storage) => {
-            let embedded = open_file(embedded_settings(config, storage), may_wait).await?;
+            let settings = embedded_settings(config, storage);
+            let rules = settings.key_rules.clone();
+            let embedded = open_file(settings, may_wait).await?;
             Ok(Opened {
                 ledger: Arc::clone(&embedded) as _,
                 operator: Arc::clone(&embedded) as _,
                 tally: Tally::start(Arc::clone(&embedded) as _, gateway, Clock::system()),
                 embedded: Some(embedded),
+                rules,
             })
         }
         LedgerKind::ZooKeeper(ensemble, records) => {
             let settings = zookeeper_settings(config, ensemble, records.as_deref());
             let settings = zookeeper::Settings { gateway: Arc::clone(gateway), ..settings };
+            let rules = settings.key_rules.clone();
             let zookeeper = Arc::new(ZooKeeper::open(settings).await?);
             Ok(Opened {
                 ledger: Arc::clone(&zookeeper) as _,
                 operator: Arc::clone(&zookeeper) as _,
                 tally: Tally::start(Arc::clone(&zookeeper) as _, gateway, Clock::system()),
                 embedded: None,
+                rules,
             })
         }
     }
@@ -202,7 +209,17 @@ pub async fn rebind(config: &Config) -> Result<(), RebindError> {
 }
 
 fn key_rules(config: &Config) -> CurrentRules {
-    CurrentRules::new(Arc::new(Agreement::of(config)))
+    let rules = CurrentRules::new(Arc::new(Agreement::of(config)));
+    rules.set_retention(unknown_retention(config));
+    rules
+}
+
+pub(super) fn unknown_retention(config: &Config) -> UnknownRetention {
+    let routes = config.routes.iter().filter_map(|route| {
+        let rules = route.idempotency.as_ref()?;
+        Some((&*route.name, &*rules.namespace, rules.policy.retention.unknown))
+    });
+    UnknownRetention::new(&routes.collect::<Vec<_>>())
 }
 
 /// Lets gateways without the record store start again.

@@ -4,11 +4,16 @@ use std::{fmt, path::Path, sync::Arc};
 
 use tokio::sync::watch;
 
-use super::{build, descriptors::Descriptors, ledger::other_ensemble, probe::keyed_routes};
+use super::{
+    build,
+    descriptors::Descriptors,
+    ledger::{other_ensemble, unknown_retention},
+    probe::keyed_routes,
+};
 use crate::{
     config::{self, Agreement, Config, ProcessEnvironment},
     gateway::{Gateway, idempotency::Shared, probe::Prober, proxy::Upstream},
-    ledger::Ledger,
+    ledger::{CurrentRules, Ledger},
     server::Drain,
     telemetry::{self, ReloadResult},
 };
@@ -26,6 +31,7 @@ pub(super) struct Running {
     /// For the operator's API.
     pub(super) in_effect: watch::Sender<Arc<Config>>,
     pub(super) ledger: Arc<dyn Ledger>,
+    pub(super) rules: CurrentRules,
 }
 
 // === impl Running ===
@@ -94,6 +100,7 @@ impl Running {
         self.shared.buffered.resize(limits.buffered_bodies, limits.buffered_bodies_per_scope);
         self.shared.arbiter.resize(build::arbiter_limits(&config));
         self.drain.send_replace(build::drain(&config));
+        self.rules.set_retention(unknown_retention(&config));
         self.upstreams = upstreams;
         self.prober.set_routes(keyed_routes(&config, &self.upstreams));
         self.services.send_replace(build::gateway(&config, &self.shared, &self.upstreams));

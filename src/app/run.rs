@@ -121,7 +121,7 @@ pub async fn run(program: Program, started: impl FnOnce(Addresses)) -> Result<()
         tracing::info!("gateway stopped before it was ready");
         return Ok(());
     };
-    let Opened { ledger, operator, tally, embedded } = opened?;
+    let Opened { ledger, operator, tally, embedded, rules } = opened?;
     let readiness = Readiness::new(Arc::clone(&ledger));
     let arbiter =
         Arbiter::new(Arc::clone(&ledger), build::arbiter_limits(&config), Clock::system());
@@ -174,6 +174,7 @@ pub async fn run(program: Program, started: impl FnOnce(Addresses)) -> Result<()
         drain: listener.drain.clone(),
         in_effect,
         ledger: Arc::clone(&ledger),
+        rules,
     };
     let is_replaced =
         until_stopped(&mut signals, &mut successor, &mut running, file.as_deref()).await;

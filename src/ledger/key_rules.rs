@@ -7,7 +7,8 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use crate::domain::Timestamp;
+use super::lifecycle::expiry::UnknownRetention;
+use crate::domain::{Intent, Timestamp};
 
 /// The rules by which this gateway gives requests their keys.
 pub trait KeyRules: fmt::Debug + Send + Sync {
@@ -31,20 +32,33 @@ pub trait KeyRules: fmt::Debug + Send + Sync {
 
 /// The rules in effect, which a reload can change. `None` agrees with everybody.
 #[derive(Clone, Debug, Default)]
-pub struct CurrentRules(Arc<Mutex<Option<Arc<dyn KeyRules>>>>);
+pub struct CurrentRules {
+    keys: Arc<Mutex<Option<Arc<dyn KeyRules>>>>,
+    retention: Arc<Mutex<UnknownRetention>>,
+}
 
 // === impl CurrentRules ===
 
 impl CurrentRules {
     pub fn new(rules: Arc<dyn KeyRules>) -> Self {
-        Self(Arc::new(Mutex::new(Some(rules))))
+        Self { keys: Arc::new(Mutex::new(Some(rules))), retention: Arc::default() }
+    }
+
+    /// Applies to stored keys at once, in every ledger that has a clone of these rules.
+    pub(crate) fn set_retention(&self, retention: UnknownRetention) {
+        *self.retention.lock().unwrap_or_else(PoisonError::into_inner) = retention;
+    }
+
+    /// Raises the retention of a stored intent to the one in effect.
+    pub(super) fn extend_retention(&self, intent: &mut Intent) {
+        self.retention.lock().unwrap_or_else(PoisonError::into_inner).extend(intent);
     }
 
     pub(super) fn get(&self) -> Option<Arc<dyn KeyRules>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.keys.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     pub(super) fn set(&self, rules: Arc<dyn KeyRules>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(rules);
+        *self.keys.lock().unwrap_or_else(PoisonError::into_inner) = Some(rules);
     }
 }

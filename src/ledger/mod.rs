@@ -7,6 +7,7 @@ mod finding;
 mod gate;
 mod hold;
 mod key_rules;
+mod lifecycle;
 mod operator;
 pub mod records;
 mod status;
@@ -25,6 +26,7 @@ use std::{
 
 use tokio::time::Instant;
 
+pub(crate) use self::lifecycle::expiry::UnknownRetention;
 pub use self::{
     error::{Effect, EndError, LedgerError},
     finding::{Finding, Severity},

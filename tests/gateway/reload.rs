@@ -2,7 +2,7 @@
 
 use rustix::process::Signal;
 
-use crate::support::{Client, Config, Gateway, Upstream, get, post};
+use crate::support::{Client, Config, Gateway, Upstream, answer, ask, get, post};
 
 const REFUSED: &str = "reload refused, the old configuration stays in effect";
 
@@ -128,4 +128,27 @@ async fn a_change_of_keys_or_listeners_is_refused_with_its_reason() {
         assert!(gateway.ask(&post("k")).await.is_replay());
     }
     assert_eq!(upstream.count(), 1);
+}
+
+#[tokio::test]
+async fn a_raised_retention_reaches_unknown_keys_after_a_reload_and_a_restart() {
+    let upstream = Upstream::always(answer("502 Bad Gateway", "", ""));
+    let config = || Config::to(upstream.address).durable();
+    let (gateway, home) = Gateway::start(&config()).await;
+    assert_eq!(gateway.ask(&post("k")).await.status, 502);
+    let expires = async |gateway: &Gateway| {
+        let list = get("/api/v1/keys?state=unknown").without("Host").header("Host", "localhost");
+        let page = ask(gateway.admin, &list).await.json();
+        page["keys"][0].get("expires_at").expect("an unknown key").is_string()
+    };
+    assert!(expires(&gateway).await);
+
+    let raised = config().rules("retention: { unknown: never }");
+    home.write(&raised);
+    gateway.signal(Signal::HUP);
+    reloads(&gateway, "applied", 1).await;
+
+    assert!(!expires(&gateway).await);
+    gateway.kill();
+    assert!(!expires(&home.start(&raised).await).await);
 }

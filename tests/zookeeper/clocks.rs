@@ -24,8 +24,8 @@ async fn ask_new(gateway: &Gateway, key: &str, retention: Duration) -> Answer {
     answer
 }
 
-/// Off by more than an answer is kept.
-async fn decides_nothing(offset: &str) {
+/// Off by more than an answer is kept. The wrong gateway stores its answers for that much `longer`.
+async fn decides_nothing(offset: &str, longer: Duration) {
     const RETENTION: Duration = Duration::from_hours(24);
     let upstream = Upstream::start();
     let deployment = Deployment::to(upstream.address).await.rules("retention: { completed: 24h }");
@@ -36,7 +36,7 @@ async fn decides_nothing(offset: &str) {
     assert_eq!(right.exit_code().await, 0);
     // It is the only gateway, so it is elected to sweep.
     let wrong = deployment.plan().under(&clock).start().await;
-    let by_wrong = ask_new(&wrong, "by-wrong", RETENTION).await;
+    let by_wrong = ask_new(&wrong, "by-wrong", RETENTION + longer).await;
 
     wrong.metric_is("oncegate_sweep_stopped", &[], 1.0).await;
     wrong.logged("clock differs too much from the ZooKeeper servers', sweep paused").await;
@@ -52,18 +52,18 @@ async fn decides_nothing(offset: &str) {
         assert!(replay.is_replay(), "{offset}: {key}");
         assert_eq!(replay.lasting(), answer.lasting(), "{offset}: {key}");
     }
-    ask_new(&wrong, "later", RETENTION).await;
+    ask_new(&wrong, "later", RETENTION + longer).await;
     assert_eq!(upstream.count(), 3);
 }
 
 #[tokio::test]
-async fn a_wall_clock_25_hours_ahead_stops_the_sweeper_and_nothing_else() {
-    decides_nothing("+25h").await;
+async fn a_wall_clock_25_hours_ahead_stops_the_sweeper_and_expires_nothing_early() {
+    decides_nothing("+25h", Duration::from_hours(25)).await;
 }
 
 #[tokio::test]
 async fn a_wall_clock_25_hours_behind_stops_the_sweeper_and_nothing_else() {
-    decides_nothing("-25h").await;
+    decides_nothing("-25h", Duration::ZERO).await;
 }
 
 #[tokio::test]

@@ -11,11 +11,12 @@ fn stepped() -> [Timestamp; 2] {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_step_of_the_wall_clock_neither_ends_a_retention_nor_prolongs_it() {
+async fn a_step_of_the_wall_clock_never_ends_a_retention_early() {
     for wall in stepped() {
         let (clock, control) = Clock::manual(START);
         let world = World::at(clock, 100);
-        let retention = world.policy.retention.completed;
+        // A step forward may be a correction, so retention counts from the later time.
+        let retention = world.policy.retention.completed + wall.since(START);
         control.step_wall(wall);
         assert_eq!(answer_of(&world.request("a").await), 1);
 

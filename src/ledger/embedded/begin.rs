@@ -11,6 +11,7 @@ use super::{
     core::{Core, closed},
     held::{HeldKey, Opening},
     operation::Operation,
+    retention::is_expired,
     store::{Change, ErrorOrigin, Found, Place, StoreError},
     table::Taken,
 };
@@ -104,14 +105,15 @@ async fn try_until_begun(core: &Arc<Core>, request: &Begin) -> Result<Begun, Led
 
 /// Reads what is stored. Only for the owner of the claim: nobody else can change the key.
 fn key_status(core: &Core, request: &Begin) -> Result<KeyStatus, ReadError> {
-    let (stored, place) = match core.store.find(&request.key).map_err(ReadError::Store)? {
+    let (value, place) = match core.store.find(&request.key).map_err(ReadError::Store)? {
         Found::Nothing => return Ok(open(core, request, None)),
         // Its holder left without an end, or the next start would have settled it.
-        Found::Held(value) => (Stored::decode(&value), None),
-        Found::Settled(place, value) => (Stored::decode(&value), Some(place)),
+        Found::Held(value) => (value, None),
+        Found::Settled(place, value) => (value, Some(place)),
     };
-    let stored = stored.map_err(|error| ReadError::Unreadable(unreadable(&error)))?;
-    if place.is_some_and(|place| place.is_expired(core.time_for_expiry())) {
+    let stored =
+        Stored::decode(&value).map_err(|error| ReadError::Unreadable(unreadable(&error)))?;
+    if place.is_some_and(|place| is_expired(&core.rules, place, &value, core.time_for_expiry())) {
         return Ok(open(core, request, place));
     }
     Ok(match stored {

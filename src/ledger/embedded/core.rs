@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     domain::{FencingToken, Timestamp},
-    ledger::{BoxFuture, Lease, LedgerError},
+    ledger::{BoxFuture, CurrentRules, Lease, LedgerError},
 };
 
 pub(super) struct Core {
@@ -33,6 +33,7 @@ pub(super) struct Core {
     pub(super) driver: Box<dyn Driver>,
     pub(super) sweeper: Sweeper,
     pub(super) damaged: Damaged,
+    pub(super) rules: CurrentRules,
     /// Cancelled once no attempt can begin anymore.
     pub(super) closing: CancellationToken,
     /// The last one that was given out.
@@ -90,6 +91,7 @@ impl Core {
             driver,
             sweeper: Sweeper::new(settings.sweep, time.now()),
             damaged: Damaged::default(),
+            rules: settings.key_rules.clone(),
             closing: CancellationToken::new(),
             token: AtomicU64::new(token.get()),
             time,
@@ -99,8 +101,9 @@ impl Core {
         })
     }
 
+    /// The time to write into new values.
     pub(super) fn now(&self) -> Timestamp {
-        self.time.now()
+        self.time.retention_start()
     }
 
     /// The time that decides whether a stored value has expired.
@@ -132,7 +135,7 @@ impl Core {
 
     /// Deletes some of the expired values, if that is due.
     pub(super) fn sweep(&self) -> Result<(), StoreError> {
-        self.sweeper.step(&*self.store, &self.time, || self.mark())
+        self.sweeper.step(&*self.store, &self.time, &self.rules, || self.mark())
     }
 
     pub(super) fn health(&self) -> Result<(), LedgerError> {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::{
     core::Core,
+    retention::is_expired,
     store::{Found, Place, StoreError},
 };
 use crate::{
@@ -25,7 +26,7 @@ pub(super) struct Value {
 pub(super) fn held_entry(core: &Core, key: &KeyId) -> Result<Option<Entry>, LedgerError> {
     let found = core.store.find(key).map_err(|error| read_failed(core, &error))?;
     let value = read(core, found)?;
-    Ok(value.map(|Value { stored, place }| entry(*key, stored, place.is_none())))
+    Ok(value.map(|Value { stored, place }| entry(core, *key, stored, place.is_none())))
 }
 
 /// Reads the record of a key, if it is completed.
@@ -37,11 +38,14 @@ pub(super) fn completed(core: &Core, key: &KeyId) -> Result<Option<Arc<Record>>,
     })
 }
 
-pub(super) fn entry(key: KeyId, stored: Stored, is_held: bool) -> Entry {
+pub(super) fn entry(core: &Core, key: KeyId, stored: Stored, is_held: bool) -> Entry {
     match stored {
         Stored::Completed(record) => Entry::completed(key, &record),
         Stored::Intent { intent, .. } if is_held => Entry::in_progress(key, intent),
-        Stored::Intent { intent, ended_at } => Entry::unknown(key, intent, ended_at),
+        Stored::Intent { mut intent, ended_at } => {
+            core.rules.extend_retention(&mut intent);
+            Entry::unknown(key, intent, ended_at)
+        }
     }
 }
 
@@ -63,7 +67,11 @@ pub(super) fn read(core: &Core, found: Found) -> Result<Option<Value>, LedgerErr
     let (value, place) = match found {
         Found::Nothing => return Ok(None),
         Found::Held(value) => (value, None),
-        Found::Settled(place, _) if place.is_expired(core.time_for_expiry()) => return Ok(None),
+        Found::Settled(place, value)
+            if is_expired(&core.rules, place, &value, core.time_for_expiry()) =>
+        {
+            return Ok(None);
+        }
         Found::Settled(place, value) => (value, Some(place)),
     };
     let stored = Stored::decode(&value)

@@ -18,6 +18,7 @@ use crate::{
     ledger::{
         BoxFuture, End, EndError, Ended, Gate, Held, Hold,
         codec::{encode_intent, encode_record},
+        lifecycle::expiry,
     },
 };
 
@@ -71,11 +72,7 @@ impl HeldKey {
 
 /// When an attempt expires whose outcome became unknown just now, and its value.
 pub(super) fn unknown(intent: &Intent, now: Timestamp) -> (Timestamp, Vec<u8>) {
-    let expires_at = match intent.retention.unknown {
-        Some(retention) => now.after(retention),
-        None => Timestamp::from_millis(u64::MAX),
-    };
-    (expires_at, encode_intent(intent, Some(now)))
+    (expiry::of_unknown(intent, now), encode_intent(intent, Some(now)))
 }
 
 impl Held for HeldKey {

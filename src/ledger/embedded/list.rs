@@ -7,6 +7,7 @@ use bytes::Bytes;
 use super::{
     core::Core,
     entry::{add_note, entry, held_entry, read_failed},
+    retention::is_row_expired,
     store::{Kind, Place, Row, Walk},
     watch::COUNTS,
 };
@@ -97,12 +98,14 @@ fn settled(
     };
     let first = page.entries.len();
     let is_rising = query.oldest_first;
+    // An unknown key can outlive the rows around it.
+    let has_unknown = query.state != Some(KeyState::Completed) && core.store.totals().unknown > 0;
     let all = core.store.walk(Walk { after, kind, is_rising }, &mut |row: Row<'_>| {
         if page.entries.len() >= query.limit || rows >= MAX_ROWS || bytes >= MAX_BYTES {
             return ControlFlow::Break(());
         }
-        let is_expired = row.place.is_expired(time_for_expiry);
-        if is_expired && !is_rising {
+        let is_expired = is_row_expired(&core.rules, &row, time_for_expiry);
+        if is_expired && !is_rising && !has_unknown {
             // So is every row after it.
             is_over = true;
             return ControlFlow::Break(());
@@ -119,7 +122,7 @@ fn settled(
             bytes += row.value.len();
             match Stored::decode(&Bytes::copy_from_slice(row.value)) {
                 Ok(stored) => {
-                    let entry = entry(row.key, stored, false);
+                    let entry = entry(core, row.key, stored, false);
                     if is_wanted(&entry, query) {
                         page.entries.push(entry);
                         places.push(row.place);
@@ -142,10 +145,7 @@ pub(super) fn unsettled(core: &Core) -> Result<Vec<KeyId>, LedgerError> {
     let (time_for_expiry, mut keys) = (core.time_for_expiry(), Vec::new());
     let unknown = Walk { kind: Some(Kind::Unknown), ..Walk::default() };
     let all = core.store.walk(unknown, &mut |row: Row<'_>| {
-        if row.place.is_expired(time_for_expiry) {
-            return ControlFlow::Break(());
-        }
-        if row.kind == Kind::Unknown {
+        if row.kind == Kind::Unknown && !is_row_expired(&core.rules, &row, time_for_expiry) {
             keys.push(row.key);
         }
         ControlFlow::Continue(())

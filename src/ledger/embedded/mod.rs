@@ -18,6 +18,7 @@ mod list;
 mod operation;
 mod operator;
 mod queue;
+mod retention;
 mod settings;
 mod store;
 mod sweep;
@@ -50,7 +51,9 @@ pub use self::{
     settings::{Durability, Settings, Sweep},
     store::file::OpenError,
 };
-use super::{Begin, Begun, BoxFuture, KeyRules, Ledger, LedgerError, codec::Stored};
+use super::{
+    Begin, Begun, BoxFuture, KeyRules, Ledger, LedgerError, codec::Stored, lifecycle::expiry,
+};
 use crate::{
     BoxError,
     domain::{Cause, Clock, FencingToken, KeyId, Record, Timestamp},
@@ -188,7 +191,7 @@ fn orphan(now: Timestamp, value: &Bytes) -> (Timestamp, Option<Vec<u8>>) {
             let (expires_at, value) = held::unknown(&intent, now);
             (expires_at, Some(value))
         }
-        Ok(Stored::Completed(_)) | Err(_) => (Timestamp::from_millis(u64::MAX), None),
+        Ok(Stored::Completed(_)) | Err(_) => (expiry::NEVER, None),
     }
 }
 

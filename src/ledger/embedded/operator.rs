@@ -179,7 +179,7 @@ async fn show(core: &Arc<Core>, key: KeyId) -> Result<Option<Entry>, LedgerError
     // Without the claim, an attempt may hold the key. With it, none can.
     let is_held = claim.is_none();
     let Some(Value { stored, place }) = value else { return Ok(None) };
-    let mut entry = entry(key, stored, is_held && place.is_none());
+    let mut entry = entry(core, key, stored, is_held && place.is_none());
     add_note(core, &mut entry, place)?;
     Ok(Some(entry))
 }

@@ -1,16 +1,18 @@
 //! Deletes expired values, a few at a time, by the ledger's own time.
 
 use std::{
+    ops::ControlFlow,
     sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
 use super::{
+    retention::is_row_expired,
     settings::Sweep,
-    store::{Mark, Store, StoreError},
+    store::{Expired, Mark, Place, Store, StoreError, Walk},
     time::LedgerTime,
 };
-use crate::{domain::Timestamp, telemetry};
+use crate::{domain::Timestamp, ledger::CurrentRules, telemetry};
 
 #[derive(Debug)]
 pub(super) struct Sweeper {
@@ -22,6 +24,8 @@ pub(super) struct Sweeper {
 struct State {
     next_at: Timestamp,
     stopped: bool,
+    /// Where the last batch of this pass ended.
+    after: Option<Place>,
 }
 
 // === impl Sweeper ===
@@ -29,7 +33,7 @@ struct State {
 impl Sweeper {
     pub(super) fn new(settings: Sweep, now: Timestamp) -> Self {
         let next_at = now.after(settings.interval);
-        Self { settings, state: Mutex::new(State { next_at, stopped: false }) }
+        Self { settings, state: Mutex::new(State { next_at, stopped: false, after: None }) }
     }
 
     pub(super) fn due_in(&self, now: Timestamp) -> Duration {
@@ -41,6 +45,7 @@ impl Sweeper {
         &self,
         store: &dyn Store,
         time: &LedgerTime,
+        rules: &CurrentRules,
         mark: impl FnOnce() -> Mark,
     ) -> Result<(), StoreError> {
         let now = time.now();
@@ -64,8 +69,29 @@ impl Sweeper {
             }
             telemetry::sweep_stopped(stopped);
         }
-        let batch = self.settings.batch;
-        if !stopped && store.sweep(time.certain_time(), mark(), batch)? == batch {
+        let after = state.after.take();
+        if stopped {
+            return Ok(());
+        }
+        let (until, batch) = (time.certain_time(), self.settings.batch);
+        let (mut seen, mut last, mut kept) = (0, None, Vec::new());
+        store.walk(Walk { after, kind: None, is_rising: true }, &mut |row| {
+            if seen == batch || !row.place.is_expired(until) {
+                return ControlFlow::Break(());
+            }
+            (seen, last) = (seen + 1, Some(row.place));
+            if !is_row_expired(rules, &row, until) {
+                kept.push(row.place);
+            }
+            ControlFlow::Continue(())
+        })?;
+        if let Some(last) = last
+            && kept.len() < seen
+        {
+            store.sweep(&Expired { after, last, kept }, mark())?;
+        }
+        if seen == batch {
+            state.after = last;
             state.next_at = now.after(self.settings.pause);
         }
         Ok(())

@@ -5,7 +5,10 @@ use std::{
     time::Duration,
 };
 
-use crate::domain::{BootInstant, Clock, Timestamp};
+use crate::{
+    domain::{BootInstant, Clock, Timestamp},
+    ledger::lifecycle::expiry,
+};
 
 /// If the wall clock and the ledger's time differ by more than this, one of them is wrong.
 const MAX_DRIFT: Duration = Duration::from_mins(5);
@@ -18,8 +21,8 @@ const TRUST_DELAY: Duration = Duration::from_hours(1);
 ///
 /// If a process starts while the wall clock is ahead, stored values must not expire because of that.
 /// So the ledger trusts its time only after an hour, and only if the wall clock still agrees with it.
-/// If the wall clock is behind at the start, values only live longer. `docs/protocol.md` has an
-/// example.
+/// If the wall clock is behind at the start, this time stays behind, so new values count from the later
+/// of the two. `docs/protocol.md` has examples.
 #[derive(Debug)]
 pub(super) struct LedgerTime {
     clock: Clock,
@@ -47,9 +50,14 @@ impl LedgerTime {
         }
     }
 
-    /// The time from which new values count their retention.
+    /// The time at the start, plus the time since then.
     pub(super) fn now(&self) -> Timestamp {
         self.start.after(self.elapsed())
+    }
+
+    /// The time from which new values count their retention.
+    pub(super) fn retention_start(&self) -> Timestamp {
+        expiry::retention_start(self.now(), self.clock.wall())
     }
 
     /// The time that decides whether a stored value has expired. This is the wall clock's time, but not

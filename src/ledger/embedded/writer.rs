@@ -19,7 +19,7 @@ const MAX_BATCH_DELAY: Duration = Duration::from_micros(500);
 pub(super) fn run(core: &Arc<Core>, queue: &Queue) {
     let mut delay = BatchDelay::default();
     loop {
-        let taken = queue.take(core.sweeper.due_in(core.now()), delay);
+        let taken = queue.take(core.sweeper.due_in(core.time.now()), delay);
         let trouble = taken.reopen.then_some(StoreError::Closed);
         if !taken.operations.is_empty() || trouble.is_some() {
             let started = Instant::now();

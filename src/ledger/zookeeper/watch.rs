@@ -69,7 +69,7 @@ async fn remember(
         return Ok(Some(earlier));
     }
     let paths = core.layout.key(&key);
-    let record = request.into_record(FencingToken::new(0), core.time().now());
+    let record = request.into_record(FencingToken::new(0), core.time().retention_start());
     let mut ops = vec![
         Op::CreateContainer { path: paths.node.clone() },
         Op::Create { path: paths.record, data: encode_readable_record(&record) },

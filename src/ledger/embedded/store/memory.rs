@@ -10,8 +10,10 @@ use std::{
 use bytes::Bytes;
 use foldhash::HashMap;
 
-use super::{Change, Found, Kind, MAX_BETWEEN, Mark, Place, Row, Store, StoreError, Totals, Walk};
-use crate::domain::{KeyId, Timestamp};
+use super::{
+    Change, Expired, Found, Kind, MAX_BETWEEN, Mark, Place, Row, Store, StoreError, Totals, Walk,
+};
+use crate::domain::KeyId;
 
 #[derive(Default)]
 pub(in crate::ledger::embedded) struct MemoryStore(Mutex<Maps>);
@@ -69,19 +71,15 @@ impl Store for MemoryStore {
         Ok(())
     }
 
-    fn sweep(&self, until: Timestamp, _mark: Mark, max: usize) -> Result<usize, StoreError> {
+    fn sweep(&self, expired: &Expired, _mark: Mark) -> Result<(), StoreError> {
         let mut maps = self.maps();
-        let mut swept = 0;
-        while swept < max {
-            let Some(first) = maps.expiry.first_entry() else { break };
-            if !first.key().is_expired(until) {
-                break;
-            }
-            let (place, key) = first.remove_entry();
-            maps.forget(&key, place);
-            swept += 1;
+        let range = maps.expiry.range(expired.places(|place| place));
+        let rows: Vec<_> = range.map(|(place, key)| (*place, *key)).collect();
+        for (place, key) in rows.iter().filter(|(place, _)| !expired.kept.contains(place)) {
+            maps.expiry.remove(place);
+            maps.forget(key, *place);
         }
-        Ok(swept)
+        Ok(())
     }
 
     fn walk(

@@ -35,8 +35,8 @@ pub(super) trait Store: fmt::Debug + Send + Sync {
         mark: Mark,
     ) -> Result<(), StoreError>;
 
-    /// Deletes up to `max` settled values that expired by `until`. Returns how many.
-    fn sweep(&self, until: Timestamp, mark: Mark, max: usize) -> Result<usize, StoreError>;
+    /// Deletes settled values.
+    fn sweep(&self, expired: &Expired, mark: Mark) -> Result<(), StoreError>;
 
     /// Calls `visit` with settled values until it breaks. Returns whether it saw all of them.
     fn walk(
@@ -121,6 +121,14 @@ pub(super) struct Walk {
     pub(super) kind: Option<Kind>,
     /// Begins with the first to expire instead of the last.
     pub(super) is_rising: bool,
+}
+
+/// The settled values behind `after` and up to `last`, except those that are `kept`.
+#[derive(Debug)]
+pub(super) struct Expired {
+    pub(super) after: Option<Place>,
+    pub(super) last: Place,
+    pub(super) kept: Vec<Place>,
 }
 
 /// What is stored for a key.
@@ -210,6 +218,16 @@ impl Walk {
     /// The next value of a range in the order of this walk.
     fn next<I: DoubleEndedIterator>(self, range: &mut I) -> Option<I::Item> {
         if self.is_rising { range.next() } else { range.next_back() }
+    }
+}
+
+// === impl Expired ===
+
+impl Expired {
+    /// The bounds of the range, which includes the places that are kept.
+    fn places<T>(&self, convert: impl Fn(Place) -> T) -> (Bound<T>, Bound<T>) {
+        let start = self.after.map_or(Bound::Unbounded, |place| Bound::Excluded(convert(place)));
+        (start, Bound::Included(convert(self.last)))
     }
 }
 

@@ -9,9 +9,14 @@ use super::{
 use crate::{
     domain::{Clock, ClockControl, Timestamp},
     ledger::{
-        Ledger,
+        Ledger, Operator,
         embedded::Embedded,
-        suite::requests::{COMPLETED, answer, begin, completed, executing, owner, request},
+        suite::{
+            operator::left_unknown,
+            requests::{
+                COMPLETED, UNKNOWN, answer, begin, completed, executing, owner, request, unknown,
+            },
+        },
     },
 };
 
@@ -105,4 +110,28 @@ async fn a_wall_clock_that_has_stood_for_an_hour_is_trusted() {
     completed(begin(&ledger, request(1)).await);
     control.advance(MINUTE);
     owner(begin(&ledger, request(1)).await).release().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_start_with_a_wall_clock_behind_shortens_no_retention_once_the_clock_is_right() {
+    for lag in [2 * MINUTE, 2 * UNKNOWN] {
+        let disk = Disk::default();
+        let (embedded, ledger, control) = start(&disk, START.before(lag));
+        let token = left_unknown(&ledger, 3).await;
+        control.step_wall(START);
+        executing(&ledger, request(1)).await.commit(answer("receipt")).await.unwrap();
+        left_unknown(&ledger, 2).await;
+        embedded.resolve(request(3).key, token, answer("receipt")).await.unwrap();
+        ledger.close().await;
+
+        let (_, ledger, control) = start(&disk, START.after(COMPLETED).before(MINUTE));
+        for key in [1, 3] {
+            assert_eq!(
+                completed(begin(&ledger, request(key)).await).expires_at,
+                START.after(COMPLETED)
+            );
+        }
+        control.advance(UNKNOWN.saturating_sub(COMPLETED));
+        unknown(begin(&ledger, request(2)).await);
+    }
 }

@@ -12,14 +12,14 @@ use bytes::Bytes;
 
 use super::harness::{START, settings};
 use crate::{
-    domain::{Clock, FencingToken, KeyId, Timestamp},
+    domain::{Clock, FencingToken, KeyId},
     ledger::{
         Ledger, LedgerError,
         embedded::{
             Durability, Embedded,
             core::Opened,
             store::{
-                Change, Found, Mark, Place, Row, Store, StoreError, Totals, Walk,
+                Change, Expired, Found, Mark, Place, Row, Store, StoreError, Totals, Walk,
                 memory::MemoryStore,
             },
             time::LedgerTime,
@@ -52,8 +52,8 @@ impl Store for PanickingStore {
         self.sound.apply(changes, mark)
     }
 
-    fn sweep(&self, until: Timestamp, mark: Mark, most: usize) -> Result<usize, StoreError> {
-        self.sound.sweep(until, mark, most)
+    fn sweep(&self, expired: &Expired, mark: Mark) -> Result<(), StoreError> {
+        self.sound.sweep(expired, mark)
     }
 
     fn walk(

@@ -9,8 +9,9 @@ use super::{
 use crate::{
     domain::{Cause, Clock, Timestamp},
     ledger::{
-        Begun, Ledger,
+        Begun, Ledger, Operator, Query, UnknownRetention,
         embedded::{Durability, Embedded, Settings, Sweep},
+        suite::operator::left_unknown,
         suite::requests::{
             COMPLETED, UNKNOWN, answer, begin, completed, executing, owner, request, unknown,
         },
@@ -74,6 +75,58 @@ async fn what_has_expired_is_swept_a_batch_at_a_time() {
         step(&ledger);
         assert_eq!(ledger.stats(), super::super::Stats::default());
         assert_eq!(owner(look(&ledger, 5).await).attempt(), 1);
+    }
+}
+
+#[tokio::test]
+async fn a_raised_retention_keeps_unknown_keys_while_the_rest_is_swept() {
+    for disk in [None, Some(&Disk::default())] {
+        let (clock, control) = Clock::manual(START);
+        let ledger = sweeping(&clock, disk);
+        // More than a batch, in front of a record.
+        for key in 0..3 {
+            left_unknown(&(Arc::clone(&ledger) as _), key).await;
+        }
+        let raised = [("charges", "charges", Some(3 * UNKNOWN))];
+        ledger.core.rules.set_retention(UnknownRetention::new(&raised));
+        control.advance(UNKNOWN);
+        commit(&ledger, 3).await;
+        control.advance(UNKNOWN);
+        let swept = || {
+            for _ in 0..6 {
+                control.advance(Duration::from_mins(1));
+                step(&ledger);
+            }
+            (ledger.stats().completed, ledger.stats().unknown)
+        };
+
+        let listed = ledger.list(Query { limit: 10, ..Query::default() }).await.unwrap();
+        let expiries: Vec<_> = listed.entries.iter().map(|entry| entry.expires_at).collect();
+        assert_eq!(expiries, [Some(START.after(3 * UNKNOWN)); 3]);
+        assert_eq!(swept(), (0, 3));
+        assert_eq!(ledger.unsettled().await.unwrap().len(), 3);
+        let token = unknown(look(&ledger, 0).await).token;
+        ledger.release(request(0).key, token).await.unwrap();
+
+        control.advance(UNKNOWN);
+        assert_eq!(swept(), (0, 0));
+    }
+}
+
+#[tokio::test]
+async fn an_unknown_key_gets_the_longest_retention_that_can_apply_to_it() {
+    let ledger = sweeping(&Clock::manual(START).0, None);
+    left_unknown(&(Arc::clone(&ledger) as _), 1).await;
+    let (short, long) = (Some(UNKNOWN / 2), Some(2 * UNKNOWN));
+    for (routes, expected) in [
+        ([("charges", "a", short), ("other", "b", None)], Some(UNKNOWN)),
+        ([("charges", "a", None), ("other", "b", short)], None),
+        ([("charges", "a", short), ("split", "a", long)], long),
+        ([("renamed", "a", long), ("other", "b", short)], long),
+    ] {
+        ledger.core.rules.set_retention(UnknownRetention::new(&routes));
+        let entry = ledger.show(request(1).key).await.unwrap().unwrap();
+        assert_eq!(entry.expires_at, expected.map(|it| START.after(it)), "{routes:?}");
     }
 }
 

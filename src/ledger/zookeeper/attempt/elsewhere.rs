@@ -58,7 +58,7 @@ async fn find_stored(
         return Err(reply_lost());
     };
     let stored = match session.client.get(&paths.record).await {
-        Ok(Some(node)) => Found::read(node, core.time()).ok().map(|found| found.stored),
+        Ok(Some(node)) => Found::read(node, core).ok().map(|found| found.stored),
         Ok(None) => records::find(core, *key).await,
         Err(_) => None,
     };

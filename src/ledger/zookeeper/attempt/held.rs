@@ -19,6 +19,7 @@ use crate::{
     ledger::{
         BoxFuture, End, EndError, Ended, Gate, Held, Hold, LockPlace,
         codec::{Stored, encode_readable_intent, encode_readable_record},
+        lifecycle::expiry,
         zookeeper::{
             core::Core,
             paths::KeyPaths,
@@ -92,7 +93,8 @@ impl HeldKey {
     fn change(&self, end: End) -> Change {
         match end {
             End::Commit(response) => {
-                let record = self.intent.clone().complete(response, self.core.time().now());
+                let record =
+                    self.intent.clone().complete(response, self.core.time().retention_start());
                 Change::Complete(Box::new(record))
             }
             End::Abandon(cause) => Change::Abandon(cause),
@@ -185,7 +187,8 @@ impl HeldKey {
             }
             Change::Abandon(cause) => {
                 let intent = Intent { cause: Some(*cause), ..self.intent.clone() };
-                let data = encode_readable_intent(&intent, Some(self.core.time().now()));
+                let data =
+                    encode_readable_intent(&intent, Some(self.core.time().retention_start()));
                 (Operation::MultiRelease, vec![lock, Op::SetData { path, data, version }])
             }
             Change::Free => {
@@ -211,14 +214,12 @@ impl HeldKey {
         }
     }
 
-    /// Retention begins when the servers wrote the record.
+    /// Retention begins no earlier than when the servers wrote the record.
     fn stamped(&self, record: &Record, stat: Option<Stat>) -> Record {
         let mut record = record.clone();
         if let Some(stat) = stat {
             self.core.time().observe(stat.mtime);
-            record.completed_at = self.core.time().at(stat.mtime);
-            let retention = record.response.retention(self.intent.retention.completed);
-            record.expires_at = record.completed_at.after(retention);
+            expiry::restamp(&mut record, self.core.time().at(stat.mtime));
         }
         record
     }
@@ -229,7 +230,7 @@ impl HeldKey {
         let stored = loop {
             match self.lock.session().client.get(&self.paths.record).await {
                 Ok(Some(node)) => {
-                    break Found::read(node, self.core.time()).ok().map(|found| found.stored);
+                    break Found::read(node, &self.core).ok().map(|found| found.stored);
                 }
                 Ok(None) => match change {
                     Change::Free => return Ok(Ended::Released),

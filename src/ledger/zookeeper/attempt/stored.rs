@@ -9,7 +9,11 @@ use crate::{
     ledger::{
         LedgerError,
         codec::Stored,
-        zookeeper::session::{client::Node, time::ServerTime},
+        lifecycle::expiry,
+        zookeeper::{
+            core::Core,
+            session::{client::Node, time::ServerTime},
+        },
     },
     telemetry,
 };
@@ -28,9 +32,10 @@ pub(crate) struct Found {
 // === impl Found ===
 
 impl Found {
-    /// The servers' stamps replace what a gateway wrote into the value. The token of an intent is
-    /// the number of the transaction that wrote it, and retention begins when that was applied.
-    pub(crate) fn read(node: Node, time: &ServerTime) -> Result<Self, LedgerError> {
+    /// Adds the servers' stamps to what a gateway wrote. The token of an intent is the number of the
+    /// transaction that wrote it, and retention begins no earlier than when that was applied.
+    pub(crate) fn read(node: Node, core: &Core) -> Result<Self, LedgerError> {
+        let time = core.time();
         let Node { data, stat } = node;
         let mut stored = Stored::decode(&Bytes::from(data)).map_err(|error| {
             tracing::error!(%error, zxid = stat.mzxid, "record is unreadable, its key is refused");
@@ -40,23 +45,25 @@ impl Found {
         let written_at = time.at(stat.mtime);
         let expires_at = match &mut stored {
             Stored::Completed(record) => {
-                let retention = record.expires_at.since(record.completed_at);
-                record.completed_at = written_at;
-                record.expires_at = written_at.after(retention);
+                expiry::restamp(record, written_at);
                 record.expires_at
             }
-            Stored::Intent { intent, .. } => {
+            Stored::Intent { intent, ended_at } => {
                 if intent.token == UNSTAMPED {
                     intent.token = token(stat.mzxid);
                 }
-                match intent.retention.unknown {
-                    Some(retention) => written_at.after(retention),
-                    None => Timestamp::from_millis(u64::MAX),
-                }
+                core.settings.key_rules.extend_retention(intent);
+                let stamp = ended_at.unwrap_or(intent.begun_at);
+                expiry::of_unknown(intent, expiry::retention_start(written_at, stamp))
             }
         };
         let is_expired = time.is_past(expires_at);
         Ok(Self { stored, version: stat.version, is_expired, written_at, expires_at })
+    }
+
+    /// `None` if it stays until an operator decides.
+    pub(crate) fn expires_at(&self) -> Option<Timestamp> {
+        (self.expires_at != expiry::NEVER).then_some(self.expires_at)
     }
 
     /// Whether it expired at least `grace` ago.

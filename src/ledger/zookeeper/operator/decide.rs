@@ -11,6 +11,7 @@ use crate::{
     ledger::{
         DecideError, KeyState, LedgerError,
         codec::{Stored, encode_readable_record},
+        lifecycle::expiry,
         zookeeper::{
             attempt::{
                 lock::{Lock, NotLowest, NotQueued},
@@ -170,7 +171,7 @@ async fn find_unknown(
     decision: Decision,
 ) -> Result<Unknown, DecideError> {
     let node = session.client.get(&paths.record).await.map_err(|error| unavailable(&error))?;
-    let found = Found::read(node.ok_or(DecideError::Absent)?, core.time())?;
+    let found = Found::read(node.ok_or(DecideError::Absent)?, core)?;
     unknown(core, children, found, decision)
 }
 
@@ -223,14 +224,12 @@ pub(super) async fn resolve(
     answer: StoredResponse,
 ) -> Result<Arc<Record>, DecideError> {
     let Unknown { intent, version, .. } = &locked.unknown;
-    let retention = intent.retention.completed;
-    let mut record = intent.clone().complete(answer, core.time().now());
+    let mut record = intent.clone().complete(answer, core.time().retention_start());
     let data = encode_readable_record(&record);
     let change = Op::SetData { path: locked.paths.record.clone(), data, version: *version };
     for result in store(core, locked, Operation::MultiCommit, change).await? {
         if let MultiWriteResult::SetData { stat } = result {
-            record.completed_at = core.time().at(stat.mtime);
-            record.expires_at = record.completed_at.after(retention);
+            expiry::restamp(&mut record, core.time().at(stat.mtime));
         }
     }
     Ok(Arc::new(record))

@@ -189,6 +189,7 @@ pub(super) async fn read_entry(
     let Some((children, found)) = read(core, session, key).await? else {
         return records::entry(core, session, key).await;
     };
+    let expires_at = found.expires_at();
     Ok(match found.stored {
         Stored::Intent { intent, .. }
             if paths::find_own(&children, intent.attempt_id).is_some() =>
@@ -197,7 +198,9 @@ pub(super) async fn read_entry(
         }
         _ if found.is_expired => None,
         Stored::Completed(record) => Some(Entry::completed(key, &record)),
-        Stored::Intent { intent, .. } => Some(Entry::unknown(key, intent, Some(found.written_at))),
+        Stored::Intent { intent, .. } => {
+            Some(Entry { expires_at, ..Entry::unknown(key, intent, Some(found.written_at)) })
+        }
     })
 }
 
@@ -230,7 +233,7 @@ async fn read(
         let snapshot = snapshot.map_err(|error| unavailable(&error))?;
         let Some(Snapshot { children, record }) = snapshot else { continue };
         let Some(node) = record else { return Ok(None) };
-        return Ok(Some((children.unwrap_or_default(), Found::read(node, core.time())?)));
+        return Ok(Some((children.unwrap_or_default(), Found::read(node, core)?)));
     }
     Err(core.unavailable())
 }

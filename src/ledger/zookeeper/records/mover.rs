@@ -342,7 +342,7 @@ pub(super) async fn replace(
 fn completed(core: &Core, key: KeyId, node: Option<Node>) -> Option<(Copied, Entry)> {
     let node = node?;
     let zxid = node.stat.mzxid;
-    let found = Found::read(node, core.time()).ok()?;
+    let found = Found::read(node, core).ok()?;
     let Stored::Completed(record) = found.stored else { return None };
     if found.is_expired {
         return None;

@@ -5,7 +5,10 @@ use std::{
     time::Duration,
 };
 
-use crate::domain::{BootInstant, Clock, Timestamp};
+use crate::{
+    domain::{BootInstant, Clock, Timestamp},
+    ledger::lifecycle::expiry,
+};
 
 /// Starts from the newest stamp of a server, and goes on by boot time. A gateway's wall clock has
 /// no influence on it.
@@ -55,6 +58,11 @@ impl ServerTime {
     pub(crate) fn now(&self) -> Timestamp {
         let state = self.lock();
         state.now(self.real(&state))
+    }
+
+    /// The time from which new values count their retention.
+    pub(crate) fn retention_start(&self) -> Timestamp {
+        expiry::retention_start(self.now(), self.clock.wall())
     }
 
     /// The moment of a server's stamp.

@@ -2,11 +2,15 @@
 
 use std::time::Duration;
 
-use super::harness::{new_root, open};
+use super::harness::{new_root, open, settings};
+use crate::domain::Clock;
 use crate::ledger::{
-    Ledger,
-    suite::requests::{COMPLETED, UNKNOWN, answer, begin, completed, executing, request, unknown},
-    zookeeper::{ZooKeeper, sweep},
+    Ledger, Operator, UnknownRetention,
+    suite::operator::left_unknown,
+    suite::requests::{
+        COMPLETED, UNKNOWN, answer, begin, completed, executing, patient, request, unknown,
+    },
+    zookeeper::{Settings, ZooKeeper, sweep},
 };
 
 async fn pass(ledger: &ZooKeeper) -> sweep::Pass {
@@ -52,6 +56,46 @@ async fn expired_keys_are_swept_after_their_grace_and_leave_no_node() {
         let shard = ledger.core.layout.shard(key);
         assert_eq!(session.client.children(&shard).await.unwrap(), Some(Vec::new()));
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_raised_retention_keeps_an_unknown_key_from_retries_and_the_sweeper() {
+    let ledger = open(&new_root()).await;
+    let any = std::sync::Arc::clone(&ledger) as std::sync::Arc<dyn Ledger>;
+    left_unknown(&any, 1).await;
+
+    let raised = UnknownRetention::new(&[("charges", "charges", None)]);
+    ledger.core.settings.key_rules.set_retention(raised);
+    let_pass(&ledger, 2 * UNKNOWN).await;
+
+    assert_eq!(pass(&ledger).await.deleted, 0);
+    unknown(begin(&any, request(1)).await);
+    assert_eq!(ledger.show(request(1).key).await.unwrap().unwrap().expires_at, None);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn servers_whose_clock_was_behind_shorten_no_retention() {
+    let (root, lag) = (new_root(), 2 * UNKNOWN);
+    let clock = Clock::following_tokio(Clock::system().wall().after(lag));
+    let writer =
+        std::sync::Arc::new(ZooKeeper::open(Settings { clock, ..settings(&root) }).await.unwrap());
+    let any = std::sync::Arc::clone(&writer) as std::sync::Arc<dyn Ledger>;
+    executing(&any, request(1)).await.commit(answer("receipt")).await.unwrap();
+    let token = left_unknown(&any, 2).await;
+    writer.resolve(request(2).key, token, answer("receipt")).await.unwrap();
+    left_unknown(&any, 3).await;
+    let _never_ended = executing(&any, request(4)).await;
+    writer.kill().await;
+
+    let ledger = open(&root).await;
+    let_pass(&ledger, lag).await;
+
+    assert_eq!(pass(&ledger).await.deleted, 0);
+    let any = ledger as std::sync::Arc<dyn Ledger>;
+    completed(begin(&any, request(1)).await);
+    completed(begin(&any, request(2)).await);
+    unknown(begin(&any, patient(3)).await);
+    unknown(begin(&any, patient(4)).await);
 }
 
 // pulsar#21059: the servers reaped containers more slowly than they were created.

@@ -23,7 +23,7 @@ pub(in crate::ledger::embedded) use self::open::Opener;
 #[cfg(test)]
 pub(in crate::ledger::embedded) use self::open::Purpose;
 use super::{
-    Change, Found, Kind, MAX_BETWEEN, Mark, Place, Row, Store, StoreError, Totals, Walk,
+    Change, Expired, Found, Kind, MAX_BETWEEN, Mark, Place, Row, Store, StoreError, Totals, Walk,
     layout::{FileKind, HELD, IDENTITY, INDEX, Identity, RULES, SETTLED, split_row},
     settled::{Settled, UNKNOWN},
 };
@@ -185,24 +185,14 @@ impl Store for FileStore {
         })
     }
 
-    fn sweep(&self, until: Timestamp, mark: Mark, max: usize) -> Result<usize, StoreError> {
-        let end = (until.as_millis(), u64::MAX);
-        // Reading first avoids an fsync, because usually nothing has expired.
-        let any = {
-            let snapshot = self.snapshot.read().unwrap_or_else(PoisonError::into_inner);
-            let snapshot = snapshot.as_ref().ok_or(StoreError::Closed)?;
-            catch_panic(|| Ok(snapshot.settled.range(..=end)?.next().transpose()?.is_some()))?
-        };
-        if !any {
-            return Ok(0);
-        }
+    fn sweep(&self, expired: &Expired, mark: Mark) -> Result<(), StoreError> {
         self.transact(mark, |transaction, totals| {
             let mut index = transaction.open_table(INDEX)?;
             let Settled { mut rows, mut unknown } = Settled::open(transaction)?;
-            let mut swept = 0;
-            for row in rows.extract_from_if(..=end, |_, _| true)?.take(max) {
+            let range = expired.places(Place::to_row);
+            let is_kept = |place| expired.kept.contains(&Place::from_row(place));
+            for row in rows.extract_from_if::<(u64, u64), _>(range, |place, _| !is_kept(place))? {
                 let (place, row) = row?;
-                swept += 1;
                 let Some((kind, key, value)) = split_row(row.value()) else { continue };
                 totals.subtract(kind, value.len());
                 if kind == Kind::Unknown {
@@ -213,7 +203,7 @@ impl Store for FileStore {
                     index.remove(key)?;
                 }
             }
-            Ok(swept)
+            Ok(())
         })
     }
 

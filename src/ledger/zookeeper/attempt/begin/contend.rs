@@ -141,7 +141,7 @@ impl BeginRequest<'_> {
     /// the `children`.
     async fn decide(&self, lock: &Lock, children: &[String], has_requeued: bool) -> Next {
         let found = match lock.session().client.get(&self.paths.record).await {
-            Ok(Some(node)) => match Found::read(node, self.core.time()) {
+            Ok(Some(node)) => match Found::read(node, self.core) {
                 Ok(found) => Some(found),
                 Err(unreadable) => return Next::Leave(Step::Done(Err(unreadable))),
             },

@@ -148,7 +148,7 @@ impl BeginRequest<'_> {
             settles_within: self.request.settles_within.map(|call| call + longest_lease),
             origin: self.request.origin.clone(),
             request: self.request.client_request.clone(),
-            begun_at: self.core.time().now(),
+            begun_at: self.core.time().retention_start(),
             cause: None,
         }
     }

@@ -45,7 +45,7 @@ impl BeginRequest<'_> {
     /// `None` if the key has no record.
     async fn read_record(&mut self, session: &Arc<Session>) -> Option<Step> {
         let found = match session.client.get(&self.paths.record).await {
-            Ok(node) => Found::read(node?, self.core.time()),
+            Ok(node) => Found::read(node?, self.core),
             Err(error) => return Some(again(&error)),
         };
         self.core.new_keys.found_existing();
@@ -112,7 +112,7 @@ impl BeginRequest<'_> {
         else {
             return Ok(None);
         };
-        let found = record.map(|node| Found::read(node, self.core.time())).transpose();
+        let found = record.map(|node| Found::read(node, self.core)).transpose();
         found.map(|found| Some((children, found))).map_err(|error| Step::Done(Err(error)))
     }
 }
