@@ -6,7 +6,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use crate::{
     arbiter::{Arbiter, Quota},
-    ledger::embedded::Awaited,
+    ledger::{Ledger, embedded::Awaited},
     telemetry::{self, Metrics, SAMPLE_INTERVAL, Stored},
 };
 
@@ -44,6 +44,8 @@ impl Housekeeping {
             buffered.set(self.buffered.held());
             cached.set(self.arbiter.cached_bytes());
             let Some(embedded) = &self.embedded else { continue };
+            // Logs a deleted file, even while no request arrives.
+            drop(embedded.health());
             let stats = embedded.stats();
             telemetry::record_stored(&Stored {
                 in_progress: stats.in_progress,

@@ -22,7 +22,7 @@ use crate::{
     gateway::Tally,
     ledger::{
         CurrentRules, Entry, KeyState, Ledger, Operator, Query, UnknownRetention,
-        embedded::{self, Awaited, Durability},
+        embedded::{self, Awaited, Durability, Handover},
         records::{self, Postgres, RecordStore},
         zookeeper::{self, LossError, RecordsError, ZooKeeper},
     },
@@ -65,14 +65,22 @@ pub enum RebindError {
     ZooKeeper(#[from] zookeeper::RebindError),
 }
 
-/// If another process still uses the ledger's file, this fails, unless it `may_wait`. Then the ledger opens
-/// later.
+/// What to do if another process uses the ledger's file.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum IfInUse {
+    Fail,
+    Wait,
+    /// It must be in use, by the process that this one replaces.
+    Succeed(Handover),
+}
+
+/// A ledger whose file is in use may open later.
 pub(super) async fn open(
     config: &Config,
     gateway: &Arc<str>,
-    may_wait: bool,
+    if_in_use: IfInUse,
 ) -> Result<Opened, OpenError> {
-    let opened = open_kind(config, gateway, may_wait).await?;
+    let opened = open_kind(config, gateway, if_in_use).await?;
     let (operator, awaited) = (Arc::clone(&opened.operator), opened.embedded.clone());
     let usual = config.drain_delay + config.drain_timeout;
     tokio::spawn(async move {
@@ -87,13 +95,13 @@ pub(super) async fn open(
 async fn open_kind(
     config: &Config,
     gateway: &Arc<str>,
-    may_wait: bool,
+    if_in_use: IfInUse,
 ) -> Result<Opened, OpenError> {
     match &config.ledger.kind {
         LedgerKind::Embedded(storage) => {
             let settings = embedded_settings(config, storage);
             let rules = settings.key_rules.clone();
-            let embedded = open_file(settings, may_wait).await?;
+            let embedded = open_file(settings, if_in_use).await?;
             Ok(Opened {
                 ledger: Arc::clone(&embedded) as _,
                 operator: Arc::clone(&embedded) as _,
@@ -286,13 +294,18 @@ pub(super) fn zookeeper_settings(
 /// doesn't wait for the thread when it exits.
 async fn open_file(
     settings: embedded::Settings,
-    may_wait: bool,
+    if_in_use: IfInUse,
 ) -> Result<Arc<Awaited>, OpenError> {
     let runtime = Handle::current();
     let (sender, opened) = oneshot::channel();
     let opening = move || {
         let _entered = runtime.enter();
-        let ledger = Awaited::open(settings, may_wait).map(Arc::new);
+        let ledger = match if_in_use {
+            IfInUse::Fail => Awaited::open(settings, false),
+            IfInUse::Wait => Awaited::open(settings, true),
+            IfInUse::Succeed(handover) => Awaited::succeed(settings, handover),
+        };
+        let ledger = ledger.map(Arc::new);
         let waiting = ledger.as_ref().ok().map(Arc::clone);
         // The receiver is gone if the gateway was stopped meanwhile.
         sender.send(ledger).ok();

@@ -16,9 +16,9 @@ use super::{
     descriptors::Descriptors,
     directory::Directory,
     drain::{Limits, Unfinished},
-    handover::{Inherited, Predecessor, Successor, notify, take_over, unless_ended},
+    handover::{Inherited, Predecessor, Sockets, Successor, notify, take_over, unless_ended},
     housekeeping::Housekeeping,
-    ledger::{self, OpenError, Opened},
+    ledger::{self, IfInUse, OpenError, Opened},
     listen::{Listeners, cannot_listen, processors},
     probe,
     reload::Running,
@@ -31,6 +31,7 @@ use crate::{
     arbiter::Arbiter,
     config::{Config, Warning},
     domain::Clock,
+    ledger::embedded::Handover,
     server::{self, Bound},
     telemetry::{
         self,
@@ -96,7 +97,7 @@ pub async fn run(program: Program, started: impl FnOnce(Addresses)) -> Result<()
 
     let place = place_of_keys(&config, predecessor.as_ref())?;
     let descriptors = Descriptors::claim(&config, processors());
-    let may_wait = !sockets.public.is_empty();
+    let if_in_use = if_in_use(&config, predecessor.as_ref(), &sockets);
     let listeners = Listeners::open(&config, &descriptors, sockets)?;
     let Listeners { public, admin, sockets, settings: listener } = listeners;
     let mut successor = Successor::new(sockets, place);
@@ -116,7 +117,7 @@ pub async fn run(program: Program, started: impl FnOnce(Addresses)) -> Result<()
         // Not later, because a ledger can take long, and systemd would give up.
         notify("READY=1");
     }
-    let opening = unless_ended(predecessor.as_ref(), ledger::open(&config, &gateway_id, may_wait));
+    let opening = unless_ended(predecessor.as_ref(), ledger::open(&config, &gateway_id, if_in_use));
     let Some(opened) = unless_stopped(&mut signals, opening).await.flatten() else {
         tracing::info!("gateway stopped before it was ready");
         return Ok(());
@@ -219,6 +220,18 @@ fn place_of_keys(config: &Config, predecessor: Option<&Predecessor>) -> Result<S
             Err(RunError::OtherLedger { former: former.clone(), now })
         }
         Some(_) | None => Ok(now),
+    }
+}
+
+/// Only a process that has inherited its sockets can expect another one to release the ledger's file.
+fn if_in_use(config: &Config, predecessor: Option<&Predecessor>, sockets: &Sockets) -> IfInUse {
+    match predecessor {
+        Some(predecessor) => IfInUse::Succeed(Handover {
+            format: predecessor.file_format,
+            timeout: config.drain_delay + config.drain_timeout + config.ledger.timeout,
+        }),
+        None if sockets.public.is_empty() => IfInUse::Fail,
+        None => IfInUse::Wait,
     }
 }
 

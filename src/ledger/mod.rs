@@ -62,8 +62,8 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 ///   have run, it is unknown.
 /// - Cancelling `begin` at any await point leaves no hold and no waiter behind.
 pub trait Ledger: fmt::Debug + Send + Sync + 'static {
-    /// Waits until the ledger has opened, at most until then. `None` once it has. Until then, `begin`
-    /// fails.
+    /// Waits until the ledger has opened, at most until then or until a hot restart should be over.
+    /// `None` once it has opened. Before that, `begin` fails.
     ///
     /// Cancel safe: it changes nothing.
     fn opening(

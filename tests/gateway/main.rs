@@ -26,6 +26,7 @@ mod https;
 mod ignored_keys;
 mod keys;
 mod ledger;
+mod ledger_file;
 mod limits;
 mod many_keys;
 mod observe;

@@ -120,9 +120,9 @@ async fn a_replacement_under_load_fails_no_request_and_runs_each_key_once() {
 }
 
 #[tokio::test]
-async fn a_key_waits_for_the_old_process_no_longer_than_its_route_allows() {
+async fn a_key_waits_for_the_old_process_longer_than_for_another_request() {
     let upstream = upstream();
-    let config = Config::to(upstream.address).durable().rules("in_progress: { wait: 1s }");
+    let config = Config::to(upstream.address).durable().rules("in_progress: { wait: 1ms }");
     let (gateway, home) = Gateway::start(&config).await;
     let mut slow = gateway.send(&post("slow")).await;
     upstream.received(1).await;
@@ -130,10 +130,8 @@ async fn a_key_waits_for_the_old_process_no_longer_than_its_route_allows() {
     // Until then, the old process can still accept the next request.
     gateway.logged("a new process has taken over, finishing requests in flight").await;
 
-    let refused = gateway.ask(&post("k")).await;
+    let mut waiting = gateway.send(&post("k")).await;
 
-    assert_eq!((refused.status, refused.code().as_str()), (503, "ledger-unavailable"));
-    assert_eq!(refused.json()["outcome"], "not_sent");
     let ready = gateway.ask_admin("/readyz").await;
     let why = String::from_utf8(ready.body).unwrap();
     assert_eq!(ready.status, 503);
@@ -144,7 +142,7 @@ async fn a_key_waits_for_the_old_process_no_longer_than_its_route_allows() {
     assert_eq!(slow.answer().await.status, 201);
     drop(slow);
     gateway.logged("ledger file is open").await;
-    assert_eq!(gateway.ask(&post("k")).await.status, 201);
+    assert_eq!(waiting.answer().await.status, 201);
     assert_eq!((upstream.executions("slow"), upstream.executions("k")), (1, 1));
     assert_eq!(gateway.ask_admin("/readyz").await.status, 200);
 }
@@ -204,9 +202,12 @@ async fn a_process_with_another_ledger_never_takes_over() {
             std::fs::write(home.file(), text("new")).unwrap();
         }
         gateway.signal(Signal::USR2);
-        gateway
-            .logged("the new process ended before it could take over, this one keeps running")
-            .await;
+        let refusal = if is_moved {
+            "no process replaces this one, because it would run retries again"
+        } else {
+            "the new process ended before it could take over, this one keeps running"
+        };
+        gateway.logged(refusal).await;
 
         assert!(gateway.ask(&post(key)).await.is_replay());
         assert_eq!(upstream.executions(key), 1);

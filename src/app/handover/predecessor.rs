@@ -27,6 +27,8 @@ pub(in crate::app) struct Predecessor {
     stream: net::UnixStream,
     /// Where it has its keys.
     pub(in crate::app) ledger: String,
+    /// The format of its ledger file, if it has one.
+    pub(in crate::app) file_format: u32,
 }
 
 /// The id of the process that waits on the other end of standard input.
@@ -34,6 +36,9 @@ pub(super) const PREDECESSOR: &str = "ONCEGATE_PREDECESSOR";
 
 /// Where that process has its keys.
 pub(super) const LEDGER: &str = "ONCEGATE_PREDECESSOR_LEDGER";
+
+/// The format of its ledger file. Versions that don't set this have format 1.
+pub(super) const FILE_FORMAT: &str = "ONCEGATE_PREDECESSOR_FILE_FORMAT";
 
 /// The name of the admin socket in systemd's `FileDescriptorName`.
 const ADMIN: &str = "admin";
@@ -49,7 +54,8 @@ impl Inherited {
         let stream = net::UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
         let sockets = Sockets::receive(&stream)?;
         let ledger = env::var(LEDGER).unwrap_or_default();
-        Ok(Self { sockets, predecessor: Some(Predecessor { stream, ledger }) })
+        let file_format = env::var(FILE_FORMAT).ok().and_then(|it| it.parse().ok()).unwrap_or(1);
+        Ok(Self { sockets, predecessor: Some(Predecessor { stream, ledger, file_format }) })
     }
 }
 

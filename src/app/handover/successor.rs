@@ -17,9 +17,10 @@ use tokio::{
 
 use super::{
     notify,
-    predecessor::{LEDGER, PREDECESSOR},
+    predecessor::{FILE_FORMAT, LEDGER, PREDECESSOR},
     sockets::Sockets,
 };
+use crate::ledger::embedded;
 
 /// The next process of this gateway, once it is started. Dropping it ends a process that has not taken
 /// over.
@@ -104,6 +105,7 @@ fn start(sockets: &Sockets, ledger: &str) -> io::Result<Started> {
         .args(arguments)
         .env(PREDECESSOR, getpid().to_string())
         .env(LEDGER, ledger)
+        .env(FILE_FORMAT, embedded::FORMAT.to_string())
         .stdin(OwnedFd::from(theirs))
         .spawn()?;
     sockets.send(&ours)?;

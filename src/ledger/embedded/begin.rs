@@ -64,6 +64,7 @@ async fn try_until_begun(core: &Arc<Core>, request: &Begin) -> Result<Begun, Led
                 match key_status(core, request) {
                     Ok(KeyStatus::Closed(begun)) => return Ok(begun),
                     Ok(KeyStatus::Open { intent, replaces, earlier_cause }) => {
+                        core.ensure_in_place()?;
                         let held = HeldKey { core: Arc::clone(core), claim, intent, earlier_cause };
                         return own(held, replaces, patience).await.map(Begun::Owner);
                     }

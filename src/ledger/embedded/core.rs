@@ -4,7 +4,7 @@ use std::{
     fmt,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -41,6 +41,8 @@ pub(super) struct Core {
     pub(super) time: LedgerTime,
     /// Why the file cannot be written at the moment.
     trouble: watch::Sender<Option<String>>,
+    /// The last result of [`Self::ensure_in_place`], so that only changes are logged.
+    is_displaced: AtomicBool,
     over: CancellationToken,
     lease: Arc<dyn Lease>,
 }
@@ -96,6 +98,7 @@ impl Core {
             token: AtomicU64::new(token.get()),
             time,
             trouble: watch::Sender::new(None),
+            is_displaced: AtomicBool::new(false),
             lease: Arc::new(UntilClosed(over.clone())),
             over,
         })
@@ -142,10 +145,26 @@ impl Core {
         if self.closing.is_cancelled() {
             return Err(closed());
         }
+        self.ensure_in_place()?;
         match &*self.trouble.borrow() {
             None => Ok(()),
             Some(reason) => Err(LedgerError::Unavailable { reason: reason.clone(), source: None }),
         }
+    }
+
+    /// Fails if the next process would not find a key that begins now. Attempts that have begun can
+    /// still end in a moved or deleted file, so that their clients get the response.
+    pub(super) fn ensure_in_place(&self) -> Result<(), LedgerError> {
+        let checked = self.store.ensure_in_place();
+        match (&checked, self.is_displaced.swap(checked.is_err(), Ordering::Relaxed)) {
+            (Err(reason), false) => {
+                tracing::error!(%reason, "ledger file is gone, refusing new keys");
+            }
+            (Ok(()), true) => tracing::info!("ledger file is back"),
+            (Err(_), true) | (Ok(()), false) => {}
+        }
+        checked
+            .map_err(|error| LedgerError::Unavailable { reason: error.to_string(), source: None })
     }
 
     /// Why the store does not answer at the moment.

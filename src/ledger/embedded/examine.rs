@@ -23,9 +23,13 @@ pub fn examine(settings: &Settings) -> Vec<Finding> {
         Ok(Check::InUse) => {
             Finding::ok(subject, format!("{file}: in use by a running process, as it should be"))
         }
-        Ok(Check::Missing) => {
-            Finding::ok(subject, format!("{file}: does not exist yet, the first start creates it"))
-        }
+        Ok(Check::Missing) => Finding::warn(
+            subject,
+            format!(
+                "{file}: does not exist yet or is empty, so a start creates a new ledger; if a \
+                 gateway has run before, correct the path, or its retries run again"
+            ),
+        ),
         Ok(Check::Killed { bytes }) => Finding::warn(
             subject,
             format!(

@@ -51,6 +51,7 @@ pub use self::{
     settings::{Durability, Settings, Sweep},
     store::file::OpenError,
 };
+pub(crate) use self::{awaited::Handover, store::FORMAT};
 use super::{
     Begin, Begun, BoxFuture, KeyRules, Ledger, LedgerError, codec::Stored, lifecycle::expiry,
 };
@@ -144,6 +145,7 @@ impl Embedded {
                 });
             }
         }
+        tracing::debug!(created_at = %store.created_at, "ledger file opened");
         let found = Opened { time, token: store.mark().token, store: Box::new(store) };
         Self::with_writer(settings, found).map_err(|source| OpenError::Io { path, source })
     }
@@ -222,6 +224,8 @@ impl Ledger for Embedded {
         let core = Arc::clone(&self.core);
         let checking = spawn_blocking(move || renewal(&*core.store, &*rules, &core.time));
         Box::pin(async move {
+            // The next process would take over before it finds out that the file is unusable.
+            self.core.health()?;
             match checking.await? {
                 Err(error @ RulesError::Conflicts(_)) => Err(error.into()),
                 // The next process reads the file itself.

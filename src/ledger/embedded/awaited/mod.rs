@@ -7,6 +7,7 @@ mod operator;
 
 use std::{
     future::ready,
+    path::Path,
     sync::{Arc, OnceLock},
     thread,
     time::Duration,
@@ -18,7 +19,14 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{Embedded, OpenError, Settings, Stats, core::closed, store::file::wait_until_free};
+use super::{
+    Durability, Embedded, OpenError, Settings, Stats,
+    core::closed,
+    store::{
+        FORMAT,
+        file::{Opener, ensure_in_use, wait_until_free},
+    },
+};
 use crate::{
     BoxError,
     domain::{KeyId, Record},
@@ -34,10 +42,25 @@ pub struct Awaited {
     /// Why there is no ledger yet. `None` once there is one.
     trouble: watch::Sender<Option<String>>,
     closing: CancellationToken,
+    /// When the process that this one replaces should have released the file.
+    free_by: Option<Instant>,
+}
+
+/// What is known about a running gateway that will release its file.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Handover {
+    /// The format of the file, which can't be read while it is in use.
+    pub(crate) format: u32,
+    /// How long the gateway may take.
+    pub(crate) timeout: Duration,
 }
 
 /// Between two attempts to open a file that is free, but can't be opened.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+fn in_use(path: &Path) -> String {
+    format!("{} is in use by another process, which may be stopping", path.display())
+}
 
 // === impl Awaited ===
 
@@ -49,22 +72,40 @@ impl Awaited {
     pub fn open(settings: Settings, may_wait: bool) -> Result<Self, OpenError> {
         let (ledger, trouble) = match Embedded::open(&settings) {
             Ok(ledger) => (OnceLock::from(ledger), None),
-            Err(OpenError::InUse { path }) if may_wait => {
-                let path = path.display();
-                let reason = format!("{path} is in use by another process, which may be stopping");
-                (OnceLock::new(), Some(reason))
-            }
+            Err(OpenError::InUse { path }) if may_wait => (OnceLock::new(), Some(in_use(&path))),
             Err(error) => return Err(error),
         };
         let trouble = watch::Sender::new(trouble);
-        Ok(Self { settings, ledger, trouble, closing: CancellationToken::new() })
+        Ok(Self { settings, ledger, trouble, closing: CancellationToken::new(), free_by: None })
+    }
+
+    /// Returns a ledger that waits for the file of a running gateway. Fails if it could not go on with
+    /// that gateway's keys.
+    pub(crate) fn succeed(settings: Settings, handover: Handover) -> Result<Self, OpenError> {
+        let Durability::Fsync { path } = settings.durability.clone() else {
+            return Self::open(settings, false);
+        };
+        if handover.format != FORMAT {
+            return Err(OpenError::Version { path, format: handover.format });
+        }
+        let trouble = watch::Sender::new(Some(in_use(&path)));
+        ensure_in_use(&path).map_err(|source| OpenError::Io { path, source })?;
+        let free_by = Some(Instant::now() + handover.timeout);
+        Ok(Self {
+            settings,
+            ledger: OnceLock::new(),
+            trouble,
+            closing: CancellationToken::new(),
+            free_by,
+        })
     }
 
     /// Opens the file as soon as no other process has it. Blocks until then, or until the ledger is
-    /// closed.
+    /// closed. Never creates the file.
     pub fn open_when_free(&self) {
+        let Durability::Fsync { path } = &self.settings.durability else { return };
         while self.ledger.get().is_none() && !self.closing.is_cancelled() {
-            match Embedded::open(&self.settings) {
+            match Embedded::in_file(&self.settings, Opener::inherited(path.clone())) {
                 Ok(ledger) => self.set(ledger),
                 Err(OpenError::InUse { path }) if wait_until_free(&path).is_ok() => {}
                 Err(error) => {
@@ -129,6 +170,7 @@ impl Ledger for Awaited {
             return None;
         }
         let deadline = wait_until.unwrap_or_else(|| Instant::now() + self.settings.timeout);
+        let deadline = self.free_by.map_or(deadline, |free_by| free_by.max(deadline));
         Some(Box::pin(async move {
             let opened = self.closing.run_until_cancelled(self.opened());
             drop(timeout_at(deadline, opened).await);

@@ -4,7 +4,7 @@
 //! its end, and only `index` is written at a random place, once per key. A single table with the
 //! values by key id was little more than half as fast.
 
-use redb::{ReadTransaction, TableDefinition, TableHandle, WriteTransaction};
+use redb::{ReadTransaction, ReadableTable, TableDefinition, TableHandle, WriteTransaction};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -25,8 +25,11 @@ const ROW: &str = "ledger";
 /// Versions that do not know this row ignore it.
 pub(super) const RULES: &str = "key rules";
 
+/// When the ledger was created, in milliseconds. Versions that do not know this row ignore it.
+const CREATED: &str = "created";
+
 /// The only format so far.
-pub(super) const FORMAT: u32 = 1;
+pub(crate) const FORMAT: u32 = 1;
 
 /// Bytes in a row of `settled` before the value.
 pub(super) const HEAD: usize = 33;
@@ -61,6 +64,19 @@ pub(super) enum FileKind {
     /// A ledger in a format that this version does not know.
     Format(u32),
     Ours(Identity),
+}
+
+/// Returns when the ledger was created. Stores `now` in a file that has no such time yet.
+pub(super) fn created_at(
+    transaction: &WriteTransaction,
+    now: Timestamp,
+) -> Result<Timestamp, redb::Error> {
+    let mut table = transaction.open_table(IDENTITY)?;
+    if let Some(millis) = table.get(CREATED)?.and_then(|row| row.value().try_into().ok()) {
+        return Ok(Timestamp::from_millis(u64::from_be_bytes(millis)));
+    }
+    table.insert(CREATED, &now.as_millis().to_be_bytes()[..])?;
+    Ok(now)
 }
 
 // === impl Identity ===
@@ -109,6 +125,11 @@ impl Identity {
 
     pub(super) fn mark(&self) -> Mark {
         Mark { now: Timestamp::from_millis(self.time), token: FencingToken::new(self.token) }
+    }
+
+    /// Whether this is the same ledger as `earlier`, and not an older copy of it.
+    pub(super) fn continues(&self, earlier: &Self) -> bool {
+        self.id == earlier.id && self.token >= earlier.token && self.time >= earlier.time
     }
 
     pub(super) fn advance(&mut self, mark: Mark) {

@@ -12,6 +12,7 @@ use std::{
 
 use bytes::Bytes;
 
+pub(crate) use self::layout::FORMAT;
 use crate::domain::{FencingToken, KeyId, Timestamp};
 
 /// Keeps intents and settled values.
@@ -50,6 +51,11 @@ pub(super) trait Store: fmt::Debug + Send + Sync {
 
     /// The text of the last [`Change::Rules`]. Empty if there was none.
     fn rules(&self) -> Result<Vec<u8>, StoreError>;
+
+    /// Fails if the next process would not find what is stored now.
+    fn ensure_in_place(&self) -> Result<(), StoreError> {
+        Ok(())
+    }
 
     /// Opens the store again after an error.
     fn reopen(&self) -> Result<(), StoreError>;
@@ -169,7 +175,7 @@ pub(super) struct Totals {
 pub(super) enum StoreError {
     #[error("the file is being reopened after an error")]
     Closed,
-    #[error("the ledger's file was replaced by another one")]
+    #[error("the ledger's file was replaced, overwritten, moved or deleted")]
     Replaced,
     #[error("the storage engine panicked")]
     Panicked,

@@ -33,6 +33,9 @@ async fn examine_reports_what_a_start_would_find() {
     let missing = examined(&path);
     assert!(missing.detail.contains("does not exist yet"), "{missing:?}");
 
+    std::fs::write(&path, "").unwrap();
+    assert_eq!(examined(&path).detail, missing.detail);
+
     let ledger = Embedded::open(&of(&path)).unwrap();
     let held = examined(&path);
     assert!(held.detail.contains("in use by a running process"), "{held:?}");
@@ -43,7 +46,8 @@ async fn examine_reports_what_a_start_would_find() {
 
     let closed = examined(&path);
     assert!(closed.detail.contains("can be opened"), "{closed:?}");
-    assert!([missing, held, closed].iter().all(|finding| finding.severity == Severity::Ok));
+    assert_eq!(missing.severity, Severity::Warn);
+    assert!([held, closed].iter().all(|finding| finding.severity == Severity::Ok));
     let killed = examined(&killed);
     assert_eq!(killed.severity, Severity::Warn);
     assert!(killed.detail.contains("not closed cleanly"), "{killed:?}");

@@ -21,7 +21,7 @@ pub(in crate::ledger::embedded) enum Check {
     Killed { bytes: u64 },
     /// A process uses it.
     InUse,
-    /// It does not exist. A start creates it.
+    /// It does not exist, or is empty. A start creates a new ledger.
     Missing,
 }
 
@@ -40,6 +40,9 @@ pub(in crate::ledger::embedded) fn check(path: &Path) -> Result<Check, OpenError
         Err(error) => return Err(io_error(error)),
     };
     may_write(path).map_err(io_error)?;
+    if bytes == 0 && path.is_file() {
+        return Ok(Check::Missing);
+    }
     let corrupt = |_panic| {
         let reason = "its pages contradict each other".to_owned();
         Err(Trouble::Open(OpenError::Corrupt { path: path.to_owned(), reason }))

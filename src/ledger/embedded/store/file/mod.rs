@@ -17,7 +17,8 @@ use bytes::Bytes;
 use redb::{Database, ReadOnlyTable, ReadableDatabase, ReadableTable, WriteTransaction};
 
 pub(in crate::ledger::embedded) use self::check::{Check, check};
-pub(in crate::ledger::embedded) use self::lock::wait_until_free;
+use self::lock::Seal;
+pub(in crate::ledger::embedded) use self::lock::{ensure_in_use, wait_until_free};
 pub use self::open::OpenError;
 pub(in crate::ledger::embedded) use self::open::Opener;
 #[cfg(test)]
@@ -31,6 +32,7 @@ use crate::domain::{KeyId, Timestamp};
 
 pub(in crate::ledger::embedded) struct FileStore {
     opener: Opener,
+    pub(in crate::ledger::embedded) created_at: Timestamp,
     writer: Mutex<Writer>,
     /// As of the last commit. `None` while the file is closed. Kept, because opening the tables costs
     /// more than a read.
@@ -41,6 +43,8 @@ struct Writer {
     database: Option<Database>,
     /// As of the last commit.
     identity: Identity,
+    /// As of the last commit. `None` after a failed one, which may have changed the file.
+    seal: Option<Seal>,
 }
 
 struct Snapshot {
@@ -68,6 +72,14 @@ impl FileStore {
         self.writer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Fails if another program has written the file. Writing on would mix two ledgers.
+    fn ensure_sealed(&self, writer: &Writer) -> Result<(), StoreError> {
+        match (&writer.seal, self.opener.lock.seal()) {
+            (Some(left), Some(found)) if *left != found => Err(StoreError::Replaced),
+            _ => Ok(()),
+        }
+    }
+
     fn publish(&self, snapshot: Option<Snapshot>) {
         let snapshot = snapshot.map(Arc::new);
         *self.snapshot.write().unwrap_or_else(PoisonError::into_inner) = snapshot;
@@ -85,7 +97,9 @@ impl FileStore {
         work: impl FnOnce(&WriteTransaction, &mut Totals) -> Result<T, redb::Error>,
     ) -> Result<T, StoreError> {
         let mut writer = self.writer();
-        let Writer { database, identity } = &mut *writer;
+        self.ensure_sealed(&writer)?;
+        let Writer { database, identity, seal } = &mut *writer;
+        *seal = None;
         let database = database.as_ref().ok_or(StoreError::Closed)?;
         let mut next = identity.clone();
         next.advance(mark);
@@ -99,6 +113,7 @@ impl FileStore {
             Ok((done, Snapshot::of(database, totals)?))
         })?;
         *identity = next;
+        *seal = self.opener.lock.seal();
         self.publish(Some(snapshot));
         Ok(done)
     }
@@ -233,8 +248,18 @@ impl Store for FileStore {
         })
     }
 
+    fn ensure_in_place(&self) -> Result<(), StoreError> {
+        if self.opener.is_displaced() {
+            return Err(StoreError::Replaced);
+        }
+        // A busy writer checks the seal itself.
+        self.writer.try_lock().map_or(Ok(()), |writer| self.ensure_sealed(&writer))
+    }
+
     fn reopen(&self) -> Result<(), StoreError> {
         let mut writer = self.writer();
+        self.ensure_sealed(&writer)?;
+        writer.seal = None;
         self.publish(None);
         // Drops the old handle first, because it has the file's lock.
         writer.database = None;
@@ -248,7 +273,8 @@ impl Store for FileStore {
             Ok((kinship, snapshot))
         })?;
         match kinship {
-            FileKind::Ours(identity) if identity.id == writer.identity.id => {
+            FileKind::Ours(identity) if identity.continues(&writer.identity) => {
+                writer.seal = self.opener.lock.seal();
                 writer.identity = identity;
                 writer.database = Some(database);
                 self.publish(snapshot);
@@ -263,6 +289,10 @@ impl Store for FileStore {
     fn close(&self) {
         let mut writer = self.writer();
         self.publish(None);
+        if self.ensure_sealed(&writer).is_err() {
+            #[expect(clippy::mem_forget, reason = "closing would damage the copy now in the file")]
+            std::mem::forget(writer.database.take());
+        }
         if let Some(Ok(Err(error))) = writer
             .database
             .take()

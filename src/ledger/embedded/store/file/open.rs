@@ -23,7 +23,7 @@ use crate::{
     domain::{FencingToken, KeyId, Timestamp},
     ledger::embedded::store::{
         Kind, Mark, Place, Row, StoreError,
-        layout::{FORMAT, FileKind, HELD, INDEX, Identity},
+        layout::{FORMAT, FileKind, HELD, INDEX, Identity, created_at},
         settled::Settled,
     },
 };
@@ -80,7 +80,9 @@ pub(in crate::ledger::embedded) type SettleIntent<'a> =
 pub(in crate::ledger::embedded) struct Opener {
     path: PathBuf,
     backend: Box<Backends>,
-    lock: Arc<FileLock>,
+    /// The same path, even if the process changes its working directory.
+    absolute: PathBuf,
+    pub(super) lock: Arc<FileLock>,
 }
 
 /// Creates a new backend each time.
@@ -112,10 +114,28 @@ impl OpenError {
 
 impl Opener {
     pub(in crate::ledger::embedded) fn file(path: PathBuf) -> Self {
+        Self::locking(path, open_file)
+    }
+
+    /// For a file that another process has used. Never starts a new ledger in its place.
+    pub(in crate::ledger::embedded) fn inherited(path: PathBuf) -> Self {
+        Self::locking(path, |path, purpose| {
+            let file = match purpose {
+                Purpose::Start => options().open(path)?,
+                Purpose::Recovery => open_file(path, purpose)?,
+            };
+            if file.metadata()?.len() == 0 {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+            Ok(file)
+        })
+    }
+
+    fn locking(path: PathBuf, open: fn(&Path, Purpose) -> io::Result<File>) -> Self {
         let lock = Arc::<FileLock>::default();
         let taken = Arc::clone(&lock);
         let opener = Self::with_backend(path, move |path, purpose| {
-            let file = open_file(path, purpose)?;
+            let file = open(path, purpose)?;
             taken.take(&file)?;
             let backend = FileBackend::new(file).map_err(io::Error::other)?;
             Ok(Box::new(backend))
@@ -127,11 +147,16 @@ impl Opener {
         path: PathBuf,
         backend: impl Fn(&Path, Purpose) -> io::Result<Box<dyn StorageBackend>> + Send + Sync + 'static,
     ) -> Self {
-        Self { path, backend: Box::new(backend), lock: Arc::default() }
+        let absolute = std::path::absolute(&path).unwrap_or_else(|_| path.clone());
+        Self { path, absolute, backend: Box::new(backend), lock: Arc::default() }
     }
 
     pub(in crate::ledger::embedded) fn path(&self) -> &Path {
         &self.path
+    }
+
+    pub(super) fn is_displaced(&self) -> bool {
+        self.lock.is_displaced(&self.absolute)
     }
 
     /// Lets other processes have the file. Call this after it is closed.
@@ -144,7 +169,7 @@ impl Opener {
     }
 
     fn open(&self, purpose: Purpose) -> Result<Database, DatabaseError> {
-        let backend = (self.backend)(&self.path, purpose)?;
+        let backend = (self.backend)(&self.absolute, purpose)?;
         let mut builder = Database::builder();
         builder.set_cache_size(CACHE);
         if purpose == Purpose::Start {
@@ -228,13 +253,20 @@ impl FileStore {
                     return Err(OpenError::Version { path: path(), format }.into());
                 }
                 FileKind::Foreign => return Err(OpenError::Foreign { path: path() }.into()),
-                FileKind::Blank => Identity::new(),
+                FileKind::Blank => {
+                    tracing::warn!(
+                        path = %opener.absolute.display(),
+                        "created a new ledger, because the file was missing or empty; retries of \
+                         earlier requests run again"
+                    );
+                    Identity::new()
+                }
             };
-            let identity = prepare(&database, identity, start, settle)?;
+            let (identity, created_at) = prepare(&database, identity, start, settle)?;
             let snapshot = Snapshot::of(&database, identity.totals())?;
-            Ok((database, identity, snapshot))
+            Ok((database, identity, created_at, snapshot))
         }));
-        let (database, identity, snapshot) = match outcome {
+        let (database, identity, created_at, snapshot) = match outcome {
             Ok(Ok(parts)) => parts,
             Ok(Err(Trouble::Open(error))) => return Err(error),
             Ok(Err(Trouble::Store(source))) => {
@@ -245,21 +277,23 @@ impl FileStore {
                 return Err(OpenError::Corrupt { path: path(), reason });
             }
         };
+        let seal = opener.lock.seal();
         Ok(Self {
             opener,
-            writer: Mutex::new(Writer { database: Some(database), identity }),
+            created_at,
+            writer: Mutex::new(Writer { database: Some(database), identity, seal }),
             snapshot: RwLock::new(Some(Arc::new(snapshot))),
         })
     }
 }
 
-/// Creates the tables, and settles the intents of the last process.
+/// Creates the tables, and settles the intents of the last process. Also returns the creation time.
 fn prepare(
     database: &Database,
     mut identity: Identity,
     start: Mark,
     settle: SettleIntent<'_>,
-) -> Result<Identity, redb::Error> {
+) -> Result<(Identity, Timestamp), redb::Error> {
     // Leaves the time out, because a wall clock that is ahead must not be remembered.
     identity.advance(Mark { now: Timestamp::from_millis(0), ..start });
     let now = identity.mark().now.max(start.now);
@@ -293,8 +327,9 @@ fn prepare(
     }
     identity.set_totals(totals);
     identity.write(&transaction)?;
+    let created_at = created_at(&transaction, now)?;
     transaction.commit()?;
-    Ok(identity)
+    Ok((identity, created_at))
 }
 
 pub(super) enum Trouble {
