@@ -142,6 +142,7 @@ fn the_readme_shows_the_file_that_init_writes() {
     let [upstream, path, caller] =
         ["http://127.0.0.1:9000", "/v1/charges", "X-Api-Key"].map(str::to_owned);
     let written = config::FirstConfig { upstream, path, caller }.text();
+    let written = written.replace("./oncegate.redb", "/srv/oncegate/oncegate.redb");
     let readme = read("README.md");
     let is_shown = |block: &&str| written.trim_end().ends_with(block);
     assert!(fenced(&readme, "yaml").iter().any(is_shown), "{written}");

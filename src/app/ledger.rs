@@ -182,9 +182,11 @@ pub(super) async fn other_ensemble(
         };
         match zookeeper::identity(&zookeeper_settings(new, ensemble, None)).await {
             Ok(Some(other)) if other == own => None,
-            Ok(_) => {
-                Some("`ledger.zookeeper` names servers without the keys of this process".to_owned())
-            }
+            Ok(_) => Some(
+                "`ledger.zookeeper` names servers without the keys of this process; after a stop \
+                 and a start, their retries would run again, too"
+                    .to_owned(),
+            ),
             Err(error) => Some(format!("`ledger.zookeeper` can't be used: {}", Chain(&error))),
         }
     });

@@ -65,7 +65,8 @@ pub enum RunError {
     Ledger(#[from] OpenError),
     #[error(
         "the running process has its keys in {former}, and this one would have them in {now}, so that \
-         both could execute a key; stop the gateway, then start it again"
+         both could execute a key; if you stop the gateway and start it again, the stored keys stay \
+         behind, and their retries run again"
     )]
     OtherLedger { former: String, now: String },
     #[error(transparent)]

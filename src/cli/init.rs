@@ -100,7 +100,9 @@ pub(super) fn run(
             remark = format!("{mistake}\n");
         }
     }
-    write(file, &first.text())?;
+    // If the folder can't be named, the path stays relative and gets a warning below.
+    let text = env::current_dir().ok().and_then(|folder| first.text_in(&folder));
+    write(file, &text.unwrap_or_else(|| first.text()))?;
     let warnings = config::load(file, environment).map(|loaded| loaded.warnings);
     let warnings = config::render_warnings(&warnings.unwrap_or_default());
     let (program, file) = (program(), file.display());

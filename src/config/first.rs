@@ -1,5 +1,7 @@
 //! Writes a first configuration file.
 
+use std::path::Path;
+
 use super::{Environment, parse, path_pattern};
 
 /// What a first configuration needs to know.
@@ -16,8 +18,18 @@ pub struct FirstConfig {
 // === impl FirstConfig ===
 
 impl FirstConfig {
-    /// The text of the file.
+    /// The text of the file, with a ledger in the folder from which the gateway starts.
     pub fn text(&self) -> String {
+        self.text_with("./oncegate.redb")
+    }
+
+    /// The text of the file, with a ledger in `folder`. `None` if the folder's name is not UTF-8.
+    pub(crate) fn text_in(&self, folder: &Path) -> Option<String> {
+        let ledger = folder.join("oncegate.redb").to_str()?.replace("${", "$${");
+        Some(self.text_with(&quoted(&ledger)))
+    }
+
+    fn text_with(&self, ledger: &str) -> String {
         let name = self.route();
         let [upstream, path, caller] = [&*self.upstream, &self.path, &self.caller].map(quoted);
         let others = if self.path.trim_end_matches('/').is_empty() { "" } else { OTHERS };
@@ -32,7 +44,7 @@ admin: {{ address: 127.0.0.1:9090 }} # metrics, health checks and `oncegate keys
 
 ledger:
   kind: embedded # keys and answers are in a file; several gateways need `zookeeper`
-  embedded: {{ path: ./oncegate.redb }}
+  embedded: {{ path: {ledger} }}
 
 upstreams:
   api: {{ endpoints: [{upstream}] }}
@@ -96,12 +108,15 @@ mod tests {
     use super::*;
     use crate::config::{Loaded, render_errors};
 
+    const FOLDER: &str = "/srv/a, b #${C}";
+
     fn first([upstream, path, caller]: [&str; 3]) -> FirstConfig {
         FirstConfig { upstream: upstream.into(), path: path.into(), caller: caller.into() }
     }
 
     fn load(first: &FirstConfig) -> Loaded {
-        let loaded = parse("x.yaml", first.text().as_bytes(), &BTreeMap::new());
+        let text = first.text_in(Path::new(FOLDER)).unwrap();
+        let loaded = parse("x.yaml", text.as_bytes(), &BTreeMap::new());
         loaded.unwrap_or_else(|errors| panic!("{}\n{}", render_errors(&errors), first.text()))
     }
 
@@ -120,6 +135,7 @@ mod tests {
                 load(&first(["https://api.example.com:8443", path, "X-Api-Key"]));
             assert!(warnings.is_empty(), "{path}: {warnings:?}");
             assert_eq!(config.routes[0].name, name, "{path}");
+            assert!(format!("{:?}", config.ledger).contains(FOLDER));
             assert!(config.routes[0].idempotency.is_some());
             assert_eq!(config.routes.len(), if path == "/" { 1 } else { 2 });
         }

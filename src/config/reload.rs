@@ -1,6 +1,9 @@
 //! Finds changes that need a restart.
 
-use super::{agreement::Agreement, model::Config};
+use super::{
+    agreement::Agreement,
+    model::{Config, LedgerKind},
+};
 
 // === impl Config ===
 
@@ -14,11 +17,32 @@ impl Config {
             ("listen", self.listen != new.listen),
             ("admin", self.admin != new.admin),
             ("gateway_id", self.gateway_id != new.gateway_id),
-            ("ledger", self.ledger != new.ledger),
         ];
         let changed = fields.iter().filter(|(_, changed)| *changed);
         let changed = changed.map(|(field, _)| format!("`{field}` has changed; restart to apply"));
-        changed.chain(self.key_conflicts(new)).collect()
+        changed.chain(self.ledger_conflict(new)).chain(self.key_conflicts(new)).collect()
+    }
+
+    /// Advises a restart only if the keys survive it.
+    fn ledger_conflict(&self, new: &Self) -> Option<String> {
+        const LOST: &str = "the stored keys stay behind, and their retries run again";
+        if self.ledger == new.ledger {
+            return None;
+        }
+        let advice = match (&self.ledger.kind, &new.ledger.kind) {
+            (LedgerKind::Embedded(old), LedgerKind::Embedded(new)) if old == new => String::new(),
+            (LedgerKind::ZooKeeper(old, _), LedgerKind::ZooKeeper(new, _))
+                if old.root == new.root =>
+            {
+                if old.servers == new.servers {
+                    String::new()
+                } else {
+                    format!(", but if the servers are another ensemble, {LOST}")
+                }
+            }
+            _ => return Some(format!("`ledger` names another place; after a restart {LOST}")),
+        };
+        Some(format!("`ledger` has changed; restart to apply{advice}"))
     }
 
     /// The rules in `new` by which retries would run as new requests, and what to do about that.

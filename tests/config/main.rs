@@ -159,6 +159,7 @@ fn the_examples_pass_and_are_warned_of_what_they_choose() {
             Some("local-ensemble") => &["ledger.zookeeper"],
             // Installed by the Debian package, so it accepts the ledger.
             Some("oncegate") => &[],
+            Some("demo") => &["ledger.kind", "ledger.embedded.path"],
             _ => &["ledger.kind"],
         };
         assert_eq!(warned, expected, "{}", path.display());
@@ -182,7 +183,7 @@ fn the_installed_file_has_the_settings_that_init_writes() {
 fn check_ends_with_a_summary_and_says_whether_the_file_passes() {
     let passing = config::check(&folder().join("../../config/demo.yaml"), &BTreeMap::new());
     assert!(passing.passes);
-    let summary = "demo.yaml: passes, 1 warning; to accept one, write its name into `allow`\n";
+    let summary = "demo.yaml: passes, 2 warnings; to accept one, write its name into `allow`\n";
     assert!(passing.text.ends_with(summary), "{}", passing.text);
 
     let failing = config::check(&folder().join("unscoped.yaml"), &BTreeMap::new());

@@ -54,12 +54,30 @@ fn a_reload_cannot_change_what_identifies_a_key() {
         refused(new, conflict);
     }
     for (from, to, field) in [
-        ("ledger.redb", "other.redb", "ledger"),
+        ("kind: embedded", "timeout: 9s, kind: embedded", "ledger"),
         (":8080", ":8081", "listen"),
         (":9090", ":9091", "admin"),
     ] {
         let conflict = format!("`{field}` has changed; restart to apply");
         assert_eq!(conflicts(&old, &with(from, to)), [conflict]);
+    }
+}
+
+#[test]
+fn a_change_of_the_ledger_that_loses_keys_says_so() {
+    let file = "embedded, embedded: { path: ledger.redb }";
+    let ensemble = "zookeeper, zookeeper: { servers: ['a:2181'] }";
+    for (old, new, loses_keys) in [
+        (file, ensemble, true),
+        (ensemble, file, true),
+        (file, "embedded, embedded: { path: other.redb }", true),
+        (file, "embedded, embedded: { durability: memory }", true),
+        (ensemble, "zookeeper, zookeeper: { servers: ['a:2181'], root: /other }", true),
+        (ensemble, "zookeeper, zookeeper: { servers: ['b:2181'] }", true),
+        (ensemble, "zookeeper, zookeeper: { servers: ['a:2181'], sessions: 3 }", false),
+    ] {
+        let found = conflicts(&MINIMAL.replace(file, old), &MINIMAL.replace(file, new));
+        assert_eq!(found[0].contains("retries run again"), loses_keys, "{new}: {found:?}");
     }
 }
 

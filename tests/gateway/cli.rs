@@ -85,9 +85,10 @@ async fn init_writes_a_configuration_that_runs_and_never_changes_a_file() {
     assert_eq!(again.status.code(), Some(2), "{again:?}");
     assert_eq!(std::fs::read_to_string(&file).unwrap(), text);
 
-    let ledger = format!("path: '{}'", home.ledger().display());
+    let ledger = std::env::current_dir().unwrap().join("oncegate.redb").display().to_string();
+    assert!(text.contains(&ledger), "{text}");
     let text = text.replace(":8080", ":0").replace(":9090", ":0");
-    let gateway = home.start_with(&text.replace("path: ./oncegate.redb", &ledger)).await;
+    let gateway = home.start_with(&text.replace(&ledger, home.ledger().to_str().unwrap())).await;
     assert_eq!(gateway.ask(&post("k")).await.status, 201);
     assert!(gateway.ask(&post("k")).await.is_replay());
     assert_eq!(upstream.count(), 1);

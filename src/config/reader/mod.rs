@@ -217,7 +217,8 @@ fn read_embedded(ledger: &Value<'_>) -> Option<Durability> {
     match (memory?, path) {
         (false, Some(path)) => Some(Durability::Fsync { path: PathBuf::from(path.text()?) }),
         (false, None) => {
-            let right = "write `path: ./oncegate.redb`, or `durability: memory` for a test";
+            let right =
+                "write `path: /var/lib/oncegate/oncegate.redb`, or `durability: memory` for a test";
             embedded.error("`path` is missing", right);
             None
         }

@@ -186,6 +186,14 @@ impl Warnings<'_> {
             &["ledger", "kind"],
             "an embedded ledger serves one gateway process; a second one would not know its keys",
         );
+        if matches!(storage, Durability::Fsync { path } if path.is_relative()) {
+            self.warn(
+                Name::LedgerRelative,
+                &["ledger", "embedded", "path"],
+                "a start from another folder creates an empty ledger, and retries run again; write \
+                 the absolute path of the file",
+            );
+        }
         if *storage == Durability::Memory {
             self.warn(
                 Name::LedgerMemory,

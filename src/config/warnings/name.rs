@@ -39,6 +39,7 @@ names! {
     DrainTimeout            "drain-timeout"           "A shutdown can abort running requests."
     LedgerEmbedded          "ledger-embedded"         "The ledger serves only one gateway."
     LedgerMemory            "ledger-memory"           "A restart forgets all keys."
+    LedgerRelative          "ledger-relative"         "A start from another folder creates an empty ledger."
     LongRequest             "long-request"            "A request can take more than 10 minutes."
     LongWait                "long-wait"               "A retry can wait longer than most clients do."
     NamespaceMissing        "namespace-missing"       "The name of a route is a part of its keys."
