@@ -66,8 +66,13 @@ async fn a_file_that_is_moved_away_and_back_loses_no_response() {
     fs::rename(&moved, home.ledger()).unwrap();
 
     assert_eq!(gateway.ask_admin("/readyz").await.status, 200);
+    let metric = "oncegate_ledger_created_timestamp_seconds";
+    let created = gateway.metric(metric, &[]).await;
+    assert!(created > 0.0);
     gateway.kill();
-    assert!(home.start(&config).await.ask(&post("k")).await.is_replay());
+    let gateway = home.start(&config).await;
+    gateway.metric_is(metric, &[], created).await;
+    assert!(gateway.ask(&post("k")).await.is_replay());
     assert_eq!(upstream.count(), 1);
 }
 

@@ -58,6 +58,7 @@ use super::{
 use crate::{
     BoxError,
     domain::{Cause, Clock, FencingToken, KeyId, Record, Timestamp},
+    telemetry,
 };
 
 /// A ledger for one process. See the [module docs](self).
@@ -145,7 +146,7 @@ impl Embedded {
                 });
             }
         }
-        tracing::debug!(created_at = %store.created_at, "ledger file opened");
+        telemetry::ledger_created(store.created_at);
         let found = Opened { time, token: store.mark().token, store: Box::new(store) };
         Self::with_writer(settings, found).map_err(|source| OpenError::Io { path, source })
     }
