@@ -1,6 +1,10 @@
 //! A gateway that is killed at any moment, and the next one on the same file.
 
-use crate::support::{Answer, Client, Config, Gateway, Home, Load, Step, Upstream, post};
+use std::io::ErrorKind;
+
+use tokio::{io::AsyncReadExt, net::TcpListener};
+
+use crate::support::{Answer, Client, Config, Gateway, Home, Load, Step, Upstream, post, soon};
 
 async fn start(upstream: &Upstream) -> (Gateway, Home, Config) {
     let config = Config::to(upstream.address).durable();
@@ -99,6 +103,20 @@ async fn a_retry_runs_if_the_gateway_was_killed_before_it_had_the_whole_request(
     let retry = gateway.ask(&post("k")).await;
 
     assert_eq!((retry.status, retry.is_replay(), upstream.count()), (201, false, 1));
+}
+
+#[tokio::test]
+async fn the_kernel_stops_sending_the_request_of_a_killed_gateway() {
+    let stalled = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (gateway, _home) = Gateway::start(&Config::to(stalled.local_addr().unwrap())).await;
+    let _client = gateway.send(&post("k").body(vec![b'a'; 500_000])).await;
+    let (mut call, _) = soon("the call", stalled.accept()).await.unwrap();
+    soon("the first byte", call.peek(&mut [0])).await.unwrap();
+
+    gateway.kill();
+
+    let read = soon("the end", call.read_to_end(&mut Vec::new())).await;
+    assert_eq!(read.map_err(|error| error.kind()), Err(ErrorKind::ConnectionReset));
 }
 
 const ROUNDS: usize = 20;

@@ -13,6 +13,7 @@ use rustix::{
     io::Errno,
     net::{RecvFlags, recv},
 };
+use socket2::SockRef;
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     net::TcpStream,
@@ -32,6 +33,8 @@ pub(super) struct Socket {
     exchange: Arc<Exchange>,
     /// What TLS writes for itself belongs to no request.
     is_below_tls: bool,
+    /// Whether closing the socket discards the bytes that the kernel has not sent.
+    has_zero_linger: bool,
 }
 
 /// The request on the wire, shared by all layers of a connection.
@@ -80,7 +83,7 @@ pub(super) enum Stage {
 
 impl Socket {
     pub(super) fn new(stream: TcpStream, exchange: Arc<Exchange>, is_below_tls: bool) -> Self {
-        Self { stream, exchange, is_below_tls }
+        Self { stream, exchange, is_below_tls, has_zero_linger: false }
     }
 
     pub(super) fn stream(&self) -> &TcpStream {
@@ -127,6 +130,12 @@ impl Socket {
         let is_first = matches!(inner.stage, Stage::Unsent | Stage::Checked)
             && (inner.is_in_tls || !self.is_below_tls);
         if is_first {
+            if inner.gate.is_some() && !self.has_zero_linger {
+                // Otherwise the kernel would still deliver a request after its call was aborted.
+                // This can't wait for `drop`, which a killed process never runs.
+                self.stream.set_zero_linger()?;
+                self.has_zero_linger = true;
+            }
             if !self.is_below_tls && inner.stage == Stage::Unsent {
                 self.ensure_quiet()?;
             }
@@ -213,16 +222,16 @@ impl AsyncWrite for Socket {
 impl Drop for Socket {
     fn drop(&mut self) {
         let inner = self.exchange.lock();
+        if self.has_zero_linger && inner.stage != Stage::Sent {
+            // There is no call to abort, and servers log a reset as an error. This only fails if the
+            // socket is closed already.
+            drop(SockRef::from(&self.stream).set_linger(None));
+        }
         let Some(gate) = &inner.gate else { return };
         match inner.stage {
-            Stage::Idle => {}
+            Stage::Idle | Stage::Sent => {}
             Stage::Unsent | Stage::Checked | Stage::Lapsed | Stage::Refused => {
                 gate.nothing_written();
-            }
-            Stage::Sent => {
-                // Aborts the call: otherwise the kernel would still deliver the bytes that it has
-                // buffered. This only fails if the socket is closed already.
-                drop(self.stream.set_zero_linger());
             }
         }
     }
