@@ -155,3 +155,22 @@ async fn a_server_that_refuses_connections_is_taken_out_but_never_both() {
         assert!(gateway.metric(HEALTHY, &[]).await >= 1.0);
     }
 }
+
+#[tokio::test]
+async fn a_server_that_was_taken_out_gets_the_payments_when_the_other_one_stops() {
+    let (one, two) = (Upstream::always(vec![Step::Close]), Upstream::start());
+    let config = Config::to_all([one.address, two.address]);
+    let (gateway, _home) = Gateway::start(&config.upstream("balance: round_robin")).await;
+    for _ in 0..10 {
+        gateway.ask(&get("/")).await;
+    }
+    assert_eq!(one.count(), 5);
+    one.now(|_| answer("201 Created", "", ""));
+    drop(two);
+
+    // Its connection may be accepted just before the other server is gone.
+    gateway.ask(&post("first")).await;
+
+    assert_eq!(gateway.ask(&post("k")).await.status, 201);
+    assert_eq!(one.executions("k"), 1);
+}

@@ -164,16 +164,19 @@ impl Upstream {
         if let Some(header) = &self.not_sent_header {
             header.strip(request.headers_mut());
         }
-        let deadline = Instant::now() + self.settings.request_timeout;
-        let (is_keyed, is_upload) = (gate.is_some(), request.body().is_stream());
+        let started = Instant::now();
+        let deadline = started + self.settings.request_timeout;
+        let is_keyed = gate.is_some();
         let mut call = Call { request: Some(std::mem::take(request)), gate, deadline, client };
         let mut cause = None;
         let mut tried = Vec::new();
         while let Some(address) = self.endpoints.next(&tried, is_keyed, deadline).await {
+            let is_last_resort = is_keyed && address.is_ejected(started);
             let answered = self.call(&address, &mut call).await;
             match &answered {
+                Ok(_) if is_last_resort => address.recovered(),
                 Ok(_) => address.answered(),
-                Err(failure) if is_silence(failure, is_upload) => {
+                Err(failure) if is_silence(failure, is_keyed) => {
                     self.endpoints.unanswered(&address);
                 }
                 Err(_) => {}

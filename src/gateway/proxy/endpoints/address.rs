@@ -79,6 +79,16 @@ impl Address {
         self.health.refused(Instant::now());
     }
 
+    pub(crate) fn is_ejected(&self, now: Instant) -> bool {
+        self.health.is_ejected(now)
+    }
+
+    /// Ends the ejection of an address that has answered a call that began during it.
+    pub(crate) fn recovered(&self) {
+        self.health.answered();
+        self.health.readmit();
+    }
+
     /// Records that the address answered a call, with any status.
     pub(crate) fn answered(&self) {
         self.health.answered();

@@ -53,14 +53,14 @@ pub(super) struct Checks {
 
 /// Whether a call failed without any answer, so that its address may be down.
 ///
-/// Callers can provoke the other failures: with a body that stops halfway, or with a request whose
-/// answer is too long. That must not take an address away from everybody else.
-pub(crate) fn is_silence(failure: &Failure, is_upload: bool) -> bool {
+/// Callers can provoke the other failures: with a body that stops halfway, a slow request without a
+/// key, or a request whose answer is too long. That must not take an address away from everybody else.
+pub(crate) fn is_silence(failure: &Failure, is_keyed: bool) -> bool {
     match failure {
         Failure::Unsent(_) | Failure::Unanswered(_) => true,
         Failure::Final(error) => match error {
             UpstreamError::NotSent(_) => true,
-            UpstreamError::TimedOut => !is_upload,
+            UpstreamError::TimedOut => is_keyed,
             UpstreamError::Interrupted(_)
             | UpstreamError::Lapsed
             | UpstreamError::RequestBody(_) => false,
@@ -88,10 +88,14 @@ impl Health {
 
     /// Why the address isn't healthy, for operators.
     pub(super) fn trouble(&self, now: Instant) -> Option<&'static str> {
-        if !self.passes_checks.load(Ordering::Relaxed) {
+        if !self.passes_checks() {
             return Some("it fails its health checks");
         }
         self.is_ejected(now).then_some("several calls in a row had no answer")
+    }
+
+    pub(super) fn passes_checks(&self) -> bool {
+        self.passes_checks.load(Ordering::Relaxed)
     }
 
     pub(super) fn is_ejected(&self, now: Instant) -> bool {

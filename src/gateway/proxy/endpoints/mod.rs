@@ -98,7 +98,9 @@ impl Endpoints {
         self.pick(tried, is_keyed)
     }
 
-    /// Keyed requests go only to healthy addresses, because a retry costs less than an unknown key.
+    /// Keyed requests go only to addresses that pass their checks, because a retry costs less than an
+    /// unknown key. An ejected address is the last resort.
+    ///
     /// Others go to all addresses if most are unhealthy: then the checks may be what is broken.
     fn pick(&self, tried: &[Arc<Address>], is_keyed: bool) -> Option<Arc<Address>> {
         let known = self.known.read();
@@ -109,7 +111,7 @@ impl Endpoints {
         let takes_all = !is_keyed && 2 * healthy < all.len();
         (0..all.len())
             .map(|step| &all[turn.wrapping_add(step) % all.len()])
-            .filter(|address| takes_all || address.health.is_healthy(now))
+            .filter(|address| takes_all || address.health.passes_checks())
             .filter(|address| !address.is_among(tried))
             // `min_by_key` returns the first of equal ones, so they take turns.
             .min_by_key(|address| {
@@ -117,7 +119,7 @@ impl Endpoints {
                     Balance::LeastRequests => address.in_flight(),
                     Balance::RoundRobin => 0,
                 };
-                (address.health.is_penalized(now), load)
+                (!takes_all && address.is_ejected(now), address.health.is_penalized(now), load)
             })
             .cloned()
     }

@@ -277,18 +277,32 @@ fn three_failed_checks_in_a_row_make_an_address_unhealthy_and_two_passed_ones_he
 #[test]
 fn only_a_call_without_any_answer_counts_against_an_address() {
     let error = || "broken".into();
-    for (failure, counts, counts_in_uploads) in [
+    for (failure, counts, counts_without_key) in [
         (Failure::Unsent(error()), true, true),
         (Failure::Unanswered(error()), true, true),
         (Failure::Final(UpstreamError::NotSent(error())), true, true),
-        // A client can stop in the middle of its body.
+        // A client can stop in the middle of its body, or ask for a slow report.
         (Failure::Final(UpstreamError::TimedOut), true, false),
         // A part of an answer has arrived.
         (Failure::Final(UpstreamError::Interrupted(error())), false, false),
         (Failure::Final(UpstreamError::Lapsed), false, false),
         (Failure::Final(UpstreamError::RequestBody(error())), false, false),
     ] {
-        let found = (is_silence(&failure, false), is_silence(&failure, true));
-        assert_eq!(found, (counts, counts_in_uploads));
+        let found = (is_silence(&failure, true), is_silence(&failure, false));
+        assert_eq!(found, (counts, counts_without_key));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_ejected_address_gets_the_requests_that_no_other_can_take() {
+    let endpoints = endpoints(2);
+    let all = endpoints.known.read().all.clone();
+    silence(&endpoints, &all[0], 5);
+    let next = |tried: &[Arc<Address>]| endpoints.pick(tried, true).map(|address| address.socket);
+    assert_eq!(next(&[]), Some(all[1].socket));
+    assert_eq!(next(&all[1..]), Some(all[0].socket));
+    all[1].health.checked(false);
+    assert_eq!(next(&[]), Some(all[0].socket));
+    all[0].health.checked(false);
+    assert_eq!(next(&[]), None);
 }
