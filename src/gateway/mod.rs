@@ -2,6 +2,7 @@
 
 mod body;
 mod buffer;
+mod content;
 mod document;
 mod forwarded_headers;
 pub mod headers;

@@ -92,7 +92,12 @@ async fn an_answer_that_says_that_the_key_is_in_use_leaves_the_outcome_unknown()
         ("", "", acp, "unknown"),
         ("", "", oncegate, "unknown"),
         ("", coding, &zipped, "unknown"),
-        ("", coding, stripe, "stored"),
+        // What the gateway can't read may say so.
+        ("", coding, stripe, "unknown"),
+        ("", "Content-Encoding: br\r\n", &zipped, "unknown"),
+        ("", "", b"\xEF\xBB\xBF{\"errorCode\":\"704\"}", "unknown"),
+        ("", "Link: </keys>; rel=\"describedby\"; type=\"text/html\"\r\n", b"", "unknown"),
+        ("", "", b"", "stored"),
         ("", "", br#"{"error":{"code":"lock_timeout"}}"#, "stored"),
         // Not final, even if the route stores every 409.
         ("responses: { '409': store }", "", stripe, "unknown"),
@@ -124,4 +129,18 @@ async fn a_conflict_on_a_second_attempt_is_no_answer_about_the_first() {
     assert_eq!((third.status, third.is_replay()), (201, false));
     assert_eq!(upstream.last().header("idempotency-attempt"), Some("3"));
     assert!(gateway.ask(&post("k")).await.is_replay());
+}
+
+#[tokio::test]
+async fn the_api_is_offered_only_codings_that_the_gateway_can_read() {
+    let upstream = Upstream::start();
+    let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
+    for (key, accepted, offered) in [
+        ("a", "gzip;q=0.5, deflate, br, zstd", "gzip;q=0.5, deflate"),
+        ("b", "br, *", "identity"),
+        ("c", "GZIP,identity", "GZIP,identity"),
+    ] {
+        gateway.ask(&post(key).header("Accept-Encoding", accepted)).await;
+        assert_eq!(upstream.all().last().unwrap().header("accept-encoding"), Some(offered));
+    }
 }

@@ -22,7 +22,7 @@ use crate::{
     gateway::{
         ResponseBody,
         buffer::{BodyBuffer, Overflow, counted},
-        headers,
+        content, headers,
         proxy::{NotSentByBalancer, UpstreamError},
     },
 };
@@ -84,7 +84,7 @@ where
     let is_in_use = can_say_in_use
         && disposition != Disposition::Release
         && match &captured {
-            Captured::Whole(body) => says_in_use(&parts.headers, body),
+            Captured::Whole(body) => says_in_use(parts.status, &parts.headers, body),
             Captured::Cut(Overflow::TooLarge, ..) => false,
             // It may say so.
             Captured::Cut(Overflow::OutOfMemory(_), ..) => true,
@@ -142,6 +142,8 @@ pub(super) fn request<B: From<Bytes>>(
     if !settings.forward_key {
         parts.headers.remove(&settings.header);
     }
+    // The response may say that the key is in use, so the gateway must be able to read it.
+    content::accept_readable(&mut parts.headers);
     headers::add_attempt(&mut parts.headers, attempt.number, attempt.token);
     parts.extensions.insert(attempt.gate.clone());
     Request::from_parts(parts, B::from(subject.body.clone()))

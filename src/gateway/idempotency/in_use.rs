@@ -4,11 +4,9 @@
 //! copy gets this answer while the first may be charging. It must not be stored in place of the real
 //! answer.
 
-use std::{borrow::Cow, io::Read};
+use http::{HeaderMap, StatusCode};
 
-use flate2::read::GzDecoder;
-use http::{HeaderMap, StatusCode, header::CONTENT_ENCODING};
-use serde_json::Value;
+use crate::gateway::content::{self, Unreadable};
 
 /// The most bytes that are read, before and after decoding. The answers that are recognised here are
 /// short.
@@ -37,27 +35,19 @@ pub(super) fn can_say_in_use(status: StatusCode) -> bool {
     matches!(status.as_u16(), 409 | 422)
 }
 
-/// Whether an answer with these headers and this whole body says that an earlier copy still runs.
-pub(super) fn says_in_use(headers: &HeaderMap, body: &[u8]) -> bool {
-    let Some(text) = decoded(headers, body) else { return false };
-    let Ok(document) = serde_json::from_slice::<Value>(&text) else { return false };
-    SIGNS.iter().any(|(member, value)| document.pointer(member).is_some_and(|it| it == value))
-}
-
-/// Undoes the content coding. `None` if the body is too large or in another coding than gzip.
-fn decoded<'a>(headers: &HeaderMap, body: &'a [u8]) -> Option<Cow<'a, [u8]>> {
-    let mut codings = headers.get_all(CONTENT_ENCODING).iter();
-    let text = match (codings.next(), codings.next()) {
-        (None, _) => Cow::Borrowed(body),
-        (Some(coding), None) if coding.as_bytes().eq_ignore_ascii_case(b"gzip") => {
-            let mut text = Vec::new();
-            // A few bytes can unpack to gigabytes, so this stops one byte above the bound.
-            GzDecoder::new(body).take(MAX_BODY + 1).read_to_end(&mut text).ok()?;
-            Cow::Owned(text)
-        }
-        (Some(_), _) => return None,
-    };
-    (text.len() as u64 <= MAX_BODY).then_some(text)
+/// Whether an answer with this whole body says that an earlier copy still runs, or may say so.
+pub(super) fn says_in_use(status: StatusCode, headers: &HeaderMap, body: &[u8]) -> bool {
+    if body.trim_ascii().is_empty() {
+        // The draft's second form has only a link to the API's documentation.
+        return status.as_u16() == 409 && content::has_link(headers, "describedby");
+    }
+    match content::json(headers, body, MAX_BODY) {
+        Ok(document) => SIGNS
+            .iter()
+            .any(|(member, value)| document.pointer(member).is_some_and(|it| it == value)),
+        Err(Unreadable::Coding) => true,
+        Err(Unreadable::TooLarge | Unreadable::NotJson) => false,
+    }
 }
 
 #[cfg(test)]
@@ -65,7 +55,7 @@ mod tests {
     use std::io::Write;
 
     use flate2::{Compression, write::GzEncoder};
-    use http::HeaderValue;
+    use http::{HeaderValue, header::CONTENT_ENCODING};
 
     use super::*;
     use crate::{
@@ -81,14 +71,14 @@ mod tests {
     const ACP: &str = r#"{"type":"invalid_request","code":"idempotency_in_flight"}"#;
 
     fn plain(body: &str) -> bool {
-        says_in_use(&HeaderMap::new(), body.as_bytes())
+        says_in_use(StatusCode::CONFLICT, &HeaderMap::new(), body.as_bytes())
     }
 
     fn zipped(coding: &'static str, body: &[u8]) -> bool {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
         encoder.write_all(body).unwrap();
         let headers = HeaderMap::from_iter([(CONTENT_ENCODING, HeaderValue::from_static(coding))]);
-        says_in_use(&headers, &encoder.finish().unwrap())
+        says_in_use(StatusCode::CONFLICT, &headers, &encoder.finish().unwrap())
     }
 
     #[test]
@@ -123,7 +113,11 @@ mod tests {
             for code in Code::ALL {
                 let answer = Problem::new(code, KnownOutcome::Unknown, "").to_response(format);
                 let is_final = !matches!(code, Code::InProgress | Code::OutcomeUnknown);
-                assert_eq!(says_in_use(answer.headers(), answer.body()), !is_final, "{code:?}");
+                assert_eq!(
+                    says_in_use(answer.status(), answer.headers(), answer.body()),
+                    !is_final,
+                    "{code:?}"
+                );
             }
         }
     }
@@ -131,11 +125,6 @@ mod tests {
     #[test]
     fn a_compressed_answer_is_read_up_to_the_bound_and_no_further() {
         assert!(zipped("gzip", STRIPE.as_bytes()) && zipped("GZIP", ACP.as_bytes()));
-        assert!(!zipped("br", STRIPE.as_bytes()));
-        assert!(!says_in_use(
-            &HeaderMap::from_iter([(CONTENT_ENCODING, HeaderValue::from_static("gzip"))]),
-            STRIPE.as_bytes()
-        ));
         // JSON may end in any amount of white space.
         let mut padded = STRIPE.as_bytes().to_vec();
         padded.resize(usize::try_from(MAX_BODY).unwrap(), b' ');

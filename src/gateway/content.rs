@@ -1,0 +1,132 @@
+//! Reads the JSON and the links of an upstream's response.
+
+use std::{borrow::Cow, io::Read};
+
+use flate2::read::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
+use http::{
+    HeaderMap, HeaderValue,
+    header::{ACCEPT_ENCODING, CONTENT_ENCODING, LINK},
+};
+use serde_json::Value;
+
+/// Why a body has no JSON document.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Unreadable {
+    #[error("the answer is too large")]
+    TooLarge,
+    #[error("the answer's Content-Encoding can't be decoded")]
+    Coding,
+    #[error("the answer is not JSON")]
+    NotJson,
+}
+
+/// The content codings that the gateway can decode.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Coding {
+    Identity,
+    Gzip,
+    Deflate,
+}
+
+impl Coding {
+    /// Reads an element of `Content-Encoding` or `Accept-Encoding`, and ignores its weight.
+    fn parse(element: &[u8]) -> Option<Self> {
+        let name = element.split(|byte| *byte == b';').next()?.trim_ascii();
+        let known = [
+            ("gzip", Self::Gzip),
+            ("x-gzip", Self::Gzip),
+            ("deflate", Self::Deflate),
+            ("identity", Self::Identity),
+            ("", Self::Identity),
+        ];
+        let found = known.iter().find(|(known, _)| name.eq_ignore_ascii_case(known.as_bytes()));
+        found.map(|(_, coding)| *coding)
+    }
+}
+
+/// Removes the codings that [`json`] can't decode from a request's `Accept-Encoding`.
+pub(super) fn accept_readable(request: &mut HeaderMap) {
+    let offered = || request.get_all(ACCEPT_ENCODING).into_iter().flat_map(elements);
+    if offered().all(|element| Coding::parse(element).is_some()) {
+        return;
+    }
+    let kept: Vec<_> = offered()
+        .filter(|element| Coding::parse(element).is_some_and(|it| it != Coding::Identity))
+        .collect();
+    let value = HeaderValue::from_bytes(&kept.join(&b", "[..])).ok().filter(|it| !it.is_empty());
+    request.insert(ACCEPT_ENCODING, value.unwrap_or(HeaderValue::from_static("identity")));
+}
+
+/// Decodes and parses a whole body of at most `max_bytes` after decoding. Skips a byte order mark.
+pub(super) fn json(headers: &HeaderMap, body: &[u8], max_bytes: u64) -> Result<Value, Unreadable> {
+    let codings = headers.get_all(CONTENT_ENCODING).into_iter().flat_map(elements);
+    let mut codings = codings.map(Coding::parse).filter(|it| *it != Some(Coding::Identity));
+    let text = match (codings.next(), codings.next()) {
+        (None, _) => Cow::Borrowed(body),
+        (Some(Some(Coding::Gzip)), None) => unpack(MultiGzDecoder::new(body), max_bytes)?.into(),
+        // Some servers leave out the zlib wrapper.
+        (Some(Some(Coding::Deflate)), None) => unpack(ZlibDecoder::new(body), max_bytes)
+            .or_else(|_| unpack(DeflateDecoder::new(body), max_bytes))?
+            .into(),
+        // Some servers name a character set there, and send plain text.
+        (Some(_), _) => return parse(body).map_err(|_| Unreadable::Coding),
+    };
+    if text.len() as u64 > max_bytes {
+        return Err(Unreadable::TooLarge);
+    }
+    parse(&text)
+}
+
+fn parse(text: &[u8]) -> Result<Value, Unreadable> {
+    let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
+    serde_json::from_slice(text).map_err(|_| Unreadable::NotJson)
+}
+
+/// A few bytes can unpack to gigabytes, so this stops one byte above the limit.
+fn unpack(decoder: impl Read, max_bytes: u64) -> Result<Vec<u8>, Unreadable> {
+    let mut text = Vec::new();
+    decoder.take(max_bytes + 1).read_to_end(&mut text).map_err(|_| Unreadable::Coding)?;
+    Ok(text)
+}
+
+fn elements(line: &HeaderValue) -> impl Iterator<Item = &[u8]> {
+    line.as_bytes().split(|byte| *byte == b',').map(<[u8]>::trim_ascii)
+}
+
+/// Whether a `Link` header has this relation type (RFC 8288).
+pub(super) fn has_link(headers: &HeaderMap, relation: &str) -> bool {
+    headers.get_all(LINK).iter().any(|line| {
+        String::from_utf8_lossy(line.as_bytes())
+            .split([',', ';'])
+            .filter_map(|parameter| parameter.split_once('='))
+            .filter(|(name, _)| name.trim().eq_ignore_ascii_case("rel"))
+            .flat_map(|(_, types)| types.split([' ', '\t', '"', '\'']))
+            .any(|found| found.eq_ignore_ascii_case(relation))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use flate2::{
+        Compression,
+        read::{DeflateEncoder, GzEncoder, ZlibEncoder},
+    };
+
+    use super::*;
+
+    #[test]
+    fn json_is_read_in_each_coding_that_is_offered() {
+        let (text, level) = ("\u{feff}true".as_bytes(), Compression::fast());
+        for (coding, body) in [
+            ("identity", unpack(text, 99)),
+            ("UTF-8", unpack(text, 99)),
+            ("X-Gzip, identity", unpack(GzEncoder::new(text, level), 99)),
+            ("deflate", unpack(ZlibEncoder::new(text, level), 99)),
+            ("deflate", unpack(DeflateEncoder::new(text, level), 99)),
+        ] {
+            let headers =
+                HeaderMap::from_iter([(CONTENT_ENCODING, HeaderValue::from_static(coding))]);
+            assert_eq!(json(&headers, &body.unwrap(), 99), Ok(true.into()), "{coding}");
+        }
+    }
+}
