@@ -10,6 +10,7 @@ use crate::{
     config::Config,
     domain::Clock,
     gateway::{
+        Match,
         idempotency::{Settings, Shared},
         probe::{self, Judgement, KnownKey, Prober},
         proxy::Upstream,
@@ -76,7 +77,7 @@ pub(super) fn start(
     shared: Shared,
 ) -> (Prober, Shared) {
     let prober = Prober::new(operator, shared.secret.clone(), Clock::system());
-    prober.set_routes(keyed_routes(config, upstreams));
+    prober.set_matched_routes(keyed_routes(config, upstreams));
     let inquiry = Some(Arc::new(prober.clone()) as _);
     (prober, Shared { inquiry, ..shared })
 }
@@ -85,9 +86,8 @@ pub(super) fn start(
 pub(super) fn keyed_routes<'a>(
     config: &'a Config,
     upstreams: &'a [Arc<Upstream>],
-) -> impl Iterator<Item = (&'a Settings, &'a Arc<Upstream>)> {
-    config
-        .routes
-        .iter()
-        .filter_map(|route| Some((route.idempotency.as_ref()?, &upstreams[route.upstream])))
+) -> impl Iterator<Item = (Option<&'a Match>, &'a Settings, &'a Arc<Upstream>)> {
+    config.routes.iter().filter_map(|route| {
+        Some((Some(&route.matching), route.idempotency.as_ref()?, &upstreams[route.upstream]))
+    })
 }

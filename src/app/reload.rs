@@ -102,7 +102,7 @@ impl Running {
         self.drain.send_replace(build::drain(&config));
         self.rules.set_retention(unknown_retention(&config));
         self.upstreams = upstreams;
-        self.prober.set_routes(keyed_routes(&config, &self.upstreams));
+        self.prober.set_matched_routes(keyed_routes(&config, &self.upstreams));
         self.services.send_replace(build::gateway(&config, &self.shared, &self.upstreams));
         self.in_effect.send_replace(Arc::new(config.clone()));
         self.config = config;

@@ -31,9 +31,12 @@ pub(super) struct Target<'a> {
 
 impl Match {
     pub(super) fn matches(&self, target: &Target<'_>) -> bool {
-        self.matches_host(target)
-            && path::starts_with(&target.path, self.path_prefix.trim_end_matches('/'))
-            && self.has_method(target.method)
+        self.matches_host(target) && self.matches_on_any_host(target.method, &target.path)
+    }
+
+    pub(super) fn matches_on_any_host(&self, method: &Method, decoded_path: &str) -> bool {
+        path::starts_with(decoded_path, self.path_prefix.trim_end_matches('/'))
+            && self.has_method(method)
     }
 
     pub(super) fn matches_host(&self, target: &Target<'_>) -> bool {

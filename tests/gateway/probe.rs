@@ -1,5 +1,9 @@
 //! The gateway asks a payment API how a payment ended whose answer was lost.
 
+use std::io::Write;
+
+use flate2::{Compression, write::GzEncoder};
+use rustix::process::Signal;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
@@ -16,6 +20,11 @@ pub(crate) async fn lose(gateway: &Gateway, key: &str) {
 /// Waits until the probe has decided about a key.
 async fn decided(gateway: &Gateway) -> Value {
     gateway.logged_where("a decision of the probe", |event| event["actor"] == "probe").await
+}
+
+async fn reload(gateway: &Gateway) {
+    gateway.signal(Signal::HUP);
+    gateway.logged("configuration reloaded").await;
 }
 
 pub(crate) async fn shown(gateway: &Gateway) -> Value {
@@ -93,12 +102,15 @@ async fn a_payment_is_found_after_its_gateway_was_killed() {
 async fn a_pending_payment_is_asked_about_until_it_is_final() {
     let api = PaymentApi::start();
     api.creates(|payment| payment["status"] = "pending".into());
-    let (gateway, _home) = Gateway::start(&api.config()).await;
+    let (gateway, home) = Gateway::start(&api.config()).await;
     lose(&gateway, "k").await;
 
     assert_still_asking(&gateway.ask(&post("k")).await);
     assert_eq!(shown(&gateway).await["probe"]["result"], "no-answer-fits");
     api.change(|payment| payment["status"] = "failed".into());
+    // A failure counts only after this time.
+    home.write(&api.config().upstream("connect_timeout: 1s, request_timeout: 2s"));
+    reload(&gateway).await;
 
     assert_eq!(decided(&gateway).await["status"], 402);
     let replay = gateway.ask(&post("k")).await;
@@ -289,4 +301,86 @@ async fn a_question_that_cannot_be_asked_is_a_usage_error() {
         assert!(text.contains(reason), "{text}");
     }
     assert!(api.searches().is_empty());
+}
+
+#[tokio::test]
+async fn the_failure_of_an_earlier_attempt_is_not_stored_for_a_payment_that_appears_late() {
+    let api = PaymentApi::start();
+    api.creates(|payment| payment["status"] = "failed".into());
+    api.answers(answer("402 Payment Required", "", ""));
+    api.finds(|payments| found(payments.into_iter().take(1).collect()));
+    let (gateway, _home) =
+        Gateway::start(&api.config().rules("responses: { '402': release }")).await;
+    assert_eq!(gateway.ask(&post("k")).await.status, 402);
+    api.creates(|_| {});
+    api.answers(vec![Step::Close]);
+    lose(&gateway, "k").await;
+
+    assert_still_asking(&gateway.ask(&post("k")).await);
+
+    api.finds(found);
+    gateway.logged_where("both operations", |event| event["result"] == "several").await;
+    assert_eq!(api.payments(), 2);
+}
+
+#[tokio::test]
+async fn a_renamed_route_still_settles_its_keys() {
+    for has_other_host in [false, true] {
+        let api = PaymentApi::start();
+        api.finds(|_| found(Vec::new()));
+        let mut config = api.config().rules("namespace: kept").durable();
+        if has_other_host {
+            config = config.route(&format!(
+                "name: other, match: {{ host: other.test, path_prefix: /v1/charges }}, \
+                 idempotency: {{ scope: [X-Api-Key], {} }}",
+                PaymentApi::PROBE.replace("api.example.com", "other.test"),
+            ));
+        }
+        let (gateway, home) = Gateway::start(&config).await;
+        lose(&gateway, "k").await;
+        gateway.kill();
+        api.finds(found);
+
+        let text = std::fs::read_to_string(home.file()).unwrap();
+        let gateway = home.start_with(&text.replace("name: charges", "name: renamed")).await;
+
+        // With two hosts, only a retry shows whose key it is.
+        if !has_other_host {
+            decided(&gateway).await;
+        }
+        assert_eq!(gateway.ask(&post("k")).await.json()["id"], "ch_1");
+        assert_eq!(api.payments(), 1);
+        assert!(api.upstream.all().iter().all(|it| it.header("host") != Some("other.test")));
+    }
+}
+
+#[tokio::test]
+async fn an_api_that_asks_for_a_pause_gets_no_question_even_after_a_reload() {
+    let api = PaymentApi::start();
+    api.finds(|_| answer("429 Too Many Requests", "Retry-After: 600\r\n", ""));
+    let (gateway, _home) = Gateway::start(&api.config()).await;
+    lose(&gateway, "a").await;
+    assert_still_asking(&gateway.ask(&post("a")).await);
+    reload(&gateway).await;
+    lose(&gateway, "b").await;
+
+    assert_still_asking(&gateway.ask(&post("b")).await);
+
+    assert_eq!((api.searches().len(), api.payments()), (1, 2));
+}
+
+#[tokio::test]
+async fn a_payment_is_found_in_gzip_with_a_byte_order_mark_and_milliseconds() {
+    let api = PaymentApi::start();
+    api.creates(|payment| payment["created"] = (now() * 1000).into());
+    api.finds(|payments| {
+        let mut zipped = GzEncoder::new(Vec::new(), Compression::fast());
+        write!(zipped, "\u{feff}{}", json!({ "data": payments })).unwrap();
+        answer("200 OK", "Content-Encoding: gzip\r\n", zipped.finish().unwrap())
+    });
+    let (gateway, _home) = Gateway::start(&api.config()).await;
+    lose(&gateway, "k").await;
+
+    assert_eq!(gateway.ask(&post("k")).await.json()["id"], "ch_1");
+    assert!(api.upstream.all()[1].header("user-agent").unwrap().starts_with("oncegate-probe/"));
 }

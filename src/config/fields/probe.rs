@@ -49,7 +49,7 @@ pub(super) const PROBE: &[Field] = &[
     Field::mandatory(
         "created",
         PLACE,
-        "A JSON pointer to the time when an operation was created, in seconds since 1970 or by RFC 3339.",
+        "A JSON pointer to the time when an operation was created, in seconds or milliseconds since 1970, or by RFC 3339.",
     ),
     Field::mandatory(
         "answers",

@@ -7,19 +7,23 @@ use http_body_util::{BodyExt, LengthLimitError, Limited};
 use tokio::time::timeout;
 use uuid::Uuid;
 
-use super::{pace::Pace, reply::Reply, rule::Rule};
+use super::{
+    pace::Pace,
+    reply::{MAX_BODY, Reply},
+    rule::Rule,
+};
 use crate::{
     BoxError,
+    domain::Clock,
     gateway::proxy::{RequestBody, Upstream},
 };
-
-/// Bytes of an answer: what every ledger can store. An operation is far smaller.
-const MAX_BODY: usize = 512 * 1024;
 
 /// For the whole answer. The next question can wait.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
+const AGENT: HeaderValue =
+    HeaderValue::from_static(concat!("oncegate-probe/", env!("CARGO_PKG_VERSION")));
 const IDENTITY: HeaderValue = HeaderValue::from_static("identity");
 
 /// Asks one upstream, by one rule.
@@ -51,7 +55,7 @@ impl Asker<'_> {
     }
 
     async fn ask_once(&self, key: &[u8]) -> Result<Reply, BoxError> {
-        let _turn = self.pace.turn().await;
+        let _turn = self.pace.turn().await?;
         timeout(ANSWER_TIMEOUT, self.exchange(key)).await?
     }
 
@@ -61,16 +65,18 @@ impl Asker<'_> {
         headers.insert(header::HOST, self.rule.host.clone());
         headers.insert(header::ACCEPT, JSON);
         headers.insert(header::ACCEPT_ENCODING, IDENTITY);
+        headers.insert(header::USER_AGENT, AGENT);
         for (name, template) in &self.rule.headers {
             let value = template.with(self.caller).ok_or("a header of the scope is missing")?;
             headers.insert(name, value);
         }
         let (head, body) = self.upstream.forward(request).await?.into_parts();
+        self.pace.obey(head.status, &head.headers, Clock::system().wall());
         let body = match Limited::new(body, MAX_BODY).collect().await {
             Ok(body) => Some(body.to_bytes()),
             Err(error) if error.is::<LengthLimitError>() => None,
             Err(error) => return Err(error),
         };
-        Ok(Reply { status: head.status, body })
+        Ok(Reply { status: head.status, headers: head.headers, body })
     }
 }

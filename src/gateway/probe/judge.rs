@@ -56,7 +56,7 @@ pub struct Proven {
 /// How far the clocks of the gateway and of the upstream may differ.
 const MAX_DRIFT: Duration = Duration::from_secs(5);
 
-/// A time that is later than this is a mistake, for example one in milliseconds.
+/// A time that is later than this is a mistake, for example one in microseconds.
 const MAX_AHEAD: Duration = Duration::from_mins(5);
 
 // === impl Proven ===
@@ -78,6 +78,20 @@ impl Judgement {
     pub fn failed(&self) -> &str {
         let failed = self.conditions.iter().find(|condition| condition.holds != Some(true));
         failed.map_or("", |condition| &condition.detail)
+    }
+
+    /// Withdraws the proof of a failure if the upstream was asked before `final_at`.
+    ///
+    /// The failed operation can belong to an earlier attempt that freed the key, while that of this
+    /// attempt has not appeared yet. A stored failure would invite the client to pay with a new key.
+    pub(super) fn doubt_early_failure(&mut self, asked_at: Timestamp, final_at: Timestamp) {
+        let is_failure = self.result.as_ref().is_ok_and(|proven| !proven.status.is_success());
+        if is_failure && asked_at < final_at {
+            let until = final_at.to_rfc3339();
+            let detail = format!("the operation failed, but another one can appear until {until}");
+            self.note("final", false, detail);
+            self.result = Err(ProbeResult::NoAnswerFits);
+        }
     }
 
     fn note(&mut self, name: &'static str, holds: impl Into<Option<bool>>, detail: String) {
@@ -186,7 +200,8 @@ fn created(rule: &Rule, operation: &Value, wanted: &Wanted<'_>) -> Checked {
     };
     let at = created.to_rfc3339();
     if created > wanted.now.after(MAX_AHEAD) {
-        let detail = format!("{at} is in the future; are these seconds since 1970?");
+        let detail =
+            format!("{at} is in the future; are these seconds or milliseconds since 1970?");
         return ("created", Some(false), detail, ProbeResult::Unusable);
     }
     match wanted.begun_at {

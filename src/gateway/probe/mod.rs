@@ -14,6 +14,7 @@ mod pace;
 mod question;
 mod reply;
 mod route;
+mod routes;
 mod rule;
 mod schedule;
 #[cfg(test)]
@@ -38,12 +39,13 @@ use self::{
     pace::{Background, Pace},
     question::{Question, ended},
     route::ProbedRoute,
+    routes::Routes,
 };
-use super::{idempotency::Settings, proxy::Upstream};
+use super::{idempotency::Settings, proxy::Upstream, route::Match};
 use crate::{
     arbiter::{Inquired, Inquiry},
     domain::{Clock, KeyId, Secret, Timestamp},
-    ledger::{BoxFuture, Operator},
+    ledger::{BoxFuture, Entry, Operator},
 };
 
 /// Asks about unknown keys, for retries that wait and in the background. Clones share all state.
@@ -60,9 +62,6 @@ struct Inner {
     /// Each key is asked about once at a time. The receiver gets the result.
     asking: Mutex<HashMap<KeyId, watch::Receiver<Option<Asked>>>>,
 }
-
-/// The routes with a rule, by name.
-type Routes = HashMap<Arc<str>, Arc<ProbedRoute>>;
 
 /// What became of a key after a question.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -121,18 +120,23 @@ impl Prober {
         &self,
         routes: impl IntoIterator<Item = (&'a Settings, &'a Arc<Upstream>)>,
     ) {
-        let mut paces: HashMap<&str, Arc<Pace>> = HashMap::new();
-        let routes = routes.into_iter().filter_map(|(settings, upstream)| {
-            let pace = paces.entry(upstream.name()).or_insert_with(|| Arc::new(Pace::new()));
-            let route = ProbedRoute::new(settings, upstream, pace)?;
-            Some((Arc::clone(&settings.route), Arc::new(route)))
-        });
-        let routes = Arc::new(routes.collect());
-        *lock(&self.0.routes) = routes;
+        self.set_matched_routes(
+            routes.into_iter().map(|(settings, upstream)| (None, settings, upstream)),
+        );
     }
 
-    fn route(&self, name: &str) -> Option<Arc<ProbedRoute>> {
-        lock(&self.0.routes).get(name).cloned()
+    /// Replaces the routes. One with a [`Match`] also gets the keys that it stored under another name.
+    pub(crate) fn set_matched_routes<'a>(
+        &self,
+        routes: impl IntoIterator<Item = (Option<&'a Match>, &'a Settings, &'a Arc<Upstream>)>,
+    ) {
+        let mut current = lock(&self.0.routes);
+        *current = Arc::new(current.replaced_by(routes));
+    }
+
+    fn route(&self, entry: &Entry, caller: Option<&HeaderMap>) -> Option<Arc<ProbedRoute>> {
+        let routes = Arc::clone(&lock(&self.0.routes));
+        routes.of(entry, caller, self.0.secret.as_deref())
     }
 
     /// Asks about a key at once, without waiting for its turn in the background.

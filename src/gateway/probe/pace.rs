@@ -2,13 +2,16 @@
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
-    time::Duration,
+    time::{Duration, UNIX_EPOCH},
 };
 
+use http::{HeaderMap, StatusCode, header::RETRY_AFTER};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit},
-    time::{Instant, sleep_until},
+    time::{Instant, sleep, sleep_until},
 };
+
+use crate::domain::Timestamp;
 
 /// The pace for one upstream.
 #[derive(Debug)]
@@ -17,7 +20,13 @@ pub(super) struct Pace {
     /// Questions that no client waits for. They leave room for the others.
     in_background: Arc<Semaphore>,
     next: Mutex<Instant>,
+    paused_until: Mutex<Instant>,
 }
+
+/// The upstream wants no questions for this long.
+#[derive(Debug, thiserror::Error)]
+#[error("it limits the rate of requests, so the probe pauses for another {0:.0?}")]
+pub(super) struct Paused(Duration);
 
 /// The turn of a question that no client waits for.
 pub(super) type Background = OwnedSemaphorePermit;
@@ -31,6 +40,14 @@ const MAX_IN_BACKGROUND: usize = 8;
 /// 50 questions per second.
 const INTERVAL: Duration = Duration::from_millis(20);
 
+/// After a 429 without a valid `Retry-After`.
+const DEFAULT_PAUSE: Duration = Duration::from_secs(5);
+
+const MIN_PAUSE: Duration = Duration::from_secs(1);
+
+/// A wrong `Retry-After` must not stop the probe until the keys expire.
+const MAX_PAUSE: Duration = Duration::from_hours(1);
+
 // === impl Pace ===
 
 impl Pace {
@@ -39,13 +56,16 @@ impl Pace {
             at_once: Semaphore::new(MAX_AT_ONCE),
             in_background: Arc::new(Semaphore::new(MAX_IN_BACKGROUND)),
             next: Mutex::new(Instant::now()),
+            paused_until: Mutex::new(Instant::now()),
         }
     }
 
     /// Waits until another question may be sent. Keep the permit until its answer is complete.
+    /// Fails during a pause, so that no client waits for its end.
     ///
     /// Cancel safe. At most, a turn is lost.
-    pub(super) async fn turn(&self) -> SemaphorePermit<'_> {
+    pub(super) async fn turn(&self) -> Result<SemaphorePermit<'_>, Paused> {
+        self.check_pause()?;
         let permit = self.at_once.acquire().await.expect("the semaphore is never closed");
         let at = {
             let mut next = self.next.lock().unwrap_or_else(PoisonError::into_inner);
@@ -54,23 +74,79 @@ impl Pace {
             at
         };
         sleep_until(at).await;
-        permit
+        self.check_pause()?;
+        Ok(permit)
+    }
+
+    /// Pauses all questions if a response asks for that.
+    pub(super) fn obey(&self, status: StatusCode, headers: &HeaderMap, now: Timestamp) {
+        let pause = match (status.as_u16(), retry_after(headers, now)) {
+            (403 | 429 | 500.., Some(pause)) => pause.clamp(MIN_PAUSE, MAX_PAUSE),
+            (429, None) => DEFAULT_PAUSE,
+            _ => return,
+        };
+        let mut until = self.paused_until.lock().unwrap_or_else(PoisonError::into_inner);
+        *until = (*until).max(Instant::now() + pause);
+    }
+
+    fn check_pause(&self) -> Result<(), Paused> {
+        let until = *self.paused_until.lock().unwrap_or_else(PoisonError::into_inner);
+        let left = until.saturating_duration_since(Instant::now());
+        if left.is_zero() { Ok(()) } else { Err(Paused(left)) }
     }
 
     /// Waits until a question may take its turns that no client waits for.
     pub(super) async fn background(&self) -> Background {
         let permit = Arc::clone(&self.in_background).acquire_owned().await;
+        while let Err(Paused(left)) = self.check_pause() {
+            sleep(left).await;
+        }
         permit.expect("the semaphore is never closed")
     }
+}
+
+/// Reads `Retry-After`, as seconds or as a date.
+fn retry_after(headers: &HeaderMap, now: Timestamp) -> Option<Duration> {
+    let text = headers.get(RETRY_AFTER)?.to_str().ok()?;
+    if let Ok(seconds) = text.parse() {
+        return Duration::try_from_secs_f64(seconds).ok();
+    }
+    let at = httpdate::parse_http_date(text).ok()?.duration_since(UNIX_EPOCH).ok()?;
+    Some(at.saturating_sub(Duration::from_millis(now.as_millis())))
 }
 
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
 
-    use tokio::{task::JoinSet, time::sleep};
+    use tokio::task::JoinSet;
 
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn questions_pause_for_as_long_as_the_upstream_asks() {
+        for (status, value, seconds) in [
+            (429, "60", 60),
+            (429, "2.0", 2),
+            (429, "soon", 5),
+            (429, "99999999", 3600),
+            (503, "Thu, 01 Jan 1970 00:02:00 GMT", 119),
+            (503, "", 0),
+            (200, "60", 0),
+        ] {
+            let (pace, started) = (Pace::new(), Instant::now());
+            let headers = HeaderMap::from_iter([(RETRY_AFTER, value.parse().unwrap())]);
+            pace.obey(
+                StatusCode::from_u16(status).unwrap(),
+                &headers,
+                Timestamp::from_millis(1000),
+            );
+            assert_eq!(pace.turn().await.is_err(), seconds > 0, "{status} {value}");
+            drop(pace.background().await);
+            assert_eq!(started.elapsed().as_secs(), seconds, "{status} {value}");
+            assert!(pace.turn().await.is_ok());
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn an_upstream_gets_50_questions_a_second_and_10_at_once() {
@@ -78,7 +154,7 @@ mod tests {
         let ask = |takes: Duration| {
             let pace = Arc::clone(&pace);
             async move {
-                let _permit = pace.turn().await;
+                let _permit = pace.turn().await.unwrap();
                 let at = started.elapsed();
                 sleep(takes).await;
                 at

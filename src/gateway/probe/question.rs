@@ -34,7 +34,7 @@ impl Question {
             Ok(_) => return Asked::Settled,
             Err(_) => return Asked::Open(MAX_PAUSE),
         };
-        let Some(route) = self.prober.route(&entry.origin.route) else { return Asked::Never };
+        let Some(route) = self.prober.route(&entry, caller.as_ref()) else { return Asked::Never };
         let secret = secret.as_deref();
         let value = entry.request.as_ref().and_then(|request| request.key.open(&self.key, secret));
         let Some(value) = value.and_then(|value| HeaderValue::from_bytes(&value).ok()) else {
@@ -50,7 +50,9 @@ impl Question {
             begun_at: entry.begun_at,
             now: clock.wall(),
         };
-        let judgement = route.examine(&known, secret).await;
+        let mut judgement = route.examine(&known, secret).await;
+        let ended_at = entry.begun_at.map_or(entry.since, |begun| begun.max(entry.since));
+        judgement.doubt_early_failure(known.now, ended_at.after(route.request_timeout()));
         drop(background);
         let is_settled = match &judgement.result {
             Ok(proven) => self.complete(&entry, proven).await,

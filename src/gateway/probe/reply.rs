@@ -1,16 +1,36 @@
 //! Finds the operations in an answer of the upstream.
 
 use bytes::Bytes;
-use http::StatusCode;
+use http::{HeaderMap, StatusCode};
 use serde_json::Value;
 
 use super::rule::Rule;
-use crate::domain::ProbeResult;
+use crate::{
+    domain::ProbeResult,
+    gateway::content::{self, Unreadable},
+};
+
+/// Bytes of an answer, before and after decoding: what every ledger can store. An operation is far
+/// smaller.
+pub(super) const MAX_BODY: usize = 512 * 1024;
+
+/// The members by which APIs commonly announce another page.
+const MORE: [&str; 8] = [
+    "/has_more",
+    "/hasMore",
+    "/next",
+    "/next_page",
+    "/next_page_token",
+    "/nextPageToken",
+    "/links/next",
+    "/_links/next/href",
+];
 
 /// The upstream's answer to one question.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Reply {
     pub(super) status: StatusCode,
+    pub(super) headers: HeaderMap,
     /// `None` if it was larger than any operation.
     pub(super) body: Option<Bytes>,
 }
@@ -24,12 +44,20 @@ pub(super) fn operations(rule: &Rule, reply: &Reply) -> Result<Vec<Value>, (Prob
         404 => return Ok(Vec::new()),
         _ => return Err((ProbeResult::Failed, format!("the API answered status {status}"))),
     }
-    let body = reply.body.as_ref().ok_or_else(|| unusable("the answer is too large".to_owned()))?;
-    let body: Value =
-        serde_json::from_slice(body).map_err(|_| unusable("the answer is not JSON".to_owned()))?;
+    let body = reply.body.as_ref().ok_or(Unreadable::TooLarge);
+    let body = body.and_then(|body| content::json(&reply.headers, body, MAX_BODY as u64));
+    let body = body.map_err(|error| unusable(error.to_string()))?;
     let operations = match &rule.list {
         None => vec![body],
         Some(list) => {
+            let parent = list.rsplit_once('/').and_then(|(parent, _)| body.pointer(parent));
+            if content::has_link(&reply.headers, "next")
+                || has_more(&body)
+                || parent.is_some_and(has_more)
+            {
+                let detail = "the list has another page; narrow the search, or raise its limit";
+                return Err(unusable(detail.to_owned()));
+            }
             let found = body.pointer(list).and_then(Value::as_array);
             found.cloned().ok_or_else(|| unusable(format!("the answer has no list at `{list}`")))?
         }
@@ -39,4 +67,17 @@ pub(super) fn operations(rule: &Rule, reply: &Reply) -> Result<Vec<Value>, (Prob
     } else {
         Err(unusable("the answer has something else than objects".to_owned()))
     }
+}
+
+/// Whether a page announces another one, which may have an operation with the same key.
+fn has_more(page: &Value) -> bool {
+    let is_set = |value: &Value| match value {
+        Value::Bool(flag) => *flag,
+        Value::String(text) => !matches!(text.as_str(), "" | "false"),
+        Value::Number(number) => number.as_u64().is_some_and(|number| number > 0),
+        Value::Object(members) => !members.is_empty(),
+        Value::Null | Value::Array(_) => false,
+    };
+    MORE.iter().filter_map(|member| page.pointer(member)).any(is_set)
+        || page["links"].as_array().into_iter().flatten().any(|link| link["rel"] == "next")
 }

@@ -23,6 +23,7 @@ use crate::{
         ScopeSource, Secret, Timestamp,
     },
     gateway::{idempotency::Settings, proxy::Upstream},
+    ledger::Entry,
     telemetry::Chain,
 };
 
@@ -66,6 +67,35 @@ impl ProbedRoute {
         &self.rule
     }
 
+    /// How long the upstream may still be working on an attempt that has ended.
+    pub(super) fn request_timeout(&self) -> Duration {
+        self.upstream.settings().request_timeout
+    }
+
+    /// Whether this route gives the key of `entry` its id. `None` if its scope is not known.
+    pub(super) fn owns(
+        &self,
+        entry: &Entry,
+        caller: Option<&HeaderMap>,
+        secret: Option<&Secret>,
+    ) -> Option<bool> {
+        let scope = match self.settings.scope.source {
+            ScopeSource::None => self.scope(None, &HeaderMap::new()),
+            ScopeSource::Headers(_) => self.scope(None, caller?),
+            ScopeSource::Certificate(..) => return None,
+        };
+        let value = entry.request.as_ref()?.key.open(&entry.key, secret)?;
+        let key = self.key(&HeaderValue::from_bytes(&value).ok()?)?;
+        let id = scope.map(|scope| KeyId::new(secret, &self.settings.namespace, &scope, &key));
+        Some(id == Some(entry.key))
+    }
+
+    fn key(&self, value: &HeaderValue) -> Option<IdempotencyKey> {
+        let name = &self.settings.header;
+        let line = HeaderMap::from_iter([(name.clone(), value.clone())]);
+        IdempotencyKey::read(&line, name, ANY_KEY).ok().flatten()
+    }
+
     /// Asks the upstream about a key, and judges the answer.
     pub(super) async fn examine(&self, known: &KnownKey<'_>, secret: Option<&Secret>) -> Judgement {
         let asker = Asker {
@@ -74,9 +104,7 @@ impl ProbedRoute {
             pace: &self.pace,
             caller: known.caller,
         };
-        let name = &self.settings.header;
-        let line = HeaderMap::from_iter([(name.clone(), known.value.clone())]);
-        let Ok(Some(key)) = IdempotencyKey::read(&line, name, ANY_KEY) else {
+        let Some(key) = self.key(known.value) else {
             return failed(ProbeResult::Unusable, "the stored key is malformed".to_owned());
         };
         // The upstream may have stored the header as it is, or without its quotes.

@@ -21,7 +21,7 @@ pub struct Rule {
     /// In an operation: the value that identifies its caller, as in the scope's header. `None` if there
     /// is one caller only, or if the upstream gets the caller's own credentials.
     pub caller: Option<Box<str>>,
-    /// In an operation: when it was created, in seconds since 1970 or by RFC 3339.
+    /// In an operation: when it was created, in seconds or milliseconds since 1970, or by RFC 3339.
     pub created: Box<str>,
     /// The first that fits counts.
     pub answers: Vec<Answer>,

@@ -42,7 +42,7 @@ impl Prober {
         let looks = Arc::new(Semaphore::new(MAX_LOOKS));
         loop {
             sleep(pause).await;
-            if lock(&self.0.routes).is_empty() {
+            if !lock(&self.0.routes).has_probe() {
                 followed.clear();
                 continue;
             }
@@ -69,9 +69,7 @@ impl Prober {
             let entry = self.0.operator.show(key).await;
             drop(looking);
             let route = match entry {
-                Ok(Some(entry)) if entry.state == KeyState::Unknown => {
-                    self.route(&entry.origin.route)
-                }
+                Ok(Some(entry)) if entry.state == KeyState::Unknown => self.route(&entry, None),
                 Ok(_) => return,
                 Err(_) => None,
             };

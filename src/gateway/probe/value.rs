@@ -17,23 +17,25 @@ pub(super) fn text(value: &Value) -> Option<Cow<'_, str>> {
     }
 }
 
-/// Seconds since 1970 as a number, or a time by RFC 3339.
+/// Seconds or milliseconds since 1970, or a time by RFC 3339. Its offset can also be `+0100` or `+01`.
 pub(super) fn time(value: &Value) -> Option<Timestamp> {
     /// The end of the year 9999. Larger numbers would not fit.
     const MAX_SECONDS: f64 = 253_402_300_799.0;
-    match value {
-        Value::Number(seconds) => {
-            let seconds = seconds.as_f64().filter(|seconds| *seconds >= 0.0)?;
-            let duration = std::time::Duration::try_from_secs_f64(seconds.min(MAX_SECONDS));
-            duration.ok().map(|duration| Timestamp::from_millis(0).after(duration))
-        }
-        Value::String(text) => {
-            let time = OffsetDateTime::parse(text, &Rfc3339).ok()?;
-            let millis = time.unix_timestamp_nanos() / 1_000_000;
-            u64::try_from(millis).ok().map(Timestamp::from_millis)
-        }
-        Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => None,
+    /// The year 1973 in milliseconds, and the year 5138 in seconds.
+    const MIN_MILLIS: f64 = 1e11;
+    let mut text = text(value)?.into_owned();
+    if let Some(number) = text.parse::<f64>().ok().filter(|number| number.is_finite()) {
+        let seconds = if number < MIN_MILLIS { number } else { number / 1000.0 };
+        let duration = std::time::Duration::try_from_secs_f64(seconds.min(MAX_SECONDS));
+        return duration.ok().map(|duration| Timestamp::from_millis(0).after(duration));
     }
+    match text.rsplit(['+', '-']).next().filter(|offset| offset.is_ascii()).map(str::len) {
+        Some(4) => text.insert(text.len() - 2, ':'),
+        Some(2) => text.push_str(":00"),
+        _ => {}
+    }
+    let time = OffsetDateTime::parse(&text, &Rfc3339).ok()?;
+    u64::try_from(time.unix_timestamp_nanos() / 1_000_000).ok().map(Timestamp::from_millis)
 }
 
 #[cfg(test)]
@@ -49,11 +51,22 @@ mod tests {
         assert_eq!(read(json!(784_111_777.25)), Some(784_111_777_250));
         assert_eq!(read(json!("1994-11-06T08:49:37Z")), Some(784_111_777_000));
         assert_eq!(read(json!("1994-11-06T09:49:37.250+01:00")), Some(784_111_777_250));
+        for same in [
+            json!(784_111_777_000_u64),
+            json!("784111777"),
+            json!("784111777000"),
+            json!("1994-11-06T08:49:37+0000"),
+            json!("1994-11-06T05:19:37-0330"),
+            json!("1994-11-06T09:49:37+01"),
+        ] {
+            assert_eq!(read(same.clone()), Some(784_111_777_000), "{same}");
+        }
         // Without a time zone it could be any of 26 hours.
         for wrong in [
             json!("1994-11-06T08:49:37"),
             json!("1994-11-06"),
-            json!("784111777"),
+            json!("NaN"),
+            json!("+aäb"),
             json!(-1),
             json!("1960-01-01T00:00:00Z"),
             json!(null),
@@ -61,6 +74,6 @@ mod tests {
         ] {
             assert_eq!(read(wrong.clone()), None, "{wrong}");
         }
-        assert!(read(json!(784_111_777_000_u64)) > Some(100_000_000_000_000));
+        assert!(read(json!(784_111_777_000_000_u64)) > Some(100_000_000_000_000));
     }
 }

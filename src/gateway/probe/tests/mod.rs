@@ -42,7 +42,7 @@ fn payment() -> Value {
 }
 
 fn reply(body: &Value) -> Reply {
-    Reply { status: StatusCode::OK, body: Some(body.to_string().into()) }
+    Reply { status: StatusCode::OK, body: Some(body.to_string().into()), ..Reply::default() }
 }
 
 fn judged(rule: &Rule, replies: &[Reply]) -> Judgement {
@@ -96,8 +96,9 @@ fn nothing_else_is_an_answer() {
         (vec![without("account")], ProbeResult::Unusable),
         (vec![with("created", json!(BEGUN - 6))], ProbeResult::TooOld),
         (vec![with("created", json!("2026-12-15T08:00:00Z"))], ProbeResult::TooOld),
-        // In milliseconds, last month would be in the far future.
-        (vec![with("created", json!((BEGUN - 2_600_000) * 1000))], ProbeResult::Unusable),
+        (vec![with("created", json!((BEGUN - 2_600_000) * 1000))], ProbeResult::TooOld),
+        // In microseconds, last month would be in the far future.
+        (vec![with("created", json!((BEGUN - 2_600_000) * 1_000_000))], ProbeResult::Unusable),
         (vec![without("created")], ProbeResult::Unusable),
         (vec![with("status", json!("pending"))], ProbeResult::NoAnswerFits),
         (vec![with("status", json!(["succeeded"]))], ProbeResult::NoAnswerFits),
@@ -113,6 +114,7 @@ fn an_answer_that_is_not_a_list_of_payments_proves_nothing() {
     let page = |status: u16, body: Option<&'static [u8]>| Reply {
         status: StatusCode::from_u16(status).unwrap(),
         body: body.map(Into::into),
+        ..Reply::default()
     };
     for (reply, wanted) in [
         (page(404, Some(b"{}")), ProbeResult::NotFound),
@@ -136,7 +138,7 @@ fn the_body_is_the_payment_without_a_list() {
     let rule = Rule { list: None, ..rule() };
     assert!(judged(&rule, &[reply(&payment())]).result.is_ok());
     assert_eq!(judged(&rule, &[reply(&json!([payment()]))]).result, Err(ProbeResult::Unusable));
-    let missing = Reply { status: StatusCode::NOT_FOUND, body: None };
+    let missing = Reply { status: StatusCode::NOT_FOUND, ..Reply::default() };
     assert_eq!(judged(&rule, &[missing]).result, Err(ProbeResult::NotFound));
 }
 
@@ -151,7 +153,7 @@ fn both_spellings_of_a_key_must_lead_to_one_payment() {
     assert_eq!(both(&none, &one), Ok(()));
     assert_eq!(both(&one, &one), Ok(()));
     assert_eq!(both(&one, &other), Err(ProbeResult::Several));
-    let broken = Reply { status: StatusCode::BAD_GATEWAY, body: None };
+    let broken = Reply { status: StatusCode::BAD_GATEWAY, ..Reply::default() };
     assert_eq!(both(&one, &broken), Err(ProbeResult::Failed));
 }
 
@@ -182,6 +184,37 @@ fn without_a_caller_or_an_attempt_to_compare_with_nothing_is_proven() {
     assert_eq!(judge(&rule(), &replies, &wanted).result, Err(ProbeResult::OtherCaller));
     let wanted = Wanted { keys: None, is_caller: &|_| Some(true), begun_at: None, now };
     assert_eq!(judge(&rule(), &replies, &wanted).result, Err(ProbeResult::TooOld));
+}
+
+#[test]
+fn a_failure_counts_only_when_no_other_operation_can_appear() {
+    for (state, asked_at, counts) in
+        [("failed", 9, false), ("failed", 10, true), ("succeeded", 0, true)]
+    {
+        let mut judgement =
+            judged(&rule(), &[reply(&json!({ "data": [with("status", json!(state))] }))]);
+        judgement.doubt_early_failure(Timestamp::from_millis(asked_at), Timestamp::from_millis(10));
+        assert_eq!(judgement.result.is_ok(), counts, "{state} at {asked_at}");
+    }
+}
+
+#[test]
+fn one_page_of_several_proves_neither_an_outcome_nor_that_there_is_none() {
+    for (mut page, link, has_more) in [
+        (json!({ "has_more": true }), "", true),
+        (json!({ "nextPageToken": "a" }), "", true),
+        (json!({ "links": [{ "rel": "self" }, { "rel": "next" }] }), "", true),
+        (json!({}), "</1>; rel=prev, </3>; REL = \"last Next\"", true),
+        (json!({ "has_more": false, "next_page": null }), "</?rel=next>; rel=self", false),
+    ] {
+        for payments in [json!([payment()]), json!([])] {
+            page["data"] = payments;
+            let mut reply = reply(&page);
+            reply.headers.insert("link", HeaderValue::from_static(link));
+            let result = judged(&rule(), &[reply]).result;
+            assert_eq!(result == Err(ProbeResult::Unusable), has_more, "{page} {link}");
+        }
+    }
 }
 
 proptest! {
