@@ -14,6 +14,7 @@ mod start;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use self::api::MAX_ANSWER_BODY;
 pub use self::{
     api::Api,
     client::{ApiClient, ApiError, TokenError},

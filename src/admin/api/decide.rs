@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use axum::extract::{Request, State};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
-use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
+use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header::WARNING};
 use serde::Deserialize;
 
 use super::{
@@ -17,7 +17,7 @@ use super::{
 use crate::{
     domain::{FencingToken, KeyId, Peer, StoredBody, StoredResponse},
     gateway::headers::storable,
-    ledger::Entry,
+    ledger::{DecideError, Entry},
     telemetry::{Action, Decision},
 };
 
@@ -26,7 +26,8 @@ use crate::{
 struct Resolve {
     reason: String,
     actor: Option<String>,
-    fencing_token: Option<u64>,
+    #[serde(default)]
+    fencing_token: LookedAt,
     status: u16,
     #[serde(default)]
     headers: Vec<(String, String)>,
@@ -39,13 +40,35 @@ struct Resolve {
 struct Release {
     reason: String,
     actor: Option<String>,
-    fencing_token: Option<u64>,
+    #[serde(default)]
+    fencing_token: LookedAt,
     #[serde(default)]
     force: bool,
 }
 
+/// The attempt that a decision is about.
+#[derive(Clone, Copy, Default, Deserialize)]
+#[serde(from = "Option<u64>")]
+enum LookedAt {
+    /// There is no `fencing_token`, so it is the attempt that the key holds now.
+    #[default]
+    Current,
+    /// `None` for `null`, which names a lock without a record.
+    Named(Option<FencingToken>),
+}
+
+impl From<Option<u64>> for LookedAt {
+    fn from(token: Option<u64>) -> Self {
+        Self::Named(token.map(FencingToken::new))
+    }
+}
+
+const NO_TOKEN: HeaderValue = HeaderValue::from_static(
+    "299 oncegate \"send fencing_token, or the decision can apply to an attempt that you have not seen\"",
+);
+
 /// Bytes of an answer's body: what every ledger can store.
-const MAX_ANSWER_BODY: usize = 512 * 1024;
+pub(crate) const MAX_ANSWER_BODY: usize = 512 * 1024;
 
 /// Bytes of `reason` and of `actor`, which the audit log holds.
 const MAX_TEXT: usize = 1000;
@@ -58,12 +81,14 @@ pub(super) async fn resolve(
     let peer = peer(&request);
     let Resolve { reason, actor, fencing_token, status, headers, body, body_base64 } =
         body::read(request.into_body()).await?;
-    let (action, attempt) = (Action::Resolve, fencing_token.map(FencingToken::new));
+    let (action, attempt) = (Action::Resolve, None);
     let decision =
         Decision { action, key, attempt, actor, peer, reason, status: Some(status) }.checked()?;
     let response = response(status, headers, self::body(body, body_base64)?)?;
-    let attempt = looked_at(attempt)?;
-    decision.carry_out(store_answer(api, key, attempt, response)).await
+    decide(api, decision, fencing_token, move |api, attempt| {
+        store_answer(api, key, attempt, response)
+    })
+    .await
 }
 
 pub(super) async fn release(
@@ -74,40 +99,64 @@ pub(super) async fn release(
     let peer = peer(&request);
     let Release { reason, actor, fencing_token, force } = body::read(request.into_body()).await?;
     let action = if force { Action::Force } else { Action::Release };
-    let attempt = fencing_token.map(FencingToken::new);
     let decision =
-        Decision { action, key, attempt, actor, peer, reason, status: None }.checked()?;
+        Decision { action, key, attempt: None, actor, peer, reason, status: None }.checked()?;
     if force {
-        decision.carry_out(take_lock(api, key, attempt)).await
+        decide(api, decision, fencing_token, move |api, attempt| take_lock(api, key, attempt)).await
     } else {
-        let attempt = looked_at(attempt)?;
-        decision.carry_out(free_key(api, key, attempt)).await
+        decide(api, decision, fencing_token, move |api, attempt| free_key(api, key, attempt)).await
     }
 }
 
-/// The attempt that the operator has looked at. By now the key may hold another one, and that may have
-/// run.
-fn looked_at(attempt: Option<FencingToken>) -> Result<FencingToken, Problem> {
-    attempt.ok_or_else(|| {
-        Problem::bad_request(
-            "fencing_token: name the attempt that you looked at, as the key's `fencing_token` shows it",
-        )
-    })
+/// Runs `work` for the attempt that the operator has looked at. It gets `None` if the key has no record.
+async fn decide<F>(
+    api: Api,
+    decision: Decision,
+    looked_at: LookedAt,
+    work: impl FnOnce(Api, Option<FencingToken>) -> F,
+) -> Answered
+where
+    F: Future<Output = Answered> + Send + 'static,
+{
+    let key = decision.key;
+    let attempt = match looked_at {
+        // A script meant to name an attempt, and failed to read its token.
+        LookedAt::Named(None) if !matches!(decision.action, Action::Force) => {
+            return Err(Problem::bad_request(
+                "fencing_token: name the attempt that you looked at, as the key's `fencing_token` shows it",
+            ));
+        }
+        LookedAt::Named(attempt) => attempt,
+        // Nothing has changed if the client disconnects here.
+        LookedAt::Current => match api.operator.show(key).await {
+            Ok(entry) => entry.map(|entry| entry.token),
+            Err(error) => return decision.carry_out(std::future::ready(Err(error.into()))).await,
+        },
+    };
+    let is_implied = matches!(looked_at, LookedAt::Current) && attempt.is_some();
+    if is_implied {
+        tracing::warn!(key_id = %key, "decision has no fencing_token, using the current attempt");
+    }
+    let mut response = Decision { attempt, ..decision }.carry_out(work(api, attempt)).await?;
+    if is_implied {
+        response.headers_mut().insert(WARNING, NO_TOKEN);
+    }
+    Ok(response)
 }
 
 async fn store_answer(
     api: Api,
     key: KeyId,
-    attempt: FencingToken,
+    attempt: Option<FencingToken>,
     response: StoredResponse,
 ) -> Answered {
-    let record = api.operator.resolve(key, attempt, response).await?;
+    let record = api.operator.resolve(key, attempt.ok_or(DecideError::Absent)?, response).await?;
     let entry = Entry::completed(key, &record);
     Ok(answer(view::entry(&entry, &*api.directory)))
 }
 
-async fn free_key(api: Api, key: KeyId, attempt: FencingToken) -> Answered {
-    api.operator.release(key, attempt).await?;
+async fn free_key(api: Api, key: KeyId, attempt: Option<FencingToken>) -> Answered {
+    api.operator.release(key, attempt.ok_or(DecideError::Absent)?).await?;
     Ok(answer(view::absent(&key)))
 }
 

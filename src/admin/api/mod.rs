@@ -27,6 +27,7 @@ use axum::{
 };
 use http::{HeaderValue, header};
 
+pub(crate) use self::decide::MAX_ANSWER_BODY;
 use super::{Directory, Readiness, problem::Problem};
 use crate::{domain::Secret, ledger::Operator, telemetry::Metrics};
 
