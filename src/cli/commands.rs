@@ -186,8 +186,10 @@ pub(super) fn report(command: &Report) -> Exit {
 
 /// Shows a text and waits for a yes or a no. Returns `None` without a terminal.
 fn confirm(text: &str) -> Option<bool> {
-    let answer = question(&format!("{text} [y/N] "))?;
-    Some(matches!(&*answer, "y" | "Y" | "yes"))
+    // Ctrl-D is a no. It must not look like a script, for which some commands go ahead.
+    let has_terminal = io::stdin().is_terminal();
+    let answer = question(&format!("{text} [y/N] "));
+    has_terminal.then_some(matches!(answer.as_deref(), Some("y" | "Y" | "yes")))
 }
 
 /// Shows a text and waits for a line. Returns `None` without a terminal, or at the end of the input.

@@ -230,9 +230,8 @@ async fn an_answer_is_shown_and_stored_only_after_a_yes() {
     let words = ["resolve", &id[..8], "--status", "201", "--header", "Location: /v1/charges/7"];
     let words = [&words[..], &["--no-body", "--reason", "r"]].concat();
 
-    let script = keys(&gateway, &words, "y\n").await;
-    assert_eq!(script.code, 2);
-    assert!(script.error.contains("--yes"), "{script:?}");
+    let ctrl_d = at_a_terminal(&gateway, &words, "\u{4}").await;
+    assert!(ctrl_d.contains("nothing was changed"), "{ctrl_d}");
     let no = at_a_terminal(&gateway, &words, "n\n").await;
     for part in
         [&id[..], "201 Created", "location: /v1/charges/7", "(no body)", "nothing was changed"]
@@ -254,9 +253,8 @@ async fn a_key_is_shown_and_freed_only_after_a_yes() {
     let id = left_unknown(&gateway, "k").await;
     let words = ["release", &id[..8], "--reason", "r"];
 
-    let script = keys(&gateway, &words, "y\n").await;
-    assert_eq!(script.code, 2);
-    assert!(script.error.contains("--yes"), "{script:?}");
+    let ctrl_d = at_a_terminal(&gateway, &words, "\u{4}").await;
+    assert!(ctrl_d.contains("nothing was changed"), "{ctrl_d}");
     let no = at_a_terminal(&gateway, &words, "n\n").await;
     for part in
         [&id[..], "interrupted", "may still be working", "runs twice", "nothing was changed"]
@@ -454,8 +452,6 @@ async fn wrong_arguments_exit_with_2_and_missing_keys_with_1() {
         (&["release", &absent, "--reason", ""], "", 2),
         (&["resolve", &absent, "--reason", "r"], "", 2),
         (&["resolve", &absent, "--reason", "r", "--status", "100", "--no-body"], "", 2),
-        // Without a body, the command must say so.
-        (&["resolve", &absent, "--reason", "r", "--status", "200", "--yes"], "", 2),
         (&["release", "--reason", "r"], "", 2),
         (&["show", "0000"], "", 1),
         (&["show", "000"], "", 2),

@@ -38,6 +38,7 @@ mod reload;
 mod replay;
 mod responses;
 mod restart;
+mod scripts;
 mod streaming;
 mod support;
 mod tracing;

@@ -26,6 +26,9 @@ pub(crate) enum Keys {
         /// Continue a list, from the place that its last line names.
         #[arg(long, value_name = "PLACE")]
         after: Option<String>,
+        /// Print CSV for a spreadsheet. `resolve --answers` and `release --ids` read it.
+        #[arg(long, conflicts_with = "json")]
+        csv: bool,
     },
     /// Show one key.
     Show {
@@ -74,7 +77,8 @@ pub(crate) enum Keys {
         #[arg(value_parser = key_id, required_unless_present = "answers")]
         id: Option<String>,
         /// A file with many keys. Each line is `ID TOKEN: STATUS BODY`, where `TOKEN` is the fencing token
-        /// of the attempt that you looked at. `-` reads standard input.
+        /// of the attempt that you looked at. Or the table of `list --csv`, with `status` and `body` filled
+        /// in. `-` reads standard input.
         #[arg(long, value_name = "FILE", conflicts_with_all = ["id", "status", "body", "no_body"])]
         answers: Option<PathBuf>,
         #[command(flatten)]
@@ -115,18 +119,18 @@ pub(crate) struct Answer {
     #[arg(long = "header", value_name = "NAME: VALUE", value_parser = header)]
     pub(super) headers: Vec<(HeaderName, HeaderValue)>,
     /// A file with the body of the answer. `-` reads standard input.
-    #[arg(long, value_name = "FILE", required_unless_present_any = ["no_body", "answers"])]
+    #[arg(long, value_name = "FILE")]
     pub(super) body: Option<PathBuf>,
     /// The answer has no body.
     #[arg(long, conflicts_with = "body")]
-    no_body: bool,
+    pub(super) no_body: bool,
 }
 
 /// Many keys to release.
 #[derive(Args, Debug)]
 pub(crate) struct Released {
     /// Release the keys in this file. Each line is `ID TOKEN`, where `TOKEN` is the fencing token of the
-    /// attempt that you looked at. `-` reads standard input.
+    /// attempt that you looked at. Or rows of `list --csv`, with its header. `-` reads standard input.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["id", "not_found", "fencing_token"])]
     pub(super) ids: Option<PathBuf>,
     /// Release all unknown keys that the route's `probe` did not find at the API, if the API can't be
@@ -195,6 +199,19 @@ pub(super) fn header(line: &str) -> Result<(HeaderName, HeaderValue), &'static s
     let value = value.trim_matches([' ', '\t']);
     let value = value.parse().map_err(|_| "the text after the colon is not a header value")?;
     Ok((name, value))
+}
+
+// === impl Answer ===
+
+impl Answer {
+    /// Whether the headers promise a body of uncompressed JSON.
+    pub(super) fn is_json(&self) -> bool {
+        let value = |name: &str| self.headers.iter().find(|(it, _)| it == name).map(|(_, it)| it);
+        let media_type = value("content-type").and_then(|it| it.to_str().ok()?.split(';').next());
+        let suffix = media_type.and_then(|it| it.trim().rsplit(['/', '+']).next());
+        suffix.is_some_and(|it| it.eq_ignore_ascii_case("json"))
+            && value("content-encoding").is_none()
+    }
 }
 
 // === impl State ===

@@ -10,8 +10,9 @@ use super::{
     batch::{Action, Batch, LeftOut, Prepared, SHOWN, Why, decide_all, is_absent, is_not_found},
     client,
     decide::{headers, release_of, resolve_of},
+    file::{self, Expected, Row},
     filter::Filter,
-    input, list, table, usage,
+    input, list, table,
 };
 use crate::{
     admin::{ApiClient, ApiError},
@@ -33,11 +34,10 @@ pub(super) async fn release(
     let (mut keys, mut left_out, mut note) = (Vec::new(), Vec::new(), String::new());
     if let Some(file) = &released.ids {
         let written_at = input::written_at(file);
-        for line in input::lines(file)? {
-            let (id, token) = id_and_token(&line).ok_or_else(|| {
-                usage(&format!("{}: write `ID TOKEN` on each line", file.display()))
-            })?;
-            match unknown_key(&client, Action::Release, id, token, written_at).await? {
+        let listed = file::read(file, Expected::Ids)?;
+        note = listed.note;
+        for Row { id, token, .. } in listed.rows {
+            match unknown_key(&client, Action::Release, &id, token, written_at).await? {
                 Ok(key) => keys.push(key),
                 Err(key) => left_out.push(key),
             }
@@ -72,8 +72,7 @@ pub(super) async fn release(
     let is_by_probe = released.not_found;
     let prepared = prepared.collect();
     let batch = Batch { action: Action::Release, rows, question, is_by_probe, prepared, left_out };
-    let done = decide_all(&client, batch, decision, confirm).await?;
-    Ok(Output { note: note + &done.note, ..done })
+    with_note(note, decide_all(&client, batch, decision, confirm).await)
 }
 
 /// Resolves the keys of a file with the answers in it.
@@ -88,15 +87,9 @@ pub(super) async fn resolve(
     let client = client(api)?;
     let (mut prepared, mut left_out, mut rows) = (Vec::new(), Vec::new(), Vec::new());
     let (written_at, mut answered) = (input::written_at(file), HashSet::new());
-    for line in input::lines(file)? {
-        let (id, rest) = first_word(&line);
-        let (token, rest) = token_and_rest(rest);
-        let (status, body) = first_word(rest);
-        let status = status.parse().ok().filter(|status| (200..600).contains(status));
-        let status: u16 = status.ok_or_else(|| {
-            usage(&format!("{}: write `ID TOKEN: STATUS BODY` on each line", file.display()))
-        })?;
-        let key = match unknown_key(&client, Action::Resolve, id, token, written_at).await? {
+    let listed = file::read(file, if answer.is_json() { Expected::Json } else { Expected::Text })?;
+    for Row { id, token, status, body } in listed.rows {
+        let key = match unknown_key(&client, Action::Resolve, &id, token, written_at).await? {
             Ok(key) => key,
             Err(key) => {
                 left_out.push(key);
@@ -111,16 +104,17 @@ pub(super) async fn resolve(
             continue;
         }
         if prepared.len() < SHOWN {
-            rows.push(format!("{id}  {status}  {}\n", table::word(&body.into())));
+            let status = status.unwrap_or_default();
+            rows.push(format!("{id}  {status}  {}\n", table::word(&body.as_str().into())));
         }
         let token = &key["fencing_token"];
-        let wanted = resolve_of(decision, token, Some(status), &headers, body.into());
+        let wanted = resolve_of(decision, token, status, &headers, body.into());
         prepared.push(Prepared { id, wanted });
     }
     let question = "Retries will get these answers. They are final. Resolve".to_owned();
     let (action, rows) = (Action::Resolve, rows.concat());
     let batch = Batch { action, rows, question, is_by_probe: false, prepared, left_out };
-    decide_all(&client, batch, decision, confirm).await
+    with_note(listed.note, decide_all(&client, batch, decision, confirm).await)
 }
 
 /// Reads a key that a file names. Leaves it out unless its outcome is unknown and it holds the attempt
@@ -169,32 +163,11 @@ fn seconds_left(keys: &[Value]) -> u64 {
     keys.iter().filter_map(|key| key[MAY_STILL_RUN].as_u64()).max().unwrap_or_default()
 }
 
-/// Reads `ID`, `ID TOKEN` or `ID TOKEN # COMMENT`. Refuses all other lines. One with an answer, for
-/// example, is about a payment that ran.
-fn id_and_token(line: &str) -> Option<(&str, Option<FencingToken>)> {
-    let (id, rest) = first_word(line);
-    if rest.is_empty() {
-        return Some((id, None));
+/// Adds a note to the result of a command, also if it failed for some keys.
+fn with_note(note: String, done: Result<Output, Failed>) -> Result<Output, Failed> {
+    match done {
+        Ok(done) => Ok(Output { note: note + &done.note, ..done }),
+        Err(Failed::Refused(text)) => Err(Failed::Refused(note + &text)),
+        Err(usage @ Failed::Usage(_)) => Err(usage),
     }
-    let (token, comment) = first_word(rest);
-    let token = token.parse().ok().filter(|_| comment.is_empty() || comment.starts_with('#'))?;
-    Some((id, Some(FencingToken::new(token))))
-}
-
-/// Splits `TOKEN: STATUS BODY` after the token, which can be missing. The colon shows that it is no
-/// status.
-fn token_and_rest(text: &str) -> (Option<FencingToken>, &str) {
-    let (word, rest) = first_word(text);
-    match word.strip_suffix(':').and_then(|token| token.parse().ok()) {
-        Some(token) => (Some(FencingToken::new(token)), rest),
-        None => (None, text),
-    }
-}
-
-/// Splits a line at its first blanks or comma.
-fn first_word(line: &str) -> (&str, &str) {
-    const SEPARATORS: [char; 3] = [' ', '\t', ','];
-    let line = line.trim();
-    let end = line.find(SEPARATORS).unwrap_or(line.len());
-    (&line[..end], line[end..].trim_start_matches(SEPARATORS))
 }

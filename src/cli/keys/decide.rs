@@ -7,9 +7,13 @@ use serde_json::{Value, json};
 use super::{
     Confirm, Failed, Output, actor,
     arguments::{Answer, ApiArguments, Decision},
-    client, input, table, usage,
+    client, file, input, table, usage,
 };
 use crate::admin::ApiError;
+
+const NOT_ASKED: &str = "warning: there is no terminal, so the command did not ask; add --yes\n";
+
+const NO_BODY: &str = "warning: the answer has no body; add --body or --no-body\n";
 
 pub(super) async fn resolve(
     api: &ApiArguments,
@@ -18,7 +22,11 @@ pub(super) async fn resolve(
     decision: &Decision,
     confirm: Confirm<'_>,
 ) -> Result<Output, Failed> {
-    let body = answer.body.as_deref().map(input::bytes).transpose()?.unwrap_or_default();
+    let body = body(answer)?;
+    let mut note = String::new();
+    if answer.body.is_none() && !answer.no_body {
+        note += NO_BODY;
+    }
     let headers = headers(answer)?;
     let client = client(api)?;
     let key = client.get(&format!("/keys/{id}")).await?;
@@ -36,11 +44,22 @@ pub(super) async fn resolve(
             lines.collect::<String>(),
             shown(&body),
         );
-        ask(confirm, &text)?;
+        note += ask_or_warn(confirm, &text)?;
     }
     let wanted = resolve_of(decision, &token, answer.status, &headers, body);
     let key = client.post(&format!("/keys/{id}/resolve"), &wanted).await?;
-    Ok(Output::decided(api, &key))
+    Ok(Output { note, ..Output::decided(api, &key) })
+}
+
+/// Reads the body. A stored answer is final, so JSON must be valid.
+fn body(answer: &Answer) -> Result<Vec<u8>, Failed> {
+    let Some(path) = &answer.body else { return Ok(Vec::new()) };
+    if !answer.is_json() {
+        return input::bytes(path);
+    }
+    let body = input::text(path)?;
+    file::check_json(&body).map_err(|wrong| usage(&format!("{}: {wrong}", path.display())))?;
+    Ok(body)
 }
 
 /// Frees a key, after a person has looked at it.
@@ -52,14 +71,15 @@ pub(super) async fn release(
 ) -> Result<Output, Failed> {
     let client = client(api)?;
     let key = client.get(&format!("/keys/{id}")).await?;
+    let mut note = String::new();
     // The gateway refuses all other keys, and says why.
     if !decision.yes && key["state"] == "unknown" {
-        ask(confirm, &format!("{}\n{}", table::key(&key), consequence(&key)))?;
+        note += ask_or_warn(confirm, &format!("{}\n{}", table::key(&key), consequence(&key)))?;
     }
     let (id, token) = looked_at(&key, decision);
     let wanted = release_of(decision, &token, false);
     let key = client.post(&format!("/keys/{id}/release"), &wanted).await?;
-    Ok(Output::decided(api, &key))
+    Ok(Output { note, ..Output::decided(api, &key) })
 }
 
 /// Takes the lock of a key from a holder that can't be working anymore.
@@ -101,6 +121,14 @@ pub(super) fn ask(confirm: Confirm<'_>, text: &str) -> Result<(), Failed> {
         Some(true) => Ok(()),
         Some(false) => Err(Failed::Refused("nothing was changed".to_owned())),
         None => Err(usage("this command asks before it decides; in a script, add --yes")),
+    }
+}
+
+/// Asks about one key. Scripts need no `--yes` for that, so this returns a warning without a terminal.
+fn ask_or_warn(confirm: Confirm<'_>, text: &str) -> Result<&'static str, Failed> {
+    match ask(confirm, text) {
+        Err(Failed::Usage(_)) => Ok(NOT_ASKED),
+        asked => asked.map(|()| ""),
     }
 }
 

@@ -16,11 +16,31 @@ use crate::domain::{CertificateName, CertificateNames, Secret, Timestamp};
 /// Bytes of a file. The API accepts less.
 const MAX_FILE: u64 = 1 << 20;
 
-/// Reads the lines of a file that are not empty.
-pub(super) fn lines(file: &Path) -> Result<Vec<String>, Failed> {
-    let text = String::from_utf8(bytes(file)?);
-    let text = text.map_err(|_| usage(&format!("{} is not UTF-8", file.display())))?;
-    Ok(text.lines().filter(|line| !line.trim().is_empty()).map(str::to_owned).collect())
+/// Bytes of a file with many keys.
+const MAX_LIST: u64 = 64 << 20;
+
+/// Reads a text file with many keys.
+pub(super) fn list(file: &Path) -> Result<Vec<u8>, Failed> {
+    read(file, MAX_LIST).map(without_bom)
+}
+
+/// Reads a text file.
+pub(super) fn text(file: &Path) -> Result<Vec<u8>, Failed> {
+    bytes(file).map(without_bom)
+}
+
+/// Removes a byte order mark, and converts the UTF-16 that it announces to UTF-8. Leaves invalid text as
+/// it is, so that the caller can name the line.
+fn without_bom(bytes: Vec<u8>) -> Vec<u8> {
+    let (rest, unit): (_, fn([u8; 2]) -> u16) = match &bytes[..] {
+        [0xEF, 0xBB, 0xBF, rest @ ..] => return rest.to_vec(),
+        [0xFF, 0xFE, rest @ ..] => (rest, u16::from_le_bytes),
+        [0xFE, 0xFF, rest @ ..] => (rest, u16::from_be_bytes),
+        _ => return bytes,
+    };
+    let (pairs, []) = rest.as_chunks::<2>() else { return bytes };
+    let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
+    String::from_utf16(&units).map_or(bytes, String::into_bytes)
 }
 
 /// When a file was written last. `None` for standard input.
@@ -33,7 +53,7 @@ pub(super) fn written_at(file: &Path) -> Option<Timestamp> {
 /// Reads one header or name of a certificate per line and skips empty lines. No error contains a
 /// value.
 pub(super) fn scope(file: &Path) -> Result<(HeaderMap, CertificateNames), Failed> {
-    let bytes = bytes(file)?;
+    let bytes = text(file)?;
     let (mut headers, mut certificate) = (HeaderMap::new(), CertificateNames::default());
     for (number, line) in (1..).zip(bytes.split(|byte| *byte == b'\n')) {
         let line = line.trim_ascii();
@@ -83,15 +103,19 @@ pub(super) fn members(scope: &HeaderMap, certificate: &CertificateNames) -> Resu
 
 /// Reads a whole file. `-` is standard input.
 pub(super) fn bytes(file: &Path) -> Result<Vec<u8>, Failed> {
+    read(file, MAX_FILE)
+}
+
+fn read(file: &Path, max_bytes: u64) -> Result<Vec<u8>, Failed> {
     let mut bytes = Vec::new();
     let read = if file == Path::new("-") {
-        io::stdin().take(MAX_FILE + 1).read_to_end(&mut bytes)
+        io::stdin().take(max_bytes + 1).read_to_end(&mut bytes)
     } else {
-        File::open(file).and_then(|opened| opened.take(MAX_FILE + 1).read_to_end(&mut bytes))
+        File::open(file).and_then(|opened| opened.take(max_bytes + 1).read_to_end(&mut bytes))
     };
     read.map_err(|error| usage(&format!("could not read {}: {error}", file.display())))?;
-    if bytes.len() as u64 > MAX_FILE {
-        return Err(usage(&format!("{} is over {MAX_FILE} bytes", file.display())));
+    if bytes.len() as u64 > max_bytes {
+        return Err(usage(&format!("{} is over {max_bytes} bytes", file.display())));
     }
     Ok(bytes)
 }

@@ -4,6 +4,7 @@ mod arguments;
 mod batch;
 mod bulk;
 mod decide;
+mod file;
 mod filter;
 mod input;
 mod pages;
@@ -53,9 +54,13 @@ pub(super) type Confirm<'a> = &'a (dyn Fn(&str) -> Option<bool> + Sync);
 
 pub(super) async fn run(command: &Keys, confirm: Confirm<'_>) -> Result<Output, Failed> {
     match command {
-        Keys::List { api, state, filter, limit, after } => {
+        Keys::List { api, state, filter, limit, after, csv } => {
             let query = filter.query(state.map(State::as_str));
             let page = list(&client(api)?, &query, *limit, after.as_deref()).await?;
+            if *csv {
+                let note = table::omissions(&page).into_iter().map(|line| line + "\n").collect();
+                return Ok(Output { text: file::write_csv(&page), note });
+            }
             Ok(if api.json { Output::json(&page) } else { Output::text(table::keys(&page)) })
         }
         Keys::Show { api, id } => {

@@ -36,10 +36,15 @@ pub(super) fn keys(page: &Value) -> String {
     let cells = |key| columns.iter().map(|(_, cell)| cell(key)).collect::<Vec<_>>();
     let rows: Vec<Vec<String>> = std::iter::once(titles).chain(keys.iter().map(cells)).collect();
     let mut lines = if keys.is_empty() { vec!["no keys".to_owned()] } else { aligned(&rows) };
-    let unreadable = page["unreadable"].as_array().into_iter().flatten();
-    lines.extend(unreadable.map(|id| format!("unreadable: {}", word(id))));
-    lines.extend(page["next"].as_str().map(|next| format!("there are more: --after {next}")));
+    lines.extend(omissions(page));
     lines.join("\n") + "\n"
+}
+
+/// Says which keys a list lacks.
+pub(super) fn omissions(page: &Value) -> Vec<String> {
+    let unreadable = page["unreadable"].as_array().into_iter().flatten();
+    let more = page["next"].as_str().map(|next| format!("there are more: --after {next}"));
+    unreadable.map(|id| format!("unreadable: {}", word(id))).chain(more).collect()
 }
 
 fn request(key: &Value) -> String {

@@ -1,0 +1,154 @@
+//! Checks the values that a file gives for one key.
+
+use csv::{Reader, ReaderBuilder, StringRecord, Trim};
+use serde::de::IgnoredAny;
+
+use crate::{
+    admin::MAX_ANSWER_BODY,
+    domain::{FencingToken, KeyId},
+};
+
+/// What a file must have for each key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::cli::keys) enum Expected {
+    /// No answer. A key with one is about a payment that ran, and must not be released.
+    Ids,
+    /// An answer whose body is JSON or empty.
+    Json,
+    /// An answer with any body.
+    Text,
+}
+
+/// One key of a file.
+#[derive(Debug, PartialEq, Eq)]
+pub(in crate::cli::keys) struct Row {
+    pub(in crate::cli::keys) id: String,
+    pub(in crate::cli::keys) token: Option<FencingToken>,
+    /// `None` for [`Expected::Ids`].
+    pub(in crate::cli::keys) status: Option<u16>,
+    pub(in crate::cli::keys) body: String,
+}
+
+/// A line that is neither empty nor a comment.
+pub(super) enum Line {
+    Key(Row),
+    Title,
+    /// A row of a sheet whose answer is not filled in.
+    Unanswered,
+}
+
+/// Lines or their mistakes, each with its number.
+pub(super) type Lines = Vec<(u64, Result<Line, String>)>;
+
+/// Makes a token text. Spreadsheets round numbers to 15 digits.
+pub(super) const TOKEN_PREFIX: char = 't';
+
+pub(super) const DELIMITERS: [char; 4] = [',', ';', '\t', '|'];
+
+/// Lines above the header or the first key.
+pub(super) const MAX_TITLES: usize = 20;
+
+// === impl Expected ===
+
+impl Expected {
+    pub(super) const fn advice(self) -> &'static str {
+        match self {
+            Self::Ids => "write `ID TOKEN` on each line",
+            Self::Json | Self::Text => "write `ID TOKEN: STATUS BODY` on each line",
+        }
+    }
+
+    /// Checks the values of one key. No error contains the body.
+    pub(super) fn key(
+        self,
+        id: &str,
+        token: Option<&str>,
+        status: &str,
+        body: &str,
+    ) -> Result<Line, String> {
+        let id = plain(id).to_owned();
+        if !is_id(&id) {
+            return Err("there is no key id, which has 4 to 64 hex digits".to_owned());
+        }
+        let token = token.map(self::token).transpose()?;
+        let code = self::status(status);
+        match (self, code) {
+            (Self::Ids, _) if status.is_empty() && body.is_empty() => {}
+            (Self::Ids, _) => {
+                return Err("this key has an answer, so its payment may have run".to_owned());
+            }
+            (_, None) => return Err("there is no status from 200 to 599".to_owned()),
+            (_, Some(code @ (204 | 304))) if !body.is_empty() => {
+                return Err(format!("an answer with status {code} has no body"));
+            }
+            _ if body.len() > MAX_ANSWER_BODY => {
+                return Err(format!("the body is over {MAX_ANSWER_BODY} bytes"));
+            }
+            (Self::Json, _) => check_json(body.as_bytes())?,
+            (Self::Text, _) => {}
+        }
+        Ok(Line::Key(Row { id, token, status: code, body: body.to_owned() }))
+    }
+}
+
+/// Accepts JSON, or no body.
+pub(in crate::cli::keys) fn check_json(body: &[u8]) -> Result<(), String> {
+    match serde_json::from_slice::<IgnoredAny>(body) {
+        Err(error) if !body.is_empty() => {
+            Err(format!("the body is not JSON ({error} of the body)"))
+        }
+        Ok(_) | Err(_) => Ok(()),
+    }
+}
+
+pub(super) fn is_id(text: &str) -> bool {
+    KeyId::range(plain(text)).is_ok()
+}
+
+pub(super) fn status(text: &str) -> Option<u16> {
+    // Some programs write decimals in a column that has empty cells.
+    let (whole, decimals) = plain(text).split_once(['.', ',']).unwrap_or((plain(text), ""));
+    whole.parse().ok().filter(|it| (200..600).contains(it) && matches!(decimals, "" | "0" | "00"))
+}
+
+pub(super) fn token(text: &str) -> Result<FencingToken, String> {
+    let text = plain(text).to_ascii_lowercase();
+    let digits = text.trim_start_matches(TOKEN_PREFIX).trim_end_matches(':');
+    digits.parse().map(FencingToken::new).map_err(|_| {
+        "the fencing token is missing or not a whole number (`keys list --csv` writes tokens that \
+         spreadsheets don't round)"
+            .to_owned()
+    })
+}
+
+/// Removes the marks that make a cell text: `'7` and `="7"`.
+fn plain(cell: &str) -> &str {
+    cell.trim_matches(['\'', '=', '"', '\u{feff}'])
+}
+
+/// Whether a text has nothing but empty cells.
+pub(super) fn is_blank(text: &str) -> bool {
+    text.chars().all(|c| c.is_whitespace() || c == '"' || DELIMITERS.contains(&c))
+}
+
+/// Whether a line has so many hex digits in a row that it is about a key, and can't be a title.
+pub(super) fn mentions_key(line: &str) -> bool {
+    line.split(|c: char| !c.is_ascii_hexdigit()).any(|digits| digits.len() >= 16)
+}
+
+pub(super) fn reader(text: &str, delimiter: char) -> Reader<&[u8]> {
+    ReaderBuilder::new()
+        .delimiter(u8::try_from(delimiter).expect("all delimiters are ASCII"))
+        .has_headers(false)
+        .flexible(true)
+        .trim(Trim::All)
+        .from_reader(text.as_bytes())
+}
+
+/// The cells of one line, without the empty ones at its end.
+pub(super) fn cells(line: &str, delimiter: char) -> StringRecord {
+    let mut cells = reader(line, delimiter).into_records().flatten().next().unwrap_or_default();
+    let padding = cells.iter().rev().take_while(|cell| cell.is_empty()).count();
+    cells.truncate(cells.len() - padding);
+    cells
+}

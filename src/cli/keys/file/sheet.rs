@@ -1,0 +1,175 @@
+//! Writes keys as CSV, and reads them again by the names of the columns.
+
+use csv::{Position, StringRecord, Writer};
+use serde_json::Value;
+
+use super::row::{self, DELIMITERS, Expected, Line, Lines, MAX_TITLES, TOKEN_PREFIX};
+use crate::cli::keys::table::word;
+
+/// The columns that help to find a payment at the API, with their places in a key.
+const FACTS: [(&str, &str); 9] = [
+    ("state", "/state"),
+    ("route", "/route"),
+    ("since", "/since"),
+    ("cause", "/cause"),
+    ("method", "/request/method"),
+    ("path", "/request/path"),
+    ("key", "/request/key"),
+    ("request_id", "/request_id"),
+    ("probe", "/probe/result"),
+];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Column {
+    Id,
+    Token,
+    Status,
+    Body,
+    Other,
+}
+
+/// Formats a list of keys. The operator fills in `status` and `body`.
+pub(in crate::cli::keys) fn write(page: &Value) -> String {
+    const INFALLIBLE: &str = "rows of text and of equal length are written to memory";
+    let mut writer = Writer::from_writer(Vec::new());
+    let names = ["id", "fencing_token"].into_iter().chain(FACTS.map(|(name, _)| name));
+    writer.write_record(names.chain(["status", "body"])).expect(INFALLIBLE);
+    for key in page["keys"].as_array().into_iter().flatten() {
+        let mut cells = vec![word(&key["id"]), format!("{TOKEN_PREFIX}{}", key["fencing_token"])];
+        cells.extend(FACTS.map(|(_, pointer)| {
+            let fact = key.pointer(pointer).filter(|fact| !fact.is_null());
+            fact.map(|fact| as_text(&word(fact))).unwrap_or_default()
+        }));
+        cells.extend([String::new(), String::new()]);
+        writer.write_record(cells).expect(INFALLIBLE);
+    }
+    String::from_utf8(writer.into_inner().expect(INFALLIBLE)).expect(INFALLIBLE)
+}
+
+/// Keeps a spreadsheet from running or rounding a value that a client chose. In many locales, a
+/// semicolon begins another cell.
+fn as_text(value: &str) -> String {
+    let parts = value.split(';').map(|part| {
+        let is_formula = part.trim_start_matches([' ', '"']).starts_with(['=', '+', '-', '@']);
+        if is_formula || part.parse::<f64>().is_ok() { format!("'{part}") } else { part.to_owned() }
+    });
+    parts.collect::<Vec<_>>().join(";")
+}
+
+/// `None` if the text has no header row above its first key.
+pub(super) fn read(text: &str, expected: Expected) -> Option<Lines> {
+    let (mut lines, mut rest) = (Lines::new(), text);
+    for (number, line) in (1..).zip(text.split_inclusive('\n')) {
+        rest = &rest[line.len()..];
+        if row::is_blank(line) || line.starts_with("# ") {
+            continue;
+        }
+        if row::mentions_key(line) || lines.len() > MAX_TITLES {
+            break;
+        }
+        let Some(header) = DELIMITERS.iter().find_map(|delimiter| Header::parse(line, *delimiter))
+        else {
+            lines.push((number, Ok(Line::Title)));
+            continue;
+        };
+        match header.check(expected) {
+            Ok(()) => lines.extend(header.rows(rest, number, expected)),
+            Err(wrong) => lines.push((number, Err(wrong))),
+        }
+        return Some(lines);
+    }
+    None
+}
+
+struct Header {
+    delimiter: char,
+    columns: Vec<Column>,
+}
+
+// === impl Header ===
+
+impl Header {
+    fn parse(line: &str, delimiter: char) -> Option<Self> {
+        let columns: Vec<_> = row::cells(line, delimiter).iter().map(Column::named).collect();
+        (columns.len() > 1 && columns.contains(&Column::Id)).then_some(Self { delimiter, columns })
+    }
+
+    /// Requires each column whose values could hide under another name: a token or a body would be lost.
+    fn check(&self, expected: Expected) -> Result<(), String> {
+        let (has_others, answers) =
+            (self.columns.contains(&Column::Other), expected != Expected::Ids);
+        for (column, name, is_required) in [
+            (Column::Id, "id", true),
+            (Column::Token, "fencing_token", has_others),
+            (Column::Status, "status", answers),
+            (Column::Body, "body", answers && has_others),
+        ] {
+            match self.columns.iter().filter(|it| **it == column).count() {
+                0 if is_required => return Err(format!("the header has no column `{name}`")),
+                0 | 1 => {}
+                _ => return Err(format!("the header has the column `{name}` twice")),
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the `text` below the header, which is on line `header_line`.
+    fn rows(&self, text: &str, header_line: u64, expected: Expected) -> Lines {
+        let (mut reader, mut cells) = (row::reader(text, self.delimiter), StringRecord::new());
+        let offset = |at: &Position| usize::try_from(at.byte()).expect("the text is in memory");
+        let mut lines = Lines::new();
+        loop {
+            let start = reader.position().clone();
+            if !reader.read_record(&mut cells).expect("the text is UTF-8, and rows have any length")
+            {
+                return lines;
+            }
+            let written = &text[offset(&start)..offset(reader.position())];
+            let empty_lines = written.bytes().take_while(|byte| *byte == b'\n').count();
+            let number = header_line + start.line() + empty_lines as u64;
+            let is_header = self.cell(&cells, Column::Id).map(Column::named) == Some(Column::Id);
+            // An open quote takes the following rows into its cell.
+            if cells.iter().any(|cell| cell.contains('\n')) && written.matches('"').count() % 2 == 1
+            {
+                lines.push((number, Err("a quote is not closed".to_owned())));
+            } else if !(is_header || row::is_blank(written) || written.trim().starts_with('#')) {
+                lines.push((number, self.row(&cells, expected)));
+            }
+        }
+    }
+
+    fn row(&self, cells: &StringRecord, expected: Expected) -> Result<Line, String> {
+        if cells.iter().skip(self.columns.len()).any(|cell| !cell.is_empty()) {
+            return Err(
+                "the row has more cells than the header; name each column, and quote the body"
+                    .to_owned(),
+            );
+        }
+        let [id, status, body] = [Column::Id, Column::Status, Column::Body]
+            .map(|column| self.cell(cells, column).unwrap_or_default());
+        if expected != Expected::Ids && row::is_id(id) && status.is_empty() && body.is_empty() {
+            return Ok(Line::Unanswered);
+        }
+        expected.key(id, self.cell(cells, Column::Token), status, body)
+    }
+
+    /// `None` if the header has no such column.
+    fn cell<'a>(&self, cells: &'a StringRecord, column: Column) -> Option<&'a str> {
+        let place = self.columns.iter().position(|it| *it == column)?;
+        Some(cells.get(place).unwrap_or_default())
+    }
+}
+
+// === impl Column ===
+
+impl Column {
+    fn named(name: &str) -> Self {
+        match &*name.replace(|c: char| !c.is_alphanumeric(), "").to_lowercase() {
+            "id" | "keyid" => Self::Id,
+            "fencingtoken" | "token" => Self::Token,
+            "status" => Self::Status,
+            "body" => Self::Body,
+            _ => Self::Other,
+        }
+    }
+}
