@@ -330,6 +330,8 @@ async fn a_renamed_route_still_settles_its_keys() {
         api.finds(|_| found(Vec::new()));
         let mut config = api.config().rules("namespace: kept").durable();
         if has_other_host {
+            // Lets both hosts share a server.
+            config = config.errors("problem\n    unprotected: allowed");
             config = config.route(&format!(
                 "name: other, match: {{ host: other.test, path_prefix: /v1/charges }}, \
                  idempotency: {{ scope: [X-Api-Key], {} }}",
