@@ -9,6 +9,8 @@ use http::{
 };
 use serde_json::Value;
 
+use crate::domain::without_bom;
+
 /// Why a body has no JSON document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Unreadable {
@@ -78,8 +80,7 @@ pub(super) fn json(headers: &HeaderMap, body: &[u8], max_bytes: u64) -> Result<V
 }
 
 fn parse(text: &[u8]) -> Result<Value, Unreadable> {
-    let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
-    serde_json::from_slice(text).map_err(|_| Unreadable::NotJson)
+    serde_json::from_slice(without_bom(text)).map_err(|_| Unreadable::NotJson)
 }
 
 /// A few bytes can unpack to gigabytes, so this stops one byte above the limit.

@@ -87,7 +87,7 @@ impl ProbedRoute {
         let value = entry.request.as_ref()?.key.open(&entry.key, secret)?;
         let key = self.key(&HeaderValue::from_bytes(&value).ok()?)?;
         let id = scope.map(|scope| KeyId::new(secret, &self.settings.namespace, &scope, &key));
-        Some(id == Some(entry.key))
+        Some(id.is_some_and(|id| id.leads_to(entry.key)))
     }
 
     fn key(&self, value: &HeaderValue) -> Option<IdempotencyKey> {
