@@ -5,14 +5,14 @@
 
 use std::{
     borrow::Cow,
-    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    collections::{BTreeMap, HashMap, HashSet},
     net::{IpAddr, Ipv4Addr, Ipv6Addr},
 };
 
 use http::Method;
 
-use super::{Config, Route};
-use crate::gateway::{idempotency::Settings, proxy::Endpoint};
+use super::Config;
+use crate::gateway::{Match, idempotency::Settings, proxy::Endpoint};
 
 /// Requests that `keyed` should protect and `route` takes. Both are indices of `Config::routes`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,8 +21,9 @@ pub struct Bypass {
     pub keyed: usize,
 }
 
-/// The routes of a file by their prefixes.
-struct Prefixes<'a>(HashMap<&'a str, Vec<usize>>);
+/// Routes that lead requests of one path and method to one server, in the order of the file. Each has
+/// a number for the [`identity`] that it gives their keys, if it keys them.
+type Rivals = Vec<(usize, Option<usize>)>;
 
 // === impl Config ===
 
@@ -31,42 +32,62 @@ impl Config {
     ///
     /// They lead to the same server, and don't key the request or give its key another identity.
     pub fn bypasses(&self) -> Vec<Bypass> {
-        let mut found = BTreeSet::new();
-        let prefixes = Prefixes::of(&self.routes);
-        // Every path is matched by the same routes as the longest prefix above it.
-        for path in prefixes.0.keys() {
-            let routes = prefixes.covering(path);
-            let keyed = routes.iter().filter(|&&index| self.routes[index].idempotency.is_some());
-            let methods: HashSet<_> =
-                keyed.flat_map(|&index| self.routes[index].keyed_methods()).collect();
-            for method in methods {
-                let first = self.first_of_each_host(&routes, method);
-                let keyed = || first.iter().filter(|&&index| self.routes[index].is_keyed(method));
-                let pairs = first
-                    .iter()
-                    .flat_map(|&route| keyed().map(move |&keyed| Bypass { route, keyed }));
-                found.extend(pairs.filter(|pair| self.is_bypass(pair, method)));
+        let mut found = vec![Vec::new(); self.routes.len()];
+        for rivals in self.rivals() {
+            if rivals.iter().all(|(_, identity)| *identity == rivals[0].1) {
+                continue;
+            }
+            let keyed: Vec<_> = rivals.iter().filter(|(_, identity)| identity.is_some()).collect();
+            for &(route, own) in &rivals {
+                // Of two keyed routes the later one is reported.
+                let others = keyed.iter().take_while(|(other, _)| own.is_none() || *other < route);
+                let others = others.filter(|(_, identity)| *identity != own);
+                found[route].extend(others.map(|(other, _)| *other));
             }
         }
-        found.into_iter().collect()
+        let pairs = found.into_iter().enumerate().flat_map(|(route, mut keyed)| {
+            keyed.sort_unstable();
+            keyed.dedup();
+            keyed.into_iter().map(move |keyed| Bypass { route, keyed })
+        });
+        pairs.collect()
+    }
+
+    fn rivals(&self) -> HashSet<Rivals> {
+        let mut numbers = HashMap::new();
+        let identities = self.routes.iter().enumerate().map(|(index, route)| {
+            Some(*numbers.entry(identity(route.idempotency.as_ref()?)).or_insert(index))
+        });
+        let identities: Vec<_> = identities.collect();
+        let mut all = HashSet::new();
+        for routes in self.match_index().by_path() {
+            let methods: HashSet<_> =
+                routes.iter().flat_map(|&index| self.routes[index].keyed_methods()).collect();
+            for method in methods {
+                let mut by_server: HashMap<_, Rivals> = HashMap::new();
+                for index in self.first_of_each_host(&routes, method) {
+                    let route = &self.routes[index];
+                    let identity = identities[index].filter(|_| route.is_keyed(method));
+                    for endpoint in &self.upstream_of(route).endpoints {
+                        by_server.entry(server(endpoint)).or_default().push((index, identity));
+                    }
+                }
+                all.extend(by_server.into_values());
+            }
+        }
+        all
     }
 
     /// Keyed routes that never get a request of one of their methods, because `route` comes first
     /// for every host and passes it on unprotected.
     pub(in crate::config) fn shadows(&self) -> BTreeMap<usize, (usize, &Method)> {
-        let prefixes = Prefixes::of(&self.routes);
+        let index = self.match_index();
         let mut found = BTreeMap::new();
         for (keyed, route) in self.routes.iter().enumerate() {
-            if route.idempotency.is_none() {
-                continue;
-            }
-            let routes = prefixes.covering(&route.matching.path_prefix);
             for method in route.keyed_methods() {
-                let first = routes.iter().copied().find(|&index| {
-                    let Route { matching, .. } = &self.routes[index];
-                    matching.has_method(method)
-                        && (matching.host.is_none() || matching.host == route.matching.host)
-                });
+                let requests =
+                    Match { methods: Some(vec![method.clone()]), ..route.matching.clone() };
+                let first = index.covering(&requests).first().copied();
                 if let Some(first) = first.filter(|&first| first != keyed)
                     && !self.routes[first].is_keyed(method)
                     && self.share_a_server(first, keyed)
@@ -99,20 +120,6 @@ impl Config {
         first
     }
 
-    fn is_bypass(&self, &Bypass { route, keyed }: &Bypass, method: &Method) -> bool {
-        let rules = |index: usize| {
-            let route = &self.routes[index];
-            route.idempotency.as_ref().filter(|_| route.is_keyed(method))
-        };
-        let differs = match (rules(route), rules(keyed)) {
-            (None, Some(_)) => true,
-            // Of two keyed routes the later one is reported.
-            (Some(own), Some(other)) => route > keyed && !identity_changes(own, other).is_empty(),
-            (_, None) => false,
-        };
-        differs && self.share_a_server(route, keyed)
-    }
-
     fn share_a_server(&self, one: usize, other: usize) -> bool {
         let endpoints = |index: usize| &self.upstream_of(&self.routes[index]).endpoints;
         endpoints(one)
@@ -121,37 +128,20 @@ impl Config {
     }
 }
 
-// === impl Prefixes ===
-
-impl<'a> Prefixes<'a> {
-    fn of(routes: &'a [Route]) -> Self {
-        let mut prefixes: HashMap<_, Vec<_>> = HashMap::new();
-        for (index, route) in routes.iter().enumerate() {
-            prefixes.entry(&*route.matching.path_prefix).or_default().push(index);
-        }
-        Self(prefixes)
-    }
-
-    /// The routes that match `path`, in the order of the file.
-    fn covering(&self, path: &str) -> Vec<usize> {
-        let ends = path.match_indices('/').map(|(at, _)| at).skip(1).chain([path.len()]);
-        let above = ends.map(|end| &path[..end]).filter(|above| *above != "/").chain(["/"]);
-        let mut routes: Vec<usize> =
-            above.filter_map(|above| self.0.get(above)).flatten().copied().collect();
-        routes.sort_unstable();
-        routes
-    }
+/// The fields that turn a caller's key into a key of the ledger, with their values.
+fn identity(rules: &Settings) -> [(&'static str, String); 4] {
+    [
+        ("header", rules.header.to_string()),
+        ("key.from", rules.key_in_body.as_deref().unwrap_or_default().to_owned()),
+        ("scope", rules.scope.source.names().join(",")),
+        ("namespace", rules.namespace.to_string()),
+    ]
 }
 
 /// The fields by which `other` turns the same key of the same caller into another one.
 pub(in crate::config) fn identity_changes(own: &Settings, other: &Settings) -> Vec<&'static str> {
-    let changes = [
-        ("header", own.header != other.header),
-        ("key.from", own.key_in_body != other.key_in_body),
-        ("scope", own.scope.source != other.scope.source),
-        ("namespace", own.namespace != other.namespace),
-    ];
-    changes.into_iter().filter_map(|(field, changed)| changed.then_some(field)).collect()
+    let fields = identity(own).into_iter().zip(identity(other));
+    fields.filter(|(own, other)| own != other).map(|((field, _), _)| field).collect()
 }
 
 /// Host and port, equal for every name of this machine. Two names of another machine still look like

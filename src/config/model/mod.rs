@@ -1,12 +1,13 @@
 //! The configuration after all checks.
 
 mod bypass;
+mod index;
 mod route;
 
 use std::{net::SocketAddr, time::Duration};
 
-pub(super) use self::bypass::identity_changes;
 pub use self::{bypass::Bypass, route::Route};
+pub(super) use self::{bypass::identity_changes, index::MatchIndex};
 use crate::{
     arbiter::StoredLimits,
     domain::Secret,
@@ -130,5 +131,9 @@ impl Config {
     /// If `route` belongs to another configuration.
     pub fn upstream_of(&self, route: &Route) -> &proxy::Settings {
         &self.upstreams[route.upstream]
+    }
+
+    pub(super) fn match_index(&self) -> MatchIndex {
+        MatchIndex::new(self.routes.iter().map(|route| route.matching.clone()).collect())
     }
 }

@@ -8,7 +8,7 @@ use crate::{
     config::{
         diagnostic::Diagnostics,
         source::Span,
-        tree::{Kind, Node, Scalar},
+        tree::{Entry, Kind, Node, Scalar},
         units::Measure,
         words::quote,
     },
@@ -50,26 +50,19 @@ impl<'a> Value<'a> {
     }
 
     pub(super) fn get(&self, key: &str) -> Option<Value<'a>> {
-        self.entries().into_iter().find_map(|(name, value)| (name == key).then_some(value))
+        let Kind::Mapping(entries) = &self.node.kind else { return None };
+        entries.iter().find(|entry| entry.key == key).map(|entry| self.child(entry))
     }
 
     pub(super) fn entries(&self) -> Vec<(&'a str, Value<'a>)> {
         let Kind::Mapping(entries) = &self.node.kind else { return Vec::new() };
-        let named = entries.iter().map(|entry| {
-            let key = entry.key.as_str();
-            let path =
-                if self.path.is_empty() { key.to_owned() } else { format!("{}.{key}", self.path) };
-            (
-                key,
-                Self {
-                    node: &entry.value,
-                    span: entry.span(),
-                    path,
-                    diagnostics: self.diagnostics,
-                },
-            )
-        });
-        named.collect()
+        entries.iter().map(|entry| (entry.key.as_str(), self.child(entry))).collect()
+    }
+
+    fn child(&self, entry: &'a Entry) -> Self {
+        let key = &entry.key;
+        let path = if self.path.is_empty() { key.clone() } else { format!("{}.{key}", self.path) };
+        Self { node: &entry.value, span: entry.span(), path, diagnostics: self.diagnostics }
     }
 
     /// The value with the place of its key, for errors about the key.

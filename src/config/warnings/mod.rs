@@ -5,7 +5,7 @@ mod certificates;
 mod name;
 mod routes;
 
-use std::{net::IpAddr, time::Duration};
+use std::{collections::HashSet, net::IpAddr, time::Duration};
 
 use self::allowed::Allowed;
 pub(super) use self::name::Name;
@@ -59,10 +59,7 @@ pub(super) fn of(config: &Config, tree: &Node, source: &Source) -> Vec<Warning> 
     warnings.upstreams(config);
     warnings.tracing(config);
     warnings.certificates(config);
-    let bypasses = config.bypasses();
-    for (index, route) in config.routes.iter().enumerate() {
-        warnings.route(config, &bypasses, index, route);
-    }
+    warnings.routes(config);
     let unused = warnings.allowed.unused(source);
     warnings.found.extend(unused);
     warnings.found.sort_by_key(Warning::place);
@@ -267,8 +264,9 @@ impl Warnings<'_> {
     }
 
     fn upstreams(&mut self, config: &Config) {
+        let used: HashSet<_> = config.routes.iter().map(|route| route.upstream).collect();
         for (index, upstream) in config.upstreams.iter().enumerate() {
-            if !config.routes.iter().any(|route| route.upstream == index) {
+            if !used.contains(&index) {
                 self.warn(
                     Name::UpstreamUnused,
                     &["upstreams", &upstream.name],

@@ -1,6 +1,6 @@
 //! Warns about routes and what they promise.
 
-use std::time::Duration;
+use std::{collections::HashMap, time::Duration};
 
 use http::{
     HeaderName, StatusCode,
@@ -11,7 +11,7 @@ use super::{Warnings, find, name::Name};
 use crate::{
     arbiter::{Disposition, Responses},
     config::{
-        model::{Bypass, Config, Route},
+        model::{Bypass, Config, MatchIndex, Route},
         path_pattern,
     },
     domain::{BodyMode, ScopeSource},
@@ -41,18 +41,38 @@ const DESCRIPTIVE: [&str; 15] = [
     "x-real-ip",
 ];
 
+/// What the warnings about one route need to know about the others.
+struct Others<'a> {
+    matches: MatchIndex,
+    /// Sorted.
+    bypasses: Vec<Bypass>,
+    namespaces: HashMap<&'a str, Sharers<'a>>,
+}
+
+/// The first route of a namespace, and the first that differs from it, each with its index.
+type Sharers<'a> = Vec<(String, &'a Settings)>;
+
 // === impl Warnings ===
 
 impl Warnings<'_> {
-    pub(super) fn route(
+    pub(super) fn routes(&mut self, config: &Config) {
+        let (matches, bypasses) = (config.match_index(), config.bypasses());
+        let mut others = Others { matches, bypasses, namespaces: HashMap::new() };
+        for (number, route) in config.routes.iter().enumerate() {
+            self.route(config, &mut others, number, route);
+        }
+    }
+
+    fn route<'a>(
         &mut self,
         config: &Config,
-        bypasses: &[Bypass],
+        others: &mut Others<'a>,
         number: usize,
-        route: &Route,
+        route: &'a Route,
     ) {
-        let (earlier, index) = (&config.routes[..number], &*number.to_string());
-        if let Some(first) = earlier.iter().position(|first| first.matching.covers(&route.matching))
+        let index = &*number.to_string();
+        if let Some(first) =
+            others.matches.covering(&route.matching).first().filter(|it| **it < number)
         {
             let text = format!(
                 "this route never matches, because `routes[{first}]` takes all its requests; put \
@@ -61,7 +81,9 @@ impl Warnings<'_> {
             self.warn(Name::RouteUnreachable, &["routes", index, "match"], &text);
         }
         // Otherwise it would hide an error that is made later.
-        if route.allows_unprotected && !bypasses.iter().any(|bypass| bypass.route == number) {
+        if route.allows_unprotected
+            && others.bypasses.binary_search_by_key(&number, |it| it.route).is_err()
+        {
             self.warn(
                 Name::UnprotectedUnused,
                 &["routes", index, "unprotected"],
@@ -80,7 +102,7 @@ impl Warnings<'_> {
             self.responses(index, &rules.policy.responses);
         }
         if let Some(rules) = &route.idempotency {
-            self.namespace(earlier, index, rules);
+            self.namespace(others.namespaces.entry(&rules.namespace).or_default(), index, rules);
         }
     }
 
@@ -184,7 +206,7 @@ impl Warnings<'_> {
         }
     }
 
-    fn namespace(&mut self, earlier: &[Route], index: &str, rules: &Settings) {
+    fn namespace<'a>(&mut self, earlier: &mut Sharers<'a>, index: &str, rules: &'a Settings) {
         let path = ["routes", index, "idempotency", "namespace"];
         if find(self.tree, &path).is_none() {
             self.warn(
@@ -194,14 +216,15 @@ impl Warnings<'_> {
                  renamed; write `namespace`",
             );
         }
-        let sharer = earlier.iter().position(|route| {
-            route.idempotency.as_ref().is_some_and(|other| {
-                other.namespace == rules.namespace
-                    && (other.header != rules.header
-                        || other.key_in_body != rules.key_in_body
-                        || other.scope != rules.scope)
-            })
-        });
+        let differs = |other: &Settings| {
+            other.header != rules.header
+                || other.key_in_body != rules.key_in_body
+                || other.scope != rules.scope
+        };
+        let sharer = earlier.iter().find(|(_, other)| differs(other)).map(|(at, _)| at.clone());
+        if earlier.len() < 2 && earlier.iter().all(|(_, other)| differs(other)) {
+            earlier.push((index.to_owned(), rules));
+        }
         if let Some(sharer) = sharer {
             let text = format!(
                 "`routes[{sharer}]` has this namespace with another `header` or `scope`, so one \
