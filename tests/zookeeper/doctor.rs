@@ -355,3 +355,15 @@ async fn a_read_only_server_is_reported_as_unusable() {
         .await;
     assert_eq!(upstream.count(), 0);
 }
+
+#[tokio::test]
+async fn servers_that_require_sasl_are_reported_as_such() {
+    let lines = "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n\
+                 sessionRequireClientSASLAuth=true";
+    let upstream = Upstream::start();
+    let deployment = Deployment::on(Ensemble::single(lines).await, upstream.address);
+    let report = examine(&deployment.plan().text()).await;
+    assert!(report.code == Some(1) && report.text.contains("requires SASL"), "{}", report.text);
+    let (code, log) = deployment.plan().fail().await;
+    assert!(code == 1 && log.contains("requires SASL"), "{log}");
+}

@@ -25,8 +25,9 @@ pub enum OpenError {
     #[error(transparent)]
     TlsFiles(#[from] tls::Mistake),
     #[error(
-        "the ensemble does not accept ledger.zookeeper.auth; check its scheme, which every server \
-         must know, and its credentials"
+        "the ensemble refuses this client: either it requires SASL (sessionRequireClientSASLAuth or \
+         enforce.auth.schemes), which oncegate does not support, or it does not accept \
+         ledger.zookeeper.auth; if that is set, check its scheme and its credentials"
     )]
     Auth,
     #[error(

@@ -19,6 +19,8 @@ pub(crate) struct Terms {
 /// to the leader's ping does, half a tick later at most. So a write counts only after a *later*
 /// write, sent at least that much after its acknowledgement, was acknowledged as well. The later
 /// write proves that the follower was still connected to the leader when the ping was due.
+///
+/// An observer behind a follower (`observerMasterPort`) needs two pings, and is not supported.
 #[derive(Clone, Debug)]
 pub(super) struct Beats {
     terms: Terms,

@@ -37,6 +37,9 @@ pub(crate) enum ServerError {
     Other(Error),
 }
 
+/// A reply code that the client library has no name for.
+const EPHEMERAL_ON_LOCAL_SESSION: i32 = -120;
+
 struct Remedy {
     remedy: &'static str,
     is_final: bool,
@@ -128,6 +131,11 @@ impl RequestError {
                  reached: raise it with `setquota` in zkCli, or remove it with `delquota`",
                 false,
             ),
+            Error::UnexpectedErrorCode(EPHEMERAL_ON_LOCAL_SESSION) => (
+                "the servers give local sessions, which can't hold locks: set \
+                 localSessionsUpgradingEnabled=true or localSessionsEnabled=false on all of them",
+                true,
+            ),
             _ => return None,
         };
         Some(Remedy { remedy, is_final })
@@ -154,5 +162,16 @@ impl From<MultiWriteError> for RequestError {
             MultiWriteError::RequestFailed { source } => Self::of(source, 0),
             MultiWriteError::OperationFailed { index, source } => Self::of(source, index),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn local_sessions_end_the_start_with_the_name_of_the_setting() {
+        let error = RequestError::from(Error::UnexpectedErrorCode(-120));
+        assert!(error.is_final() && error.explained().contains("localSessionsUpgradingEnabled"));
     }
 }
