@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::value::Value;
 use crate::config::{
+    diagnostic::MAX_DIAGNOSTICS,
     model::{Bypass, Config, identity_changes},
     words::one_of,
 };
@@ -30,7 +31,7 @@ pub(super) fn refuse(file: &Value<'_>, config: &Config) {
             bypasses.entry(route).or_default().push(keyed);
         }
     }
-    for (route, keyed) in bypasses {
+    for (route, keyed) in bypasses.into_iter().take(MAX_DIAGNOSTICS + 1) {
         if let Some(matching) = fields[route].get("match") {
             let (wrong, right) = explain(config, &fields, route, &keyed);
             let right = format!("{right}, or allow it with `unprotected: allowed` in this route");
@@ -64,8 +65,9 @@ fn refuse_shared_keys(fields: &[Value<'_>], config: &Config) {
                 "is also the namespace of `{first}`, which has another `host`, so a request could get \
                  the answer of the other host"
             );
-            let right = "write another one, or `fingerprint: { host: ignore }` in both routes if \
-                         both hosts are the same API";
+            let right = "write `fingerprint: { host: ignore }` in both routes if both hosts are the \
+                         same API; otherwise write another namespace, but then retries of this \
+                         route's earlier requests run again (see docs/upgrading.md)";
             namespace.error(&wrong, right);
         }
     }
@@ -79,7 +81,7 @@ fn explain(
     keyed: &[usize],
 ) -> (String, String) {
     let names: Vec<String> =
-        keyed.iter().map(|&index| written(&fields[index], &["name"])).collect();
+        keyed.iter().take(MAX_NAMED + 1).map(|&index| written(&fields[index], &["name"])).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let names = if names.len() > MAX_NAMED {
         format!("{} and others", one_of(&names[..MAX_NAMED], "and"))
