@@ -1,6 +1,6 @@
 //! Converts the configuration into the settings of each room.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -13,7 +13,7 @@ use crate::{
     config::{Config, ListenTls},
     domain::Code,
     gateway::{
-        Gateway, Route, Tally,
+        Disputes, Gateway, Route, Tally,
         idempotency::{FairSemaphore, Shared},
         problem::{KnownOutcome, Problem},
         proxy::Upstream,
@@ -161,14 +161,20 @@ pub(super) fn upstreams(
     config: &Config,
     former: &[Arc<Upstream>],
 ) -> Result<Vec<Arc<Upstream>>, tls::Mistake> {
+    let former: HashMap<_, _> = former.iter().map(|it| (it.name(), it)).collect();
     let upstreams = config.upstreams.iter().map(|wanted| {
-        let same = former.iter().find(|upstream| upstream.settings() == wanted);
+        let same = former.get(&*wanted.name).copied().filter(|it| it.settings() == wanted);
         same.cloned().map_or_else(|| Upstream::new(wanted.clone()).map(Arc::new), Ok)
     });
     upstreams.collect()
 }
 
-pub(super) fn gateway(config: &Config, shared: &Shared, upstreams: &[Arc<Upstream>]) -> Gateway {
+pub(super) fn gateway(
+    config: &Config,
+    shared: &Shared,
+    upstreams: &[Arc<Upstream>],
+    disputes: &Disputes,
+) -> Gateway {
     let bypasses = config.bypasses();
     let routes = config.routes.iter().enumerate().map(|(index, route)| {
         let (matching, upstream) = (route.matching.clone(), &upstreams[route.upstream]);
@@ -184,8 +190,9 @@ pub(super) fn gateway(config: &Config, shared: &Shared, upstreams: &[Arc<Upstrea
             }
             Some(settings) => Route::keyed(matching, upstream, shared.clone(), settings.clone()),
         };
-        let own = bypasses.iter().filter(|bypass| bypass.route == index);
-        built.bypassing(own.map(|bypass| bypass.keyed).collect())
+        let from = bypasses.partition_point(|bypass| bypass.route < index);
+        let own = bypasses[from..].iter().take_while(|bypass| bypass.route == index);
+        built.bypassing(own.map(|bypass| bypass.keyed).collect()).refusing(disputes.of_route(index))
     });
     let trusted = config.listen.trusted_proxies.clone();
     Gateway::new(routes.collect(), shared.clone(), trusted)

@@ -17,11 +17,12 @@ use tokio::{
 
 use super::build;
 use crate::{
-    config::{Agreement, Config, LedgerKind},
+    config::{Agreement, Config, LedgerKind, SharedRules},
     domain::{Cause, Clock},
-    gateway::Tally,
+    gateway::{Disputes, Tally},
     ledger::{
-        CurrentRules, Entry, KeyState, Ledger, Operator, Query, UnknownRetention,
+        CurrentRules, Entry, Inventory, KeyRules, KeyState, Ledger, Operator, Query,
+        UnknownRetention,
         embedded::{self, Awaited, Durability, Handover},
         records::{self, Postgres, RecordStore},
         zookeeper::{self, LossError, RecordsError, ZooKeeper},
@@ -39,6 +40,7 @@ pub(super) struct Opened {
     pub(super) operator: Arc<dyn Operator>,
     /// Counts what protection would do on watched routes.
     pub(super) tally: Tally,
+    pub(super) disputes: Disputes,
     /// Always knows the number of its records. `None` with ZooKeeper, where the sweeper counts them.
     pub(super) embedded: Option<Arc<Awaited>>,
     /// Shared with the ledger.
@@ -106,6 +108,7 @@ async fn open_kind(
                 ledger: Arc::clone(&embedded) as _,
                 operator: Arc::clone(&embedded) as _,
                 tally: Tally::start(Arc::clone(&embedded) as _, gateway, Clock::system()),
+                disputes: Disputes::default(),
                 embedded: Some(embedded),
                 rules,
             })
@@ -114,11 +117,14 @@ async fn open_kind(
             let settings = zookeeper_settings(config, ensemble, records.as_deref());
             let settings = zookeeper::Settings { gateway: Arc::clone(gateway), ..settings };
             let rules = settings.key_rules.clone();
+            let (followed, disputes) = rules_of(config);
+            rules.set(followed);
             let zookeeper = Arc::new(ZooKeeper::open(settings).await?);
             Ok(Opened {
                 ledger: Arc::clone(&zookeeper) as _,
                 operator: Arc::clone(&zookeeper) as _,
                 tally: Tally::start(Arc::clone(&zookeeper) as _, gateway, Clock::system()),
+                disputes,
                 embedded: None,
                 rules,
             })
@@ -218,8 +224,30 @@ pub async fn rebind(config: &Config) -> Result<(), RebindError> {
     Ok(())
 }
 
+/// Counts the keys that a [`rebind`] is about. No gateway may be running.
+pub(crate) async fn inventory(config: &Config) -> Result<Inventory, RebindError> {
+    Ok(match &config.ledger.kind {
+        LedgerKind::Embedded(storage) => embedded::inventory(&embedded_settings(config, storage))?,
+        LedgerKind::ZooKeeper(ensemble, _) => {
+            zookeeper::inventory(&zookeeper_settings(config, ensemble, None)).await?
+        }
+    })
+}
+
+/// The key rules for the ledger, and the requests to refuse while it has conflicting ones.
+pub(super) fn rules_of(config: &Config) -> (Arc<dyn KeyRules>, Disputes) {
+    match config.ledger.kind {
+        LedgerKind::Embedded(_) => (Arc::new(Agreement::of(config)), Disputes::default()),
+        LedgerKind::ZooKeeper(..) => {
+            let rules = SharedRules::of(config);
+            let disputes = rules.disputes();
+            (Arc::new(rules), disputes)
+        }
+    }
+}
+
 fn key_rules(config: &Config) -> CurrentRules {
-    let rules = CurrentRules::new(Arc::new(Agreement::of(config)));
+    let rules = CurrentRules::new(rules_of(config).0);
     rules.set_retention(unknown_retention(config));
     rules
 }

@@ -17,7 +17,7 @@ mod workers;
 
 use std::net::SocketAddr;
 
-pub(crate) use self::ledger::accept_ledger_loss;
+pub(crate) use self::ledger::{accept_ledger_loss, inventory};
 pub use self::{
     directory::key_id,
     doctor::doctor,

@@ -7,12 +7,12 @@ use tokio::sync::watch;
 use super::{
     build,
     descriptors::Descriptors,
-    ledger::{other_ensemble, unknown_retention},
+    ledger::{other_ensemble, rules_of, unknown_retention},
     probe::keyed_routes,
 };
 use crate::{
-    config::{self, Agreement, Config, ProcessEnvironment},
-    gateway::{Gateway, idempotency::Shared, probe::Prober, proxy::Upstream},
+    config::{self, Agreement, Config, LedgerKind, ProcessEnvironment},
+    gateway::{Disputes, Gateway, idempotency::Shared, probe::Prober, proxy::Upstream},
     ledger::{CurrentRules, Ledger},
     server::Drain,
     telemetry::{self, ReloadResult},
@@ -24,6 +24,7 @@ pub(super) struct Running {
     pub(super) shared: Shared,
     pub(super) descriptors: Descriptors,
     pub(super) upstreams: Vec<Arc<Upstream>>,
+    pub(super) disputes: Disputes,
     pub(super) prober: Prober,
     pub(super) services: watch::Sender<Gateway>,
     /// How the public listeners stop.
@@ -70,7 +71,14 @@ impl Running {
     }
 
     async fn apply(&mut self, config::Loaded { config, warnings }: config::Loaded) -> ReloadResult {
-        let conflicts = self.config.reload_conflicts(&config);
+        let (old, new) = (Agreement::of(&self.config), Agreement::of(&config));
+        let mut conflicts = self.config.reload_conflicts(&config);
+        let is_shared = matches!(config.ledger.kind, LedgerKind::ZooKeeper(..));
+        if is_shared && !conflicts.is_empty() && old.only_moves_requests(&new) {
+            // This may be a rollback, which the ledger decides.
+            let of_keys = self.config.key_conflicts(&config);
+            conflicts.retain(|conflict| !of_keys.contains(conflict));
+        }
         if !conflicts.is_empty() {
             return refuse(&conflicts);
         }
@@ -78,11 +86,12 @@ impl Running {
             Ok(upstreams) => upstreams,
             Err(mistake) => return refuse(&[mistake]),
         };
-        let rules = Agreement::of(&config);
-        if rules != Agreement::of(&self.config)
-            && let Err(error) = self.ledger.change_rules(Arc::new(rules)).await
-        {
-            return refuse(&[error]);
+        if old != new {
+            let (rules, disputes) = rules_of(&config);
+            if let Err(error) = self.ledger.change_rules(rules).await {
+                return refuse(&[error]);
+            }
+            self.disputes = disputes;
         }
         for warning in &warnings {
             tracing::warn!(%warning, "configuration");
@@ -103,7 +112,12 @@ impl Running {
         self.rules.set_retention(unknown_retention(&config));
         self.upstreams = upstreams;
         self.prober.set_matched_routes(keyed_routes(&config, &self.upstreams));
-        self.services.send_replace(build::gateway(&config, &self.shared, &self.upstreams));
+        self.services.send_replace(build::gateway(
+            &config,
+            &self.shared,
+            &self.upstreams,
+            &self.disputes,
+        ));
         self.in_effect.send_replace(Arc::new(config.clone()));
         self.config = config;
         tracing::info!("configuration reloaded");

@@ -123,7 +123,7 @@ pub async fn run(program: Program, started: impl FnOnce(Addresses)) -> Result<()
         tracing::info!("gateway stopped before it was ready");
         return Ok(());
     };
-    let Opened { ledger, operator, tally, embedded, rules } = opened?;
+    let Opened { ledger, operator, tally, disputes, embedded, rules } = opened?;
     let readiness = Readiness::new(Arc::clone(&ledger));
     let arbiter =
         Arbiter::new(Arc::clone(&ledger), build::arbiter_limits(&config), Clock::system());
@@ -137,7 +137,7 @@ pub async fn run(program: Program, started: impl FnOnce(Addresses)) -> Result<()
         directory: Arc::new(Directory::new(changes, arbiter.clone(), prober.clone(), gateway)),
         token: config.admin.token.clone(),
     };
-    let (services, current) = watch::channel(build::gateway(&config, &shared, &upstreams));
+    let services = watch::Sender::new(build::gateway(&config, &shared, &upstreams, &disputes));
 
     let Some(Ok(())) = unless_stopped(&mut signals, take_over(predecessor)).await else {
         tracing::info!("gateway stopped before it was ready");
@@ -146,7 +146,7 @@ pub async fn run(program: Program, started: impl FnOnce(Addresses)) -> Result<()
     // Last, so that clients of a starting gateway are refused at once instead of waiting.
     let servers = public.listen();
     let servers = servers.map_err(cannot_listen("listen.address", addresses.public))?;
-    let workers = Workers::start(servers, &current).map_err(RunError::Threads)?;
+    let workers = Workers::start(servers, &services.subscribe()).map_err(RunError::Threads)?;
     let housekeeping = Housekeeping {
         metrics,
         arbiter: arbiter.clone(),
@@ -171,6 +171,7 @@ pub async fn run(program: Program, started: impl FnOnce(Addresses)) -> Result<()
         shared,
         descriptors,
         upstreams,
+        disputes,
         prober,
         services,
         drain: listener.drain.clone(),

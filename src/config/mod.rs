@@ -22,6 +22,7 @@ mod words;
 
 use std::{io, path::Path};
 
+pub(crate) use self::agreement::shared::SharedRules;
 pub use self::{
     agreement::Agreement,
     diagnostic::{ConfigError, Warning},

@@ -3,6 +3,7 @@
 mod body;
 mod buffer;
 mod content;
+mod dispute;
 mod document;
 mod forwarded_headers;
 pub mod headers;
@@ -22,6 +23,7 @@ mod stack;
 mod timeout;
 mod watch;
 
+pub(crate) use self::dispute::{Dispute, Disputes, KeyPlace};
 pub use self::{
     body::ResponseBody,
     document::ErrorFormat,

@@ -18,6 +18,7 @@ use tower::{Layer, Service};
 
 use super::{
     ErrorFormat, Match, RequestId, ResponseBody,
+    dispute::RouteDisputes,
     forwarded_headers::{ClientConnection, ForwardedHeaders},
     headers::{self, TrustedProxies},
     http2,
@@ -61,6 +62,7 @@ struct Inner {
 #[derive(Debug)]
 pub struct Route {
     pub(super) matching: Match,
+    disputes: Arc<RouteDisputes>,
     forward: Forward,
     /// Runs the route's keyed requests; the others go to `forward`.
     pub(super) keyed: Option<Idempotency<ForwardedHeaders<Forward>>>,
@@ -87,6 +89,7 @@ impl Route {
     ) -> Self {
         Self {
             matching,
+            disputes: Arc::default(),
             forward: Forward::new(Arc::clone(upstream)),
             keyed: None,
             bypassed: None,
@@ -133,6 +136,11 @@ impl Route {
     pub fn bypassing(self, keyed: Vec<usize>) -> Self {
         let bypassed = (!keyed.is_empty()).then(|| Bypassed::new(&self.names.route, keyed));
         Self { bypassed, ..self }
+    }
+
+    /// Refuses the requests that `disputes` include when they arrive.
+    pub(crate) fn refusing(self, disputes: Arc<RouteDisputes>) -> Self {
+        Self { disputes, ..self }
     }
 
     /// The outcome of a request that ended before its answer. With a key, it may still be running.
@@ -253,6 +261,10 @@ impl Gateway {
         request: &mut Request<RequestBody>,
         request_id: &RequestId,
     ) -> Result<Option<&'a Idempotency<ForwardedHeaders<Forward>>>, Problem> {
+        if route.disputes.include(request) {
+            let detail = "The ledger protects this request under a route that this gateway lacks.";
+            return Err(Problem::new(Code::LedgerUnavailable, KnownOutcome::NotSent, detail));
+        }
         let keyed = route.keyed.as_ref().filter(|keyed| keyed.guards(request));
         let proxies = &self.0.trusted_proxies;
         let address = request.extensions().get::<Peer>().map(|peer| peer.0.ip());

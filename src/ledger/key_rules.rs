@@ -28,7 +28,32 @@ pub trait KeyRules: fmt::Debug + Send + Sync {
         past: Timestamp,
         now: Timestamp,
     ) -> Result<Vec<u8>, Vec<String>>;
+
+    /// Receives the `stored` rules of a shared ledger that has accepted this gateway, and again when
+    /// they change.
+    fn follow(&self, _stored: &[u8], _past: Timestamp) {}
+
+    /// Returns why this gateway refuses some requests since the last [`follow`](Self::follow), a
+    /// sentence each.
+    fn open_conflicts(&self) -> Vec<String> {
+        Vec::new()
+    }
 }
+
+/// What a ledger holds, for a decision about its rules.
+#[derive(Debug, Default)]
+pub(crate) struct Inventory {
+    /// Empty if none are stored.
+    pub(crate) rules: Vec<u8>,
+    /// Includes expired keys that are not deleted yet.
+    pub(crate) keys: u64,
+    pub(crate) unknown: u64,
+}
+
+/// The warning about a ledger that only versions without stored rules have used.
+pub(super) const KEYS_WITHOUT_RULES: &str = "the ledger has keys but no key rules, so this \
+    configuration can't be compared with the one that stored them; if `key_secret` or a route's \
+    `match`, `header`, `scope` or `namespace` has changed, their retries run again";
 
 /// The rules in effect, which a reload can change. `None` agrees with everybody.
 #[derive(Clone, Debug, Default)]
@@ -58,7 +83,7 @@ impl CurrentRules {
         self.keys.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(super) fn set(&self, rules: Arc<dyn KeyRules>) {
+    pub(crate) fn set(&self, rules: Arc<dyn KeyRules>) {
         *self.keys.lock().unwrap_or_else(PoisonError::into_inner) = Some(rules);
     }
 }

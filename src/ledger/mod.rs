@@ -26,6 +26,7 @@ use std::{
 
 use tokio::time::Instant;
 
+pub(crate) use self::key_rules::Inventory;
 pub(crate) use self::lifecycle::expiry::UnknownRetention;
 pub use self::{
     error::{Effect, EndError, LedgerError},

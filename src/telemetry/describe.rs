@@ -33,7 +33,7 @@ pub(super) const MILLISECONDS: [f64; 14] =
     [0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 25.0, 50.0, 100.0, 200.0, 500.0, 1000.0, 2500.0, 5000.0];
 
 /// Every metric except those of the process, which [`process`](super::process) writes.
-pub(super) const ALL: [Description; 46] = [
+pub(super) const ALL: [Description; 47] = [
     counter(names::REQUESTS, "Requests, by how they ended."),
     counter(
         names::REQUESTS_UNPROTECTED,
@@ -129,6 +129,11 @@ pub(super) const ALL: [Description; 46] = [
     ),
     gauge(names::ZK_QUORUM_SIZE, Unit::Count, "Servers of the ensemble that serve."),
     gauge(names::ZK_ENSEMBLE_SIZE, Unit::Count, "Servers of the ensemble."),
+    gauge(
+        names::KEY_RULE_CONFLICTS,
+        Unit::Count,
+        "Conflicts between the routes and the key rules in ZooKeeper.",
+    ),
     Description {
         name: names::ZK_OPERATION_LATENCY,
         kind: Kind::Histogram,

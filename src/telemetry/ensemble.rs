@@ -90,10 +90,16 @@ pub fn ensemble(serving: u32, all: u32) {
     gauge!(names::ZK_ENSEMBLE_SIZE).set(f64::from(all));
 }
 
+/// Records how many conflicts the routes have with the key rules in the ledger.
+pub(crate) fn rule_conflicts(count: usize) {
+    gauge!(names::KEY_RULE_CONFLICTS).set(u32::try_from(count).unwrap_or(u32::MAX));
+}
+
 /// Starts counters at zero. Otherwise a series would begin with its first event, and no rate or
 /// alert would see that event.
 pub fn register(root: &str) {
     super::ledger_stopped(false);
+    rule_conflicts(0);
     counter!(names::ZK_WATCH_NOTIFICATIONS, "prefix" => root.to_owned()).absolute(0);
     for loss in [SessionLoss::Expired, SessionLoss::Lease, SessionLoss::Auth] {
         counter!(names::ZK_SESSION_EXPIRED, "reason" => loss.label()).absolute(0);

@@ -88,6 +88,8 @@ pub const ZK_EPHEMERAL_NODES_PER_KEY: &str = "zk_ephemeral_nodes_per_key_max";
 pub const ZK_QUORUM_SIZE: &str = "zk_quorum_size";
 /// Servers of the ensemble.
 pub const ZK_ENSEMBLE_SIZE: &str = "zk_ensemble_size";
+/// Conflicts between the routes and the key rules in ZooKeeper.
+pub(crate) const KEY_RULE_CONFLICTS: &str = "oncegate_key_rule_conflicts";
 /// Round trips to the ensemble, by operation.
 pub const ZK_OPERATION_LATENCY: &str = "zk_operation_latency_ms";
 /// How long the gateway can still rely on each session's locks.

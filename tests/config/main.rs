@@ -7,6 +7,7 @@
 mod bypass;
 #[path = "../certificates.rs"]
 mod certificates;
+mod many_routes;
 mod meaning;
 mod mutations;
 mod reload;

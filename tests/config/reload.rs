@@ -178,3 +178,13 @@ fn a_route_that_was_tried_before_keeps_its_requests() {
         )]
     );
 }
+
+#[test]
+fn a_route_that_never_gets_a_request_does_not_block_reloads() {
+    let hidden = "  - { name: hidden, match: { path_prefix: /v1/charges/x }, upstream: payments, \
+                  idempotency: { scope: [X-Api-Key] } }\n";
+    let old = format!("{MINIMAL}{hidden}{CATCH_ALL}");
+    for new in [&old, &old.replace(hidden, "")] {
+        assert_eq!(conflicts(&old, new), [""; 0]);
+    }
+}

@@ -1,8 +1,13 @@
 //! A ledger file refuses a configuration by which retries would run again.
 
+use std::{
+    io::Write,
+    process::{Command, Stdio},
+};
+
 use rustix::process::Signal;
 
-use crate::support::{Config, Gateway, Upstream, post};
+use crate::support::{Config, Gateway, Home, Step, Upstream, post, run};
 
 async fn stop(gateway: Gateway) {
     gateway.signal(Signal::TERM);
@@ -36,7 +41,7 @@ async fn a_gateway_with_other_keys_does_not_start_until_an_operator_says_so() {
     assert!(code == 1 && error.contains("in use by another process"), "{error}");
     stop(gateway).await;
     let (code, error) = home.rebind().await;
-    assert_eq!(code, 0, "{error}");
+    assert!(code == 0 && error.contains("up to 1 keys lose their protection"), "{error}");
 
     let gateway = home.start_with(&changed).await;
     assert_eq!(gateway.ask(&post("k")).await.status, 201);
@@ -99,4 +104,63 @@ async fn a_file_without_keys_accepts_any_rules() {
     let text = std::fs::read_to_string(home.file()).unwrap();
 
     assert_eq!(home.start_with(&text).await.ask(&post("k")).await.status, 201);
+}
+
+async fn doctor(home: &Home) -> String {
+    let output = run(&["doctor", "--config", home.file().to_str().unwrap()]).await;
+    String::from_utf8(output.stdout).unwrap()
+}
+
+fn rebind_at_a_terminal(home: &Home, typed: &str) -> String {
+    let line = format!(
+        "'{}' keys rebind --config '{}'",
+        env!("CARGO_BIN_EXE_oncegate"),
+        home.file().display()
+    );
+    let mut terminal = Command::new("script");
+    terminal.args(["-qec", &line, "/dev/null"]).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut terminal = terminal.spawn().unwrap();
+    terminal.stdin.take().unwrap().write_all(typed.as_bytes()).unwrap();
+    String::from_utf8(terminal.wait_with_output().unwrap().stdout).unwrap()
+}
+
+#[tokio::test]
+async fn rebind_counts_the_unknown_keys_and_asks_at_a_terminal() {
+    let upstream = Upstream::always(vec![Step::Reset]);
+    let (gateway, home) = Gateway::start(&Config::to(upstream.address).durable()).await;
+    for key in ["one", "two"] {
+        assert_eq!(gateway.ask(&post(key)).await.status, 502);
+    }
+    stop(gateway).await;
+    assert_eq!(home.rebind().await, (0, String::new()));
+    home.change("scope: [X-Api-Key]", "scope: [Host]");
+
+    // The second is Ctrl-D.
+    for (typed, is_rebound) in [("n\n", false), ("\u{4}", false), ("y\n", true)] {
+        let shown = rebind_at_a_terminal(&home, typed);
+        assert!(shown.contains("unknown outcome among them: 2"), "{shown}");
+        assert_eq!(doctor(&home).await.contains("has another `scope`"), !is_rebound, "{shown}");
+    }
+}
+
+#[tokio::test]
+async fn keys_without_rules_are_a_warning() {
+    const WARNING: &str = "has keys but no key rules";
+    let upstream = Upstream::start();
+    let config = Config::to(upstream.address).durable();
+    let (gateway, home) = Gateway::start(&config).await;
+    assert_eq!(gateway.ask(&post("k")).await.status, 201);
+    assert!(!gateway.log_text().contains(WARNING));
+    stop(gateway).await;
+    let file = redb::Database::open(home.ledger()).unwrap();
+    let change = file.begin_write().unwrap();
+    let table = redb::TableDefinition::<&str, &[u8]>::new("oncegate");
+    assert!(change.open_table(table).unwrap().remove("key rules").unwrap().is_some());
+    change.commit().unwrap();
+    drop(file);
+
+    assert!(doctor(&home).await.contains(WARNING));
+    let gateway = home.start(&config).await;
+    assert!(gateway.log_text().contains(WARNING));
+    assert!(gateway.ask(&post("k")).await.is_replay());
 }

@@ -3,8 +3,9 @@
 use rustix::process::Signal;
 
 use crate::{
-    shared::{Home, Upstream, post},
-    support::{Deployment, KazooClient},
+    doctor::examine,
+    shared::{Gateway, Home, Upstream, post},
+    support::{Deployment, KazooClient, Link, lapse},
 };
 
 #[tokio::test]
@@ -40,7 +41,7 @@ async fn a_gateway_with_other_keys_does_not_start_until_an_operator_says_so() {
         assert_eq!(gateway.exit_code().await, 0);
     }
     let (code, error) = home.rebind().await;
-    assert_eq!(code, 0, "{error}");
+    assert!(code == 0 && error.contains("up to 1 keys lose their protection"), "{error}");
     let gateway = home.start_with(&changed).await;
     assert_eq!(gateway.ask(&post("k")).await.status, 201);
     assert_eq!(upstream.count(), 2);
@@ -61,10 +62,12 @@ async fn a_refused_gateway_does_not_choose_the_record_store() {
 }
 
 #[tokio::test]
-async fn a_reload_changes_what_the_other_gateways_must_agree_on() {
+async fn gateways_without_an_added_route_refuse_only_its_requests() {
     let upstream = Upstream::start();
     let deployment = Deployment::to(upstream.address).await;
     let old = deployment.plan().text();
+    let link = Link::to(&deployment.ensemble).await;
+    let behind = deployment.gateway_via(&link).await;
     let refunds = "\nroutes:\n  - { name: refunds, match: { path_prefix: /v1/refunds }, upstream: \
                    payments, idempotency: { scope: [X-Api-Key] } }";
     let new = old.replacen("\nroutes:", refunds, 1);
@@ -77,9 +80,60 @@ async fn a_reload_changes_what_the_other_gateways_must_agree_on() {
     gateway.logged("configuration reloaded").await;
 
     let changed = new.replacen("scope: [X-Api-Key]", "scope: [Host]", 1);
-    for text in [old, changed] {
-        let (code, log) = Home::new().fail_with(&text).await;
-        assert!(code == 1 && log.contains("route `refunds`"), "{log}");
-    }
-    assert_eq!(Home::new().start_with(&new).await.ask(&post("k")).await.status, 201);
+    let (code, log) = Home::new().fail_with(&changed).await;
+    assert!(code == 1 && log.contains("route `refunds`"), "{log}");
+    examine(&changed).await.says("key rules", "FAIL", &["route `refunds`"]);
+    examine(&old).await.says("key rules", "warn", &["route `refunds`", "503"]);
+
+    let refund = post("refund").to("/v1/refunds");
+    assert_eq!(gateway.ask(&refund).await.status, 201);
+    let refuses_only_refunds = async |gateway: &Gateway, key: &str| {
+        assert_eq!(gateway.ask(&post(key)).await.status, 201);
+        let answer = gateway.ask(&refund).await;
+        assert_eq!(upstream.executions("refund"), 1);
+        assert_eq!((answer.status, answer.code()), (503, "ledger-unavailable".into()));
+        assert_eq!(gateway.ask_admin("/readyz").await.status, 200);
+    };
+    behind.metric_is("oncegate_key_rule_conflicts", &[], 1.0).await;
+    refuses_only_refunds(&behind, "running").await;
+
+    let lost = behind.logged("session opened").await;
+    link.stall();
+    lapse(&behind).await;
+    link.flow();
+    behind
+        .logged_where("session opened", |event| {
+            event["message"] == lost["message"] && event["session_id"] != lost["session_id"]
+        })
+        .await;
+    refuses_only_refunds(&behind, "next-session").await;
+    refuses_only_refunds(&deployment.gateway().await, "restarted").await;
+
+    let reload = async |text: &str, count: f64| {
+        std::fs::write(home.file(), text).unwrap();
+        gateway.signal(Signal::HUP);
+        gateway.metric_is("oncegate_config_reloads_total", &[("result", "applied")], count).await;
+    };
+    reload(&old, 2.0).await;
+    refuses_only_refunds(&gateway, "rolled-back").await;
+    reload(&new, 3.0).await;
+    assert!(gateway.ask(&refund).await.is_replay());
+}
+
+#[tokio::test]
+async fn keys_without_rules_are_a_warning() {
+    const WARNING: &str = "has keys but no key rules";
+    let upstream = Upstream::start();
+    let deployment = Deployment::to(upstream.address).await;
+    let first = deployment.gateway().await;
+    assert_eq!(first.ask(&post("k")).await.status, 201);
+    assert!(!first.log_text().contains(WARNING));
+    first.kill();
+    KazooClient::of(&deployment.ensemble).set(&deployment.root, "").await;
+
+    examine(&deployment.plan().text()).await.says("key rules", "warn", &[WARNING]);
+    let second = deployment.gateway().await;
+    second.logged("session opened").await;
+    assert!(second.log_text().contains(WARNING));
+    assert!(second.ask(&post("k")).await.is_replay());
 }

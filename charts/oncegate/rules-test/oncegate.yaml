@@ -172,6 +172,15 @@ tests:
           - { labels: '{alertname="OncegateRecordsLate"}', value: 1 }
           - { labels: '{alertname="OncegateRecordsWait"}', value: 1 }
 
+  - name: a gateway lacks a route for longer than a rollout takes
+    interval: 10s
+    input_series:
+      - { series: 'oncegate_build_info{job="gw"}', values: "1x120" }
+      - { series: 'oncegate_key_rule_conflicts{job="gw"}', values: "1x120" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }
+      - { expr: *firing, eval_time: 12m, exp_samples: [{ labels: '{alertname="OncegateRoutesConflict"}', value: 1 }] }
+
   - name: a clock is wrong for two minutes
     interval: 10s
     input_series:

@@ -254,6 +254,19 @@ groups:
             `ledger.records` is still running, or PostgreSQL accepts no writes.
           runbook_url: docs/runbook.md#oncegaterecordslate
 
+      - alert: OncegateRoutesConflict
+        expr: max by (namespace, job, instance) (oncegate_key_rule_conflicts) > 0
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $labels.instance }} lacks a protected route of its ledger'
+          description: >-
+            It answers 503 to requests of that route that have a key. Other requests work.
+          steps: >-
+            1. Find the route in the gateway's log.
+            2. Give all gateways the configuration with that route.
+          runbook_url: docs/runbook.md#oncegateroutesconflict
+
       - alert: OncegateSweepStopped
         expr: max by (namespace, job, instance) (oncegate_sweep_stopped) > 0
         labels: { severity: ticket }

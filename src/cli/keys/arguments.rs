@@ -58,14 +58,18 @@ pub(crate) enum Keys {
         #[arg(long)]
         json: bool,
     },
-    /// Let gateways use a ZooKeeper ledger after a change of `key_secret` or of the routes' keys.
+    /// Let gateways use a ledger after a change of `key_secret` or of the routes' keys.
     ///
     /// Stop all gateways first, and wait until the clients have stopped to repeat older requests. A
-    /// retry of a request that ran before the change runs again.
+    /// retry of a request that ran before the change runs again. Prints how many keys that can affect, and
+    /// asks first at a terminal.
     Rebind {
         /// The new configuration file.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
+        /// Don't ask.
+        #[arg(long)]
+        yes: bool,
     },
     /// Store an answer for a key with an unknown outcome. Every retry then gets it.
     ///

@@ -8,6 +8,7 @@ mod file;
 mod filter;
 mod input;
 mod pages;
+mod rebind;
 mod report;
 mod table;
 
@@ -75,14 +76,7 @@ pub(super) async fn run(command: &Keys, confirm: Confirm<'_>) -> Result<Output, 
             Ok(Output::key(api, &key))
         }
         Keys::Path { config, name, json } => path(config, name, *json),
-        Keys::Rebind { config } => {
-            let Loaded { config, .. } = load(config)?;
-            let rebound = app::rebind(&config).await;
-            rebound.map_err(|error| Failed::Refused(Chain(&error).to_string()))?;
-            let text = "gateways with this configuration can start; retries of earlier requests \
-                        run again\n";
-            Ok(Output::text(text.to_owned()))
-        }
+        Keys::Rebind { config, yes } => rebind::rebind(config, *yes, confirm).await,
         Keys::Resolve { api, id, answers, answer, decision } => match (id, answers) {
             (Some(id), _) => decide::resolve(api, id, answer, decision, confirm).await,
             (None, Some(file)) => bulk::resolve(api, file, answer, decision, confirm).await,

@@ -86,7 +86,7 @@ pub(super) const FILE: &[Field] = &[
     Field::mandatory(
         "routes",
         Shape::Filled(&Shape::Section(route::ROUTE)),
-        "The first route that matches a request handles it.",
+        "The first route that matches a request handles it. At most 5,000 can be protected.",
     ),
     Field::default(
         "drain_delay",

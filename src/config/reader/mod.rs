@@ -81,6 +81,7 @@ pub(super) fn read(tree: &Node, diagnostics: &Diagnostics<'_>) -> Option<Config>
     };
     room_for_a_body(&file, &config);
     zookeeper::room_for_an_answer(&file, &config);
+    zookeeper::room_for_the_rules(&file, &config);
     zookeeper::sessions_to_lose(&file, &config);
     bypass::refuse(&file, &config);
     idempotency::certificates_for_scopes(&file, &config);

@@ -17,6 +17,9 @@ use crate::{
     gateway::{ErrorFormat, Match, proxy},
 };
 
+/// The most routes that protect requests. The size of the file limits the others.
+const MAX_PROTECTED: usize = 5000;
+
 /// `names` are those of all upstreams in the order of the file, and `upstreams` their settings,
 /// unless one of them has errors.
 pub(super) fn read(
@@ -25,10 +28,21 @@ pub(super) fn read(
     upstreams: Option<&[proxy::Settings]>,
 ) -> Option<Vec<Route>> {
     let items = routes.items();
+    let is_protected = |route: &&Value<'_>| route.get("idempotency").is_some() && !watches(route);
+    let protected = items.iter().filter(is_protected).count();
+    if protected > MAX_PROTECTED {
+        let wrong = format!("has {protected} protected routes, and the limit is {MAX_PROTECTED}");
+        routes.error(&wrong, "join routes under a common `path_prefix`, or split the gateway");
+        return None;
+    }
     unique_names(&items);
     let read: Vec<_> = items.iter().map(|route| read_route(route, names, upstreams)).collect();
     // A value that is not a list was already reported.
     if routes.is_list() { read.into_iter().collect() } else { None }
+}
+
+fn watches(route: &Value<'_>) -> bool {
+    route.get("idempotency").and_then(|rules| rules.get("mode")?.text()) == Some("watch")
 }
 
 fn unique_names(routes: &[Value<'_>]) {
@@ -72,11 +86,8 @@ fn read_route(
         Some(rules) => idempotency::read(&rules, &parts).map(Some),
         None => Some(None),
     };
-    let mode = route.get("idempotency").and_then(|rules| rules.get("mode")?.text());
-    let (idempotency, watched) = match mode {
-        Some("watch") => (None, idempotency?),
-        Some(_) | None => (idempotency?, None),
-    };
+    let (idempotency, watched) =
+        if watches(route) { (None, idempotency?) } else { (idempotency?, None) };
     Some(Route {
         name: name?,
         matching: matching?,

@@ -2,9 +2,15 @@
 
 use super::{tls, value::Value};
 use crate::{
-    config::model::{Config, LedgerKind},
+    config::{
+        agreement::Agreement,
+        model::{Config, LedgerKind},
+    },
     domain::Secret,
-    ledger::zookeeper::{Auth, Ensemble, can_be_certified, lease},
+    ledger::{
+        KeyRules,
+        zookeeper::{Auth, Ensemble, MAX_RULES_BYTES, can_be_certified, lease},
+    },
     tls::{Side, Version, client_config},
 };
 
@@ -19,7 +25,7 @@ pub(super) fn read(ledger: &Value<'_>) -> Option<Ensemble> {
         ledger.error("`kind: zookeeper` has no `zookeeper` section", right);
         return None;
     };
-    let servers = section.get("servers").and_then(|servers| servers.each(read_server));
+    let servers = section.get("servers").and_then(|servers| servers.each(read_without_chroot));
     let root = section.get("root").and_then(|root| read_root(&root));
     let auth = match section.get("auth") {
         Some(auth) => auth.each(read_auth),
@@ -57,6 +63,16 @@ pub(super) fn read(ledger: &Value<'_>) -> Option<Ensemble> {
             None => None,
         },
     })
+}
+
+/// Other clients of ZooKeeper take a path after the servers, like `zk1:2181/kafka`.
+fn read_without_chroot(value: &Value<'_>) -> Option<String> {
+    let text = value.text()?;
+    if text.contains('/') && !text.contains("://") {
+        let right = "write only `host:port` here, and the path in `ledger.zookeeper.root`";
+        return value.is_not("has a path", right);
+    }
+    read_server(value)
 }
 
 pub(super) fn read_server(value: &Value<'_>) -> Option<String> {
@@ -115,6 +131,16 @@ pub(super) fn room_for_an_answer(file: &Value<'_>, config: &Config) {
                 "write 512KiB or less, or use `ledger.records`",
             );
         }
+    }
+}
+
+/// Refuses routes whose key rules would not fit into the root node.
+pub(super) fn room_for_the_rules(file: &Value<'_>, config: &Config) {
+    let LedgerKind::ZooKeeper(..) = config.ledger.kind else { return };
+    let bytes = Agreement::of(config).text().len();
+    if let Some(routes) = file.get("routes").filter(|_| bytes > MAX_RULES_BYTES) {
+        let wrong = format!("take {bytes} bytes in ZooKeeper, and the limit is {MAX_RULES_BYTES}");
+        routes.error(&wrong, "write fewer routes, or shorter names and paths");
     }
 }
 

@@ -3,10 +3,11 @@
 use std::iter::once;
 
 use super::{
+    settings::Settings,
     store::{Change, Mark, Store, StoreError},
     time::LedgerTime,
 };
-use crate::ledger::KeyRules;
+use crate::ledger::{Finding, KeyRules, key_rules::KEYS_WITHOUT_RULES};
 
 /// Why the rules of a gateway were not stored.
 #[derive(Debug, thiserror::Error)]
@@ -25,6 +26,11 @@ pub(super) fn agree(
     time: &LedgerTime,
     mark: Mark,
 ) -> Result<(), RulesError> {
+    let totals = store.totals();
+    let keys = totals.completed + totals.unknown;
+    if keys > 0 && store.rules()?.is_empty() {
+        tracing::warn!(keys, "{KEYS_WITHOUT_RULES}");
+    }
     match renewal(store, rules, time)? {
         Some(text) => Ok(store.apply(&mut once(&Change::Rules { text }), mark)?),
         None => Ok(()),
@@ -56,4 +62,14 @@ pub(super) fn overrule(
     mark: Mark,
 ) -> Result<(), StoreError> {
     store.apply(&mut once(&Change::Rules { text: rules.text() }), mark)
+}
+
+/// Reports what a start with `settings` would find wrong in a file with keys and these `stored` rules.
+pub(super) fn judge(settings: &Settings, stored: &[u8]) -> Option<Finding> {
+    let (rules, now) = (settings.key_rules.get()?, settings.clock.wall());
+    if stored.is_empty() {
+        return Some(Finding::warn("key rules", KEYS_WITHOUT_RULES));
+    }
+    let conflicts = rules.replace(stored, now, now).err()?;
+    Some(Finding::fail("key rules", RulesError::Conflicts(conflicts.join(", ")).to_string()))
 }

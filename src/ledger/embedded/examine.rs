@@ -2,7 +2,8 @@
 
 use super::{
     Durability, Settings,
-    store::file::{Check, check},
+    agreement::judge,
+    store::file::{Check, check, rules_of_keys},
 };
 use crate::ledger::Finding;
 
@@ -39,5 +40,6 @@ pub fn examine(settings: &Settings) -> Vec<Finding> {
         ),
         Err(error) => Finding::fail(subject, crate::telemetry::Chain(&error).to_string()),
     };
-    vec![finding]
+    let rules = rules_of_keys(path).and_then(|stored| judge(settings, &stored));
+    [finding].into_iter().chain(rules).collect()
 }

@@ -53,7 +53,8 @@ pub use self::{
 };
 pub(crate) use self::{awaited::Handover, store::FORMAT};
 use super::{
-    Begin, Begun, BoxFuture, KeyRules, Ledger, LedgerError, codec::Stored, lifecycle::expiry,
+    Begin, Begun, BoxFuture, Inventory, KeyRules, Ledger, LedgerError, codec::Stored,
+    lifecycle::expiry,
 };
 use crate::{
     BoxError,
@@ -156,6 +157,20 @@ impl Embedded {
         let core = Core::new(settings, Box::new(writer.clone()), opened);
         writer.start(Arc::clone(&core))?;
         Ok(Self { core, durability: settings.durability.clone() })
+    }
+}
+
+/// Counts the keys in the file, for a [`rebind`]. Fails while a gateway is running.
+pub(crate) fn inventory(settings: &Settings) -> Result<Inventory, OpenError> {
+    match &settings.durability {
+        Durability::Fsync { path } if path.exists() => {
+            let store = open_store(settings, Opener::file(path.clone()))?;
+            let (rules, Totals { completed, unknown, .. }) = (store.rules(), store.totals());
+            store.close();
+            let rules = rules.map_err(|error| OpenError::unusable(path.clone(), error))?;
+            Ok(Inventory { rules, keys: completed + unknown, unknown })
+        }
+        Durability::Fsync { .. } | Durability::Memory => Ok(Inventory::default()),
     }
 }
 

@@ -1,5 +1,5 @@
 //! What the root node says: the gateways' [`KeyRules`], and which ledger this is. A gateway with
-//! conflicting rules gets no session.
+//! conflicting rules gets no first session.
 
 use std::sync::Arc;
 
@@ -10,12 +10,24 @@ use super::{
         client::Client,
         connect::visit,
         error::OpenError,
+        prepare::join_all,
         request_error::{RequestError, ServerError},
         time::ServerTime,
     },
     settings::Settings,
 };
-use crate::ledger::KeyRules;
+use crate::ledger::{Inventory, KeyRules, key_rules::KEYS_WITHOUT_RULES};
+
+/// The largest rules. With the rest of their request, they fit into the default `jute.maxbuffer`.
+pub(crate) const MAX_RULES_BYTES: usize = 1_048_000;
+
+/// The stored rules, and what must replace them.
+pub(super) struct Renewal {
+    /// Empty in a new root, and in one of a version that stored no rules.
+    pub(super) stored: Vec<u8>,
+    version: i32,
+    pub(super) text: Vec<u8>,
+}
 
 /// Why the rules could not be replaced.
 #[derive(Debug, thiserror::Error)]
@@ -33,6 +45,14 @@ pub enum RebindError {
 pub(super) async fn change(core: &Core, rules: Arc<dyn KeyRules>) -> Result<(), OpenError> {
     if let Some(session) = core.sessions.any() {
         agree(&session.client, &core.layout, &*rules, core.time()).await?;
+    } else if let Some(current) = core.settings.key_rules.get() {
+        // Only the stored rules show which requests the gateway would have to refuse.
+        let (past, now) = (core.time().last_expiry(), core.time().now());
+        if !current.open_conflicts().is_empty()
+            || rules.replace(&current.text(), past, now).is_err()
+        {
+            return Err(OpenError::Overdue);
+        }
     }
     core.settings.key_rules.set(rules);
     Ok(())
@@ -45,45 +65,90 @@ pub(super) async fn agree(
     rules: &dyn KeyRules,
     time: &ServerTime,
 ) -> Result<(), OpenError> {
-    while let Some((text, version)) = renewal(client, layout, rules, time).await? {
-        match client.replace(layout.root(), &text, version).await {
-            // Another gateway was faster.
-            Err(error) if error.is_refused_with(&ServerError::BadVersion) => {}
-            replaced => return replaced.map_err(|error| OpenError::root(layout, &error)),
+    let failed = |error| OpenError::root(layout, &error);
+    loop {
+        let Renewal { stored, version, text } = renewal(client, layout, rules, time).await?;
+        let keys =
+            if stored.is_empty() { count_keys(client, layout).await.map_err(failed)? } else { 0 };
+        if stored != text {
+            match client.replace(layout.root(), &text, version).await {
+                // Another gateway was faster.
+                Err(error) if error.is_refused_with(&ServerError::BadVersion) => continue,
+                replaced => replaced.map_err(failed)?,
+            }
         }
+        if keys > 0 {
+            tracing::warn!(keys, "{KEYS_WITHOUT_RULES}");
+        }
+        rules.follow(&text, time.last_expiry());
+        return Ok(());
     }
-    Ok(())
 }
 
-/// Returns what must replace the stored rules, and their version. `None` if they are up to date. Fails if
-/// they conflict with those of this gateway.
+/// Reads the stored rules. Fails if this gateway can't use a ledger with them.
 pub(super) async fn renewal(
     client: &Client,
     layout: &Layout,
     rules: &dyn KeyRules,
     time: &ServerTime,
-) -> Result<Option<(Vec<u8>, i32)>, OpenError> {
+) -> Result<Renewal, OpenError> {
     let stored = client.get(layout.root()).await;
     let stored = stored.map_err(|error| OpenError::root(layout, &error))?;
     let (stored, version) = stored.map_or((Vec::new(), 0), |it| (it.data, it.stat.version));
     let text = match &stored[..] {
-        // After the creation of the root.
         [] => rules.text(),
         stored => rules
             .replace(stored, time.last_expiry(), time.now())
             .map_err(|conflicts| OpenError::Keys { conflicts: conflicts.join(", ") })?,
     };
-    Ok((stored != text).then_some((text, version)))
+    if text.len() > MAX_RULES_BYTES.max(stored.len()) {
+        let reason = format!(
+            "with the removed and changed routes whose keys are still stored, the key rules take {} \
+             bytes, and the limit is {MAX_RULES_BYTES}; change fewer routes until these keys have expired",
+            text.len()
+        );
+        return Err(OpenError::Root { root: layout.root().to_owned(), reason, is_final: true });
+    }
+    Ok(Renewal { stored, version, text })
+}
+
+/// Counts the nodes of keys, without reading them.
+pub(super) async fn count_keys(client: &Client, layout: &Layout) -> Result<u64, RequestError> {
+    let shards = (0..Layout::SHARDS).map(|it| Box::pin(count_children(client, layout.shard(it))));
+    join_all(shards.collect()).await.into_iter().sum()
+}
+
+async fn count_children(client: &Client, path: String) -> Result<u64, RequestError> {
+    Ok(client.exists(&path).await?.map_or(0, |stat| stat.num_children.unsigned_abs().into()))
+}
+
+/// Counts the keys in ZooKeeper, for a [`rebind`]. Refused while a gateway is running.
+pub(crate) async fn inventory(settings: &Settings) -> Result<Inventory, RebindError> {
+    let (client, layout) = visit_stopped(settings).await?;
+    let root = client.get(layout.root()).await.map_err(refused)?;
+    let keys = count_keys(&client, &layout).await.map_err(refused)?;
+    let unknown = count_children(&client, layout.hints()).await.map_err(refused)?;
+    client.close();
+    Ok(Inventory { rules: root.map(|it| it.data).unwrap_or_default(), keys, unknown })
+}
+
+async fn visit_stopped(settings: &Settings) -> Result<(Client, Layout), RebindError> {
+    let (client, layout) = visit(settings).await?;
+    let gateways = client.children(&layout.gateways()).await.map_err(refused)?;
+    match gateways.unwrap_or_default().into_iter().next() {
+        Some(running) => Err(RebindError::Running(running)),
+        None => Ok((client, layout)),
+    }
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "it is an argument of `map_err`")]
+fn refused(error: RequestError) -> RebindError {
+    RebindError::Refused(error.explained())
 }
 
 /// Replaces the stored rules, whatever they are. Refused while a gateway is running.
 pub async fn rebind(settings: &Settings, rules: &dyn KeyRules) -> Result<(), RebindError> {
-    let (client, layout) = visit(settings).await?;
-    let refused = |error: RequestError| RebindError::Refused(error.explained());
-    let gateways = client.children(&layout.gateways()).await.map_err(refused)?;
-    if let Some(running) = gateways.unwrap_or_default().into_iter().next() {
-        return Err(RebindError::Running(running));
-    }
+    let (client, layout) = visit_stopped(settings).await?;
     let root = client.get(layout.root()).await.map_err(refused)?;
     if let Some(root) = root {
         client.replace(layout.root(), &rules.text(), root.stat.version).await.map_err(refused)?;

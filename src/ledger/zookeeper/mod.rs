@@ -11,6 +11,7 @@ mod attempt;
 mod contention;
 mod core;
 mod examine;
+mod follow_rules;
 mod hints;
 mod loss;
 mod operator;
@@ -29,6 +30,7 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::timeout;
 
+pub(crate) use self::agreement::{MAX_RULES_BYTES, inventory};
 pub(crate) use self::loss::{LossError, accept_ledger_loss};
 pub use self::{
     agreement::{RebindError, identity, rebind},
@@ -103,6 +105,7 @@ impl ZooKeeper {
         }
         core.sessions.start(runtime.handle());
         reconcile::start(&core, runtime.handle());
+        follow_rules::start(&core, runtime.handle());
         sweep::start(&core, runtime.handle());
         hints::search::start(&core, runtime.handle());
         records::start(&core, runtime.handle());

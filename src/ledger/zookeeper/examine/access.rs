@@ -3,7 +3,7 @@
 use uuid::Uuid;
 use zookeeper_client::{Acl, CreateMode};
 
-use super::{Client, Examination, Silent};
+use super::{Client, Examination, Silent, servers::knows_who_am_i};
 use crate::ledger::{Severity, zookeeper::session::request_error::RequestError};
 
 /// The place where the examination may write.
@@ -28,6 +28,10 @@ impl Examination<'_> {
         if self.settings.ensemble.auth.is_empty() {
             return Ok(());
         }
+        if !self.serving.first().is_some_and(knows_who_am_i) {
+            self.push(Severity::Ok, "credentials", "accepted");
+            return Ok(());
+        }
         let identities = client.identities().await;
         let detail = match self.answered("credentials", identities)? {
             Ok(users) => {
@@ -36,7 +40,6 @@ impl Examination<'_> {
                     ours.map(|user| format!("{}:{}", user.scheme(), user.user())).collect();
                 format!("accepted as {}", names.join(", "))
             }
-            // Servers before 3.7 cannot answer this.
             Err(_refused) => "accepted".to_owned(),
         };
         self.push(Severity::Ok, "credentials", detail);
@@ -113,7 +116,7 @@ impl Examination<'_> {
             Ok(_) if self.settings.ensemble.auth.is_empty() => (
                 Severity::Warn,
                 "anyone who can reach the servers can read and change stored answers; set \
-                 ledger.zookeeper.auth"
+                 ledger.zookeeper.auth (a TLS client certificate does not make nodes private)"
                     .to_owned(),
             ),
             Ok(acl) => (

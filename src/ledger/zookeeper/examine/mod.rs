@@ -9,6 +9,7 @@ mod certificates;
 mod history;
 mod pace;
 mod records;
+mod rules;
 pub(super) mod server_status;
 mod servers;
 mod ticks;
@@ -32,7 +33,7 @@ use super::{
     tls::Tls,
 };
 use crate::{
-    ledger::{Finding, Severity},
+    ledger::{Finding, Server, Severity},
     telemetry::ensemble::OperationMetrics,
 };
 
@@ -45,6 +46,8 @@ struct Examination<'a> {
     opening: VecDeque<Opening>,
     /// One for each server that gave one, in the order of the configuration.
     sessions: Vec<Session>,
+    /// What the same servers report about themselves.
+    serving: Vec<Server>,
 }
 
 /// A session that is being opened.
@@ -71,6 +74,7 @@ pub async fn examine(settings: &Settings, stop: &CancellationToken) -> Vec<Findi
         findings: Vec::new(),
         opening: VecDeque::new(),
         sessions: Vec::new(),
+        serving: Vec::new(),
     };
     tokio::select! {
         biased;
@@ -112,6 +116,7 @@ impl Examination<'_> {
         if let Some(home) = self.root(&client).await? {
             self.findings.extend(history::loss(&client, &self.layout).await);
             self.pace(&client, &home).await?;
+            self.rules(&client).await?;
         }
         self.packets().await;
         Ok(())

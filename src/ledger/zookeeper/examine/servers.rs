@@ -6,8 +6,8 @@ use crate::ledger::{
     zookeeper::session::ask::{ask_all, voters},
 };
 
-/// The first version with container nodes.
-const MIN_VERSION: (u32, u32, u32) = (3, 5, 3);
+/// The first version with `getEphemerals`.
+const MIN_VERSION: (u32, u32, u32) = (3, 6, 0);
 
 // === impl Examination ===
 
@@ -20,6 +20,9 @@ impl Examination<'_> {
         // A gateway needs only one of them.
         let worst = if self.sessions.is_empty() { Severity::Fail } else { Severity::Warn };
         for (server, error) in asked.into_iter().zip(errors) {
+            if error.is_none() {
+                self.serving.push(server.clone());
+            }
             let (severity, detail) = match error {
                 None => judge(&server),
                 Some(OpenError::Connect { .. } | OpenError::Overdue) => {
@@ -47,30 +50,41 @@ impl Examination<'_> {
             );
             return Ok(());
         };
-        let serving = self.sessions.len();
-        let (severity, detail) = match voters(&config).len() {
-            0 | 1 => (
-                Severity::Warn,
-                "1 server, no quorum: when it is down, keyed requests get 503".to_owned(),
-            ),
-            all => {
-                let quorum = all / 2 + 1;
-                let counts = format!(
-                    "{all} servers vote, a quorum is {quorum}; {serving} of {} configured serve",
-                    self.settings.ensemble.servers.len()
-                );
-                match serving.checked_sub(quorum) {
-                    Some(0) if self.settings.ensemble.servers.len() >= all => (
-                        Severity::Warn,
-                        format!("{counts}: if one more fails, every keyed request fails"),
-                    ),
-                    _ => (Severity::Ok, counts),
-                }
-            }
-        };
+        let configured = self.settings.ensemble.servers.len();
+        let (severity, detail) = judge_quorum(voters(&config).len(), configured, &self.serving);
         self.push(severity, "ensemble", detail);
         Ok(())
     }
+}
+
+/// Judges whether one more of `all` voters may fail.
+fn judge_quorum(all: usize, configured: usize, serving: &[Server]) -> (Severity, String) {
+    if all <= 1 {
+        let detail = "1 server, no quorum: when it is down, keyed requests get 503";
+        return (Severity::Warn, detail.to_owned());
+    }
+    let observers = serving.iter().filter(|server| is_observer(server)).count();
+    let (serving, configured) = (serving.len() - observers, configured - observers);
+    let quorum = all / 2 + 1;
+    let others = if observers == 0 { "" } else { ", not counting observers" };
+    let counts = format!(
+        "{all} servers vote, a quorum is {quorum}; {serving} of {configured} configured serve{others}"
+    );
+    // Voters that the configuration leaves out may serve, too.
+    if serving + all.saturating_sub(configured) <= quorum {
+        (Severity::Warn, format!("{counts}: if one more fails, every keyed request fails"))
+    } else {
+        (Severity::Ok, counts)
+    }
+}
+
+fn is_observer(server: &Server) -> bool {
+    server.mode.as_deref() == Some("observer")
+}
+
+/// Servers before 3.7 close the connection when they get `whoAmI`.
+pub(super) fn knows_who_am_i(server: &Server) -> bool {
+    server.version.as_deref().and_then(release).is_some_and(|release| release >= (3, 7, 0))
 }
 
 /// Judges a server that gave a session.
@@ -84,7 +98,14 @@ fn judge(server: &Server) -> (Severity, String) {
     match release(version) {
         Some(old) if old < MIN_VERSION => (
             Severity::Fail,
-            format!("{state}; it has no container nodes: upgrade it to 3.8.4 or later"),
+            format!("{state}; versions before 3.6 do not work: upgrade it to 3.8.4 or later"),
+        ),
+        _ if is_observer(server) => (
+            Severity::Warn,
+            format!(
+                "{state}; if the ensemble sets observerMasterPort, a lease at this server can end \
+                 too late: list only servers that vote in ledger.zookeeper.servers"
+            ),
         ),
         Some((3, 8, 0)) => (
             Severity::Warn,
@@ -107,22 +128,41 @@ fn release(version: &str) -> Option<(u32, u32, u32)> {
 mod tests {
     use super::*;
 
-    fn severity_of(version: &str) -> Severity {
-        let server = Server {
+    fn server(mode: &str, version: &str) -> Server {
+        Server {
             address: "zk:2181".into(),
-            mode: Some("leader".into()),
+            mode: Some(mode.into()),
             version: Some(version.into()),
             round_trip: None,
             trouble: None,
-        };
-        judge(&server).0
+        }
+    }
+
+    fn severity_of(version: &str) -> Severity {
+        judge(&server("leader", version)).0
+    }
+
+    #[test]
+    fn an_observer_is_reported_and_does_not_count_for_the_quorum() {
+        let serving = |last| ["leader", "follower", last].map(|mode| server(mode, "3.9.3"));
+        assert_eq!(judge_quorum(3, 3, &serving("follower")).0, Severity::Ok);
+        assert_eq!(judge_quorum(2, 3, &serving("observer")).0, Severity::Warn);
+        assert_eq!(judge_quorum(3, 4, &serving("observer")).0, Severity::Warn);
+        assert_eq!(judge_quorum(3, 3, &serving("observer")).0, Severity::Ok);
+        assert!(judge(&server("observer", "3.9.3")).1.contains("observerMasterPort"));
+    }
+
+    #[test]
+    fn only_servers_that_know_who_am_i_are_asked() {
+        let asked = ["3.6.3", "", "3.7.0"].map(|it| knows_who_am_i(&server("leader", it)));
+        assert_eq!(asked, [false, false, true]);
     }
 
     #[test]
     fn versions_with_known_bugs_are_reported() {
-        assert_eq!(severity_of("3.4.14"), Severity::Fail);
+        assert_eq!(severity_of("3.5.10"), Severity::Fail);
         assert_eq!(severity_of("3.8.0"), Severity::Warn);
-        for good in ["3.5.3", "3.8.4", "3.9.3", "3.10.0", "4.0"] {
+        for good in ["3.6.0", "3.8.4", "3.9.3", "3.10.0", "4.0"] {
             assert_eq!(severity_of(good), Severity::Ok, "{good}");
         }
     }

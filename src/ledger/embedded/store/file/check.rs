@@ -6,11 +6,11 @@ use std::{
     path::Path,
 };
 
-use redb::{Builder, DatabaseError, ReadableDatabase};
+use redb::{Builder, DatabaseError, ReadableDatabase, ReadableTableMetadata};
 use rustix::fs::{Access, access};
 
 use super::open::{OpenError, Trouble, refusal};
-use crate::ledger::embedded::store::layout::{FileKind, Identity};
+use crate::ledger::embedded::store::layout::{FileKind, IDENTITY, INDEX, Identity, RULES};
 
 /// The state of the file, as a start would find it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,6 +69,21 @@ fn read(path: &Path) -> Result<(), Trouble> {
         }
         FileKind::Foreign => Err(OpenError::Foreign { path: path.to_owned() }.into()),
     }
+}
+
+/// Reads the key rules of a closed file, which are empty if it has none. `None` if it has no keys, or
+/// can't be read now.
+pub(in crate::ledger::embedded) fn rules_of_keys(path: &Path) -> Option<Vec<u8>> {
+    let read = || {
+        let database = Builder::new().open_read_only(path).ok()?;
+        let snapshot = database.begin_read().ok()?;
+        if snapshot.open_table(INDEX).ok()?.is_empty().ok()? {
+            return None;
+        }
+        let rules = snapshot.open_table(IDENTITY).ok()?.get(RULES).ok()?;
+        Some(rules.map(|text| text.value().to_vec()).unwrap_or_default())
+    };
+    catch_unwind(AssertUnwindSafe(read)).ok().flatten()
 }
 
 fn may_write(path: &Path) -> io::Result<()> {

@@ -16,7 +16,7 @@ use std::{
 use bytes::Bytes;
 use redb::{Database, ReadOnlyTable, ReadableDatabase, ReadableTable, WriteTransaction};
 
-pub(in crate::ledger::embedded) use self::check::{Check, check};
+pub(in crate::ledger::embedded) use self::check::{Check, check, rules_of_keys};
 use self::lock::Seal;
 pub(in crate::ledger::embedded) use self::lock::{ensure_in_use, wait_until_free};
 pub use self::open::OpenError;

@@ -1,0 +1,64 @@
+//! Runs `oncegate keys rebind`: shows which keys lose their protection, then replaces the key rules.
+
+use std::{
+    io::{IsTerminal, stdin},
+    path::Path,
+};
+
+use super::{Confirm, Failed, Output, load};
+use crate::{
+    app,
+    config::{Agreement, Config, LedgerKind, Loaded},
+    domain::Timestamp,
+    ledger::{Inventory, KeyRules},
+    telemetry::Chain,
+};
+
+pub(super) async fn rebind(file: &Path, yes: bool, confirm: Confirm<'_>) -> Result<Output, Failed> {
+    let Loaded { config, .. } = load(file)?;
+    let refused = |error| Failed::Refused(Chain(&error).to_string());
+    let inventory = app::inventory(&config).await.map_err(refused)?;
+    let warning = warning(&config, &inventory);
+    let effect = match warning {
+        Some(_) => "retries of earlier requests run again",
+        None => "no key loses its protection",
+    };
+    let note = match warning {
+        Some(warning) if !yes && stdin().is_terminal() => {
+            if confirm(&format!("{warning}Replace the key rules?")) != Some(true) {
+                return Err(Failed::Refused("nothing was changed".to_owned()));
+            }
+            String::new()
+        }
+        warning => warning.unwrap_or_default(),
+    };
+    app::rebind(&config).await.map_err(refused)?;
+    Ok(Output { text: format!("gateways with this configuration can start; {effect}\n"), note })
+}
+
+/// `None` if no key loses its protection. Counts the keys of all routes, because a key names its route
+/// as it was called then.
+fn warning(config: &Config, Inventory { rules, keys, unknown }: &Inventory) -> Option<String> {
+    let moved = match config.ledger.kind {
+        LedgerKind::ZooKeeper(_, Some(_)) => ", and so can those in the record store",
+        LedgerKind::ZooKeeper(_, None) | LedgerKind::Embedded(_) if *keys == 0 => return None,
+        LedgerKind::ZooKeeper(_, None) | LedgerKind::Embedded(_) => "",
+    };
+    // Every remembered route counts, whatever this machine's clock shows.
+    let never = Timestamp::from_millis(0);
+    let changes = if rules.is_empty() {
+        "the ledger has no key rules to compare with".to_owned()
+    } else {
+        Agreement::of(config).replace(rules, never, never).err()?.join("\n  ")
+    };
+    let advice = if *unknown == 0 {
+        ""
+    } else {
+        "Their clients have no response yet, and are likely to retry. To settle them, start a \
+         gateway with the old configuration and run `oncegate keys list --state unknown`.\n"
+    };
+    Some(format!(
+        "warning: up to {keys} keys lose their protection{moved}:\n  {changes}\n\
+         Keys with an unknown outcome among them: {unknown}.\n{advice}"
+    ))
+}

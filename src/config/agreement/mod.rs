@@ -1,0 +1,222 @@
+//! What decides which key a request has. Gateways that share a ledger must agree on it.
+
+mod route;
+pub(super) mod shared;
+#[cfg(test)]
+mod tests;
+
+use std::{
+    collections::{HashMap, HashSet},
+    ptr,
+    time::Duration,
+};
+
+use serde::{Deserialize, Serialize};
+
+use self::route::{Keys, RouteRules, methods, names};
+use super::model::{Config, MatchIndex};
+use crate::{
+    domain::{KeyId, Timestamp},
+    gateway::Match,
+    ledger::KeyRules,
+};
+
+/// How long gateways with the earlier configuration may go on creating keys.
+const ROLLING_RESTART: Duration = Duration::from_hours(24);
+
+/// The parts of a configuration that turn a request into a key. With other ones, a retry would run as
+/// a new request.
+///
+/// The ledger stores them, so that a gateway with other ones can't start.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Agreement {
+    /// It changes with `key_secret`, and does not reveal it.
+    sample: String,
+    routes: Vec<RouteRules>,
+    /// Rules that no longer apply, but by which requests got keys that are still stored.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    former: Vec<FormerRoute>,
+    /// Digests of the routes that gateways of a shared ledger had before, the newest last.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    history: Vec<String>,
+}
+
+/// A route that protected requests, until it was removed or changed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct FormerRoute {
+    rules: RouteRules,
+    /// The routes before it that took some of its requests.
+    earlier: Vec<RouteRules>,
+    /// When the last of its keys expires. `None` if some wait for an operator's decision.
+    expires_at: Option<Timestamp>,
+}
+
+/// A protected route whose retries would run as new requests under new rules.
+struct Conflict<'a> {
+    route: &'a RouteRules,
+    keys: &'a Keys,
+    /// The conditions of the routes before it that took some of its requests.
+    earlier: Vec<Match>,
+    /// What the new route of the same name changes.
+    changes: Vec<String>,
+    /// The new routes that take its requests, by index, with what each changes.
+    heirs: Vec<(usize, Vec<String>)>,
+}
+
+// === impl Agreement ===
+
+impl Agreement {
+    pub fn of(config: &Config) -> Self {
+        let sample = KeyId::sample(config.key_secret.as_ref()).to_string();
+        let shown = config.to_masked_json();
+        let routes = config.routes.iter().zip(shown["routes"].as_array().into_iter().flatten());
+        let routes = routes.map(|(route, shown)| {
+            let shown = &shown["idempotency"];
+            RouteRules {
+                name: route.name.clone(),
+                host: route.matching.host.clone(),
+                path_prefix: route.matching.path_prefix.clone(),
+                methods: route.matching.methods.as_deref().map(names),
+                keys: route.idempotency.as_ref().map(|rules| Keys {
+                    methods: names(route.keyed_methods()),
+                    header: rules.header.to_string(),
+                    key_from: rules.key_in_body.as_deref().map(str::to_owned),
+                    scope: shown["scope"].clone(),
+                    scope_missing: shown["scope_missing"].clone(),
+                    namespace: rules.namespace.to_string(),
+                    kept: rules.policy.retention.longest(),
+                }),
+                watches: route.watched.is_some(),
+            }
+        });
+        Self { sample, routes: routes.collect(), former: Vec::new(), history: Vec::new() }
+    }
+
+    /// The rules of `new` by which a retry would run as a new request, a sentence each. Empty if a
+    /// gateway with `new` can take over from one with these rules.
+    pub fn conflicts(&self, new: &Self) -> Vec<String> {
+        let mut conflicts = Vec::new();
+        if self.sample != new.sample {
+            conflicts.push("`key_secret` has changed".to_owned());
+        }
+        for Conflict { route, changes, heirs, .. } in self.route_conflicts(new) {
+            let name = &route.name;
+            conflicts.extend(changes.iter().map(|change| format!("route `{name}` {change}")));
+            for (heir, changes) in heirs.iter().filter(|_| changes.is_empty()) {
+                let heir = &new.routes[*heir].name;
+                let requests = format!("route `{heir}` gets requests of route `{name}`");
+                conflicts.extend(changes.iter().map(|change| format!("{requests} and {change}")));
+            }
+        }
+        conflicts
+    }
+
+    /// Whether all conflicts with `new` are about requests that go to another route there.
+    pub(crate) fn only_moves_requests(&self, new: &Self) -> bool {
+        self.sample == new.sample
+            && self.route_conflicts(new).iter().all(|it| it.changes.is_empty())
+    }
+
+    fn route_conflicts<'a>(&'a self, new: &Self) -> Vec<Conflict<'a>> {
+        let new_index = index_of(&new.routes);
+        let by_name: HashMap<_, _> = new.routes.iter().map(|it| (&it.name, it)).collect();
+        // The first `count` routes of `old` were before `route`.
+        let compare = |route: &'a RouteRules, old: &MatchIndex, count: usize| {
+            let keys = route.keys.as_ref()?;
+            let changes = by_name.get(&route.name).map(|it| keys.changes(it)).unwrap_or_default();
+            let keyed = Match { methods: Some(methods(&keys.methods)), ..route.matching() };
+            let mut heirs = Vec::new();
+            for index in new_index.overlapping(&keyed) {
+                let matching = new_index.at(index);
+                // Otherwise an earlier route already took these requests before.
+                if old.covering(matching).first().is_none_or(|first| *first >= count) {
+                    let changes = keys.changes_for_requests(&new.routes[index]);
+                    heirs.extend((!changes.is_empty()).then_some((index, changes)));
+                }
+                if matching.covers(&keyed) {
+                    break;
+                }
+            }
+            if changes.is_empty() && heirs.is_empty() {
+                return None;
+            }
+            let earlier = old.overlapping(&keyed).into_iter().take_while(|index| *index < count);
+            let earlier = earlier.map(|index| old.at(index).clone()).collect();
+            Some(Conflict { route, keys, earlier, changes, heirs })
+        };
+        let own_index = index_of(&self.routes);
+        let unchanged = self.routes.iter().zip(&new.routes).take_while(|(old, new)| old == new);
+        let current = self.routes.iter().enumerate().skip(unchanged.count());
+        let current = current.filter_map(|(index, route)| compare(route, &own_index, index));
+        let former = self.former.iter();
+        let former =
+            former.filter_map(|it| compare(&it.rules, &index_of(&it.earlier), it.earlier.len()));
+        current.chain(former).collect()
+    }
+
+    /// Reads stored rules, without the routes whose keys have expired by `past`.
+    fn read(stored: &[u8], past: Timestamp) -> Result<Self, Vec<String>> {
+        let stored = serde_json::from_slice(stored);
+        let mut stored: Self = stored.map_err(|error| vec![format!("unreadable: {error}")])?;
+        stored.former.retain(|route| route.expires_at.is_none_or(|expires_at| past < expires_at));
+        Ok(stored)
+    }
+
+    /// The routes to remember when `new` takes over.
+    fn former_after(self, new: &Self, now: Timestamp) -> Vec<FormerRoute> {
+        let (own_index, new_index) = (index_of(&self.routes), index_of(&new.routes));
+        // After a rollback, another route can take requests of one that is itself unchanged.
+        let in_conflict: HashSet<_> =
+            self.route_conflicts(new).iter().map(|it| ptr::from_ref(it.route)).collect();
+        let mut ended = Vec::new();
+        for (index, rules) in self.routes.iter().enumerate() {
+            let Some(keys) = &rules.keys else { continue };
+            let is_current = |now: &RouteRules| {
+                rules.gives_the_keys_of(now)
+                    && now.keys.as_ref().is_some_and(|now| now.are_kept_as_long_as(keys))
+            };
+            let matching = own_index.at(index);
+            if !in_conflict.contains(&ptr::from_ref(rules))
+                && new_index.covering(matching).into_iter().any(|it| is_current(&new.routes[it]))
+            {
+                continue;
+            }
+            let earlier = own_index.overlapping(matching).into_iter().take_while(|it| *it < index);
+            ended.push(FormerRoute {
+                earlier: earlier.map(|it| self.routes[it].clone()).collect(),
+                expires_at: keys.kept.map(|kept| now.after(kept + ROLLING_RESTART)),
+                rules: rules.clone(),
+            });
+        }
+        let by_name: HashMap<_, _> =
+            ended.iter().map(|it| (&it.rules.name, (&it.rules, &it.earlier))).collect();
+        let mut former = self.former;
+        former.retain(|it| by_name.get(&it.rules.name) != Some(&(&it.rules, &it.earlier)));
+        former.extend(ended);
+        former
+    }
+}
+
+impl KeyRules for Agreement {
+    fn text(&self) -> Vec<u8> {
+        serde_json::to_vec(self).expect("names and texts can be written as JSON")
+    }
+
+    fn replace(
+        &self,
+        stored: &[u8],
+        past: Timestamp,
+        now: Timestamp,
+    ) -> Result<Vec<u8>, Vec<String>> {
+        let stored = Self::read(stored, past)?;
+        let conflicts = stored.conflicts(self);
+        if !conflicts.is_empty() {
+            return Err(conflicts);
+        }
+        Ok(Self { former: stored.former_after(self, now), ..self.clone() }.text())
+    }
+}
+
+fn index_of(routes: &[RouteRules]) -> MatchIndex {
+    MatchIndex::new(routes.iter().map(RouteRules::matching).collect())
+}

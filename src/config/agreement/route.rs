@@ -1,0 +1,122 @@
+//! The parts of one route that decide which key a request has.
+
+use std::time::Duration;
+
+use http::Method;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::gateway::Match;
+
+/// The parts of a route.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct RouteRules {
+    pub(super) name: String,
+    pub(super) host: Option<Box<str>>,
+    pub(super) path_prefix: Box<str>,
+    pub(super) methods: Option<Vec<String>>,
+    /// `None` if the route protects nothing.
+    pub(super) keys: Option<Keys>,
+    /// Whether it has `mode: watch`.
+    #[serde(default)]
+    pub(super) watches: bool,
+}
+
+/// The parts of a route's `idempotency`, as in the file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Keys {
+    /// The methods of protected requests.
+    pub(super) methods: Vec<String>,
+    pub(super) header: String,
+    /// Where bodies have the key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) key_from: Option<String>,
+    pub(super) scope: Value,
+    pub(super) scope_missing: Value,
+    pub(super) namespace: String,
+    /// How long keys are stored at most. `None` if some wait for an operator's decision.
+    #[serde(default = "default_retention")]
+    pub(super) kept: Option<Duration>,
+}
+
+/// For rules that were stored before they said how long keys are kept.
+#[expect(clippy::unnecessary_wraps, reason = "serde needs the type of the field")]
+fn default_retention() -> Option<Duration> {
+    Some(Duration::from_hours(8 * 24))
+}
+
+pub(super) fn names(methods: &[Method]) -> Vec<String> {
+    methods.iter().map(ToString::to_string).collect()
+}
+
+/// Names that are no method match nothing.
+pub(super) fn methods(names: &[String]) -> Vec<Method> {
+    names.iter().filter_map(|name| name.parse().ok()).collect()
+}
+
+// === impl RouteRules ===
+
+impl RouteRules {
+    pub(super) fn matching(&self) -> Match {
+        Match {
+            host: self.host.clone(),
+            path_prefix: self.path_prefix.clone(),
+            methods: self.methods.as_deref().map(methods),
+        }
+    }
+
+    /// Whether both protect the same requests and give them the same keys.
+    pub(super) fn gives_the_keys_of(&self, other: &Self) -> bool {
+        let (Some(own), Some(others)) = (&self.keys, &other.keys) else { return false };
+        let same_requests = self.matching() == other.matching() && own.methods == others.methods;
+        same_requests && own.changes(other).is_empty()
+    }
+}
+
+// === impl Keys ===
+
+impl Keys {
+    fn has(&self, method: &Method) -> bool {
+        self.methods.iter().any(|name| name == method.as_str())
+    }
+
+    /// Whether these keys are stored as long as the `others`, or longer.
+    pub(super) fn are_kept_as_long_as(&self, others: &Self) -> bool {
+        self.kept.is_none_or(|own| others.kept.is_some_and(|others| own >= others))
+    }
+
+    /// The methods of these keys that `now` matches and does not protect.
+    pub(super) fn methods_lost_at(&self, now: &RouteRules) -> Vec<Method> {
+        let (mut lost, matching) = (methods(&self.methods), now.matching());
+        lost.retain(|it| matching.has_method(it) && !now.keys.iter().any(|keys| keys.has(it)));
+        lost
+    }
+
+    /// What `now` changes for requests with these keys that it takes.
+    pub(super) fn changes_for_requests(&self, now: &RouteRules) -> Vec<String> {
+        let mut changes = self.changes(now);
+        if changes.is_empty() && !self.methods_lost_at(now).is_empty() {
+            changes.push("has other `methods`".to_owned());
+        }
+        changes
+    }
+
+    /// What `now` changes about these keys.
+    pub(super) fn changes(&self, now: &RouteRules) -> Vec<String> {
+        let Some(now) = &now.keys else {
+            let lost =
+                if now.watches { "has `mode: watch`" } else { "no longer has `idempotency`" };
+            return vec![lost.to_owned()];
+        };
+        let fields = [
+            ("header", self.header != now.header),
+            // Before, a request without the header was refused.
+            ("key.from", self.key_from.is_some() && self.key_from != now.key_from),
+            ("scope", self.scope != now.scope),
+            ("namespace", self.namespace != now.namespace),
+            ("scope_missing", self.scope_missing != now.scope_missing),
+        ];
+        let changed = fields.into_iter().filter(|(_, changed)| *changed);
+        changed.map(|(field, _)| format!("has another `{field}`")).collect()
+    }
+}

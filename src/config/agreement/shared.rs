@@ -1,0 +1,135 @@
+//! The key rules of a gateway whose ledger other gateways change, too.
+//!
+//! Another gateway can begin to protect requests that this one forwards. This one then keeps its
+//! ledger, and refuses only those requests.
+
+use std::{
+    array,
+    collections::HashSet,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use sha2::{Digest, Sha256};
+
+use super::{
+    Agreement, Conflict,
+    route::{Keys, RouteRules, methods},
+};
+use crate::{
+    config::model::Config,
+    domain::Timestamp,
+    gateway::{Dispute, Disputes, KeyPlace, Match},
+    ledger::KeyRules,
+};
+
+/// How many earlier sets of routes a gateway can go back to.
+const MAX_HISTORY: usize = 16;
+
+/// The rules of one configuration. A reload that changes them makes new ones.
+#[derive(Debug)]
+pub(crate) struct SharedRules {
+    own: Agreement,
+    disputes: Disputes,
+    /// The conflicts with the stored rules. `None` until the ledger has accepted this gateway.
+    conflicts: Mutex<Option<Vec<String>>>,
+}
+
+// === impl SharedRules ===
+
+impl SharedRules {
+    pub(crate) fn of(config: &Config) -> Self {
+        let disputes = Disputes::new(config.routes.len());
+        Self { own: Agreement::of(config), disputes, conflicts: Mutex::default() }
+    }
+
+    /// The requests that each route must refuse. They change with the stored rules.
+    pub(crate) fn disputes(&self) -> Disputes {
+        self.disputes.clone()
+    }
+
+    /// Whether these rules are from before a route was added, or continue such rules. Other conflicts
+    /// are likely a mistake, and refusing the configuration does less harm than refusing payments.
+    fn is_rollback(&self, stored: &Agreement, conflicts: &[String]) -> bool {
+        let accepted: HashSet<_> = stored.conflicts(stored).into_iter().collect();
+        stored.only_moves_requests(&self.own)
+            && (stored.history.contains(&digest(&self.own))
+                || conflicts.iter().all(|conflict| accepted.contains(conflict)))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<Vec<String>>> {
+        self.conflicts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl KeyRules for SharedRules {
+    fn text(&self) -> Vec<u8> {
+        self.own.text()
+    }
+
+    fn replace(
+        &self,
+        text: &[u8],
+        past: Timestamp,
+        now: Timestamp,
+    ) -> Result<Vec<u8>, Vec<String>> {
+        let stored = Agreement::read(text, past)?;
+        let conflicts = stored.conflicts(&self.own);
+        if !conflicts.is_empty() && !self.is_rollback(&stored, &conflicts) {
+            let keeps_running = self.lock().is_some() && stored.sample == self.own.sample;
+            return if keeps_running { Ok(text.to_vec()) } else { Err(conflicts) };
+        }
+        let mut history = stored.history.clone();
+        if stored.routes != self.own.routes {
+            let replaced = digest(&stored);
+            history.retain(|earlier| *earlier != replaced);
+            history.push(replaced);
+            history.drain(..history.len().saturating_sub(MAX_HISTORY));
+        }
+        let former = stored.former_after(&self.own, now);
+        Ok(Agreement { former, history, ..self.own.clone() }.text())
+    }
+
+    fn follow(&self, stored: &[u8], past: Timestamp) {
+        let Ok(stored) = Agreement::read(stored, past) else { return };
+        let mut disputes = vec![Vec::new(); self.own.routes.len()];
+        for conflict in stored.route_conflicts(&self.own) {
+            for (heir, _) in &conflict.heirs {
+                disputes[*heir].extend(disputes_at(&self.own.routes[*heir], &conflict));
+            }
+        }
+        let mut conflicts = self.lock();
+        self.disputes.set(disputes);
+        *conflicts = Some(stored.conflicts(&self.own));
+    }
+
+    fn open_conflicts(&self) -> Vec<String> {
+        self.lock().clone().unwrap_or_default()
+    }
+}
+
+/// The requests of the route in `conflict` to which `heir` gives another key, or none.
+fn disputes_at(heir: &RouteRules, conflict: &Conflict<'_>) -> Vec<Dispute> {
+    let Conflict { route, keys, earlier, .. } = conflict;
+    let dispute = |methods, place| Dispute {
+        requests: Match { methods: Some(methods), ..route.matching() },
+        except: earlier.clone(),
+        header: keys.header.clone(),
+        place,
+    };
+    let anywhere = if keys.key_from.is_some() { KeyPlace::Either } else { KeyPlace::Header };
+    let in_header = Keys { key_from: None, ..(*keys).clone() };
+    if !in_header.changes(heir).is_empty() {
+        return vec![dispute(methods(&keys.methods), anywhere)];
+    }
+    let mut disputes = vec![dispute(keys.methods_lost_at(heir), anywhere)];
+    if !keys.changes(heir).is_empty() {
+        disputes.push(dispute(methods(&keys.methods), KeyPlace::Body));
+    }
+    disputes
+}
+
+fn digest(rules: &Agreement) -> String {
+    let routes = Agreement { former: Vec::new(), history: Vec::new(), ..rules.clone() };
+    let digest = Sha256::digest(routes.text());
+    format!("{:016x}", u64::from_be_bytes(array::from_fn(|at| digest[at])))
+}

@@ -1,0 +1,91 @@
+//! Which requests a gateway refuses after another one has changed the stored rules.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use http::Request;
+
+use super::shared::SharedRules;
+use crate::{config, domain::Timestamp, ledger::KeyRules};
+
+const PAY: &str = "name: pay, match: { path_prefix: /pay }, idempotency: { scope: none }";
+const REST: &str = "name: rest, match: { path_prefix: / }";
+
+fn rules(routes: &[&str]) -> SharedRules {
+    let routes: Vec<_> = routes.iter().map(|it| format!("{{ upstream: api, {it} }}")).collect();
+    let text = format!(
+        "listen: {{ address: '127.0.0.1:0' }}\nadmin: {{ address: '127.0.0.1:0' }}\n\
+         ledger: {{ kind: zookeeper, zookeeper: {{ servers: ['zk:2181'] }} }}\n\
+         upstreams: {{ api: {{ endpoints: ['http://api'] }} }}\nroutes: [{}]",
+        routes.join(",")
+    );
+    let environment = BTreeMap::<String, String>::new();
+    SharedRules::of(&config::parse("x.yaml", text.as_bytes(), &environment).unwrap().config)
+}
+
+/// Does what a new session does, on this day. Returns whether the ledger accepts the rules.
+fn agree(stored: &mut Vec<u8>, rules: &SharedRules, day: u64) -> bool {
+    let now = Timestamp::from_millis(0).after(Duration::from_hours(24 * day));
+    let Ok(text) = rules.replace(stored, now, now) else { return false };
+    rules.follow(&text, now);
+    *stored = text;
+    true
+}
+
+/// Returns a gateway with `old` that has opened a session after another one stored `new`.
+fn outdated(old: &[&str], new: &[&str]) -> (SharedRules, Vec<u8>) {
+    let (old, new) = (rules(old), rules(new));
+    let mut stored = old.text();
+    for gateway in [&old, &new, &old] {
+        assert!(agree(&mut stored, gateway, 0));
+    }
+    (old, stored)
+}
+
+/// Whether the first route refuses this request with a key header, and without one.
+fn refuses(rules: &SharedRules, method: &str, path: &str) -> [bool; 2] {
+    ["idempotency-key", "other"].map(|name| {
+        let request = Request::builder().method(method).uri(path).header(name, "k");
+        rules.disputes().of_route(0).include(&request.body(()).unwrap())
+    })
+}
+
+#[test]
+fn only_keyed_requests_of_an_added_route_are_refused_until_its_keys_have_expired() {
+    let quote = "name: quote, match: { path_prefix: /pay/quote }";
+    let (old, mut stored) = outdated(&[REST], &[quote, PAY, REST]);
+    for (method, path) in [("GET", "/pay"), ("POST", "/payees"), ("POST", "/pay/quote")] {
+        assert_eq!(refuses(&old, method, path), [false, false], "{method} {path}");
+    }
+    for (day, is_refused) in [(0, true), (8, true), (9, false)] {
+        assert!(agree(&mut stored, &old, day));
+        assert_eq!(refuses(&old, "POST", "/p%61y/1"), [is_refused, false], "{day}");
+    }
+}
+
+#[test]
+fn every_way_to_protect_more_makes_the_other_gateways_refuse_just_that() {
+    let watched = PAY.replace("scope", "mode: watch, scope");
+    assert_eq!(refuses(&outdated(&[&watched], &[PAY]).0, "POST", "/pay"), [true, false]);
+
+    let in_body = PAY.replace("scope", "key: { from: /ref }, scope");
+    assert_eq!(refuses(&outdated(&[PAY], &[&in_body]).0, "POST", "/pay"), [false, true]);
+    assert_eq!(refuses(&outdated(&[REST], &[&in_body]).0, "POST", "/pay"), [true, true]);
+
+    let (old, _) = outdated(&[PAY], &[&PAY.replace("/pay", "/pay, methods: [POST, PATCH, PUT]")]);
+    assert_eq!(refuses(&old, "PUT", "/pay"), [true, false]);
+    assert_eq!(refuses(&old, "POST", "/pay"), [false, false]);
+
+    let (old, _) = outdated(&["name: exempt, match: { path_prefix: /pay/x }", PAY], &[PAY]);
+    assert_eq!(refuses(&old, "POST", "/pay/x"), [true, false]);
+}
+
+#[test]
+fn a_gateway_can_go_back_and_change_more_but_not_drop_a_route_by_mistake() {
+    let (_, mut stored) = outdated(&[REST], &[PAY, REST]);
+    assert!(agree(&mut stored, &rules(&[REST]), 0));
+    assert!(agree(&mut stored, &rules(&[&PAY.replace("pay", "other"), REST]), 0));
+
+    assert!(!agree(&mut rules(&[PAY, REST]).text(), &rules(&[REST]), 0));
+    let watched = PAY.replace("scope", "mode: watch, scope");
+    assert!(!agree(&mut outdated(&[&watched], &[PAY]).1, &rules(&[&watched]), 0));
+}

@@ -1,0 +1,85 @@
+//! Recognizes requests whose keys the ledger has under other rules than this gateway's.
+//!
+//! Such a request may be the retry of one that another gateway has run, so it must not be sent.
+
+use std::sync::{
+    Arc, PoisonError, RwLock,
+    atomic::{AtomicBool, Ordering},
+};
+
+use http::Request;
+
+use super::route::{Match, Target};
+
+/// Requests that a route of the ledger's rules protects.
+#[derive(Clone, Debug)]
+pub(crate) struct Dispute {
+    pub(crate) requests: Match,
+    /// The routes before that one.
+    pub(crate) except: Vec<Match>,
+    /// The header of its keys.
+    pub(crate) header: String,
+    pub(crate) place: KeyPlace,
+}
+
+/// Where the disputed keys are. Bodies are not read, so each may have one.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum KeyPlace {
+    Header,
+    Body,
+    Either,
+}
+
+/// The disputes of all routes, in their order. Clones share them. The default never has any.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Disputes(Vec<Arc<RouteDisputes>>);
+
+/// The disputes about requests that one route takes.
+#[derive(Debug, Default)]
+pub(crate) struct RouteDisputes {
+    /// Spares the usual request the lock.
+    has_any: AtomicBool,
+    all: RwLock<Vec<Dispute>>,
+}
+
+// === impl Disputes ===
+
+impl Disputes {
+    pub(crate) fn new(routes: usize) -> Self {
+        Self((0..routes).map(|_| Arc::default()).collect())
+    }
+
+    pub(crate) fn of_route(&self, index: usize) -> Arc<RouteDisputes> {
+        self.0.get(index).cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn set(&self, by_route: Vec<Vec<Dispute>>) {
+        for (route, disputes) in self.0.iter().zip(by_route) {
+            let mut all = route.all.write().unwrap_or_else(PoisonError::into_inner);
+            route.has_any.store(!disputes.is_empty(), Ordering::Release);
+            *all = disputes;
+        }
+    }
+}
+
+// === impl RouteDisputes ===
+
+impl RouteDisputes {
+    pub(crate) fn include<B>(&self, request: &Request<B>) -> bool {
+        if !self.has_any.load(Ordering::Acquire) {
+            return false;
+        }
+        let target = Target::of(request);
+        self.all.read().unwrap_or_else(PoisonError::into_inner).iter().any(|dispute| {
+            let has_header = request.headers().contains_key(&dispute.header);
+            let may_have_key = match dispute.place {
+                KeyPlace::Header => has_header,
+                KeyPlace::Body => !has_header,
+                KeyPlace::Either => true,
+            };
+            may_have_key
+                && dispute.requests.matches(&target)
+                && !dispute.except.iter().any(|earlier| earlier.matches(&target))
+        })
+    }
+}

@@ -1,0 +1,45 @@
+//! Compares the routes with the key rules in the ledger, as a start would.
+
+use super::{Client, Examination, Silent};
+use crate::ledger::{
+    Severity,
+    key_rules::KEYS_WITHOUT_RULES,
+    zookeeper::{
+        agreement::{count_keys, renewal},
+        session::time::ServerTime,
+    },
+};
+
+const SUBJECT: &str = "key rules";
+
+// === impl Examination ===
+
+impl Examination<'_> {
+    pub(super) async fn rules(&mut self, client: &Client) -> Result<(), Silent> {
+        let Some(rules) = self.settings.key_rules.get() else { return Ok(()) };
+        let time = ServerTime::new(self.settings.clock.clone());
+        match renewal(client, &self.layout, &*rules, &time).await {
+            Err(error) => self.push(Severity::Fail, SUBJECT, error.to_string()),
+            Ok(renewal) if renewal.stored.is_empty() => {
+                let keys = count_keys(client, &self.layout).await;
+                if self.answered(SUBJECT, keys)?.is_ok_and(|keys| keys > 0) {
+                    self.push(Severity::Warn, SUBJECT, KEYS_WITHOUT_RULES);
+                }
+            }
+            Ok(renewal) => {
+                rules.follow(&renewal.text, time.last_expiry());
+                let conflicts = rules.open_conflicts().join(", ");
+                if conflicts.is_empty() {
+                    self.push(Severity::Ok, SUBJECT, "the routes agree with the ledger");
+                } else {
+                    let detail = format!(
+                        "{conflicts}; such requests get 503 if they have a key: add the route that \
+                         protects them"
+                    );
+                    self.push(Severity::Warn, SUBJECT, detail);
+                }
+            }
+        }
+        Ok(())
+    }
+}
