@@ -144,8 +144,7 @@ pub async fn run(program: Program, started: impl FnOnce(Addresses)) -> Result<()
         return Ok(());
     };
     // Last, so that clients of a starting gateway are refused at once instead of waiting.
-    let servers = public.listen();
-    let servers = servers.map_err(cannot_listen("listen.address", addresses.public))?;
+    let servers = public.listen().map_err(cannot_listen("listen.address", addresses.public))?;
     let workers = Workers::start(servers, &services.subscribe()).map_err(RunError::Threads)?;
     let housekeeping = Housekeeping {
         metrics,
