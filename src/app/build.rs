@@ -175,8 +175,8 @@ pub(super) fn gateway(
     upstreams: &[Arc<Upstream>],
     disputes: &Disputes,
 ) -> Gateway {
-    let bypasses = config.bypasses();
-    let routes = config.routes.iter().enumerate().map(|(index, route)| {
+    let bypassed = config.bypassed(|_| usize::MAX);
+    let routes = config.routes.iter().zip(bypassed).enumerate().map(|(index, (route, keyed))| {
         let (matching, upstream) = (route.matching.clone(), &upstreams[route.upstream]);
         let built = match &route.idempotency {
             None => {
@@ -190,9 +190,7 @@ pub(super) fn gateway(
             }
             Some(settings) => Route::keyed(matching, upstream, shared.clone(), settings.clone()),
         };
-        let from = bypasses.partition_point(|bypass| bypass.route < index);
-        let own = bypasses[from..].iter().take_while(|bypass| bypass.route == index);
-        built.bypassing(own.map(|bypass| bypass.keyed).collect()).refusing(disputes.of_route(index))
+        built.bypassing(keyed).refusing(disputes.of_route(index))
     });
     let trusted = config.listen.trusted_proxies.clone();
     Gateway::new(routes.collect(), shared.clone(), trusted)

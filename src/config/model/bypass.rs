@@ -11,7 +11,7 @@ use std::{
 
 use http::Method;
 
-use super::Config;
+use super::{Config, Route};
 use crate::gateway::{Match, idempotency::Settings, proxy::Endpoint};
 
 /// Requests that `keyed` should protect and `route` takes. Both are indices of `Config::routes`.
@@ -32,6 +32,15 @@ impl Config {
     ///
     /// They lead to the same server, and don't key the request or give its key another identity.
     pub fn bypasses(&self) -> Vec<Bypass> {
+        let by_route = self.bypassed(|_| usize::MAX).into_iter().enumerate();
+        by_route
+            .flat_map(|(route, all)| all.into_iter().map(move |keyed| Bypass { route, keyed }))
+            .collect()
+    }
+
+    /// For each route, the keyed routes that it bypasses. Each can bypass all others, so `max` limits
+    /// how many are found for one path and server.
+    pub(crate) fn bypassed(&self, max: fn(&Route) -> usize) -> Vec<Vec<usize>> {
         let mut found = vec![Vec::new(); self.routes.len()];
         for rivals in self.rivals() {
             if rivals.iter().all(|(_, identity)| *identity == rivals[0].1) {
@@ -42,15 +51,14 @@ impl Config {
                 // Of two keyed routes the later one is reported.
                 let others = keyed.iter().take_while(|(other, _)| own.is_none() || *other < route);
                 let others = others.filter(|(_, identity)| *identity != own);
-                found[route].extend(others.map(|(other, _)| *other));
+                found[route].extend(others.take(max(&self.routes[route])).map(|(other, _)| *other));
             }
         }
-        let pairs = found.into_iter().enumerate().flat_map(|(route, mut keyed)| {
+        for keyed in &mut found {
             keyed.sort_unstable();
             keyed.dedup();
-            keyed.into_iter().map(move |keyed| Bypass { route, keyed })
-        });
-        pairs.collect()
+        }
+        found
     }
 
     fn rivals(&self) -> HashSet<Rivals> {

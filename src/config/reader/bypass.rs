@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::value::Value;
 use crate::config::{
     diagnostic::MAX_DIAGNOSTICS,
-    model::{Bypass, Config, identity_changes},
+    model::{Config, identity_changes},
     words::one_of,
 };
 
@@ -25,13 +25,9 @@ pub(super) fn refuse(file: &Value<'_>, config: &Config) {
         }
     }
     refuse_shared_keys(&fields, config);
-    let mut bypasses: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
-    for Bypass { route, keyed } in config.bypasses() {
-        if !config.routes[route].allows_unprotected {
-            bypasses.entry(route).or_default().push(keyed);
-        }
-    }
-    for (route, keyed) in bypasses.into_iter().take(MAX_DIAGNOSTICS + 1) {
+    let bypassed = config.bypassed(|route| if route.allows_unprotected { 0 } else { usize::MAX });
+    let bypasses = bypassed.into_iter().enumerate().filter(|(_, keyed)| !keyed.is_empty());
+    for (route, keyed) in bypasses.take(MAX_DIAGNOSTICS + 1) {
         if let Some(matching) = fields[route].get("match") {
             let (wrong, right) = explain(config, &fields, route, &keyed);
             let right = format!("{right}, or allow it with `unprotected: allowed` in this route");

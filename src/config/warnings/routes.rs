@@ -11,7 +11,7 @@ use super::{Warnings, find, name::Name};
 use crate::{
     arbiter::{Disposition, Responses},
     config::{
-        model::{Bypass, Config, MatchIndex, Route},
+        model::{Config, MatchIndex, Route},
         path_pattern,
     },
     domain::{BodyMode, ScopeSource},
@@ -44,8 +44,8 @@ const DESCRIPTIVE: [&str; 15] = [
 /// What the warnings about one route need to know about the others.
 struct Others<'a> {
     matches: MatchIndex,
-    /// Sorted.
-    bypasses: Vec<Bypass>,
+    /// Some of the keyed routes that each route bypasses.
+    bypasses: Vec<Vec<usize>>,
     namespaces: HashMap<&'a str, Sharers<'a>>,
 }
 
@@ -56,7 +56,7 @@ type Sharers<'a> = Vec<(String, &'a Settings)>;
 
 impl Warnings<'_> {
     pub(super) fn routes(&mut self, config: &Config) {
-        let (matches, bypasses) = (config.match_index(), config.bypasses());
+        let (matches, bypasses) = (config.match_index(), config.bypassed(|_| 1));
         let mut others = Others { matches, bypasses, namespaces: HashMap::new() };
         for (number, route) in config.routes.iter().enumerate() {
             self.route(config, &mut others, number, route);
@@ -81,9 +81,7 @@ impl Warnings<'_> {
             self.warn(Name::RouteUnreachable, &["routes", index, "match"], &text);
         }
         // Otherwise it would hide an error that is made later.
-        if route.allows_unprotected
-            && others.bypasses.binary_search_by_key(&number, |it| it.route).is_err()
-        {
+        if route.allows_unprotected && others.bypasses[number].is_empty() {
             self.warn(
                 Name::UnprotectedUnused,
                 &["routes", index, "unprotected"],
