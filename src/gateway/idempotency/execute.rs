@@ -47,8 +47,7 @@ pub(super) struct Reserved {
 /// Calls `service`, which must be ready, and captures its answer up to `max_stored_body`.
 pub(super) async fn execute<S, ReqBody, ResBody>(
     mut service: S,
-    request: Request<ReqBody>,
-    subject: &Subject,
+    (request, subject): (Request<ReqBody>, &Subject),
     attempt: Attempt,
     route: &KeyedRoute,
     Reserved { room, in_flight }: Reserved,

@@ -171,7 +171,7 @@ impl<S> Idempotency<S> {
                 let _permit = permit;
                 let settings = &executing.settings;
                 let request = execute::request::<ReqBody>(parts, &subject, &attempt, settings);
-                execute::execute(inner, request, &subject, attempt, &executing, reserved).await
+                execute::execute(inner, (request, &*subject), attempt, &executing, reserved).await
             })
             .await;
         if let Some(request) = returned {

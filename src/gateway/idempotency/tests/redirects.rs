@@ -85,14 +85,14 @@ async fn only_a_redirect_that_keeps_the_method_has_a_hop() {
 async fn five_hops_run_and_each_redirect_outlives_the_next() {
     let world = World::new();
     for _ in 0..2 {
-        let mut expiries = Vec::new();
+        let mut ends = Vec::new();
         for hop in 0..=5 {
             let moved = world.redirect(to(&format!("/{hop}")), 307, &(hop + 1).to_string()).await;
             let expires = moved.headers()["idempotency-expires"].to_str().unwrap();
-            expiries.push(httpdate::parse_http_date(expires).unwrap());
+            ends.push(httpdate::parse_http_date(expires).unwrap());
             advance(Duration::from_hours(1)).await;
         }
-        assert!(expiries.is_sorted_by(|first, next| first > next), "{expiries:?}");
+        assert!(ends.is_sorted_by(|first, next| first > next), "{ends:?}");
         assert_eq!(world.status("/6").await, 422);
     }
     assert_eq!(world.calls(), 6);
