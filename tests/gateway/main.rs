@@ -31,6 +31,7 @@ mod limits;
 mod many_keys;
 mod observe;
 mod probe;
+mod probe_pause;
 mod proxy_header;
 mod redirects;
 mod release;

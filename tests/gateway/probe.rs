@@ -22,7 +22,7 @@ async fn decided(gateway: &Gateway) -> Value {
     gateway.logged_where("a decision of the probe", |event| event["actor"] == "probe").await
 }
 
-async fn reload(gateway: &Gateway) {
+pub(crate) async fn reload(gateway: &Gateway) {
     gateway.signal(Signal::HUP);
     gateway.logged("configuration reloaded").await;
 }
@@ -354,21 +354,6 @@ async fn a_renamed_route_still_settles_its_keys() {
         assert_eq!(api.payments(), 1);
         assert!(api.upstream.all().iter().all(|it| it.header("host") != Some("other.test")));
     }
-}
-
-#[tokio::test]
-async fn an_api_that_asks_for_a_pause_gets_no_question_even_after_a_reload() {
-    let api = PaymentApi::start();
-    api.finds(|_| answer("429 Too Many Requests", "Retry-After: 600\r\n", ""));
-    let (gateway, _home) = Gateway::start(&api.config()).await;
-    lose(&gateway, "a").await;
-    assert_still_asking(&gateway.ask(&post("a")).await);
-    reload(&gateway).await;
-    lose(&gateway, "b").await;
-
-    assert_still_asking(&gateway.ask(&post("b")).await);
-
-    assert_eq!((api.searches().len(), api.payments()), (1, 2));
 }
 
 #[tokio::test]

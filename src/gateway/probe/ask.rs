@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::{
-    pace::Pace,
+    pace::{Account, Pace},
     reply::{MAX_BODY, Reply},
     rule::Rule,
 };
@@ -32,6 +32,7 @@ pub(super) struct Asker<'a> {
     pub(super) upstream: &'a Upstream,
     pub(super) rule: &'a Rule,
     pub(super) pace: &'a Pace,
+    pub(super) account: Account,
     /// The headers of a request of the key's caller.
     pub(super) caller: &'a HeaderMap,
 }
@@ -55,7 +56,7 @@ impl Asker<'_> {
     }
 
     async fn ask_once(&self, key: &[u8]) -> Result<Reply, BoxError> {
-        let _turn = self.pace.turn().await?;
+        let _turn = self.pace.turn(self.account).await?;
         timeout(ANSWER_TIMEOUT, self.exchange(key)).await?
     }
 
@@ -71,7 +72,7 @@ impl Asker<'_> {
             headers.insert(name, value);
         }
         let (head, body) = self.upstream.forward(request).await?.into_parts();
-        self.pace.obey(head.status, &head.headers, Clock::system().wall());
+        self.pace.obey(self.account, head.status, &head.headers, Clock::system().wall());
         let body = match Limited::new(body, MAX_BODY).collect().await {
             Ok(body) => Some(body.to_bytes()),
             Err(error) if error.is::<LengthLimitError>() => None,

@@ -1,6 +1,7 @@
 //! Limits how often an upstream is asked, so that one that just recovered isn't flooded.
 
 use std::{
+    collections::HashMap,
     sync::{Arc, Mutex, PoisonError},
     time::{Duration, UNIX_EPOCH},
 };
@@ -11,7 +12,7 @@ use tokio::{
     time::{Instant, sleep, sleep_until},
 };
 
-use crate::domain::Timestamp;
+use crate::domain::{Scope, Timestamp};
 
 /// The pace for one upstream.
 #[derive(Debug)]
@@ -20,8 +21,11 @@ pub(super) struct Pace {
     /// Questions that no client waits for. They leave room for the others.
     in_background: Arc<Semaphore>,
     next: Mutex<Instant>,
-    paused_until: Mutex<Instant>,
+    paused_until: Mutex<HashMap<Account, Instant>>,
 }
+
+/// The caller whose credential a question carries. `None` for the gateway's own.
+pub(super) type Account = Option<Scope>;
 
 /// The upstream wants no questions for this long.
 #[derive(Debug, thiserror::Error)]
@@ -56,7 +60,7 @@ impl Pace {
             at_once: Semaphore::new(MAX_AT_ONCE),
             in_background: Arc::new(Semaphore::new(MAX_IN_BACKGROUND)),
             next: Mutex::new(Instant::now()),
-            paused_until: Mutex::new(Instant::now()),
+            paused_until: Mutex::default(),
         }
     }
 
@@ -64,8 +68,8 @@ impl Pace {
     /// Fails during a pause, so that no client waits for its end.
     ///
     /// Cancel safe. At most, a turn is lost.
-    pub(super) async fn turn(&self) -> Result<SemaphorePermit<'_>, Paused> {
-        self.check_pause()?;
+    pub(super) async fn turn(&self, account: Account) -> Result<SemaphorePermit<'_>, Paused> {
+        self.check_pause(account)?;
         let permit = self.at_once.acquire().await.expect("the semaphore is never closed");
         let at = {
             let mut next = self.next.lock().unwrap_or_else(PoisonError::into_inner);
@@ -74,23 +78,34 @@ impl Pace {
             at
         };
         sleep_until(at).await;
-        self.check_pause()?;
+        self.check_pause(account)?;
         Ok(permit)
     }
 
-    /// Pauses all questions if a response asks for that.
-    pub(super) fn obey(&self, status: StatusCode, headers: &HeaderMap, now: Timestamp) {
+    /// Pauses the questions of `account` if a response asks for that. APIs limit each account separately,
+    /// and one caller must not keep the keys of the others unknown.
+    pub(super) fn obey(
+        &self,
+        account: Account,
+        status: StatusCode,
+        headers: &HeaderMap,
+        now: Timestamp,
+    ) {
         let pause = match (status.as_u16(), retry_after(headers, now)) {
             (403 | 429 | 500.., Some(pause)) => pause.clamp(MIN_PAUSE, MAX_PAUSE),
             (429, None) => DEFAULT_PAUSE,
             _ => return,
         };
-        let mut until = self.paused_until.lock().unwrap_or_else(PoisonError::into_inner);
-        *until = (*until).max(Instant::now() + pause);
+        let started = Instant::now();
+        let mut ends = self.paused_until.lock().unwrap_or_else(PoisonError::into_inner);
+        ends.retain(|_, until| *until > started);
+        let until = ends.entry(account).or_insert(started);
+        *until = (*until).max(started + pause);
     }
 
-    fn check_pause(&self) -> Result<(), Paused> {
-        let until = *self.paused_until.lock().unwrap_or_else(PoisonError::into_inner);
+    fn check_pause(&self, account: Account) -> Result<(), Paused> {
+        let ends = self.paused_until.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(until) = ends.get(&account) else { return Ok(()) };
         let left = until.saturating_duration_since(Instant::now());
         if left.is_zero() { Ok(()) } else { Err(Paused(left)) }
     }
@@ -98,7 +113,7 @@ impl Pace {
     /// Waits until a question may take its turns that no client waits for.
     pub(super) async fn background(&self) -> Background {
         let permit = Arc::clone(&self.in_background).acquire_owned().await;
-        while let Err(Paused(left)) = self.check_pause() {
+        while let Err(Paused(left)) = self.check_pause(None) {
             sleep(left).await;
         }
         permit.expect("the semaphore is never closed")
@@ -137,14 +152,15 @@ mod tests {
             let (pace, started) = (Pace::new(), Instant::now());
             let headers = HeaderMap::from_iter([(RETRY_AFTER, value.parse().unwrap())]);
             pace.obey(
+                None,
                 StatusCode::from_u16(status).unwrap(),
                 &headers,
                 Timestamp::from_millis(1000),
             );
-            assert_eq!(pace.turn().await.is_err(), seconds > 0, "{status} {value}");
+            assert_eq!(pace.turn(None).await.is_err(), seconds > 0, "{status} {value}");
             drop(pace.background().await);
             assert_eq!(started.elapsed().as_secs(), seconds, "{status} {value}");
-            assert!(pace.turn().await.is_ok());
+            assert!(pace.turn(None).await.is_ok());
         }
     }
 
@@ -154,7 +170,7 @@ mod tests {
         let ask = |takes: Duration| {
             let pace = Arc::clone(&pace);
             async move {
-                let _permit = pace.turn().await.unwrap();
+                let _permit = pace.turn(None).await.unwrap();
                 let at = started.elapsed();
                 sleep(takes).await;
                 at

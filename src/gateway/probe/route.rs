@@ -98,10 +98,12 @@ impl ProbedRoute {
 
     /// Asks the upstream about a key, and judges the answer.
     pub(super) async fn examine(&self, known: &KnownKey<'_>, secret: Option<&Secret>) -> Judgement {
+        let asks_as_caller = !self.rule.scope_headers().is_empty();
         let asker = Asker {
             upstream: &self.upstream,
             rule: &self.rule,
             pace: &self.pace,
+            account: self.scope(None, known.caller).filter(|_| asks_as_caller),
             caller: known.caller,
         };
         let Some(key) = self.key(known.value) else {
