@@ -222,9 +222,9 @@ impl AsyncWrite for Socket {
 impl Drop for Socket {
     fn drop(&mut self) {
         let inner = self.exchange.lock();
-        if self.has_zero_linger && inner.stage != Stage::Sent {
-            // There is no call to abort, and servers log a reset as an error. This only fails if the
-            // socket is closed already.
+        if self.has_zero_linger && (inner.stage != Stage::Sent || inner.gate.is_none()) {
+            // There is no keyed call to abort, and servers log a reset as an error. This only fails if
+            // the socket is closed already.
             drop(SockRef::from(&self.stream).set_linger(None));
         }
         let Some(gate) = &inner.gate else { return };
@@ -353,5 +353,32 @@ impl Exchange {
 impl fmt::Debug for Exchange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Exchange").field("stage", &self.stage()).finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::{
+        io::{AsyncReadExt, AsyncWriteExt},
+        net::TcpListener,
+    };
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_call_without_a_key_is_not_reset_after_a_keyed_one() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (mut server, _) = listener.accept().await.unwrap();
+        let exchange = Arc::new(Exchange::default());
+        let mut socket = Socket::new(stream, Arc::clone(&exchange), false);
+        for gate in [Some(Gate::new(None)), None] {
+            exchange.begin(gate);
+            socket.write_all(b"x").await.unwrap();
+        }
+
+        drop(socket);
+
+        assert_eq!(server.read_to_end(&mut Vec::new()).await.unwrap(), 2);
     }
 }
