@@ -302,6 +302,7 @@ fn stored_answers_lack_headers_about_one_message_or_moment() {
         ("idempotency-error-source", "gateway"),
         ("idempotency-expires", "never"),
         ("idempotent-replayed", "true"),
+        ("oncegate-next-hop", "forged"),
         ("x-trace", "7"),
     ]);
     let stored = storable(headers, &name("idempotent-replayed"), &[name("x-trace")]);
