@@ -17,7 +17,8 @@ pub trait KeyRules: fmt::Debug + Send + Sync {
 
     /// Returns the text that replaces `stored`. It keeps old rules while keys made by them can exist.
     ///
-    /// `past` has certainly passed, although a clock can be wrong.
+    /// `past` has certainly passed, although a clock can be wrong. The retention of a new key would
+    /// count from `now`.
     ///
     /// # Errors
     ///

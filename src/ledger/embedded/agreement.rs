@@ -49,7 +49,7 @@ pub(super) fn renewal(
         // Versions before this one stored no rules.
         [] => rules.text(),
         stored => rules
-            .replace(stored, time.time_for_expiry(), time.now())
+            .replace(stored, time.time_for_expiry(), time.retention_start())
             .map_err(|conflicts| RulesError::Conflicts(conflicts.join(", ")))?,
     };
     Ok((stored != text).then_some(text))

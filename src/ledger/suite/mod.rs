@@ -8,6 +8,7 @@ pub(in crate::ledger) mod exclusive;
 pub(in crate::ledger) mod operator;
 pub(in crate::ledger) mod replay;
 pub(in crate::ledger) mod requests;
+pub(in crate::ledger) mod rules;
 pub(in crate::ledger) mod shown;
 pub(in crate::ledger) mod unknown;
 

@@ -98,7 +98,7 @@ pub(super) async fn renewal(
     let text = match &stored[..] {
         [] => rules.text(),
         stored => rules
-            .replace(stored, time.last_expiry(), time.now())
+            .replace(stored, time.last_expiry(), time.retention_start())
             .map_err(|conflicts| OpenError::Keys { conflicts: conflicts.join(", ") })?,
     };
     if text.len() > MAX_RULES_BYTES.max(stored.len()) {

@@ -16,6 +16,7 @@ use crate::{
             requests::{
                 COMPLETED, UNKNOWN, answer, begin, completed, executing, owner, request, unknown,
             },
+            rules::times_of_rules,
         },
     },
 };
@@ -134,4 +135,12 @@ async fn a_start_with_a_wall_clock_behind_shortens_no_retention_once_the_clock_i
         control.advance(UNKNOWN.saturating_sub(COMPLETED));
         unknown(begin(&ledger, request(2)).await);
     }
+}
+
+#[tokio::test]
+async fn a_removed_route_is_remembered_by_the_later_clock_and_forgotten_by_the_earlier() {
+    let (disk, behind) = (Disk::default(), START.before(UNKNOWN));
+    let (_, ledger, control) = start(&disk, behind);
+    control.step_wall(START);
+    assert_eq!(times_of_rules(&*ledger).await, (behind, START));
 }

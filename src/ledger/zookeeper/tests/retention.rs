@@ -10,6 +10,7 @@ use crate::ledger::{
     suite::requests::{
         COMPLETED, UNKNOWN, answer, begin, completed, executing, patient, request, unknown,
     },
+    suite::rules::times_of_rules,
     zookeeper::{Settings, ZooKeeper, sweep},
 };
 
@@ -96,6 +97,16 @@ async fn servers_whose_clock_was_behind_shorten_no_retention() {
     completed(begin(&any, request(2)).await);
     unknown(begin(&any, patient(3)).await);
     unknown(begin(&any, patient(4)).await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_route_is_remembered_by_the_later_clock_and_forgotten_by_the_earlier() {
+    let wall = Clock::system().wall().after(UNKNOWN);
+    let clock = Clock::following_tokio(wall);
+    let ledger = ZooKeeper::open(Settings { clock, ..settings(&new_root()) }).await.unwrap();
+    ledger.core.sessions.all_open().await;
+    let (past, now) = times_of_rules(&ledger).await;
+    assert!(past < wall && wall <= now, "{past:?}, {now:?}");
 }
 
 // pulsar#21059: the servers reaped containers more slowly than they were created.
