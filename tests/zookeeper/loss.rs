@@ -160,7 +160,13 @@ async fn a_wiped_ledger_adopts_its_record_store_and_replays_from_it() {
     let patient = format!("timeout: 10s\n  {}", database.records(&[1], ""));
     let (_, output) = deployment.plan().ledger(patient).fail().await;
     assert!(output.contains("oncegate ledger accept-loss"), "{output}");
-    command(&deployment, ACCEPT, 0, "run again").await;
+    // A loss in the store needs a decision of its own: first a gap in a partition, then a lost mark.
+    for lost in ["oncegate.record WHERE length(key) = 16", "oncegate.mark"] {
+        database.sql(&format!("DELETE FROM {lost}")).await;
+        command(&deployment, ACCEPT, 1, "oncegate records accept-loss").await;
+        command(&deployment, &["records", "accept-loss", "--reason", "gone"], 0, "run again").await;
+        command(&deployment, ACCEPT, 0, "run again").await;
+    }
     let gateway = deployment.gateway().await;
     pay(&gateway, "last").await;
     assert_eq!(pay(&gateway, "copied").await, response);

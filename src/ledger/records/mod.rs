@@ -57,6 +57,11 @@ pub trait RecordStore: fmt::Debug + Send + Sync + 'static {
         mark: Uuid,
     ) -> BoxFuture<'a, Result<(), StoreError>>;
 
+    /// Stores a `mark` without records, and accepts no gaps.
+    fn add_mark(&self, mark: Uuid) -> BoxFuture<'_, Result<(), StoreError>> {
+        self.copy(&[], mark)
+    }
+
     /// Stores a large body until `expires_at`. Returns once that is committed.
     fn put_body(
         &self,

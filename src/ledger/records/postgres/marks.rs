@@ -67,7 +67,7 @@ pub(super) const HAS: &str = concat!(
     " = '{}'"
 );
 
-/// A new witness never replaces one that shows a loss. Only a mark without records deletes those.
+/// A new witness never replaces one that shows a loss. Only a copy without records deletes those.
 pub(super) const COPY: &str = concat!(
     "WITH days AS (SELECT DISTINCT date_trunc('day', expiry, 'UTC') + interval '23:59:59' AS at \
        FROM unnest($2::timestamptz[]) expiry), \
@@ -85,6 +85,8 @@ pub(super) const COPY: &str = concat!(
      INSERT INTO oncegate.mark (tag, at) SELECT $4, now() FROM pg_advisory_xact_lock($5) \
        UNION ALL SELECT tag, at FROM added"
 );
+
+pub(super) const ADD: &str = "INSERT INTO oncegate.mark (tag) VALUES ($1)";
 
 pub(super) const DROP_OLD: &str = "DELETE FROM oncegate.mark \
     WHERE at < now() - interval '1 day' AND tag IS DISTINCT FROM $1";

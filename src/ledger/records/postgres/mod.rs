@@ -286,6 +286,13 @@ impl RecordStore for Postgres {
         })
     }
 
+    fn add_mark(&self, mark: Uuid) -> BoxFuture<'_, Result<(), StoreError>> {
+        Box::pin(self.write(Operation::Copy, async move |connection| {
+            connection.client.execute_typed(marks::ADD, &[(&mark, Type::UUID)]).await?;
+            Ok(())
+        }))
+    }
+
     fn put_body(
         &self,
         id: AttemptId,

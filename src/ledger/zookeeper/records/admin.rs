@@ -91,6 +91,8 @@ pub async fn accept_loss(settings: &Settings, reason: &str) -> Result<(), Record
 
 /// Binds a ledger that has lost data to the store with its records. The store keeps its ids, so the
 /// connections of running gateways stay valid.
+///
+/// Fails if the store may have lost records, too. The ledger is then bound, as [`accept_loss`] needs.
 pub(crate) async fn adopt(
     client: &Client,
     layout: &Layout,
@@ -108,14 +110,22 @@ pub(crate) async fn adopt(
         return Err(RecordsError::Refused(reason.to_owned()));
     }
     store.expect(owner);
+    if let Some(named) = old.mark
+        && !has_mark(store, named).await?
+    {
+        return Err(incomplete("has lost records, too, or ZooKeeper's data is over a day old"));
+    }
     // The mark in a backup does not cover the records that left ZooKeeper later.
     let mark = Uuid::new_v4();
-    store.copy(&[], mark).await?;
+    store.add_mark(mark).await?;
+    let has_gaps = !has_mark(store, mark).await?;
     let moved = Moved {
         deployment: Some(owner.deployment),
         store: Some(owner.store),
         mark: Some(mark),
-        moving: old.moving || has_records(store, Timestamp::from_millis(0), Some(mark)).await?,
+        moving: old.moving
+            || has_gaps
+            || has_records(store, Timestamp::from_millis(0), Some(mark)).await?,
         ..old
     };
     let written = if let Some(node) = node {
@@ -126,7 +136,19 @@ pub(crate) async fn adopt(
             .await
             .map(drop)
     };
-    written.map_err(refused)
+    written.map_err(refused)?;
+    if has_gaps { Err(incomplete("has lost records, too")) } else { Ok(()) }
+}
+
+async fn has_mark(store: &dyn RecordStore, mark: Uuid) -> Result<bool, StoreError> {
+    Ok(store.has([mark; 2]).await?[0])
+}
+
+fn incomplete(finding: &str) -> RecordsError {
+    RecordsError::Refused(format!(
+        "the record store {finding}; bring lost records back or run `oncegate records accept-loss`, \
+         then repeat this command; see OncegateRecordsLost in the runbook"
+    ))
 }
 
 /// Whether the store has a record that expires after `now`.
