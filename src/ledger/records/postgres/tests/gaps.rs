@@ -117,3 +117,15 @@ async fn a_day_that_has_expired_is_no_loss() {
     assert_eq!(database.sql("SELECT oncegate.drop_day(now())").trim(), "record_19700102");
     assert_eq!(store.look(key(1), now(), Some(mark)).await, Ok(None));
 }
+
+#[tokio::test]
+async fn a_record_that_never_expires_has_a_partition_and_is_no_loss() {
+    let database = Database::shared().await;
+    let (store, mark) = (database.store(&[1]), Uuid::new_v4());
+    let mut lasting = record(1, DAY, b"redirect");
+    lasting.expires_at = crate::domain::Timestamp::from_millis(u64::MAX);
+    store.copy(&[lasting], mark).await.unwrap();
+    store.drop_before(now(), Some(mark)).await.unwrap();
+    assert!(store.look(key(1), now(), Some(mark)).await.unwrap().is_some());
+    assert_eq!(store.look(key(2), now(), Some(mark)).await, Ok(None));
+}
