@@ -48,8 +48,8 @@ struct Counters {
 const ROWS: usize = 4;
 const COLUMNS: usize = 1024;
 
-/// Expiry is rounded up to the next of this many steps per retention, so that answers that expire
-/// at about the same time are counted together.
+/// Expiry is rounded up to the next of at least this many steps per retention, so that answers that
+/// expire at about the same time are counted together.
 const EXPIRY_STEPS: u32 = 16;
 
 // === impl StoredBytes ===
@@ -89,7 +89,8 @@ impl StoredBytes {
         if state.limits == StoredLimits::default() {
             return;
         }
-        let step = (retention / EXPIRY_STEPS).max(Duration::from_millis(1)).as_millis();
+        // A power of two, so that similar retentions share their steps. Each redirect can have its own.
+        let step = 1_u128 << (retention / EXPIRY_STEPS).as_millis().max(1).ilog2();
         let expires = (self.clock.boot().since(self.started) + retention).as_millis();
         let rounded = u64::try_from(expires.next_multiple_of(step)).unwrap_or(u64::MAX);
         state.current.add(scope.as_ref(), bytes);
@@ -202,6 +203,17 @@ mod tests {
             assert_eq!(stored.exceeded(scope(&caller.to_string()), 95_000, None), None);
         }
         assert_eq!(stored.exceeded(None, 100_001, None), Some(AnswerDropped::StoredBytes));
+    }
+
+    #[test]
+    fn memory_does_not_grow_with_the_number_of_retentions() {
+        let limits = StoredLimits { total: Some(1000), per_scope: None };
+        let (clock, _control) = Clock::manual(Timestamp::from_millis(0));
+        let stored = StoredBytes::new(limits, clock);
+        for seconds in 0..100 {
+            stored.add(None, 1, 360 * HOUR + Duration::from_secs(seconds));
+        }
+        assert_eq!(stored.state().expiring.len(), 1);
     }
 
     #[test]
