@@ -11,9 +11,9 @@ pub const REQUEST_DURATION: &str = "oncegate_request_duration_seconds";
 /// The time that the ledger adds to a request.
 pub const LEDGER_DURATION: &str = "oncegate_ledger_duration_seconds";
 /// When the ledger was created.
-pub const LEDGER_CREATED: &str = "oncegate_ledger_created_timestamp_seconds";
+pub(crate) const LEDGER_CREATED: &str = "oncegate_ledger_created_timestamp_seconds";
 /// Whether the ledger is stopped, because it has lost data.
-pub const LEDGER_STOPPED: &str = "oncegate_ledger_stopped";
+pub(crate) const LEDGER_STOPPED: &str = "oncegate_ledger_stopped";
 /// Calls of an upstream.
 pub const UPSTREAM_DURATION: &str = "oncegate_upstream_duration_seconds";
 /// Events of connections to upstreams.
