@@ -2,11 +2,13 @@
 
 use std::{borrow::Cow, io::Read};
 
+use brotli_decompressor::Decompressor as BrotliDecoder;
 use flate2::read::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
 use http::{
     HeaderMap, HeaderValue,
-    header::{ACCEPT_ENCODING, CONTENT_ENCODING, LINK},
+    header::{CONTENT_ENCODING, LINK},
 };
+use ruzstd::decoding::StreamingDecoder as ZstdDecoder;
 use serde_json::Value;
 
 use crate::domain::without_bom;
@@ -28,35 +30,25 @@ enum Coding {
     Identity,
     Gzip,
     Deflate,
+    Brotli,
+    Zstd,
 }
 
 impl Coding {
-    /// Reads an element of `Content-Encoding` or `Accept-Encoding`, and ignores its weight.
-    fn parse(element: &[u8]) -> Option<Self> {
-        let name = element.split(|byte| *byte == b';').next()?.trim_ascii();
+    /// Reads an element of `Content-Encoding`.
+    fn parse(name: &[u8]) -> Option<Self> {
         let known = [
             ("gzip", Self::Gzip),
             ("x-gzip", Self::Gzip),
             ("deflate", Self::Deflate),
+            ("br", Self::Brotli),
+            ("zstd", Self::Zstd),
             ("identity", Self::Identity),
             ("", Self::Identity),
         ];
         let found = known.iter().find(|(known, _)| name.eq_ignore_ascii_case(known.as_bytes()));
         found.map(|(_, coding)| *coding)
     }
-}
-
-/// Removes the codings that [`json`] can't decode from a request's `Accept-Encoding`.
-pub(super) fn accept_readable(request: &mut HeaderMap) {
-    let offered = || request.get_all(ACCEPT_ENCODING).into_iter().flat_map(elements);
-    if offered().all(|element| Coding::parse(element).is_some()) {
-        return;
-    }
-    let kept: Vec<_> = offered()
-        .filter(|element| Coding::parse(element).is_some_and(|it| it != Coding::Identity))
-        .collect();
-    let value = HeaderValue::from_bytes(&kept.join(&b", "[..])).ok().filter(|it| !it.is_empty());
-    request.insert(ACCEPT_ENCODING, value.unwrap_or(HeaderValue::from_static("identity")));
 }
 
 /// Decodes and parses a whole body of at most `max_bytes` after decoding. Skips a byte order mark.
@@ -70,6 +62,12 @@ pub(super) fn json(headers: &HeaderMap, body: &[u8], max_bytes: u64) -> Result<V
         (Some(Some(Coding::Deflate)), None) => unpack(ZlibDecoder::new(body), max_bytes)
             .or_else(|_| unpack(DeflateDecoder::new(body), max_bytes))?
             .into(),
+        (Some(Some(Coding::Brotli)), None) => {
+            unpack(BrotliDecoder::new(body, body.len()), max_bytes)?.into()
+        }
+        (Some(Some(Coding::Zstd)), None) => {
+            unpack(ZstdDecoder::new(body).map_err(|_| Unreadable::Coding)?, max_bytes)?.into()
+        }
         // Some servers name a character set there, and send plain text.
         (Some(_), _) => return parse(body).map_err(|_| Unreadable::Coding),
     };
@@ -112,11 +110,12 @@ mod tests {
         Compression,
         read::{DeflateEncoder, GzEncoder, ZlibEncoder},
     };
+    use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 
     use super::*;
 
     #[test]
-    fn json_is_read_in_each_coding_that_is_offered() {
+    fn json_is_read_in_each_coding_that_clients_accept() {
         let (text, level) = ("\u{feff}true".as_bytes(), Compression::fast());
         for (coding, body) in [
             ("identity", unpack(text, 99)),
@@ -124,6 +123,8 @@ mod tests {
             ("X-Gzip, identity", unpack(GzEncoder::new(text, level), 99)),
             ("deflate", unpack(ZlibEncoder::new(text, level), 99)),
             ("deflate", unpack(DeflateEncoder::new(text, level), 99)),
+            ("br", Ok(b"\x0B\x03\x80\xEF\xBB\xBFtrue\x03".to_vec())),
+            ("zstd", Ok(compress_to_vec(text, CompressionLevel::Fastest))),
         ] {
             let headers =
                 HeaderMap::from_iter([(CONTENT_ENCODING, HeaderValue::from_static(coding))]);

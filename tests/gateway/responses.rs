@@ -92,6 +92,13 @@ async fn an_answer_that_says_that_the_key_is_in_use_leaves_the_outcome_unknown()
         ("", "", acp, "unknown"),
         ("", "", oncegate, "unknown"),
         ("", coding, &zipped, "unknown"),
+        (
+            "",
+            "Content-Encoding: br\r\n",
+            b"\x0B\x09\x80\x7B\x22errorCode\x22\x3A\x22\x37\x30\x34\x22\x7D\x03",
+            "unknown",
+        ),
+        ("", "Content-Encoding: br\r\n", b"\x8B\x00\x80\x7B\x7D\x03", "stored"),
         // What the gateway can't read may say so.
         ("", coding, stripe, "unknown"),
         ("", "Content-Encoding: br\r\n", &zipped, "unknown"),
@@ -131,16 +138,11 @@ async fn a_conflict_on_a_second_attempt_is_no_answer_about_the_first() {
     assert!(gateway.ask(&post("k")).await.is_replay());
 }
 
+/// Some clients sign this header.
 #[tokio::test]
-async fn the_api_is_offered_only_codings_that_the_gateway_can_read() {
+async fn the_api_is_offered_the_codings_of_the_client() {
     let upstream = Upstream::start();
     let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
-    for (key, accepted, offered) in [
-        ("a", "gzip;q=0.5, deflate, br, zstd", "gzip;q=0.5, deflate"),
-        ("b", "br, *", "identity"),
-        ("c", "GZIP,identity", "GZIP,identity"),
-    ] {
-        gateway.ask(&post(key).header("Accept-Encoding", accepted)).await;
-        assert_eq!(upstream.all().last().unwrap().header("accept-encoding"), Some(offered));
-    }
+    gateway.ask(&post("k").header("Accept-Encoding", "gzip;q=0.5, br, zstd")).await;
+    assert_eq!(upstream.last().header("accept-encoding"), Some("gzip;q=0.5, br, zstd"));
 }

@@ -22,7 +22,7 @@ use crate::{
     gateway::{
         ResponseBody,
         buffer::{BodyBuffer, Overflow, counted},
-        content, headers,
+        headers,
         proxy::{NotSentByBalancer, UpstreamError},
     },
 };
@@ -142,7 +142,6 @@ pub(super) fn request<B: From<Bytes>>(
         parts.headers.remove(&settings.header);
     }
     // The response may say that the key is in use, so the gateway must be able to read it.
-    content::accept_readable(&mut parts.headers);
     headers::add_attempt(&mut parts.headers, attempt.number, attempt.token);
     parts.extensions.insert(attempt.gate.clone());
     Request::from_parts(parts, B::from(subject.body.clone()))
