@@ -96,7 +96,8 @@ async fn all_that_expired_is_swept_at_a_bounded_rate_and_the_root_ends_empty() {
     let mut peer = KazooClient::of(&deployment.ensemble);
     let nodes = deployment.key_nodes(&mut peer).await;
     assert_eq!(nodes.len(), 2 * KEYS, "a key's node and its record");
-    assert_eq!(deployment.hints(&mut peer).await, KEYS * 3 / 10);
+    // A search can also leave a hint for a key that was just being completed.
+    assert!(deployment.hints(&mut peer).await >= KEYS * 3 / 10);
     writing.signal(Signal::TERM);
     assert_eq!(writing.exit_code().await, 0);
 
