@@ -26,8 +26,8 @@ pub(super) fn refuse(file: &Value<'_>, config: &Config) {
     }
     refuse_shared_keys(&fields, config);
     let bypassed = config.bypassed(|route| if route.allows_unprotected { 0 } else { usize::MAX });
-    let bypasses = bypassed.into_iter().enumerate().filter(|(_, keyed)| !keyed.is_empty());
-    for (route, keyed) in bypasses.take(MAX_DIAGNOSTICS + 1) {
+    let refused = bypassed.into_iter().enumerate().filter(|(_, keyed)| !keyed.is_empty());
+    for (route, keyed) in refused.take(MAX_DIAGNOSTICS + 1) {
         if let Some(matching) = fields[route].get("match") {
             let (wrong, right) = explain(config, &fields, route, &keyed);
             let right = format!("{right}, or allow it with `unprotected: allowed` in this route");

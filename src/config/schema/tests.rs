@@ -8,7 +8,7 @@ use super::*;
 use crate::config::{diagnostic::Diagnostics, source::Source, tree};
 
 /// Invalid files of `tests/config` that the schema accepts.
-const ACCEPTED: [&str; 34] = [
+const ACCEPTED: [&str; 35] = [
     "admin-without-token.yaml",
     "allowed.yaml",
     "bodies-that-never-fit.yaml",
@@ -35,6 +35,7 @@ const ACCEPTED: [&str; 34] = [
     "records-without-tls.yaml",
     "settle-without-sessions.yaml",
     "tracing-port.yaml",
+    "warnings-of-patterns.yaml",
     "warnings-of-policies.yaml",
     "warnings.yaml",
     "zookeeper-answers.yaml",

@@ -141,7 +141,6 @@ pub(super) fn request<B: From<Bytes>>(
     if !settings.forward_key {
         parts.headers.remove(&settings.header);
     }
-    // The response may say that the key is in use, so the gateway must be able to read it.
     headers::add_attempt(&mut parts.headers, attempt.number, attempt.token);
     parts.extensions.insert(attempt.gate.clone());
     Request::from_parts(parts, B::from(subject.body.clone()))
