@@ -1,0 +1,127 @@
+"""Records the names that a release offers, or checks that a binary has them all.
+
+interface.py record|check BINARY FOLDER
+"""
+
+import json
+import re
+import sys
+import tempfile
+from pathlib import Path
+
+from harness import Api, Gateway, run, until
+from stores import store_of
+
+# The log lines that don't depend on the machine or on a library.
+MESSAGES = (
+    "gateway started",
+    "session opened",
+    "request ended",
+    "operator acted",
+    "outcome of",
+    "upstream request",
+)
+
+
+def commands(binary, *words):
+    text = run(binary, *words, "--help")
+    name = " ".join(("command oncegate", *words))
+    yield name
+    for flags in re.findall(r"^ {2,6}(?:(-\w), )?(--[\w-]+)", text, re.MULTILINE):
+        yield from (f"{name} {flag}" for flag in flags if flag)
+    listed = text.partition("Commands:\n")[2].partition("\n\n")[0]
+    for word in re.findall(r"^  ([a-z][\w-]*)", listed, re.MULTILINE):
+        if word != "help":
+            yield from commands(binary, *words, word)
+
+
+def settings(schema, path=""):
+    """Each setting with its default, and the words that it accepts."""
+    if not isinstance(schema, dict):
+        return
+    if "default" in schema:
+        yield f"setting {path} defaults to {json.dumps(schema['default'])}"
+    yield from (f"setting {path} accepts {word}" for word in schema.get("enum", []))
+    for name, inner in schema.get("properties", {}).items():
+        yield f"setting {path}/{name}"
+        yield from settings(inner, f"{path}/{name}")
+    forms = schema.get("anyOf", []) + schema.get("oneOf", [])
+    for inner in [*forms, schema.get("items"), schema.get("additionalProperties")]:
+        yield from settings(inner, path)
+
+
+def members(value, path):
+    """The paths of all members of a JSON value."""
+    if isinstance(value, dict):
+        for name, inner in value.items():
+            yield f"{path}.{name}"
+            yield from members(inner, f"{path}.{name}")
+    elif isinstance(value, list):
+        for inner in value:
+            yield from members(inner, path)
+
+
+def admin(gateway):
+    entry = gateway.lookup("raw", "broken")
+    paths = gateway.operate("/api/v1/openapi.json")[1]["paths"]
+    paths |= {path: {"get": {}} for path in ("/livez", "/readyz", "/metrics")}
+    for path, methods in paths.items():
+        target = path.replace("{id}", entry["id"])
+        for method in sorted(methods.keys() & {"get", "post"}):
+            status, body = gateway.operate(target, {} if method == "post" else None)
+            yield f"admin {method.upper()} {path} {status}"
+            # Samples come with time, and the description is no interface itself.
+            if not path.endswith(("samples", "openapi.json")):
+                yield from members(body, f"admin {method.upper()} {path} ")
+    decision = {"reason": "not paid", "fencing_token": entry["fencing_token"]}
+    _, body = gateway.operate(f"/api/v1/keys/{entry['id']}/release", decision)
+    yield from members(body, "admin released ")
+
+
+def telemetry(gateway):
+    text = gateway.operate("/metrics")[1]
+    for kind in re.findall(r"^# TYPE (.*)", text, re.MULTILINE):
+        yield f"metric {kind}"
+    for name, labels in re.findall(r"^(\w+)\{(.*)\}", text, re.MULTILINE):
+        yield from (f"label {name} {n}" for n in re.findall(r'(\w+)="', labels))
+    for event in gateway.events():
+        if event["message"].startswith(MESSAGES):
+            yield from members(event, f"log {event['message']} ")
+
+
+def observe(binary, folder, expected):
+    """Waits for the `expected` metrics and log lines, which can come late."""
+    names = {*commands(binary), *settings(json.loads(run(binary, "schema")))}
+    with tempfile.TemporaryDirectory() as work:
+        variables = store_of(folder, Path(work)).variables | {"API": Api().url}
+        config = folder / "oncegate.yaml"
+        with Gateway(binary, config, variables, Path(work)) as gateway:
+            for key in ["paid", "too-large", "broken", "x" * 300] * 2:
+                gateway.pay("raw", key)
+            names.update(admin(gateway))
+            late = {n for n in expected if n.startswith(("metric", "label", "log"))}
+
+            def are_there():
+                names.update(telemetry(gateway))
+                return late <= names and any(n.startswith("log operator") for n in names)
+
+            try:
+                until("all metrics and log lines", are_there)
+            finally:
+                print(*sorted(late - names), sep="\n")
+    return names
+
+
+def main(action, binary, name):
+    folder = Path(name)
+    file = folder / "interface.txt"
+    if action == "record":
+        file.write_text("\n".join(sorted(observe(binary, folder, set()))) + "\n")
+        return
+    expected = set(file.read_text().splitlines())
+    missing = expected - observe(binary, folder, expected)
+    assert expected and not missing, "\n".join(["missing:", *sorted(missing)])
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
