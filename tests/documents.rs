@@ -173,11 +173,17 @@ fn the_documentation_has_a_row_for_each_error_code_and_no_other() {
     assert_eq!(listed, all);
 }
 
-/// The sections of the runbook below a heading of the first level, with their texts.
-fn runbook(part: &str) -> BTreeMap<String, String> {
-    let text = read("docs/runbook.md");
-    let parts = text.split("\n# ").find_map(|text| text.strip_prefix(&format!("{part}\n")));
-    let sections = parts.unwrap().split("\n## ").skip(1);
+/// The pages with the operator's steps for each alert and each error code.
+const RUNBOOK: [&str; 2] = ["docs/runbook.md", "docs/answers.md"];
+
+/// The sections right below a heading such as `## Codes`, with their texts.
+fn sections(page: &str, heading: &str) -> BTreeMap<String, String> {
+    let text = read(page);
+    let (level, _) = heading.split_once(' ').unwrap();
+    let (_, rest) = text.split_once(&format!("\n{heading}\n")).unwrap();
+    let part = rest.split(&format!("\n{level} ")).next().unwrap();
+    let subheading = format!("\n{level}# ");
+    let sections = part.split(&subheading).skip(1);
     sections.map(|text| text.split_once('\n').unwrap()).map(owned).collect()
 }
 
@@ -198,7 +204,8 @@ fn values(key: &str) -> Vec<String> {
 
 #[test]
 fn the_runbook_has_a_section_for_each_alert_and_each_code_and_no_other() {
-    let (alerts, codes) = (runbook("Alerts"), runbook("Codes"));
+    let alerts = sections("docs/runbook.md", "# Alerts");
+    let codes = sections("docs/answers.md", "## Codes");
     let named = values("- alert:");
     assert!(alerts.keys().eq(named.iter().collect::<BTreeSet<_>>()), "{:?}", alerts.keys());
     let all: BTreeSet<_> = Code::ALL.iter().map(|code| code.as_str()).collect();
@@ -227,7 +234,7 @@ fn each_alert_leads_to_its_own_section_of_the_runbook() {
 fn the_runbook_asks_for_metrics_that_exist() {
     let names = read("src/telemetry/names.rs");
     let is_word = |c: char| c.is_ascii_alphanumeric() || c == '_';
-    let text = read("docs/runbook.md");
+    let text = RUNBOOK.map(read).concat();
     // The servers' own counters have such names, too.
     let lines = text.lines().filter(|line| !line.contains("mntr"));
     let words = lines.flat_map(|line| line.split(|c| !is_word(c)));
@@ -261,6 +268,7 @@ fn between(paths: &[&str], before: &str, after: &str) -> BTreeSet<String> {
 fn queries_name_outcomes_that_exist() {
     let asking = [
         "docs/runbook.md",
+        "docs/answers.md",
         "charts/oncegate/rules/oncegate.yaml",
         "charts/oncegate/dashboards/oncegate.json",
     ];
@@ -289,7 +297,7 @@ fn the_runbook_searches_logs_for_messages_that_are_written() {
     }
     let mut all = String::new();
     sources(&root().join("src"), &mut all);
-    let messages = between(&["docs/runbook.md"], ".message == \"", "\"");
+    let messages = between(&RUNBOOK, ".message == \"", "\"");
     assert!(messages.len() >= 2, "{messages:?}");
     for message in messages {
         assert!(all.contains(&format!("\"{message}\"")), "nothing logs {message}");

@@ -1,5 +1,5 @@
 //! Payments through a real load balancer, `haproxy`, between the gateway and the API. Its settings are
-//! those in `docs/deploying.md`.
+//! those in `docs/load-balancer.md`.
 
 use std::net::SocketAddr;
 
@@ -11,7 +11,7 @@ use crate::support::{
 
 /// The settings that the documentation shows.
 fn documented() -> &'static str {
-    let page = include_str!("../../docs/deploying.md");
+    let page = include_str!("../../docs/load-balancer.md");
     let (_, block) = page.split_once("```haproxy\n").unwrap();
     block.split_once("```").unwrap().0
 }

@@ -9,10 +9,11 @@ use crate::{
     tls::tls,
 };
 
-const ASKING: [&str; 3] = [
+const ASKING: [&str; 4] = [
     "charts/oncegate/rules/oncegate.yaml",
     "charts/oncegate/dashboards/oncegate.json",
     "docs/runbook.md",
+    "docs/answers.md",
 ];
 
 /// The series that a file names, without the servers' own counters.
@@ -86,7 +87,7 @@ async fn gateways_export_every_series_that_is_queried() {
 
     for path in ASKING {
         let queried = queried(path);
-        assert!(queried.len() > 15, "{path}: {queried:?}");
+        assert!(queried.len() > 5, "{path}: {queried:?}");
         let missing: Vec<_> = queried.difference(&told).collect();
         assert!(missing.is_empty(), "{path}: {missing:?}");
     }
