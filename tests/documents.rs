@@ -106,13 +106,12 @@ fn the_readme_is_a_front_page() {
 }
 
 #[test]
-fn the_index_links_to_each_page() {
-    let index = links(&read("docs/README.md"));
-    let listed: BTreeSet<_> =
-        index.iter().map(|(_, target)| root().join("docs").join(target)).collect();
+fn the_readme_links_to_each_page() {
+    let index = links(&read("README.md"));
+    let listed: BTreeSet<_> = index.iter().map(|(_, target)| root().join(target)).collect();
     for path in documents().into_keys() {
-        let is_page = path.parent() == Some(&root().join("docs")) && !path.ends_with("README.md");
-        assert!(!is_page || listed.contains(&path), "{} is not in the index", path.display());
+        let is_page = path.parent() == Some(&root().join("docs"));
+        assert!(!is_page || listed.contains(&path), "{} is not in the README", path.display());
     }
 }
 
