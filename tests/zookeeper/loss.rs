@@ -137,6 +137,31 @@ async fn a_late_gateway_does_not_stop_the_ledger_again_but_another_restore_does(
 }
 
 #[tokio::test]
+async fn a_gateway_that_has_only_read_the_stop_keeps_it_through_another_restore() {
+    let upstream = Upstream::start();
+    let deployment =
+        Deployment::on(Ensemble::single("").await, upstream.address).ledger("timeout: 2s");
+    let mut gateway = deployment.gateway().await;
+    pay(&gateway, "kept").await;
+    // The second backup contains an acceptance, which must not count for a later loss.
+    for key in ["lost-0", "lost-1"] {
+        deployment.ensemble.backup().await;
+        pay(&gateway, key).await;
+        deployment.ensemble.restore().await;
+        stops(&gateway).await;
+        gateway.kill();
+        gateway = deployment.gateway().await;
+        stops(&gateway).await;
+
+        deployment.ensemble.restore().await;
+        gateway.logged("ledger stopped, because ZooKeeper has lost acknowledged writes").await;
+        assert_eq!((gateway.ask(&post(key)).await.status, upstream.executions(key)), (503, 1));
+        command(&deployment, ACCEPT, 0, "run again").await;
+        pay(&gateway, key).await;
+    }
+}
+
+#[tokio::test]
 async fn a_wiped_ledger_adopts_its_record_store_and_replays_from_it() {
     let (upstream, database) = (Upstream::start(), Database::new().await);
     let deployment = Deployment::on(Ensemble::single("").await, upstream.address)

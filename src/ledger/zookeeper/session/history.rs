@@ -46,6 +46,9 @@ pub(crate) struct History {
     witness: Mutex<Arc<Witness>>,
     /// That of the witness. Every request reads it, so it needs no lock.
     generation: AtomicU64,
+    /// The latest generation that this process has seen stopped. A restore can remove the stop from
+    /// the ledger, so only a later generation lifts it.
+    stopped: Mutex<Option<u64>>,
 }
 
 /// While there are more witnesses than this, a starting gateway deletes idle ones.
@@ -87,8 +90,8 @@ impl Head {
         let noticed = self.stopped.as_ref()?;
         Some(format!(
             "ZooKeeper has lost data (noticed by {noticed}), so retries could run again; bring the \
-             data back, or run `oncegate ledger accept-loss`; see OncegateLedgerLostData in the \
-             runbook"
+             data back if you can, then run `oncegate ledger accept-loss`; don't restart gateways; \
+             see OncegateLedgerLostData in the runbook"
         ))
     }
 }
@@ -98,7 +101,7 @@ impl Head {
 impl History {
     pub(super) fn new(layout: Layout) -> Self {
         let witness = Mutex::new(new_witness(&layout, 0));
-        Self { layout, witness, generation: AtomicU64::new(0) }
+        Self { layout, witness, generation: AtomicU64::new(0), stopped: Mutex::default() }
     }
 
     pub(crate) fn generation(&self) -> u64 {
@@ -106,7 +109,7 @@ impl History {
     }
 
     /// Admits a new session unless the ledger is stopped. Stops it if it lacks a write of this
-    /// process.
+    /// process, or a stop that this process has seen.
     ///
     /// Cancel safe: the next call finds the same loss.
     pub(super) async fn admit(
@@ -122,19 +125,23 @@ impl History {
             // Even a refused write passes the quorum. After it, a lagging follower has caught up.
             create(client, &layout.history()).await.map_err(failed)?;
             let mut head = Head::read(client, layout).await?;
+            let stopped = self.remember_stop(&head).filter(|it| *it >= head.generation);
             // Before the check for a loss, or a late gateway would stop the ledger again.
-            if head.stopped.is_none() && head.generation > witness.generation {
+            if stopped.is_none() && head.generation > witness.generation {
                 self.advance(&head);
                 continue;
             }
             let node = client.exists(&witness.path).await.map_err(failed)?;
-            let is_lost = witness.went_back()
+            let is_lost = stopped.is_some()
+                || witness.went_back()
                 || newest.is_some_and(|newest| !node.is_some_and(|node| newest.is_in(&node, 0)));
-            if head.generation < witness.generation || (is_lost && head.stopped.is_none()) {
+            let generation = witness.generation.max(stopped.unwrap_or_default());
+            if head.generation < generation || (is_lost && head.stopped.is_none()) {
                 telemetry::ledger_stopped(true);
                 let now = settings.clock.wall().to_rfc3339();
                 head.stopped = Some(format!("{} at {now}", settings.gateway));
-                head.generation = witness.generation;
+                head.generation = generation;
+                self.remember_stop(&head);
                 if !head.write(client, layout).await? {
                     continue;
                 }
@@ -192,6 +199,13 @@ impl History {
             }));
         }
         join_all(deletions).await.into_iter().collect()
+    }
+
+    /// Notes if `head` is stopped. Returns the latest generation that was.
+    fn remember_stop(&self, head: &Head) -> Option<u64> {
+        let mut stopped = self.stopped.lock().unwrap_or_else(PoisonError::into_inner);
+        *stopped = (*stopped).max(head.stopped.is_some().then_some(head.generation));
+        *stopped
     }
 
     /// Forgets all writes from before the loss that `head` accepts.
