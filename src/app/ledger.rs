@@ -271,7 +271,7 @@ pub async fn accept_loss(config: &Config, reason: &str) -> Result<(), RecordsErr
 }
 
 /// Continues without the keys that the ledger has lost.
-pub(crate) async fn accept_ledger_loss(config: &Config, reason: &str) -> Result<(), LossError> {
+pub(crate) async fn accept_ledger_loss(config: &Config, reason: &str) -> Result<String, LossError> {
     match &config.ledger.kind {
         LedgerKind::ZooKeeper(ensemble, records) => {
             let settings = zookeeper_settings(config, ensemble, records.as_deref());

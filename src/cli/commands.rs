@@ -131,7 +131,7 @@ pub(super) fn ledger(command: &Ledger) -> Exit {
     match command {
         Ledger::AcceptLoss { config, reason } => change(config, async |config| {
             let text = "the gateways accept keys within seconds; retries of lost keys run again\n";
-            app::accept_ledger_loss(config, reason).await.map(|()| text)
+            app::accept_ledger_loss(config, reason).await.map(|done| format!("{done}\n{text}"))
         }),
     }
 }
@@ -160,9 +160,9 @@ pub(super) fn records(command: &arguments::Records) -> Exit {
 }
 
 /// Changes the ledger of a configuration, and prints the result.
-fn change<E: Error + 'static>(
+fn change<T: Display, E: Error + 'static>(
     file: &Path,
-    change: impl AsyncFnOnce(&Config) -> Result<&'static str, E>,
+    change: impl AsyncFnOnce(&Config) -> Result<T, E>,
 ) -> Exit {
     match config::load(file, &ProcessEnvironment) {
         Ok(Loaded { config, .. }) => with_runtime(async {

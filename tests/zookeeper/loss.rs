@@ -175,13 +175,15 @@ async fn a_wiped_ledger_adopts_its_record_store_and_replays_from_it() {
     deployment.ensemble.wipe().await;
     stops(&gateway).await;
     assert!(gateway.metric(CREATED, &[]).await > created);
-    command(&deployment, ACCEPT, 0, "run again").await;
+    command(&deployment, ACCEPT, 0, "bound it to the database").await;
     pay(&gateway, "next").await;
     assert_eq!(pay(&gateway, "copied").await, response);
 
     // Without a running gateway, only the store shows the loss.
     gateway.kill();
     deployment.ensemble.wipe().await;
+    // This looks like a mistyped root. The start below shows that the store was not adopted.
+    command(&deployment, ACCEPT, 1, "no gateway has used").await;
     let patient = format!("timeout: 10s\n  {}", database.records(&[1], ""));
     let (_, output) = deployment.plan().ledger(patient).fail().await;
     assert!(output.contains("oncegate ledger accept-loss"), "{output}");

@@ -25,15 +25,30 @@ pub(crate) enum LossError {
          a restore, wait for ledger.zookeeper.session_timeout and try again"
     )]
     NotStopped(String),
+    #[error(
+        "no gateway has used {0}, so nothing was changed; check ledger.zookeeper.root and servers; \
+         if they are right and ZooKeeper is empty, start a gateway first"
+    )]
+    NoLedger(String),
     #[error("could not adopt the record store")]
     Records(#[from] RecordsError),
 }
 
-/// Begins a new generation of the ledger. Retries of lost keys then run again.
+/// Begins a new generation of the ledger. Retries of lost keys then run again. Returns what it did,
+/// for the operator.
 ///
 /// If this is interrupted, the ledger stays stopped, and the call can be repeated.
-pub(crate) async fn accept_ledger_loss(settings: &Settings, reason: &str) -> Result<(), LossError> {
+pub(crate) async fn accept_ledger_loss(
+    settings: &Settings,
+    reason: &str,
+) -> Result<String, LossError> {
     let (client, layout) = visit(settings).await?;
+    let root = layout.root();
+    // A mistyped root must not become a second ledger with the record store of the first.
+    let gateways = client.exists(&layout.gateways()).await;
+    if gateways.map_err(|error| OpenError::root(&layout, &error))?.is_none() {
+        return Err(LossError::NoLedger(root.to_owned()));
+    }
     prepare(&client, &layout).await?;
     create(&client, &layout.history()).await.map_err(|error| OpenError::root(&layout, &error))?;
     loop {
@@ -49,7 +64,12 @@ pub(crate) async fn accept_ledger_loss(settings: &Settings, reason: &str) -> Res
         head.generation = head.generation.saturating_add(1).max(now.as_millis());
         head.accepted_loss = Some(format!("{}: {reason}", now.to_rfc3339()));
         if head.write(&client, &layout).await? {
-            return Ok(());
+            let store = if settings.records.is_some() {
+                ", and bound it to the database in ledger.records"
+            } else {
+                ""
+            };
+            return Ok(format!("accepted the loss in the ledger at {root}{store}"));
         }
     }
 }
