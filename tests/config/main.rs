@@ -11,6 +11,7 @@ mod many_routes;
 mod meaning;
 mod mutations;
 mod reload;
+mod risks;
 mod support;
 mod tls;
 

@@ -5,7 +5,7 @@ mod certificates;
 mod name;
 mod routes;
 
-use std::{collections::HashSet, net::IpAddr, time::Duration};
+use std::{collections::HashSet, net::IpAddr, path::Path, time::Duration};
 
 use self::allowed::Allowed;
 pub(super) use self::name::Name;
@@ -191,6 +191,14 @@ impl Warnings<'_> {
                  the absolute path of the file",
             );
         }
+        if matches!(storage, Durability::Fsync { path } if is_temporary(path)) {
+            self.warn(
+                Name::LedgerTemporary,
+                &["ledger", "embedded", "path"],
+                "a reboot usually empties this folder, and retries then run again; stop the gateway \
+                 and move the file to a folder like `/var/lib/oncegate`",
+            );
+        }
         if *storage == Durability::Memory {
             self.warn(
                 Name::LedgerMemory,
@@ -301,6 +309,11 @@ impl Warnings<'_> {
             self.warn(Name::DrainTimeout, &["drain_timeout"], &text);
         }
     }
+}
+
+/// Judges by the name alone, because `check` often runs on another machine than the gateway.
+fn is_temporary(path: &Path) -> bool {
+    ["/dev/shm", "/run", "/tmp", "/var/run"].iter().any(|folder| path.starts_with(folder))
 }
 
 /// Whether the text has a shell reference such as `$NAME`. A `$` inside a word doesn't count: that

@@ -40,6 +40,7 @@ names! {
     LedgerEmbedded          "ledger-embedded"         "The ledger serves only one gateway."
     LedgerMemory            "ledger-memory"           "A restart forgets all keys."
     LedgerRelative          "ledger-relative"         "A start from another folder creates an empty ledger."
+    LedgerTemporary         "ledger-temporary"        "A reboot can delete the ledger file."
     LongRequest             "long-request"            "A request can take more than 10 minutes."
     LongWait                "long-wait"               "A retry can wait longer than most clients do."
     NamespaceMissing        "namespace-missing"       "The name of a route is a part of its keys."

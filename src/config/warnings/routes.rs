@@ -2,10 +2,7 @@
 
 use std::{collections::HashMap, time::Duration};
 
-use http::{
-    HeaderName, StatusCode,
-    header::{AUTHORIZATION, COOKIE},
-};
+use http::{HeaderName, StatusCode};
 
 use super::{Warnings, find, name::Name};
 use crate::{
@@ -39,6 +36,20 @@ const DESCRIPTIVE: [&str; 15] = [
     "via",
     "x-client-ip",
     "x-real-ip",
+];
+
+/// Parts of the names of headers whose credential is usually short-lived.
+const RENEWED: [&str; 10] = [
+    "assertion",
+    "authorization",
+    "bearer",
+    "cookie",
+    "dpop",
+    "jwt",
+    "oidc-data",
+    "session",
+    "signature",
+    "token",
 ];
 
 /// What the warnings about one route need to know about the others.
@@ -181,19 +192,22 @@ impl Warnings<'_> {
         }
     }
 
-    /// A timeout or a server error doesn't prove that nothing ran.
+    /// A redirect, a timeout or a server error doesn't prove that nothing ran.
     fn responses(&mut self, index: &str, table: &Responses) {
         let exact = table.statuses.iter().map(|(status, it)| (status.as_u16().to_string(), *it));
         let classes = table.classes.iter().map(|(class, it)| (format!("{class}xx"), *it));
         for (status, disposition) in exact.chain(classes) {
             let covers_timeout =
                 status == "4xx" && !table.statuses.contains_key(&StatusCode::REQUEST_TIMEOUT);
-            let is_unsure = status == "408" || status.starts_with('5') || covers_timeout;
+            let is_redirect = status.starts_with('3');
+            let is_unsure =
+                is_redirect || status == "408" || status.starts_with('5') || covers_timeout;
             if disposition == Disposition::Release && is_unsure {
                 let what = if covers_timeout { "a 408" } else { "such an answer" };
+                let right = if is_redirect { "store" } else { "unknown" };
                 let text = format!(
                     "{what} does not prove that nothing ran, so a retry may run the request twice; \
-                     write `unknown`"
+                     write `{right}`"
                 );
                 self.warn(
                     Name::ResponsesRelease,
@@ -235,14 +249,14 @@ impl Warnings<'_> {
 
 /// Why a header is a poor identity, and what to do.
 fn weakness(header: &HeaderName) -> Option<(Name, &'static str)> {
-    if [AUTHORIZATION, COOKIE].contains(header) {
+    let name = header.as_str();
+    if RENEWED.iter().any(|part| name.contains(part)) {
         return Some((
             Name::ScopeAuthorization,
             "changes when a token or a session is renewed, and a retry then runs as a new request; \
              name a header that stays the same",
         ));
     }
-    let name = header.as_str();
     (name.starts_with("x-forwarded-") || DESCRIPTIVE.contains(&name)).then_some((
         Name::ScopeForgeable,
         "does not prove who calls: any client can set it, and a retry with another value runs as a \
