@@ -182,8 +182,13 @@ impl Gateway {
 
     /// Whether the client relies on a key. Other methods are idempotent without one.
     fn expects_protection<B>(&self, request: &Request<B>) -> bool {
+        let is_key = |name: &HeaderName| {
+            self.0.key_headers.contains(name)
+                || name.as_str().contains("idempoten")
+                || matches!(name.as_str(), "paypal-request-id" | "repeatability-request-id")
+        };
         matches!(*request.method(), Method::POST | Method::PATCH)
-            && self.0.key_headers.iter().any(|name| request.headers().contains_key(name))
+            && request.headers().keys().any(is_key)
     }
 
     async fn answer(&self, request: &mut Request<RequestBody>) -> Response<GatewayBody> {

@@ -50,3 +50,17 @@ async fn keys_on_an_unprotected_route_are_counted_and_the_first_is_logged() {
     assert_eq!(gateway.events().iter().filter(|event| event["message"] == message).count(), 1);
     assert!(!gateway.log_text().contains("secret-number"));
 }
+
+#[tokio::test]
+async fn a_key_in_another_usual_header_is_counted_where_keys_are_optional() {
+    let upstream = Upstream::start();
+    let config = Config::to(upstream.address).rules("required: false");
+    let (gateway, _home) = Gateway::start(&config).await;
+    for name in ["X-Request-Id", "X-Idempotency-Key", "Idempotence-Key", "PayPal-Request-Id"] {
+        gateway.ask(&post("protected").header(name, "k")).await;
+        gateway.ask(&post("k").without("Idempotency-Key").header(name, "k")).await;
+    }
+
+    assert_eq!(upstream.count(), 5);
+    gateway.metric_is("oncegate_keys_ignored_total", &[], 3.0).await;
+}
