@@ -38,7 +38,7 @@ async fn a_gateway_with_other_keys_does_not_start_until_an_operator_says_so() {
 
     std::fs::write(home.file(), &changed).unwrap();
     let (code, error) = home.rebind().await;
-    assert!(code == 1 && error.contains("in use by another process"), "{error}");
+    assert!(code == 1 && error.contains("in use by another process; stop the gateway"), "{error}");
     stop(gateway).await;
     let (code, error) = home.rebind().await;
     assert!(code == 0 && error.contains("up to 1 keys lose their protection"), "{error}");

@@ -34,9 +34,7 @@ const CACHE: usize = 64 << 20;
 /// Why the ledger's file could not be opened. Files that are not a ledger are not written to.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    #[error(
-        "{path} is in use by another process; stop that one, or give each gateway a file of its own"
-    )]
+    #[error("{path} is in use by another process; stop the gateway that uses it, then try again")]
     InUse { path: PathBuf },
     #[error("{path} is not a ledger; move it away, or set ledger.embedded.path to another file")]
     Foreign { path: PathBuf },
