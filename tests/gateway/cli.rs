@@ -78,7 +78,9 @@ async fn init_writes_a_configuration_that_runs_and_never_changes_a_file() {
     let checked = run(&["check", "--config", file.to_str().unwrap()]).await;
     assert_eq!(checked.status.code(), Some(0), "{checked:?}");
     let output = String::from_utf8(checked.stdout).unwrap();
-    assert!(output.ends_with("passes, no warnings\n"), "{output}");
+    // The ledger is in the working directory, and the repository may be below `/tmp`.
+    let mut warnings = output.lines().filter(|line| line.contains(": warning: "));
+    assert!(warnings.all(|line| line.contains("[ledger-temporary]")), "{output}");
 
     let text = std::fs::read_to_string(&file).unwrap();
     let again = init(&answers).await;
