@@ -44,30 +44,13 @@ pub(super) fn one_of(words: &[&str], conjunction: &str) -> String {
 
 /// The known word that was probably meant by `written`.
 pub(super) fn meant<'a>(written: &str, known: &[&'a str]) -> Option<&'a str> {
-    let written: Vec<char> = written.to_lowercase().chars().take(MAX_QUOTED).collect();
-    let allowed = (written.len() / 3).clamp(1, 3);
-    let is_near = |word: &&&str| word.chars().count().abs_diff(written.len()) <= allowed;
-    let near = known.iter().filter(is_near).map(|word| (distance(&written, word), *word));
+    let written: String = written.to_lowercase().chars().take(MAX_QUOTED).collect();
+    let length = written.chars().count();
+    let allowed = (length / 3).clamp(1, 3);
+    let is_near = |word: &&&str| word.chars().count().abs_diff(length) <= allowed;
+    let near =
+        known.iter().filter(is_near).map(|word| (strsim::osa_distance(&written, word), *word));
     near.filter(|(distance, _)| *distance <= allowed).min().map(|(_, word)| word)
-}
-
-/// The number of letters to add, remove, change or swap with their neighbour.
-fn distance(from: &[char], to: &str) -> usize {
-    let to: Vec<char> = to.chars().collect();
-    let mut rows: Vec<Vec<usize>> = vec![(0..=to.len()).collect()];
-    for (i, a) in from.iter().enumerate() {
-        let mut row = vec![i + 1];
-        for (j, b) in to.iter().enumerate() {
-            let changed = rows[i][j] + usize::from(a != b);
-            let mut least = changed.min(rows[i][j + 1] + 1).min(row[j] + 1);
-            if i > 0 && j > 0 && from[i - 1] == *b && *a == to[j - 1] {
-                least = least.min(rows[i - 1][j - 1] + 1);
-            }
-            row.push(least);
-        }
-        rows.push(row);
-    }
-    rows.last().and_then(|row| row.last()).copied().unwrap_or_default()
 }
 
 #[cfg(test)]

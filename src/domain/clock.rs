@@ -9,6 +9,7 @@ use std::{
 use std::sync::{Arc, Mutex, PoisonError};
 
 use rustix::time::{ClockId, clock_gettime};
+use time::UtcDateTime;
 
 /// Wall time in milliseconds since the Unix epoch.
 #[derive(
@@ -77,22 +78,9 @@ impl Timestamp {
     pub fn to_rfc3339(self) -> String {
         // The last moment of the year 9999: a year has four digits.
         let millis = self.0.min(253_402_300_799_999);
-        let (day, moment) = (millis / 86_400_000, millis % 86_400_000);
-        let (hour, minute, second) = (moment / 3_600_000, moment / 60_000 % 60, moment / 1000 % 60);
-        // Years are counted from March on, so that a leap day is the last of its year; an era is
-        // 400 years, after which the calendar repeats itself. 719,468 days lead from the first of
-        // March of the year 0 to the epoch.
-        let (era, day) = ((day + 719_468) / 146_097, (day + 719_468) % 146_097);
-        let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
-        let day = day - (365 * year + year / 4 - year / 100);
-        let march_month = (5 * day + 2) / 153;
-        let day = day - (153 * march_month + 2) / 5 + 1;
-        let month = if march_month < 10 { march_month + 3 } else { march_month - 9 };
-        let year = era * 400 + year + u64::from(month <= 2);
-        format!(
-            "{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{:03}Z",
-            millis % 1000
-        )
+        let moment = UtcDateTime::UNIX_EPOCH + Duration::from_millis(millis);
+        let (hour, minute, second, milli) = moment.as_hms_milli();
+        format!("{}T{hour:02}:{minute:02}:{second:02}.{milli:03}Z", moment.date())
     }
 
     /// Whether a text is a time by RFC 3339 in UTC, or begins like one and names at least a day. Such
