@@ -25,5 +25,7 @@ pub mod telemetry;
 
 pub mod domain;
 
+mod client;
+
 /// An error from a library or a lower layer that no caller needs to match on.
 pub type BoxError = Box<dyn std::error::Error + Send + Sync>;

@@ -42,7 +42,7 @@ const LIMITS: Limits = Limits { timeout: Duration::from_mins(1), max_answer: 16 
 // === impl ApiClient ===
 
 impl ApiClient {
-    /// For the admin address `url` (`http://host:port`).
+    /// For the admin address `url` (`http[s]://host:port`).
     pub fn new(url: String, token: Option<&Secret>) -> Result<Self, TokenError> {
         let token = token.map(|token| {
             let mut value = HeaderValue::from_bytes(&[b"Bearer ", token.expose()].concat())

@@ -19,7 +19,7 @@ pub enum HealthError {
 /// Shorter than the usual time limit of a probe; the answer is one line.
 const LIMITS: Limits = Limits { timeout: Duration::from_secs(3), max_answer: 4096 };
 
-/// Asks the admin address `url` (`http://host:port`) whether the gateway is ready.
+/// Asks the admin address `url` (`http[s]://host:port`) whether the gateway is ready.
 ///
 /// Cancel safe: it changes nothing.
 pub async fn health_check(url: &str) -> Result<(), HealthError> {

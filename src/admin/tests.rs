@@ -280,7 +280,7 @@ async fn the_health_check_reports_an_unreachable_gateway() {
 
 #[tokio::test]
 async fn the_health_check_refuses_what_is_not_an_http_url() {
-    for url in ["", "127.0.0.1:9090", "https://127.0.0.1:9090", "/readyz", "http://"] {
+    for url in ["", "127.0.0.1:9090", "ftp://127.0.0.1:9090", "/readyz", "http://"] {
         let error = health_check(url).await.unwrap_err();
         assert!(matches!(&error, HealthError::NotAsked(AskError::Url { .. })), "{url}: {error:?}");
     }

@@ -4,15 +4,9 @@ use std::{net::SocketAddr, time::Duration};
 
 use bytes::Bytes;
 use http::{Method, Request};
-use http_body_util::{BodyExt, Full};
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
-use tokio::{
-    net::TcpStream,
-    time::{sleep, timeout},
-};
+use tokio::time::{sleep, timeout};
 
-use crate::BoxError;
+use crate::{BoxError, client};
 
 /// What happens to an order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,6 +47,9 @@ const HALF_WAVE: u32 = 1000;
 
 /// For one request.
 const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Bytes of an answer's body.
+const MAX_ANSWER: usize = 16 << 20;
 
 const CHARGES: &str = "/v1/charges";
 /// The gateway can ask the API about these.
@@ -142,26 +139,12 @@ impl Order {
     ) -> Result<(), BoxError> {
         let request = Request::builder()
             .method(method)
-            .uri(path)
-            .header("host", self.gateway.to_string())
+            .uri(format!("http://{}{path}", self.gateway))
             .header("x-api-key", format!("shop-{}", self.number % 3 + 1))
             .header("idempotency-key", format!("order-{}", 1000 + self.number))
             .header("x-demo", effect)
-            .body(Full::new(body))?;
-        let sending = async {
-            let stream = TcpStream::connect(self.gateway).await?;
-            let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-            let answering = async {
-                let answer = sender.send_request(request).await?;
-                answer.into_body().collect().await?;
-                drop(sender);
-                Ok::<_, BoxError>(())
-            };
-            // The answer arrives only while the connection is polled. Its own result adds nothing.
-            let (answered, _) = tokio::join!(answering, connection);
-            answered
-        };
-        timeout(TIMEOUT, sending).await?
+            .body(body)?;
+        timeout(TIMEOUT, client::send(request, MAX_ANSWER)).await?.map(drop)
     }
 }
 

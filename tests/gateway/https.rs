@@ -15,7 +15,7 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 
 use crate::{
     certificates::{Authority, Signed},
-    support::{Config, Curl, Gateway, Home, Request, Step, Upstream, get, post, soon},
+    support::{Config, Curl, Gateway, Home, Request, Step, Upstream, get, post, run_with, soon},
 };
 
 const HANDSHAKES: &str = "oncegate_tls_handshakes_total";
@@ -204,4 +204,29 @@ async fn a_new_certificate_is_used_within_seconds_and_ends_older_sessions() {
     assert_eq!(connect(&gateway, &ca).await.get_ref().1.peer_certificates().unwrap()[0], new);
     let again = s_client(&gateway, &["-sess_in", session], &get("/")).await;
     assert!(again.contains("New, TLSv1.3"), "{again}");
+}
+
+/// A second gateway is the proxy with HTTPS in front of the admin address.
+#[tokio::test]
+async fn commands_reach_an_https_address_only_if_its_certificate_is_valid() {
+    let (ca, other) = (Authority::new(), Authority::named("other"));
+    let upstream = Upstream::start();
+    let (gateway, home) = Gateway::start(&Config::to(upstream.address)).await;
+    let config = Config::to(gateway.admin).listen(&tls(&ca.sign("proxy", HERE)));
+    let (proxy, _home) = Gateway::start(&config).await;
+    let missing = home.path().join("missing.pem");
+    let secure = format!("https://{}", proxy.address);
+
+    for (url, trusted, error) in [
+        (&secure, ca.certificate(), ""),
+        (&secure, other.certificate(), "UnknownIssuer"),
+        (&secure.replace("127.0.0.1", "localhost"), ca.certificate(), "not valid for name"),
+        (&secure, missing.clone(), "found no CA"),
+        (&format!("http://{}", gateway.admin), missing, ""),
+    ] {
+        let environment = [("SSL_CERT_FILE", trusted.to_str().unwrap()), ("SSL_CERT_DIR", "")];
+        let output = run_with(&["health", "--admin", url], &environment, "").await;
+        assert_eq!(output.status.success(), error.is_empty(), "{url}: {output:?}");
+        assert!(String::from_utf8_lossy(&output.stderr).contains(error), "{url}: {output:?}");
+    }
 }

@@ -60,7 +60,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 pub fn start(settings: &Settings) -> Result<(Tracer, Exporter), crate::BoxError> {
     let mut exporter = opentelemetry_otlp::SpanExporter::builder()
         .with_http()
-        .with_http_client(Collector { authority: settings.collector.clone() })
+        .with_http_client(Collector)
         .with_protocol(Protocol::HttpBinary)
         .with_endpoint(format!("http://{}/v1/traces", settings.collector))
         .with_timeout(EXPORT_TIMEOUT)
