@@ -3,7 +3,7 @@
 #
 #   tests/console.sh [ARGUMENTS OF node --test]      for example: tests/console.sh --test-name-pattern=phone
 #
-# Needs npm and a Rust toolchain. Installs chromium as root on Debian, and two npm packages once, into
+# Needs npm and a Rust toolchain. Installs chromium as root on Debian, and npm packages once, into
 # cargo's build folder.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -21,9 +21,20 @@ install_packages() {
 
 name=console-$(sha256sum <"$packages/package-lock.json" | cut -c1-12)
 fetch "$name" install_packages
+
+# Lints and checks the types of each file that has the line `// @ts-check`. The flag `--checkJs`
+# would also check the untyped files that they import.
+mapfile -t typed < <(grep -rlx '// @ts-check' src/admin/console tests/console)
+modules=$tools/$name/node_modules
+cp "$packages/eslint.config.mjs" "$tools/$name"
+"$modules/.bin/eslint" --config "$tools/$name/eslint.config.mjs" "${typed[@]}"
+"$modules/.bin/tsc" --allowJs --noEmit --strict --skipLibCheck --target es2023 --module preserve \
+  --typeRoots "$modules/@types" --types node "${typed[@]}"
+ok "eslint and tsc: ${#typed[@]} files"
+
 # The same build as in the step `test` of .ci/run.
 cargo test --locked --no-run --quiet --test config
 export ONCEGATE=$target/debug/oncegate ONCEGATE_CONSOLE_TOOLS=$tools/$name
 CHROMIUM=$(command -v chromium)
 export CHROMIUM
-node --test --test-timeout=600000 "$@" tests/console/console.test.mjs
+node --test --test-timeout=600000 "$@" tests/console/*.test.mjs

@@ -303,7 +303,7 @@ for (const colorScheme of ["light", "dark"]) {
     const { gateway } = await start();
     const page = await open(gateway, { colorScheme });
     await page.getByRole("heading", { name: "No money at risk" }).waitFor();
-    await page.locator(".uplot").nth(2).waitFor();
+    await page.locator(".plot[data-empty]").nth(2).waitFor();
     assert.deepEqual(await findings(page), []);
 
     await gateway.pay("order-1");

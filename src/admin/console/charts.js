@@ -2,6 +2,7 @@
 
 import { Chart, colour } from "./chart.js";
 import { element, fill, find } from "./dom.js";
+import { logarithmic } from "./scales.js";
 import { short } from "./time.js";
 
 /** Where an outcome belongs. With all others, the gateway refused the request. */
@@ -47,8 +48,6 @@ export function start(filter) {
     find("charts"),
     charts.map((chart) => chart.figure),
   );
-  const colours = matchMedia("(prefers-color-scheme: dark)");
-  colours.addEventListener("change", () => charts.forEach((chart) => chart.draw(undefined, true)));
 }
 
 export function showSamples({ samples }) {
@@ -110,25 +109,16 @@ function latency() {
       const measured = samples.map(({ upstream, ledger }) => ({ upstream, ...ledger })[phase]);
       const values = measured.map((latency) => latency?.[percentile] ?? null);
       const total = short(values.findLast((value) => value !== null));
-      const dash = phase === "wait" ? [4, 3] : undefined;
-      return { name, values, total, dash, colour: colour(`latency-${phase}`) };
+      const isDashed = phase === "wait";
+      return { name, values, total, isDashed, colour: colour(`latency-${phase}`) };
     });
-  const power = (value, round) => 10 ** round(Math.log10(value));
-  const isPowerOfTen = (value) => Math.abs(value / power(value, Math.round) - 1) < 1e-6;
-  const range = (_plot, low, high) => [
-    power(low || 0.001, Math.floor),
-    power(high || 1, Math.ceil),
-  ];
   const chart = new Chart({
     title: "Latency",
     tools,
     empty: "nothing measured",
     series,
     format: short,
-    axisFormat: (value) => short(value).replace(".0", ""),
-    scale: { distr: 3, range },
-    splits: (values) => values.map((value) => (isPowerOfTen(value) ? value : null)),
-    size: 46,
+    axis: { format: (value) => short(value).replace(".0", ""), scale: logarithmic, width: 46 },
   });
   return chart;
 }
@@ -150,6 +140,6 @@ function inFlight() {
     empty: "nothing in flight",
     series: (samples) => lines.map((line) => line(samples)),
     format: String,
-    axisFormat: (value) => (Number.isInteger(value) ? String(value) : ""),
+    axis: { format: (value) => (Number.isInteger(value) ? String(value) : "") },
   });
 }

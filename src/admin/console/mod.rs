@@ -40,7 +40,6 @@ const ASSETS: &[Asset] = &[
     style!("base.css"),
     style!("console.css"),
     style!("dialogs.css"),
-    style!("uPlot.min.css"),
     script!("api.js"),
     script!("bulk.js"),
     script!("chart.js"),
@@ -53,15 +52,15 @@ const ASSETS: &[Asset] = &[
     script!("key.js"),
     script!("keys.js"),
     script!("main.js"),
+    script!("plot.js"),
+    script!("scales.js"),
     script!("search.js"),
     script!("status.js"),
     script!("story.js"),
     script!("time.js"),
-    script!("uPlot.min.js"),
     script!("unknown.js"),
     script!("upstreams.js"),
     script!("words.js"),
-    asset!("/console/uPlot.LICENSE", "uPlot.LICENSE", "text/plain; charset=utf-8"),
 ];
 
 /// The page loads nothing from other hosts, runs no inline code, and can't be framed.
