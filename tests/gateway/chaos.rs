@@ -6,7 +6,8 @@ use rustix::process::Signal;
 use tokio::{net::TcpStream, task::JoinSet};
 
 use crate::support::{
-    Answer, Client, Config, Gateway, KnownAnswers, Load, Step, Upstream, answer, ask, post, soon,
+    Answer, Client, Config, Gateway, KnownAnswers, Load, Step, Upstream, answer, ask, eventually,
+    post, soon,
 };
 
 /// Asserts that no key ran twice and that retries get the answer that was given.
@@ -119,8 +120,10 @@ async fn a_disk_that_fills_again_and_again_under_load_runs_nothing_twice() {
         gateway.limit_files(Some(0));
         load.goes_on().await;
         gateway.limit_files(None);
-        let ready = async { while gateway.ask_admin("/readyz").await.status != 200 {} };
-        soon("the gateway to be ready", ready).await;
+        eventually("the gateway to be ready", async || {
+            gateway.ask_admin("/readyz").await.status == 200
+        })
+        .await;
     }
     load.goes_on().await;
     let known = load.stopped().await;
@@ -134,8 +137,10 @@ async fn a_disk_that_fills_again_and_again_under_load_runs_nothing_twice() {
         assert_eq!(upstream.executions(key), 0, "{key} was refused and ran");
         // A busy disk may take longer than the ledger waits.
         let request = post(key);
-        let served = async { while gateway.ask(&request).await.status == 503 {} };
-        soon("an answer to a request that was refused", served).await;
+        eventually("an answer to a request that was refused", async || {
+            gateway.ask(&request).await.status != 503
+        })
+        .await;
         assert_eq!(gateway.ask(&request).await.status, 201, "{key}");
         assert_eq!(upstream.executions(key), 1, "{key}");
     }

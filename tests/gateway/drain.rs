@@ -3,7 +3,7 @@
 use rustix::process::Signal;
 use tokio::net::TcpStream;
 
-use crate::support::{Client, Config, Gateway, Home, Step, Upstream, get, post, soon};
+use crate::support::{Client, Config, Gateway, Home, Step, Upstream, eventually, get, post};
 
 const STOPS: &str = "shutting down, draining requests in flight";
 
@@ -17,8 +17,10 @@ async fn busy(upstream: &Upstream, top: &str) -> (Gateway, Home, Config, Client)
 }
 
 async fn refuses_connections(gateway: &Gateway) {
-    let refused = async { while TcpStream::connect(gateway.address).await.is_ok() {} };
-    soon("the listener to close", refused).await;
+    eventually("the listener to close", async || {
+        !TcpStream::connect(gateway.address).await.is_ok()
+    })
+    .await;
 }
 
 #[tokio::test]

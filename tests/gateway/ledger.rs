@@ -2,7 +2,9 @@
 
 use rustix::process::Signal;
 
-use crate::support::{Config, Gateway, Home, Step, Upstream, answer, get, post, soon};
+use crate::support::{
+    Config, Gateway, Home, Step, Upstream, answer, eventually, get, poll_interval, post, soon,
+};
 
 #[tokio::test]
 async fn a_second_process_on_the_same_file_is_refused_and_disturbs_nothing() {
@@ -77,8 +79,10 @@ async fn an_address_that_is_taken_is_a_clear_error() {
 }
 
 async fn is_ready(gateway: &Gateway) {
-    let ready = async { while gateway.ask_admin("/readyz").await.status != 200 {} };
-    soon("the gateway to be ready", ready).await;
+    eventually("the gateway to be ready", async || {
+        gateway.ask_admin("/readyz").await.status == 200
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -147,6 +151,7 @@ async fn an_answer_that_cannot_be_stored_is_not_given_and_nothing_runs_again() {
                 503 => {}
                 _ => return retry,
             }
+            poll_interval().await;
         }
     };
     let retry = soon("the key's end", stored).await;
@@ -180,8 +185,8 @@ async fn after_its_retention_a_key_is_new() {
     let config = Config::to(upstream.address).durable().rules("retention: { completed: 1s }");
     let (gateway, _home) = Gateway::start(&config).await;
     gateway.ask(&post("k")).await;
-    let again = async { while gateway.ask(&post("k")).await.is_replay() {} };
-    soon("the end of the retention", again).await;
+    eventually("the end of the retention", async || !gateway.ask(&post("k")).await.is_replay())
+        .await;
     assert_eq!(upstream.count(), 2);
     assert_eq!(upstream.last().header("idempotency-attempt"), Some("1"));
 }
@@ -194,8 +199,8 @@ async fn a_key_with_an_unknown_outcome_is_new_after_the_retention_of_that() {
     let (gateway, _home) = Gateway::start(&config).await;
     gateway.ask(&post("k")).await;
     upstream.now(|_| answer("201 Created", "", "done"));
-    let again = async { while gateway.ask(&post("k")).await.status == 409 {} };
-    soon("the end of the retention", again).await;
+    eventually("the end of the retention", async || gateway.ask(&post("k")).await.status != 409)
+        .await;
     assert!(gateway.ask(&post("k")).await.is_replay());
     assert_eq!(upstream.count(), 2);
     assert_eq!(upstream.last().header("idempotency-attempt"), Some("1"));

@@ -7,7 +7,10 @@ use std::{
 
 use crate::{
     probe::{assert_still_asking, lose, shown},
-    support::{Config, Gateway, PaymentApi, answer, payments_found as found, post, run_with, soon},
+    support::{
+        Config, Gateway, PaymentApi, answer, eventually, payments_found as found, post, run_with,
+        soon,
+    },
 };
 
 /// Releases what the API doesn't know. Returns what the command prints.
@@ -45,8 +48,10 @@ async fn a_payment_that_appears_before_the_yes_is_not_released() {
     let early = release_not_found(&gateway).await;
     assert!(early.starts_with("no keys\nleft out 1, because the API may"), "{early}");
     assert_eq!(shown(&gateway).await["probe"]["result"], "not-found");
-    let ended = async { while shown(&gateway).await["may_still_run_seconds"] != 0 {} };
-    soon("the end of the API's work", ended).await;
+    eventually("the end of the API's work", async || {
+        shown(&gateway).await["may_still_run_seconds"] == 0
+    })
+    .await;
     let command = format!(
         "'{}' keys release --not-found --reason r --admin http://{}",
         env!("CARGO_BIN_EXE_oncegate"),
@@ -62,8 +67,8 @@ async fn a_payment_that_appears_before_the_yes_is_not_released() {
     let (_preview, output) = read(output, Some("this key?")).await;
 
     api.finds(found);
-    let appeared = async { while shown(&gateway).await["probe"]["result"] == "not-found" {} };
-    soon("the payment", appeared).await;
+    eventually("the payment", async || shown(&gateway).await["probe"]["result"] != "not-found")
+        .await;
     terminal.stdin.take().unwrap().write_all(b"y\n").unwrap();
 
     let (text, _) = read(output, None).await;
@@ -102,11 +107,15 @@ async fn an_old_answer_of_the_api_releases_no_payment() {
         .upstream("request_timeout: 1s");
     let (gateway, _home) = Gateway::start(&config).await;
     lose(&gateway, "k").await;
-    let asked = async { while shown(&gateway).await["probe"]["result"] != "not-found" {} };
-    soon("the first question", asked).await;
+    eventually("the first question", async || {
+        shown(&gateway).await["probe"]["result"] == "not-found"
+    })
+    .await;
     api.finds(found);
-    let ended = async { while shown(&gateway).await["may_still_run_seconds"] != 0 {} };
-    soon("the end of the API's work", ended).await;
+    eventually("the end of the API's work", async || {
+        shown(&gateway).await["may_still_run_seconds"] == 0
+    })
+    .await;
 
     let released = release_not_found(&gateway).await;
 

@@ -13,8 +13,8 @@ use rustix::process::Signal;
 use tokio::task::JoinSet;
 
 use crate::support::{
-    Answer, Client, Config, Gateway, Home, Received, Request, Step, Upstream, answer, get, post,
-    soon,
+    Answer, Client, Config, Gateway, Home, Received, Request, Step, Upstream, answer, get,
+    poll_interval, post, soon,
 };
 
 /// Holds the answers to the key `slow` and to `/slow`, and answers all others.
@@ -65,7 +65,7 @@ impl Clients {
         let enough = self.answered.load(Ordering::Relaxed) + 50;
         let reached = async {
             while self.answered.load(Ordering::Relaxed) < enough {
-                tokio::task::yield_now().await;
+                poll_interval().await;
             }
         };
         soon("answers under load", reached).await;

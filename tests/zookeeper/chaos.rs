@@ -14,7 +14,9 @@ use rustix::process::Signal;
 use tokio::{net::TcpStream, sync::watch, task::JoinSet, time::timeout};
 
 use crate::{
-    shared::{Answer, Client, Dice, Gateway, Upstream, answer, post, soon},
+    shared::{
+        Answer, Client, Dice, Gateway, Upstream, answer, eventually, poll_interval, post, soon,
+    },
     support::{Deployment, KazooClient, Link, Which},
 };
 
@@ -64,6 +66,7 @@ async fn settle(shared: &Shared, key: &str, mut gateway: usize) -> Fate {
             409 => assert_eq!(answer.code(), "in-progress", "{answer:?}"),
             status => assert_eq!(status, 503, "{answer:?}"),
         }
+        poll_interval().await;
     }
 }
 
@@ -172,8 +175,7 @@ async fn whatever_fails_no_key_runs_twice_and_no_answer_changes() {
     println!("{} keys, {unknown} of them unknown", known.len());
     drop(gateways);
     let mut peer = KazooClient::of(&deployment.ensemble);
-    let free = async { while !deployment.locks(&mut peer).await.is_empty() {} };
-    soon("no lock to be left", free).await;
+    eventually("no lock to be left", async || deployment.locks(&mut peer).await.is_empty()).await;
 }
 
 /// A gateway that was not involved gives the same answer. An outcome that was unknown can have become

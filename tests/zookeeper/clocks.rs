@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use tokio::{sync::Semaphore, task::JoinSet, time::Instant};
 
 use crate::{
-    shared::{Answer, Gateway, Upstream, answer, ask, post, soon},
+    shared::{Answer, Gateway, Upstream, answer, ask, eventually, post, soon},
     support::{Deployment, Ensemble, KazooClient, WallClock, show},
 };
 
@@ -126,8 +126,7 @@ async fn all_that_expired_is_swept_at_a_bounded_rate_and_the_root_ends_empty() {
     assert!(rate < RATE * 1.2, "{rate}");
     let left = deployment.key_nodes(&mut peer).await;
     assert!(left.is_empty(), "{left:?}");
-    let tidied = async { while deployment.hints(&mut peer).await > 0 {} };
-    soon("the end of all hints", tidied).await;
+    eventually("the end of all hints", async || deployment.hints(&mut peer).await == 0).await;
     // The key has expired, so it is new again.
     assert_eq!(sweeping.ask(&post("k-1")).await.status, 201);
     assert_eq!(upstream.executions("k-1"), 2);

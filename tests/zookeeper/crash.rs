@@ -6,7 +6,9 @@ use rustix::process::Signal;
 use tokio::net::{TcpSocket, TcpStream};
 
 use crate::{
-    shared::{Answer, Client, Gateway, Request, Step, Upstream, answer, ask, post, soon},
+    shared::{
+        Answer, Client, Gateway, Request, Step, Upstream, answer, ask, poll_interval, post, soon,
+    },
     support::{Deployment, Fate, KazooClient, Kind, Link},
 };
 
@@ -58,7 +60,7 @@ pub(crate) async fn pause(gateway: &Gateway) {
             if stats.into_iter().all(|stat| stat.rsplit_once(") ").unwrap().1.starts_with('T')) {
                 break;
             }
-            tokio::task::yield_now().await;
+            poll_interval().await;
         }
     };
     soon("all threads to stop", stopped).await;

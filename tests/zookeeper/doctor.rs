@@ -13,7 +13,7 @@ use tokio::{
 };
 
 use crate::{
-    shared::{Home, Refusing, Upstream, post, run, soon},
+    shared::{Home, Refusing, Upstream, eventually, post, run, soon},
     support::{Deployment, Ensemble, Fate, KazooClient, Kind, Link, Which, word},
 };
 
@@ -146,8 +146,8 @@ async fn a_stopped_doctor_leaves_no_nodes_behind() {
     let text = String::from_utf8(interrupt(doctor).await.stdout).unwrap();
     assert!(text.contains("stopped") && text.contains("ok    session"), "{text}");
     // The session was closed. Without that, it would expire after six seconds.
-    let gone = async { while !peer.tree(&deployment.root).await.is_empty() {} };
-    soon("the end of its session", gone).await;
+    eventually("the end of its session", async || peer.tree(&deployment.root).await.is_empty())
+        .await;
     assert!(stopped.elapsed() < Duration::from_secs(5), "{:?}", stopped.elapsed());
 }
 
@@ -338,8 +338,10 @@ async fn a_read_only_server_is_reported_as_unusable() {
         ensemble.kill(Which::Number(number)).await;
     }
     let server = ensemble.servers()[0];
-    let alone = async { while !word(server, "srvr").await.contains("Mode: read-only") {} };
-    soon("a server that is read-only", alone).await;
+    eventually("a server that is read-only", async || {
+        word(server, "srvr").await.contains("Mode: read-only")
+    })
+    .await;
 
     let deployment = Deployment::on(ensemble, upstream.address).ledger("timeout: 2s");
     let report = examine(&deployment.plan().at(&[server]).text()).await;

@@ -3,7 +3,7 @@
 use tokio::task::JoinSet;
 
 use crate::{
-    shared::{Gateway, Upstream, answer, ask, post, soon},
+    shared::{Gateway, Upstream, answer, ask, poll_interval, post, soon},
     support::{Deployment, KazooClient, hang_up},
 };
 
@@ -18,6 +18,7 @@ pub(crate) async fn wait_together(gateways: &[Gateway], count: u32) {
             if waiters >= f64::from(count) {
                 break;
             }
+            poll_interval().await;
         }
     };
     soon("all to wait", waiting).await;

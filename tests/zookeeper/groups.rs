@@ -6,7 +6,7 @@ use tokio::task::JoinSet;
 
 use crate::{
     costs::received_from,
-    shared::{Answer, Upstream, ask, post, soon},
+    shared::{Answer, Upstream, ask, eventually, post, soon},
     support::{Deployment, Fate, Kind, Link},
 };
 
@@ -35,8 +35,10 @@ async fn a_key_that_is_taken_does_not_hold_up_those_that_begin_in_the_same_trans
     let keys = (0..KEYS).map(|number| format!("k-{number}"));
     let answers = together(behind.address, keys.chain(["hot".to_owned()]));
     let all_read = received + i64::try_from(KEYS).unwrap() + 1;
-    let looked = async { while received_from(&deployment.ensemble, &behind).await < all_read {} };
-    soon("every key to be read", looked).await;
+    eventually("every key to be read", async || {
+        received_from(&deployment.ensemble, &behind).await >= all_read
+    })
+    .await;
     assert!(!beside.ask(&post("hot")).await.is_replay());
     let begun = link.passed(Kind::Begin);
     link.let_go();

@@ -2,7 +2,7 @@
 
 use crate::{
     doctor::examine,
-    shared::{Gateway, Upstream, post, soon},
+    shared::{Gateway, Upstream, eventually, poll_interval, post, soon},
     support::{Deployment, Ensemble, KazooClient},
 };
 
@@ -18,6 +18,7 @@ async fn fails_at(gateway: &Gateway, limit: &str) {
             if gateway.log_text().contains(limit) {
                 return;
             }
+            poll_interval().await;
         }
     };
     soon(limit, named).await;
@@ -69,7 +70,6 @@ async fn a_reached_limit_of_connections_is_named() {
     soon("a finding about the limit", reported).await;
 
     drop(peers);
-    let served = async { while gateway.ask(&post("k")).await.status != 201 {} };
-    soon("a session", served).await;
+    eventually("a session", async || gateway.ask(&post("k")).await.status == 201).await;
     assert_eq!(upstream.count(), 1);
 }

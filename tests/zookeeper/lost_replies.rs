@@ -1,7 +1,7 @@
 //! Requests to the servers whose replies are lost, applied or not.
 
 use crate::{
-    shared::{Gateway, Upstream, answer, post},
+    shared::{Gateway, Upstream, answer, poll_interval, post},
     support::{Deployment, Fate, KazooClient, Kind, Link, hang_up},
 };
 
@@ -28,7 +28,11 @@ impl Two {
 
     async fn leave_no_lock(&self) {
         let mut peer = KazooClient::of(&self.deployment.ensemble);
-        let free = async { while !self.deployment.locks(&mut peer).await.is_empty() {} };
+        let free = async {
+            while !self.deployment.locks(&mut peer).await.is_empty() {
+                poll_interval().await;
+            }
+        };
         crate::shared::soon("no lock to be left", free).await;
     }
 }

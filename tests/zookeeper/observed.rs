@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::{
-    shared::{Collector, Gateway, Home, Step, Upstream, attribute, post, soon},
+    shared::{Collector, Gateway, Home, Step, Upstream, attribute, eventually, post},
     support::{Deployment, KazooClient, Link},
 };
 
@@ -55,8 +55,7 @@ async fn the_events_of_a_lock_have_the_runbooks_fields() {
     upstream.received(1).await;
     let mut second = waiter.send(&post("k")).await;
     let mut peer = KazooClient::of(&deployment.ensemble);
-    let both = async { while deployment.locks(&mut peer).await.len() < 2 {} };
-    soon("the waiter's node", both).await;
+    eventually("the waiter's node", async || deployment.locks(&mut peer).await.len() >= 2).await;
     upstream.go();
     assert_eq!(first.answer().await.status, 201);
     assert!(second.answer().await.is_replay());
@@ -119,8 +118,7 @@ async fn locks_waiters_and_servers_are_counted_as_the_runbook_names_them() {
     holder.metric_is("zk_ephemeral_nodes_total", &route, 1.0).await;
     let mut second = waiter.send(&post("k")).await;
     let mut peer = KazooClient::of(&deployment.ensemble);
-    let both = async { while deployment.locks(&mut peer).await.len() < 2 {} };
-    soon("the waiter's node", both).await;
+    eventually("the waiter's node", async || deployment.locks(&mut peer).await.len() >= 2).await;
     waiter.metric_is("oncegate_waiters", &route, 1.0).await;
     tokio::time::sleep(HELD).await;
     upstream.go();

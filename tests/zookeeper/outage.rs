@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::{
-    shared::{Step, Upstream, answer, post, soon},
+    shared::{Step, Upstream, answer, eventually, post},
     support::{Deployment, Ensemble, Which, lapse, show},
 };
 
@@ -58,8 +58,8 @@ async fn nothing_is_sent_during_a_minute_without_servers_and_then_everything_wor
     deployment.ensemble.restart(Which::All).await;
     let restarted = Instant::now();
     for gateway in [&gateway, &other] {
-        let ready = async { while gateway.ask_admin("/readyz").await.status != 200 {} };
-        soon("a usable session", ready).await;
+        eventually("a usable session", async || gateway.ask_admin("/readyz").await.status == 200)
+            .await;
     }
     show(&format!(
         "{refused} refused; a usable session {:?} after the servers",

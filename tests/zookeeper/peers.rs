@@ -1,7 +1,7 @@
 //! Services in other languages take the same locks. kazoo plays their part.
 
 use crate::{
-    shared::{Upstream, post, soon},
+    shared::{Upstream, eventually, post},
     support::{Deployment, Fate, KazooClient, Kind, Link},
 };
 
@@ -17,8 +17,7 @@ async fn a_foreign_client_waits_until_the_answer_is_stored() {
         (KazooClient::of(&deployment.ensemble), KazooClient::of(&deployment.ensemble));
     let intent = reader.get(&deployment.record("k")).await.unwrap();
     foreign.contend(&deployment.path("k")).await;
-    let both = async { while deployment.locks(&mut reader).await.len() < 2 {} };
-    soon("the foreign node", both).await;
+    eventually("the foreign node", async || deployment.locks(&mut reader).await.len() >= 2).await;
     assert!(foreign.is_waiting());
     upstream.go();
 
@@ -42,8 +41,7 @@ async fn a_request_waits_for_the_lock_of_a_foreign_client() {
         (KazooClient::of(&deployment.ensemble), KazooClient::of(&deployment.ensemble));
     foreign.acquire(&deployment.path("k")).await;
     let mut client = gateway.send(&key).await;
-    let both = async { while deployment.locks(&mut reader).await.len() < 2 {} };
-    soon("the gateway's node", both).await;
+    eventually("the gateway's node", async || deployment.locks(&mut reader).await.len() >= 2).await;
     assert!(reader.get(&deployment.record("k")).await.is_err(), "no intent before its turn");
     assert_eq!(upstream.count(), 0);
     foreign.release().await;
@@ -64,11 +62,9 @@ async fn foreign_clients_and_gateways_take_turns_in_the_order_of_their_nodes() {
         (KazooClient::of(&deployment.ensemble), KazooClient::of(&deployment.ensemble));
     first.acquire(&deployment.path("k")).await;
     let mut client = gateway.send(&key).await;
-    let both = async { while deployment.locks(&mut reader).await.len() < 2 {} };
-    soon("the gateway's node", both).await;
+    eventually("the gateway's node", async || deployment.locks(&mut reader).await.len() >= 2).await;
     last.contend(&deployment.path("k")).await;
-    let all = async { while deployment.locks(&mut reader).await.len() < 3 {} };
-    soon("the last node", all).await;
+    eventually("the last node", async || deployment.locks(&mut reader).await.len() >= 3).await;
     first.release().await;
     upstream.received(1).await;
     assert!(last.is_waiting(), "the gateway came before it");
@@ -94,8 +90,8 @@ async fn a_foreign_lock_that_never_ends_is_waited_for_as_long_as_configured() {
     assert_eq!((answer.status, answer.code()), (409, "in-progress".into()));
     assert_eq!(upstream.count(), 0);
     let mut reader = KazooClient::of(&deployment.ensemble);
-    let alone = async { while deployment.locks(&mut reader).await.len() > 1 {} };
-    soon("only the foreign lock", alone).await;
+    eventually("only the foreign lock", async || deployment.locks(&mut reader).await.len() <= 1)
+        .await;
 }
 
 #[tokio::test]

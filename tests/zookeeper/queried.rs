@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fs, path::Path};
 
 use crate::{
     certificates::Authority,
-    shared::{Client, Gateway, Upstream, post, soon},
+    shared::{Client, Gateway, Upstream, eventually, poll_interval, post, soon},
     support::{Database, Deployment, KazooClient},
     tls::tls,
 };
@@ -48,8 +48,7 @@ async fn gateways_export_every_series_that_is_queried() {
     upstream.received(1).await;
     second.send(&post("k")).await;
     let mut peer = KazooClient::of(&deployment.ensemble);
-    let both = async { while deployment.locks(&mut peer).await.len() < 2 {} };
-    soon("the waiter's node", both).await;
+    eventually("the waiter's node", async || deployment.locks(&mut peer).await.len() >= 2).await;
     upstream.go();
     assert_eq!(first.answer().await.status, 201);
     assert!(second.answer().await.is_replay());
@@ -60,6 +59,7 @@ async fn gateways_export_every_series_that_is_queried() {
             if told.contains("oncegate_keys_stored") {
                 return told;
             }
+            poll_interval().await;
         }
     };
     let mut told = soon("a pass of the sweeper", swept).await;
@@ -76,6 +76,7 @@ async fn gateways_export_every_series_that_is_queried() {
             if told.contains("oncegate_records_waiting") {
                 return told;
             }
+            poll_interval().await;
         }
     };
     let of_records = soon("a look for answers to move", moved).await.into_iter();

@@ -5,7 +5,7 @@ use tokio::time::Instant;
 
 use crate::{
     crash::pause,
-    shared::{Step, Upstream, answer, post, soon},
+    shared::{Step, Upstream, answer, poll_interval, post, soon},
     support::{Deployment, Fate, KazooClient, Kind, Link, show},
 };
 
@@ -18,6 +18,7 @@ async fn queue(deployment: &Deployment, peer: &mut KazooClient, length: usize) -
                 locks.sort_by_key(|lock| lock.rsplit_once("-lock-").unwrap().1.to_owned());
                 return locks;
             }
+            poll_interval().await;
         }
     };
     soon("the queue", standing).await

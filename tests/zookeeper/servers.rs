@@ -11,7 +11,7 @@ use std::{
 use tokio::{sync::watch, task::JoinSet, time::Instant};
 
 use crate::{
-    shared::{Upstream, ask, post, soon},
+    shared::{Upstream, ask, eventually, post, soon},
     support::{Deployment, Ensemble, KazooClient, Which, show},
 };
 
@@ -87,8 +87,7 @@ async fn a_leader_killed_while_upstreams_work_costs_no_request() {
         waiters.push(waiter);
     }
     let mut peer = KazooClient::of(&deployment.ensemble);
-    let all = async { while deployment.locks(&mut peer).await.len() < 3 {} };
-    soon("the waiters' nodes", all).await;
+    eventually("the waiters' nodes", async || deployment.locks(&mut peer).await.len() >= 3).await;
     let leader = deployment.ensemble.leader().await;
     deployment.ensemble.kill(leader).await;
     upstream.go();
@@ -168,8 +167,7 @@ async fn nothing_is_sent_without_servers_and_everything_works_when_they_return()
     assert_eq!(gateway.ask(&crate::shared::get("/plain")).await.status, 201);
 
     deployment.ensemble.restart(Which::All).await;
-    let ready = async { while gateway.ask_admin("/readyz").await.status != 200 {} };
-    soon("a usable session", ready).await;
+    eventually("a usable session", async || gateway.ask_admin("/readyz").await.status == 200).await;
     assert_eq!(gateway.ask(&post("new")).await.status, 201);
     assert_eq!(upstream.executions("running"), 1);
     assert_eq!(upstream.executions("new"), 1);

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use crate::{
     crash::Full,
-    shared::{Answer, Client, Upstream, ask, post, soon},
+    shared::{Answer, Client, Upstream, ask, eventually, poll_interval, post, soon},
     support::{
         Deployment, Ensemble, Fate, KazooClient, Kind, Link, SlowLink, hang_up, lost_sessions,
     },
@@ -14,8 +14,7 @@ use crate::{
 
 /// Waits until no node of a key is left.
 async fn emptied(deployment: &Deployment, peer: &mut KazooClient) {
-    let emptied = async { while !deployment.key_nodes(peer).await.is_empty() {} };
-    soon("the keys to be freed", emptied).await;
+    eventually("the keys to be freed", async || deployment.key_nodes(peer).await.is_empty()).await;
 }
 
 /// Checks that the client is answered before the servers drop the lock of its request.
@@ -86,8 +85,8 @@ async fn a_retry_at_another_gateway_runs_after_a_session_was_lost_before_the_fir
         let retry = other.ask(&key).await;
 
         assert_eq!((retry.status, upstream.count()), (201, number + 1), "{retry:?}");
-        let ready = async { while holder.ask_admin("/readyz").await.status != 200 {} };
-        soon("the next session", ready).await;
+        eventually("the next session", async || holder.ask_admin("/readyz").await.status == 200)
+            .await;
     }
 }
 
@@ -129,7 +128,7 @@ async fn with_retry_a_waiter_gets_an_answer_in_hand_and_does_not_run() {
     link.holds().await;
     let mut waiter = other.send(&post("k")).await;
     let mut peer = KazooClient::of(&deployment.ensemble);
-    soon("the waiter", async { while deployment.locks(&mut peer).await.len() < 2 {} }).await;
+    eventually("the waiter", async || deployment.locks(&mut peer).await.len() >= 2).await;
     link.stall();
     gateway.logged("session lost").await;
     // The server never gets the first commit.
@@ -233,8 +232,7 @@ async fn a_holder_whose_session_became_shorter_answers_before_the_servers_drop_i
     holder.logged("session connected").await;
     let shorter = "lease shortened, because this server gives sessions a shorter timeout";
     holder.logged(shorter).await;
-    let ready = async { while holder.ask_admin("/readyz").await.status != 200 {} };
-    soon("a session", ready).await;
+    eventually("a session", async || holder.ask_admin("/readyz").await.status == 200).await;
     let mut client = holder.send(&post("k")).await;
     upstream.received(1).await;
     let mut peer = KazooClient::of(&deployment.ensemble);
@@ -326,8 +324,8 @@ async fn a_waiter_that_gives_up_leaves_no_node() {
     hang_up(waiting);
 
     let mut peer = KazooClient::of(&deployment.ensemble);
-    let alone = async { while deployment.locks(&mut peer).await.len() > 1 {} };
-    soon("only the holder's lock", alone).await;
+    eventually("only the holder's lock", async || deployment.locks(&mut peer).await.len() <= 1)
+        .await;
     upstream.go();
     assert_eq!(client.answer().await.status, 201);
     assert_eq!(deployment.locks(&mut peer).await, <[String; 0]>::default());
@@ -407,6 +405,7 @@ async fn a_hundred_cut_connections_leave_no_node_and_no_watch_and_fail_no_reques
             if now == before {
                 break;
             }
+            poll_interval().await;
         }
     };
     soon("the same nodes as before", settled).await;

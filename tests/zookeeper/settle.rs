@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::{
-    shared::{Gateway, Request, Upstream, ask, post, soon},
+    shared::{Gateway, Request, Upstream, ask, eventually, poll_interval, post, soon},
     support::{Deployment, KazooClient, Link, lost_sessions},
 };
 
@@ -42,6 +42,7 @@ async fn reacquired(
             if locks.len() == 1 && locks != before {
                 return locks;
             }
+            poll_interval().await;
         }
     };
     soon("the intent under a new lock", reacquired).await
@@ -89,8 +90,8 @@ async fn an_answer_that_an_operator_resolved_while_settle_ran_stays() {
     });
     let resolve = decision(&deployment, &other, ("resolve", answer)).await;
     // A retry is refused while the lock exists.
-    let resolved = async { while ask(other.admin, &resolve).await.status != 200 {} };
-    soon("the operator's word", resolved).await;
+    eventually("the operator's word", async || ask(other.admin, &resolve).await.status == 200)
+        .await;
     link.flow();
     upstream.go();
     holder.metric_is("zk_session_state", &[("session", "0"), ("state", "connected")], 1.0).await;
@@ -121,6 +122,7 @@ async fn a_key_is_not_released_while_its_call_goes_on_without_the_lock() {
             if released.code() != "key-in-progress" {
                 return released;
             }
+            poll_interval().await;
         }
     };
 
@@ -129,7 +131,6 @@ async fn a_key_is_not_released_while_its_call_goes_on_without_the_lock() {
     assert_eq!((released.status, released.code()), (409, "call-open".into()), "{released:?}");
     link.flow();
     upstream.go();
-    let answered = async { while other.ask(&post("k")).await.status != 201 {} };
-    soon("the answer of the call", answered).await;
+    eventually("the answer of the call", async || other.ask(&post("k")).await.status == 201).await;
     assert_eq!(upstream.count(), 1);
 }

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::{
     crash::Full,
     limits::set_quota,
-    shared::{Gateway, Step, Upstream, answer, post, soon},
+    shared::{Gateway, Step, Upstream, answer, eventually, post},
     support::{Deployment, Ensemble, Fate, KazooClient, Kind, Link},
 };
 
@@ -133,8 +133,7 @@ async fn a_gateway_that_stops_while_an_answer_cannot_be_stored_leaves_no_node() 
     let ensemble = Ensemble::single("enforceQuota=true").await;
     let deployment = Deployment::on(ensemble, upstream.address).ledger("timeout: 1s");
     let gateway = deployment.gateway().await;
-    let ready = async { while gateway.ask_admin("/readyz").await.status != 200 {} };
-    soon("a session", ready).await;
+    eventually("a session", async || gateway.ask_admin("/readyz").await.status == 200).await;
     let mut client = gateway.send(&post("k")).await;
     upstream.received(1).await;
     let mut peer = KazooClient::of(&deployment.ensemble);

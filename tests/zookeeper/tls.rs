@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout};
 use crate::{
     certificates::{Authority, Signed},
     doctor::examine,
-    shared::{Gateway, Home, Upstream, post, soon},
+    shared::{Gateway, Home, Upstream, eventually, poll_interval, post},
     support::{Deployment, Ensemble, Which},
 };
 
@@ -57,8 +57,7 @@ async fn ends(gateway: &Gateway, file: &str, certificate: &Path) {
 }
 
 async fn ready(gateway: &Gateway) {
-    let ready = async { while gateway.ask_admin("/readyz").await.status != 200 {} };
-    soon("a usable session", ready).await;
+    eventually("a usable session", async || gateway.ask_admin("/readyz").await.status == 200).await;
 }
 
 #[tokio::test]
@@ -115,6 +114,7 @@ async fn stays_closed(deployment: &Deployment, at: SocketAddr, named: &str, line
             if said.contains("; ") {
                 return (answer.status, said);
             }
+            poll_interval().await;
         }
     };
     let bound = Duration::from_secs(20);

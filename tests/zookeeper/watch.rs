@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::{
-    shared::{Gateway, Home, Upstream, ask, get, post, soon},
+    shared::{Gateway, Home, Upstream, ask, eventually, get, post, soon},
     support::{Deployment, KazooClient},
 };
 
@@ -35,8 +35,10 @@ async fn a_duplicate_at_another_gateway_is_counted_and_no_lock_is_taken() {
     counted(&two, 1, 0).await;
     // The request is remembered after its answer, so wait for its record.
     let mut peer = KazooClient::of(&deployment.ensemble);
-    let remembered = async { while deployment.key_nodes(&mut peer).await.is_empty() {} };
-    soon("a record of the request", remembered).await;
+    eventually("a record of the request", async || {
+        !deployment.key_nodes(&mut peer).await.is_empty()
+    })
+    .await;
 
     assert_eq!(two.ask(&post("k")).await.status, 201);
 

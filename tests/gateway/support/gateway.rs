@@ -7,7 +7,6 @@ use std::{
     path::{Path, PathBuf},
     process::{Child, Command, Output, Stdio},
     sync::{Arc, Mutex, PoisonError},
-    time::Duration,
 };
 
 use rustix::process::{
@@ -17,7 +16,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tokio::sync::watch;
 
-use super::{Answer, Client, Config, Request, ask, get, soon};
+use super::{Answer, Client, Config, Request, ask, get, poll_interval, soon};
 
 /// The folder of the configuration file and the ledger. It outlives its gateways.
 pub(crate) struct Home(TempDir);
@@ -40,9 +39,6 @@ struct Log {
     /// The number of lines. The channel closes when the process has ended.
     count: watch::Receiver<usize>,
 }
-
-/// Between two looks at the metrics.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 const BINARY: &str = env!("CARGO_BIN_EXE_oncegate");
 
@@ -314,8 +310,7 @@ impl Gateway {
     pub(crate) async fn metric_is(&self, name: &str, labels: &[(&str, &str)], value: f64) {
         let reached = async {
             while (self.metric(name, labels).await - value).abs() > f64::EPSILON {
-                // Leaves the processor to the servers that the test waits for.
-                tokio::time::sleep(POLL_INTERVAL).await;
+                poll_interval().await;
             }
         };
         soon(&format!("{name} {labels:?} at {value}"), reached).await;

@@ -11,7 +11,7 @@ use std::{
 
 use tokio::task::{JoinHandle, JoinSet};
 
-use super::{Answer, Client, post, soon};
+use super::{Answer, Client, poll_interval, post, soon};
 
 /// Every key that was sent, with its answer if a complete one arrived.
 pub(crate) type KnownAnswers = HashMap<String, Option<Answer>>;
@@ -44,7 +44,7 @@ impl Load {
     pub(crate) async fn answered(&self, count: usize) {
         let reached = async {
             while self.answered.load(Ordering::Relaxed) < count {
-                tokio::task::yield_now().await;
+                poll_interval().await;
             }
         };
         soon("answers under load", reached).await;

@@ -34,3 +34,18 @@ pub(crate) async fn soon<T>(what: &str, event: impl Future<Output = T>) -> T {
     let outcome = tokio::time::timeout(TIMEOUT, event).await;
     outcome.unwrap_or_else(|_| panic!("{what}: not within {TIMEOUT:?}"))
 }
+
+/// Polls until `has_happened`. If it never does, the test fails with `what` in the message.
+pub(crate) async fn eventually(what: &str, mut has_happened: impl AsyncFnMut() -> bool) {
+    let happened = async {
+        while !has_happened().await {
+            poll_interval().await;
+        }
+    };
+    soon(what, happened).await;
+}
+
+/// Waits between two polls, which leaves the CPU to the processes that the test waits for.
+pub(crate) async fn poll_interval() {
+    tokio::time::sleep(Duration::from_millis(20)).await;
+}

@@ -329,7 +329,7 @@ async fn until_seen(stream: &TcpStream) {
             && fields.next() == Some(WAITS_FOR_ACKNOWLEDGEMENT)
     };
     while std::fs::read_to_string("/proc/net/tcp").unwrap().lines().any(is_pending) {
-        tokio::task::yield_now().await;
+        super::poll_interval().await;
     }
 }
 

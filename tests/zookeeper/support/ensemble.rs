@@ -10,7 +10,7 @@ use tokio::{
 };
 
 use super::Wires;
-use crate::shared::soon;
+use crate::shared::{poll_interval, soon};
 
 /// The tests of this process share one ensemble. A test that breaks it needs it alone.
 static TURN: RwLock<()> = RwLock::const_new(());
@@ -316,6 +316,7 @@ impl Ensemble {
                         return;
                     }
                 }
+                poll_interval().await;
             }
         };
         soon("a watch", watched).await;
@@ -329,6 +330,7 @@ impl Ensemble {
                 if is_meant(sum) {
                     return sum;
                 }
+                poll_interval().await;
             }
         };
         soon(counter, reached).await

@@ -37,12 +37,8 @@ pub(crate) async fn lapse(gateway: &crate::shared::Gateway) -> tokio::time::Inst
 /// Waits until this gateway has lost this number of sessions.
 pub(crate) async fn lost_sessions(gateway: &crate::shared::Gateway, number: usize) {
     let is_loss = |event: &serde_json::Value| event["message"] == "session lost";
-    let lost = async {
-        while gateway.events().iter().filter(|event| is_loss(event)).count() < number {
-            tokio::task::yield_now().await;
-        }
-    };
-    crate::shared::soon("the end of a session", lost).await;
+    let lost = async || gateway.events().into_iter().filter(is_loss).count() >= number;
+    crate::shared::eventually("the end of a session", lost).await;
 }
 
 /// Resets a client's connection. Closing it could look like the end of the request only.

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::timeout;
 use zookeeper_client::{Acl, AuthId, Client, CreateMode, Permission};
 
-use super::harness::{new_root, open, servers, settings};
+use super::harness::{new_root, open, poll_interval, servers, settings};
 use crate::{
     domain::{AttemptId, Cause, Secret},
     ledger::{
@@ -49,6 +49,7 @@ async fn a_gateway_that_may_not_read_a_key_anymore_does_not_keep_the_operator_ou
     let released = async {
         while let Err(error) = operator.release(key, token).await {
             assert!(matches!(error, DecideError::InProgress), "{error}");
+            poll_interval().await;
         }
     };
     timeout(Duration::from_secs(40), released).await.expect("the operator can decide");

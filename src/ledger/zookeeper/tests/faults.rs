@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::timeout;
 
-use super::harness::{new_root, open};
+use super::harness::{new_root, open, poll_interval};
 use crate::{
     domain::AttemptId,
     ledger::{
@@ -86,7 +86,7 @@ async fn a_key_is_released_only_once_a_call_without_its_lock_has_ended() {
     let vanished = async {
         loop {
             match ledger.release(key, hold.token()).await {
-                Err(DecideError::InProgress) => {}
+                Err(DecideError::InProgress) => poll_interval().await,
                 released => return released,
             }
         }
@@ -110,7 +110,9 @@ async fn the_lock_of_a_promoted_waiter_is_not_taken_while_its_call_may_be_open()
         let node = ledger.core.layout.key(&key).node;
         let session = session_of(&ledger, 1);
         let children = async || session.client.children(&node).await.unwrap().unwrap_or_default();
-        while paths::contenders(&children().await) < 2 {}
+        while paths::contenders(&children().await) < 2 {
+            poll_interval().await;
+        }
         ledger.core.time().pass(CALL + ledger.core.settings.ensemble.session_timeout);
         // Skipped time counts for stamps of later milliseconds only.
         tokio::time::sleep(Duration::from_millis(2)).await;
@@ -202,7 +204,11 @@ async fn a_lock_node_of_another_session_is_not_found_as_our_own() {
     let (own, _) = session.client.create(&prefix, b"", mode).await.unwrap();
     drop(other.client.close());
     let own = Search::Found(own);
-    let found = async { while lock::find(&guard, &paths).await != own {} };
+    let found = async {
+        while lock::find(&guard, &paths).await != own {
+            poll_interval().await;
+        }
+    };
     timeout(SOON, found).await.expect("the node of the own session is found");
     former.release().await.unwrap();
 }

@@ -44,6 +44,11 @@ pub(super) fn settings(root: &str) -> Settings {
     }
 }
 
+/// Waits between two polls, which leaves the CPU to the servers.
+pub(super) async fn poll_interval() {
+    tokio::time::sleep(Duration::from_millis(20)).await;
+}
+
 pub(super) fn new_root() -> String {
     format!("/test-{}", Uuid::new_v4().simple())
 }

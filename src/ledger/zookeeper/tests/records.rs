@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use super::harness::{new_root, open, settings, with_records};
+use super::harness::{new_root, open, poll_interval, settings, with_records};
 use crate::{
     domain::{AttemptId, KeyId, StoredBody, StoredResponse},
     ledger::{
@@ -140,7 +140,7 @@ async fn a_waiter_whose_answer_left_gets_the_answer() {
     let ledger = Arc::clone(&gateway.any);
     let waiter = tokio::spawn(async move { begin(&ledger, patient(1)).await });
     while session.client.children(&paths.node).await.unwrap().unwrap().len() < 4 {
-        tokio::task::yield_now().await;
+        poll_interval().await;
     }
 
     hold.commit(answer("receipt")).await.unwrap();
