@@ -96,7 +96,7 @@ pub(crate) async fn received_from(ensemble: &Ensemble, gateway: &Gateway) -> i64
 struct Cost {
     requests: i64,
     transactions: i64,
-    /// Heartbeats, and the ends of sessions from earlier tests.
+    /// Heartbeats and other work in the background.
     beside: i64,
 }
 

@@ -409,7 +409,6 @@ async fn a_hundred_cut_connections_leave_no_node_and_no_watch_and_fail_no_reques
         }
     };
     soon("the same nodes as before", settled).await;
-    // Sessions of earlier tests may still end.
     for (counter, before) in counters.into_iter().zip(counts) {
         deployment.ensemble.sum_is(counter, |now| now <= before).await;
     }

@@ -76,14 +76,12 @@ async fn a_stalled_link_passes_nothing_and_a_cut_one_ends() {
 }
 
 #[tokio::test]
-async fn killed_and_paused_servers_serve_again_after_the_test_that_broke_them() {
-    {
-        let ensemble = Ensemble::alone().await;
-        let Which::Number(leader) = ensemble.leader().await else { panic!("one leads") };
-        ensemble.pause(Which::Number(leader % 3 + 1)).await;
-        ensemble.kill(Which::Number(leader)).await;
-    }
-    let ensemble = Ensemble::shared().await;
+async fn killed_and_paused_servers_serve_again_after_healing() {
+    let ensemble = Ensemble::alone().await;
+    let Which::Number(leader) = ensemble.leader().await else { panic!("one leads") };
+    ensemble.pause(Which::Number(leader % 3 + 1)).await;
+    ensemble.kill(Which::Number(leader)).await;
+    ensemble.heal().await;
     assert!(ensemble.sum("zk_num_alive_connections").await >= 3);
 }
 

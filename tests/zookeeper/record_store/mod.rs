@@ -79,7 +79,7 @@ async fn command(deployment: &Deployment, arguments: &[&str]) -> String {
 /// Each failure takes a minute or more. Most of that is waiting, so they happen at the same time.
 #[tokio::test]
 async fn no_failure_of_the_record_store_runs_a_payment_twice() {
-    let ensemble = Ensemble::beside(1).await;
+    let ensemble = Ensemble::single("").await;
     join!(
         Box::pin(failover::loses_and_repeats_nothing(&ensemble)),
         Box::pin(killed::movers_lose_and_repeat_nothing(&ensemble)),
@@ -107,7 +107,7 @@ async fn answers_in_postgresql_are_replayed_also_without_zookeeper() {
         }
     });
     let database = Database::new().await;
-    let deployment = Deployment::on(Ensemble::beside(2).await, upstream.address)
+    let deployment = Deployment::on(Ensemble::single("").await, upstream.address)
         .ledger(database.records(&[1, 2], ""))
         .rules("max_stored_body: 16MiB");
     let gateways = [&deployment.gateway().await, &deployment.gateway().await];

@@ -6,39 +6,30 @@ use tempfile::TempDir;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
-    sync::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard},
+    sync::Mutex,
 };
 
-use super::Wires;
+use super::{Wires, ports::Ports};
 use crate::shared::{poll_interval, soon};
 
-/// The tests of this process share one ensemble. A test that breaks it needs it alone.
-static TURN: RwLock<()> = RwLock::const_new(());
+/// A JVM that starts takes a whole core, so only one ensemble starts at a time.
+static STARTING: Mutex<()> = Mutex::const_new(());
 
 /// The ensemble, for the duration of one test.
 #[derive(Debug)]
 pub(crate) struct Ensemble {
-    turn: Turn,
+    /// `None` if the servers belong to all tests, or to another deployment of this one.
+    own: Option<Own>,
     servers: Vec<SocketAddr>,
     /// Variables for the script.
     environment: Vec<(&'static str, String)>,
 }
 
+/// What the servers of one test occupy.
 #[derive(Debug)]
-enum Turn {
-    Shared {
-        _guard: RwLockReadGuard<'static, ()>,
-    },
-    Alone {
-        _guard: RwLockWriteGuard<'static, ()>,
-    },
-    /// Servers for this test only, in a folder that is deleted with it.
-    Own {
-        folder: TempDir,
-        _guard: Option<MutexGuard<'static, ()>>,
-    },
-    /// Belongs to another deployment of the same test.
-    Lent,
+struct Own {
+    folder: TempDir,
+    ports: Ports,
 }
 
 /// The servers that a command applies to.
@@ -49,15 +40,6 @@ pub(crate) enum Which {
 }
 
 const SCRIPT: &str = "tests/ensemble.sh";
-
-/// Only one test at a time may have its own servers.
-static OWN: Mutex<()> = Mutex::const_new(());
-
-/// The ports above those of the shared ensemble.
-fn own_port() -> u16 {
-    let port = std::env::var("ONCEGATE_ZK_PORT").map_or(22180, |port| port.parse().unwrap());
-    port + 50
-}
 
 fn control(arguments: &[&str], environment: &[(&'static str, String)]) -> String {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join(SCRIPT);
@@ -73,12 +55,21 @@ fn control(arguments: &[&str], environment: &[(&'static str, String)]) -> String
 impl Ensemble {
     /// Shares the servers with other tests, which must not break them.
     pub(crate) async fn shared() -> Self {
-        Self::of(Turn::Shared { _guard: TURN.read().await })
+        let servers = std::env::var("ONCEGATE_TEST_ZK").unwrap_or_else(|_| {
+            panic!(
+                "these tests need a ZooKeeper ensemble: run them with tests/run.sh, or start one \
+                 with {SCRIPT} and set ONCEGATE_TEST_ZK to the output of `{SCRIPT} servers`"
+            )
+        });
+        let servers: Vec<SocketAddr> =
+            servers.split(',').map(|server| server.parse().unwrap()).collect();
+        TcpStream::connect(&servers[..]).await.expect("the servers of ONCEGATE_TEST_ZK run");
+        Self { own: None, servers, environment: Vec::new() }
     }
 
-    /// Has the servers alone. They are repaired at the end.
+    /// Starts three more servers, which the test may break.
     pub(crate) async fn alone() -> Self {
-        Self::of(Turn::Alone { _guard: TURN.write().await })
+        Self::start(Ports::reserve().await, 3, "maxSessionTimeout=30000", Vec::new()).await
     }
 
     /// Starts three more servers that are connected through `Wires`.
@@ -93,34 +84,22 @@ impl Ensemble {
     ) -> (Self, Wires) {
         let words = environment.iter().map(|(name, value)| format!("{name}={value}"));
         let words = words.collect::<Vec<_>>().join(" ");
-        let guard = OWN.lock().await;
-        let folder = tempfile::tempdir().unwrap();
-        let port = own_port();
-        let wires = Wires::between(port + 10).await;
-        let environment = vec![
-            ("ONCEGATE_ZK_DIR", folder.path().to_str().unwrap().to_owned()),
-            ("ONCEGATE_ZK_PORT", port.to_string()),
-            ("ONCEGATE_ZK_VIA", wires.described()),
-            ("ONCEGATE_ZK_CONFIG", lines.to_owned()),
-            ("ONCEGATE_ZK_ENV", words),
-        ];
-        let servers =
-            (1..=3).map(|number| SocketAddr::from(([127, 0, 0, 1], port + number))).collect();
-        let turn = Turn::Own { folder, _guard: Some(guard) };
-        let ensemble = Self { turn, servers, environment };
-        ensemble.begin().await;
-        (ensemble, wires)
+        let ports = Ports::reserve().await;
+        let wires = Wires::between(ports.base() + 10).await;
+        let environment = vec![("ONCEGATE_ZK_VIA", wires.described()), ("ONCEGATE_ZK_ENV", words)];
+        (Self::start(ports, 3, lines, environment).await, wires)
     }
 
     /// Starts one more server, with more lines in its configuration.
     pub(crate) async fn single(lines: &str) -> Self {
-        Self::single_at(Self::plain(), lines).await
+        Self::start(Ports::reserve().await, 1, lines, Vec::new()).await
     }
 
     /// Starts one more server that uses TLS at its address. It has the key and certificate in
     /// `key_store`, and accepts clients whose certificates `trust_store` has signed. Both are PEM.
     pub(crate) async fn secure(key_store: &Path, trust_store: &Path) -> Self {
-        let secure = SocketAddr::from(([127, 0, 0, 1], own_port() + 5));
+        let ports = Ports::reserve().await;
+        let secure = ports.server(2);
         let lines = format!(
             "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory\n\
              secureClientPort={}\nsecureClientPortAddress=127.0.0.1\n\
@@ -130,67 +109,43 @@ impl Ensemble {
             key_store.display(),
             trust_store.display()
         );
-        Self::single_at(secure, &lines).await
-    }
-
-    /// Starts one more server for a long test, which keeps no other test waiting. Each such test needs
-    /// another number, from 1 to 4.
-    pub(crate) async fn beside(number: u16) -> Self {
-        let port = own_port() + 30 + number;
-        let address = SocketAddr::from(([127, 0, 0, 1], port + 1));
-        Self::one(address, port, "", None).await
+        let mut ensemble = Self::start(ports, 1, &lines, Vec::new()).await;
+        ensemble.servers = vec![secure];
+        ensemble
     }
 
     /// The same servers, for one more deployment of the test that has them.
     pub(crate) fn lend(&self) -> Self {
         let environment = self.environment.clone();
-        Self { turn: Turn::Lent, servers: self.servers.clone(), environment }
+        Self { own: None, servers: self.servers.clone(), environment }
     }
 
-    async fn single_at(address: SocketAddr, lines: &str) -> Self {
-        Self::one(address, own_port(), lines, Some(OWN.lock().await)).await
-    }
-
-    async fn one(
-        address: SocketAddr,
-        port: u16,
-        lines: &str,
-        guard: Option<MutexGuard<'static, ()>>,
-    ) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let environment = vec![
-            ("ONCEGATE_ZK_DIR", folder.path().to_str().unwrap().to_owned()),
-            ("ONCEGATE_ZK_PORT", port.to_string()),
-            ("ONCEGATE_ZK_SERVERS", "1".to_owned()),
-            ("ONCEGATE_ZK_CONFIG", lines.to_owned()),
-        ];
-        let turn = Turn::Own { folder, _guard: guard };
-        let ensemble = Self { turn, servers: vec![address], environment };
-        ensemble.begin().await;
-        ensemble
-    }
-
-    /// The address without TLS of a [`single`](Self::single) or [`secure`](Self::secure) server.
-    pub(crate) fn plain() -> SocketAddr {
-        SocketAddr::from(([127, 0, 0, 1], own_port() + 1))
+    /// The address without TLS of a [`secure`](Self::secure) server.
+    pub(crate) fn plain(&self) -> SocketAddr {
+        self.own.as_ref().unwrap().ports.server(1)
     }
 
     /// The script has its own time limit.
-    async fn begin(&self) {
-        let environment = self.environment.clone();
-        let started = tokio::task::spawn_blocking(move || control(&["start"], &environment));
-        started.await.unwrap();
-    }
-
-    fn of(turn: Turn) -> Self {
-        let servers = std::env::var("ONCEGATE_TEST_ZK").unwrap_or_else(|_| {
-            panic!(
-                "these tests need a ZooKeeper ensemble: run them with tests/run.sh, or start one \
-                 with {SCRIPT} and set ONCEGATE_TEST_ZK to the output of `{SCRIPT} servers`"
-            )
-        });
-        let servers = servers.split(',').map(|server| server.parse().unwrap()).collect();
-        Self { turn, servers, environment: Vec::new() }
+    async fn start(
+        ports: Ports,
+        size: u16,
+        lines: &str,
+        mut environment: Vec<(&'static str, String)>,
+    ) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        environment.extend([
+            ("ONCEGATE_ZK_DIR", folder.path().to_str().unwrap().to_owned()),
+            ("ONCEGATE_ZK_PORT", ports.base().to_string()),
+            ("ONCEGATE_ZK_SERVERS", size.to_string()),
+            ("ONCEGATE_ZK_CONFIG", lines.to_owned()),
+        ]);
+        let servers = (1..=size).map(|number| ports.server(number)).collect();
+        let own = Some(Own { folder, ports });
+        // If the start fails, dropping this stops the servers that did start.
+        let ensemble = Self { own, servers, environment: environment.clone() };
+        let _turn = STARTING.lock().await;
+        tokio::task::spawn_blocking(move || control(&["start"], &environment)).await.unwrap();
+        ensemble
     }
 
     pub(crate) fn servers(&self) -> &[SocketAddr] {
@@ -198,10 +153,7 @@ impl Ensemble {
     }
 
     async fn control(&self, command: &'static str, which: Which) {
-        assert!(
-            !matches!(self.turn, Turn::Shared { .. } | Turn::Lent),
-            "{command} needs the ensemble alone"
-        );
+        assert!(self.own.is_some(), "{command} needs the ensemble alone");
         let environment = self.environment.clone();
         let which = match which {
             Which::All => "all".to_owned(),
@@ -226,7 +178,7 @@ impl Ensemble {
 
     /// Adds a line to the configuration of one of its [`own`](Self::own) servers, and restarts it.
     pub(crate) async fn configure(&self, number: usize, line: &str) {
-        let Turn::Own { folder, .. } = &self.turn else {
+        let Some(Own { folder, .. }) = &self.own else {
             panic!("only a test's own servers can be configured");
         };
         let file = folder.path().join(number.to_string()).join("zoo.cfg");
@@ -339,11 +291,9 @@ impl Ensemble {
 
 impl Drop for Ensemble {
     fn drop(&mut self) {
-        // The guard is released, and the folder deleted, after this.
-        match self.turn {
-            Turn::Shared { .. } | Turn::Lent => {}
-            Turn::Alone { .. } => drop(control(&["heal"], &[])),
-            Turn::Own { .. } => drop(control(&["destroy"], &self.environment)),
+        // The ports are released, and the folder deleted, after this.
+        if self.own.is_some() {
+            control(&["destroy"], &self.environment);
         }
     }
 }

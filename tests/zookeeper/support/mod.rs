@@ -5,6 +5,7 @@ mod ensemble;
 mod jute;
 mod kazoo;
 mod link;
+mod ports;
 mod postgres;
 mod slow_link;
 mod wall_clock;
