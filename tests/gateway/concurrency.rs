@@ -1,7 +1,5 @@
 //! Concurrent duplicates, and clients that disconnect at any moment.
 
-use std::time::Duration;
-
 use tokio::{io::AsyncWriteExt, task::JoinSet};
 
 use crate::support::{Client, Config, Gateway, Home, Step, Upstream, answer, ask, post, soon};
@@ -222,7 +220,8 @@ async fn joined_requests_get_an_answer_that_frees_the_key_and_the_next_one_runs(
 #[tokio::test]
 async fn a_waiter_is_answered_as_soon_as_the_first_is() {
     let upstream = Upstream::holding();
-    let config = Config::to(upstream.address).rules("in_progress: { wait: 60s }");
+    // The test gives up before this wait ends.
+    let config = Config::to(upstream.address).rules("in_progress: { wait: 2m }");
     let (gateway, _home) = Gateway::start(&config).await;
     let mut leader = gateway.send(&post("k")).await;
     upstream.received(1).await;
@@ -230,7 +229,5 @@ async fn a_waiter_is_answered_as_soon_as_the_first_is() {
     gateway.waiters(1).await;
     upstream.go();
     leader.answer().await;
-    // Far shorter than any reasonable polling interval.
-    let answered = tokio::time::timeout(Duration::from_secs(5), waiter.answer()).await;
-    assert!(answered.unwrap().is_replay());
+    assert!(waiter.answer().await.is_replay());
 }

@@ -245,6 +245,7 @@ async fn an_outage_with_1500_payments_settles_within_a_minute_and_floods_nobody(
     let api = PaymentApi::start();
     let config = api.config().limits("max_in_flight_per_scope: 5000");
     let (gateway, _home) = Gateway::start(&config).await;
+    let started = tokio::time::Instant::now();
     let mut losing = JoinSet::new();
     for key in 0..PAYMENTS {
         if losing.len() == 50 {
@@ -259,9 +260,10 @@ async fn an_outage_with_1500_payments_settles_within_a_minute_and_floods_nobody(
     gateway.metric_is("oncegate_keys_stored", &[("state", "completed")], settled).await;
 
     assert_eq!(api.payments(), PAYMENTS);
-    // The clocks of two processes and a busy machine allow for a few more.
-    let most = api.most_searches_in_a_second();
-    assert!(most <= 60, "{most} searches in a second");
+    // No search comes before its turn, at 50 a second. A busy machine only makes them later.
+    for (number, at) in (0..).zip(api.searches()) {
+        assert!((at - started).as_secs() + 1 >= number / 50, "search {number} came early");
+    }
 }
 
 #[tokio::test]

@@ -4,11 +4,11 @@ use std::{sync::Arc, time::Duration};
 
 use oncegate::domain::Clock;
 use rustix::process::Signal;
-use tokio::{sync::Semaphore, task::JoinSet, time::Instant};
+use tokio::{sync::Semaphore, task::JoinSet};
 
 use crate::{
-    shared::{Answer, Gateway, Upstream, answer, ask, eventually, post, soon},
-    support::{Deployment, Ensemble, KazooClient, WallClock, show},
+    shared::{Answer, Gateway, Upstream, answer, ask, eventually, post},
+    support::{Deployment, Ensemble, KazooClient, WallClock},
 };
 
 /// Checks that a new key's answer has its expiry by the machine's clock.
@@ -67,10 +67,8 @@ async fn a_wall_clock_25_hours_behind_stops_the_sweeper_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn all_that_expired_is_swept_at_a_bounded_rate_and_the_root_ends_empty() {
+async fn all_that_expired_is_swept_and_the_root_ends_empty() {
     const KEYS: usize = 300;
-    // The highest number of keys per second.
-    const RATE: f64 = 500.0;
     let clock = WallClock::off_by("+0h");
     let (ensemble, _wires) = Ensemble::own_with("", &clock.environment()).await;
     // Leaves three of ten keys unknown.
@@ -103,27 +101,9 @@ async fn all_that_expired_is_swept_at_a_bounded_rate_and_the_root_ends_empty() {
 
     clock.step("+3h");
     let sweeping = deployment.plan().under(&clock).start().await;
-    let mut records = nodes.keys().filter(|path| path.ends_with("/record"));
-    let first = records.next().unwrap();
-    // Before the first deletion, so that a late reply can't make the sweep look faster than it is.
-    let mut started = Instant::now();
-    let deleted = async {
-        loop {
-            let asked = Instant::now();
-            match peer.get(first).await {
-                Ok(_) => started = asked,
-                Err(error) => return assert_eq!(error, "NoNodeError"),
-            }
-        }
-    };
-    soon("the first deletion", deleted).await;
     let swept = sweeping.logged("swept").await;
 
-    let taken = started.elapsed();
-    let rate = f64::from(u32::try_from(KEYS).unwrap()) / taken.as_secs_f64();
-    show(&format!("{KEYS} keys swept in {taken:?}, {rate:.0} a second"));
     assert!(swept.to_string().contains(&format!("deleted: {KEYS}")), "{swept}");
-    assert!(rate < RATE * 1.2, "{rate}");
     let left = deployment.key_nodes(&mut peer).await;
     assert!(left.is_empty(), "{left:?}");
     eventually("the end of all hints", async || deployment.hints(&mut peer).await == 0).await;

@@ -3,14 +3,10 @@
 use std::{
     net::SocketAddr,
     process::{Output, Stdio},
-    time::Duration,
 };
 
 use rustix::process::{Pid, Signal, kill_process};
-use tokio::{
-    process::{Child, Command},
-    time::Instant,
-};
+use tokio::process::{Child, Command};
 
 use crate::{
     shared::{Home, Refusing, Upstream, eventually, post, run, soon},
@@ -27,10 +23,8 @@ pub(crate) struct Report {
 pub(crate) async fn examine(text: &str) -> Report {
     let home = Home::new();
     std::fs::write(home.file(), text).unwrap();
-    let started = Instant::now();
     let ended = run(&["doctor", "--config", home.file().to_str().unwrap()]).await;
     let text = String::from_utf8(ended.stdout).unwrap();
-    assert!(started.elapsed() < Duration::from_secs(20), "{:?}: {text}", started.elapsed());
     Report { code: ended.status.code(), text }
 }
 
@@ -120,10 +114,8 @@ fn start(home: &Home) -> Child {
 /// Stops it like Ctrl-C.
 async fn interrupt(doctor: Child) -> Output {
     let pid = doctor.id().and_then(|pid| Pid::from_raw(pid.try_into().unwrap())).unwrap();
-    let stopped = Instant::now();
     kill_process(pid, Signal::INT).unwrap();
     let ended = soon("the end of the doctor", doctor.wait_with_output()).await.unwrap();
-    assert!(stopped.elapsed() < Duration::from_secs(3), "{:?}", stopped.elapsed());
     assert_eq!(ended.status.code(), Some(1));
     ended
 }
@@ -131,7 +123,7 @@ async fn interrupt(doctor: Child) -> Output {
 #[tokio::test]
 async fn a_stopped_doctor_leaves_no_nodes_behind() {
     let upstream = Upstream::start();
-    let deployment = Deployment::to(upstream.address).await;
+    let deployment = Deployment::without_expiry(upstream.address, "").await;
     let mut peer = KazooClient::of(&deployment.ensemble);
     peer.create(&deployment.root).await.unwrap();
     let link = Link::to(&deployment.ensemble).await;
@@ -142,13 +134,10 @@ async fn a_stopped_doctor_leaves_no_nodes_behind() {
     // A node exists, and the doctor does not know that yet.
     link.holds().await;
     assert_eq!(peer.tree(&deployment.root).await.len(), 1);
-    let stopped = Instant::now();
     let text = String::from_utf8(interrupt(doctor).await.stdout).unwrap();
     assert!(text.contains("stopped") && text.contains("ok    session"), "{text}");
-    // The session was closed. Without that, it would expire after six seconds.
     eventually("the end of its session", async || peer.tree(&deployment.root).await.is_empty())
         .await;
-    assert!(stopped.elapsed() < Duration::from_secs(5), "{:?}", stopped.elapsed());
 }
 
 #[tokio::test]

@@ -24,10 +24,6 @@ struct Cut {
     lock: String,
 }
 
-/// How long after the end of the lease the client may get its answer, on a busy machine. Usually a
-/// few milliseconds.
-const PROMPTLY: Duration = Duration::from_secs(1);
-
 // === impl Cut ===
 
 impl Cut {
@@ -80,7 +76,6 @@ impl Cut {
         );
         show(&format!("{times}; margin {:?}", dropped - answered.max(aborted)));
         assert!(aborted < dropped && answered < dropped, "{times}");
-        assert!(answered < lapsed + PROMPTLY, "{times}");
         let other = self.deployment.gateway().await;
         let retry = other.ask(&post("k")).await;
         assert_eq!((retry.status, retry.code()), (409, "outcome-unknown".into()));

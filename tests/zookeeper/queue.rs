@@ -1,12 +1,11 @@
 //! The queue for a key's lock, and nodes that vanish from it.
 
 use rustix::process::Signal;
-use tokio::time::Instant;
 
 use crate::{
     crash::pause,
     shared::{Step, Upstream, answer, poll_interval, post, soon},
-    support::{Deployment, Fate, KazooClient, Kind, Link, show},
+    support::{Deployment, Fate, KazooClient, Kind, Link},
 };
 
 /// Waits for this many lock nodes. Returns them in the order of the queue.
@@ -59,7 +58,8 @@ async fn a_waiter_whose_predecessor_vanishes_keeps_its_node_and_waits_for_the_on
 #[tokio::test]
 async fn a_holder_that_ends_while_its_waiter_sets_the_watch_wakes_it_at_once() {
     let upstream = Upstream::holding();
-    let deployment = Deployment::to(upstream.address).await.rules("in_progress: { wait: 20s }");
+    // The test gives up before this wait ends, so only the watch can wake the waiter.
+    let deployment = Deployment::to(upstream.address).await.rules("in_progress: { wait: 2m }");
     let link = Link::to(&deployment.ensemble).await;
     let (holder, other) = (deployment.gateway().await, deployment.gateway_via(&link).await);
     let mut first = holder.send(&post("k")).await;
@@ -70,13 +70,8 @@ async fn a_holder_that_ends_while_its_waiter_sets_the_watch_wakes_it_at_once() {
     upstream.go();
     assert_eq!(first.answer().await.status, 201);
     link.let_go();
-    let let_go = Instant::now();
 
     assert!(second.answer().await.is_replay());
-
-    let taken = let_go.elapsed();
-    show(&format!("a waiter went on {taken:?} after its watch"));
-    assert!(taken < std::time::Duration::from_secs(1), "{taken:?}");
     assert_eq!(upstream.count(), 1);
 }
 

@@ -76,7 +76,7 @@ async fn whatever_happens_at_any_level_of_the_log_no_secret_shows() {
         .await
         .zookeeper(AUTH)
         .rules("in_progress: { wait: 20s }")
-        .ledger("timeout: 1s")
+        .ledger("timeout: 3s")
         .admin("token: admin-token-of-all")
         .top(TOP);
     let link = Link::to(&deployment.ensemble).await;

@@ -104,9 +104,9 @@ async fn a_leader_killed_while_upstreams_work_costs_no_request() {
 #[tokio::test]
 async fn servers_that_pause_for_less_than_the_lease_only_delay() {
     let upstream = Upstream::holding();
-    let (ensemble, _wires) = Ensemble::own_with("maxSessionTimeout=12000", &[]).await;
+    let (ensemble, _wires) = Ensemble::own_with("maxSessionTimeout=30000", &[]).await;
     let deployment =
-        Deployment::on(ensemble, upstream.address).session_timeout("12s").ledger("timeout: 4s");
+        Deployment::on(ensemble, upstream.address).session_timeout("30s").ledger("timeout: 6s");
     let gateway = deployment.gateway().await;
     let mut running = gateway.send(&post("running")).await;
     upstream.received(1).await;
@@ -114,7 +114,7 @@ async fn servers_that_pause_for_less_than_the_lease_only_delay() {
     upstream.go();
     // This tests the pause itself, so there is no event to wait for. Only the running request waits for
     // longer than `ledger.timeout`.
-    tokio::time::sleep(Duration::from_millis(3500)).await;
+    tokio::time::sleep(Duration::from_millis(5500)).await;
     let mut new = gateway.send(&post("new")).await;
     tokio::time::sleep(Duration::from_secs(1)).await;
     deployment.ensemble.resume(Which::All).await;
@@ -150,7 +150,7 @@ async fn a_leader_paused_for_longer_than_the_lease_costs_what_is_in_flight() {
 #[tokio::test]
 async fn nothing_is_sent_without_servers_and_everything_works_when_they_return() {
     let upstream = Upstream::holding();
-    let deployment = Deployment::alone(upstream.address).await.ledger("timeout: 1s").sessions(2);
+    let deployment = Deployment::alone(upstream.address).await.ledger("timeout: 3s").sessions(2);
     let gateway = deployment.gateway().await;
     let mut running = gateway.send(&post("running")).await;
     upstream.received(1).await;

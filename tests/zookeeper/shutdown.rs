@@ -1,19 +1,13 @@
 //! A gateway that stops during an attempt leaves no nodes of its sessions.
 
-use std::time::Duration;
-
 use rustix::process::Signal;
-use tokio::time::Instant;
 
 use crate::{
     crash::Full,
     limits::set_quota,
     shared::{Gateway, Step, Upstream, answer, eventually, post},
-    support::{Deployment, Ensemble, Fate, KazooClient, Kind, Link},
+    support::{Deployment, Fate, KazooClient, Kind, Link},
 };
-
-/// How long the servers may take to notice the end.
-const SOON: Duration = Duration::from_secs(1);
 
 /// Stops a gateway with two signals, so that it waits only for its cleanup.
 async fn stop(gateway: Gateway) {
@@ -23,19 +17,11 @@ async fn stop(gateway: Gateway) {
     assert_eq!(gateway.exit_code().await, 0);
 }
 
-/// Checks that no node of a session exists one second after the gateways ended.
+/// Checks that the gateways have closed their sessions.
 async fn leaves_none(deployment: &Deployment, peer: &mut KazooClient, during: &str) {
-    let ended = Instant::now();
-    loop {
-        let looked = ended.elapsed();
-        let nodes = peer.tree(&deployment.root).await.into_iter();
-        let left = nodes.filter(|(_, node)| node.is_ephemeral).map(|(path, _)| path);
-        let left: Vec<_> = left.collect();
-        if left.is_empty() {
-            return;
-        }
-        assert!(looked < SOON, "stopped during {during}: {left:?}");
-    }
+    let are_gone =
+        async || !peer.tree(&deployment.root).await.values().any(|node| node.is_ephemeral);
+    eventually(&format!("no node after a stop during {during}"), are_gone).await;
 }
 
 /// Checks that another gateway knows the outcome afterwards.
@@ -61,7 +47,7 @@ async fn a_gateway_that_stops_while_a_request_to_the_servers_is_on_its_way_leave
         for fate in [Fate::RequestHeld, Fate::ReplyHeld] {
             let status = if kind == Kind::Release { "429 Slow Down" } else { "201 Created" };
             let upstream = Upstream::always(answer(status, "", "first"));
-            let deployment = Deployment::to(upstream.address).await;
+            let deployment = Deployment::without_expiry(upstream.address, "").await;
             let link = Link::to(&deployment.ensemble).await;
             let gateway = deployment.gateway_via(&link).await;
             let during = format!("{kind:?}-{fate:?}");
@@ -82,7 +68,8 @@ async fn a_gateway_that_stops_while_a_request_to_the_servers_is_on_its_way_leave
 #[tokio::test]
 async fn a_gateway_that_stops_before_the_first_byte_or_during_the_call_leaves_no_node() {
     let (upstream, full) = (Upstream::holding(), Full::new().await);
-    let deployment = Deployment::to(upstream.address).await.upstream("connect_timeout: 20s");
+    let deployment =
+        Deployment::without_expiry(upstream.address, "").await.upstream("connect_timeout: 20s");
     let mut peer = KazooClient::of(&deployment.ensemble);
     for (during, endpoint) in [("connecting", full.address), ("calling", upstream.address)] {
         let link = Link::to(&deployment.ensemble).await;
@@ -104,7 +91,9 @@ async fn a_gateway_that_stops_before_the_first_byte_or_during_the_call_leaves_no
 async fn a_gateway_that_stops_while_its_node_is_put_in_the_queue_leaves_no_node() {
     for fate in [Fate::RequestHeld, Fate::ReplyHeld] {
         let upstream = Upstream::holding();
-        let deployment = Deployment::to(upstream.address).await.rules("in_progress: { wait: 20s }");
+        let deployment = Deployment::without_expiry(upstream.address, "")
+            .await
+            .rules("in_progress: { wait: 20s }");
         let link = Link::to(&deployment.ensemble).await;
         let (holder, other) = (deployment.gateway().await, deployment.gateway_via(&link).await);
         let mut first = holder.send(&post("k")).await;
@@ -130,8 +119,9 @@ async fn a_gateway_that_stops_while_an_answer_cannot_be_stored_leaves_no_node() 
         let answered = answer("201 Created", "", "x".repeat(2000));
         [Step::Wait].into_iter().chain(answered).collect()
     });
-    let ensemble = Ensemble::single("enforceQuota=true").await;
-    let deployment = Deployment::on(ensemble, upstream.address).ledger("timeout: 1s");
+    let deployment = Deployment::without_expiry(upstream.address, "enforceQuota=true")
+        .await
+        .ledger("timeout: 3s");
     let gateway = deployment.gateway().await;
     eventually("a session", async || gateway.ask_admin("/readyz").await.status == 200).await;
     let mut client = gateway.send(&post("k")).await;

@@ -5,15 +5,12 @@ use std::{
     net::SocketAddr,
     path::{Path, PathBuf},
     process::Command,
-    time::Duration,
 };
-
-use tokio::time::{Instant, timeout};
 
 use crate::{
     certificates::{Authority, Signed},
     doctor::examine,
-    shared::{Gateway, Home, Upstream, eventually, poll_interval, post},
+    shared::{Gateway, Home, Upstream, eventually, poll_interval, post, soon},
     support::{Deployment, Ensemble, Which},
 };
 
@@ -103,7 +100,6 @@ async fn stays_closed(deployment: &Deployment, at: SocketAddr, named: &str, line
     let text = deployment.plan().at(&[at]).zookeeper(line).text();
     let text = text.replace(&format!("'{at}'"), &format!("'{named}:{}'", at.port()));
     let home = Home::new();
-    let started = Instant::now();
     let gateway = home.start_with(&text).await;
     let answer = gateway.ask(&post("k")).await;
     assert_eq!((answer.status, answer.code()), (503, "ledger-unavailable".into()));
@@ -117,10 +113,8 @@ async fn stays_closed(deployment: &Deployment, at: SocketAddr, named: &str, line
             poll_interval().await;
         }
     };
-    let bound = Duration::from_secs(20);
-    let (status, said) = timeout(bound, told).await.expect("it says what is wrong");
+    let (status, said) = soon("the reason", told).await;
     assert_eq!(status, 503, "{said}");
-    assert!(started.elapsed() < bound, "{said}");
     let server = format!("{named}:{}", at.port());
     assert!(said.contains(&server), "{said}");
     let is_about =

@@ -2,7 +2,7 @@
 
 use std::{
     sync::{Arc, Mutex},
-    time::{Duration, UNIX_EPOCH},
+    time::UNIX_EPOCH,
 };
 
 use serde_json::{Value, json};
@@ -102,18 +102,6 @@ impl PaymentApi {
     /// When each search arrived.
     pub(crate) fn searches(&self) -> Vec<Instant> {
         self.state.searches.lock().unwrap().clone()
-    }
-
-    /// The most searches within one second.
-    pub(crate) fn most_searches_in_a_second(&self) -> usize {
-        let searches = self.searches();
-        let within = |start: Instant| {
-            let is_within = |at: &Instant| {
-                at.checked_duration_since(start).is_some_and(|after| after < Duration::from_secs(1))
-            };
-            searches.iter().copied().filter(is_within).count()
-        };
-        searches.iter().copied().map(within).max().unwrap_or_default()
     }
 }
 

@@ -53,6 +53,13 @@ impl Deployment {
         Self::on(Ensemble::alone().await, endpoint)
     }
 
+    /// Uses a server whose sessions outlast every wait of a test. So if the nodes of a session
+    /// vanish, it was closed. `lines` are added to the server's configuration.
+    pub(crate) async fn without_expiry(endpoint: SocketAddr, lines: &str) -> Self {
+        let ensemble = Ensemble::single(&format!("maxSessionTimeout=120000\n{lines}")).await;
+        Self::on(ensemble, endpoint).session_timeout("2m")
+    }
+
     pub(crate) fn on(ensemble: Ensemble, endpoint: SocketAddr) -> Self {
         Self {
             ensemble,

@@ -3,10 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use http_body_util::BodyExt;
-use tokio::{
-    sync::oneshot,
-    time::{Instant, timeout},
-};
+use tokio::{sync::oneshot, time::timeout};
 
 use super::support::*;
 use crate::{
@@ -196,15 +193,15 @@ async fn an_upstream_that_does_not_answer_in_time_may_have_run_the_request() {
         let mut settings = settings(&[address]);
         settings.request_timeout = Duration::from_secs(3);
         let upstream = Upstream::new(settings).unwrap();
-        let started = Instant::now();
         let (request, gate) = keyed("/", "x");
-        let answers = tokio::join!(upstream.forward(request), upstream.forward(get("/")));
+        let both = async { tokio::join!(upstream.forward(request), upstream.forward(get("/"))) };
+        // The timers of one runtime fire in order, however late.
+        let answers = timeout(Duration::from_millis(5500), both).await.unwrap();
         for answer in <[_; 2]>::from(answers) {
             let error = answer.unwrap_err();
             assert!(matches!(error, UpstreamError::TimedOut), "{error:?}");
         }
         assert!(gate.is_passed());
-        assert!(started.elapsed() < Duration::from_millis(5500), "{:?}", started.elapsed());
         assert_eq!(received.count(), 2);
     })
     .await;

@@ -111,9 +111,12 @@ async fn a_removed_route_is_remembered_by_the_later_clock_and_forgotten_by_the_e
 
 // pulsar#21059: the servers reaped containers more slowly than they were created.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn hundreds_of_expired_keys_are_swept_in_one_pass() {
+async fn hundreds_of_expired_keys_are_swept_in_one_pass_at_a_bounded_rate() {
     const KEYS: u8 = 200;
-    let ledger = open(&new_root()).await;
+    const RATE: u32 = 40;
+    let mut settings = settings(&new_root());
+    settings.sweep.rate = RATE;
+    let ledger = std::sync::Arc::new(ZooKeeper::open(settings).await.unwrap());
     // Without a candidate, the ledger's own sweeper can't delete any of the keys first.
     ledger.core.sessions.all_open().await;
     for session in ledger.core.sessions.all() {
@@ -130,7 +133,8 @@ async fn hundreds_of_expired_keys_are_swept_in_one_pass() {
     let started = tokio::time::Instant::now();
     let seen = pass(&ledger).await;
 
-    println!("{KEYS} keys swept in {:?}", started.elapsed());
+    // A busy machine only makes the pass longer.
+    assert!(started.elapsed() >= Duration::from_secs(u64::from(KEYS) - 1) / RATE);
     assert_eq!((seen.deleted, seen.completed), (u64::from(KEYS), 0));
     assert_eq!(pass(&ledger).await, sweep::Pass::default());
 }
