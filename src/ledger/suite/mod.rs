@@ -12,7 +12,11 @@ pub(in crate::ledger) mod rules;
 pub(in crate::ledger) mod shown;
 pub(in crate::ledger) mod unknown;
 
-use std::{future::Future, sync::Arc, time::Duration};
+use std::{
+    future::Future,
+    sync::{Arc, mpsc},
+    time::Duration,
+};
 
 use super::Ledger;
 
@@ -34,6 +38,20 @@ pub(in crate::ledger) trait Harness: Sized + Send + Sync + 'static {
 
     /// Closes the ledger cleanly, and starts another one.
     fn restart(self) -> impl Future<Output = Self> + Send;
+}
+
+/// Runs a case, and fails if it hangs. Cases in paused time skip weeks, so real time has its own limit.
+pub(in crate::ledger) async fn must_end(case: impl Future<Output = ()>) {
+    const PAUSED_LIMIT: Duration = Duration::from_hours(100 * 24);
+    const REAL_LIMIT: Duration = Duration::from_mins(5);
+    let (_running, ended) = mpsc::channel::<()>();
+    let (alarm, overdue) = tokio::sync::oneshot::channel();
+    // With `spawn_blocking`, paused time would stand still.
+    std::thread::spawn(move || alarm.send(ended.recv_timeout(REAL_LIMIT)));
+    tokio::select! {
+        outcome = tokio::time::timeout(PAUSED_LIMIT, Box::pin(case)) => outcome.expect("the case ends"),
+        _ = overdue => panic!("the case did not end within {REAL_LIMIT:?}"),
+    }
 }
 
 /// The tests of the contract. `$test` are the arguments of `tokio::test`.
@@ -137,9 +155,7 @@ macro_rules! ledger_cases {
         $(
             #[tokio::test $arguments]
             async fn $case() {
-                let case = $room::$case::<$harness>();
-                let limit = std::time::Duration::from_hours(100 * 24);
-                tokio::time::timeout(limit, case).await.expect("the case ends");
+                crate::ledger::suite::must_end($room::$case::<$harness>()).await;
             }
         )*
     };

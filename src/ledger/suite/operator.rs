@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use tokio::task::JoinSet;
 use tokio_test::task;
 
 use super::{
@@ -223,53 +224,61 @@ pub(in crate::ledger) async fn only_one_of_concurrent_decisions_is_made<H: Opera
 }
 
 pub(in crate::ledger) async fn a_retry_that_meets_a_resolve_never_runs<H: OperatorHarness>() {
-    for _ in 0..20 {
-        let (_harness, ledger, operator) = start::<H>().await;
-        let token = left_unknown(&ledger, 1).await;
+    let (_harness, ledger, operator) = start::<H>().await;
+    for key in 0..20 {
+        let token = left_unknown(&ledger, key).await;
 
         let (retried, resolved) = tokio::join!(
-            begin(&ledger, patient(1)),
-            operator.resolve(KEY, token, answer("by hand"))
+            begin(&ledger, patient(key)),
+            operator.resolve(request(key).key, token, answer("by hand"))
         );
 
         resolved.unwrap();
         assert!(matches!(retried, Begun::Unknown(_) | Begun::Completed(_)), "{retried:?}");
-        completed(begin(&ledger, request(1)).await);
+        completed(begin(&ledger, request(key)).await);
     }
 }
 
 pub(in crate::ledger) async fn a_takeover_that_meets_a_decision_excludes_it<H: OperatorHarness>() {
-    for _ in 0..20 {
-        let (_harness, ledger, operator) = start::<H>().await;
-        let first = left_unknown(&ledger, 1).await;
+    let (_harness, ledger, operator) = start::<H>().await;
+    // A decision that loses waits for the lock until its timeout, so the rounds overlap.
+    let mut rounds = JoinSet::new();
+    for key in 0..20 {
+        let first = left_unknown(&ledger, key).await;
+        rounds.spawn(take_over_and_resolve(Arc::clone(&ledger), Arc::clone(&operator), key, first));
+    }
+    rounds.join_all().await;
+}
 
-        let (taken, resolved) = tokio::join!(
-            begin(&ledger, takeover(1, 2)),
-            operator.resolve(KEY, first, answer("by hand"))
-        );
+async fn take_over_and_resolve(
+    ledger: Arc<dyn Ledger>,
+    operator: Arc<dyn Operator>,
+    key: u8,
+    first: FencingToken,
+) {
+    let (taken, resolved) = tokio::join!(
+        begin(&ledger, takeover(key, 2)),
+        operator.resolve(request(key).key, first, answer("by hand"))
+    );
 
-        match taken {
-            Begun::Owner(hold) => {
-                assert!(
-                    matches!(
-                        resolved,
-                        Err(DecideError::InProgress | DecideError::KeyChanged { .. })
-                    ),
-                    "{resolved:?}"
-                );
-                assert_eq!(hold.attempt(), 2);
-                hold.gate().open().unwrap();
-                hold.commit(answer("receipt")).await.unwrap();
-                assert_eq!(completed(begin(&ledger, request(1)).await).response, answer("receipt"));
-            }
-            Begun::Completed(record) => {
-                assert_eq!(resolved.unwrap(), record);
-            }
-            // The decision was first in the queue for the lock.
-            Begun::InProgress => drop(resolved.unwrap()),
-            Begun::FingerprintMismatch(..) | Begun::Unknown(_) => {
-                panic!("{taken:?} beside {resolved:?}")
-            }
+    match taken {
+        Begun::Owner(hold) => {
+            assert!(
+                matches!(resolved, Err(DecideError::InProgress | DecideError::KeyChanged { .. })),
+                "{resolved:?}"
+            );
+            assert_eq!(hold.attempt(), 2);
+            hold.gate().open().unwrap();
+            hold.commit(answer("receipt")).await.unwrap();
+            assert_eq!(completed(begin(&ledger, request(key)).await).response, answer("receipt"));
+        }
+        Begun::Completed(record) => {
+            assert_eq!(resolved.unwrap(), record);
+        }
+        // The decision was first in the queue for the lock.
+        Begun::InProgress => drop(resolved.unwrap()),
+        Begun::FingerprintMismatch(..) | Begun::Unknown(_) => {
+            panic!("{taken:?} beside {resolved:?}")
         }
     }
 }
