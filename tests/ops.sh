@@ -117,9 +117,9 @@ REQUEST
 
 start() {
   local base program
-  base=$(free_base)
+  reserve_ports
+  base=$ONCEGATE_ZK_PORT
   ONCEGATE_ZK_DIR=$(mktemp -d "$work/zookeeper.XXXXXX")
-  ONCEGATE_ZK_PORT=$base
   export ONCEGATE_ZK_DIR ONCEGATE_ZK_PORT
   first=$((base + 80)) second=$((base + 81)) prometheus=$((base + 90))
   api=$((base + 82))

@@ -1,9 +1,8 @@
-# Finds free ports on loopback. For other scripts.
+# Reserves free ports on loopback. For other scripts.
 # shellcheck shell=bash
 
 is_used() { (: <"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 
-# Enough for one ensemble, and for another one that some tests start.
 are_free() {
   local port
   for ((port = $1; port < $1 + 100; port++)); do
@@ -12,11 +11,19 @@ are_free() {
   return 0
 }
 
-# Prints the first of a hundred free ports in a row.
-free_base() {
-  local base
+# Sets ONCEGATE_ZK_PORT to the first of a hundred free ports in a row. A lock keeps other scripts away
+# from them until this shell and its children have ended.
+reserve_ports() {
+  local base lock
   for base in {22180..30080..100}; do
-    are_free "$base" && echo "$base" && return
+    # Not in TMPDIR, which can differ between two runs. Every user can lock a readable folder.
+    mkdir -p "/tmp/oncegate-ports.$base"
+    exec {lock}<"/tmp/oncegate-ports.$base" || continue
+    if flock --nonblock "$lock" && are_free "$base"; then
+      export ONCEGATE_ZK_PORT=$base
+      return
+    fi
+    exec {lock}<&-
   done
   echo "no free ports between 22180 and 30180" >&2
   return 1

@@ -4,6 +4,7 @@
 #
 #   tests/run.sh                                  all tests
 #   tests/run.sh --test zookeeper lost_replies    some tests; the arguments go to `cargo test`
+#   tests/run.sh --times [ARGUMENTS]              also prints the time of each test
 #
 # ensemble.sh and postgres.sh list the settings of the servers. To use servers that are already
 # running, set ONCEGATE_TEST_ZK or ONCEGATE_TEST_PG to their addresses, and ONCEGATE_ZK_DIR and
@@ -13,6 +14,16 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 . tests/ports.sh
 
+# Most tests wait for servers, so two cores are enough for four at once.
+export RUST_TEST_THREADS=${RUST_TEST_THREADS:-4}
+
+if [[ ${1:-} == --times ]]; then
+  # The option is unstable. Only the test programs get RUSTC_BOOTSTRAP, so nothing is compiled again.
+  # shellcheck disable=SC2016 # the inner shell expands its own arguments
+  timed='RUSTC_BOOTSTRAP=1 exec "$0" -Zunstable-options --report-time "$@"'
+  set -- --config "target.'cfg(unix)'.runner = ['sh', '-c', '$timed']" "${@:2}"
+fi
+
 started=()
 destroy() { for script in "${started[@]}"; do "$script" destroy; done; }
 trap destroy EXIT
@@ -21,7 +32,7 @@ trap 'exit 143' TERM HUP
 
 if [[ -z ${ONCEGATE_TEST_ZK:-} ]]; then
   ONCEGATE_ZK_DIR=$(mktemp -d "${TMPDIR:-/tmp}/oncegate-zookeeper.XXXXXX")
-  ONCEGATE_ZK_PORT=${ONCEGATE_ZK_PORT:-$(free_base)}
+  [[ -n ${ONCEGATE_ZK_PORT:-} ]] || reserve_ports
   export ONCEGATE_ZK_DIR ONCEGATE_ZK_PORT
   started+=(tests/ensemble.sh)
   tests/ensemble.sh start
