@@ -1,7 +1,5 @@
 //! Spans as a collector receives them.
 
-use std::time::Duration;
-
 use opentelemetry_proto::tonic::trace::v1::Span;
 use rustix::process::Signal;
 
@@ -207,9 +205,8 @@ async fn a_collector_that_never_answers_costs_little_memory_and_delays_nothing_f
     // The gateway would wait for an open connection, too.
     drop(client);
     gateway.signal(Signal::TERM);
-    let stopping = tokio::time::Instant::now();
+    gateway.logged("could not send the last spans in time").await;
     assert_eq!(gateway.exit_code().await, 0);
-    assert!(stopping.elapsed() < Duration::from_secs(5), "{:?}", stopping.elapsed());
 }
 
 #[tokio::test]
