@@ -18,7 +18,7 @@ async fn busy(upstream: &Upstream, top: &str) -> (Gateway, Home, Config, Client)
 
 async fn refuses_connections(gateway: &Gateway) {
     eventually("the listener to close", async || {
-        !TcpStream::connect(gateway.address).await.is_ok()
+        TcpStream::connect(gateway.address).await.is_err()
     })
     .await;
 }
