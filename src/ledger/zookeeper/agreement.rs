@@ -1,16 +1,13 @@
 //! What the root node says: the gateways' [`KeyRules`], and which ledger this is. A gateway with
 //! conflicting rules gets no first session.
 
-use std::sync::Arc;
-
 use super::{
-    core::Core,
     paths::Layout,
     session::{
         client::Client,
         connect::visit,
         error::OpenError,
-        prepare::join_all,
+        join::join_all,
         request_error::{RequestError, ServerError},
         time::ServerTime,
     },
@@ -38,24 +35,6 @@ pub enum RebindError {
     Running(String),
     #[error("could not replace the rules: {0}")]
     Refused(String),
-}
-
-/// Changes the rules of a running gateway, for a reload. Without a session, the next one checks them
-/// before it gives out any key.
-pub(super) async fn change(core: &Core, rules: Arc<dyn KeyRules>) -> Result<(), OpenError> {
-    if let Some(session) = core.sessions.any() {
-        agree(&session.client, &core.layout, &*rules, core.time()).await?;
-    } else if let Some(current) = core.settings.key_rules.get() {
-        // Only the stored rules show which requests the gateway would have to refuse.
-        let (past, now) = (core.time().last_expiry(), core.time().now());
-        if !current.open_conflicts().is_empty()
-            || rules.replace(&current.text(), past, now).is_err()
-        {
-            return Err(OpenError::Overdue);
-        }
-    }
-    core.settings.key_rules.set(rules);
-    Ok(())
 }
 
 /// Stores the rules of this gateway, unless they conflict with the stored ones.

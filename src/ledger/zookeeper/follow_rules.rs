@@ -1,4 +1,4 @@
-//! Notices when another gateway changes the stored key rules, and reports conflicts with them.
+//! Follows changes of the key rules, by a reload or by another gateway, and reports conflicts.
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,6 +21,24 @@ type Version = (i64, Vec<i64>);
 pub(super) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
     let following = core.closing.clone().run_until_cancelled_owned(run(Arc::clone(core)));
     drop(runtime.spawn(following));
+}
+
+/// Changes the rules of a running gateway, for a reload. Without a session, the next one checks them
+/// before it gives out any key.
+pub(super) async fn change(core: &Core, rules: Arc<dyn KeyRules>) -> Result<(), OpenError> {
+    if let Some(session) = core.sessions.any() {
+        agree(&session.client, &core.layout, &*rules, core.time()).await?;
+    } else if let Some(current) = core.settings.key_rules.get() {
+        // Only the stored rules show which requests the gateway would have to refuse.
+        let (past, now) = (core.time().last_expiry(), core.time().now());
+        if !current.open_conflicts().is_empty()
+            || rules.replace(&current.text(), past, now).is_err()
+        {
+            return Err(OpenError::Overdue);
+        }
+    }
+    core.settings.key_rules.set(rules);
+    Ok(())
 }
 
 /// Cancel safe: its only write replaces the rules as a whole.

@@ -10,6 +10,7 @@ mod agreement;
 mod attempt;
 mod contention;
 mod core;
+mod entry;
 mod examine;
 mod follow_rules;
 mod hints;
@@ -108,7 +109,8 @@ impl ZooKeeper {
         follow_rules::start(&core, runtime.handle());
         sweep::start(&core, runtime.handle());
         hints::search::start(&core, runtime.handle());
-        records::start(&core, runtime.handle());
+        records::follow::start(&core, runtime.handle());
+        records::mover::start(&core, runtime.handle());
         server_status::start(&core, runtime.handle());
         let ledger = Self { core, runtime: Some(runtime) };
         match timeout(patience, ledger.core.sessions.first()).await {
@@ -159,7 +161,7 @@ impl Ledger for ZooKeeper {
     }
 
     fn change_rules(&self, rules: Arc<dyn KeyRules>) -> BoxFuture<'_, Result<(), BoxError>> {
-        Box::pin(async move { Ok(agreement::change(&self.core, rules).await?) })
+        Box::pin(async move { Ok(follow_rules::change(&self.core, rules).await?) })
     }
 
     fn identity(&self) -> BoxFuture<'_, Option<String>> {

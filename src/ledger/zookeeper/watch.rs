@@ -8,7 +8,7 @@ use zookeeper_client::CreateMode;
 use super::{
     ZooKeeper,
     core::Core,
-    operator::{read_entry, unavailable},
+    entry::{read_entry, unavailable},
     records,
     session::{
         Session,

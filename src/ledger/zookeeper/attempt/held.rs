@@ -124,7 +124,7 @@ impl HeldKey {
             if !self.lock.guard.is_leased() {
                 return Err(if lost_replies > 0 { reply_lost() } else { EndError::LockLost });
             }
-            let bytes = change.fit(self.core.sessions.max_packet());
+            let bytes = change.fit(self.core.sessions.packets.max());
             let (operation, ops) = self.transaction(change, with_container);
             match self.lock.session().transact(operation, ops).await {
                 Ok(results) => {
@@ -151,7 +151,7 @@ impl HeldKey {
                     // After this, the servers have applied or dropped the transaction, and the next
                     // try shows which.
                     if self.lock.session().barrier().await && lost_replies > 1 {
-                        self.core.sessions.check_packet(bytes).await;
+                        self.core.sessions.packets.check(bytes).await;
                     }
                 }
                 // The session was lost while the transaction waited for the one before.

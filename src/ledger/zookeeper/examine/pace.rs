@@ -10,7 +10,7 @@ use crate::{
     domain::Timestamp,
     ledger::{
         Severity,
-        zookeeper::session::{client::MAX_BYTES, packets::accepts, time::MAX_DRIFT},
+        zookeeper::session::{limits::MAX_BYTES, packets::accepts, time::MAX_DRIFT},
     },
 };
 

@@ -5,14 +5,11 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
-use super::{
-    keys, read,
-    search::{BATCH, BATCH_INTERVAL},
-};
+use super::{BATCH, BATCH_INTERVAL, keys, read};
 use crate::{
     ledger::zookeeper::{
         core::Core,
-        session::{Session, prepare::join_all, request_error::RequestError},
+        session::{Session, join::join_all, request_error::RequestError},
         sweep::elected,
     },
     telemetry::keys_unknown,

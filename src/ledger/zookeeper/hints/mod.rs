@@ -8,14 +8,14 @@ pub(super) mod count;
 pub(super) mod order;
 pub(super) mod search;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use tokio::time::Instant;
 use zookeeper_client::CreateMode;
 
 use super::{
     core::Core,
-    operator::{read_entry, unavailable},
+    entry::{read_entry, unavailable},
     session::{
         Session,
         request_error::{RequestError, ServerError},
@@ -28,6 +28,12 @@ use crate::{
         codec::{decode_note, encode_note},
     },
 };
+
+/// Keys that are read at once.
+const BATCH: usize = 64;
+
+/// The shortest time for a batch: at most 5,000 keys per second, which is little for the servers.
+const BATCH_INTERVAL: Duration = Duration::from_micros(12_800);
 
 impl Core {
     /// Corrects the hint after the end of an attempt. If the session was lost, does so in the background.

@@ -8,7 +8,7 @@ use std::{
 
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
-use super::{count, create};
+use super::{BATCH, BATCH_INTERVAL, count, create};
 use crate::{
     domain::{Intent, KeyId},
     ledger::{
@@ -16,7 +16,7 @@ use crate::{
         zookeeper::{
             core::Core,
             paths::{self, Layout},
-            session::{Session, prepare::join_all, request_error::RequestError},
+            session::{Session, join::join_all, request_error::RequestError},
             sweep::elected,
         },
     },
@@ -25,12 +25,6 @@ use crate::{
 
 /// How often to check whether this gateway is elected, and whether another one has vanished.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
-
-/// Keys that are read at once.
-pub(super) const BATCH: usize = 64;
-
-/// The shortest time for a batch: at most 5,000 keys per second, which is little for the servers.
-pub(super) const BATCH_INTERVAL: Duration = Duration::from_micros(12_800);
 
 pub(in crate::ledger::zookeeper) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
     let core = Arc::clone(core);

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout_at};
 use zookeeper_client::MultiWriteResult;
 
-use super::{fresh_session, read, read_entry, unavailable};
+use super::fresh_session;
 use crate::{
     domain::{AttemptId, FencingToken, Intent, KeyId, Record, StoredResponse},
     ledger::{
@@ -18,6 +18,7 @@ use crate::{
                 stored::Found,
             },
             core::Core,
+            entry::{read, read_entry, unavailable},
             paths::{self, KeyPaths},
             records,
             session::{

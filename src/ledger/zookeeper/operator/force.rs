@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use super::{fresh_session, read_entry, unavailable};
+use super::fresh_session;
 use crate::{
     domain::{FencingToken, KeyId},
     ledger::{
         DecideError, KeyState,
         zookeeper::{
             core::Core,
+            entry::{read_entry, unavailable},
             paths,
             session::request_error::{RequestError, ServerError},
         },

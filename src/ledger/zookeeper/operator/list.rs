@@ -2,13 +2,14 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use super::{fresh_session, read_entry, unavailable};
+use super::fresh_session;
 use crate::{
     domain::KeyId,
     ledger::{
         Entry, KeyState, LedgerError, ListError, Page, Query,
         zookeeper::{
             core::Core,
+            entry::{read_entry, unavailable},
             hints,
             paths::Layout,
             records::{self, list::Moved},

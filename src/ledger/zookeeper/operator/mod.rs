@@ -15,11 +15,11 @@ use tokio::{
 use self::decide::{Decision, LockedKey};
 use super::{
     ZooKeeper,
-    attempt::stored::Found,
     core::{Core, closed},
+    entry::{read, unavailable},
     examine::server_status,
-    hints, paths, records,
-    session::{Session, client::Snapshot, request_error::RequestError},
+    hints, records,
+    session::Session,
     sweep::elected,
     watch,
 };
@@ -180,30 +180,6 @@ async fn fresh_session(core: &Core, key: &KeyId) -> Result<Arc<Session>, LedgerE
     }
 }
 
-/// Reads a key; `None` if it is absent.
-pub(super) async fn read_entry(
-    core: &Core,
-    session: &Session,
-    key: KeyId,
-) -> Result<Option<Entry>, LedgerError> {
-    let Some((children, found)) = read(core, session, key).await? else {
-        return records::entry(core, session, key).await;
-    };
-    let expires_at = found.expires_at();
-    Ok(match found.stored {
-        Stored::Intent { intent, .. }
-            if paths::find_own(&children, intent.attempt_id).is_some() =>
-        {
-            Some(Entry::in_progress(key, intent))
-        }
-        _ if found.is_expired => None,
-        Stored::Completed(record) => Some(Entry::completed(key, &record)),
-        Stored::Intent { intent, .. } => {
-            Some(Entry { expires_at, ..Entry::unknown(key, intent, Some(found.written_at)) })
-        }
-    })
-}
-
 /// Reads the record of a key, if it is completed.
 pub(super) async fn completed(core: &Core, key: KeyId) -> Result<Option<Arc<Record>>, LedgerError> {
     let session = fresh_session(core, &key).await?;
@@ -218,26 +194,4 @@ pub(super) async fn completed(core: &Core, key: KeyId) -> Result<Option<Arc<Reco
         records::Found::Completed(record) => Some(record.into()),
         records::Found::Absent { .. } => None,
     })
-}
-
-/// Reads a key's nodes and its record at one moment. `None` without a record.
-async fn read(
-    core: &Core,
-    session: &Session,
-    key: KeyId,
-) -> Result<Option<(Vec<String>, Found)>, LedgerError> {
-    let paths = core.layout.key(&key);
-    let until = Instant::now() + core.settings.timeout;
-    while Instant::now() < until {
-        let snapshot = session.client.read_snapshot(&paths.record, &paths.node).await;
-        let snapshot = snapshot.map_err(|error| unavailable(&error))?;
-        let Some(Snapshot { children, record }) = snapshot else { continue };
-        let Some(node) = record else { return Ok(None) };
-        return Ok(Some((children.unwrap_or_default(), Found::read(node, core)?)));
-    }
-    Err(core.unavailable())
-}
-
-pub(super) fn unavailable(error: &RequestError) -> LedgerError {
-    LedgerError::Unavailable { reason: error.explained(), source: None }
 }

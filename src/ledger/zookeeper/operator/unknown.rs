@@ -10,7 +10,7 @@ use crate::{
         zookeeper::{
             core::Core,
             hints::{self, order::Place},
-            session::{Session, prepare::join_all},
+            session::{Session, join::join_all},
         },
     },
 };

@@ -27,7 +27,7 @@ pub(in crate::ledger::zookeeper) async fn put(core: &Core, record: &mut Record) 
     let StoredBody::Kept(body) = &record.response.body else { return None };
     let body = body.clone();
     // While the store is being switched off, it gets only bodies that fit nowhere else.
-    let is_too_large = body.len() + MAX_INLINE > core.sessions.max_packet();
+    let is_too_large = body.len() + MAX_INLINE > core.sessions.packets.max();
     let store = core.records.as_ref().filter(|records| {
         body.len() > MAX_INLINE && records.is_shared() && (records.pace.moves || is_too_large)
     });

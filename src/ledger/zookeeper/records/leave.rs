@@ -1,6 +1,6 @@
 //! Deletes a batch of copied records from ZooKeeper, once it is certain that the store keeps them.
 
-use std::sync::Arc;
+use std::{collections::HashSet, sync::Arc};
 
 use tokio::{task::JoinSet, time::Instant};
 use uuid::Uuid;
@@ -8,21 +8,32 @@ use zookeeper_client::MultiWriteResult;
 
 use super::{
     Records,
-    moved::{Moved, MovedNode},
-    mover::{MAX_CONCURRENT, MoveError, Mover, replace},
+    moved::{self, Moved, MovedNode},
 };
 use crate::{
     domain::KeyId,
-    ledger::zookeeper::{
-        paths::{KeyPaths, Sequence},
-        session::{
-            Session,
-            client::{Op, Operation},
-            request_error::{RequestError, ServerError},
+    ledger::{
+        records::StoreError,
+        zookeeper::{
+            paths::{KeyPaths, Sequence},
+            session::{
+                Session,
+                client::{Op, Operation},
+                request_error::{RequestError, ServerError},
+            },
         },
     },
     telemetry,
 };
+
+/// What the elected gateway remembers from one departure to the next.
+#[derive(Debug, Default)]
+pub(super) struct Departures {
+    /// The mark that this gateway wrote into `moved` last.
+    named: Option<Uuid>,
+    /// Sessions that use the store. A session never changes its store.
+    members: HashSet<String>,
+}
 
 /// Records that were copied in one commit.
 #[derive(Debug)]
@@ -63,6 +74,20 @@ enum Deleted {
     LookAgain,
 }
 
+/// Why a round ended early.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum MoveError {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Request(#[from] RequestError),
+    #[error(transparent)]
+    Ledger(#[from] crate::ledger::LedgerError),
+}
+
+/// How many keys are read at once. The requests of clients use the same session.
+pub(super) const MAX_CONCURRENT: usize = 32;
+
 /// How many records leave in one transaction.
 const MAX_DELETED: usize = 250;
 
@@ -74,9 +99,9 @@ impl Batch {
     }
 }
 
-// === impl Mover ===
+// === impl Departures ===
 
-impl Mover {
+impl Departures {
     /// Deletes the records of `batch`, and names its mark in `moved`.
     pub(super) async fn depart(
         &mut self,
@@ -219,6 +244,19 @@ impl Mover {
             }
         }
         Ok(Deleted::Done(node))
+    }
+}
+
+/// Replaces the content of `moved`. If it has changed meanwhile, the next round tries again.
+pub(super) async fn replace(
+    records: &Records,
+    session: &Session,
+    node: &MovedNode,
+    moved: &Moved,
+) -> Result<(), RequestError> {
+    match moved::write(&session.client, &records.layout, node, moved).await {
+        Err(error) if !error.is_refused_with(&ServerError::BadVersion) => Err(error),
+        Ok(()) | Err(_) => Ok(()),
     }
 }
 

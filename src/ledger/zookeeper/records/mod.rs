@@ -6,10 +6,12 @@
 
 pub(super) mod admin;
 pub(super) mod body;
+pub(super) mod follow;
 mod leave;
 pub(super) mod list;
 pub(super) mod moved;
 pub(super) mod mover;
+mod optional;
 
 use std::{
     sync::{
@@ -26,10 +28,12 @@ use tokio::{
 };
 use uuid::Uuid;
 
-pub(super) use self::list::list;
 use self::moved::{MovedError, MovedNode};
+pub(super) use self::{
+    list::list,
+    optional::{departure, entry, find},
+};
 use super::{
-    core::Core,
     paths::Layout,
     pause::jitter,
     session::{Session, client::Op, time::ServerTime},
@@ -37,7 +41,7 @@ use super::{
 use crate::{
     domain::{KeyId, Record},
     ledger::{
-        Entry, LedgerError,
+        LedgerError,
         codec::Stored,
         records::{Pace, RecordStore, StoreError},
     },
@@ -236,98 +240,12 @@ impl Records {
             Ok(_) => Ok(()),
         }
     }
-
-    /// Reads `moved` again whenever it changes, until the ledger closes.
-    async fn follow(&self, core: &Core) {
-        let mut is_lost = false;
-        loop {
-            let Some(session) = core.sessions.any() else {
-                sleep(MIN_PAUSE).await;
-                continue;
-            };
-            self.forget_lost(&session);
-            let Ok(read) = session.client.get_and_watch(&self.layout.moved()).await else {
-                sleep(MIN_PAUSE).await;
-                continue;
-            };
-            let node = read.as_ref().map(|(node, _)| MovedNode::decode(node));
-            let was_lost = is_lost;
-            is_lost = match node {
-                Some(Ok(node)) if self.is_known(&node) => {
-                    self.publish(&node);
-                    false
-                }
-                None | Some(Ok(_)) => true,
-                Some(Err(_)) => false,
-            };
-            if is_lost && !was_lost {
-                self.report_loss();
-            }
-            let Some((_, watcher)) = read else {
-                sleep(MAX_PAUSE).await;
-                continue;
-            };
-            tokio::select! {
-                _ = watcher.changed() => {}
-                () = session.lost.cancelled() => {}
-            }
-        }
-    }
-
-    /// Logs how to repair `moved`.
-    fn report_loss(&self) {
-        let Some(known) = self.known.borrow().clone() else { return };
-        let content = moved::encode(&known.moved);
-        tracing::error!(
-            version = known.version,
-            content = %String::from_utf8_lossy(&content),
-            "somebody deleted the node `moved` below ledger.zookeeper.root; keys that ZooKeeper doesn't \
-             know get 503 until it has this content again; if several gateways log one, take that with \
-             the highest version"
-        );
-    }
 }
 
 /// The operation that makes a transaction fail if a record has left ZooKeeper since `moved` had this
 /// version.
 pub(super) fn check(layout: &Layout, moved: i32) -> Op {
     Op::CheckVersion { path: layout.moved(), version: moved }
-}
-
-/// Finds a record that has left ZooKeeper.
-pub(super) async fn find(core: &Core, key: KeyId) -> Option<Stored> {
-    core.records.as_ref()?.find(key).await.map(Stored::Completed)
-}
-
-/// A key that ZooKeeper doesn't know, for an operator.
-pub(super) async fn entry(
-    core: &Core,
-    session: &Session,
-    key: KeyId,
-) -> Result<Option<Entry>, LedgerError> {
-    let Some(records) = &core.records else { return Ok(None) };
-    let until = Instant::now() + core.settings.timeout;
-    Ok(match records.look_again(session, key, until).await? {
-        Found::Completed(record) => Some(Entry::completed(key, &record)),
-        Found::Absent { .. } => None,
-    })
-}
-
-/// The operation that every transaction needs which deletes or replaces a completed record.
-pub(super) async fn departure(core: &Core, session: &Session) -> Result<Option<Op>, LedgerError> {
-    let Some(records) = &core.records else { return Ok(None) };
-    Ok(Some(records.refresh(session).await?.touch(&core.layout)))
-}
-
-/// Starts to follow `moved`, and to move records if this gateway is elected.
-pub(super) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
-    let Some(records) = &core.records else { return };
-    let (following, records) = (Arc::clone(core), Arc::clone(records));
-    drop(runtime.spawn(async move {
-        let closing = following.closing.clone();
-        closing.run_until_cancelled(records.follow(&following)).await;
-    }));
-    mover::start(core, runtime);
 }
 
 fn decode(value: &Bytes) -> Result<Record, StoreError> {

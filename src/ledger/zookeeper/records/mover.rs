@@ -14,12 +14,11 @@ use tokio::{
     task::JoinSet,
     time::{Instant, sleep},
 };
-use uuid::Uuid;
 
 use super::{
     Records,
-    leave::{Batch, Departure, Entry},
-    moved::{self, Moved, MovedNode},
+    leave::{Batch, Departure, Departures, Entry, MAX_CONCURRENT, MoveError, replace},
+    moved::Moved,
 };
 use crate::{
     domain::KeyId,
@@ -30,11 +29,7 @@ use crate::{
             attempt::stored::Found,
             core::Core,
             paths::Layout,
-            session::{
-                Session,
-                client::Node,
-                request_error::{RequestError, ServerError},
-            },
+            session::{Session, client::Node, request_error::RequestError},
             sweep::elected,
         },
     },
@@ -48,10 +43,7 @@ pub(crate) struct Mover {
     keys: HashMap<usize, HashMap<KeyId, Seen>>,
     /// Copied records, oldest first.
     batches: VecDeque<Batch>,
-    /// The mark that this gateway wrote into `moved` last.
-    pub(super) named: Option<Uuid>,
-    /// Sessions that use the store. A session never changes its store.
-    pub(super) members: HashSet<String>,
+    departures: Departures,
     reported_at: Option<Instant>,
     expired_at: Option<Instant>,
 }
@@ -74,23 +66,9 @@ enum State {
     Copied,
 }
 
-/// Why a round ended early.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum MoveError {
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    #[error(transparent)]
-    Request(#[from] RequestError),
-    #[error(transparent)]
-    Ledger(#[from] crate::ledger::LedgerError),
-}
-
 /// One statement copies at most this much.
 const MAX_RECORDS: usize = 500;
 const MAX_BYTES: usize = 4 * 1024 * 1024;
-
-/// How many keys are read at once. The requests of clients use the same session.
-pub(super) const MAX_CONCURRENT: usize = 32;
 
 /// How often `moved` says how many records wait.
 const REPORT_INTERVAL: Duration = Duration::from_secs(30);
@@ -101,7 +79,8 @@ const EXPIRY_INTERVAL: Duration = Duration::from_hours(1);
 /// The longest time until a key without an answer is read again. Unknown keys can be many.
 const MAX_OPEN_PAUSE: Duration = Duration::from_mins(1);
 
-pub(super) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
+/// Starts to move records whenever this gateway is elected, if the ledger has a record store.
+pub(in crate::ledger::zookeeper) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
     let core = Arc::clone(core);
     drop(runtime.spawn(async move {
         let closing = core.closing.clone();
@@ -253,7 +232,7 @@ impl Mover {
                 return Ok(());
             }
             let copied: Vec<KeyId> = batch.entries.iter().map(|entry| entry.key).collect();
-            let departure = self.depart(records, session, &mut batch).await;
+            let departure = self.departures.depart(records, session, &mut batch).await;
             let rest: HashSet<KeyId> = batch.entries.iter().map(|entry| entry.key).collect();
             // If such a key is still there, it has another record by now.
             for key in copied.iter().filter(|key| !rest.contains(key)) {
@@ -323,19 +302,6 @@ impl Mover {
 
 fn shard_of(key: &KeyId) -> usize {
     usize::from(key.as_bytes()[0])
-}
-
-/// Replaces the content of `moved`. If it has changed meanwhile, the next round tries again.
-pub(super) async fn replace(
-    records: &Records,
-    session: &Session,
-    node: &MovedNode,
-    moved: &Moved,
-) -> Result<(), RequestError> {
-    match moved::write(&session.client, &records.layout, node, moved).await {
-        Err(error) if !error.is_refused_with(&ServerError::BadVersion) => Err(error),
-        Ok(()) | Err(_) => Ok(()),
-    }
 }
 
 /// The record of a key, ready to be copied. `None` if it is not completed, or has expired.

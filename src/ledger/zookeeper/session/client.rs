@@ -6,7 +6,6 @@
 use std::{
     future::Future,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
 };
 
 use tokio::{
@@ -22,6 +21,7 @@ use zookeeper_client::{
 pub(crate) use super::op::Op;
 use super::{
     group::{Servers, Transactions, Transactor},
+    limits::{MAX_BYTES, REQUEST_TIMEOUT},
     op,
     request_error::{Closed, Overdue, RequestError, ServerError},
     witness::Fence,
@@ -60,12 +60,6 @@ pub(crate) struct Snapshot {
 
 /// With more unanswered requests of one session, a server may stop reading from it.
 const MAX_IN_FLIGHT: usize = 256;
-
-/// Servers close a connection that sends a packet over 1 MiB.
-pub(crate) const MAX_BYTES: usize = 1_000_000;
-
-/// A request without a reply after this time is in doubt.
-pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 const CLOSED: &str = "the session is closed";
 

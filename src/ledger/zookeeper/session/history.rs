@@ -14,7 +14,8 @@ use uuid::Uuid;
 use super::{
     client::{Client, Op},
     error::OpenError,
-    prepare::{create, join_all},
+    join::join_all,
+    prepare::create,
     request_error::{RequestError, ServerError},
     time::ServerTime,
     witness::{Fence, Witness},

@@ -5,29 +5,35 @@
 
 use std::{
     slice,
-    sync::atomic::{AtomicUsize, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
 };
 
 use tokio::{sync::Mutex, time::timeout};
 
 use super::{
-    client::{Client, MAX_BYTES},
+    client::Client,
     connect::connect,
-    pool::SessionPool,
+    limits::{MAX_BYTES, MIN_BYTES},
     request_error::{Overdue, RequestError},
     timeouts::PATIENCE,
 };
+use crate::{
+    ledger::zookeeper::{settings::Settings, tls::Tls},
+    telemetry::ensemble::OperationMetrics,
+};
 
 /// The largest request, as far as known.
-#[derive(Debug)]
-pub(super) struct PacketLimit {
+pub(crate) struct PacketLimit {
     max: AtomicUsize,
     /// A size that all servers accepted. Locked during a search, so that there is only one.
     accepted: Mutex<usize>,
+    settings: Settings,
+    tls: Option<Arc<Tls>>,
+    metrics: OperationMetrics,
 }
-
-/// Every ensemble accepts requests of this size.
-pub(super) const MIN_BYTES: usize = 16 * 1024;
 
 /// Whether the server of this session accepts a request of `bytes`. Only the end of the connection means
 /// that it does not.
@@ -42,25 +48,26 @@ pub(in crate::ledger::zookeeper) async fn accepts(client: &Client, bytes: usize)
 
 // === impl PacketLimit ===
 
-impl Default for PacketLimit {
-    fn default() -> Self {
-        Self { max: AtomicUsize::new(MAX_BYTES), accepted: Mutex::new(MIN_BYTES) }
+impl PacketLimit {
+    pub(super) fn new(
+        settings: Settings,
+        tls: Option<Arc<Tls>>,
+        metrics: OperationMetrics,
+    ) -> Self {
+        let (max, accepted) = (AtomicUsize::new(MAX_BYTES), Mutex::new(MIN_BYTES));
+        Self { max, accepted, settings, tls, metrics }
     }
-}
 
-// === impl SessionPool ===
-
-impl SessionPool {
     /// The most bytes that a request can have.
-    pub(crate) fn max_packet(&self) -> usize {
-        self.packets.max.load(Ordering::Relaxed)
+    pub(crate) fn max(&self) -> usize {
+        self.max.load(Ordering::Relaxed)
     }
 
     /// Checks whether the servers accept a request of `bytes`, and lowers
-    /// [`max_packet`](Self::max_packet) if not. For a request whose connection broke again and again.
-    pub(crate) async fn check_packet(&self, bytes: usize) {
-        let mut accepted = self.packets.accepted.lock().await;
-        if bytes <= *accepted || bytes > self.max_packet() {
+    /// [`max`](Self::max) if not. For a request whose connection broke again and again.
+    pub(crate) async fn check(&self, bytes: usize) {
+        let mut accepted = self.accepted.lock().await;
+        if bytes <= *accepted || bytes > self.max() {
             return;
         }
         if self.accept(bytes).await {
@@ -76,7 +83,7 @@ impl SessionPool {
                 refused = middle;
             }
         }
-        self.packets.max.store(*accepted, Ordering::Relaxed);
+        self.max.store(*accepted, Ordering::Relaxed);
         tracing::error!(
             max_bytes = *accepted,
             "ZooKeeper refuses larger answers, so retries of their requests get 409 \

@@ -21,7 +21,7 @@ use super::{
     packets::PacketLimit,
     prepare::prepare,
     time::ServerTime,
-    timeouts::{ShortestTimeout, compare_timeouts},
+    timeouts::ShortestTimeout,
 };
 use crate::{
     domain::KeyId,
@@ -38,7 +38,7 @@ use crate::{
 
 /// The sessions of this gateway, one in each slot.
 pub(crate) struct SessionPool {
-    pub(super) settings: Settings,
+    settings: Settings,
     layout: Layout,
     pub(crate) tls: Option<Arc<Tls>>,
     slots: Vec<watch::Sender<Option<Arc<Session>>>>,
@@ -48,11 +48,11 @@ pub(crate) struct SessionPool {
     trouble: watch::Sender<Option<Arc<OpenError>>>,
     pub(crate) time: Arc<ServerTime>,
     pub(crate) history: History,
-    pub(super) shortest_timeout: ShortestTimeout,
-    pub(super) packets: PacketLimit,
+    shortest_timeout: ShortestTimeout,
+    pub(crate) packets: PacketLimit,
     closing: CancellationToken,
     tasks: TaskTracker,
-    pub(super) metrics: OperationMetrics,
+    metrics: OperationMetrics,
 }
 
 /// Enough to fill two transactions: some begin while others end.
@@ -72,7 +72,9 @@ impl SessionPool {
         let time = Arc::new(ServerTime::new(settings.clock.clone()));
         let slots =
             (0..settings.ensemble.sessions.max(1)).map(|_| watch::Sender::new(None)).collect();
+        let metrics = OperationMetrics::new();
         Arc::new(Self {
+            packets: PacketLimit::new(settings.clone(), tls.clone(), metrics.clone()),
             history: History::new(layout.clone()),
             settings,
             layout,
@@ -82,10 +84,9 @@ impl SessionPool {
             trouble: watch::Sender::new(None),
             time,
             shortest_timeout: ShortestTimeout::default(),
-            packets: PacketLimit::default(),
             closing: CancellationToken::new(),
             tasks: TaskTracker::new(),
-            metrics: OperationMetrics::new(),
+            metrics,
         })
     }
 
@@ -95,9 +96,11 @@ impl SessionPool {
             let sessions = Arc::clone(self);
             self.tasks.spawn_on(async move { sessions.keep(slot).await }, runtime);
         }
-        let (sessions, closing) = (Arc::clone(self), self.closing.clone());
+        let pool = Arc::clone(self);
         let comparing = async move {
-            closing.run_until_cancelled(compare_timeouts(sessions)).await;
+            let Self { shortest_timeout, settings, tls, closing, .. } = &*pool;
+            let comparing = shortest_timeout.compare(settings, tls.as_deref(), || pool.all());
+            closing.run_until_cancelled(comparing).await;
         };
         self.tasks.spawn_on(comparing, runtime);
         self.tasks.close();

@@ -7,6 +7,7 @@ use zookeeper_client::CreateMode;
 use super::{
     client::Client,
     error::OpenError,
+    join::join_all,
     request_error::{RequestError, ServerError},
     time::stamp,
 };
@@ -77,25 +78,4 @@ pub(crate) async fn create(client: &Client, path: &str) -> Result<(), RequestErr
         Err(error) if !error.is_refused_with(&ServerError::NodeExists) => Err(error),
         Ok(_) | Err(_) => Ok(()),
     }
-}
-
-/// Runs all futures at once. Returns their results in order.
-pub(crate) async fn join_all<T>(
-    mut futures: Vec<std::pin::Pin<Box<impl Future<Output = T>>>>,
-) -> Vec<T> {
-    let mut done: Vec<Option<T>> = futures.iter().map(|_| None).collect();
-    std::future::poll_fn(|cx| {
-        let mut is_ready = true;
-        for (future, done) in futures.iter_mut().zip(&mut done) {
-            if done.is_none() {
-                match future.as_mut().poll(cx) {
-                    std::task::Poll::Ready(value) => *done = Some(value),
-                    std::task::Poll::Pending => is_ready = false,
-                }
-            }
-        }
-        if is_ready { std::task::Poll::Ready(()) } else { std::task::Poll::Pending }
-    })
-    .await;
-    done.into_iter().flatten().collect()
 }

@@ -14,7 +14,8 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{connect::connect, error::OpenError, pool::SessionPool};
+use super::{Session, connect::connect, error::OpenError};
+use crate::ledger::zookeeper::{settings::Settings, tls::Tls};
 
 /// The shortest session timeout that a server gives, as far as known.
 #[derive(Debug, Default)]
@@ -42,45 +43,50 @@ impl ShortestTimeout {
         *self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Asks every server for a session whenever one of ours has connected, and from time to time.
+    pub(super) async fn compare(
+        &self,
+        settings: &Settings,
+        tls: Option<&Tls>,
+        sessions: impl Fn() -> Vec<Arc<Session>>,
+    ) {
+        let servers = &settings.ensemble.servers;
+        // What each server gave last. One that gives no session now may do so when ours move there.
+        let mut given = vec![None; servers.len()];
+        loop {
+            tokio::select! {
+                () = self.connected.notified() => {}
+                () = sleep(INTERVAL) => {}
+            }
+            for (server, given) in servers.iter().zip(&mut given) {
+                *given = ask(settings, tls, server).await.or(*given);
+            }
+            let known = servers.iter().zip(&given).filter_map(|(it, given)| Some((it, (*given)?)));
+            let Some((server, shortest)) = known.min_by_key(|(_, given)| *given) else { continue };
+            self.set(shortest);
+            // Sessions that open from now on look at it themselves.
+            for session in sessions() {
+                if session.limit_timeout(shortest) {
+                    tracing::warn!(
+                        slot = session.slot,
+                        server,
+                        timeout = ?shortest,
+                        "lease shortened, because this server gives sessions a shorter timeout"
+                    );
+                }
+            }
+        }
+    }
+
     fn set(&self, shortest: Duration) {
         *self.known.lock().unwrap_or_else(PoisonError::into_inner) = Some(shortest);
     }
 }
 
-/// Asks every server for a session whenever one of ours has connected, and from time to time.
-pub(super) async fn compare_timeouts(sessions: Arc<SessionPool>) {
-    let servers = &sessions.settings.ensemble.servers;
-    // What each server gave last. One that gives no session now may do so when ours move there.
-    let mut given = vec![None; servers.len()];
-    loop {
-        tokio::select! {
-            () = sessions.shortest_timeout.connected.notified() => {}
-            () = sleep(INTERVAL) => {}
-        }
-        for (server, given) in servers.iter().zip(&mut given) {
-            *given = ask(&sessions, server).await.or(*given);
-        }
-        let known = servers.iter().zip(&given).filter_map(|(it, given)| Some((it, (*given)?)));
-        let Some((server, shortest)) = known.min_by_key(|(_, given)| *given) else { continue };
-        sessions.shortest_timeout.set(shortest);
-        // Sessions that open from now on look at it themselves.
-        for session in sessions.all() {
-            if session.limit_timeout(shortest) {
-                tracing::warn!(
-                    slot = session.slot,
-                    server,
-                    timeout = ?shortest,
-                    "lease shortened, because this server gives sessions a shorter timeout"
-                );
-            }
-        }
-    }
-}
-
 /// The timeout of a new session, which ends at once.
-async fn ask(sessions: &SessionPool, server: &String) -> Option<Duration> {
+async fn ask(settings: &Settings, tls: Option<&Tls>, server: &String) -> Option<Duration> {
     let only = slice::from_ref(server);
-    match timeout(PATIENCE, connect(&sessions.settings, only, sessions.tls.as_deref())).await {
+    match timeout(PATIENCE, connect(settings, only, tls)).await {
         Ok(Ok((_library, terms))) => Some(terms.timeout),
         Ok(Err(OpenError::NoLease { negotiated, .. })) => Some(negotiated),
         Ok(Err(_)) | Err(_) => None,

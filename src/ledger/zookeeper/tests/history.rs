@@ -7,10 +7,7 @@ use zookeeper_client::{Acl, AuthId, Permission};
 use super::harness::{new_root, open};
 use crate::ledger::{
     Ledger,
-    zookeeper::session::{
-        connect::connect,
-        prepare::{create, join_all},
-    },
+    zookeeper::session::{connect::connect, join::join_all, prepare::create},
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

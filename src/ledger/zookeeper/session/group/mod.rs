@@ -27,12 +27,12 @@ use zookeeper_client::MultiWriteResult;
 
 pub(super) use self::transactor::{Servers, Transactor};
 use super::{
-    client::{Operation, REQUEST_TIMEOUT},
+    join::join_all,
+    limits::{MIN_BYTES, REQUEST_TIMEOUT},
     op::{self, Op},
-    packets::MIN_BYTES,
-    prepare::join_all,
     request_error::{Closed, Overdue, RequestError},
 };
+use crate::telemetry::ensemble::Operation;
 
 /// The transactions of a session. Ends of attempts have their own, because an answered payment must
 /// not wait behind new ones.

@@ -15,7 +15,8 @@ use zookeeper_client::{Error, MultiWriteResult, Stat};
 
 use super::{MAX_GROUP_BYTES, MAX_STEPS, Ops, Reply, Transactions, transactor::Transactor};
 use crate::ledger::zookeeper::session::{
-    client::{Operation, REQUEST_TIMEOUT},
+    client::Operation,
+    limits::REQUEST_TIMEOUT,
     op::{self, Op},
     request_error::{RequestError, ServerError},
 };

@@ -1,0 +1,60 @@
+//! Reads the state of a key without taking its lock.
+
+use tokio::time::Instant;
+
+use super::{
+    attempt::stored::Found,
+    core::Core,
+    paths, records,
+    session::{Session, client::Snapshot, request_error::RequestError},
+};
+use crate::{
+    domain::KeyId,
+    ledger::{Entry, LedgerError, codec::Stored},
+};
+
+/// Reads a key; `None` if it is absent.
+pub(super) async fn read_entry(
+    core: &Core,
+    session: &Session,
+    key: KeyId,
+) -> Result<Option<Entry>, LedgerError> {
+    let Some((children, found)) = read(core, session, key).await? else {
+        return records::entry(core, session, key).await;
+    };
+    let expires_at = found.expires_at();
+    Ok(match found.stored {
+        Stored::Intent { intent, .. }
+            if paths::find_own(&children, intent.attempt_id).is_some() =>
+        {
+            Some(Entry::in_progress(key, intent))
+        }
+        _ if found.is_expired => None,
+        Stored::Completed(record) => Some(Entry::completed(key, &record)),
+        Stored::Intent { intent, .. } => {
+            Some(Entry { expires_at, ..Entry::unknown(key, intent, Some(found.written_at)) })
+        }
+    })
+}
+
+/// Reads a key's nodes and its record at one moment. `None` without a record.
+pub(super) async fn read(
+    core: &Core,
+    session: &Session,
+    key: KeyId,
+) -> Result<Option<(Vec<String>, Found)>, LedgerError> {
+    let paths = core.layout.key(&key);
+    let until = Instant::now() + core.settings.timeout;
+    while Instant::now() < until {
+        let snapshot = session.client.read_snapshot(&paths.record, &paths.node).await;
+        let snapshot = snapshot.map_err(|error| unavailable(&error))?;
+        let Some(Snapshot { children, record }) = snapshot else { continue };
+        let Some(node) = record else { return Ok(None) };
+        return Ok(Some((children.unwrap_or_default(), Found::read(node, core)?)));
+    }
+    Err(core.unavailable())
+}
+
+pub(super) fn unavailable(error: &RequestError) -> LedgerError {
+    LedgerError::Unavailable { reason: error.explained(), source: None }
+}

@@ -1,0 +1,12 @@
+//! How large a request can be, and how long its reply may take.
+
+use std::time::Duration;
+
+/// Every ensemble accepts requests of this size.
+pub(super) const MIN_BYTES: usize = 16 * 1024;
+
+/// Servers close a connection that sends a packet over 1 MiB.
+pub(crate) const MAX_BYTES: usize = 1_000_000;
+
+/// A request without a reply after this time is in doubt.
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
