@@ -4,6 +4,7 @@
 //! can read all values but those with something new to them.
 
 mod note;
+mod raw;
 mod readable;
 mod request;
 #[cfg(test)]

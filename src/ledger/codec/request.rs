@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::wire::Raw;
+use super::raw::Raw;
 use crate::domain::{self, StoredKey};
 
 #[derive(Serialize, Deserialize)]

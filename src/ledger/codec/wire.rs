@@ -8,9 +8,9 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use hyper::ext::ReasonPhrase;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
-use super::{DecodeError, EXTENDED, Stored, WITH_REQUEST, request::ClientRequest};
+use super::{DecodeError, EXTENDED, Stored, WITH_REQUEST, raw::Raw, request::ClientRequest};
 use crate::domain::{
     self, AttemptId, BodyMode, BodyPlace, FencingToken, Recipe, Retention, StoredResponse,
     Timestamp,
@@ -79,10 +79,6 @@ pub(super) struct Record<'a> {
     #[serde(borrow)]
     body: Option<Raw<'a>>,
 }
-
-/// Bytes in one piece. Serde would write a plain slice byte by byte.
-#[derive(Deserialize)]
-pub(super) struct Raw<'a>(pub(super) &'a [u8]);
 
 #[derive(Serialize, Deserialize)]
 struct Fingerprint<'a> {
@@ -272,14 +268,6 @@ impl Record<'_> {
             completed_at: Timestamp::from_millis(self.completed_at),
             expires_at: Timestamp::from_millis(self.expires_at),
         })
-    }
-}
-
-// === impl Raw ===
-
-impl Serialize for Raw<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_bytes(self.0)
     }
 }
 

@@ -20,6 +20,7 @@ mod operator;
 mod queue;
 mod retention;
 mod settings;
+mod snapshot;
 mod store;
 mod sweep;
 mod table;

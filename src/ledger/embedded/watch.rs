@@ -9,7 +9,7 @@ use super::{
     Embedded,
     core::Core,
     entry::{Value, read, read_failed},
-    operator::{Snapshot, decide, snapshot},
+    snapshot::{Snapshot, decide, snapshot},
     store::{Change, Place},
     table::Claim,
 };
