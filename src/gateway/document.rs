@@ -4,7 +4,6 @@ use bytes::Bytes;
 use http::{HeaderValue, StatusCode};
 use serde::Serialize;
 
-use super::problem::{KnownOutcome, Problem};
 use crate::domain::Code;
 
 /// The format of the gateway's own errors on a route.
@@ -17,6 +16,17 @@ pub enum ErrorFormat {
     Stripe,
     /// The three members of the Agentic Commerce Protocol.
     Acp,
+}
+
+/// What is known of the operation behind a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum KnownOutcome {
+    /// This request was not forwarded. An earlier one with the same key may have been.
+    NotSent,
+    InProgress,
+    Unknown,
+    Completed,
 }
 
 /// The members of a problem document, in the order in which a person reads them.
@@ -33,11 +43,12 @@ struct Document<'a> {
     error: SdkError<'a>,
 }
 
+/// The members that only a request with a key gets.
 #[derive(Serialize)]
-struct KeyMembers {
-    outcome: KnownOutcome,
-    retry_same_key: bool,
-    new_key_safe: bool,
+pub(super) struct KeyMembers {
+    pub(super) outcome: KnownOutcome,
+    pub(super) retry_same_key: bool,
+    pub(super) new_key_safe: bool,
 }
 
 /// Many SDKs recognise an error by this member. Without it, stripe-node takes the document for the
@@ -76,26 +87,28 @@ impl ErrorFormat {
         })
     }
 
-    pub(super) fn body(self, problem: &Problem) -> Bytes {
-        let message = &*problem.text();
-        let (error_type, acp_type) = types(problem.code);
-        let code = self.code(problem.code);
+    pub(super) fn body(self, code: Code, message: &str, key: Option<KeyMembers>) -> Bytes {
+        let (error_type, acp_type) = types(code);
+        let sdk_code = self.code(code);
         let body = match self {
             Self::Problem | Self::Stripe => serde_json::to_vec(&Document {
-                r#type: format!("urn:oncegate:problem:{}", problem.code.as_str()),
-                title: problem.code.title(),
-                status: self.status(problem.code).as_u16(),
+                r#type: format!("urn:oncegate:problem:{}", code.as_str()),
+                title: code.title(),
+                status: self.status(code).as_u16(),
                 detail: message,
-                code: problem.code.as_str(),
-                key: problem.known.map(|outcome| KeyMembers {
-                    outcome,
-                    retry_same_key: problem.retry_same_key(),
-                    new_key_safe: problem.is_new_key_safe(),
-                }),
+                code: code.as_str(),
+                key,
                 message,
-                error: SdkError { r#type: error_type, code, message, description: message },
+                error: SdkError {
+                    r#type: error_type,
+                    code: sdk_code,
+                    message,
+                    description: message,
+                },
             }),
-            Self::Acp => serde_json::to_vec(&AcpError { r#type: acp_type, code, message }),
+            Self::Acp => {
+                serde_json::to_vec(&AcpError { r#type: acp_type, code: sdk_code, message })
+            }
         };
         let mut body = body.expect("strings, numbers and booleans are always JSON");
         // People read errors in terminals.
@@ -151,6 +164,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::gateway::problem::Problem;
 
     /// The status and the document that a client gets.
     fn sent(code: Code, format: ErrorFormat) -> (u16, Value) {

@@ -19,6 +19,7 @@ mod refusal;
 mod request_id;
 mod route;
 mod routes;
+mod served_route;
 mod stack;
 mod timeout;
 mod watch;
@@ -31,6 +32,7 @@ pub use self::{
     observe::ObservedBody,
     request_id::RequestId,
     route::Match,
-    stack::{Gateway, GatewayBody, Route},
+    served_route::Route,
+    stack::{Gateway, GatewayBody},
     watch::Tally,
 };

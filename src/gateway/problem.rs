@@ -4,10 +4,11 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Response, header};
-use serde::Serialize;
 
+pub use super::document::KnownOutcome;
 use super::{
     ErrorFormat, RequestId, ResponseBody,
+    document::KeyMembers,
     headers::{IDEMPOTENCY_ERROR_SOURCE, set_should_retry},
 };
 use crate::{domain::Code, telemetry::Outcome};
@@ -25,17 +26,6 @@ pub struct Problem {
     /// Whether a retry can get an answer although the outcome is unknown: the gateway asks the
     /// upstream, or sends the request again.
     can_settle: bool,
-}
-
-/// What is known of the operation behind a key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum KnownOutcome {
-    /// This request was not forwarded. An earlier one with the same key may have been.
-    NotSent,
-    InProgress,
-    Unknown,
-    Completed,
 }
 
 /// The header that carries a key unless a route names another one.
@@ -124,7 +114,12 @@ impl Problem {
     }
 
     pub fn to_response(&self, format: ErrorFormat) -> Response<Bytes> {
-        let mut response = Response::new(format.body(self));
+        let key = self.known.map(|outcome| KeyMembers {
+            outcome,
+            retry_same_key: self.retry_same_key(),
+            new_key_safe: self.is_new_key_safe(),
+        });
+        let mut response = Response::new(format.body(self.code, &self.text(), key));
         *response.status_mut() = format.status(self.code);
         let headers = response.headers_mut();
         headers.insert(header::CONTENT_TYPE, format.content_type());

@@ -14,28 +14,26 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderName, Method, Request, Response};
 use http_body::Body;
 use tokio::time::Instant;
-use tower::{Layer, Service};
+use tower::Service;
 
 use super::{
-    ErrorFormat, Match, RequestId, ResponseBody,
-    dispute::RouteDisputes,
+    RequestId, ResponseBody, Route,
     forwarded_headers::{ClientConnection, ForwardedHeaders},
     headers::{self, TrustedProxies},
     http2,
-    idempotency::{Idempotency, IdempotencyLayer, Settings, Shared},
-    observe::{Observation, Observed, ObservedBody},
+    idempotency::{Idempotency, Shared},
+    observe::{Observation, ObservedBody},
     problem::{IDEMPOTENCY_KEY, KnownOutcome, Problem, refuse},
-    proxy::{Forward, RequestBody, Upstream, UpstreamBody},
+    proxy::{Forward, RequestBody, UpstreamBody},
     refusal::unkeyed,
-    routes::{Bypassed, Routes},
+    routes::Routes,
     timeout::TimeoutBody,
-    watch::{Tally, Watched},
 };
 use crate::{
     BoxError,
     arbiter::Share,
-    domain::{Code, Connection, Peer, ScopeSource},
-    telemetry::{Access, IgnoredKeys, KeyedAccess, Outcome, RouteMetrics},
+    domain::{Code, Connection, Peer},
+    telemetry::{Access, KeyedAccess, Outcome, RouteMetrics},
 };
 
 /// The body of an answer of the [`Gateway`].
@@ -56,98 +54,6 @@ struct Inner {
     key_headers: Vec<HeaderName>,
     /// Whether a route looks for keys in bodies.
     has_keys_in_bodies: bool,
-}
-
-/// A route that is ready to serve requests.
-#[derive(Debug)]
-pub struct Route {
-    pub(super) matching: Match,
-    disputes: Arc<RouteDisputes>,
-    forward: Forward,
-    /// Runs the route's keyed requests; the others go to `forward`.
-    pub(super) keyed: Option<Idempotency<ForwardedHeaders<Forward>>>,
-    pub(super) bypassed: Option<Bypassed>,
-    /// Set if the route only watches.
-    watched: Option<Arc<Watched>>,
-    /// The header of the key, then those of the scope.
-    identity: Vec<HeaderName>,
-    errors: ErrorFormat,
-    pub(super) names: Arc<Observed>,
-    metrics: RouteMetrics,
-    ignored_keys: IgnoredKeys,
-}
-
-// === impl Route ===
-
-impl Route {
-    /// A route that forwards all requests and streams in both directions.
-    pub fn plain(
-        name: &str,
-        matching: Match,
-        upstream: &Arc<Upstream>,
-        errors: ErrorFormat,
-    ) -> Self {
-        Self {
-            matching,
-            disputes: Arc::default(),
-            forward: Forward::new(Arc::clone(upstream)),
-            keyed: None,
-            bypassed: None,
-            watched: None,
-            identity: Vec::new(),
-            errors,
-            names: Arc::new(Observed {
-                route: Arc::from(name),
-                upstream: Arc::from(upstream.name()),
-            }),
-            metrics: RouteMetrics::new(name),
-            ignored_keys: IgnoredKeys::new(name),
-        }
-    }
-
-    /// A route that runs keyed requests at most once and forwards the others.
-    pub fn keyed(
-        matching: Match,
-        upstream: &Arc<Upstream>,
-        shared: Shared,
-        settings: Settings,
-    ) -> Self {
-        let mut identity = vec![settings.header.clone()];
-        if let ScopeSource::Headers(names) | ScopeSource::Certificate(_, names) =
-            &settings.scope.source
-        {
-            identity.extend_from_slice(names);
-        }
-        let plain = Self::plain(&settings.route, matching, upstream, settings.errors);
-        let layer = IdempotencyLayer::new(shared, settings);
-        let keyed = Some(layer.layer(ForwardedHeaders(plain.forward.clone())));
-        Self { keyed, identity, ..plain }
-    }
-
-    /// Counts what a protection with these `settings` would do.
-    #[must_use]
-    pub fn watching(self, tally: Tally, shared: Shared, settings: Settings) -> Self {
-        Self { watched: Some(Arc::new(Watched::new(tally, shared, settings))), ..self }
-    }
-
-    /// Reports requests that the routes with these places in the [`Gateway`] protect under another
-    /// host.
-    #[must_use]
-    pub fn bypassing(self, keyed: Vec<usize>) -> Self {
-        let bypassed = (!keyed.is_empty()).then(|| Bypassed::new(&self.names.route, keyed));
-        Self { bypassed, ..self }
-    }
-
-    /// Refuses the requests that `disputes` include when they arrive.
-    pub(crate) fn refusing(self, disputes: Arc<RouteDisputes>) -> Self {
-        Self { disputes, ..self }
-    }
-
-    /// The outcome of a request that ended before its answer. With a key, it may still be running.
-    fn unanswered<B>(&self, request: &Request<B>) -> Outcome {
-        let is_keyed = self.keyed.as_ref().is_some_and(|keyed| keyed.guards(request));
-        if is_keyed { Outcome::Refused(Code::InProgress) } else { Outcome::Passed }
-    }
 }
 
 // === impl Gateway ===

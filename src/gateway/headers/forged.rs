@@ -3,7 +3,11 @@
 use http::{HeaderMap, HeaderName};
 
 use super::{
-    TrustedProxies, attempt::ABOUT_ATTEMPT, client_cert::ABOUT_CERTIFICATES, present::remove_where,
+    TrustedProxies,
+    attempt::ABOUT_ATTEMPT,
+    client_cert::ABOUT_CERTIFICATES,
+    present::remove_where,
+    spelling::{fold, is_same_variable},
 };
 
 /// Removes headers that the sender of a request must not set:
@@ -38,14 +42,4 @@ pub fn strip_forged(
             None => is_for_proxies && text.bytes().any(|byte| byte != fold(byte)),
         }
     });
-}
-
-/// Whether two names become the same environment variable.
-pub(super) fn is_same_variable(one: &str, other: &str) -> bool {
-    // Most names are either equal or differ in their length.
-    one.len() == other.len() && (one == other || one.bytes().map(fold).eq(other.bytes().map(fold)))
-}
-
-fn fold(byte: u8) -> u8 {
-    if byte.is_ascii_alphanumeric() { byte.to_ascii_lowercase() } else { b'-' }
 }

@@ -8,7 +8,7 @@ use http::{
 };
 use ipnet::IpNet;
 
-use super::forged::is_same_variable;
+use super::spelling::is_same_variable;
 
 const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const X_FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");

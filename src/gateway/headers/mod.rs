@@ -11,6 +11,7 @@ mod forwarded;
 mod hop;
 mod present;
 mod request_id;
+mod spelling;
 mod storable;
 #[cfg(test)]
 mod tests;

@@ -13,7 +13,7 @@ use super::{
     Shared,
     fingerprint::fingerprint,
     key,
-    layer::KeyedRoute,
+    keyed_route::KeyedRoute,
     receive::{out_of_memory, overloaded, receive},
 };
 use crate::{

@@ -12,7 +12,7 @@ use tower::Service;
 use super::{
     OpensGate, Settings,
     in_use::{self, can_say_in_use, says_in_use},
-    layer::KeyedRoute,
+    keyed_route::KeyedRoute,
     redirect,
 };
 use crate::{

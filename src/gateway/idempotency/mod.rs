@@ -112,6 +112,7 @@ mod fair_semaphore;
 mod fingerprint;
 mod in_use;
 mod key;
+mod keyed_route;
 mod layer;
 mod receive;
 mod redirect;

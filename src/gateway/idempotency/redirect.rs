@@ -10,7 +10,7 @@ use std::{future::Future, sync::Arc, time::Duration};
 
 use tokio::time::Instant;
 
-use super::{fingerprint::fingerprint, layer::KeyedRoute};
+use super::{fingerprint::fingerprint, keyed_route::KeyedRoute};
 use crate::{
     arbiter::{Attempt, Call, Execution, NotSent, Policy, Refusal, Verdict},
     domain::{Code, KeyId, NextHop, Part, Scope, Subject},

@@ -19,7 +19,7 @@ use super::{
     answer,
     execute::{self, Live, Reserved},
     key::in_header,
-    layer::KeyedRoute,
+    keyed_route::KeyedRoute,
     redirect,
 };
 use crate::{

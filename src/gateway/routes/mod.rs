@@ -11,10 +11,7 @@ use super::{
     problem::{KnownOutcome, Problem},
     route::{Target, is_valid_host},
 };
-use crate::{
-    domain::Code,
-    telemetry::{Bypass, BypassMetrics},
-};
+use crate::{domain::Code, telemetry::Bypass};
 
 /// The routes of a gateway. The first one that matches a request takes it.
 #[derive(Debug)]
@@ -24,13 +21,6 @@ pub(super) struct Routes {
     prefixes: Vec<LenientPath>,
     /// Whether every server reads the prefixes of all keyed routes in the same way.
     has_plain_prefixes: bool,
-}
-
-/// The keyed routes that protect requests of a route if they name another host.
-#[derive(Debug)]
-pub(super) struct Bypassed {
-    keyed: Vec<usize>,
-    metrics: BypassMetrics,
 }
 
 // === impl Routes ===
@@ -133,15 +123,6 @@ impl Routes {
                 request_id: request_id.as_str(),
             });
         }
-    }
-}
-
-// === impl Bypassed ===
-
-impl Bypassed {
-    /// `keyed` are places in the [`Routes`].
-    pub(super) fn new(route: &str, keyed: Vec<usize>) -> Self {
-        Self { keyed, metrics: BypassMetrics::new(route) }
     }
 }
 

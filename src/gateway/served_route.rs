@@ -1,0 +1,128 @@
+//! Builds the services that handle the requests of one route.
+
+use std::sync::Arc;
+
+use http::{HeaderName, Request};
+use tower::Layer;
+
+use super::{
+    ErrorFormat, Match,
+    dispute::RouteDisputes,
+    forwarded_headers::ForwardedHeaders,
+    idempotency::{Idempotency, IdempotencyLayer, Settings, Shared},
+    observe::Observed,
+    proxy::{Forward, Upstream},
+    watch::{Tally, Watched},
+};
+use crate::{
+    domain::{Code, ScopeSource},
+    telemetry::{BypassMetrics, IgnoredKeys, Outcome, RouteMetrics},
+};
+
+/// A route that is ready to serve requests.
+#[derive(Debug)]
+pub struct Route {
+    pub(super) matching: Match,
+    pub(super) disputes: Arc<RouteDisputes>,
+    pub(super) forward: Forward,
+    /// Runs the route's keyed requests; the others go to `forward`.
+    pub(super) keyed: Option<Idempotency<ForwardedHeaders<Forward>>>,
+    pub(super) bypassed: Option<Bypassed>,
+    /// Set if the route only watches.
+    pub(super) watched: Option<Arc<Watched>>,
+    /// The header of the key, then those of the scope.
+    pub(super) identity: Vec<HeaderName>,
+    pub(super) errors: ErrorFormat,
+    pub(super) names: Arc<Observed>,
+    pub(super) metrics: RouteMetrics,
+    pub(super) ignored_keys: IgnoredKeys,
+}
+
+/// The keyed routes that protect requests of a route if they name another host.
+#[derive(Debug)]
+pub(super) struct Bypassed {
+    pub(super) keyed: Vec<usize>,
+    pub(super) metrics: BypassMetrics,
+}
+
+// === impl Route ===
+
+impl Route {
+    /// A route that forwards all requests and streams in both directions.
+    pub fn plain(
+        name: &str,
+        matching: Match,
+        upstream: &Arc<Upstream>,
+        errors: ErrorFormat,
+    ) -> Self {
+        Self {
+            matching,
+            disputes: Arc::default(),
+            forward: Forward::new(Arc::clone(upstream)),
+            keyed: None,
+            bypassed: None,
+            watched: None,
+            identity: Vec::new(),
+            errors,
+            names: Arc::new(Observed {
+                route: Arc::from(name),
+                upstream: Arc::from(upstream.name()),
+            }),
+            metrics: RouteMetrics::new(name),
+            ignored_keys: IgnoredKeys::new(name),
+        }
+    }
+
+    /// A route that runs keyed requests at most once and forwards the others.
+    pub fn keyed(
+        matching: Match,
+        upstream: &Arc<Upstream>,
+        shared: Shared,
+        settings: Settings,
+    ) -> Self {
+        let mut identity = vec![settings.header.clone()];
+        if let ScopeSource::Headers(names) | ScopeSource::Certificate(_, names) =
+            &settings.scope.source
+        {
+            identity.extend_from_slice(names);
+        }
+        let plain = Self::plain(&settings.route, matching, upstream, settings.errors);
+        let layer = IdempotencyLayer::new(shared, settings);
+        let keyed = Some(layer.layer(ForwardedHeaders(plain.forward.clone())));
+        Self { keyed, identity, ..plain }
+    }
+
+    /// Counts what a protection with these `settings` would do.
+    #[must_use]
+    pub fn watching(self, tally: Tally, shared: Shared, settings: Settings) -> Self {
+        Self { watched: Some(Arc::new(Watched::new(tally, shared, settings))), ..self }
+    }
+
+    /// Reports requests that the routes with these places in the [`Gateway`](super::Gateway) protect
+    /// under another host.
+    #[must_use]
+    pub fn bypassing(self, keyed: Vec<usize>) -> Self {
+        let bypassed = (!keyed.is_empty()).then(|| Bypassed::new(&self.names.route, keyed));
+        Self { bypassed, ..self }
+    }
+
+    /// Refuses the requests that `disputes` include when they arrive.
+    pub(crate) fn refusing(self, disputes: Arc<RouteDisputes>) -> Self {
+        Self { disputes, ..self }
+    }
+
+    /// The outcome of a request that ended before its answer. With a key, it may still be running.
+    pub(super) fn unanswered<B>(&self, request: &Request<B>) -> Outcome {
+        let is_keyed = self.keyed.as_ref().is_some_and(|keyed| keyed.guards(request));
+        if is_keyed { Outcome::Refused(Code::InProgress) } else { Outcome::Passed }
+    }
+}
+
+// === impl Bypassed ===
+
+impl Bypassed {
+    /// `keyed` are places among the gateway's routes.
+    fn new(route: &str, keyed: Vec<usize>) -> Self {
+        Self { keyed, metrics: BypassMetrics::new(route) }
+    }
+}
