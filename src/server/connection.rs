@@ -1,28 +1,17 @@
-//! Serves one accepted connection in the protocol that its client speaks.
+//! What HTTP/1.1 and HTTP/2 need of a connection: its transport, its client and its settings.
 
-use std::{
-    convert::Infallible,
-    io,
-    sync::{Arc, atomic::AtomicBool},
-    time::Duration,
-};
+use std::{io, sync::atomic::AtomicBool, time::Duration};
 
-use bytes::Bytes;
-use http::{Request, Response};
-use http_body::Body;
-use hyper::server::conn;
+use hyper::server::conn::http1::Builder;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
     net::TcpStream,
-    sync::watch,
     time::timeout,
 };
 use tokio_util::sync::CancellationToken;
-use tower::Service;
 
-use super::{ClientBody, Settings, first_bytes, http1, http2};
+use super::{Limits, Settings};
 use crate::{
-    BoxError,
     domain::{Connection, Peer},
     telemetry::RouteMetrics,
 };
@@ -60,7 +49,7 @@ pub(super) enum Protocol {
 /// What all connections of a listener share.
 #[derive(Debug)]
 pub(super) struct Common {
-    pub(super) http1: conn::http1::Builder,
+    pub(super) http1: Builder,
     pub(super) settings: Settings,
     /// Counts static responses, which belong to no route.
     pub(super) unmatched: Option<RouteMetrics>,
@@ -70,44 +59,18 @@ pub(super) struct Common {
     pub(super) is_replaced: AtomicBool,
 }
 
-/// Serves the requests of a connection until it is closed, by either side.
-///
-/// Dropping the future closes the connection and drops the futures of its requests.
-pub(super) async fn serve<T, S, B>(
-    mut stream: T,
-    client: Client,
-    services: watch::Receiver<S>,
-    common: Arc<Common>,
-) where
-    T: Transport,
-    S: Service<Request<ClientBody>, Response = Response<B>, Error = Infallible, Future: Send>,
-    S: Clone + Send + Sync + 'static,
-    B: Body<Data = Bytes, Error: Into<BoxError>> + Send + 'static,
-{
-    let Common { settings, drain, .. } = &*common;
-    let (protocol, first) = match client.protocol {
-        Protocol::Unknown => {
-            let time_limit = settings.limits.header_timeout;
-            match first_bytes::recognize(&mut stream, time_limit, drain).await {
-                Ok(Some((protocol, first))) => {
-                    first_bytes::report(&first, protocol, !settings.http2, client.peer);
-                    (if settings.http2 { protocol } else { Protocol::Http1 }, first)
-                }
-                // The client has left, or sends nothing.
-                Ok(None) | Err(_) => return,
-            }
-        }
-        protocol @ (Protocol::Http1 | Protocol::Http2) => (protocol, Bytes::new()),
-    };
-    match protocol {
-        Protocol::Http1 | Protocol::Unknown => {
-            http1::serve(stream, first, client, services, &common).await;
-        }
-        // In a box, so that connections of HTTP/1.1 don't need its memory.
-        Protocol::Http2 => {
-            Box::pin(http2::serve(stream, first, client, services, &common)).await;
-        }
-    }
+/// Bytes of a body that are read or written at once, unless heads may be larger.
+const MAX_BUFFER: usize = 64 * 1024;
+
+/// How to read requests.
+fn http1_builder(limits: &Limits) -> Builder {
+    let mut builder = Builder::new();
+    builder
+        .half_close(true)
+        .header_read_timeout(None)
+        .max_header_size(limits.max_header_size)
+        .max_buf_size(limits.max_header_size.max(MAX_BUFFER));
+    builder
 }
 
 /// Writes the rest and closes our side, then reads until the client closes its own. Closing a
@@ -160,7 +123,7 @@ impl Transport for TcpStream {
 impl Common {
     pub(super) fn new(settings: Settings) -> Self {
         Self {
-            http1: http1::builder(&settings.limits),
+            http1: http1_builder(&settings.limits),
             unmatched: settings.counts_clients.then(RouteMetrics::unmatched),
             settings,
             drain: CancellationToken::new(),

@@ -23,11 +23,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use tower::Service;
 
-use super::{
-    ClientBody, Drain, Settings,
-    accept::Acceptor,
-    connection::{self, Common},
-};
+use super::{ClientBody, Drain, Settings, accept::Acceptor, connection::Common, dispatch};
 use crate::{BoxError, domain::Peer, telemetry};
 
 /// A bound address. It refuses connections until [`listen`](Self::listen).
@@ -287,7 +283,7 @@ impl Server {
                         let _permit = permit;
                         let _counted = counts_clients.then(telemetry::connection_opened);
                         if let Some((stream, client)) = acceptor.prepare(stream, peer).await {
-                            connection::serve(stream, client, services, acceptor.common()).await;
+                            dispatch::serve(stream, client, services, acceptor.common()).await;
                         }
                     });
                 }

@@ -7,6 +7,7 @@
 mod accept;
 mod body;
 mod connection;
+mod dispatch;
 mod first_bytes;
 mod http1;
 mod http2;

@@ -16,7 +16,6 @@ use std::{
 use bytes::Bytes;
 use http::{Request, Response};
 use http_body::Body;
-use hyper::server::conn::http1::Builder;
 use hyper_util::rt::TokioIo;
 use tokio::{
     sync::watch,
@@ -31,7 +30,7 @@ use self::{
     wire::{StaticResponse, Wire},
 };
 use super::{
-    ClientBody, Limits,
+    ClientBody,
     connection::{Client, Common, Transport, close},
 };
 use crate::BoxError;
@@ -45,20 +44,6 @@ enum Exit {
     TimedOut(Phase),
     /// The request's framing is refused.
     Refused,
-}
-
-/// Bytes of a body that are read or written at once, unless heads may be larger.
-const MAX_BUFFER: usize = 64 * 1024;
-
-/// How to read requests.
-pub(super) fn builder(limits: &Limits) -> Builder {
-    let mut builder = Builder::new();
-    builder
-        .half_close(true)
-        .header_read_timeout(None)
-        .max_header_size(limits.max_header_size)
-        .max_buf_size(limits.max_header_size.max(MAX_BUFFER));
-    builder
 }
 
 /// Serves the requests of a connection until it is closed, by either side. `first` was read from it

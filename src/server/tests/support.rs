@@ -30,7 +30,8 @@ use crate::{
     domain::Peer,
     server::{
         ClientBody, Drain, Drained, Limits, Server, Settings, StaticResponses,
-        connection::{Client as Connected, Common, Transport, serve},
+        connection::{Client as Connected, Common, Transport},
+        dispatch::serve,
     },
 };
 

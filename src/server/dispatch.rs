@@ -1,0 +1,56 @@
+//! Serves one accepted connection in the protocol that its client speaks.
+
+use std::{convert::Infallible, sync::Arc};
+
+use bytes::Bytes;
+use http::{Request, Response};
+use http_body::Body;
+use tokio::sync::watch;
+use tower::Service;
+
+use super::{
+    ClientBody,
+    connection::{Client, Common, Protocol, Transport},
+    first_bytes, http1, http2,
+};
+use crate::BoxError;
+
+/// Serves the requests of a connection until it is closed, by either side.
+///
+/// Dropping the future closes the connection and drops the futures of its requests.
+pub(super) async fn serve<T, S, B>(
+    mut stream: T,
+    client: Client,
+    services: watch::Receiver<S>,
+    common: Arc<Common>,
+) where
+    T: Transport,
+    S: Service<Request<ClientBody>, Response = Response<B>, Error = Infallible, Future: Send>,
+    S: Clone + Send + Sync + 'static,
+    B: Body<Data = Bytes, Error: Into<BoxError>> + Send + 'static,
+{
+    let Common { settings, drain, .. } = &*common;
+    let (protocol, first) = match client.protocol {
+        Protocol::Unknown => {
+            let time_limit = settings.limits.header_timeout;
+            match first_bytes::recognize(&mut stream, time_limit, drain).await {
+                Ok(Some((protocol, first))) => {
+                    first_bytes::report(&first, protocol, !settings.http2, client.peer);
+                    (if settings.http2 { protocol } else { Protocol::Http1 }, first)
+                }
+                // The client has left, or sends nothing.
+                Ok(None) | Err(_) => return,
+            }
+        }
+        protocol @ (Protocol::Http1 | Protocol::Http2) => (protocol, Bytes::new()),
+    };
+    match protocol {
+        Protocol::Http1 | Protocol::Unknown => {
+            http1::serve(stream, first, client, services, &common).await;
+        }
+        // In a box, so that connections of HTTP/1.1 don't need its memory.
+        Protocol::Http2 => {
+            Box::pin(http2::serve(stream, first, client, services, &common)).await;
+        }
+    }
+}
