@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::level_filters::LevelFilter;
 use uuid::Uuid;
 
-use super::descriptors::Descriptors;
+use super::descriptors::{Descriptors, MAX_ADMIN_CONNECTIONS};
 use crate::{
     arbiter::{self, Arbiter, Quota},
     config::{Config, ListenTls},
@@ -38,9 +38,6 @@ const LINGER: Duration = Duration::from_secs(2);
 
 /// How long clients can read their answers after a drain timed out and their requests were aborted.
 const ABORT_GRACE: Duration = Duration::from_secs(1);
-
-/// Connections to the admin address.
-pub(super) const MAX_ADMIN_CONNECTIONS: usize = 256;
 
 /// The configured id with a random suffix, so that each start has its own.
 pub(super) fn gateway_id(config: &Config) -> Arc<str> {

@@ -2,8 +2,10 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use super::build::MAX_ADMIN_CONNECTIONS;
 use crate::config::Config;
+
+/// Connections to the admin address.
+pub(super) const MAX_ADMIN_CONNECTIONS: usize = 256;
 
 /// For the ledger, the log, name lookups and idle connections to upstreams.
 const PER_PROCESS: u64 = 64;

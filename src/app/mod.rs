@@ -5,6 +5,7 @@ mod descriptors;
 mod directory;
 mod doctor;
 mod drain;
+mod error;
 mod handover;
 mod housekeeping;
 mod ledger;
@@ -21,10 +22,11 @@ pub(crate) use self::ledger::{accept_ledger_loss, inventory};
 pub use self::{
     directory::key_id,
     doctor::doctor,
+    error::RunError,
     handover::Inherited,
     ledger::{accept_loss, leave_records, rebind},
     probe::{ProbeError, probe},
-    run::{Program, RunError, run},
+    run::{Program, run},
 };
 
 /// The addresses of a running gateway. If a port was 0 in the configuration, this is the real one.

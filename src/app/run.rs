@@ -2,8 +2,6 @@
 
 use std::{
     future::pending,
-    io,
-    net::SocketAddr,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -12,13 +10,13 @@ use tokio::{sync::watch, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    Addresses, build,
+    Addresses, RunError, build,
     descriptors::Descriptors,
     directory::Directory,
     drain::{Limits, Unfinished},
     handover::{Inherited, Predecessor, Sockets, Successor, notify, take_over, unless_ended},
     housekeeping::Housekeeping,
-    ledger::{self, IfInUse, OpenError, Opened},
+    ledger::{self, IfInUse, Opened},
     listen::{Listeners, cannot_listen, processors},
     probe,
     reload::Running,
@@ -26,7 +24,6 @@ use super::{
     workers::Workers,
 };
 use crate::{
-    BoxError,
     admin::{Api, Readiness, Starting},
     arbiter::Arbiter,
     config::{Config, Warning},
@@ -37,7 +34,6 @@ use crate::{
         self,
         trace::{self, Exporter, Tracer},
     },
-    tls,
 };
 
 /// The configuration to run, and where it came from.
@@ -49,38 +45,6 @@ pub struct Program {
     /// The warnings about the file, for the log.
     pub warnings: Vec<Warning>,
     pub inherited: Inherited,
-}
-
-/// Why the gateway could not start.
-#[derive(Debug, thiserror::Error)]
-pub enum RunError {
-    #[error("could not listen on {address} ({what}); is another process listening there?")]
-    Listen {
-        what: &'static str,
-        address: SocketAddr,
-        #[source]
-        source: io::Error,
-    },
-    #[error(transparent)]
-    Ledger(#[from] OpenError),
-    #[error(
-        "the running process has its keys in {former}, and this one would have them in {now}, so that \
-         both could execute a key; if you stop the gateway and start it again, the stored keys stay \
-         behind, and their retries run again"
-    )]
-    OtherLedger { former: String, now: String },
-    #[error(transparent)]
-    Tls(#[from] tls::Mistake),
-    #[error("could not start logging")]
-    Log(#[from] telemetry::log::InitError),
-    #[error("could not start metrics")]
-    Metrics(#[from] telemetry::InstallError),
-    #[error("could not start sending spans to tracing.otlp_endpoint")]
-    Tracing(#[source] BoxError),
-    #[error("could not start the threads that open the ledger and serve requests")]
-    Threads(#[source] io::Error),
-    #[error("could not listen for signals")]
-    Signals(#[source] io::Error),
 }
 
 /// Runs the gateway until it is stopped and the answers of all running requests are stored.

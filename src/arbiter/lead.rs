@@ -9,11 +9,11 @@ use std::{
 
 use tokio::{
     sync::oneshot,
-    time::{Instant, timeout},
+    time::{Instant, timeout, timeout_at},
 };
 
 use super::{
-    Arbiter, Attempt, Call, Execution, Judged, NotSent, Refusal, Unanswered, Verdict,
+    Arbiter, Attempt, Call, Execution, Inquired, Judged, NotSent, Refusal, Unanswered, Verdict,
     flight::{Ending, Leader},
     judge::replay_or_refuse,
     queue::QueueWait,
@@ -21,7 +21,7 @@ use super::{
     settle::{abandon, release},
 };
 use crate::{
-    domain::{BootInstant, Cause, ClientRequest, Clock, Fingerprint},
+    domain::{BootInstant, Cause, ClientRequest, Clock, Fingerprint, Intent},
     ledger::{Begin, Begun, EndError, Hold, LedgerError},
     telemetry::{Happened, Phase, Transition, trace::Step},
 };
@@ -116,7 +116,32 @@ impl Arbiter {
         drop(reply.send(judged));
     }
 
-    pub(super) async fn begin(&self, call: &Arc<Call>) -> Result<Begun, LedgerError> {
+    /// Begins an attempt. If the outcome of an earlier one is unknown, asks the upstream about it, and
+    /// begins again once it is settled. Waits for the answer as long as the call may wait for another
+    /// request.
+    ///
+    /// Also returns whether the upstream will be asked again.
+    async fn begin_or_inquire(&self, call: &Arc<Call>) -> (Result<Begun, LedgerError>, bool) {
+        let begun = self.begin(call).await;
+        let (Ok(Begun::Unknown(Intent { request: Some(_), .. })), Some(inquiry)) =
+            (&begun, &call.inquiry)
+        else {
+            return (begun, false);
+        };
+        let until = call.wait_until.unwrap_or_else(Instant::now);
+        let inquiring = timeout_at(until, inquiry.inquire(call.key, &call.subject.headers));
+        let inquired = tokio::select! {
+            inquired = inquiring => inquired.unwrap_or(Inquired::Open),
+            () = self.0.stopping.cancelled() => Inquired::Open,
+        };
+        match inquired {
+            Inquired::Settled => (self.begin(call).await, true),
+            Inquired::Open => (begun, true),
+            Inquired::Never => (begun, false),
+        }
+    }
+
+    async fn begin(&self, call: &Arc<Call>) -> Result<Begun, LedgerError> {
         if self.0.finishing.load(Ordering::SeqCst) || self.0.stopping.is_cancelled() {
             return Err(LedgerError::Unavailable {
                 reason: "the gateway is shutting down".to_owned(),

@@ -1,5 +1,6 @@
 //! The terms that the whole crate uses: key, scope, fingerprint, intent, record, clock.
 
+mod attempt;
 mod certificate;
 mod client_request;
 mod clock;
@@ -26,6 +27,7 @@ mod upgrade;
 #[cfg(test)]
 pub(crate) use self::clock::ClockControl;
 pub use self::{
+    attempt::{AttemptId, Origin},
     certificate::{CertificateName, CertificateNames, ClientCertificate},
     client_request::{ClientRequest, StoredKey},
     clock::{BootInstant, Clock, Timestamp},
@@ -34,7 +36,7 @@ pub use self::{
         BodyMode, Fingerprint, MemberError, Outline, Part, Recipe, Subject, is_json_pointer,
         text_member,
     },
-    intent::{AttemptId, Cause, Intent, Origin, Retention},
+    intent::{Cause, Intent, Retention},
     jitter::jitter,
     key::{IdempotencyKey, KeyError, KeyFormat, KeyRules},
     key_id::{KeyId, NotKeyId},

@@ -1,37 +1,7 @@
 //! The audit log: one event for each decision of an operator about a key, refused ones included.
 
-use std::net::SocketAddr;
-
-use super::{Happened, KeyEvent};
-use crate::domain::{FencingToken, KeyId};
-
-/// What an operator can do about a key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Action {
-    Resolve,
-    Release,
-    /// Take the lock from a holder that cannot be working anymore.
-    Force,
-    /// Ask the upstream. This decides nothing.
-    Ask,
-}
-
-/// A decision about a key. It must not contain a body, a header value, a scope value or a
-/// credential.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Decision {
-    pub action: Action,
-    pub key: KeyId,
-    /// The attempt that was looked at.
-    pub attempt: Option<FencingToken>,
-    /// The name that the operator gave.
-    pub actor: Option<String>,
-    /// The address that the request came from.
-    pub peer: Option<SocketAddr>,
-    pub reason: String,
-    /// The status of the answer that the operator stored.
-    pub status: Option<u16>,
-}
+use super::{Action, Decision, Happened, KeyEvent};
+use crate::domain::FencingToken;
 
 /// Events with this target are logged at every level.
 pub(super) const TARGET: &str = "audit";

@@ -8,6 +8,7 @@ mod access;
 mod audit;
 mod bypass;
 mod chain;
+mod decision;
 mod describe;
 pub mod ensemble;
 mod handshake;
@@ -34,9 +35,9 @@ mod upstream;
 
 pub use self::{
     access::{Access, KeyedAccess},
-    audit::{Action, Decision},
     bypass::{Bypass, BypassMetrics},
     chain::Chain,
+    decision::{Action, Decision},
     handshake::{Handshake, handshake_ended},
     health::{AddressState, Health, addresses, report_health},
     key_events::{Happened, KeyEvent, Remembered, remembered},

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use serde_json::{Value, json};
 use tokio::{sync::Semaphore, task::JoinSet};
 
-use super::{Confirm, Failed, Output, actor, arguments::Decision, decide::ask};
+use super::{Confirm, Failed, Output, actor, arguments::Decision, decide::ask, table::SHOWN};
 use crate::{
     admin::{ApiClient, ApiError},
     domain::FencingToken,
@@ -53,9 +53,6 @@ pub(super) enum Why {
     Free,
     Refused(String),
 }
-
-/// Rows of a preview.
-pub(super) const SHOWN: usize = 20;
 
 /// Decisions at once. With ZooKeeper, each can wait until a session has certainly expired.
 const MAX_AT_ONCE: usize = 32;

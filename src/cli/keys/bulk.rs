@@ -7,12 +7,13 @@ use serde_json::{Value, json};
 use super::{
     Confirm, Failed, Output,
     arguments::{Answer, ApiArguments, Decision, Released},
-    batch::{Action, Batch, LeftOut, Prepared, SHOWN, Why, decide_all, is_absent, is_not_found},
+    batch::{Action, Batch, LeftOut, Prepared, Why, decide_all, is_absent, is_not_found},
     client,
     decide::{headers, release_of, resolve_of},
     file::{self, Expected, Row},
     filter::Filter,
-    input, list, table,
+    input, list,
+    table::{self, SHOWN},
 };
 use crate::{
     admin::{ApiClient, ApiError},

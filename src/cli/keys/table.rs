@@ -4,6 +4,9 @@ use serde_json::Value;
 
 type Column = (&'static str, fn(&Value) -> String);
 
+/// Rows of a preview.
+pub(super) const SHOWN: usize = 20;
+
 /// Columns without any value are left out.
 const COLUMNS: [Column; 10] = [
     ("STATE", |key| word(&key["state"])),

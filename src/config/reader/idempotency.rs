@@ -75,7 +75,7 @@ pub(super) fn read(rules: &Value<'_>, route: &RouteParts<'_>) -> Option<Settings
         None => Some(Vec::new()),
     };
     let probe = match rules.get("probe") {
-        Some(probe) => probe::read(&probe, rules, route, scope.as_ref()).map(Some),
+        Some(probe) => probe::read(&probe, rules, route.matching, scope.as_ref()).map(Some),
         None => Some(None),
     };
     let (body, headers, compares_host) = fingerprint?;

@@ -4,17 +4,20 @@ use std::sync::Arc;
 
 use http::{HeaderName, HeaderValue, StatusCode};
 
-use super::{headers::end_to_end, idempotency::RouteParts, value::Value};
+use super::{headers::end_to_end, value::Value};
 use crate::{
     domain::{ScopeRule, ScopeSource, is_json_pointer},
-    gateway::probe::{Answer, Rule, Target, Template},
+    gateway::{
+        Match,
+        probe::{Answer, Rule, Target, Template},
+    },
 };
 
-/// `probe` is a part of the `rules` of the route.
+/// `probe` is a part of the `rules` of the route. `matching` is `None` if it has errors.
 pub(super) fn read(
     probe: &Value<'_>,
     rules: &Value<'_>,
-    route: &RouteParts<'_>,
+    matching: Option<&Match>,
     scope: Option<&ScopeRule>,
 ) -> Option<Arc<Rule>> {
     if rules.word("forward_key", &[("pass", true), ("strip", false)]) == Some(false) {
@@ -31,7 +34,7 @@ pub(super) fn read(
         );
     }
     let target = probe.get("request").and_then(|request| read_target(&request));
-    let host = read_host(probe, route);
+    let host = read_host(probe, matching);
     let headers = match probe.get("headers") {
         Some(headers) => read_headers(&headers),
         None => Some(Vec::new()),
@@ -107,12 +110,12 @@ fn read_target(request: &Value<'_>) -> Option<Target> {
     })
 }
 
-fn read_host(probe: &Value<'_>, route: &RouteParts<'_>) -> Option<HeaderValue> {
+fn read_host(probe: &Value<'_>, matching: Option<&Match>) -> Option<HeaderValue> {
     if let Some(host) = probe.get("host") {
         let value = HeaderValue::from_str(host.text()?).ok();
         return value.or_else(|| host.is_not("is not a host", "write one like `api.example.com`"));
     }
-    if let Some(host) = &route.matching?.host {
+    if let Some(host) = &matching?.host {
         return HeaderValue::from_str(host).ok();
     }
     probe.error(

@@ -16,7 +16,7 @@ pub(super) use self::{
     row::{Expected, Row, check_json},
     sheet::write as write_csv,
 };
-use super::{Failed, batch::SHOWN, input, usage};
+use super::{Failed, input, table::SHOWN, usage};
 
 /// The keys of a file.
 #[derive(Debug)]

@@ -1,0 +1,38 @@
+//! The errors that end the start of a gateway.
+
+use std::{io, net::SocketAddr};
+
+use super::ledger::OpenError;
+use crate::{BoxError, telemetry, tls};
+
+/// Why the gateway could not start.
+#[derive(Debug, thiserror::Error)]
+pub enum RunError {
+    #[error("could not listen on {address} ({what}); is another process listening there?")]
+    Listen {
+        what: &'static str,
+        address: SocketAddr,
+        #[source]
+        source: io::Error,
+    },
+    #[error(transparent)]
+    Ledger(#[from] OpenError),
+    #[error(
+        "the running process has its keys in {former}, and this one would have them in {now}, so that \
+         both could execute a key; if you stop the gateway and start it again, the stored keys stay \
+         behind, and their retries run again"
+    )]
+    OtherLedger { former: String, now: String },
+    #[error(transparent)]
+    Tls(#[from] tls::Mistake),
+    #[error("could not start logging")]
+    Log(#[from] telemetry::log::InitError),
+    #[error("could not start metrics")]
+    Metrics(#[from] telemetry::InstallError),
+    #[error("could not start sending spans to tracing.otlp_endpoint")]
+    Tracing(#[source] BoxError),
+    #[error("could not start the threads that open the ledger and serve requests")]
+    Threads(#[source] io::Error),
+    #[error("could not listen for signals")]
+    Signals(#[source] io::Error),
+}

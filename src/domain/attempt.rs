@@ -1,0 +1,42 @@
+//! The id and the origin of an attempt, which its intent and its record share.
+
+use std::{fmt, sync::Arc};
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::TracePoint;
+
+/// Identifies one attempt, in its record and in the name of its lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct AttemptId(Uuid);
+
+/// Where an attempt came from, for people who look into it later.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Origin {
+    /// The route's name from the configuration.
+    pub route: Arc<str>,
+    /// The gateway's id with its random suffix.
+    pub gateway: Arc<str>,
+    pub request_id: Arc<str>,
+    /// The span of the request, if it is traced.
+    pub trace: Option<TracePoint>,
+}
+
+// === impl AttemptId ===
+
+impl AttemptId {
+    pub fn as_bytes(&self) -> &[u8; 16] {
+        self.0.as_bytes()
+    }
+
+    pub fn random() -> Self {
+        Self(Uuid::new_v4())
+    }
+}
+
+impl fmt::Display for AttemptId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.hyphenated().fmt(f)
+    }
+}
