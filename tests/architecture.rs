@@ -2,6 +2,11 @@
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
+#[path = "architecture/imports.rs"]
+mod imports;
+#[path = "architecture/tokens.rs"]
+mod tokens;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
@@ -164,6 +169,11 @@ fn no_room_uses_one_above_or_beside_it() {
 }
 
 #[test]
+fn files_do_not_import_each_other_in_a_cycle() {
+    fail_with(&imports::cycles(&sources()), "move what these files share into a file below them");
+}
+
+#[test]
 fn the_program_only_starts_the_command_line() {
     let main = fs::read_to_string(root().join("src/main.rs")).unwrap();
     let used: Vec<&str> = main.match_indices("oncegate::").map(|(at, _)| &main[at..]).collect();
@@ -250,4 +260,55 @@ fn imports_and_escapes_are_found() {
     assert_eq!(file.escapes(), ["use super::super::cli;"]);
     let room = File { path: "gateway/mod.rs".into(), text: "use super::cli;\n".into() };
     assert_eq!(room.escapes(), ["use super::cli;"]);
+}
+
+/// The cycles of a small crate in which `a/one.rs` imports from `b/two.rs`, which has this text.
+fn cycles_with(text: &str) -> Vec<String> {
+    let files = [
+        ("lib.rs", "pub use a::Renamed as Front;"),
+        ("a/mod.rs", "pub use self::{one::One as Renamed, other::*};"),
+        ("a/one.rs", "use crate::b::Two; pub struct One;"),
+        ("a/other.rs", "pub struct Other;"),
+        ("b/mod.rs", "pub(crate) use two::*; struct Whole(Two);"),
+        ("b/three.rs", "pub fn three(_: crate::Front) {}"),
+        ("b/two.rs", &format!("{text}\npub struct Two;")),
+    ];
+    imports::cycles(&files.map(|(path, text)| File { path: path.into(), text: text.into() }))
+}
+
+#[test]
+fn a_cycle_is_found_however_its_imports_are_written() {
+    for text in [
+        "use crate::a::one::One;",
+        "use super::super::a::{Other, one::{One as _},};",
+        "use crate::Front;",
+        "use crate::a::{self}; fn f() { a::Renamed::new::<u8>() }",
+        "use crate::a::*; fn f(_: Renamed) {}",
+        "pub use crate::Front; fn f(_: Front) {}",
+        "#[cfg(test)] mod tests; use crate::Front;",
+        "struct S { #[cfg(test)] a: u8, b: crate::Front }",
+        r#"fn f<'a>(_: &'a u8) { g('"', '\'', r"\", "//", crate::Front) }"#,
+    ] {
+        assert_eq!(cycles_with(text), ["a/one.rs -> b/two.rs (Two) -> a/one.rs (One)"], "{text}");
+    }
+    assert_eq!(
+        cycles_with("use super::three::three;"),
+        ["a/one.rs -> b/two.rs (Two) -> b/three.rs (three) -> a/one.rs (One)"]
+    );
+}
+
+#[test]
+fn comments_tests_re_exports_and_enclosing_modules_make_no_cycle() {
+    for text in [
+        "use crate::a::Other;",
+        "use super::Whole;",
+        "use time::time;",
+        "pub(crate) use crate::Front;",
+        "/* crate::Front */ /// See [`crate::Front`].",
+        r##"const S: [&str; 2] = ["\" crate::Front", r#"" crate::Front"#];"##,
+        "#[cfg(test)] mod tests { fn f() {} use crate::Front; }",
+        "#[cfg(test)] fn f() -> Result<u8, crate::Front> {}",
+    ] {
+        assert_eq!(cycles_with(text), [""; 0], "{text}");
+    }
 }
