@@ -4,10 +4,7 @@ use std::sync::Arc;
 
 use tokio::time::sleep;
 
-use super::{
-    MAX_PAUSE, MIN_PAUSE, Records,
-    moved::{self, MovedNode},
-};
+use super::{MAX_PAUSE, MIN_PAUSE, Records, moved::MovedNode};
 use crate::ledger::zookeeper::core::Core;
 
 /// Starts to follow `moved`, if the ledger has a record store.
@@ -58,18 +55,5 @@ impl Records {
                 () = session.lost.cancelled() => {}
             }
         }
-    }
-
-    /// Logs how to repair `moved`.
-    fn report_loss(&self) {
-        let Some(known) = self.known.borrow().clone() else { return };
-        let content = moved::encode(&known.moved);
-        tracing::error!(
-            version = known.version,
-            content = %String::from_utf8_lossy(&content),
-            "somebody deleted the node `moved` below ledger.zookeeper.root; keys that ZooKeeper doesn't \
-             know get 503 until it has this content again; if several gateways log one, take that with \
-             the highest version"
-        );
     }
 }

@@ -240,6 +240,19 @@ impl Records {
             Ok(_) => Ok(()),
         }
     }
+
+    /// Logs how to repair `moved`.
+    fn report_loss(&self) {
+        let Some(known) = self.known.borrow().clone() else { return };
+        let content = moved::encode(&known.moved);
+        tracing::error!(
+            version = known.version,
+            content = %String::from_utf8_lossy(&content),
+            "somebody deleted the node `moved` below ledger.zookeeper.root; keys that ZooKeeper doesn't \
+             know get 503 until it has this content again; if several gateways log one, take that with \
+             the highest version"
+        );
+    }
 }
 
 /// The operation that makes a transaction fail if a record has left ZooKeeper since `moved` had this
