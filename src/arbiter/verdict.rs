@@ -10,7 +10,7 @@ use crate::{
     domain::{
         FencingToken, Fingerprint, IdempotencyKey, KeyId, Origin, Record, StoredResponse, Subject,
     },
-    ledger::{Gate, KeyState, Takeover},
+    ledger::{Gate, KeyState},
     telemetry::{KeyNaming, RouteMetrics, trace::Trace},
 };
 
@@ -134,11 +134,7 @@ impl Call {
     /// Whether a retry can get an answer after attempt number `attempt` became unknown: the gateway
     /// asks the upstream, or sends the request again.
     pub(super) fn can_settle(&self, attempt: u32) -> bool {
-        let runs_again = match self.policy.takeover {
-            Takeover::Never => false,
-            Takeover::UpTo(attempts) => attempt < attempts,
-        };
-        runs_again || self.inquiry.is_some()
+        self.policy.takeover.allows_after(attempt) || self.inquiry.is_some()
     }
 
     /// The refusal of a request that is no retry of `stored`.

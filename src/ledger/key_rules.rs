@@ -7,7 +7,7 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use super::lifecycle::expiry::UnknownRetention;
+use super::{codec::Codec, lifecycle::expiry::UnknownRetention};
 use crate::domain::{Intent, Timestamp};
 
 /// The rules by which this gateway gives requests their keys.
@@ -61,13 +61,19 @@ pub(super) const KEYS_WITHOUT_RULES: &str = "the ledger has keys but no key rule
 pub struct CurrentRules {
     keys: Arc<Mutex<Option<Arc<dyn KeyRules>>>>,
     retention: Arc<Mutex<UnknownRetention>>,
+    codec: Codec,
 }
 
 // === impl CurrentRules ===
 
 impl CurrentRules {
     pub fn new(rules: Arc<dyn KeyRules>) -> Self {
-        Self { keys: Arc::new(Mutex::new(Some(rules))), retention: Arc::default() }
+        Self { keys: Arc::new(Mutex::new(Some(rules))), ..Self::default() }
+    }
+
+    /// The codec of the ledger that gets these rules.
+    pub(super) fn codec(&self) -> &Codec {
+        &self.codec
     }
 
     /// Applies to stored keys at once, in every ledger that has a clone of these rules.

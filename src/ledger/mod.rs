@@ -178,17 +178,3 @@ pub enum KeyState {
     Unknown,
     Completed,
 }
-
-// === impl Begin ===
-
-impl Begin {
-    /// Whether `stored` is the fingerprint of this request.
-    pub(crate) fn is_retry_of(&self, stored: &Fingerprint) -> bool {
-        self.fingerprint.is_retry_of(stored, &self.subject)
-    }
-
-    /// The result for a request that is no retry of `stored`.
-    pub(crate) fn mismatch(&self, state: KeyState, stored: &Fingerprint) -> Begun {
-        Begun::FingerprintMismatch(state, stored.difference(&self.subject))
-    }
-}

@@ -3,8 +3,8 @@
 use super::*;
 use crate::{
     arbiter::cache::ReplayCache,
-    domain::{AttemptId, FencingToken, Fingerprint, Record},
-    ledger::codec::{Stored, encode_readable_record},
+    domain::{AttemptId, FencingToken, Fingerprint, KeyId, Record},
+    ledger::codec::{Codec, Stored},
 };
 
 /// A record as an execution leaves it: each part in memory of its own.
@@ -43,8 +43,9 @@ fn executed(lines: usize, body: usize) -> Record {
 
 /// The same as it is read from an ensemble.
 fn read(lines: usize, body: usize) -> Record {
-    let value = Bytes::from(encode_readable_record(&executed(lines, body)));
-    let Ok(Stored::Completed(record)) = Stored::decode(&value) else { panic!("a record") };
+    let (codec, key) = (Codec::default().with_summary(), KeyId::from_bytes([1; 32]));
+    let value = Bytes::from(codec.encode_record(&key, &executed(lines, body)));
+    let Ok(Stored::Completed(record)) = codec.decode(&key, &value) else { panic!("a record") };
     record
 }
 

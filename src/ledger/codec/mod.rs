@@ -14,13 +14,19 @@ mod wire;
 
 use bytes::Bytes;
 
-pub(crate) use self::{
-    note::{decode_note, encode_note},
-    readable::{encode_readable_intent, encode_readable_record},
-};
+pub(crate) use self::note::{decode_note, encode_note};
+use self::readable::Summary;
 use crate::domain::{
-    FencingToken, Fingerprint, Intent, Origin, Outline, Record, Timestamp, TracePoint,
+    BodyPlace, Fingerprint, Intent, KeyId, Origin, Outline, Record, Timestamp, TracePoint,
 };
+
+/// Converts between the values of keys and their stored bytes.
+///
+/// Every intent, record and large body passes through here, together with the id of its key.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Codec {
+    has_summary: bool,
+}
 
 /// What is stored for a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,17 +74,62 @@ const USUAL_SIZE: usize = 512;
 /// The highest version that this build reads.
 const NEWEST: u8 = PLAIN + SUMMARY + TRACE + EXTENDED + WITH_REQUEST;
 
+// === impl Codec ===
+
+impl Codec {
+    /// Returns a codec that begins each value with a line of JSON, for people with other tools.
+    pub(crate) fn with_summary(mut self) -> Self {
+        self.has_summary = true;
+        self
+    }
+
+    pub(crate) fn encode_intent(
+        &self,
+        _key: &KeyId,
+        intent: &Intent,
+        ended_at: Option<Timestamp>,
+    ) -> Vec<u8> {
+        let summary = self.has_summary.then(|| readable::of_intent(intent, ended_at));
+        let notes = (intent.fingerprint.outline, intent.origin.trace);
+        encode(summary.as_ref(), &wire::Value::of_intent(intent, ended_at), notes)
+    }
+
+    pub(crate) fn encode_record(&self, _key: &KeyId, record: &Record) -> Vec<u8> {
+        let summary = self.has_summary.then(|| readable::of_record(record));
+        let notes = (record.fingerprint.outline, record.origin.trace);
+        encode(summary.as_ref(), &wire::Value::of_record(record), notes)
+    }
+}
+
+#[expect(clippy::unused_self, reason = "ledgers must not know which steps depend on the codec")]
+impl Codec {
+    /// Reads a value in any of the encodings. A stored body shares the memory of `bytes`.
+    pub(crate) fn decode(&self, _key: &KeyId, bytes: &Bytes) -> Result<Stored, DecodeError> {
+        Stored::decode(bytes)
+    }
+
+    /// Encodes a body that is stored apart from its record. Its bytes are stored as they are.
+    pub(crate) fn encode_body(&self, _key: &KeyId, _place: BodyPlace, body: Bytes) -> Bytes {
+        body
+    }
+
+    /// Reads a body that is stored apart, and checks it against the `place` in its record.
+    pub(crate) fn decode_body(
+        &self,
+        _key: &KeyId,
+        place: BodyPlace,
+        bytes: Bytes,
+    ) -> Result<Bytes, DecodeError> {
+        if bytes.len() != place.length {
+            return Err(DecodeError::Corrupt("its body has the wrong length"));
+        }
+        Ok(bytes)
+    }
+}
+
 // === impl Stored ===
 
 impl Stored {
-    /// The token of the attempt that it belongs to.
-    pub(crate) fn token(&self) -> FencingToken {
-        match self {
-            Self::Intent { intent, .. } => intent.token,
-            Self::Completed(record) => record.token,
-        }
-    }
-
     pub(crate) fn into_fingerprint(self) -> Fingerprint {
         match self {
             Self::Intent { intent, .. } => intent.fingerprint,
@@ -100,17 +151,7 @@ impl Stored {
         }
     }
 
-    /// The first byte is the version.
-    #[cfg(test)]
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        match self {
-            Self::Intent { intent, ended_at } => encode_intent(intent, *ended_at),
-            Self::Completed(record) => encode_record(record),
-        }
-    }
-
-    /// Reads a value in any of the encodings. A stored body shares the memory of `bytes`.
-    pub(crate) fn decode(bytes: &Bytes) -> Result<Self, DecodeError> {
+    fn decode(bytes: &Bytes) -> Result<Self, DecodeError> {
         let (&version, value) = bytes.split_first().ok_or(DecodeError::Empty)?;
         let parts = match version {
             PLAIN..=NEWEST => version - PLAIN,
@@ -136,20 +177,8 @@ impl Stored {
     }
 }
 
-/// Encodes a [`Stored::Intent`] without taking the intent.
-pub(crate) fn encode_intent(intent: &Intent, ended_at: Option<Timestamp>) -> Vec<u8> {
-    let notes = (intent.fingerprint.outline, intent.origin.trace);
-    encode(None, &wire::Value::of_intent(intent, ended_at), notes)
-}
-
-/// Encodes a [`Stored::Completed`] without taking the record.
-pub(crate) fn encode_record(record: &Record) -> Vec<u8> {
-    let notes = (record.fingerprint.outline, record.origin.trace);
-    encode(None, &wire::Value::of_record(record), notes)
-}
-
 fn encode(
-    summary: Option<&readable::Summary<'_>>,
+    summary: Option<&Summary<'_>>,
     value: &wire::Value<'_>,
     (outline, trace): (Option<Outline>, Option<TracePoint>),
 ) -> Vec<u8> {

@@ -3,7 +3,7 @@
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde::Serialize;
 
-use super::{DecodeError, encode, wire};
+use super::DecodeError;
 use crate::domain::{Intent, Outline, Record, Timestamp};
 
 /// Marks the end of the summary, because JSON has no raw line feed within a line.
@@ -30,9 +30,8 @@ pub(super) struct Summary<'a> {
     status: Option<u16>,
 }
 
-/// Like [`encode_intent`](super::encode_intent), with a summary.
-pub(crate) fn encode_readable_intent(intent: &Intent, ended_at: Option<Timestamp>) -> Vec<u8> {
-    let summary = Summary {
+pub(super) fn of_intent(intent: &Intent, ended_at: Option<Timestamp>) -> Summary<'_> {
+    Summary {
         state: if ended_at.is_some() { "unknown" } else { "intent" },
         attempt: intent.attempt,
         attempt_id: intent.attempt_id.to_string(),
@@ -42,14 +41,11 @@ pub(crate) fn encode_readable_intent(intent: &Intent, ended_at: Option<Timestamp
         time: ended_at.unwrap_or(intent.begun_at).to_string(),
         cause: intent.cause.map(|cause| cause.to_string()),
         status: None,
-    };
-    let notes = (intent.fingerprint.outline, intent.origin.trace);
-    encode(Some(&summary), &wire::Value::of_intent(intent, ended_at), notes)
+    }
 }
 
-/// Like [`encode_record`](super::encode_record), with a summary.
-pub(crate) fn encode_readable_record(record: &Record) -> Vec<u8> {
-    let summary = Summary {
+pub(super) fn of_record(record: &Record) -> Summary<'_> {
+    Summary {
         state: "completed",
         attempt: record.attempt,
         attempt_id: record.attempt_id.to_string(),
@@ -59,9 +55,7 @@ pub(crate) fn encode_readable_record(record: &Record) -> Vec<u8> {
         time: record.completed_at.to_string(),
         cause: None,
         status: Some(record.response.status.as_u16()),
-    };
-    let notes = (record.fingerprint.outline, record.origin.trace);
-    encode(Some(&summary), &wire::Value::of_record(record), notes)
+    }
 }
 
 pub(super) fn add(summary: Option<&Summary<'_>>, outline: Option<Outline>, bytes: &mut Vec<u8>) {

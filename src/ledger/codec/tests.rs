@@ -7,12 +7,14 @@ use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use hyper::ext::ReasonPhrase;
 use proptest::{collection::vec, option, prelude::*, strategy::ValueTree};
 
-use super::{DecodeError, Stored, encode_readable_intent, encode_readable_record};
+use super::{Codec, DecodeError, Stored};
 use crate::domain::{
-    AttemptId, BodyMode, BodyPlace, Cause, ClientRequest, FencingToken, Fingerprint, Intent,
+    AttemptId, BodyMode, BodyPlace, Cause, ClientRequest, FencingToken, Fingerprint, Intent, KeyId,
     Origin, Outline, Recipe, Record, Retention, StoredBody, StoredKey, StoredResponse, Timestamp,
     TracePoint,
 };
+
+const KEY: KeyId = KeyId::from_bytes([1; 32]);
 
 fn body_mode() -> impl Strategy<Value = BodyMode> {
     prop_oneof![
@@ -150,17 +152,25 @@ fn intent() -> impl Strategy<Value = Stored> {
     )
 }
 
-fn readable(stored: &Stored) -> Vec<u8> {
+fn encode(codec: &Codec, stored: &Stored) -> Vec<u8> {
     match stored {
-        Stored::Intent { intent, ended_at } => encode_readable_intent(intent, *ended_at),
-        Stored::Completed(record) => encode_readable_record(record),
+        Stored::Intent { intent, ended_at } => codec.encode_intent(&KEY, intent, *ended_at),
+        Stored::Completed(record) => codec.encode_record(&KEY, record),
     }
+}
+
+fn compact(stored: &Stored) -> Vec<u8> {
+    encode(&Codec::default(), stored)
+}
+
+fn readable(stored: &Stored) -> Vec<u8> {
+    encode(&Codec::default().with_summary(), stored)
 }
 
 proptest! {
     #[test]
     fn a_value_is_read_as_it_was_written(stored in prop_oneof![record(), intent()]) {
-        let bytes = Bytes::from(stored.encode());
+        let bytes = Bytes::from(compact(&stored));
         prop_assert_eq!(Stored::decode(&bytes), Ok(stored));
     }
 
@@ -189,11 +199,11 @@ proptest! {
         let first = if has_request { 9 } else if is_extended { 5 } else { 1 };
         stored.origin_mut().trace = None;
         stored.fingerprint_mut().outline = None;
-        let (plain, summarised) = (stored.encode(), readable(&stored));
+        let (plain, summarised) = (compact(&stored), readable(&stored));
         prop_assert_eq!((plain[0], summarised[0]), (first, first + 1));
         prop_assert_eq!(Stored::decode(&Bytes::from(plain.clone())), Ok(stored.clone()));
         stored.origin_mut().trace = Some(TracePoint { trace_id: trace.0, span_id: trace.1 });
-        let traced = stored.encode();
+        let traced = compact(&stored);
         prop_assert_eq!((traced[0], readable(&stored)[0]), (first + 2, first + 3));
         prop_assert_eq!(&traced[1..25], &[&trace.0[..], &trace.1].concat());
         prop_assert_eq!(&traced[25..], &plain[1..]);
@@ -204,18 +214,18 @@ proptest! {
     fn an_outline_needs_no_new_version(mut stored in prop_oneof![record(), intent()]) {
         stored.fingerprint_mut().outline = Some(Outline::from_bytes([255; Outline::LENGTH]));
         stored.origin_mut().trace = None;
-        let bytes = stored.encode();
+        let bytes = compact(&stored);
         let line = bytes[1..].split(|byte| *byte == b'\n').next().unwrap();
         prop_assert_eq!(line, br#"{"outline":"////////////////////"}"#);
         stored.fingerprint_mut().outline = None;
-        let plain = stored.encode();
+        let plain = compact(&stored);
         prop_assert_eq!(bytes[0], plain[0] + 1);
         prop_assert_eq!(&bytes[line.len() + 2..], &plain[1..]);
     }
 
     #[test]
     fn a_value_that_was_cut_or_grew_is_corrupt(stored in prop_oneof![record(), intent()]) {
-        let bytes = stored.encode();
+        let bytes = compact(&stored);
         let cut = Bytes::from(bytes[..bytes.len() - 1].to_vec());
         prop_assert!(Stored::decode(&cut).is_err());
         let grown = Bytes::from([&bytes[..], &[0]].concat());
@@ -246,7 +256,7 @@ proptest! {
             Stored::Completed(record) => &mut record.fingerprint,
         };
         Arc::make_mut(&mut fingerprint.recipe).version = version;
-        let bytes = Bytes::from(stored.encode());
+        let bytes = Bytes::from(compact(&stored));
         prop_assert_eq!(Stored::decode(&bytes), Err(DecodeError::Recipe(version)));
     }
 }
@@ -258,7 +268,7 @@ fn a_kept_body_is_not_copied() {
         panic!("a record")
     };
     record.response.body = StoredBody::Kept(Bytes::from_static(b"receipt"));
-    let bytes = Bytes::from(Stored::Completed(record).encode());
+    let bytes = Bytes::from(compact(&Stored::Completed(record)));
 
     let Ok(Stored::Completed(read)) = Stored::decode(&bytes) else { panic!("a record") };
 
@@ -269,4 +279,13 @@ fn a_kept_body_is_not_copied() {
 #[test]
 fn an_empty_value_is_refused() {
     assert_eq!(Stored::decode(&Bytes::new()), Err(DecodeError::Empty));
+}
+
+#[test]
+fn a_large_body_is_stored_as_it_is_and_refused_if_truncated() {
+    let (codec, body) = (Codec::default().with_summary(), Bytes::from_static(b"receipt"));
+    let place = BodyPlace { id: AttemptId::random(), length: body.len() };
+    assert_eq!(codec.encode_body(&KEY, place, body.clone()), body);
+    assert!(codec.decode_body(&KEY, place, body.slice(..3)).is_err());
+    assert_eq!(codec.decode_body(&KEY, place, body.clone()), Ok(body));
 }

@@ -16,21 +16,16 @@ use super::{
     table::Taken,
 };
 use crate::{
-    domain::{AttemptId, Cause, Intent},
+    domain::AttemptId,
     ledger::{
-        Begin, Begun, Hold, KeyState, LedgerError, Takeover,
-        codec::{Stored, encode_intent},
+        Begin, Begun, Hold, KeyState, LedgerError,
+        lifecycle::{
+            begin::{KeyStatus, Stamp, judge, mismatch},
+            state::{Seen, State},
+        },
     },
     telemetry,
 };
-
-/// What a key is for one request.
-enum KeyStatus {
-    /// The request does not run, and this is why.
-    Closed(Begun),
-    /// The request may run once this intent is stored.
-    Open { intent: Intent, replaces: Option<Place>, earlier_cause: Option<Cause> },
-}
 
 /// Why a key could not be read.
 enum ReadError {
@@ -62,9 +57,12 @@ async fn try_until_begun(core: &Arc<Core>, request: &Begin) -> Result<Begun, Led
                     return Err(unreadable(&"its pages could not be read a moment ago"));
                 }
                 match key_status(core, request) {
-                    Ok(KeyStatus::Closed(begun)) => return Ok(begun),
-                    Ok(KeyStatus::Open { intent, replaces, earlier_cause }) => {
+                    Ok((KeyStatus::Closed(begun), _)) => return Ok(begun),
+                    Ok((KeyStatus::Held, _)) => return Ok(Begun::InProgress),
+                    Ok((KeyStatus::Open(opening), replaces)) => {
                         core.ensure_in_place()?;
+                        let intent = opening.intent(request, stamp(core));
+                        let earlier_cause = opening.earlier_cause;
                         let held = HeldKey { core: Arc::clone(core), claim, intent, earlier_cause };
                         return own(held, replaces, patience).await.map(Begun::Owner);
                     }
@@ -90,8 +88,8 @@ async fn try_until_begun(core: &Arc<Core>, request: &Begin) -> Result<Begun, Led
                 }
             }
             Err(Taken::Held { fingerprint, changed }) => {
-                if !request.is_retry_of(&fingerprint) {
-                    return Ok(request.mismatch(KeyState::InProgress, &fingerprint));
+                if let Some(refusal) = mismatch(request, KeyState::InProgress, &fingerprint) {
+                    return Ok(refusal);
                 }
                 let Some(until) = request.wait_until else { return Ok(Begun::InProgress) };
                 if timeout_at(until, changed).await.is_err() {
@@ -104,69 +102,29 @@ async fn try_until_begun(core: &Arc<Core>, request: &Begin) -> Result<Begun, Led
     }
 }
 
-/// Reads what is stored. Only for the owner of the claim: nobody else can change the key.
-fn key_status(core: &Core, request: &Begin) -> Result<KeyStatus, ReadError> {
+/// Reads what is stored, and where. Only for the owner of the claim, so no attempt holds the key.
+fn key_status(core: &Core, request: &Begin) -> Result<(KeyStatus, Option<Place>), ReadError> {
     let (value, place) = match core.store.find(&request.key).map_err(ReadError::Store)? {
-        Found::Nothing => return Ok(open(core, request, None)),
+        Found::Nothing => return Ok((judge(request, State::Absent), None)),
         // Its holder left without an end, or the next start would have settled it.
         Found::Held(value) => (value, None),
         Found::Settled(place, value) => (value, Some(place)),
     };
-    let stored =
-        Stored::decode(&value).map_err(|error| ReadError::Unreadable(unreadable(&error)))?;
-    if place.is_some_and(|place| is_expired(&core.rules, place, &value, core.time_for_expiry())) {
-        return Ok(open(core, request, place));
-    }
-    Ok(match stored {
-        Stored::Completed(record) if request.is_retry_of(&record.fingerprint) => {
-            KeyStatus::Closed(Begun::Completed(Arc::new(record)))
-        }
-        Stored::Completed(record) => {
-            KeyStatus::Closed(request.mismatch(KeyState::Completed, &record.fingerprint))
-        }
-        Stored::Intent { intent, .. } if !request.is_retry_of(&intent.fingerprint) => {
-            KeyStatus::Closed(request.mismatch(KeyState::Unknown, &intent.fingerprint))
-        }
-        Stored::Intent { intent, .. } => unknown(core, request, intent, place),
-    })
+    let stored = core.codec().decode(&request.key, &value);
+    let stored = stored.map_err(|error| ReadError::Unreadable(unreadable(&error)))?;
+    let is_expired = place.is_some_and(|place| {
+        is_expired(&core.rules, &request.key, place, &value, core.time_for_expiry())
+    });
+    Ok((judge(request, State::of(stored, Seen { is_held: false, is_expired })), place))
 }
 
-fn open(core: &Core, request: &Begin, replaces: Option<Place>) -> KeyStatus {
-    let intent = intent(core, request, 1, false);
-    KeyStatus::Open { intent, replaces, earlier_cause: None }
-}
-
-fn unknown(core: &Core, request: &Begin, mut earlier: Intent, place: Option<Place>) -> KeyStatus {
-    let cause = *earlier.cause.get_or_insert(Cause::HolderGone);
-    let attempt = earlier.attempt.saturating_add(1);
-    match request.takeover {
-        Takeover::UpTo(max) if attempt <= max => KeyStatus::Open {
-            // The key stays bound to the request that came first, and to the recipe of that time.
-            intent: Intent {
-                fingerprint: earlier.fingerprint,
-                ..intent(core, request, attempt, true)
-            },
-            replaces: place,
-            earlier_cause: Some(cause),
-        },
-        Takeover::UpTo(_) | Takeover::Never => KeyStatus::Closed(Begun::Unknown(earlier)),
-    }
-}
-
-fn intent(core: &Core, request: &Begin, attempt: u32, may_have_run: bool) -> Intent {
-    Intent {
+fn stamp(core: &Core) -> Stamp {
+    Stamp {
         attempt_id: AttemptId::random(),
-        attempt,
         token: core.next_token(),
-        may_have_run,
-        fingerprint: request.fingerprint.clone(),
-        retention: request.retention,
+        now: core.now(),
         // The lock lives as long as the call.
-        settles_within: None,
-        origin: request.origin.clone(),
-        request: request.client_request.clone(),
-        begun_at: core.now(),
-        cause: None,
+        longest_lease: None,
     }
 }
 
@@ -177,7 +135,7 @@ async fn own(
     patience: Instant,
 ) -> Result<Hold, LedgerError> {
     let core = Arc::clone(&key.core);
-    let intent = encode_intent(&key.intent, None);
+    let intent = core.codec().encode_intent(key.claim.key(), &key.intent, None);
     let change = Change::Begin { key: *key.claim.key(), intent, replaces };
     let (owner, receiver) = oneshot::channel();
     core.submit(Operation::begin(change, Box::new(Opening { held: key, owner })));

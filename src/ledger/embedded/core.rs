@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     domain::{FencingToken, Timestamp},
-    ledger::{BoxFuture, CurrentRules, Lease, LedgerError},
+    ledger::{BoxFuture, CurrentRules, Lease, LedgerError, codec::Codec},
 };
 
 pub(super) struct Core {
@@ -102,6 +102,10 @@ impl Core {
             lease: Arc::new(UntilClosed(over.clone())),
             over,
         })
+    }
+
+    pub(super) fn codec(&self) -> &Codec {
+        self.rules.codec()
     }
 
     /// The time to write into new values.

@@ -12,6 +12,7 @@ use crate::{
     ledger::{
         Entry, KeyState, LedgerError,
         codec::{Stored, decode_note},
+        lifecycle::state::{Seen, State, Unknown},
     },
 };
 
@@ -25,26 +26,28 @@ pub(super) struct Value {
 /// Reads a key that an attempt held a moment ago. By now it may have ended.
 pub(super) fn held_entry(core: &Core, key: &KeyId) -> Result<Option<Entry>, LedgerError> {
     let found = core.store.find(key).map_err(|error| read_failed(core, &error))?;
-    let value = read(core, found)?;
-    Ok(value.map(|Value { stored, place }| entry(core, *key, stored, place.is_none())))
+    let value = read(core, key, found)?;
+    Ok(value.and_then(|Value { stored, place }| entry(core, *key, stored, place.is_none())))
 }
 
 /// Reads the record of a key, if it is completed.
 pub(super) fn completed(core: &Core, key: &KeyId) -> Result<Option<Arc<Record>>, LedgerError> {
     let found = core.store.find(key).map_err(|error| read_failed(core, &error))?;
-    Ok(match read(core, found)? {
+    Ok(match read(core, key, found)? {
         Some(Value { stored: Stored::Completed(record), .. }) => Some(Arc::new(record)),
         Some(_) | None => None,
     })
 }
 
-pub(super) fn entry(core: &Core, key: KeyId, stored: Stored, is_held: bool) -> Entry {
-    match stored {
-        Stored::Completed(record) => Entry::completed(key, &record),
-        Stored::Intent { intent, .. } if is_held => Entry::in_progress(key, intent),
-        Stored::Intent { mut intent, ended_at } => {
+/// Describes a value that has not expired.
+pub(super) fn entry(core: &Core, key: KeyId, stored: Stored, is_held: bool) -> Option<Entry> {
+    match State::of(stored, Seen { is_held, is_expired: false }) {
+        State::Absent => None,
+        State::Completed(record) => Some(Entry::completed(key, &record)),
+        State::InProgress(intent) => Some(Entry::in_progress(key, intent)),
+        State::Unknown(Unknown { mut intent, ended_at }) => {
             core.rules.extend_retention(&mut intent);
-            Entry::unknown(key, intent, ended_at)
+            Some(Entry::unknown(key, intent, ended_at))
         }
     }
 }
@@ -63,18 +66,20 @@ pub(super) fn add_note(
 }
 
 /// `None` if nothing is stored, or if it has expired.
-pub(super) fn read(core: &Core, found: Found) -> Result<Option<Value>, LedgerError> {
+pub(super) fn read(core: &Core, key: &KeyId, found: Found) -> Result<Option<Value>, LedgerError> {
     let (value, place) = match found {
         Found::Nothing => return Ok(None),
         Found::Held(value) => (value, None),
         Found::Settled(place, value)
-            if is_expired(&core.rules, place, &value, core.time_for_expiry()) =>
+            if is_expired(&core.rules, key, place, &value, core.time_for_expiry()) =>
         {
             return Ok(None);
         }
         Found::Settled(place, value) => (value, Some(place)),
     };
-    let stored = Stored::decode(&value)
+    let stored = core
+        .codec()
+        .decode(key, &value)
         .map_err(|error| LedgerError::RecordUnreadable { reason: error.to_string() })?;
     Ok(Some(Value { stored, place }))
 }

@@ -14,11 +14,10 @@ use super::{
     table::Claim,
 };
 use crate::{
-    domain::{Cause, Intent, StoredResponse, Timestamp},
+    domain::{Cause, Intent},
     ledger::{
         BoxFuture, End, EndError, Ended, Gate, Held, Hold,
-        codec::{encode_intent, encode_record},
-        lifecycle::expiry,
+        lifecycle::{end::Ending, expiry},
     },
 };
 
@@ -41,49 +40,36 @@ pub(super) struct Opening {
 // === impl HeldKey ===
 
 impl HeldKey {
-    fn commit(self, response: StoredResponse) -> (Change, Claim, Ended) {
-        let record = self.intent.complete(response, self.core.now());
-        let change = Change::Settle {
-            key: *self.claim.key(),
-            place: Place { expires_at: record.expires_at, token: record.token },
-            kind: Kind::Completed,
-            value: encode_record(&record),
+    fn change(self, end: End) -> (Change, Claim, Ended) {
+        let Self { core, claim, intent, earlier_cause } = self;
+        let (key, token, now) = (*claim.key(), intent.token, core.now());
+        let settle = |kind, expires_at, value| Change::Settle {
+            key,
+            place: Place { expires_at, token },
+            kind,
+            value,
         };
-        (change, self.claim, Ended::Completed(Arc::new(record)))
-    }
-
-    fn release(self) -> (Change, Claim, Ended) {
-        if self.intent.may_have_run {
-            // This attempt did not run, but an earlier one may have: the key stays unknown.
-            let cause = self.earlier_cause.unwrap_or(Cause::HolderGone);
-            return self.abandon(cause);
+        match Ending::of(end, intent, earlier_cause, now) {
+            Ending::Complete(record) => {
+                let value = core.codec().encode_record(&key, &record);
+                let change = settle(Kind::Completed, record.expires_at, value);
+                (change, claim, Ended::Completed(record.into()))
+            }
+            Ending::Abandon(intent) => {
+                let value = core.codec().encode_intent(&key, &intent, Some(now));
+                let change = settle(Kind::Unknown, expiry::of_unknown(&intent, now), value);
+                (change, claim, Ended::Unknown)
+            }
+            Ending::Free => (Change::Free { key }, claim, Ended::Released),
         }
-        (Change::Free { key: *self.claim.key() }, self.claim, Ended::Released)
     }
-
-    fn abandon(mut self, cause: Cause) -> (Change, Claim, Ended) {
-        self.intent.cause = Some(cause);
-        let (expires_at, value) = unknown(&self.intent, self.core.now());
-        let place = Place { expires_at, token: self.intent.token };
-        let key = *self.claim.key();
-        (Change::Settle { key, place, kind: Kind::Unknown, value }, self.claim, Ended::Unknown)
-    }
-}
-
-/// When an attempt expires whose outcome became unknown just now, and its value.
-pub(super) fn unknown(intent: &Intent, now: Timestamp) -> (Timestamp, Vec<u8>) {
-    (expiry::of_unknown(intent, now), encode_intent(intent, Some(now)))
 }
 
 impl Held for HeldKey {
     fn end(self: Box<Self>, end: End) -> BoxFuture<'static, Result<Ended, EndError>> {
         let core = Arc::clone(&self.core);
         let deadline = Instant::now() + core.timeout;
-        let (change, claim, ended) = match end {
-            End::Commit(response) => self.commit(response),
-            End::Release => self.release(),
-            End::Abandon(cause) => self.abandon(cause),
-        };
+        let (change, claim, ended) = self.change(end);
         let (operation, done) = Operation::end(change, claim, ended);
         core.submit(operation);
         Box::pin(async move {

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     domain::{FencingToken, KeyId, Timestamp},
-    ledger::{Entry, KeyState, LedgerError, ListError, Page, Query, codec::Stored},
+    ledger::{Entry, KeyState, LedgerError, ListError, Page, Query},
 };
 
 /// How many rows and bytes one page may read. A filter that matches little must not keep a thread
@@ -120,10 +120,10 @@ fn settled(
         };
         if query.state.is_none_or(|wanted| wanted == state) {
             bytes += row.value.len();
-            match Stored::decode(&Bytes::copy_from_slice(row.value)) {
+            match core.codec().decode(&row.key, &Bytes::copy_from_slice(row.value)) {
                 Ok(stored) => {
                     let entry = entry(core, row.key, stored, false);
-                    if is_wanted(&entry, query) {
+                    if let Some(entry) = entry.filter(|entry| is_wanted(entry, query)) {
                         page.entries.push(entry);
                         places.push(row.place);
                     }

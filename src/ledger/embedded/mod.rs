@@ -54,12 +54,16 @@ pub use self::{
 };
 pub(crate) use self::{awaited::Handover, store::FORMAT};
 use super::{
-    Begin, Begun, BoxFuture, Inventory, KeyRules, Ledger, LedgerError, codec::Stored,
-    lifecycle::expiry,
+    Begin, Begun, BoxFuture, Inventory, KeyRules, Ledger, LedgerError,
+    codec::Codec,
+    lifecycle::{
+        expiry,
+        state::{Seen, State, Unknown},
+    },
 };
 use crate::{
     BoxError,
-    domain::{Cause, Clock, FencingToken, KeyId, Record, Timestamp},
+    domain::{Clock, FencingToken, KeyId, Record, Timestamp},
     telemetry,
 };
 
@@ -192,7 +196,9 @@ pub fn rebind(settings: &Settings, rules: &dyn KeyRules) -> Result<(), OpenError
 
 fn open_store(settings: &Settings, opener: Opener) -> Result<FileStore, OpenError> {
     let start = store::Mark { now: settings.clock.wall(), token: first_token(&settings.clock) };
-    FileStore::open(opener, start, &orphan)
+    FileStore::open(opener, start, &|now, key, value| {
+        orphan(settings.key_rules.codec(), now, key, value)
+    })
 }
 
 /// Tokens start at the time in microseconds. So they keep growing for the upstream even if the
@@ -203,15 +209,16 @@ fn first_token(clock: &Clock) -> FencingToken {
 
 /// Settles an intent that the process before this one held: its outcome is unknown from now on.
 /// A value that cannot be read is kept as it is, forever.
-fn orphan(now: Timestamp, value: &Bytes) -> (Timestamp, Option<Vec<u8>>) {
-    match Stored::decode(value) {
-        Ok(Stored::Intent { mut intent, .. }) => {
-            intent.cause = Some(Cause::HolderGone);
-            let (expires_at, value) = held::unknown(&intent, now);
-            (expires_at, Some(value))
-        }
-        Ok(Stored::Completed(_)) | Err(_) => (expiry::NEVER, None),
-    }
+fn orphan(
+    codec: &Codec,
+    now: Timestamp,
+    key: &KeyId,
+    value: &Bytes,
+) -> (Timestamp, Option<Vec<u8>>) {
+    let seen = Seen { is_held: false, is_expired: false };
+    let state = codec.decode(key, value).map(|stored| State::of(stored, seen));
+    let Ok(State::Unknown(Unknown { intent, .. })) = state else { return (expiry::NEVER, None) };
+    (expiry::of_unknown(&intent, now), Some(codec.encode_intent(key, &intent, Some(now))))
 }
 
 impl Ledger for Embedded {

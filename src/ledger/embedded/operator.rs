@@ -18,7 +18,11 @@ use crate::{
     ledger::{
         BoxFuture, Counts, DecideError, Ended, Entry, LedgerError, LedgerStatus, ListError,
         Operator, Page, Query,
-        codec::{Stored, encode_note, encode_record},
+        codec::encode_note,
+        lifecycle::{
+            decide::decidable,
+            state::{Seen, State},
+        },
     },
 };
 
@@ -69,7 +73,7 @@ impl Operator for Embedded {
             let LockedKey { claim, intent, place } = lock(&self.core, key, Some(attempt)).await?;
             let record = intent.complete(answer, self.core.now());
             let at = Place { expires_at: record.expires_at, token: record.token };
-            let value = Some((at, encode_record(&record)));
+            let value = Some((at, self.core.codec().encode_record(&key, &record)));
             let change = Change::Decide { key, replaces: place, record: value };
             let record = Arc::new(record);
             decide(&self.core, change, claim, Ended::Completed(Arc::clone(&record))).await?;
@@ -159,16 +163,14 @@ async fn lock(
     attempt: Option<FencingToken>,
 ) -> Result<LockedKey, DecideError> {
     let Snapshot { claim, value } = snapshot(core, key).await?;
-    if let Some(value) = &value {
-        DecideError::unless_same(attempt, value.stored.token())?;
-    }
-    let claim = claim.ok_or(DecideError::InProgress)?;
-    match value {
-        None => Err(DecideError::Absent),
-        Some(Value { stored: Stored::Completed(_), .. }) => Err(DecideError::Completed),
-        Some(Value { stored: Stored::Intent { intent, .. }, place }) => {
-            Ok(LockedKey { claim, intent, place })
-        }
+    let seen = Seen { is_held: claim.is_none(), is_expired: false };
+    let place = value.as_ref().and_then(|value| value.place);
+    let state = value.map_or(State::Absent, |value| State::of(value.stored, seen));
+    match (decidable(state, attempt), claim) {
+        (Ok(unknown), Some(claim)) => Ok(LockedKey { claim, intent: unknown.intent, place }),
+        (Err(error), Some(_)) | (Err(error @ DecideError::KeyChanged { .. }), None) => Err(error),
+        // An attempt keeps its claim for a moment after its end is stored.
+        (_, None) => Err(DecideError::InProgress),
     }
 }
 
@@ -177,7 +179,9 @@ async fn show(core: &Arc<Core>, key: KeyId) -> Result<Option<Entry>, LedgerError
     // Without the claim, an attempt may hold the key. With it, none can.
     let is_held = claim.is_none();
     let Some(Value { stored, place }) = value else { return Ok(None) };
-    let mut entry = entry(core, key, stored, is_held && place.is_none());
+    let Some(mut entry) = entry(core, key, stored, is_held && place.is_none()) else {
+        return Ok(None);
+    };
     add_note(core, &mut entry, place)?;
     Ok(Some(entry))
 }

@@ -29,7 +29,7 @@ pub(super) async fn snapshot(core: &Arc<Core>, key: KeyId) -> Result<Snapshot, L
         #[cfg(test)]
         core.driver.delay_read().await;
         match core.store.find(&key) {
-            Ok(found) => return Ok(Snapshot { claim, value: read(core, found)? }),
+            Ok(found) => return Ok(Snapshot { claim, value: read(core, &key, found)? }),
             Err(error) => {
                 drop(claim);
                 core.read_failed(&error);

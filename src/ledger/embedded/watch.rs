@@ -19,8 +19,7 @@ use crate::{
     },
     ledger::{
         BoxFuture, Counts, Day, DecideError, Ended, LedgerError, Watch, WatchedRequest,
-        codec::{Stored, encode_record},
-        watch::KEPT,
+        codec::Stored, watch::KEPT,
     },
 };
 
@@ -74,7 +73,7 @@ impl Embedded {
     ) -> Result<(), LedgerError> {
         let claim = claim.ok_or_else(|| self.core.unavailable())?;
         let place = Place { expires_at: record.expires_at, token: record.token };
-        let value = Some((place, encode_record(&record)));
+        let value = Some((place, self.core.codec().encode_record(&key, &record)));
         let change = Change::Decide { key, replaces, record: value };
         let stored = decide(&self.core, change, claim, Ended::Released).await;
         stored.map_err(|error| {
@@ -112,8 +111,9 @@ impl Embedded {
 pub(super) fn watched(core: &Core, days: u32) -> Result<Vec<Counts>, LedgerError> {
     let mut all = Vec::new();
     for day in Day::last(core.now(), days) {
-        let found = core.store.find(&key_of(&day)).map_err(|error| read_failed(core, &error))?;
-        if let Some(value) = read(core, found)? {
+        let key = key_of(&day);
+        let found = core.store.find(&key).map_err(|error| read_failed(core, &error))?;
+        if let Some(value) = read(core, &key, found)? {
             all.extend(counts_in(&value).into_values());
         }
     }

@@ -34,6 +34,24 @@ pub(in crate::ledger) fn of_unknown(intent: &Intent, since: Timestamp) -> Timest
     intent.retention.unknown.map_or(NEVER, |retention| since.after(retention))
 }
 
+/// When an intent without a holder expires, in a ledger whose locks end with a session.
+///
+/// No write marks the moment at which a holder vanishes. Its lock lasts for a session timeout, and
+/// its call may go on, so neither counts against the retention.
+pub(in crate::ledger) fn of_intent(
+    intent: &Intent,
+    ended_at: Option<Timestamp>,
+    written_at: Timestamp,
+    session_timeout: Duration,
+) -> Timestamp {
+    let held_for = intent.settles_within.unwrap_or_default().max(session_timeout);
+    let since = match ended_at {
+        Some(ended_at) => retention_start(written_at, ended_at),
+        None => retention_start(written_at, intent.begun_at).after(held_for),
+    };
+    of_unknown(intent, since)
+}
+
 fn longer(one: Option<Duration>, other: Option<Duration>) -> Option<Duration> {
     Some(one?.max(other?))
 }

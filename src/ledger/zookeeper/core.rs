@@ -14,11 +14,16 @@ use super::{
     settings::Settings,
     tls::Tls,
 };
-use crate::{ledger::LedgerError, telemetry::ensemble};
+use crate::{
+    ledger::{LedgerError, codec::Codec},
+    telemetry::ensemble,
+};
 
 pub(super) struct Core {
     pub(super) settings: Settings,
     pub(super) layout: Layout,
+    /// For the values of nodes.
+    pub(super) codec: Codec,
     pub(super) sessions: Arc<SessionPool>,
     /// Cancelled once no attempt can begin anymore.
     pub(super) closing: CancellationToken,
@@ -46,8 +51,10 @@ impl Core {
         let sessions = SessionPool::new(settings.clone(), layout.clone(), tls);
         let records = settings.records.clone();
         let time = Arc::clone(&sessions.time);
+        let codec = settings.key_rules.codec().clone();
         Arc::new(Self {
-            records: records.map(|store| Records::new(store, layout.clone(), time)),
+            records: records.map(|store| Records::new(store, layout.clone(), time, codec.clone())),
+            codec: codec.with_summary(),
             sessions,
             settings,
             layout,

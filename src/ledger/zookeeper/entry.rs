@@ -5,12 +5,12 @@ use tokio::time::Instant;
 use super::{
     attempt::stored::Found,
     core::Core,
-    paths, records,
+    records,
     session::{Session, client::Snapshot, request_error::RequestError},
 };
 use crate::{
     domain::KeyId,
-    ledger::{Entry, LedgerError, codec::Stored},
+    ledger::{Entry, LedgerError, lifecycle::state::State},
 };
 
 /// Reads a key; `None` if it is absent.
@@ -22,17 +22,13 @@ pub(super) async fn read_entry(
     let Some((children, found)) = read(core, session, key).await? else {
         return records::entry(core, session, key).await;
     };
-    let expires_at = found.expires_at();
-    Ok(match found.stored {
-        Stored::Intent { intent, .. }
-            if paths::find_own(&children, intent.attempt_id).is_some() =>
-        {
-            Some(Entry::in_progress(key, intent))
-        }
-        _ if found.is_expired => None,
-        Stored::Completed(record) => Some(Entry::completed(key, &record)),
-        Stored::Intent { intent, .. } => {
-            Some(Entry { expires_at, ..Entry::unknown(key, intent, Some(found.written_at)) })
+    let (expires_at, since) = (found.expires_at(), Some(found.written_at));
+    Ok(match found.into_state(&children) {
+        State::Absent => None,
+        State::InProgress(intent) => Some(Entry::in_progress(key, intent)),
+        State::Completed(record) => Some(Entry::completed(key, &record)),
+        State::Unknown(unknown) => {
+            Some(Entry { expires_at, ..Entry::unknown(key, unknown.intent, since) })
         }
     })
 }
@@ -50,7 +46,7 @@ pub(super) async fn read(
         let snapshot = snapshot.map_err(|error| unavailable(&error))?;
         let Some(Snapshot { children, record }) = snapshot else { continue };
         let Some(node) = record else { return Ok(None) };
-        return Ok(Some((children.unwrap_or_default(), Found::read(node, core)?)));
+        return Ok(Some((children.unwrap_or_default(), Found::read(&key, node, core)?)));
     }
     Err(core.unavailable())
 }

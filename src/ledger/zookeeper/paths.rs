@@ -13,6 +13,7 @@ pub(super) struct Layout {
 /// The paths of one key.
 #[derive(Clone, Debug)]
 pub(super) struct KeyPaths {
+    pub(super) key: KeyId,
     /// The container of the key's nodes.
     pub(super) node: String,
     pub(super) record: String,
@@ -95,17 +96,14 @@ impl Layout {
 
     pub(super) fn key(&self, key: &KeyId) -> KeyPaths {
         let shard = self.shard(usize::from(key.as_bytes()[0]));
-        KeyPaths::at(format!("{shard}/{key}"), shard)
+        let node = format!("{shard}/{key}");
+        KeyPaths { key: *key, record: format!("{node}/record"), node, shard }
     }
 }
 
 // === impl KeyPaths ===
 
 impl KeyPaths {
-    pub(super) fn at(node: String, shard: String) -> Self {
-        Self { record: format!("{node}/record"), node, shard }
-    }
-
     /// The path of a lock node, to which the server appends the sequence number. Curator names its
     /// protected locks in the same way, so both queue for the same lock.
     pub(super) fn lock_prefix(&self, attempt: AttemptId) -> String {

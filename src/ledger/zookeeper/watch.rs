@@ -19,10 +19,7 @@ use super::{
 };
 use crate::{
     domain::{FencingToken, Fingerprint, KeyId},
-    ledger::{
-        BoxFuture, Counts, Day, LedgerError, Watch, WatchedRequest, codec::encode_readable_record,
-        watch::KEPT,
-    },
+    ledger::{BoxFuture, Counts, Day, LedgerError, Watch, WatchedRequest, watch::KEPT},
 };
 
 impl Watch for ZooKeeper {
@@ -72,7 +69,7 @@ async fn remember(
     let record = request.into_record(FencingToken::new(0), core.time().retention_start());
     let mut ops = vec![
         Op::CreateContainer { path: paths.node.clone() },
-        Op::Create { path: paths.record, data: encode_readable_record(&record) },
+        Op::Create { path: paths.record, data: core.codec.encode_record(&key, &record) },
     ];
     if let Some(store) = &core.records {
         let until = Instant::now() + core.settings.timeout;

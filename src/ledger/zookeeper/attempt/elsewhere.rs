@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::{sync::oneshot, time::Instant};
 
 use super::{
-    held::{Change, HeldKey, reply_lost},
+    held::{HeldKey, reply_lost},
     reacquire::{Reacquired, reacquire},
     stored::Found,
 };
@@ -14,6 +14,7 @@ use crate::{
     ledger::{
         EndError, Ended,
         codec::Stored,
+        lifecycle::end::Ending,
         zookeeper::{core::Core, paths::KeyPaths, records},
     },
 };
@@ -37,7 +38,7 @@ impl HeldKey {
             record.attempt_id = intent.attempt_id;
             self = Self { core, key, paths, lock, intent, version, earlier_cause };
             let (refused, _refusal) = oneshot::channel();
-            let mut change = Change::Complete(Box::new(record.clone()));
+            let mut change = Ending::Complete(Box::new(record.clone()));
             let ended = self.store(&mut change, refused).await;
             if ended.is_ok() || self.lock.session().is_leased() {
                 return ended;
@@ -58,7 +59,7 @@ async fn find_stored(
         return Err(reply_lost());
     };
     let stored = match session.client.get(&paths.record).await {
-        Ok(Some(node)) => Found::read(node, core).ok().map(|found| found.stored),
+        Ok(Some(node)) => Found::read(key, node, core).ok().map(|found| found.stored),
         Ok(None) => records::find(core, *key).await,
         Err(_) => None,
     };

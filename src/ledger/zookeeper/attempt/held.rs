@@ -18,8 +18,8 @@ use crate::{
     domain::{Cause, Intent, KeyId, Record},
     ledger::{
         BoxFuture, End, EndError, Ended, Gate, Held, Hold, LockPlace,
-        codec::{Stored, encode_readable_intent, encode_readable_record},
-        lifecycle::expiry,
+        codec::Stored,
+        lifecycle::{end::Ending, expiry},
         zookeeper::{
             core::Core,
             paths::KeyPaths,
@@ -47,14 +47,6 @@ pub(super) struct HeldKey {
     pub(super) earlier_cause: Option<Cause>,
 }
 
-/// What an end does to the record.
-#[derive(Clone, Debug)]
-pub(super) enum Change {
-    Complete(Box<Record>),
-    Abandon(Cause),
-    Free,
-}
-
 /// The longest pause before an end is repeated.
 const MAX_PAUSE: Duration = Duration::from_millis(100);
 
@@ -64,16 +56,12 @@ const MAX_PAUSE_REFUSED: Duration = Duration::from_secs(2);
 /// How long an end may still take that is under way when the lease ends.
 const GRACE: Duration = Duration::from_millis(20);
 
-// === impl Change ===
-
-impl Change {
-    /// Leaves out the body of an answer that is too large for a request of `max` bytes. Returns how
-    /// many bytes the request needs.
-    fn fit(&mut self, max: usize) -> usize {
-        match self {
-            Self::Complete(record) => records::body::fit(&mut record.response, max),
-            Self::Abandon(_) | Self::Free => records::body::OVERHEAD,
-        }
+/// Leaves out the body of a response that is too large for a request of `max` bytes. Returns how
+/// many bytes the request needs.
+fn fit(change: &mut Ending, max: usize) -> usize {
+    match change {
+        Ending::Complete(record) => records::body::fit(&mut record.response, max),
+        Ending::Abandon(_) | Ending::Free => records::body::OVERHEAD,
     }
 }
 
@@ -90,22 +78,6 @@ impl HeldKey {
         Hold::new(&self.intent.clone(), gate, Box::new(self))
     }
 
-    fn change(&self, end: End) -> Change {
-        match end {
-            End::Commit(response) => {
-                let record =
-                    self.intent.clone().complete(response, self.core.time().retention_start());
-                Change::Complete(Box::new(record))
-            }
-            End::Abandon(cause) => Change::Abandon(cause),
-            // This attempt did not run, but an earlier one may have: the key stays unknown.
-            End::Release if self.intent.may_have_run => {
-                Change::Abandon(self.earlier_cause.unwrap_or(Cause::HolderGone))
-            }
-            End::Release => Change::Free,
-        }
-    }
-
     /// Stores the end. Repeats the transaction while the lease runs, until a server has applied or
     /// refused it.
     ///
@@ -113,7 +85,7 @@ impl HeldKey {
     /// and goes on trying.
     pub(super) async fn store(
         &mut self,
-        change: &mut Change,
+        change: &mut Ending,
         refused: oneshot::Sender<String>,
     ) -> Result<Ended, EndError> {
         let patience = Instant::now() + self.core.settings.timeout;
@@ -124,7 +96,7 @@ impl HeldKey {
             if !self.lock.guard.is_leased() {
                 return Err(if lost_replies > 0 { reply_lost() } else { EndError::LockLost });
             }
-            let bytes = change.fit(self.core.sessions.packets.max());
+            let bytes = fit(change, self.core.sessions.packets.max());
             let (operation, ops) = self.transaction(change, with_container);
             match self.lock.session().transact(operation, ops).await {
                 Ok(results) => {
@@ -175,23 +147,22 @@ impl HeldKey {
         }
     }
 
-    fn transaction(&self, change: &Change, with_container: bool) -> (Operation, Vec<Op>) {
+    fn transaction(&self, change: &Ending, with_container: bool) -> (Operation, Vec<Op>) {
         // Without a version: the GUID in its name makes the node ours, whatever its data.
         let lock = Op::Delete { path: self.lock.path.clone(), version: None };
         let path = self.paths.record.clone();
         let version = self.version;
         match change {
-            Change::Complete(record) => {
-                let data = encode_readable_record(record);
+            Ending::Complete(record) => {
+                let data = self.core.codec.encode_record(&self.key, record);
                 (Operation::MultiCommit, vec![lock, Op::SetData { path, data, version }])
             }
-            Change::Abandon(cause) => {
-                let intent = Intent { cause: Some(*cause), ..self.intent.clone() };
-                let data =
-                    encode_readable_intent(&intent, Some(self.core.time().retention_start()));
+            Ending::Abandon(intent) => {
+                let now = self.core.time().retention_start();
+                let data = self.core.codec.encode_intent(&self.key, intent, Some(now));
                 (Operation::MultiRelease, vec![lock, Op::SetData { path, data, version }])
             }
-            Change::Free => {
+            Ending::Free => {
                 let mut ops = vec![lock, Op::Delete { path, version: Some(version) }];
                 if with_container {
                     ops.push(Op::Delete { path: self.paths.node.clone(), version: None });
@@ -201,16 +172,16 @@ impl HeldKey {
         }
     }
 
-    fn ended(&self, change: &Change, results: &[MultiWriteResult]) -> Ended {
+    fn ended(&self, change: &Ending, results: &[MultiWriteResult]) -> Ended {
         match change {
-            Change::Complete(record) => {
+            Ending::Complete(record) => {
                 let stat = results.iter().find_map(|result| {
                     if let MultiWriteResult::SetData { stat } = result { Some(*stat) } else { None }
                 });
                 Ended::Completed(Arc::new(self.stamped(record, stat)))
             }
-            Change::Abandon(_) => Ended::Unknown,
-            Change::Free => Ended::Released,
+            Ending::Abandon(_) => Ended::Unknown,
+            Ending::Free => Ended::Released,
         }
     }
 
@@ -225,16 +196,16 @@ impl HeldKey {
     }
 
     /// Finds out from the record how the attempt ended, because its lock is gone.
-    async fn find_end(&self, change: &Change) -> Result<Ended, EndError> {
+    async fn find_end(&self, change: &Ending) -> Result<Ended, EndError> {
         let ours = self.intent.attempt_id;
         let stored = loop {
             match self.lock.session().client.get(&self.paths.record).await {
                 Ok(Some(node)) => {
-                    break Found::read(node, &self.core).ok().map(|found| found.stored);
+                    break Found::read(&self.key, node, &self.core).ok().map(|found| found.stored);
                 }
                 Ok(None) => match change {
-                    Change::Free => return Ok(Ended::Released),
-                    Change::Complete(_) | Change::Abandon(_) => {
+                    Ending::Free => return Ok(Ended::Released),
+                    Ending::Complete(_) | Ending::Abandon(_) => {
                         break records::find(&self.core, self.key).await;
                     }
                 },
@@ -245,21 +216,21 @@ impl HeldKey {
         match (stored, change) {
             (Some(Stored::Completed(record)), change) if record.attempt_id == ours => {
                 Ok(match change {
-                    Change::Complete(own) if own.response == record.response => {
+                    Ending::Complete(own) if own.response == record.response => {
                         Ended::Completed(Arc::new(record))
                     }
-                    Change::Complete(_) | Change::Abandon(_) | Change::Free => {
+                    Ending::Complete(_) | Ending::Abandon(_) | Ending::Free => {
                         Ended::Decided(Arc::new(record))
                     }
                 })
             }
-            (Some(Stored::Intent { intent, ended_at: Some(_) }), Change::Abandon(_))
+            (Some(Stored::Intent { intent, ended_at: Some(_) }), Ending::Abandon(_))
                 if intent.attempt_id == ours =>
             {
                 Ok(Ended::Unknown)
             }
             // The key is another's by now, so ours was freed before.
-            (Some(Stored::Intent { intent, .. }), Change::Free) if intent.attempt_id != ours => {
+            (Some(Stored::Intent { intent, .. }), Ending::Free) if intent.attempt_id != ours => {
                 Ok(Ended::Released)
             }
             _ => Err(EndError::LockLost),
@@ -275,19 +246,20 @@ impl Held for HeldKey {
     fn end(mut self: Box<Self>, end: End) -> BoxFuture<'static, Result<Ended, EndError>> {
         let core = Arc::clone(&self.core);
         let lost = self.lock.guard.lost();
-        let mut change = self.change(end);
+        let now = core.time().retention_start();
+        let mut change = Ending::of(end, self.intent.clone(), self.earlier_cause, now);
         let (reply, mut response) = oneshot::channel();
         let (refused, refusal) = oneshot::channel();
         self.lock.guard.set_lock(false);
         // An answer that comes after the lease is over comes too late: the key may be another's.
-        let can_move = matches!(change, Change::Complete(_)) && self.lock.guard.is_leased();
+        let can_move = matches!(change, Ending::Complete(_)) && self.lock.guard.is_leased();
         core.spawn_end(async move {
             let body = match &mut change {
-                Change::Complete(record) => records::body::put(&self.core, record).await,
-                Change::Abandon(_) | Change::Free => None,
+                Ending::Complete(record) => records::body::put(&self.core, &self.key, record).await,
+                Ending::Abandon(_) | Ending::Free => None,
             };
             let ended = self.store(&mut change, refused).await;
-            if let (Err(error), Change::Complete(record)) = (&ended, &change)
+            if let (Err(error), Ending::Complete(record)) = (&ended, &change)
                 && can_move
                 && !self.lock.session().is_leased()
             {
@@ -298,8 +270,8 @@ impl Held for HeldKey {
                 drop(reply.send(ended.map(|ended| records::body::restore(ended, body.as_ref()))));
                 return;
             }
-            self.core.hint_after(self.key, matches!(change, Change::Free), &ended).await;
-            if ended.is_err() && matches!(change, Change::Free) {
+            self.core.hint_after(self.key, matches!(change, Ending::Free), &ended).await;
+            if ended.is_err() && matches!(change, Ending::Free) {
                 // The client is told that nothing was sent, so the key must become free anyway.
                 undo::start(&self.core, self.key, self.lock.guard);
             } else {

@@ -9,7 +9,7 @@ use super::lock::{Lock, NotLowest, NotQueued};
 use crate::{
     domain::{AttemptId, Intent, KeyId},
     ledger::{
-        codec::{Stored, encode_readable_intent},
+        codec::Stored,
         zookeeper::{
             core::Core,
             paths::KeyPaths,
@@ -90,7 +90,7 @@ async fn try_once(
     claim.former = None;
     let lowest = lock.wait_until_lowest(paths, |name| lock.wait_for_change(paths, name)).await;
     let written = match lowest {
-        Ok(_children) => write(session, paths, &lock, claim).await,
+        Ok(_children) => write(core, session, paths, &lock, claim).await,
         Err(NotLowest::Refused(_) | NotLowest::Vanished | NotLowest::SessionLost) => {
             Err(Failed::Retry)
         }
@@ -110,13 +110,14 @@ async fn try_once(
 /// Writes the new lock's name into the intent. Only for the lowest in the queue. The attempt keeps
 /// its number and its token.
 async fn write(
+    core: &Core,
     session: &Session,
     paths: &KeyPaths,
     lock: &Lock,
     Claim { intent, ours, .. }: &Claim<'_>,
 ) -> Result<(Intent, i32), Failed> {
     let renamed = Intent { attempt_id: lock.guard.attempt(), ..(*intent).clone() };
-    let data = encode_readable_intent(&renamed, None);
+    let data = core.codec.encode_intent(&paths.key, &renamed, None);
     while !session.lost.is_cancelled() {
         let node = match session.client.get(&paths.record).await {
             Ok(Some(node)) => node,
@@ -127,7 +128,7 @@ async fn write(
             }
         };
         let version = node.stat.version;
-        match Stored::decode(&node.data.into()) {
+        match core.codec.decode(&paths.key, &node.data.into()) {
             Ok(Stored::Intent { intent, ended_at: None })
                 if intent.attempt_id == renamed.attempt_id =>
             {

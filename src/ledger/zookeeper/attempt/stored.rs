@@ -5,13 +5,17 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::{
-    domain::{FencingToken, Timestamp},
+    domain::{FencingToken, KeyId, Timestamp},
     ledger::{
         LedgerError,
         codec::Stored,
-        lifecycle::expiry,
+        lifecycle::{
+            expiry,
+            state::{Seen, State},
+        },
         zookeeper::{
             core::Core,
+            paths,
             session::{client::Node, time::ServerTime},
         },
     },
@@ -34,10 +38,10 @@ pub(crate) struct Found {
 impl Found {
     /// Adds the servers' stamps to what a gateway wrote. The token of an intent is the number of the
     /// transaction that wrote it, and retention begins no earlier than when that was applied.
-    pub(crate) fn read(node: Node, core: &Core) -> Result<Self, LedgerError> {
+    pub(crate) fn read(key: &KeyId, node: Node, core: &Core) -> Result<Self, LedgerError> {
         let time = core.time();
         let Node { data, stat } = node;
-        let mut stored = Stored::decode(&Bytes::from(data)).map_err(|error| {
+        let mut stored = core.codec.decode(key, &Bytes::from(data)).map_err(|error| {
             tracing::error!(%error, zxid = stat.mzxid, "record is unreadable, its key is refused");
             telemetry::record_unreadable();
             LedgerError::RecordUnreadable { reason: error.to_string() }
@@ -53,12 +57,21 @@ impl Found {
                     intent.token = token(stat.mzxid);
                 }
                 core.settings.key_rules.extend_retention(intent);
-                let stamp = ended_at.unwrap_or(intent.begun_at);
-                expiry::of_unknown(intent, expiry::retention_start(written_at, stamp))
+                let session_timeout = core.settings.ensemble.session_timeout;
+                expiry::of_intent(intent, *ended_at, written_at, session_timeout)
             }
         };
         let is_expired = time.is_past(expires_at);
         Ok(Self { stored, version: stat.version, is_expired, written_at, expires_at })
+    }
+
+    /// `children` are those of the key's node. The record was read after them, or is unchanged since.
+    pub(in crate::ledger) fn into_state(self, children: &[String]) -> State {
+        let is_held = match &self.stored {
+            Stored::Intent { intent, .. } => paths::find_own(children, intent.attempt_id).is_some(),
+            Stored::Completed(_) => false,
+        };
+        State::of(self.stored, Seen { is_held, is_expired: self.is_expired })
     }
 
     /// `None` if it stays until an operator decides.

@@ -9,6 +9,7 @@ use crate::{
     domain::{AttemptId, KeyId},
     ledger::{
         codec::Stored,
+        lifecycle::end::may_free,
         zookeeper::{
             core::Core,
             paths::KeyPaths,
@@ -99,7 +100,7 @@ async fn try_once(
     let Undone { attempt, former, guard } = undone;
     let (attempt, former) = (*attempt, former.as_deref());
     let had_ended = has_ended(session, former).await;
-    match read_intent(session, paths, attempt).await {
+    match read_intent(core, session, paths, attempt).await {
         Ok(Some(_version)) => {}
         Ok(None) if had_ended => return Tried::Done,
         // The former session may still write the intent.
@@ -116,7 +117,7 @@ async fn try_once(
     };
     *guard = None;
     let tried = match wait_until_alone(session, paths, &lock, former).await {
-        Ok(()) => match read_intent(session, paths, attempt).await {
+        Ok(()) => match read_intent(core, session, paths, attempt).await {
             Ok(Some(version)) => {
                 if erase(session, paths, &lock, version, None).await {
                     return Tried::Done;
@@ -154,15 +155,16 @@ async fn wait_until_alone(
 
 /// The version of the record if it is the intent of this attempt, and no attempt may have run.
 async fn read_intent(
+    core: &Core,
     session: &Session,
     paths: &KeyPaths,
     attempt: AttemptId,
 ) -> Result<Option<i32>, RequestError> {
     let Some(node) = session.client.get(&paths.record).await? else { return Ok(None) };
     let is_ours = matches!(
-        Stored::decode(&node.data.into()),
+        core.codec.decode(&paths.key, &node.data.into()),
         Ok(Stored::Intent { intent, ended_at: None })
-            if intent.attempt_id == attempt && !intent.may_have_run
+            if intent.attempt_id == attempt && may_free(&intent)
     );
     Ok(is_ours.then_some(node.stat.version))
 }

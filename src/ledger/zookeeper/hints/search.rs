@@ -92,7 +92,7 @@ pub(in crate::ledger::zookeeper) async fn search(
 async fn find(core: &Core, session: &Session, key: KeyId) -> Result<Option<Intent>, RequestError> {
     let paths = core.layout.key(&key);
     let Some(node) = session.client.get(&paths.record).await? else { return Ok(None) };
-    let Ok(Stored::Intent { intent, ended_at }) = Stored::decode(&node.data.into()) else {
+    let Ok(Stored::Intent { intent, ended_at }) = core.codec.decode(&key, &node.data.into()) else {
         return Ok(None);
     };
     if ended_at.is_none() {

@@ -1,6 +1,6 @@
 //! Decides about keys whose outcome is unknown, under their locks.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use tokio::time::{Instant, sleep, timeout_at};
 use zookeeper_client::MultiWriteResult;
@@ -10,8 +10,11 @@ use crate::{
     domain::{AttemptId, FencingToken, Intent, KeyId, Record, StoredResponse},
     ledger::{
         DecideError, KeyState, LedgerError,
-        codec::{Stored, encode_readable_record},
-        lifecycle::expiry,
+        codec::Stored,
+        lifecycle::{
+            decide::{decidable, ensure_releasable},
+            expiry,
+        },
         zookeeper::{
             attempt::{
                 lock::{Lock, NotLowest, NotQueued},
@@ -80,7 +83,7 @@ pub(super) async fn lock(
         Err(NotQueued::NoKey) => return Err(DecideError::Absent),
         Err(NotQueued::Failed(error)) => return Err(unavailable(&error).into()),
     };
-    let lowest = lock.wait_until_lowest(&paths, |name| wait_unless_held(&lock, &paths, name));
+    let lowest = lock.wait_until_lowest(&paths, |name| wait_unless_held(core, &lock, &paths, name));
     let found = match timeout_at(until, lowest).await {
         Ok(Ok(children)) => find_unknown(core, &session, &paths, &children, decision).await,
         Ok(Err(NotLowest::GivenUp(error))) => Err(error),
@@ -142,8 +145,13 @@ async fn in_progress(
 }
 
 /// An operator does not wait for the holder of a key: its upstream may take long.
-async fn wait_unless_held(lock: &Lock, paths: &KeyPaths, name: String) -> Result<(), DecideError> {
-    if is_holder(lock.session(), paths, &name).await {
+async fn wait_unless_held(
+    core: &Core,
+    lock: &Lock,
+    paths: &KeyPaths,
+    name: String,
+) -> Result<(), DecideError> {
+    if is_holder(core, lock.session(), paths, &name).await {
         return Err(DecideError::InProgress);
     }
     lock.wait_for_change(paths, name).await.map_err(|never| match never {})
@@ -172,7 +180,7 @@ async fn find_unknown(
     decision: Decision,
 ) -> Result<Unknown, DecideError> {
     let node = session.client.get(&paths.record).await.map_err(|error| unavailable(&error))?;
-    let found = Found::read(node.ok_or(DecideError::Absent)?, core)?;
+    let found = Found::read(&paths.key, node.ok_or(DecideError::Absent)?, core)?;
     unknown(core, children, found, decision)
 }
 
@@ -183,35 +191,18 @@ fn unknown(
     found: Found,
     decision: Decision,
 ) -> Result<Unknown, DecideError> {
-    let is_held = match &found.stored {
-        Stored::Intent { intent, .. } => paths::find_own(children, intent.attempt_id).is_some(),
-        Stored::Completed(_) => false,
-    };
-    if found.is_expired && !is_held {
-        return Err(DecideError::Absent);
+    let (version, age) = (found.version, core.time().min_age(found.written_at));
+    let unknown = decidable(found.into_state(children), Some(decision.attempt()))?;
+    if let Decision::Release(_) = decision {
+        ensure_releasable(&unknown, age)?;
     }
-    DecideError::unless_same(Some(decision.attempt()), found.stored.token())?;
-    match found.stored {
-        Stored::Completed(_) => Err(DecideError::Completed),
-        Stored::Intent { .. } if is_held => Err(DecideError::InProgress),
-        Stored::Intent { intent, ended_at } => {
-            let age = core.time().min_age(found.written_at);
-            let left = intent.settles_within.unwrap_or_default().saturating_sub(age);
-            let is_reported = ended_at.is_some();
-            if matches!(decision, Decision::Release(_)) && !is_reported && !left.is_zero() {
-                return Err(DecideError::CallOpen {
-                    left: Duration::from_secs(left.as_secs() + 1),
-                });
-            }
-            Ok(Unknown { intent, version: found.version, is_reported })
-        }
-    }
+    Ok(Unknown { intent: unknown.intent, version, is_reported: unknown.ended_at.is_some() })
 }
 
 /// Whether this node is the lock of the attempt whose intent is stored.
-async fn is_holder(session: &Session, paths: &KeyPaths, name: &str) -> bool {
+async fn is_holder(core: &Core, session: &Session, paths: &KeyPaths, name: &str) -> bool {
     let Ok(Some(node)) = session.client.get(&paths.record).await else { return false };
-    match Stored::decode(&node.data.into()) {
+    match core.codec.decode(&paths.key, &node.data.into()) {
         Ok(Stored::Intent { intent, .. }) => {
             paths::find_own(&[name.to_owned()], intent.attempt_id).is_some()
         }
@@ -226,7 +217,7 @@ pub(super) async fn resolve(
 ) -> Result<Arc<Record>, DecideError> {
     let Unknown { intent, version, .. } = &locked.unknown;
     let mut record = intent.clone().complete(answer, core.time().retention_start());
-    let data = encode_readable_record(&record);
+    let data = core.codec.encode_record(&locked.paths.key, &record);
     let change = Op::SetData { path: locked.paths.record.clone(), data, version: *version };
     for result in store(core, locked, Operation::MultiCommit, change).await? {
         if let MultiWriteResult::SetData { stat } = result {

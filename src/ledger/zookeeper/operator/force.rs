@@ -7,6 +7,7 @@ use crate::{
     domain::{FencingToken, KeyId},
     ledger::{
         DecideError, KeyState,
+        lifecycle::decide::ensure_forceable,
         zookeeper::{
             core::Core,
             entry::{read_entry, unavailable},
@@ -48,15 +49,7 @@ pub(super) async fn force(
     // A holder that waited in the queue began its call when it wrote the intent.
     let created_at = core.time().at(stat.ctime);
     let begun = written_at.map_or(created_at, |written_at| created_at.max(written_at));
-    let (age, min_age) = (core.time().min_age(begun), longest_call + session.terms.timeout);
-    if age < min_age {
-        return Err(DecideError::NotForced {
-            reason: format!(
-                "its call may have begun {age:?} ago; the holder may be working until {min_age:?} \
-                 have passed (request_timeout and the session timeout)"
-            ),
-        });
-    }
+    ensure_forceable(core.time().min_age(begun), longest_call, session.terms.timeout)?;
     match session.client.delete(&path).await {
         Ok(()) | Err(RequestError::Refused { error: ServerError::NoNode, .. }) => {
             let owner = format_args!("{:#x}", stat.ephemeral_owner);

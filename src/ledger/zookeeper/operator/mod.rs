@@ -27,7 +27,7 @@ use crate::{
     domain::{FencingToken, KeyId, Probed, Record, StoredResponse},
     ledger::{
         BoxFuture, Counts, DecideError, Entry, KeyState, LedgerError, LedgerStatus, ListError,
-        Operator, Page, Query, codec::Stored,
+        Operator, Page, Query, lifecycle::state::State,
     },
 };
 
@@ -183,11 +183,9 @@ async fn fresh_session(core: &Core, key: &KeyId) -> Result<Arc<Session>, LedgerE
 /// Reads the record of a key, if it is completed.
 pub(super) async fn completed(core: &Core, key: KeyId) -> Result<Option<Arc<Record>>, LedgerError> {
     let session = fresh_session(core, &key).await?;
-    if let Some((_, found)) = read(core, &session, key).await? {
-        return Ok(match found.stored {
-            Stored::Completed(record) if !found.is_expired => Some(Arc::new(record)),
-            Stored::Completed(_) | Stored::Intent { .. } => None,
-        });
+    if let Some((children, found)) = read(core, &session, key).await? {
+        let State::Completed(record) = found.into_state(&children) else { return Ok(None) };
+        return Ok(Some(Arc::new(record)));
     }
     let Some(store) = &core.records else { return Ok(None) };
     Ok(match store.look_again(&session, key, Instant::now() + core.settings.timeout).await? {

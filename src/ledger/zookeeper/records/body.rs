@@ -6,8 +6,9 @@ use bytes::Bytes;
 
 use super::failed;
 use crate::{
-    domain::{BodyPlace, Record, StoredBody, StoredResponse},
+    domain::{BodyPlace, KeyId, Record, StoredBody, StoredResponse},
     ledger::{Ended, LedgerError, zookeeper::core::Core},
+    telemetry,
 };
 
 /// Smaller bodies are stored in ZooKeeper first, like the rest of the answer.
@@ -23,7 +24,11 @@ const LONGER: std::time::Duration = std::time::Duration::from_hours(24);
 /// if it fits into a transaction.
 ///
 /// The body must be durable before the record is: from then on, retries ask for it.
-pub(in crate::ledger::zookeeper) async fn put(core: &Core, record: &mut Record) -> Option<Bytes> {
+pub(in crate::ledger::zookeeper) async fn put(
+    core: &Core,
+    key: &KeyId,
+    record: &mut Record,
+) -> Option<Bytes> {
     let StoredBody::Kept(body) = &record.response.body else { return None };
     let body = body.clone();
     // While the store is being switched off, it gets only bodies that fit nowhere else.
@@ -33,9 +38,10 @@ pub(in crate::ledger::zookeeper) async fn put(core: &Core, record: &mut Record) 
     });
     if let Some(records) = store {
         let (id, expires_at) = (record.attempt_id, record.expires_at.after(LONGER));
-        match records.store.put_body(id, expires_at, body.clone()).await {
+        let place = BodyPlace { id, length: body.len() };
+        let bytes = records.codec.encode_body(key, place, body.clone());
+        match records.store.put_body(id, expires_at, bytes).await {
             Ok(()) => {
-                let place = BodyPlace { id, length: body.len() };
                 record.response.body = StoredBody::Apart(place);
                 return Some(body);
             }
@@ -73,6 +79,7 @@ pub(in crate::ledger::zookeeper) fn restore(ended: Ended, body: Option<&Bytes>) 
 /// Adds the body that is stored apart. Without it, the record is a tombstone.
 pub(in crate::ledger::zookeeper) async fn fetch(
     core: &Core,
+    key: &KeyId,
     record: Arc<Record>,
 ) -> Result<Arc<Record>, LedgerError> {
     let StoredBody::Apart(place) = record.response.body else { return Ok(record) };
@@ -80,7 +87,11 @@ pub(in crate::ledger::zookeeper) async fn fetch(
         let reason = "the answer's body is in a record store".to_owned();
         return Err(LedgerError::Unavailable { reason, source: None });
     };
-    if let Some(body) = records.store.body(place.id).await.map_err(|error| failed(&error))? {
+    if let Some(bytes) = records.store.body(place.id).await.map_err(|error| failed(&error))? {
+        let body = records.codec.decode_body(key, place, bytes).map_err(|error| {
+            telemetry::record_unreadable();
+            LedgerError::RecordUnreadable { reason: error.to_string() }
+        })?;
         return Ok(with_body(record, body));
     }
     let mut record = Record::clone(&record);

@@ -48,7 +48,8 @@ pub(in crate::ledger::zookeeper) async fn list(
     let end = (found.len() == MAX_RECORDS).then(|| found.last().map(|(key, _)| *key)).flatten();
     let is_new = |key: &KeyId| after.is_none_or(|after| *key > after);
     let found = found.into_iter().filter(|(key, _)| is_new(key));
-    let records = found.filter_map(|(key, value)| Some((key, decode(&value).ok()?)));
+    let records =
+        found.filter_map(|(key, value)| Some((key, decode(&records.codec, &key, &value).ok()?)));
     Ok(Moved { records: records.collect(), end })
 }
 

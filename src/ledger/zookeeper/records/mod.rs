@@ -42,7 +42,7 @@ use crate::{
     domain::{KeyId, Record},
     ledger::{
         LedgerError,
-        codec::Stored,
+        codec::{Codec, Stored},
         records::{Pace, RecordStore, StoreError},
     },
     telemetry::{
@@ -56,6 +56,7 @@ use crate::{
 pub(crate) struct Records {
     pub(super) store: Arc<dyn RecordStore>,
     pub(super) pace: Pace,
+    codec: Codec,
     layout: Layout,
     time: Arc<ServerTime>,
     /// The newest content of `moved` that this gateway has seen.
@@ -91,11 +92,13 @@ impl Records {
         (store, pace): (Arc<dyn RecordStore>, Pace),
         layout: Layout,
         time: Arc<ServerTime>,
+        codec: Codec,
     ) -> Arc<Self> {
         telemetry::records::register();
         Arc::new(Self {
             store,
             pace,
+            codec,
             layout,
             time,
             known: watch::Sender::new(None),
@@ -225,7 +228,7 @@ impl Records {
                 StoreError::Unavailable(_) | StoreError::Unusable(_) | StoreError::Unreadable(_),
             ) => Look::Failed,
         });
-        found?.map(|value| decode(&value)).transpose()
+        found?.map(|value| decode(&self.codec, &key, &value)).transpose()
     }
 
     /// Fails if somebody must correct the configuration or the store first. If the store is only
@@ -261,8 +264,8 @@ pub(super) fn check(layout: &Layout, moved: i32) -> Op {
     Op::CheckVersion { path: layout.moved(), version: moved }
 }
 
-fn decode(value: &Bytes) -> Result<Record, StoreError> {
-    match Stored::decode(value) {
+fn decode(codec: &Codec, key: &KeyId, value: &Bytes) -> Result<Record, StoreError> {
+    match codec.decode(key, value) {
         Ok(Stored::Completed(record)) => Ok(record),
         Ok(Stored::Intent { .. }) => {
             Err(StoreError::Unusable("it has an intent instead of a record".to_owned()))

@@ -23,7 +23,7 @@ use super::{
 use crate::{
     domain::KeyId,
     ledger::{
-        codec::{Stored, encode_record},
+        codec::Stored,
         records::{Copied, StoreError},
         zookeeper::{
             attempt::stored::Found,
@@ -308,12 +308,12 @@ fn shard_of(key: &KeyId) -> usize {
 fn completed(core: &Core, key: KeyId, node: Option<Node>) -> Option<(Copied, Entry)> {
     let node = node?;
     let zxid = node.stat.mzxid;
-    let found = Found::read(node, core).ok()?;
+    let found = Found::read(&key, node, core).ok()?;
     let Stored::Completed(record) = found.stored else { return None };
     if found.is_expired {
         return None;
     }
-    let value = encode_record(&record);
+    let value = core.records.as_ref()?.codec.encode_record(&key, &record);
     let entry = Entry { key, paths: core.layout.key(&key), version: found.version, zxid };
     Some((Copied { key, expires_at: record.expires_at, value }, entry))
 }

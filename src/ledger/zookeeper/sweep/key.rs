@@ -14,7 +14,7 @@ use crate::{
                 undo::erase,
             },
             core::Core,
-            paths::{self, KeyPaths, name_of},
+            paths::{self, KeyPaths},
             records::departure,
             session::{Session, request_error::RequestError},
         },
@@ -39,10 +39,10 @@ pub(super) async fn sweep(
         };
     };
     let bytes = node.data.len() as u64;
-    let Ok(found) = Found::read(node, core) else { return Ok(Pass::default()) };
+    let Ok(found) = Found::read(&paths.key, node, core) else { return Ok(Pass::default()) };
     if found.is_expired_for(GRACE, core.time()) && expire(core, session, paths).await? {
-        if let (Stored::Intent { .. }, Ok(key)) = (found.stored, name_of(&paths.node).parse()) {
-            core.tidy_hint(key);
+        if let Stored::Intent { .. } = found.stored {
+            core.tidy_hint(paths.key);
         }
         return Ok(deleted);
     }
@@ -85,6 +85,6 @@ async fn expire(
 /// The version of the record, if it is still expired.
 async fn still_expired(core: &Core, session: &Session, paths: &KeyPaths) -> Option<i32> {
     let node = session.client.get(&paths.record).await.ok()??;
-    let found = Found::read(node, core).ok()?;
+    let found = Found::read(&paths.key, node, core).ok()?;
     found.is_expired_for(GRACE, core.time()).then_some(found.version)
 }

@@ -11,7 +11,7 @@ use tokio::{
 
 use super::{
     core::Core,
-    paths::{self, KeyPaths, Layout, Sequence},
+    paths::{self, Layout, Sequence},
     session::{Session, request_error::RequestError, time::MAX_DRIFT},
 };
 use crate::telemetry;
@@ -164,12 +164,12 @@ async fn walk(
         telemetry::sweep_stopped(false);
         let shard = core.layout.shard(number);
         let keys = session.client.children(&shard).await?.unwrap_or_default();
-        for key in keys {
+        for key in keys.iter().filter_map(|name| name.parse().ok()) {
             ticks.tick().await;
             if progress.tasks.len() == MAX_CONCURRENT {
                 progress.finish_one().await?;
             }
-            let paths = KeyPaths::at(format!("{shard}/{key}"), shard.clone());
+            let paths = core.layout.key(&key);
             let (core, session) = (Arc::clone(core), Arc::clone(session));
             progress.tasks.spawn(async move { key::sweep(&core, &session, &paths).await });
         }

@@ -75,6 +75,22 @@ async fn a_raised_retention_keeps_an_unknown_key_from_retries_and_the_sweeper() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_session_of_a_killed_holder_does_not_count_against_the_retention() {
+    let root = new_root();
+    let killed = open(&root).await;
+    let any = std::sync::Arc::clone(&killed) as std::sync::Arc<dyn Ledger>;
+    let _never_ended = executing(&any, request(1)).await;
+    killed.kill().await;
+
+    let ledger = open(&root).await;
+    unknown(ledger.begin(patient(1)).await.unwrap());
+
+    let entry = ledger.show(request(1).key).await.unwrap().unwrap();
+    let lock_ended = entry.since.after(ledger.core.settings.ensemble.session_timeout);
+    assert!(entry.expires_at >= Some(lock_ended.after(UNKNOWN)), "{entry:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn servers_whose_clock_was_behind_shorten_no_retention() {
     let (root, lag) = (new_root(), 2 * UNKNOWN);
     let clock = Clock::following_tokio(Clock::system().wall().after(lag));

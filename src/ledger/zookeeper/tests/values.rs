@@ -7,7 +7,7 @@ use bytes::Bytes;
 use crate::{
     domain::{AttemptId, Cause, FencingToken, Fingerprint, Intent, Outline, Timestamp},
     ledger::{
-        codec::{Stored, encode_readable_intent, encode_readable_record},
+        codec::{Codec, Stored},
         suite::requests::{answer, request},
     },
 };
@@ -35,35 +35,37 @@ fn intent() -> Intent {
 
 #[test]
 fn a_value_begins_with_its_version_and_a_readable_line() {
+    let (codec, key) = (Codec::default().with_summary(), request(1).key);
     let intent = intent();
     let record = intent.clone().complete(answer("line\nfeed"), Timestamp::from_millis(7));
     let ended = Some(Timestamp::from_millis(6));
     for (bytes, state, stored) in [
         (
-            encode_readable_intent(&intent, None),
+            codec.encode_intent(&key, &intent, None),
             "intent",
             Stored::Intent { intent: intent.clone(), ended_at: None },
         ),
         (
-            encode_readable_intent(&intent, ended),
+            codec.encode_intent(&key, &intent, ended),
             "unknown",
             Stored::Intent { intent: intent.clone(), ended_at: ended },
         ),
-        (encode_readable_record(&record), "completed", Stored::Completed(record.clone())),
+        (codec.encode_record(&key, &record), "completed", Stored::Completed(record.clone())),
     ] {
         assert_eq!(bytes[0], 2);
         let line = bytes[1..].split(|byte| *byte == b'\n').next().unwrap();
         let summary: serde_json::Value = serde_json::from_slice(line).unwrap();
         assert_eq!(summary["state"], state);
         assert_eq!(summary["gateway"], "gateway-1");
-        assert_eq!(Stored::decode(&Bytes::from(bytes)), Ok(stored));
+        assert_eq!(codec.decode(&key, &Bytes::from(bytes)), Ok(stored));
     }
 }
 
 #[test]
 fn a_truncated_value_is_refused() {
-    let whole = encode_readable_intent(&intent(), None);
+    let (codec, key) = (Codec::default().with_summary(), request(1).key);
+    let whole = codec.encode_intent(&key, &intent(), None);
     for length in 0..whole.len() {
-        assert!(Stored::decode(&Bytes::copy_from_slice(&whole[..length])).is_err(), "{length}");
+        assert!(codec.decode(&key, &Bytes::copy_from_slice(&whole[..length])).is_err(), "{length}");
     }
 }

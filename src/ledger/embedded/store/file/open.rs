@@ -69,10 +69,10 @@ pub enum OpenError {
     },
 }
 
-/// Settles an intent whose holder is gone. Takes the time and the value, and returns when it expires
-/// and its new value. With `None` the value stays as it is.
+/// Settles an intent whose holder is gone. Takes the time, the key and the value. Returns when it
+/// expires, and its new value. With `None` the value stays as it is.
 pub(in crate::ledger::embedded) type SettleIntent<'a> =
-    &'a dyn Fn(Timestamp, &Bytes) -> (Timestamp, Option<Vec<u8>>);
+    &'a dyn Fn(Timestamp, &KeyId, &Bytes) -> (Timestamp, Option<Vec<u8>>);
 
 /// Opens the file at start, and again after errors.
 pub(in crate::ledger::embedded) struct Opener {
@@ -315,7 +315,7 @@ fn prepare(
         for (key, intent) in intents {
             let place_token = FencingToken::new(identity.mark().token.get() + 1);
             identity.advance(Mark { token: place_token, ..identity.mark() });
-            let (expires_at, value) = settle(now, &intent);
+            let (expires_at, value) = settle(now, &key, &intent);
             let place = Place { expires_at, token: place_token };
             let value = value.as_deref().unwrap_or(&intent);
             held.remove(key.as_bytes())?;

@@ -7,13 +7,14 @@ use zookeeper_client::{MultiWriteResult, Stat};
 
 use super::{
     BeginRequest, MAX_PAUSE, Step, again,
-    key_status::{KeyStatus, Opening, key_status, may_return},
+    key_status::{key_status, may_return},
 };
 use crate::{
     domain::{AttemptId, Intent},
     ledger::{
         Begin, Begun, LedgerError,
-        codec::{Stored, encode_readable_intent},
+        codec::Stored,
+        lifecycle::begin::{KeyStatus, Opening},
         zookeeper::{
             attempt::{
                 lock::{Lock, NotLowest, NotQueued},
@@ -141,7 +142,7 @@ impl BeginRequest<'_> {
     /// the `children`.
     async fn decide(&self, lock: &Lock, children: &[String], has_requeued: bool) -> Next {
         let found = match lock.session().client.get(&self.paths.record).await {
-            Ok(Some(node)) => match Found::read(node, self.core) {
+            Ok(Some(node)) => match Found::read(&self.paths.key, node, self.core) {
                 Ok(found) => Some(found),
                 Err(unreadable) => return Next::Leave(Step::Done(Err(unreadable))),
             },
@@ -165,11 +166,7 @@ impl BeginRequest<'_> {
             return Next::Requeue;
         }
         match status {
-            KeyStatus::Open(opening) => {
-                let replaces_answer =
-                    matches!(found, Some(Found { stored: Stored::Completed(_), .. }));
-                self.write(lock, opening, replaces_answer).await
-            }
+            KeyStatus::Open(opening) => self.write(lock, opening, found.as_ref()).await,
             KeyStatus::Closed(begun) => Next::Leave(Step::Done(Ok(begun))),
             // Only the lowest writes an intent, so this one was changed by hand.
             KeyStatus::Held => Next::Leave(in_progress()),
@@ -177,16 +174,16 @@ impl BeginRequest<'_> {
     }
 
     /// Writes the intent, in a transaction that fails without our lock.
-    async fn write(&self, lock: &Lock, opening: Opening, replaces_answer: bool) -> Next {
+    async fn write(&self, lock: &Lock, opening: Opening, replaces: Option<&Found>) -> Next {
         let intent = self.intent(lock.guard.attempt(), &opening);
-        let data = encode_readable_intent(&intent, None);
+        let data = self.core.codec.encode_intent(&self.paths.key, &intent, None);
         let path = self.paths.record.clone();
-        let change = match opening.replaces {
-            Some(version) => Op::SetData { path, data, version },
+        let change = match replaces {
+            Some(found) => Op::SetData { path, data, version: found.version },
             None => Op::Create { path, data },
         };
         let mut ops = vec![Op::Check { path: lock.path.clone() }, change];
-        if replaces_answer {
+        if let Some(Found { stored: Stored::Completed(_), .. }) = replaces {
             match records::departure(self.core, lock.session()).await {
                 Ok(departure) => ops.extend(departure),
                 Err(_) => return Next::Retry,
@@ -228,7 +225,7 @@ impl BeginRequest<'_> {
             match lock.session().client.get(&self.paths.record).await {
                 Ok(Some(node)) => {
                     let is_ours = matches!(
-                        Stored::decode(&node.data.into()),
+                        self.core.codec.decode(&self.paths.key, &node.data.into()),
                         Ok(Stored::Intent { intent, .. })
                             if intent.attempt_id == lock.guard.attempt()
                     );

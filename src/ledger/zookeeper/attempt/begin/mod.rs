@@ -14,12 +14,12 @@ use tokio::{
     time::{Instant, sleep, sleep_until},
 };
 
-use self::key_status::Opening;
 use super::{held::HeldKey, lock::Lock, stored::UNSTAMPED};
 use crate::{
     domain::{AttemptId, Cause, Intent, KeyId},
     ledger::{
         Begin, Begun, LedgerError,
+        lifecycle::begin::{Opening, Stamp},
         zookeeper::{
             core::{Core, closed},
             paths::KeyPaths,
@@ -77,7 +77,9 @@ pub(crate) async fn begin(core: &Arc<Core>, request: Begin) -> Result<Begun, Led
             is_first_try: true,
         };
         let begun = match request.run().await {
-            Ok(Begun::Completed(record)) => body::fetch(core, record).await.map(Begun::Completed),
+            Ok(Begun::Completed(record)) => {
+                body::fetch(core, &paths.key, record).await.map(Begun::Completed)
+            }
             begun => begun,
         };
         // A hold that nobody takes is dropped here or in the channel, which releases the key.
@@ -136,21 +138,9 @@ impl BeginRequest<'_> {
     }
 
     fn intent(&self, attempt_id: AttemptId, opening: &Opening) -> Intent {
-        let longest_lease = self.core.settings.ensemble.session_timeout;
-        Intent {
-            attempt_id,
-            attempt: opening.attempt,
-            token: UNSTAMPED,
-            may_have_run: opening.may_have_run,
-            fingerprint: opening.fingerprint.clone(),
-            retention: self.request.retention,
-            // The call begins while the lease runs.
-            settles_within: self.request.settles_within.map(|call| call + longest_lease),
-            origin: self.request.origin.clone(),
-            request: self.request.client_request.clone(),
-            begun_at: self.core.time().retention_start(),
-            cause: None,
-        }
+        let now = self.core.time().retention_start();
+        let longest_lease = Some(self.core.settings.ensemble.session_timeout);
+        opening.intent(self.request, Stamp { attempt_id, token: UNSTAMPED, now, longest_lease })
     }
 
     /// For people who look at the node.

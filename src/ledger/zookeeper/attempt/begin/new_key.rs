@@ -5,12 +5,12 @@ use std::sync::Arc;
 use tokio::time::sleep;
 use zookeeper_client::MultiWriteResult;
 
-use super::{BeginRequest, MAX_PAUSE, Step, again, key_status::Opening};
+use super::{BeginRequest, MAX_PAUSE, Step, again};
 use crate::{
     domain::{AttemptId, Intent},
     ledger::{
         LedgerError,
-        codec::encode_readable_intent,
+        lifecycle::begin::Opening,
         zookeeper::{
             attempt::{
                 lock::{self, Lock, Search},
@@ -53,7 +53,7 @@ impl BeginRequest<'_> {
             return Ok(Step::Done(Err(overloaded)));
         }
         let guard = session.register(AttemptId::random());
-        let intent = self.intent(guard.attempt(), &Opening::fresh(self.request, None));
+        let intent = self.intent(guard.attempt(), &Opening::first(self.request));
         let mut ops = vec![
             Op::CreateContainer { path: self.paths.node.clone() },
             Op::CreateLock {
@@ -62,7 +62,7 @@ impl BeginRequest<'_> {
             },
             Op::Create {
                 path: self.paths.record.clone(),
-                data: encode_readable_intent(&intent, None),
+                data: self.core.codec.encode_intent(&self.paths.key, &intent, None),
             },
         ];
         ops.extend(moved.map(|version| records::check(&self.core.layout, version)));

@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use super::{
     BeginRequest, Step, again,
-    key_status::{KeyStatus, key_status, may_return},
+    key_status::{key_status, may_return},
 };
 use crate::ledger::{
     Begun,
+    lifecycle::begin::KeyStatus,
     zookeeper::{
         attempt::stored::Found,
         paths,
@@ -45,7 +46,7 @@ impl BeginRequest<'_> {
     /// `None` if the key has no record.
     async fn read_record(&mut self, session: &Arc<Session>) -> Option<Step> {
         let found = match session.client.get(&self.paths.record).await {
-            Ok(node) => Found::read(node?, self.core),
+            Ok(node) => Found::read(&self.paths.key, node?, self.core),
             Err(error) => return Some(again(&error)),
         };
         self.core.new_keys.found_existing();
@@ -112,7 +113,7 @@ impl BeginRequest<'_> {
         else {
             return Ok(None);
         };
-        let found = record.map(|node| Found::read(node, self.core)).transpose();
+        let found = record.map(|node| Found::read(&self.paths.key, node, self.core)).transpose();
         found.map(|found| Some((children, found))).map_err(|error| Step::Done(Err(error)))
     }
 }

@@ -5,13 +5,10 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{
-    BeginRequest, Step,
-    key_status::{KeyStatus, replay},
-    new_key::NotBegun,
-};
+use super::{BeginRequest, Step, new_key::NotBegun};
 use crate::ledger::{
     Begun, LedgerError,
+    lifecycle::begin::{KeyStatus, replay},
     zookeeper::{core::closed, records::Found, session::Session},
 };
 

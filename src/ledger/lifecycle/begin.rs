@@ -1,0 +1,125 @@
+//! Decides whether a request runs, waits, gets a replay or is refused, and builds its intent.
+
+use std::{sync::Arc, time::Duration};
+
+use super::state::{State, Unknown};
+use crate::{
+    domain::{AttemptId, Cause, FencingToken, Fingerprint, Intent, Record, Timestamp},
+    ledger::{Begin, Begun, KeyState, Takeover},
+};
+
+/// What a key is for one request.
+#[derive(Debug)]
+pub(in crate::ledger) enum KeyStatus {
+    /// The request does not run, and this is why.
+    Closed(Begun),
+    /// A live attempt of an equal request has the key.
+    Held,
+    /// The request may run once it has the lock, and its intent has replaced what is stored.
+    Open(Opening),
+}
+
+/// How an attempt begins.
+#[derive(Clone, Debug)]
+pub(in crate::ledger) struct Opening {
+    attempt: u32,
+    /// The key stays bound to the request that came first, and to the recipe of that time.
+    fingerprint: Fingerprint,
+    /// Why the outcome of the attempt before this one is unknown.
+    pub(in crate::ledger) earlier_cause: Option<Cause>,
+}
+
+/// What the ledger contributes to an intent.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::ledger) struct Stamp {
+    pub(in crate::ledger) attempt_id: AttemptId,
+    pub(in crate::ledger) token: FencingToken,
+    pub(in crate::ledger) now: Timestamp,
+    /// `None` if a call cannot outlive its lock.
+    pub(in crate::ledger) longest_lease: Option<Duration>,
+}
+
+/// Refuses a different request before it reveals anything else about the key.
+pub(in crate::ledger) fn judge(request: &Begin, state: State) -> KeyStatus {
+    match state {
+        State::Absent => KeyStatus::Open(Opening::first(request)),
+        State::InProgress(intent) => mismatch(request, KeyState::InProgress, &intent.fingerprint)
+            .map_or(KeyStatus::Held, KeyStatus::Closed),
+        State::Unknown(Unknown { intent, .. }) => {
+            mismatch(request, KeyState::Unknown, &intent.fingerprint)
+                .map_or_else(|| take_over(request, intent), KeyStatus::Closed)
+        }
+        State::Completed(record) => KeyStatus::Closed(replay(request, record)),
+    }
+}
+
+/// What a request gets whose key is completed.
+pub(in crate::ledger) fn replay(request: &Begin, record: Record) -> Begun {
+    mismatch(request, KeyState::Completed, &record.fingerprint)
+        .unwrap_or_else(|| Begun::Completed(Arc::new(record)))
+}
+
+/// Returns the refusal of a request that is not a retry of `stored`.
+pub(in crate::ledger) fn mismatch(
+    request: &Begin,
+    state: KeyState,
+    stored: &Fingerprint,
+) -> Option<Begun> {
+    let is_retry = request.fingerprint.is_retry_of(stored, &request.subject);
+    (!is_retry).then(|| Begun::FingerprintMismatch(state, stored.difference(&request.subject)))
+}
+
+fn take_over(request: &Begin, earlier: Intent) -> KeyStatus {
+    if !request.takeover.allows_after(earlier.attempt) {
+        return KeyStatus::Closed(Begun::Unknown(earlier));
+    }
+    KeyStatus::Open(Opening {
+        attempt: earlier.attempt + 1,
+        fingerprint: earlier.fingerprint,
+        earlier_cause: earlier.cause,
+    })
+}
+
+// === impl Takeover ===
+
+impl Takeover {
+    /// Whether another attempt may follow the unknown one with this number.
+    pub(crate) fn allows_after(self, attempt: u32) -> bool {
+        match self {
+            Takeover::Never => false,
+            Takeover::UpTo(max) => attempt < max,
+        }
+    }
+}
+
+// === impl Opening ===
+
+impl Opening {
+    /// For an absent key.
+    pub(in crate::ledger) fn first(request: &Begin) -> Self {
+        Self { attempt: 1, fingerprint: request.fingerprint.clone(), earlier_cause: None }
+    }
+
+    /// Whether an earlier attempt may have reached the upstream.
+    pub(in crate::ledger) fn may_have_run(&self) -> bool {
+        self.earlier_cause.is_some()
+    }
+
+    pub(in crate::ledger) fn intent(&self, request: &Begin, stamp: Stamp) -> Intent {
+        let call_and_lease = request.settles_within.zip(stamp.longest_lease);
+        Intent {
+            attempt_id: stamp.attempt_id,
+            attempt: self.attempt,
+            token: stamp.token,
+            may_have_run: self.may_have_run(),
+            fingerprint: self.fingerprint.clone(),
+            retention: request.retention,
+            // The call begins while the lease runs.
+            settles_within: call_and_lease.map(|(call, lease)| call + lease),
+            origin: request.origin.clone(),
+            request: request.client_request.clone(),
+            begun_at: stamp.now,
+            cause: None,
+        }
+    }
+}

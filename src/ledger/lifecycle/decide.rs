@@ -1,0 +1,51 @@
+//! Decides whether an operator or the probe may change a key.
+
+use std::time::Duration;
+
+use super::state::{State, Unknown};
+use crate::{domain::FencingToken, ledger::DecideError};
+
+/// Fails unless the key is unknown, and still has the attempt that was looked at.
+pub(in crate::ledger) fn decidable(
+    state: State,
+    looked_at: Option<FencingToken>,
+) -> Result<Unknown, DecideError> {
+    let (token, result) = match state {
+        State::Absent => return Err(DecideError::Absent),
+        State::InProgress(intent) => (intent.token, Err(DecideError::InProgress)),
+        State::Completed(record) => (record.token, Err(DecideError::Completed)),
+        State::Unknown(unknown) => (unknown.intent.token, Ok(unknown)),
+    };
+    DecideError::unless_same(looked_at, token)?;
+    result
+}
+
+/// Fails while the call may go on without its lock. The intent was written at least `age` ago.
+pub(in crate::ledger) fn ensure_releasable(
+    unknown: &Unknown,
+    age: Duration,
+) -> Result<(), DecideError> {
+    let left = unknown.intent.settles_within.unwrap_or_default().saturating_sub(age);
+    if unknown.ended_at.is_some() || left.is_zero() {
+        return Ok(());
+    }
+    Err(DecideError::CallOpen { left: Duration::from_secs(left.as_secs() + 1) })
+}
+
+/// Fails while a holder may be working. Its lock and its intent are at least `age` old.
+pub(in crate::ledger) fn ensure_forceable(
+    age: Duration,
+    longest_call: Duration,
+    session_timeout: Duration,
+) -> Result<(), DecideError> {
+    let min_age = longest_call + session_timeout;
+    if age >= min_age {
+        return Ok(());
+    }
+    Err(DecideError::NotForced {
+        reason: format!(
+            "its call may have begun {age:?} ago; the holder may be working until {min_age:?} \
+             have passed (request_timeout and the session timeout)"
+        ),
+    })
+}

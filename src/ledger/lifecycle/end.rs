@@ -1,0 +1,43 @@
+//! Decides what the end of an attempt does to its key.
+
+use crate::{
+    domain::{Cause, Intent, Record, Timestamp},
+    ledger::End,
+};
+
+/// What replaces the intent of an attempt.
+#[derive(Clone, Debug)]
+pub(in crate::ledger) enum Ending {
+    Complete(Box<Record>),
+    /// The intent, with the cause of its unknown outcome.
+    Abandon(Box<Intent>),
+    Free,
+}
+
+/// Whether an attempt that did not run may delete its intent. If an earlier one may have run, the
+/// key stays unknown.
+pub(in crate::ledger) fn may_free(intent: &Intent) -> bool {
+    !intent.may_have_run
+}
+
+// === impl Ending ===
+
+impl Ending {
+    /// `earlier_cause` is that of the attempt's [`Opening`](super::begin::Opening).
+    pub(in crate::ledger) fn of(
+        end: End,
+        intent: Intent,
+        earlier_cause: Option<Cause>,
+        now: Timestamp,
+    ) -> Self {
+        let cause = match end {
+            End::Commit(response) => {
+                return Self::Complete(Box::new(intent.complete(response, now)));
+            }
+            End::Release if may_free(&intent) => return Self::Free,
+            End::Release => earlier_cause.unwrap_or(Cause::HolderGone),
+            End::Abandon(cause) => cause,
+        };
+        Self::Abandon(Box::new(Intent { cause: Some(cause), ..intent }))
+    }
+}

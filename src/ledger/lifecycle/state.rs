@@ -1,0 +1,49 @@
+//! Derives the state of a key from its stored value.
+
+use crate::{
+    domain::{Cause, Intent, Record, Timestamp},
+    ledger::codec::Stored,
+};
+
+/// The state of a key.
+#[derive(Clone, Debug)]
+pub(in crate::ledger) enum State {
+    Absent,
+    InProgress(Intent),
+    Unknown(Unknown),
+    Completed(Record),
+}
+
+/// An attempt that may have run, and that holds its key no longer.
+#[derive(Clone, Debug)]
+pub(in crate::ledger) struct Unknown {
+    /// Always has a cause.
+    pub(in crate::ledger) intent: Intent,
+    /// When the outcome was stored as unknown. `None` if the holder vanished before that.
+    pub(in crate::ledger) ended_at: Option<Timestamp>,
+}
+
+/// What a ledger knows about a stored value.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::ledger) struct Seen {
+    /// Whether the attempt that wrote the value still has the key's lock.
+    pub(in crate::ledger) is_held: bool,
+    pub(in crate::ledger) is_expired: bool,
+}
+
+// === impl State ===
+
+impl State {
+    /// An intent does not expire while its holder lives.
+    pub(in crate::ledger) fn of(stored: Stored, seen: Seen) -> Self {
+        match stored {
+            Stored::Intent { intent, .. } if seen.is_held => Self::InProgress(intent),
+            _ if seen.is_expired => Self::Absent,
+            Stored::Completed(record) => Self::Completed(record),
+            Stored::Intent { mut intent, ended_at } => {
+                intent.cause.get_or_insert(Cause::HolderGone);
+                Self::Unknown(Unknown { intent, ended_at })
+            }
+        }
+    }
+}
