@@ -5,6 +5,7 @@ use crate::{environment, messages_about};
 fn warns(name: &str, path: &str, rules: &str) -> bool {
     let text = format!(
         "listen: {{ address: '127.0.0.1:8080' }}
+admin: {{ address: '127.0.0.1:9090' }}
 ledger: {{ kind: embedded, embedded: {{ path: {path} }} }}
 upstreams: {{ api: {{ endpoints: ['http://127.0.0.1:9000'] }} }}
 routes: [{{ name: pay, match: {{ path_prefix: / }}, upstream: api, idempotency: {{ {rules} }} }}]"
