@@ -4,6 +4,7 @@
 
 pub mod cli;
 
+mod compat;
 pub mod demo;
 
 pub mod app;

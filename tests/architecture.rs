@@ -158,7 +158,11 @@ fn no_room_uses_one_above_or_beside_it() {
         let Some(room) = file.room() else { continue };
         let own = floors[room];
         for used in file.uses() {
-            if used != room && floors.get(used).is_some_and(|floor| *floor <= own) {
+            // Rooms re-export from `compat`. Another test checks that they use nothing of it.
+            if used != room
+                && used != "compat"
+                && floors.get(used).is_some_and(|floor| *floor <= own)
+            {
                 offenders.push(format!("{}: {used} is not below {room}", file.path));
             }
         }
@@ -171,6 +175,21 @@ fn no_room_uses_one_above_or_beside_it() {
 #[test]
 fn files_do_not_import_each_other_in_a_cycle() {
     fail_with(&imports::cycles(&sources()), "move what these files share into a file below them");
+}
+
+#[test]
+fn nothing_imports_compat() {
+    assert_eq!(imports::users(&sources(), "compat/"), []);
+}
+
+#[test]
+fn only_the_configuration_and_one_constructor_know_the_kinds_of_ledger() {
+    let files = sources();
+    let mut users = imports::users(&files, "config/");
+    users.retain(|(_, name)| *name == "LedgerKind");
+    assert_eq!(users, [("app/ledger.rs", "LedgerKind")]);
+    let constructor = files.iter().find(|file| file.path == "app/ledger.rs").unwrap();
+    assert_eq!(constructor.code().matches(".ledger.kind").count(), 1);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use crate::{
     admin::{self, KeyName, NameError, RouteSummary},
     arbiter::{Arbiter, Inquired, Replays},
-    config::{Config, Route},
+    config::{Config, Route, Setup},
     domain::{Caller, IdempotencyKey, KeyError, KeyId, Scope, StoredKey},
     gateway::probe::Prober,
     ledger::BoxFuture,
@@ -17,7 +17,7 @@ use crate::{
 /// Always uses the latest configuration.
 #[derive(Clone, Debug)]
 pub(super) struct Directory {
-    config: watch::Receiver<Arc<Config>>,
+    config: watch::Receiver<Arc<Setup>>,
     arbiter: Arbiter,
     prober: Prober,
     gateway: Arc<str>,
@@ -40,7 +40,7 @@ pub fn key_id(config: &Config, name: &KeyName) -> Result<KeyId, NameError> {
 
 impl Directory {
     pub(super) fn new(
-        config: watch::Receiver<Arc<Config>>,
+        config: watch::Receiver<Arc<Setup>>,
         arbiter: Arbiter,
         prober: Prober,
         gateway: Arc<str>,
@@ -87,7 +87,7 @@ impl admin::Directory for Directory {
     }
 
     fn config(&self) -> Arc<str> {
-        self.config.borrow().to_masked_json().to_string().into()
+        self.config.borrow().effective().to_string().into()
     }
 
     fn gateway(&self) -> Arc<str> {

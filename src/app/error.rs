@@ -2,8 +2,7 @@
 
 use std::{io, net::SocketAddr};
 
-use super::ledger::OpenError;
-use crate::{BoxError, telemetry, tls};
+use crate::{BoxError, ledger::backend::OpenError, telemetry, tls};
 
 /// Why the gateway could not start.
 #[derive(Debug, thiserror::Error)]

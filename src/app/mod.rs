@@ -18,16 +18,14 @@ mod workers;
 
 use std::net::SocketAddr;
 
-pub(crate) use self::ledger::{accept_ledger_loss, inventory};
 pub use self::{
     directory::key_id,
-    doctor::doctor,
     error::RunError,
     handover::Inherited,
-    ledger::{accept_loss, leave_records, rebind},
     probe::{ProbeError, probe},
-    run::{Program, run},
 };
+pub(crate) use self::{doctor::examine, ledger::backend, run::serve};
+pub use crate::compat::app::{Program, accept_loss, doctor, leave_records, rebind, run};
 
 /// The addresses of a running gateway. If a port was 0 in the configuration, this is the real one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,11 +7,11 @@ use tokio::sync::watch;
 use super::{
     build,
     descriptors::Descriptors,
-    ledger::{other_ensemble, rules_of, unknown_retention},
+    ledger::{backend, rules_of, unknown_retention},
     probe::keyed_routes,
 };
 use crate::{
-    config::{self, Agreement, Config, LedgerKind, ProcessEnvironment},
+    config::{Agreement, ProcessEnvironment, Setup},
     gateway::{Disputes, Gateway, idempotency::Shared, probe::Prober, proxy::Upstream},
     ledger::{CurrentRules, Ledger},
     server::Drain,
@@ -20,7 +20,7 @@ use crate::{
 
 /// The parts of a running gateway that a reload replaces.
 pub(super) struct Running {
-    pub(super) config: Config,
+    pub(super) config: Setup,
     pub(super) shared: Shared,
     pub(super) descriptors: Descriptors,
     pub(super) upstreams: Vec<Arc<Upstream>>,
@@ -30,7 +30,7 @@ pub(super) struct Running {
     /// How the public listeners stop.
     pub(super) drain: watch::Sender<Drain>,
     /// For the operator's API.
-    pub(super) in_effect: watch::Sender<Arc<Config>>,
+    pub(super) in_effect: watch::Sender<Arc<Setup>>,
     pub(super) ledger: Arc<dyn Ledger>,
     pub(super) rules: CurrentRules,
 }
@@ -44,7 +44,7 @@ impl Running {
             tracing::warn!("nothing to reload, because the configuration doesn't come from a file");
             return;
         };
-        let result = match config::load(file, &ProcessEnvironment) {
+        let result = match Setup::load(file, &ProcessEnvironment) {
             Ok(loaded) => self.apply(loaded).await,
             Err(errors) => refuse(&errors),
         };
@@ -54,27 +54,31 @@ impl Running {
     /// Whether a new process with this file could take over the keys. Otherwise logs why not.
     pub(super) async fn keeps_keys(&self, file: Option<&Path>) -> bool {
         // If the file is invalid, the new process says so and ends.
-        let Some(Ok(new)) = file.map(|file| config::load(file, &ProcessEnvironment)) else {
+        let Some(Ok(new)) = file.map(|file| Setup::load(file, &ProcessEnvironment)) else {
             return true;
         };
-        let mut conflicts = self.config.key_conflicts(&new.config);
+        let mut conflicts = self.config.key_conflicts(&new);
         if conflicts.is_empty()
-            && let Err(error) = self.ledger.accepts(Arc::new(Agreement::of(&new.config))).await
+            && let Err(error) = self.ledger.accepts(Arc::new(Agreement::of(&new))).await
         {
             conflicts.push(error.to_string());
         }
-        conflicts.extend(other_ensemble(&*self.ledger, &self.config, &new.config).await);
+        let (old, new) = (backend(&self.config), backend(&new));
+        // The new process itself refuses another kind.
+        if old.kind() == new.kind() {
+            conflicts.extend(new.other_cluster(&*self.ledger, old.servers()).await);
+        }
         for reason in &conflicts {
             tracing::error!(%reason, "no process replaces this one, because it would run retries again");
         }
         conflicts.is_empty()
     }
 
-    async fn apply(&mut self, config::Loaded { config, warnings }: config::Loaded) -> ReloadResult {
+    async fn apply(&mut self, config: Setup) -> ReloadResult {
         let (old, new) = (Agreement::of(&self.config), Agreement::of(&config));
-        let mut conflicts = self.config.reload_conflicts(&config);
-        let is_shared = matches!(config.ledger.kind, LedgerKind::ZooKeeper(..));
-        if is_shared && !conflicts.is_empty() && old.only_moves_requests(&new) {
+        let mut conflicts = self.config.needs_restart(&config);
+        let backend = backend(&config);
+        if backend.is_shared() && !conflicts.is_empty() && old.only_moves_requests(&new) {
             // This may be a rollback, which the ledger decides.
             let of_keys = self.config.key_conflicts(&config);
             conflicts.retain(|conflict| !of_keys.contains(conflict));
@@ -87,13 +91,13 @@ impl Running {
             Err(mistake) => return refuse(&[mistake]),
         };
         if old != new {
-            let (rules, disputes) = rules_of(&config);
+            let (rules, disputes) = rules_of(&config, &*backend);
             if let Err(error) = self.ledger.change_rules(rules).await {
                 return refuse(&[error]);
             }
             self.disputes = disputes;
         }
-        for warning in &warnings {
+        for warning in &config.warnings {
             tracing::warn!(%warning, "configuration");
         }
         let unchanged = [

@@ -1,10 +1,6 @@
 //! Runs the gateway from start to shutdown.
 
-use std::{
-    future::pending,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::{future::pending, path::Path, sync::Arc};
 
 use tokio::{sync::watch, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
@@ -16,7 +12,7 @@ use super::{
     drain::{Limits, Unfinished},
     handover::{Inherited, Predecessor, Sockets, Successor, notify, take_over, unless_ended},
     housekeeping::Housekeeping,
-    ledger::{self, IfInUse, Opened},
+    ledger,
     listen::{Listeners, cannot_listen, processors},
     probe,
     reload::Running,
@@ -26,9 +22,13 @@ use super::{
 use crate::{
     admin::{Api, Readiness, Starting},
     arbiter::Arbiter,
-    config::{Config, Warning},
+    config::{Config, Setup},
     domain::Clock,
-    ledger::embedded::Handover,
+    gateway::Tally,
+    ledger::{
+        backend::{IfInUse, Opened},
+        embedded::Handover,
+    },
     server::{self, Bound},
     telemetry::{
         self,
@@ -36,27 +36,20 @@ use crate::{
     },
 };
 
-/// The configuration to run, and where it came from.
-#[derive(Debug)]
-pub struct Program {
-    pub config: Config,
-    /// The file to reload. Without it, a reload does nothing.
-    pub file: Option<PathBuf>,
-    /// The warnings about the file, for the log.
-    pub warnings: Vec<Warning>,
-    pub inherited: Inherited,
-}
-
 /// Runs the gateway until it is stopped and the answers of all running requests are stored.
 ///
 /// Calls `started` when the gateway accepts requests. Call this once per process, within a runtime,
 /// because logs and metrics are global.
-pub async fn run(program: Program, started: impl FnOnce(Addresses)) -> Result<(), RunError> {
-    let Program { config, file, warnings, inherited: Inherited { sockets, predecessor } } = program;
+pub(crate) async fn serve(
+    config: Setup,
+    file: Option<&Path>,
+    Inherited { sockets, predecessor }: Inherited,
+    started: impl FnOnce(Addresses),
+) -> Result<(), RunError> {
     let log = telemetry::log::init(build::log(&config))?;
     let metrics = telemetry::install(log.dropped_lines())?;
     let mut signals = Signals::new().map_err(RunError::Signals)?;
-    for warning in &warnings {
+    for warning in &config.warnings {
         tracing::warn!(%warning, "configuration");
     }
 
@@ -87,7 +80,8 @@ pub async fn run(program: Program, started: impl FnOnce(Addresses)) -> Result<()
         tracing::info!("gateway stopped before it was ready");
         return Ok(());
     };
-    let Opened { ledger, operator, tally, disputes, embedded, rules } = opened?;
+    let (Opened { ledger, operator, watch, local, rules }, disputes) = opened?;
+    let tally = Tally::start(watch, &gateway_id, Clock::system());
     let readiness = Readiness::new(Arc::clone(&ledger));
     let arbiter =
         Arbiter::new(Arc::clone(&ledger), build::arbiter_limits(&config), Clock::system());
@@ -114,7 +108,7 @@ pub async fn run(program: Program, started: impl FnOnce(Addresses)) -> Result<()
         metrics,
         arbiter: arbiter.clone(),
         buffered: shared.buffered.clone(),
-        embedded,
+        embedded: local,
     };
     background.extend([tokio::spawn(housekeeping.run()), tokio::spawn(prober.clone().run())]);
     starting.end(readiness.clone(), Some(api));
@@ -142,8 +136,7 @@ pub async fn run(program: Program, started: impl FnOnce(Addresses)) -> Result<()
         ledger: Arc::clone(&ledger),
         rules,
     };
-    let is_replaced =
-        until_stopped(&mut signals, &mut successor, &mut running, file.as_deref()).await;
+    let is_replaced = until_stopped(&mut signals, &mut successor, &mut running, file).await;
     // Closes the sockets here, and ends a new process that has not taken over.
     drop(successor);
     refuse_more(is_replaced, &listener, &readiness);
@@ -178,8 +171,8 @@ fn answer_operators(
 }
 
 /// While one process replaces another, both have requests. So they must share their keys.
-fn place_of_keys(config: &Config, predecessor: Option<&Predecessor>) -> Result<String, RunError> {
-    let now = ledger::place(config);
+fn place_of_keys(config: &Setup, predecessor: Option<&Predecessor>) -> Result<String, RunError> {
+    let now = ledger::backend(config).place();
     match predecessor {
         Some(Predecessor { ledger: former, .. }) if *former != now => {
             Err(RunError::OtherLedger { former: former.clone(), now })

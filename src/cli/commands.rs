@@ -18,14 +18,14 @@ use super::{
 };
 use crate::{
     admin, app,
-    config::{self, Config, Loaded, ProcessEnvironment},
+    config::{self, ProcessEnvironment, Setup},
     demo,
-    ledger::{Severity, records},
+    ledger::{Severity, backend::Backend, records},
     telemetry::Chain,
 };
 
 pub(super) fn serve(file: &Path) -> Exit {
-    let Loaded { config, warnings } = match config::load(file, &ProcessEnvironment) {
+    let config = match Setup::load(file, &ProcessEnvironment) {
         Ok(loaded) => loaded,
         Err(errors) => {
             say(io::stderr(), config::render_errors(&errors));
@@ -40,8 +40,7 @@ pub(super) fn serve(file: &Path) -> Exit {
             return Exit::Failure;
         }
     };
-    let program = app::Program { config, file: Some(file.to_owned()), warnings, inherited };
-    with_runtime(async { app::run(program, |_addresses| ()).await })
+    with_runtime(async { app::serve(config, Some(file), inherited, |_addresses| ()).await })
 }
 
 pub(super) fn init(arguments: &Init) -> Exit {
@@ -67,7 +66,7 @@ pub(super) fn check(file: &Path) -> Exit {
 }
 
 pub(super) fn doctor(file: &Path) -> Exit {
-    let loaded = match config::load(file, &ProcessEnvironment) {
+    let loaded = match Setup::load(file, &ProcessEnvironment) {
         Ok(loaded) => loaded,
         Err(errors) => {
             say(io::stderr(), config::render_errors(&errors));
@@ -75,7 +74,7 @@ pub(super) fn doctor(file: &Path) -> Exit {
         }
     };
     let runtime = Runtime::new();
-    let examined = runtime.and_then(|runtime| runtime.block_on(app::doctor(&loaded.config)));
+    let examined = runtime.and_then(|runtime| runtime.block_on(app::examine(&loaded)));
     match examined {
         Ok(mut findings) => {
             findings.insert(0, doctor::configuration(file, &loaded.warnings));
@@ -91,8 +90,8 @@ pub(super) fn doctor(file: &Path) -> Exit {
 }
 
 pub(super) fn probe(name: &Name, file: &Path) -> Exit {
-    let config = match config::load(file, &ProcessEnvironment) {
-        Ok(Loaded { config, .. }) => config,
+    let config = match Setup::load(file, &ProcessEnvironment) {
+        Ok(config) => config,
         Err(errors) => {
             say(io::stderr(), config::render_errors(&errors));
             return Exit::Usage;
@@ -129,9 +128,9 @@ pub(super) fn health(url: &str) -> Exit {
 
 pub(super) fn ledger(command: &Ledger) -> Exit {
     match command {
-        Ledger::AcceptLoss { config, reason } => change(config, async |config| {
+        Ledger::AcceptLoss { config, reason } => change(config, async |backend| {
             let text = "the gateways accept keys within seconds; retries of lost keys run again\n";
-            app::accept_ledger_loss(config, reason).await.map(|done| format!("{done}\n{text}"))
+            backend.accept_loss(reason).await.map(|done| format!("{done}\n{text}"))
         }),
     }
 }
@@ -147,14 +146,12 @@ pub(super) fn records(command: &arguments::Records) -> Exit {
             say(io::stderr(), text);
             Exit::Usage
         }
-        arguments::Records::Leave { config } => change(config, async |config| {
-            app::leave_records(config)
-                .await
-                .map(|()| "gateways without `ledger.records` can start\n")
+        arguments::Records::Leave { config } => change(config, async |backend| {
+            backend.leave_records().await.map(|()| "gateways without `ledger.records` can start\n")
         }),
-        arguments::Records::AcceptLoss { config, reason } => change(config, async |config| {
+        arguments::Records::AcceptLoss { config, reason } => change(config, async |backend| {
             let text = "the gateways accept new keys again; retries of lost requests run again\n";
-            app::accept_loss(config, reason).await.map(|()| text)
+            backend.accept_record_loss(reason).await.map(|()| text)
         }),
     }
 }
@@ -162,11 +159,11 @@ pub(super) fn records(command: &arguments::Records) -> Exit {
 /// Changes the ledger of a configuration, and prints the result.
 fn change<T: Display, E: Error + 'static>(
     file: &Path,
-    change: impl AsyncFnOnce(&Config) -> Result<T, E>,
+    change: impl AsyncFnOnce(&dyn Backend) -> Result<T, E>,
 ) -> Exit {
-    match config::load(file, &ProcessEnvironment) {
-        Ok(Loaded { config, .. }) => with_runtime(async {
-            say(io::stdout(), change(&config).await?);
+    match Setup::load(file, &ProcessEnvironment) {
+        Ok(config) => with_runtime(async {
+            say(io::stdout(), change(&*app::backend(&config)).await?);
             Ok::<_, E>(())
         }),
         Err(errors) => {

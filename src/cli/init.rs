@@ -103,7 +103,7 @@ pub(super) fn run(
     // If the folder can't be named, the path stays relative and gets a warning below.
     let text = env::current_dir().ok().and_then(|folder| first.text_in(&folder));
     write(file, &text.unwrap_or_else(|| first.text()))?;
-    let warnings = config::load(file, environment).map(|loaded| loaded.warnings);
+    let warnings = config::Setup::load(file, environment).map(|loaded| loaded.warnings);
     let warnings = config::render_warnings(&warnings.unwrap_or_default());
     let (program, file) = (program(), file.display());
     Ok(format!("{warnings}wrote {file}; start the gateway:\n\n  {program} serve --config {file}\n"))

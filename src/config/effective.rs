@@ -1,4 +1,7 @@
-//! Writes the configuration in effect as JSON, with all defaults and without secrets.
+//! Writes a [`Config`] as JSON, with all defaults and without secrets.
+//!
+//! Programs can build a `Config` without a file, so this reads its fields. It never grows: newer
+//! settings are [derived from the field table](super::extra).
 
 use std::time::Duration;
 
@@ -23,7 +26,7 @@ use crate::{
 };
 
 /// Replaces each secret.
-const HIDDEN: &str = "<hidden>";
+pub(super) const HIDDEN: &str = "<hidden>";
 
 // === impl Config ===
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::{Environment, parse, path_pattern};
+use super::{Environment, path_pattern, setup::Setup};
 
 /// What a first configuration needs to know.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,7 +64,7 @@ routes:
 
     /// What is wrong with the answers, and what to write.
     pub fn mistake(&self, environment: &dyn Environment) -> Option<String> {
-        match parse("", self.text().as_bytes(), environment) {
+        match Setup::parse("", self.text().as_bytes(), environment) {
             Ok(loaded) => {
                 let prefix = &loaded.config.routes.first()?.matching.path_prefix;
                 path_pattern::is_pattern(prefix).then(|| path_pattern::ADVICE.to_owned())
@@ -106,7 +106,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::config::{Loaded, render_errors};
+    use crate::config::render_errors;
 
     const FOLDER: &str = "/srv/a, b #${C}";
 
@@ -114,9 +114,9 @@ mod tests {
         FirstConfig { upstream: upstream.into(), path: path.into(), caller: caller.into() }
     }
 
-    fn load(first: &FirstConfig) -> Loaded {
+    fn load(first: &FirstConfig) -> Setup {
         let text = first.text_in(Path::new(FOLDER)).unwrap();
-        let loaded = parse("x.yaml", text.as_bytes(), &BTreeMap::new());
+        let loaded = Setup::parse("x.yaml", text.as_bytes(), &BTreeMap::new());
         loaded.unwrap_or_else(|errors| panic!("{}\n{}", render_errors(&errors), first.text()))
     }
 
@@ -131,7 +131,7 @@ mod tests {
             ("/true", "true"),
             ("/2024", "2024"),
         ] {
-            let Loaded { config, warnings } =
+            let Setup { config, warnings, .. } =
                 load(&first(["https://api.example.com:8443", path, "X-Api-Key"]));
             assert!(warnings.is_empty(), "{path}: {warnings:?}");
             assert_eq!(config.routes[0].name, name, "{path}");

@@ -2,7 +2,9 @@
 
 use std::{fmt::Display, path::Path};
 
-use super::{ConfigError, Environment, Warning, diagnostic::MAX_DIAGNOSTICS, load, words::visible};
+use super::{
+    ConfigError, Environment, Warning, diagnostic::MAX_DIAGNOSTICS, setup::Setup, words::visible,
+};
 
 /// What `oncegate check` prints, and whether the gateway would start.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,7 +19,7 @@ const ACCEPT: &str = "; to accept one, write its name into `allow`";
 /// Reads the file at `path` like a start of the gateway, and explains what is wrong.
 pub fn check(path: &Path, environment: &dyn Environment) -> Report {
     let file = visible(&path.display().to_string());
-    match load(path, environment) {
+    match Setup::load(path, environment) {
         Ok(loaded) => {
             let diagnostics = render_warnings(&loaded.warnings);
             let found = counted(loaded.warnings.len(), "warning");

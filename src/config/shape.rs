@@ -12,6 +12,8 @@ pub(super) struct Field {
     pub(super) shape: Shape,
     /// The description for `docs/configuration.md` and for editors.
     pub(super) about: &'static str,
+    /// Whether the public `Config` has no field for it.
+    pub(super) is_extra: bool,
 }
 
 #[derive(Debug)]
@@ -61,11 +63,11 @@ pub(super) struct Text {
 
 impl Field {
     pub(super) const fn mandatory(key: &'static str, shape: Shape, about: &'static str) -> Self {
-        Self { key, presence: Presence::Mandatory, shape, about }
+        Self { key, presence: Presence::Mandatory, shape, about, is_extra: false }
     }
 
     pub(super) const fn optional(key: &'static str, shape: Shape, about: &'static str) -> Self {
-        Self { key, presence: Presence::Optional, shape, about }
+        Self { key, presence: Presence::Optional, shape, about, is_extra: false }
     }
 
     pub(super) const fn default(
@@ -74,11 +76,16 @@ impl Field {
         shape: Shape,
         about: &'static str,
     ) -> Self {
-        Self { key, presence: Presence::Default(default), shape, about }
+        Self { key, presence: Presence::Default(default), shape, about, is_extra: false }
     }
 
     pub(super) const fn not_built(key: &'static str, what: &'static str) -> Self {
-        Self { key, presence: Presence::Optional, shape: Shape::NotBuilt(what), about: what }
+        Self::optional(key, Shape::NotBuilt(what), what)
+    }
+
+    /// Marks a setting that is read into `Extras`. Every new one is.
+    pub(super) const fn extra(self) -> Self {
+        Self { is_extra: true, ..self }
     }
 
     const fn is_mandatory(&self) -> bool {

@@ -12,10 +12,9 @@ use tokio::net::TcpListener;
 use self::certificate::Certificate;
 use crate::{
     BoxError,
-    app::{self, Inherited, Program, RunError},
-    config::{self, Config, LedgerKind},
+    app::{self, Inherited, RunError},
+    config::{Config, Setup},
     gateway::proxy::Endpoint,
-    ledger::embedded::Durability,
 };
 
 /// The addresses of the demo. Port 0 picks a free port.
@@ -62,11 +61,9 @@ pub async fn run(settings: Settings, print: impl FnOnce(String)) -> Result<(), D
     let mut config = configuration(settings, api_address);
     let http2 = config.listen.http2;
     config.listen.tls = certificate.as_ref().map(|certificate| certificate.settings(http2));
-    let program =
-        Program { config, file: None, warnings: Vec::new(), inherited: Inherited::default() };
     let trusted = certificate.as_ref().map(Certificate::path);
     let mut sending = None;
-    let ran = app::run(program, |addresses| {
+    let ran = app::serve(config.into(), None, Inherited::default(), |addresses| {
         if settings.traffic {
             print(tour::with_traffic(addresses, api_address));
             sending = Some(tokio::spawn(traffic::run(addresses.public)));
@@ -102,12 +99,12 @@ fn in_flags(error: RunError) -> RunError {
 
 fn configuration(settings: Settings, api: SocketAddr) -> Config {
     let environment = std::collections::BTreeMap::<String, String>::new();
-    let loaded = config::parse("demo.yaml", CONFIG.as_bytes(), &environment);
+    let loaded = Setup::parse("demo.yaml", CONFIG.as_bytes(), &environment);
     let mut config = loaded.expect("the built-in file is valid, as its test shows").config;
     config.listen.address = settings.listen;
     config.admin.address = settings.admin;
     // The demo leaves no file behind, and its log doesn't hide the tour.
-    config.ledger.kind = LedgerKind::Embedded(Durability::Memory);
+    config.ledger.use_memory();
     // Its own traffic has failures that need no warning.
     config.log.level = if settings.traffic { tracing::Level::ERROR } else { tracing::Level::WARN };
     // Fits any usual limit of open files, so that the log has no warning about it.
@@ -122,6 +119,7 @@ fn configuration(settings: Settings, api: SocketAddr) -> Config {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{config::LedgerKind, ledger::embedded::Durability};
 
     #[test]
     fn an_error_about_an_address_names_its_flag() {

@@ -1,5 +1,6 @@
 //! Decides who executes a request, and stores the answers: locks and records in one place.
 
+pub(crate) mod backend;
 pub(crate) mod codec;
 pub mod embedded;
 mod error;

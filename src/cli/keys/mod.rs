@@ -27,8 +27,7 @@ pub(super) use self::{
 use crate::{
     admin::{ApiClient, ApiError, KeyName},
     app,
-    config::{self, Loaded, ProcessEnvironment},
-    ledger::zookeeper::znode_of,
+    config::{self, ProcessEnvironment, Setup},
     telemetry::Chain,
 };
 
@@ -93,27 +92,26 @@ pub(super) async fn run(command: &Keys, confirm: Confirm<'_>) -> Result<Output, 
     }
 }
 
-fn load(file: &Path) -> Result<Loaded, Failed> {
-    config::load(file, &ProcessEnvironment)
+fn load(file: &Path) -> Result<Setup, Failed> {
+    Setup::load(file, &ProcessEnvironment)
         .map_err(|errors| Failed::Usage(config::render_errors(&errors)))
 }
 
 fn path(file: &Path, name: &Name, as_json: bool) -> Result<Output, Failed> {
-    let Loaded { config, .. } = load(file)?;
+    let config = load(file)?;
     let id = app::key_id(&config, &key_name(name)?).map_err(|error| usage(&error.to_string()))?;
-    if let config::LedgerKind::ZooKeeper(ensemble, _) = &config.ledger.kind {
-        let znode = znode_of(&ensemble.root, &id);
-        if as_json {
-            return Ok(Output::json(&json!({ "id": id.to_string(), "znode": znode })));
-        }
-        return Ok(Output { text: format!("{znode}\n"), note: String::new() });
-    }
-    // An embedded ledger has no znodes.
+    let backend = app::backend(&config);
+    let znode = backend.locate(&id);
     if as_json {
-        return Ok(Output::json(&json!({ "id": id.to_string(), "znode": null })));
+        return Ok(Output::json(&json!({ "id": id.to_string(), "znode": znode })));
     }
-    let note = "the embedded ledger has no znodes; this is the key id, for `oncegate keys show`\n";
-    Ok(Output { text: format!("{id}\n"), note: note.to_owned() })
+    if let Some(znode) = znode {
+        return Ok(Output::text(format!("{znode}\n")));
+    }
+    let kind = backend.kind();
+    let note =
+        format!("the {kind} ledger has no znodes; this is the key id, for `oncegate keys show`\n");
+    Ok(Output { text: format!("{id}\n"), note })
 }
 
 fn client(api: &ApiArguments) -> Result<ApiClient, Failed> {

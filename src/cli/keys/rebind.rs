@@ -8,17 +8,18 @@ use std::{
 use super::{Confirm, Failed, Output, load};
 use crate::{
     app,
-    config::{Agreement, Config, LedgerKind, Loaded},
+    config::Agreement,
     domain::Timestamp,
-    ledger::{Inventory, KeyRules},
+    ledger::{Inventory, KeyRules, backend::Backend},
     telemetry::Chain,
 };
 
 pub(super) async fn rebind(file: &Path, yes: bool, confirm: Confirm<'_>) -> Result<Output, Failed> {
-    let Loaded { config, .. } = load(file)?;
+    let config = load(file)?;
+    let (backend, new) = (app::backend(&config), Agreement::of(&config));
     let refused = |error| Failed::Refused(Chain(&error).to_string());
-    let inventory = app::inventory(&config).await.map_err(refused)?;
-    let warning = warning(&config, &inventory);
+    let inventory = backend.inventory().await.map_err(refused)?;
+    let warning = warning(&*backend, &new, &inventory);
     let effect = match warning {
         Some(_) => "retries of earlier requests run again",
         None => "no key loses its protection",
@@ -32,24 +33,28 @@ pub(super) async fn rebind(file: &Path, yes: bool, confirm: Confirm<'_>) -> Resu
         }
         warning => warning.unwrap_or_default(),
     };
-    app::rebind(&config).await.map_err(refused)?;
+    backend.rebind(&new).await.map_err(refused)?;
     Ok(Output { text: format!("gateways with this configuration can start; {effect}\n"), note })
 }
 
 /// `None` if no key loses its protection. Counts the keys of all routes, because a key names its route
 /// as it was called then.
-fn warning(config: &Config, Inventory { rules, keys, unknown }: &Inventory) -> Option<String> {
-    let moved = match config.ledger.kind {
-        LedgerKind::ZooKeeper(_, Some(_)) => ", and so can those in the record store",
-        LedgerKind::ZooKeeper(_, None) | LedgerKind::Embedded(_) if *keys == 0 => return None,
-        LedgerKind::ZooKeeper(_, None) | LedgerKind::Embedded(_) => "",
+fn warning(
+    backend: &dyn Backend,
+    new: &Agreement,
+    Inventory { rules, keys, unknown }: &Inventory,
+) -> Option<String> {
+    let moved = match keys {
+        _ if backend.has_record_store() => ", and so can those in the record store",
+        0 => return None,
+        _ => "",
     };
     // Every remembered route counts, whatever this machine's clock shows.
     let never = Timestamp::from_millis(0);
     let changes = if rules.is_empty() {
         "the ledger has no key rules to compare with".to_owned()
     } else {
-        Agreement::of(config).replace(rules, never, never).err()?.join("\n  ")
+        new.replace(rules, never, never).err()?.join("\n  ")
     };
     let advice = if *unknown == 0 {
         ""

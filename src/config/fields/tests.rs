@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, fmt::Write, fs, path::Path};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::config::{parse, shape::Presence, warnings::Name, words::one_of};
+use crate::config::{Setup, shape::Presence, warnings::Name, words::one_of};
 
 const HEAD: &str = "\
 # All settings
@@ -46,7 +46,7 @@ fn write_section(page: &mut String, path: &str, fields: &[Field]) {
     write!(page, "\n## {title}\n\n| field | meaning | values | default |\n|---|---|---|---|\n")
         .unwrap();
     let built = || fields.iter().filter(|field| !field.is_planned());
-    for Field { key, presence, shape, about } in built() {
+    for Field { key, presence, shape, about, .. } in built() {
         let default = match presence {
             Presence::Mandatory => "required".to_owned(),
             Presence::Optional | Presence::Default("{}") => "–".to_owned(),
@@ -254,9 +254,9 @@ fn each_word_that_can_be_chosen_is_read_as_itself_or_refused_with_a_reason() {
     each_word(FILE, "", &mut |place, word| {
         let mut file = file.clone();
         set(&mut file, place, word);
-        match parse("x.yaml", file.to_string().as_bytes(), &BTreeMap::new()) {
+        match Setup::parse("x.yaml", file.to_string().as_bytes(), &BTreeMap::new()) {
             Ok(loaded) => {
-                let shown = loaded.config.to_masked_json();
+                let shown = loaded.effective();
                 let value = shown.pointer(place).unwrap();
                 assert!(value == word || value.get(word).is_some(), "{place}: {word} is {value}");
                 read.push(word);
@@ -265,4 +265,18 @@ fn each_word_that_can_be_chosen_is_read_as_itself_or_refused_with_a_reason() {
         }
     });
     assert!(read.len() > 30 && read.contains(&"zookeeper"), "{read:?}");
+}
+
+/// Without the mark, operators would not see a setting, and programs with a `Config` would ignore it.
+#[test]
+fn each_new_setting_is_marked_as_extra() {
+    let mut unmarked = 0;
+    each_field(FILE, &mut |field| {
+        if field.is_extra {
+            each_below(&field.shape, &mut |_| unmarked -= 1);
+        } else {
+            unmarked += 1;
+        }
+    });
+    assert_eq!(unmarked, 149, "call `.extra()` on the new field");
 }

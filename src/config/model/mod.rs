@@ -121,6 +121,14 @@ pub struct Log {
     pub keys: KeyNaming,
 }
 
+// === impl Ledger ===
+
+impl Ledger {
+    pub(crate) fn use_memory(&mut self) {
+        self.kind = LedgerKind::Embedded(Durability::Memory);
+    }
+}
+
 // === impl Config ===
 
 impl Config {

@@ -1,6 +1,7 @@
 //! Turns a checked tree into the [`Config`], and checks rules that involve several fields.
 
 mod bypass;
+pub(super) mod extras;
 mod headers;
 mod idempotency;
 mod key;

@@ -117,7 +117,10 @@ fn read_auth(value: &Value<'_>) -> Option<Auth> {
 
 /// Refuses answers that would never fit into one packet.
 pub(super) fn room_for_an_answer(file: &Value<'_>, config: &Config) {
-    let LedgerKind::ZooKeeper(_, None) = config.ledger.kind else { return };
+    match config.ledger.kind {
+        LedgerKind::ZooKeeper(_, None) => {}
+        LedgerKind::ZooKeeper(_, Some(_)) | LedgerKind::Embedded(_) => return,
+    }
     let fields = file.get("routes").map(|routes| routes.items()).unwrap_or_default();
     for (route, field) in config.routes.iter().zip(fields) {
         let is_over =

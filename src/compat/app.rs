@@ -1,0 +1,52 @@
+//! Runs the gateway and its commands with a [`Config`].
+
+use std::{io, path::PathBuf};
+
+use crate::{
+    app::{Addresses, Inherited, RunError, backend, examine, serve},
+    config::{Agreement, Config, Setup, Warning},
+    ledger::{Finding, backend::RebindError, zookeeper::RecordsError},
+};
+
+/// The configuration to run, and where it came from.
+#[derive(Debug)]
+pub struct Program {
+    pub config: Config,
+    /// The file to reload. Without it, a reload does nothing.
+    pub file: Option<PathBuf>,
+    /// The warnings about the file, for the log.
+    pub warnings: Vec<Warning>,
+    pub inherited: Inherited,
+}
+
+/// Runs the gateway until it is stopped and the answers of all running requests are stored.
+///
+/// Calls `started` when the gateway accepts requests. Call this once per process, within a runtime,
+/// because logs and metrics are global.
+pub async fn run(program: Program, started: impl FnOnce(Addresses)) -> Result<(), RunError> {
+    let Program { config, file, warnings, inherited } = program;
+    let mut setup = Setup::from(config);
+    setup.warnings = warnings;
+    serve(setup, file.as_deref(), inherited, started).await
+}
+
+/// Examines the ledger and all upstreams. Fails if the process can't receive signals.
+pub async fn doctor(config: &Config) -> io::Result<Vec<Finding>> {
+    examine(&config.clone().into()).await
+}
+
+/// Lets gateways with `config` use its ledger, although its keys have other rules. No gateway may be
+/// running.
+pub async fn rebind(config: &Config) -> Result<(), RebindError> {
+    backend(&config.clone().into()).rebind(&Agreement::of(config)).await
+}
+
+/// Lets gateways without the record store start again.
+pub async fn leave_records(config: &Config) -> Result<(), RecordsError> {
+    backend(&config.clone().into()).leave_records().await
+}
+
+/// Continues without the responses that the record store has lost.
+pub async fn accept_loss(config: &Config, reason: &str) -> Result<(), RecordsError> {
+    backend(&config.clone().into()).accept_record_loss(reason).await
+}

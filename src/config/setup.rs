@@ -1,0 +1,163 @@
+//! Reads a file into the configuration that the engine uses.
+
+use std::{collections::BTreeSet, io, ops::Deref, path::Path};
+
+use serde_json::Value;
+
+use super::{
+    check::Checker,
+    diagnostic::{ConfigError, Diagnostics, Warning},
+    environment::Environment,
+    extra::{self, ExtraValue},
+    fields,
+    model::Config,
+    reader::{self, extras::Extras},
+    shape::Shape,
+    source::{Place, Source, Span},
+    tree, warnings,
+};
+
+/// A valid file. The public [`Config`] can't get more fields, so newer settings are [`Extras`].
+#[derive(Clone, Debug)]
+pub(crate) struct Setup {
+    pub(crate) config: Config,
+    pub(crate) extras: Extras,
+    /// In the order of the file.
+    pub(crate) warnings: Vec<Warning>,
+    /// An error for each extra in the file, for a caller that takes only `config`.
+    pub(crate) refusals: Vec<ConfigError>,
+    values: Vec<ExtraValue>,
+}
+
+/// The sections that a reload can't change.
+const FIXED: [&str; 3] = ["listen.", "admin.", "ledger."];
+
+/// The largest configuration file, in bytes.
+const MAX_FILE: u64 = 1 << 20;
+
+// === impl Setup ===
+
+impl Setup {
+    /// Reads the file at `path`.
+    ///
+    /// # Errors
+    ///
+    /// All errors of the file, in its order. If the file isn't YAML, only the first. They never contain
+    /// a value from the environment.
+    pub(crate) fn load(
+        path: &Path,
+        environment: &dyn Environment,
+    ) -> Result<Self, Vec<ConfigError>> {
+        let file = path.display().to_string();
+        let bytes =
+            read_file(path).map_err(|error| vec![ConfigError::unreadable(&file, &error)])?;
+        Self::parse(&file, &bytes, environment)
+    }
+
+    /// Reads a configuration from `bytes`. `file` is its name in errors.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`Self::load`].
+    pub(crate) fn parse(
+        file: &str,
+        bytes: &[u8],
+        environment: &dyn Environment,
+    ) -> Result<Self, Vec<ConfigError>> {
+        let text = String::from_utf8_lossy(bytes);
+        let text = text.strip_prefix('\u{feff}').unwrap_or(&text);
+        let text = text.replace("\r\n", "\n").replace('\r', "\n");
+        let source = Source::new(file, &text);
+        let diagnostics = Diagnostics::new(&source);
+        if std::str::from_utf8(bytes).is_err() {
+            let place = place_of_replacement(&text);
+            diagnostics.error(Span::at(place), "", "is not UTF-8", "save the file as UTF-8");
+            return Err(diagnostics.into_errors());
+        }
+        let Some(mut tree) = tree::parse(&text, &diagnostics) else {
+            return Err(diagnostics.into_errors());
+        };
+        let refusals = Diagnostics::new(&source);
+        // Before the check, which adds the defaults.
+        extra::refuse(&tree, fields::FILE, &refusals);
+        let span = tree.span;
+        Checker { diagnostics: &diagnostics, environment }.check(
+            &mut tree,
+            span,
+            "",
+            &Shape::Section(fields::FILE),
+        );
+        let config = reader::read(&tree, &diagnostics);
+        let extras = Extras::read(&tree, &diagnostics);
+        let errors = diagnostics.into_errors();
+        match config {
+            Some(config) if errors.is_empty() => {
+                let warnings = warnings::of(&config, &tree, &source);
+                let values = extra::values(&tree, fields::FILE);
+                Ok(Self { config, extras, warnings, values, refusals: refusals.into_errors() })
+            }
+            Some(_) | None => Err(errors),
+        }
+    }
+
+    /// The configuration as JSON, with all defaults and without secrets.
+    pub(crate) fn effective(&self) -> Value {
+        let mut shown = self.config.to_masked_json();
+        for value in &self.values {
+            value.show_in(&mut shown);
+        }
+        shown
+    }
+
+    /// The changes in `new` that a reload can't apply, a sentence each.
+    pub(crate) fn needs_restart(&self, new: &Self) -> Vec<String> {
+        let changed: BTreeSet<_> = self
+            .values
+            .iter()
+            .chain(&new.values)
+            .filter(|value| FIXED.iter().any(|section| value.name.starts_with(section)))
+            .filter(|value| self.values.contains(value) != new.values.contains(value))
+            .map(|value| format!("`{}` has changed; restart to apply", value.name))
+            .collect();
+        self.config.reload_conflicts(new).into_iter().chain(changed).collect()
+    }
+}
+
+impl From<Config> for Setup {
+    fn from(config: Config) -> Self {
+        Self {
+            config,
+            extras: Extras::default(),
+            warnings: Vec::new(),
+            refusals: Vec::new(),
+            values: Vec::new(),
+        }
+    }
+}
+
+impl Deref for Setup {
+    type Target = Config;
+
+    fn deref(&self) -> &Config {
+        &self.config
+    }
+}
+
+fn read_file(path: &Path) -> io::Result<Vec<u8>> {
+    use io::Read;
+    let mut bytes = Vec::new();
+    // A device or a pipe may never end.
+    std::fs::File::open(path)?.take(MAX_FILE + 1).read_to_end(&mut bytes)?;
+    if u64::try_from(bytes.len()).is_ok_and(|length| length <= MAX_FILE) {
+        Ok(bytes)
+    } else {
+        Err(io::Error::new(io::ErrorKind::FileTooLarge, "it is over 1 MiB"))
+    }
+}
+
+fn place_of_replacement(text: &str) -> Place {
+    let before = text.split('\u{fffd}').next().unwrap_or_default();
+    let line = before.split('\n').count();
+    let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
+    Place { line, column }
+}

@@ -1,0 +1,101 @@
+//! The ledger in ZooKeeper as a [`Backend`].
+
+use std::sync::Arc;
+
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+use super::{Backend, IfInUse, OpenError, Opened, RebindError};
+use crate::{
+    domain::KeyId,
+    ledger::{
+        BoxFuture, CurrentRules, Finding, Inventory, KeyRules, Ledger,
+        zookeeper::{self, LossError, RecordsError, ZooKeeper},
+    },
+    telemetry::Chain,
+};
+
+impl Backend for zookeeper::Settings {
+    fn open(&self, _if_in_use: IfInUse) -> BoxFuture<'_, Result<Opened, OpenError>> {
+        Box::pin(async {
+            let ledger = ZooKeeper::open(self.clone()).await?;
+            Ok(Opened::new(Arc::new(ledger), &self.key_rules))
+        })
+    }
+
+    fn kind(&self) -> &'static str {
+        "zookeeper"
+    }
+
+    fn place(&self) -> String {
+        format!("ZooKeeper below {}/", self.ensemble.root)
+    }
+
+    fn servers(&self) -> &[String] {
+        &self.ensemble.servers
+    }
+
+    fn rules(&self) -> &CurrentRules {
+        &self.key_rules
+    }
+
+    fn other_cluster<'a>(
+        &'a self,
+        running: &'a dyn Ledger,
+        servers: &'a [String],
+    ) -> BoxFuture<'a, Option<String>> {
+        let compared = timeout(self.timeout, async move {
+            let Some(own) = running.identity().await else {
+                let reason =
+                    "`ledger.zookeeper.servers` has changed, and the old ones don't answer";
+                return (servers != self.servers()).then(|| reason.to_owned());
+            };
+            match zookeeper::identity(self).await {
+            Ok(Some(other)) if other == own => None,
+            Ok(_) => Some(
+                "`ledger.zookeeper` names servers without the keys of this process; after a stop \
+                 and a start, their retries would run again, too"
+                    .to_owned(),
+            ),
+            Err(error) => Some(format!("`ledger.zookeeper` can't be used: {}", Chain(&error))),
+        }
+        });
+        let late = || "the servers in `ledger.zookeeper` don't answer in time".to_owned();
+        Box::pin(async move { compared.await.unwrap_or_else(|_elapsed| Some(late())) })
+    }
+
+    fn examine<'a>(&'a self, stop: &'a CancellationToken) -> BoxFuture<'a, Vec<Finding>> {
+        Box::pin(zookeeper::examine(self, stop))
+    }
+
+    fn inventory(&self) -> BoxFuture<'_, Result<Inventory, RebindError>> {
+        Box::pin(async { Ok(zookeeper::inventory(self).await?) })
+    }
+
+    fn rebind<'a>(&'a self, rules: &'a dyn KeyRules) -> BoxFuture<'a, Result<(), RebindError>> {
+        Box::pin(async { Ok(zookeeper::rebind(self, rules).await?) })
+    }
+
+    fn has_record_store(&self) -> bool {
+        self.records.is_some()
+    }
+
+    fn locate(&self, key: &KeyId) -> Option<String> {
+        Some(zookeeper::znode_of(&self.ensemble.root, key))
+    }
+
+    fn accept_loss<'a>(&'a self, reason: &'a str) -> BoxFuture<'a, Result<String, LossError>> {
+        Box::pin(zookeeper::accept_ledger_loss(self, reason))
+    }
+
+    fn accept_record_loss<'a>(
+        &'a self,
+        reason: &'a str,
+    ) -> BoxFuture<'a, Result<(), RecordsError>> {
+        Box::pin(zookeeper::accept_loss(self, reason))
+    }
+
+    fn leave_records(&self) -> BoxFuture<'_, Result<(), RecordsError>> {
+        Box::pin(zookeeper::leave_store(self))
+    }
+}

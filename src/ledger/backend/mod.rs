@@ -1,0 +1,136 @@
+//! What the gateway and its commands need from a kind of ledger, besides the [`Ledger`] itself.
+
+mod ensemble;
+mod file;
+
+use std::{future::ready, io, sync::Arc};
+
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    BoxFuture, CurrentRules, Finding, Inventory, KeyRules, Ledger, Operator, Watch,
+    embedded::{self, Awaited, Handover},
+    zookeeper::{self, LossError, RecordsError},
+};
+use crate::domain::KeyId;
+
+/// A ledger that is configured, but not open. The settings of each kind implement it.
+///
+/// No method that keeps a key from running twice has a default.
+pub(crate) trait Backend: Send + Sync {
+    /// A ledger whose file is in use may open later.
+    fn open(&self, if_in_use: IfInUse) -> BoxFuture<'_, Result<Opened, OpenError>>;
+
+    /// Its word in `ledger.kind`.
+    fn kind(&self) -> &'static str;
+
+    /// Names the place of the keys. Gateways with different places don't know each other's keys.
+    fn place(&self) -> String;
+
+    /// Empty if only this process can use the ledger.
+    fn servers(&self) -> &[String];
+
+    /// Shared with the open ledger.
+    fn rules(&self) -> &CurrentRules;
+
+    /// Why this ledger would not have the keys of `running`, which uses `servers`. Both can have the
+    /// same place in different clusters.
+    fn other_cluster<'a>(
+        &'a self,
+        running: &'a dyn Ledger,
+        servers: &'a [String],
+    ) -> BoxFuture<'a, Option<String>>;
+
+    /// Returns what was found before `stop`. Changes nothing.
+    fn examine<'a>(&'a self, stop: &'a CancellationToken) -> BoxFuture<'a, Vec<Finding>>;
+
+    /// Counts the keys that a [`rebind`](Self::rebind) is about. No gateway may be running.
+    fn inventory(&self) -> BoxFuture<'_, Result<Inventory, RebindError>>;
+
+    /// Replaces the stored key rules, whatever they are. No gateway may be running.
+    fn rebind<'a>(&'a self, rules: &'a dyn KeyRules) -> BoxFuture<'a, Result<(), RebindError>>;
+
+    /// Whether it has more keys than its inventory counts.
+    fn has_record_store(&self) -> bool;
+
+    /// Whether other gateways use the ledger at the same time.
+    fn is_shared(&self) -> bool {
+        !self.servers().is_empty()
+    }
+
+    /// Where other tools find a key.
+    fn locate(&self, _key: &KeyId) -> Option<String> {
+        None
+    }
+
+    /// Continues without the keys that the ledger has lost. Returns what to tell the operator.
+    fn accept_loss<'a>(&'a self, _reason: &'a str) -> BoxFuture<'a, Result<String, LossError>> {
+        Box::pin(ready(Err(LossError::OtherKind)))
+    }
+
+    /// Continues without the responses that the record store has lost.
+    fn accept_record_loss<'a>(
+        &'a self,
+        _reason: &'a str,
+    ) -> BoxFuture<'a, Result<(), RecordsError>> {
+        Box::pin(ready(Err(RecordsError::NoStore)))
+    }
+
+    /// Lets gateways without the record store start again.
+    fn leave_records(&self) -> BoxFuture<'_, Result<(), RecordsError>> {
+        Box::pin(ready(Err(RecordsError::NoStore)))
+    }
+}
+
+/// An open ledger.
+pub(crate) struct Opened {
+    pub(crate) ledger: Arc<dyn Ledger>,
+    pub(crate) operator: Arc<dyn Operator>,
+    pub(crate) watch: Arc<dyn Watch>,
+    /// A ledger of this process alone. It may open late, and always knows the number of its records.
+    pub(crate) local: Option<Arc<Awaited>>,
+    pub(crate) rules: CurrentRules,
+}
+
+/// Why the ledger could not be opened.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    #[error(transparent)]
+    Embedded(#[from] embedded::OpenError),
+    #[error(transparent)]
+    ZooKeeper(#[from] Arc<zookeeper::OpenError>),
+    #[error("could not start the thread that opens the ledger's file")]
+    Thread(#[source] io::Error),
+}
+
+/// Why the rules of a ledger could not be replaced.
+#[derive(Debug, thiserror::Error)]
+pub enum RebindError {
+    #[error(transparent)]
+    Embedded(#[from] embedded::OpenError),
+    #[error(transparent)]
+    ZooKeeper(#[from] zookeeper::RebindError),
+}
+
+/// What to do if another process uses the ledger's file.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum IfInUse {
+    Fail,
+    Wait,
+    /// It must be in use, by the process that this one replaces.
+    Succeed(Handover),
+}
+
+// === impl Opened ===
+
+impl Opened {
+    fn new<L: Ledger + Operator + Watch>(ledger: Arc<L>, rules: &CurrentRules) -> Self {
+        Self {
+            operator: Arc::clone(&ledger) as _,
+            watch: Arc::clone(&ledger) as _,
+            ledger,
+            local: None,
+            rules: rules.clone(),
+        }
+    }
+}
