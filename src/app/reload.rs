@@ -64,6 +64,7 @@ impl Running {
             conflicts.push(error.to_string());
         }
         let (old, new) = (backend(&self.config), backend(&new));
+        conflicts.extend(new.rules().id.check_open(&self.rules.id).err().map(|it| it.to_string()));
         // The new process itself refuses another kind.
         if old.kind() == new.kind() {
             conflicts.extend(new.other_cluster(&*self.ledger, old.servers()).await);

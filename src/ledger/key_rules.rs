@@ -7,7 +7,9 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use super::{codec::Codec, lifecycle::expiry::UnknownRetention};
+use uuid::Uuid;
+
+use super::{codec::Codec, id::IdGuard, lifecycle::expiry::UnknownRetention};
 use crate::domain::{Intent, Timestamp};
 
 /// The rules by which this gateway gives requests their keys.
@@ -62,6 +64,7 @@ pub struct CurrentRules {
     keys: Arc<Mutex<Option<Arc<dyn KeyRules>>>>,
     retention: Arc<Mutex<UnknownRetention>>,
     codec: Codec,
+    pub(crate) id: IdGuard,
 }
 
 // === impl CurrentRules ===
@@ -69,6 +72,13 @@ pub struct CurrentRules {
 impl CurrentRules {
     pub fn new(rules: Arc<dyn KeyRules>) -> Self {
         Self { keys: Arc::new(Mutex::new(Some(rules))), ..Self::default() }
+    }
+
+    /// With an `id`, these rules open no other ledger, and create none.
+    pub(crate) fn for_ledger(id: Option<Uuid>) -> Self {
+        let mut rules = Self::default();
+        rules.id.required = id;
+        rules
     }
 
     /// The codec of the ledger that gets these rules.

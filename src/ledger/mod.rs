@@ -7,6 +7,7 @@ mod error;
 mod finding;
 mod gate;
 mod hold;
+mod id;
 mod key_rules;
 mod lifecycle;
 mod operator;

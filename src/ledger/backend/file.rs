@@ -56,7 +56,11 @@ impl Backend for embedded::Settings {
 
     fn examine<'a>(&'a self, stop: &'a CancellationToken) -> BoxFuture<'a, Vec<Finding>> {
         let settings = self.clone();
-        let examined = spawn_blocking(move || embedded::examine(&settings));
+        let examined = spawn_blocking(move || {
+            let mut findings = embedded::examine(&settings);
+            findings.extend(embedded::examine_id(&settings));
+            findings
+        });
         Box::pin(async {
             stop.run_until_cancelled(examined).await.and_then(Result::ok).unwrap_or_default()
         })

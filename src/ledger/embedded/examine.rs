@@ -3,7 +3,7 @@
 use super::{
     Durability, Settings,
     agreement::judge,
-    store::file::{Check, check, rules_of_keys},
+    store::file::{Check, check, id, rules_of_keys},
 };
 use crate::ledger::Finding;
 
@@ -42,4 +42,15 @@ pub fn examine(settings: &Settings) -> Vec<Finding> {
     };
     let rules = rules_of_keys(path).and_then(|stored| judge(settings, &stored));
     [finding].into_iter().chain(rules).collect()
+}
+
+/// Blocks like [`examine`]. `None` without a usable file.
+pub(crate) fn examine_id(settings: &Settings) -> Option<Finding> {
+    let Durability::Fsync { path } = &settings.durability else { return None };
+    let guard = &settings.key_rules.id;
+    Some(match (check(path).ok()?, id::of_used(path)) {
+        (Check::Missing | Check::Closed { .. }, _) => guard.finding(id::of_closed(path)),
+        (Check::InUse, Some(id)) => guard.finding(Some(id)),
+        (Check::InUse | Check::Killed { .. }, _) => guard.unreadable(),
+    })
 }

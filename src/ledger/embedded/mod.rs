@@ -52,7 +52,7 @@ pub use self::{
     settings::{Durability, Settings, Sweep},
     store::file::OpenError,
 };
-pub(crate) use self::{awaited::Handover, store::FORMAT};
+pub(crate) use self::{awaited::Handover, examine::examine_id, store::FORMAT};
 use super::{
     Begin, Begun, BoxFuture, Inventory, KeyRules, Ledger, LedgerError,
     codec::Codec,
@@ -168,7 +168,7 @@ impl Embedded {
 /// Counts the keys in the file, for a [`rebind`]. Fails while a gateway is running.
 pub(crate) fn inventory(settings: &Settings) -> Result<Inventory, OpenError> {
     match &settings.durability {
-        Durability::Fsync { path } if path.exists() => {
+        Durability::Fsync { path } if path.exists() || settings.key_rules.id.required.is_some() => {
             let store = open_store(settings, Opener::file(path.clone()))?;
             let (rules, Totals { completed, unknown, .. }) = (store.rules(), store.totals());
             store.close();
@@ -184,7 +184,7 @@ pub(crate) fn inventory(settings: &Settings) -> Result<Inventory, OpenError> {
 pub fn rebind(settings: &Settings, rules: &dyn KeyRules) -> Result<(), OpenError> {
     match &settings.durability {
         // A missing file needs nothing, and would belong to the user who calls this.
-        Durability::Fsync { path } if path.exists() => {
+        Durability::Fsync { path } if path.exists() || settings.key_rules.id.required.is_some() => {
             let store = open_store(settings, Opener::file(path.clone()))?;
             let replaced = overrule(&store, rules, store.mark());
             store.close();
@@ -196,7 +196,7 @@ pub fn rebind(settings: &Settings, rules: &dyn KeyRules) -> Result<(), OpenError
 
 fn open_store(settings: &Settings, opener: Opener) -> Result<FileStore, OpenError> {
     let start = store::Mark { now: settings.clock.wall(), token: first_token(&settings.clock) };
-    FileStore::open(opener, start, &|now, key, value| {
+    FileStore::open(opener, &settings.key_rules.id, start, &|now, key, value| {
         orphan(settings.key_rules.codec(), now, key, value)
     })
 }

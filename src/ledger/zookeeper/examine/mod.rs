@@ -26,7 +26,7 @@ use self::access::Home;
 use super::{
     paths::Layout,
     session::{
-        client::Client, connect::connect, error::OpenError, lease::Terms,
+        client::Client, connect::connect, error::OpenError, id, lease::Terms,
         request_error::RequestError,
     },
     settings::Settings,
@@ -114,6 +114,9 @@ impl Examination<'_> {
         self.ticks(terms).await;
         self.credentials(&client).await?;
         if let Some(home) = self.root(&client).await? {
+            let (guard, found) =
+                (&self.settings.key_rules.id, id::read(&client, &self.layout).await);
+            self.findings.push(found.map_or_else(|_| guard.unreadable(), |id| guard.finding(id)));
             self.findings.extend(history::loss(&client, &self.layout).await);
             self.pace(&client, &home).await?;
             self.rules(&client).await?;

@@ -2,7 +2,7 @@
 
 use zookeeper_client::{self as library, Error};
 
-use super::{ask, client::Client, error::OpenError, lease::Terms};
+use super::{ask, client::Client, error::OpenError, id, lease::Terms};
 use crate::{
     ledger::{
         Server,
@@ -53,7 +53,9 @@ pub(crate) async fn visit(settings: &Settings) -> Result<(Client, Layout), OpenE
     let tls = settings.ensemble.tls.as_ref().map(Tls::load).transpose()?;
     let (library, _) = connect(settings, &settings.ensemble.servers, tls.as_ref()).await?;
     let client = Client::new(library, settings.ensemble.acls(), OperationMetrics::new());
-    Ok((client, Layout::new(&settings.ensemble.root)))
+    let layout = Layout::new(&settings.ensemble.root);
+    id::check(&client, &layout, &settings.key_rules.id).await?;
+    Ok((client, layout))
 }
 
 /// Fails if sessions with these terms are too short for a lease.

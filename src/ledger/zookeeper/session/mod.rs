@@ -7,6 +7,7 @@ pub(super) mod error;
 mod group;
 mod heartbeats;
 pub(super) mod history;
+pub(super) mod id;
 pub(super) mod join;
 pub(super) mod lease;
 pub(super) mod limits;

@@ -17,9 +17,9 @@ use super::{
     group::MAX_STEPS,
     heartbeats::{beat, lapsed},
     history::History,
+    id::prepare_guarded,
     lease::Terms,
     packets::PacketLimit,
-    prepare::prepare,
     time::ServerTime,
     timeouts::ShortestTimeout,
 };
@@ -257,7 +257,7 @@ impl SessionPool {
             );
         }
         let client = Client::new(library, settings.ensemble.acls(), self.metrics.clone());
-        prepare(&client, &self.layout).await?;
+        prepare_guarded(&client, &self.layout, &settings.key_rules.id).await?;
         let fence = self.history.admit(&client, settings).await?;
         let rules = settings.key_rules.get();
         if let Some(rules) = &rules {

@@ -2,6 +2,7 @@
 
 mod boxed;
 mod check;
+pub(in crate::ledger::embedded) mod id;
 mod lock;
 mod open;
 

@@ -15,7 +15,7 @@ use redb::{
     Database, DatabaseError, ReadableDatabase, ReadableTable, StorageBackend, backends::FileBackend,
 };
 
-use super::{FileStore, Snapshot, Writer, boxed::Boxed, lock::FileLock};
+use super::{FileStore, Snapshot, Writer, boxed::Boxed, id::write_label, lock::FileLock};
 use rustix::fs::{Advice, fadvise};
 use uuid::Uuid;
 
@@ -26,6 +26,7 @@ use crate::{
         layout::{FORMAT, FileKind, HELD, INDEX, Identity, created_at},
         settled::Settled,
     },
+    ledger::id::{IdGuard, WrongLedger},
 };
 
 /// Enough for the inner pages of about ten million keys. The kernel caches the rest.
@@ -55,7 +56,7 @@ pub enum OpenError {
          execute again"
     )]
     Keys { path: PathBuf, conflicts: String },
-    #[error("{path} cannot be opened; check that its folder exists and is writable")]
+    #[error("{path} cannot be opened{}", advice(.source))]
     Io {
         path: PathBuf,
         #[source]
@@ -92,6 +93,11 @@ pub(in crate::ledger::embedded) enum Purpose {
     Start,
     /// After an error. A missing file is an error, because an empty ledger would forget every key.
     Recovery,
+}
+
+fn advice(error: &io::Error) -> &'static str {
+    let has_own = matches!(error.get_ref(), Some(inner) if inner.is::<WrongLedger>());
+    if has_own { "" } else { "; check that its folder exists and is writable" }
 }
 
 // === impl OpenError ===
@@ -238,10 +244,16 @@ impl FileStore {
     /// the time of `start`, or at the time that the file remembers if that is later.
     pub(in crate::ledger::embedded) fn open(
         opener: Opener,
+        guard: &IdGuard,
         start: Mark,
         settle: SettleIntent<'_>,
     ) -> Result<Self, OpenError> {
         let path = || opener.path.clone();
+        let wrong = |wrong| OpenError::Io { path: path(), source: io::Error::other(wrong) };
+        let length = fs::metadata(&opener.absolute).map(|file| file.len());
+        if let Ok(0) | Err(io::ErrorKind::NotFound) = length.map_err(|error| error.kind()) {
+            guard.check(None).map_err(wrong)?;
+        }
         let outcome = catch_unwind(AssertUnwindSafe(|| {
             let database = opener.open(Purpose::Start).map_err(|error| refusal(path(), error))?;
             let found = Identity::read(&database.begin_read().map_err(redb::Error::from)?)?;
@@ -252,6 +264,7 @@ impl FileStore {
                 }
                 FileKind::Foreign => return Err(OpenError::Foreign { path: path() }.into()),
                 FileKind::Blank => {
+                    guard.check(None).map_err(wrong)?;
                     tracing::warn!(
                         path = %opener.absolute.display(),
                         "created a new ledger, because the file was missing or empty; retries of \
@@ -260,6 +273,7 @@ impl FileStore {
                     Identity::new()
                 }
             };
+            guard.check(Some(identity.id)).map_err(wrong)?;
             let (identity, created_at) = prepare(&database, identity, start, settle)?;
             let snapshot = Snapshot::of(&database, identity.totals())?;
             Ok((database, identity, created_at, snapshot))
@@ -275,6 +289,8 @@ impl FileStore {
                 return Err(OpenError::Corrupt { path: path(), reason });
             }
         };
+        guard.set_opened(identity.id);
+        write_label(&opener.absolute, identity.id);
         let seal = opener.lock.seal();
         Ok(Self {
             opener,
