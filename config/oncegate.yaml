@@ -18,6 +18,9 @@ admin:
 ledger:
   # Stores keys and answers in a local file. Only one gateway can use it.
   kind: embedded
+  # After the first start, set this to `ledger_id` from the log. Then no gateway starts with an
+  # empty or wrong ledger, where retries would run again.
+  # id: 6f1c2a9e-4b7d-4e0a-9c35-d81f0b62a7e4
   embedded:
     path: /var/lib/oncegate/oncegate.redb
 

@@ -15,6 +15,9 @@ gateway_id: ${HOSTNAME:-gateway}
 
 ledger:
   kind: zookeeper
+  # After the first start, set this to `ledger_id` from the log. Then no gateway starts with an
+  # empty or wrong ledger, where retries would run again.
+  # id: 6f1c2a9e-4b7d-4e0a-9c35-d81f0b62a7e4
   # If ZooKeeper fails, a request waits this long for it. Then the gateway refuses the request.
   timeout: 5s
   zookeeper:

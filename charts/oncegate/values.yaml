@@ -26,6 +26,9 @@ config:
     token: ${ONCEGATE_ADMIN_TOKEN}
   ledger:
     kind: zookeeper
+    # After the first start, set this to `ledger_id` from the log. Then no gateway starts with an
+    # empty or wrong ledger, where retries would run again.
+    # id: 6f1c2a9e-4b7d-4e0a-9c35-d81f0b62a7e4
     zookeeper:
       servers: [zk-0.zk-hs:2181, zk-1.zk-hs:2181, zk-2.zk-hs:2181]
       # Gateways with the same root share their keys.

@@ -29,7 +29,7 @@ pub(crate) fn backend(config: &Setup) -> Box<dyn Backend> {
 
 fn construct(config: &Setup, gateway: Arc<str>) -> (Box<dyn Backend>, Disputes) {
     let (timeout, clock) = (config.ledger.timeout, Clock::system());
-    let key_rules = CurrentRules::for_ledger(None);
+    let key_rules = CurrentRules::for_ledger(config.extras.ledger_id);
     let backend: Box<dyn Backend> = match &config.ledger.kind {
         LedgerKind::Embedded(durability) => Box::new(embedded::Settings {
             durability: durability.clone(),

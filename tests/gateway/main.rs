@@ -27,6 +27,7 @@ mod ignored_keys;
 mod keys;
 mod ledger;
 mod ledger_file;
+mod ledger_id;
 mod limits;
 mod many_keys;
 mod observe;

@@ -17,6 +17,7 @@ mod crash;
 mod doctor;
 mod duplicates;
 mod groups;
+mod ledger_id;
 mod limits;
 mod loss;
 mod lost_replies;

@@ -189,6 +189,15 @@ const LEDGER: &[Field] = &[
         TIMEOUT,
         "If the ledger fails, a protected request waits this long before the gateway refuses it.",
     ),
+    Field::optional(
+        "id",
+        Shape::Text(Text {
+            pattern: "[0-9A-Fa-f]{8}(-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}",
+            form: "write the id that `oncegate doctor` prints",
+        }),
+        "The id that `oncegate doctor` prints. With it, the gateway never creates a ledger, and uses no other one. Set it in production, after the first start.",
+    )
+    .extra(),
     Field::optional("embedded", Shape::Section(EMBEDDED), "Settings for `kind: embedded`."),
     Field::optional("zookeeper", Shape::Section(ZOOKEEPER), "Settings for `kind: zookeeper`."),
     Field::optional(
