@@ -32,18 +32,8 @@ use axum::{
     routing::{get, post},
 };
 use bytes::Bytes;
-use http::{HeaderMap, HeaderName, StatusCode};
-use oncegate::{
-    domain::ScopeRule,
-    gateway::{
-        IdempotencyLayer,
-        idempotency::{Settings, Shared},
-    },
-    ledger::{
-        Ledger,
-        embedded::{self, Embedded},
-    },
-};
+use http::{HeaderMap, StatusCode};
+use oncegate::IdempotencyLayer;
 use serde_json::{Value, json};
 
 const ADDRESS: &str = "127.0.0.1:3000";
@@ -51,15 +41,13 @@ const ADDRESS: &str = "127.0.0.1:3000";
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let file = std::env::temp_dir().join("oncegate-axum-example.redb");
-    let ledger = Arc::new(Embedded::open(&embedded::Settings::file(&file))?);
-    let shared = Shared::new(Arc::clone(&ledger) as Arc<dyn Ledger>);
     // Authenticate callers outside of this layer, because a replay does not reach the handler.
-    let scope = ScopeRule::headers([HeaderName::from_static("x-api-key")]);
-    let once = IdempotencyLayer::new(shared.clone(), Settings::new("payments", scope));
+    let once =
+        IdempotencyLayer::builder("payments").scope(["x-api-key"]).file(&file).build().await?;
 
     let payments = Arc::new(AtomicU64::new(0));
     let app = Router::new()
-        .route("/v1/payments", post(pay).layer(once))
+        .route("/v1/payments", post(pay).layer(once.clone()))
         .route("/v1/payments", get(count))
         .with_state(payments);
 
@@ -68,8 +56,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     axum::serve(listener, app).with_graceful_shutdown(interrupted()).await?;
 
     // Payments continue when their client hangs up. Wait until they are finished and stored.
-    shared.arbiter.idle().await;
-    ledger.close().await;
+    once.shutdown().await?;
     Ok(())
 }
 

@@ -135,20 +135,31 @@ pub(super) fn shared(
     tracer: Tracer,
     descriptors: Descriptors,
 ) -> Shared {
+    let max_in_flight = descriptors.max_in_flight(config.limits.max_in_flight);
+    let shared = layer_state(config, arbiter, tally.gateway(), max_in_flight);
+    Shared { tracer, tally: Some(tally.clone()), ..shared }
+}
+
+/// What the layer needs without a gateway around it.
+pub(super) fn layer_state(
+    config: &Config,
+    arbiter: Arbiter,
+    gateway: Arc<str>,
+    max_in_flight: u64,
+) -> Shared {
     let limits = &config.limits;
-    let max_in_flight = descriptors.max_in_flight(limits.max_in_flight);
     Shared {
         arbiter,
         in_flight: Quota::new(max_in_flight, limits.max_in_flight_per_scope),
         buffered: Quota::new(limits.buffered_bodies, limits.buffered_bodies_per_scope),
         hashing: FairSemaphore::default(),
         body_timeout: config.listen.body_timeout,
-        gateway: tally.gateway(),
+        gateway,
         secret: config.key_secret.clone().map(Arc::new),
         key_naming: config.log.keys,
         inquiry: None,
-        tracer,
-        tally: Some(tally.clone()),
+        tracer: Tracer::default(),
+        tally: None,
     }
 }
 

@@ -34,9 +34,9 @@ pub(super) struct Unfinished {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
     /// For the requests in flight.
-    drain: Duration,
+    pub(super) drain: Duration,
     /// For closing the ledger.
-    close: Duration,
+    pub(super) close: Duration,
 }
 
 /// Waits for requests until the deadline, or until a signal to stop.

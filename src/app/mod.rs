@@ -8,6 +8,7 @@ mod drain;
 mod error;
 mod handover;
 mod housekeeping;
+pub(crate) mod layer;
 mod ledger;
 mod listen;
 mod probe;

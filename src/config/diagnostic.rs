@@ -57,7 +57,7 @@ impl ConfigError {
     }
 
     /// What is wrong, and what to write.
-    pub(super) fn text(&self) -> &str {
+    pub(crate) fn text(&self) -> &str {
         &self.0.text
     }
 
@@ -91,6 +91,10 @@ impl Warning {
     /// The dotted path of the field, like `routes[0].idempotency.scope`.
     pub fn field(&self) -> &str {
         &self.0.field
+    }
+
+    pub(crate) fn text(&self) -> &str {
+        &self.0.text
     }
 
     /// The name for `allow`, with which the text ends.

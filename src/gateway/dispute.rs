@@ -9,7 +9,11 @@ use std::sync::{
 
 use http::Request;
 
-use super::route::{Match, Target};
+use super::{
+    problem::{KnownOutcome, Problem},
+    route::{Match, Target},
+};
+use crate::domain::Code;
 
 /// Requests that a route of the ledger's rules protects.
 #[derive(Clone, Debug)]
@@ -65,6 +69,14 @@ impl Disputes {
 // === impl RouteDisputes ===
 
 impl RouteDisputes {
+    pub(super) fn check<B>(&self, request: &Request<B>) -> Result<(), Problem> {
+        if !self.include(request) {
+            return Ok(());
+        }
+        let detail = "The ledger protects this request under a route that this gateway lacks.";
+        Err(Problem::new(Code::LedgerUnavailable, KnownOutcome::NotSent, detail))
+    }
+
     pub(crate) fn include<B>(&self, request: &Request<B>) -> bool {
         if !self.has_any.load(Ordering::Acquire) {
             return false;

@@ -172,10 +172,7 @@ impl Gateway {
         request: &mut Request<RequestBody>,
         request_id: &RequestId,
     ) -> Result<Option<&'a Idempotency<ForwardedHeaders<Forward>>>, Problem> {
-        if route.disputes.include(request) {
-            let detail = "The ledger protects this request under a route that this gateway lacks.";
-            return Err(Problem::new(Code::LedgerUnavailable, KnownOutcome::NotSent, detail));
-        }
+        route.disputes.check(request)?;
         let keyed = route.keyed.as_ref().filter(|keyed| keyed.guards(request));
         let proxies = &self.0.trusted_proxies;
         let address = request.extensions().get::<Peer>().map(|peer| peer.0.ip());

@@ -25,6 +25,7 @@ mod http2;
 mod https;
 mod ignored_keys;
 mod keys;
+mod layer;
 mod ledger;
 mod ledger_file;
 mod ledger_id;

@@ -17,6 +17,7 @@ mod crash;
 mod doctor;
 mod duplicates;
 mod groups;
+mod layer;
 mod ledger_id;
 mod limits;
 mod loss;

@@ -14,7 +14,8 @@
 //!
 //! # Use it in your own service
 //!
-//! The layer wraps any tower service. These are the defaults of the configuration file:
+//! Prefer [`crate::IdempotencyLayer`], which also stores the key rules. The layer here wraps a service
+//! whose request body is `From<Bytes>`:
 //!
 //! ```
 //! use std::{convert::Infallible, sync::Arc};
@@ -94,8 +95,6 @@
 //! };
 //! # assert_eq!(&*settings.namespace, "payments");
 //! ```
-//!
-//! `examples/axum.rs` shows the layer in an axum app with a graceful shutdown.
 //!
 //! # Differences from a cache
 //!

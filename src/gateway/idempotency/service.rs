@@ -26,7 +26,7 @@ use crate::{
     BoxError,
     arbiter::{Judged, Refusal, Verdict},
     domain::{IdempotencyKey, RequestPermit},
-    gateway::{RequestId, ResponseBody, problem::refuse},
+    gateway::{Disputes, RequestId, ResponseBody, problem::refuse},
     telemetry::{KeyedAccess, Outcome},
 };
 
@@ -84,6 +84,20 @@ impl<S> Idempotency<S> {
         for Self { route, .. } in layers {
             route.namespace_life.get_or_init(|| longest[&*route.settings.namespace]);
         }
+    }
+
+    /// For a layer without a gateway: the refusal of a request that other processes protect differently.
+    /// `disputes` has a route for the methods of this layer, and then one for all others.
+    pub(crate) fn disputed<T, F, B: Send + 'static>(
+        &self,
+        request: &Request<T>,
+        disputes: &Disputes,
+    ) -> Option<ResponseFuture<F, B>> {
+        let settings = &self.route.settings;
+        let route = usize::from(!settings.methods.contains(request.method()));
+        let problem = disputes.of_route(route).check(request).err()?;
+        let response = refuse(&problem, settings.errors, &RequestId::of(request.extensions()));
+        Some(ResponseFuture { kind: Kind::Keyed(Box::pin(std::future::ready(response))) })
     }
 
     fn expects_key<B>(&self, request: &Request<B>) -> bool {

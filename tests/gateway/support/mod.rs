@@ -9,6 +9,7 @@ mod dice;
 mod gateway;
 mod load;
 mod payments;
+pub(crate) mod service;
 mod upstream;
 
 use std::{future::Future, time::Duration};

@@ -1,0 +1,109 @@
+//! Collects the options of a layer.
+
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use super::{
+    options::{Error, Options},
+    service::IdempotencyLayer,
+};
+use crate::{app::ledger::backend, config::Agreement};
+
+/// Builds an [`IdempotencyLayer`]. It needs a [`scope`](Self::scope) and a ledger. All other settings
+/// have the defaults of the configuration file.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Builder {
+    name: String,
+    options: Options,
+}
+
+// === impl IdempotencyLayer ===
+
+impl IdempotencyLayer {
+    /// Starts a layer. `name` appears in logs and metrics, and is part of each key.
+    pub fn builder(name: &str) -> Builder {
+        Builder { name: name.to_owned(), options: Options::default() }
+    }
+}
+
+// === impl Builder ===
+
+impl Builder {
+    /// Names the headers that identify the caller. Each caller has its own keys.
+    pub fn scope(self, headers: impl IntoIterator<Item: AsRef<str>>) -> Self {
+        self.set("idempotency.scope", list(headers))
+    }
+
+    /// Protects these methods instead of POST and PATCH. Other requests pass through.
+    pub fn methods(self, methods: impl IntoIterator<Item: AsRef<str>>) -> Self {
+        self.set("methods", list(methods))
+    }
+
+    /// Stores keys in a file, for a service with one process. The path must be UTF-8.
+    pub fn file(self, path: impl AsRef<Path>) -> Self {
+        self.set("ledger.kind", "embedded")
+            .set("ledger.embedded", json!({ "path": path.as_ref().to_str() }))
+    }
+
+    /// Stores keys in ZooKeeper below `root`, for any number of processes. Each server is `host:port`.
+    pub fn zookeeper(self, servers: impl IntoIterator<Item: AsRef<str>>, root: &str) -> Self {
+        self.set("ledger.kind", "zookeeper")
+            .set("ledger.zookeeper.servers", list(servers))
+            .set("ledger.zookeeper.root", root)
+    }
+
+    /// Stores keys in memory, for tests. After a restart, retries run again.
+    pub fn memory(self) -> Self {
+        self.set("ledger.kind", "embedded")
+            .set("ledger.embedded", json!({ "durability": "memory" }))
+    }
+
+    /// Uses only the ledger with this [id](IdempotencyLayer::ledger_id), and never creates one. Set it
+    /// in production, after the first start.
+    pub fn ledger_id(self, id: &str) -> Self {
+        self.set("ledger.id", id)
+    }
+
+    /// Sets any other setting by its name in `docs/configuration.md`.
+    ///
+    /// These apply: `ledger`, `limits`, `key_secret`, `gateway_id`, `drain_timeout`, `allow`, and a
+    /// route's `errors` and `idempotency`.
+    ///
+    /// ```
+    /// let builder = oncegate::IdempotencyLayer::builder("payments")
+    ///     .set("idempotency.retention.completed", "72h")
+    ///     .set("limits.max_in_flight", 500);
+    /// ```
+    pub fn set(mut self, setting: &str, value: impl Into<Value>) -> Self {
+        self.options.set(setting, value.into());
+        self
+    }
+
+    /// Opens the ledger. If ZooKeeper can't be reached, protected requests get 503 until it can.
+    ///
+    /// # Errors
+    ///
+    /// A setting is missing or invalid, or the ledger can't be used. That includes a ledger whose keys
+    /// have another name, scope, key header or secret, because their retries would run again. See
+    /// [`rebind`](Self::rebind).
+    pub async fn build(self) -> Result<IdempotencyLayer, Error> {
+        IdempotencyLayer::open(&self.options.read(&self.name)?).await
+    }
+
+    /// Lets [`build`](Self::build) use a ledger whose keys have other rules, like `oncegate keys rebind`.
+    /// **Retries of earlier requests then run again.** Call it once, not at each start.
+    ///
+    /// # Errors
+    ///
+    /// A setting is invalid, or the ledger is unavailable or in use.
+    pub async fn rebind(&self) -> Result<(), Error> {
+        let setup = self.options.read(&self.name)?;
+        backend(&setup).rebind(&Agreement::of(&setup)).await.map_err(|error| Error::of(&error))
+    }
+}
+
+fn list(items: impl IntoIterator<Item: AsRef<str>>) -> Value {
+    items.into_iter().map(|item| item.as_ref().to_owned()).collect()
+}

@@ -1,0 +1,11 @@
+//! The layer for programs that protect their own service, without a gateway.
+
+mod builder;
+mod options;
+mod service;
+
+pub use self::{
+    builder::Builder,
+    options::Error,
+    service::{Idempotency, IdempotencyLayer},
+};

@@ -1,0 +1,82 @@
+//! The library's layer with an embedded ledger, in axum and hyper.
+
+use oncegate::{Builder, IdempotencyLayer};
+
+use crate::support::{Client, Home, ask, get, post, service::Service};
+
+fn payments() -> Builder {
+    IdempotencyLayer::builder("payments").scope(["x-api-key"])
+}
+
+#[tokio::test]
+async fn a_key_runs_once_in_axum_and_in_hyper() {
+    let home = Home::new();
+    for builder in [payments().memory(), payments().file(home.path().join("${literal}"))] {
+        let (layer, service) = (builder.build().await.unwrap(), Service::default());
+        let servers = [service.with_axum(&layer).await, service.with_hyper(&layer).await];
+        for (server, key) in servers.into_iter().zip(["a", "b"]) {
+            assert_eq!(ask(server, &post(key).body("7")).await.json(), 7);
+            let retry = ask(server, &post(key).body("7")).await;
+            assert!(retry.is_replay() && retry.json() == 7);
+            assert_eq!(ask(server, &post(key).body("8")).await.status, 422);
+            assert_eq!(ask(server, &get("/v1/charges")).await.status, 200);
+        }
+        layer.shutdown().await.unwrap();
+        assert_eq!(ask(servers[0], &post("late")).await.status, 503);
+        assert_eq!(service.count(), 4);
+    }
+    assert!(home.path().join("${literal}").exists());
+}
+
+#[tokio::test]
+async fn shutdown_stores_a_running_request_or_leaves_it_unknown() {
+    for (drain, finishes) in [("1h", true), ("1ms", false)] {
+        let (home, service) = (Home::new(), Service::default());
+        let builder = payments().file(home.ledger()).set("drain_timeout", drain);
+        let layer = builder.clone().build().await.unwrap();
+        let mut client = Client::connect(service.with_hyper(&layer).await).await;
+        client.send(&post("k").header("X-Hold", "1")).await;
+        service.runs.subscribe().wait_for(|runs| *runs == 1).await.unwrap();
+        drop(client);
+
+        let go = async { finishes.then(|| service.go.cancel()) };
+        assert_eq!(tokio::join!(layer.shutdown(), go).0.is_ok(), finishes);
+
+        let layer = builder.ledger_id(&layer.ledger_id().unwrap()).build().await.unwrap();
+        let retry = ask(service.with_axum(&layer).await, &post("k")).await;
+        assert_eq!((retry.is_replay(), service.count()), (finishes, 1));
+    }
+}
+
+#[tokio::test]
+async fn options_that_would_run_a_key_again_are_errors() {
+    let home = Home::new();
+    let stored = || payments().file(home.ledger());
+    let layer = stored().build().await.unwrap();
+    assert_eq!(ask(Service::default().with_axum(&layer).await, &post("k")).await.status, 200);
+    layer.shutdown().await.unwrap();
+
+    let renamed = IdempotencyLayer::builder("charges").file(home.ledger());
+    let id = layer.ledger_id().unwrap();
+    for (builder, reason) in [
+        (payments(), "choose a ledger"),
+        (renamed.clone(), "idempotency.scope: is missing"),
+        (renamed.scope(["x-api-key"]), "another `namespace`"),
+        (stored().scope(["x-tenant"]), "another `scope`"),
+        (stored().methods(["PUT"]), "Builder::rebind"),
+        (stored().set("key_secret", "correct-horse"), "`key_secret` has changed"),
+        (stored().set("key_secret", "correct horse"), "contains a space"),
+        (stored().set("idempotency.mode", "watch"), "need the gateway"),
+        (stored().set("idempotency.retension", "1h"), "did you mean `retention`"),
+        (stored().set("listen.http2", true), "not a setting of the layer"),
+        (payments().ledger_id(&id).file(home.path().join("typo")), "there is no ledger"),
+    ] {
+        let shown = format!("{builder:?}");
+        let error = builder.build().await.unwrap_err().to_string();
+        assert!(error.contains(reason), "{reason}: {error}");
+        assert!(!error.contains("horse") && !shown.contains("horse"));
+    }
+    let changed = stored().scope(["x-tenant"]);
+    changed.rebind().await.unwrap();
+    tokio::spawn(changed.build()).await.unwrap().unwrap();
+}
