@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fs};
 use oncegate::config;
 use rustix::process::Signal;
 
-use crate::support::{Config, Gateway, Home, Upstream, post, run};
+use crate::support::{Config, Gateway, Home, Upstream, ask, get, post, run};
 
 const OTHER: &str = "6f1c2a9e-4b7d-4e0a-9c35-d81f0b62a7e4";
 
@@ -49,7 +49,8 @@ async fn a_missing_empty_or_other_file_is_refused() {
     fs::rename(home.ledger(), elsewhere.ledger()).unwrap();
     let gateway = elsewhere.start(&pinned).await;
     assert!(gateway.ask(&post("k")).await.is_replay());
-    assert_eq!(gateway.ask_admin("/api/v1/config").await.json()["ledger"]["id"], id);
+    let effective = get("/api/v1/config").without("Host").header("Host", "127.0.0.1");
+    assert_eq!(ask(gateway.admin, &effective).await.json()["ledger"]["id"], id);
     assert_eq!(upstream.count(), 1);
 }
 
