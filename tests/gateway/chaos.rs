@@ -120,10 +120,7 @@ async fn a_disk_that_fills_again_and_again_under_load_runs_nothing_twice() {
         gateway.limit_files(Some(0));
         load.goes_on().await;
         gateway.limit_files(None);
-        eventually("the gateway to be ready", async || {
-            gateway.ask_admin("/readyz").await.status == 200
-        })
-        .await;
+        gateway.ready().await;
     }
     load.goes_on().await;
     let known = load.stopped().await;

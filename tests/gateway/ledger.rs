@@ -79,10 +79,7 @@ async fn an_address_that_is_taken_is_a_clear_error() {
 }
 
 async fn is_ready(gateway: &Gateway) {
-    eventually("the gateway to be ready", async || {
-        gateway.ask_admin("/readyz").await.status == 200
-    })
-    .await;
+    gateway.ready().await;
 }
 
 #[tokio::test]

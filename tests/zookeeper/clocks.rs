@@ -70,15 +70,19 @@ async fn a_wall_clock_25_hours_behind_stops_the_sweeper_and_nothing_else() {
 async fn all_that_expired_is_swept_and_the_root_ends_empty() {
     const KEYS: usize = 300;
     let clock = WallClock::off_by("+0h");
-    let (ensemble, _wires) = Ensemble::own_with("", &clock.environment()).await;
+    let (ensemble, _wires) =
+        Ensemble::own_with("maxSessionTimeout=40000", &clock.environment()).await;
     // Leaves three of ten keys unknown.
     let upstream = Upstream::scripted(|received| {
         let is_unknown = received.key().ends_with(['0', '3', '6']);
         answer(if is_unknown { "502 Bad Gateway" } else { "201 Created" }, "", "answered")
     });
     let deployment = Deployment::on(ensemble, upstream.address)
+        .session_timeout("40s")
+        .ledger("timeout: 30s")
         .rules("retention: { completed: 1h, unknown: 2h }");
     let writing = deployment.plan().under(&clock).start().await;
+    writing.ready().await;
     let (address, at_once) = (writing.address, Arc::new(Semaphore::new(32)));
     let mut clients = JoinSet::new();
     for number in 0..KEYS {
@@ -100,6 +104,8 @@ async fn all_that_expired_is_swept_and_the_root_ends_empty() {
     assert_eq!(writing.exit_code().await, 0);
 
     clock.step("+3h");
+    // With more heartbeats, the gateway learns the servers' new time sooner.
+    let deployment = deployment.session_timeout("10s");
     let sweeping = deployment.plan().under(&clock).start().await;
     let swept = sweeping.logged("swept").await;
 

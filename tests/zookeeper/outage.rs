@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::{
-    shared::{Step, Upstream, answer, eventually, post},
+    shared::{Step, Upstream, answer, post},
     support::{Deployment, Ensemble, Which, lapse, show},
 };
 
@@ -21,6 +21,7 @@ async fn nothing_is_sent_during_a_minute_without_servers_and_then_everything_wor
     let (ensemble, _wires) = Ensemble::own().await;
     let deployment = Deployment::on(ensemble, upstream.address).ledger("timeout: 3s");
     let gateway = deployment.gateway().await;
+    gateway.ready().await;
     let other = deployment.plan().ledger("timeout: 20s").start().await;
     let mut running = gateway.send(&post("running")).await;
     upstream.received(1).await;
@@ -59,8 +60,7 @@ async fn nothing_is_sent_during_a_minute_without_servers_and_then_everything_wor
     deployment.ensemble.restart(Which::All).await;
     let restarted = Instant::now();
     for gateway in [&gateway, &other] {
-        eventually("a usable session", async || gateway.ask_admin("/readyz").await.status == 200)
-            .await;
+        gateway.ready().await;
     }
     show(&format!(
         "{refused} refused; a usable session {:?} after the servers",
@@ -90,6 +90,7 @@ async fn hundreds_of_payments_that_are_answered_while_the_servers_pause_are_all_
         .ledger("timeout: 3s")
         .limits("max_in_flight_per_scope: 1000");
     let gateway = deployment.gateway().await;
+    gateway.ready().await;
     let mut clients = Vec::new();
     for number in 0..PAYMENTS {
         clients.push(gateway.send(&post(&format!("k-{number}"))).await);

@@ -108,6 +108,7 @@ async fn servers_that_pause_for_less_than_the_lease_only_delay() {
     let deployment =
         Deployment::on(ensemble, upstream.address).session_timeout("30s").ledger("timeout: 6s");
     let gateway = deployment.gateway().await;
+    gateway.ready().await;
     let mut running = gateway.send(&post("running")).await;
     upstream.received(1).await;
     deployment.ensemble.pause(Which::All).await;
@@ -131,6 +132,7 @@ async fn a_leader_paused_for_longer_than_the_lease_costs_what_is_in_flight() {
     let upstream = Upstream::holding();
     let deployment = Deployment::alone(upstream.address).await;
     let gateway = deployment.gateway().await;
+    gateway.ready().await;
     let mut client = gateway.send(&post("k")).await;
     upstream.received(1).await;
     let leader = deployment.ensemble.leader().await;
@@ -152,6 +154,7 @@ async fn nothing_is_sent_without_servers_and_everything_works_when_they_return()
     let upstream = Upstream::holding();
     let deployment = Deployment::alone(upstream.address).await.ledger("timeout: 3s").sessions(2);
     let gateway = deployment.gateway().await;
+    gateway.ready().await;
     let mut running = gateway.send(&post("running")).await;
     upstream.received(1).await;
     deployment.ensemble.kill(Which::All).await;
@@ -167,7 +170,7 @@ async fn nothing_is_sent_without_servers_and_everything_works_when_they_return()
     assert_eq!(gateway.ask(&crate::shared::get("/plain")).await.status, 201);
 
     deployment.ensemble.restart(Which::All).await;
-    eventually("a usable session", async || gateway.ask_admin("/readyz").await.status == 200).await;
+    gateway.ready().await;
     assert_eq!(gateway.ask(&post("new")).await.status, 201);
     assert_eq!(upstream.executions("running"), 1);
     assert_eq!(upstream.executions("new"), 1);

@@ -85,8 +85,7 @@ async fn a_retry_at_another_gateway_runs_after_a_session_was_lost_before_the_fir
         let retry = other.ask(&key).await;
 
         assert_eq!((retry.status, upstream.count()), (201, number + 1), "{retry:?}");
-        eventually("the next session", async || holder.ask_admin("/readyz").await.status == 200)
-            .await;
+        holder.ready().await;
     }
 }
 
@@ -232,7 +231,7 @@ async fn a_holder_whose_session_became_shorter_answers_before_the_servers_drop_i
     holder.logged("session connected").await;
     let shorter = "lease shortened, because this server gives sessions a shorter timeout";
     holder.logged(shorter).await;
-    eventually("a session", async || holder.ask_admin("/readyz").await.status == 200).await;
+    holder.ready().await;
     let mut client = holder.send(&post("k")).await;
     upstream.received(1).await;
     let mut peer = KazooClient::of(&deployment.ensemble);

@@ -123,7 +123,7 @@ async fn a_gateway_that_stops_while_an_answer_cannot_be_stored_leaves_no_node() 
         .await
         .ledger("timeout: 3s");
     let gateway = deployment.gateway().await;
-    eventually("a session", async || gateway.ask_admin("/readyz").await.status == 200).await;
+    gateway.ready().await;
     let mut client = gateway.send(&post("k")).await;
     upstream.received(1).await;
     let mut peer = KazooClient::of(&deployment.ensemble);

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use rustix::process::Signal;
 
 use crate::{
-    shared::{Home, Refusing, Upstream, ask, eventually, get, post},
+    shared::{Home, Refusing, Upstream, ask, get, post},
     support::{Deployment, Ensemble, Fate, Kind, Link, Which},
 };
 
@@ -67,7 +67,7 @@ async fn one_server_that_can_be_reached_is_enough() {
     let deployment = Deployment::to(upstream.address).await;
     let servers = [nobody.address, deployment.ensemble.servers()[0]];
     let gateway = deployment.plan().at(&servers).start().await;
-    eventually("a usable session", async || gateway.ask_admin("/readyz").await.status == 200).await;
+    gateway.ready().await;
 
     assert_eq!(gateway.ask(&post("k")).await.status, 201);
     assert_eq!(upstream.count(), 1);
@@ -134,7 +134,7 @@ async fn an_ensemble_that_comes_later_is_used() {
     assert_eq!(upstream.executions("k"), 0);
 
     deployment.ensemble.heal().await;
-    eventually("a usable session", async || gateway.ask_admin("/readyz").await.status == 200).await;
+    gateway.ready().await;
     assert_eq!(gateway.ask(&post("k")).await.status, 201);
     assert_eq!(upstream.executions("k"), 1);
 }

@@ -10,7 +10,7 @@ use std::{
 use crate::{
     certificates::{Authority, Signed},
     doctor::examine,
-    shared::{Gateway, Home, Upstream, eventually, poll_interval, post, soon},
+    shared::{Gateway, Home, Upstream, poll_interval, post, soon},
     support::{Deployment, Ensemble, Which},
 };
 
@@ -54,7 +54,7 @@ async fn ends(gateway: &Gateway, file: &str, certificate: &Path) {
 }
 
 async fn ready(gateway: &Gateway) {
-    eventually("a usable session", async || gateway.ask_admin("/readyz").await.status == 200).await;
+    gateway.ready().await;
 }
 
 #[tokio::test]

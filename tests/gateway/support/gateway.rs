@@ -16,7 +16,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tokio::sync::watch;
 
-use super::{Answer, Client, Config, Request, ask, get, poll_interval, soon};
+use super::{Answer, Client, Config, Request, ask, eventually, get, poll_interval, soon};
 
 /// The folder of the configuration file and the ledger. It outlives its gateways.
 pub(crate) struct Home(TempDir);
@@ -304,6 +304,11 @@ impl Gateway {
                 && labels.iter().all(|label| line.contains(label))
         });
         series.map(|line| line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()).sum()
+    }
+
+    /// Waits for the ledger. A gateway starts to listen without one after `ledger.timeout`.
+    pub(crate) async fn ready(&self) {
+        eventually("readiness", async || self.ask_admin("/readyz").await.status == 200).await;
     }
 
     /// Waits until the metric has this value.
