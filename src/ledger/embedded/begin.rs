@@ -60,7 +60,7 @@ async fn try_until_begun(core: &Arc<Core>, request: &Begin) -> Result<Begun, Led
                     Ok((KeyStatus::Closed(begun), _)) => return Ok(begun),
                     Ok((KeyStatus::Held, _)) => return Ok(Begun::InProgress),
                     Ok((KeyStatus::Open(opening), replaces)) => {
-                        core.ensure_in_place()?;
+                        core.ensure_back_in_place()?;
                         let intent = opening.intent(request, stamp(core));
                         let earlier_cause = opening.earlier_cause;
                         let held = HeldKey { core: Arc::clone(core), claim, intent, earlier_cause };
@@ -141,7 +141,7 @@ async fn own(
     core.submit(Operation::begin(change, Box::new(Opening { held: key, owner })));
     match timeout_at(patience, receiver).await {
         Ok(Ok(hold)) => Ok(hold),
-        Ok(Err(_dropped)) => Err(closed()),
+        Ok(Err(_dropped)) => Err(core.ensure_back_in_place().err().unwrap_or_else(closed)),
         Err(_elapsed) => Err(core.unavailable()),
     }
 }

@@ -171,6 +171,11 @@ impl Core {
             .map_err(|error| LedgerError::Unavailable { reason: error.to_string(), source: None })
     }
 
+    /// Looks for the file only if it was missed. The writer looks before each batch with a new key.
+    pub(super) fn ensure_back_in_place(&self) -> Result<(), LedgerError> {
+        if self.is_displaced.load(Ordering::Relaxed) { self.ensure_in_place() } else { Ok(()) }
+    }
+
     /// Why the store does not answer at the moment.
     pub(super) fn trouble(&self) -> String {
         let trouble = self.trouble.borrow().clone();

@@ -19,7 +19,8 @@ const MAX_BATCH_DELAY: Duration = Duration::from_micros(500);
 pub(super) fn run(core: &Arc<Core>, queue: &Queue) {
     let mut delay = BatchDelay::default();
     loop {
-        let taken = queue.take(core.sweeper.due_in(core.time.now()), delay);
+        let mut taken = queue.take(core.sweeper.due_in(core.time.now()), delay);
+        refuse_if_displaced(core, &mut taken.operations);
         let trouble = taken.reopen.then_some(StoreError::Closed);
         if !taken.operations.is_empty() || trouble.is_some() {
             let started = Instant::now();
@@ -36,6 +37,14 @@ pub(super) fn run(core: &Arc<Core>, queue: &Queue) {
         }
     }
     core.shut_down();
+}
+
+/// Drops the new keys of a batch if the file is not in its place. One look serves the whole batch.
+fn refuse_if_displaced(core: &Core, operations: &mut Vec<Operation>) {
+    let is_new = |operation: &Operation| !operation.is_end() && !operation.tried;
+    if operations.iter().any(is_new) && core.ensure_in_place().is_err() {
+        operations.retain(|operation| !is_new(operation));
+    }
 }
 
 /// Returns once all of `operations` are durable, however often the file has to be reopened for
@@ -65,6 +74,7 @@ fn write(
                 trouble = Some(error);
                 continue;
             }
+            refuse_if_displaced(core, &mut operations);
         }
         operations.retain(Operation::is_wanted);
         for operation in &mut operations {
