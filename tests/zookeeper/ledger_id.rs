@@ -42,6 +42,7 @@ async fn no_start_command_or_later_session_uses_another_ledger() {
     let event = gateway.logged("no session").await;
     assert!(event.to_string().contains("there is no ledger"), "{event}");
     assert_eq!(gateway.ask(&post("new")).await.status, 503);
+    gateway.metric_is("oncegate_ledger_stopped", &[], 1.0).await;
     assert!(peer.get(&format!("{}/00", deployment.root)).await.is_err());
     assert_eq!(upstream.count(), 1);
 }

@@ -9,7 +9,10 @@ use sha2::{Digest, Sha256};
 use uuid::Uuid;
 
 use super::{client::Client, error::OpenError, prepare::prepare};
-use crate::ledger::{id::IdGuard, zookeeper::paths::Layout};
+use crate::{
+    ledger::{id::IdGuard, zookeeper::paths::Layout},
+    telemetry,
+};
 
 /// `None` if there is no ledger.
 pub(crate) async fn read(client: &Client, layout: &Layout) -> Result<Option<Uuid>, OpenError> {
@@ -54,7 +57,13 @@ async fn verified(
     let (found, root) = (read(client, layout).await?, layout.root().to_owned());
     match guard.check(found) {
         Ok(()) => Ok(found),
-        Err(wrong) => Err(OpenError::Root { root, reason: wrong.to_string(), is_final: true }),
+        Err(wrong) => {
+            // The ledger of this process is gone. The next admitted session resets the gauge.
+            if guard.opened().is_some() {
+                telemetry::ledger_stopped(true);
+            }
+            Err(OpenError::Root { root, reason: wrong.to_string(), is_final: true })
+        }
     }
 }
 
