@@ -69,6 +69,7 @@ async fn options_that_would_run_a_key_again_are_errors() {
         (stored().set("idempotency.mode", "watch"), "need the gateway"),
         (stored().set("idempotency.retension", "1h"), "did you mean `retention`"),
         (stored().set("listen.http2", true), "not a setting of the layer"),
+        (payments().ledger_id(&id).set("ledger", serde_json::json!({})), "discard ledger.id"),
         (payments().ledger_id(&id).file(home.path().join("typo")), "there is no ledger"),
     ] {
         let shown = format!("{builder:?}");

@@ -82,7 +82,11 @@ impl Options {
                 },
             ],
         });
-        for (setting, value) in &self.0 {
+        for (at, (setting, value)) in self.0.iter().enumerate() {
+            let below = format!("{setting}.");
+            if let Some((lost, _)) = self.0[..at].iter().find(|it| it.0.starts_with(&below)) {
+                return Err(Error(format!("{setting}: would discard {lost}; set that afterwards")));
+            }
             let mut place = match section(setting) {
                 "methods" => &mut file["routes"][0]["match"],
                 section if OF_ROUTE.contains(&section) => &mut file["routes"][0],
