@@ -60,7 +60,7 @@ async fn an_operator_learns_that_an_unknown_key_is_unavailable_and_not_in_progre
     let root = new_root();
     let ledger = open(&root).await;
     let mut settings = settings(&root);
-    settings.timeout = Duration::from_secs(1);
+    settings.timeout = Duration::from_secs(3);
     let operator = ZooKeeper::open(settings).await.unwrap();
     let key = request(1).key;
     let first: Arc<dyn Ledger> = Arc::clone(&ledger) as _;

@@ -7,7 +7,7 @@ use zookeeper_client::CreateMode;
 
 use super::{
     harness::{new_root, open, settings, with_records},
-    records::{BY_HAND, begin_failed, start},
+    records::{BY_HAND, PATIENCE, begin_failed, start},
 };
 use crate::ledger::{
     Ledger as _,
@@ -21,8 +21,7 @@ use crate::ledger::{
 async fn nothing_runs_after_somebody_deleted_moved_until_it_is_repaired() {
     let (root, store) = (new_root(), Arc::new(Memory::new()));
     let settings = with_records(&root, &store, BY_HAND);
-    let patience = Duration::from_millis(500);
-    let mut gateway = start(Settings { timeout: patience, ..settings.clone() }).await;
+    let mut gateway = start(Settings { timeout: PATIENCE, ..settings.clone() }).await;
     gateway.complete(1).await;
     gateway.round().await;
     let (session, moved) = (gateway.session(), gateway.ledger.core.layout.moved());

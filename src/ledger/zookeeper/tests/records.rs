@@ -29,6 +29,9 @@ pub(super) const BY_HAND: Pace = Pace {
     moves: true,
 };
 
+/// For tests that wait for a refusal. Requests that succeed must fit into it on a busy machine.
+pub(super) const PATIENCE: Duration = Duration::from_secs(3);
+
 /// A gateway with a record store, and the mover that it would run.
 pub(super) struct Gateway {
     pub(super) ledger: Arc<ZooKeeper>,
@@ -38,6 +41,7 @@ pub(super) struct Gateway {
 
 pub(super) async fn start(settings: Settings) -> Gateway {
     let ledger = Arc::new(ZooKeeper::open(settings).await.expect("the ensemble gives a session"));
+    ledger.core.sessions.all_open().await;
     Gateway { any: Arc::clone(&ledger) as _, ledger, mover: Mover::default() }
 }
 
@@ -171,8 +175,7 @@ async fn copies_that_a_failover_lost_are_made_again() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nothing_runs_while_the_store_lacks_answers_that_had_left() {
     let (root, store) = (new_root(), Arc::new(Memory::new()));
-    let patience = Duration::from_millis(500);
-    let settings = Settings { timeout: patience, ..with_records(&root, &store, BY_HAND) };
+    let settings = Settings { timeout: PATIENCE, ..with_records(&root, &store, BY_HAND) };
     let mut gateway = start(settings.clone()).await;
     gateway.complete(1).await;
     gateway.round().await;
@@ -250,9 +253,8 @@ async fn new_keys_are_refused_when_too_many_answers_wait() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_the_store_only_keys_that_zookeeper_knows_are_answered() {
     let store = Arc::new(Memory::new());
-    let patience = Duration::from_millis(500);
     let settings = with_records(&new_root(), &store, BY_HAND);
-    let gateway = start(Settings { timeout: patience, ..settings }).await;
+    let gateway = start(Settings { timeout: PATIENCE, ..settings }).await;
     let held = executing(&gateway.any, request(2)).await;
     gateway.complete(1).await;
     store.refuses_looks.store(true, std::sync::atomic::Ordering::SeqCst);
