@@ -36,8 +36,8 @@ configuration() {
   echo "admin: { address: '$admin' }"
   echo "allow: [namespace-missing]"
   case $ledger in
-    embedded) echo "ledger: { kind: embedded, embedded: { path: $dir/$shape-$1.redb } }" ;;
-    zookeeper) echo "ledger: { kind: zookeeper, zookeeper: { servers: ['$servers'], root: /$shape-$1 } }" ;;
+  embedded) echo "ledger: { kind: embedded, embedded: { path: $dir/$shape-$1.redb } }" ;;
+  zookeeper) echo "ledger: { kind: zookeeper, zookeeper: { servers: ['$servers'], root: /$shape-$1 } }" ;;
   esac
   # Any response makes a key, so the admin address serves as the API. The others get no request.
   echo "upstreams:"
@@ -50,9 +50,9 @@ configuration() {
   echo "routes:"
   for ((n = 1; n <= $1; n++)); do
     case $shape in
-      paths) route="match: { path_prefix: /pay/$n }, upstream: u1" ;;
-      hosts) route="match: { host: h$n.example, path_prefix: /pay }, upstream: u$n" ;;
-      tenants) route="match: { host: h$n.example, path_prefix: /pay }, upstream: u1, unprotected: allowed" ;;
+    paths) route="match: { path_prefix: /pay/$n }, upstream: u1" ;;
+    hosts) route="match: { host: h$n.example, path_prefix: /pay }, upstream: u$n" ;;
+    tenants) route="match: { host: h$n.example, path_prefix: /pay }, upstream: u1, unprotected: allowed" ;;
     esac
     echo "  - { name: r$n, $route, idempotency: { scope: [X-Api-Key], retention: { completed: $2h } } }"
   done
