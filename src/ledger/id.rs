@@ -17,7 +17,7 @@ pub(crate) struct IdGuard {
 /// The ledger is not the one that `ledger.id` names.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "ledger.id is {required}, but {}; restore that ledger or correct its place, or remove ledger.id \
+    "ledger.id is {required}, but {}; correct the id or the place, restore that ledger, or remove ledger.id \
      to continue without its keys: their retries then run again",
     describe(*.found)
 )]
