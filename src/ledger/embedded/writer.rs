@@ -15,6 +15,10 @@ const MIN_BACKOFF: Duration = Duration::from_millis(100);
 const MAX_BACKOFF: Duration = Duration::from_secs(5);
 const MAX_BATCH_DELAY: Duration = Duration::from_micros(500);
 
+/// A batch of this size waits for no more. More callers can't come back within the delay anyway, and
+/// their work then overlaps the fsync.
+const ENOUGH_OPERATIONS: usize = 32;
+
 /// Writes until the queue is closed and empty. Needs a thread of its own, because an fsync blocks.
 pub(super) fn run(core: &Arc<Core>, queue: &Queue) {
     let mut delay = BatchDelay::default();
@@ -28,7 +32,8 @@ pub(super) fn run(core: &Arc<Core>, queue: &Queue) {
             write(core, queue, taken.operations, trouble);
             // Waiting for a quarter of a transaction's time can halve the cost of each operation.
             let max = (started.elapsed() / 4).min(MAX_BATCH_DELAY);
-            delay = BatchDelay { operations: operations + queue.waiting(), max };
+            let operations = (operations + queue.waiting()).min(ENOUGH_OPERATIONS);
+            delay = BatchDelay { operations, max };
         } else if taken.closing && queue.seal() {
             break;
         }
