@@ -7,6 +7,8 @@
 mod access;
 mod audit;
 mod bypass;
+#[cfg(test)]
+pub(crate) mod capture;
 mod chain;
 mod decision;
 mod describe;
