@@ -200,7 +200,7 @@ fn logged(level: LevelFilter, act: impl FnOnce()) -> Vec<serde_json::Value> {
     let (sender, lines) = mpsc::channel();
     let settings = Settings { format: Format::Json, level };
     let dispatch = log::dispatch(settings, move || Lines(sender.clone()), false);
-    super::capture::during(&dispatch, act);
+    capture::during(&dispatch, act);
     drop(dispatch);
     lines.iter().map(|line| serde_json::from_slice(&line).unwrap()).collect()
 }
@@ -349,7 +349,7 @@ fn in_the_text_format_no_value_passes_for_another_field_or_line() {
     let (sender, lines) = mpsc::channel();
     let settings = Settings { format: Format::Text, level: LevelFilter::INFO };
     let dispatch = log::dispatch(settings, move || Lines(sender.clone()), false);
-    super::capture::during(&dispatch, || {
+    capture::during(&dispatch, || {
         let key = r#"k" outcome="executed"#;
         let error = io::Error::other("a\nb");
         let error: &(dyn std::error::Error + 'static) = &error;
@@ -375,7 +375,7 @@ fn an_unread_log_blocks_no_request_and_is_bounded_in_bytes() {
     let path = "/".repeat(60_000);
     let requests = 4 * log::writer::MAX_QUEUED / 1024;
 
-    super::capture::during(&dispatch, || {
+    capture::during(&dispatch, || {
         for _ in 0..requests {
             Access { path: &path, ..access() }.log();
         }
