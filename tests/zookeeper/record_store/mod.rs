@@ -163,7 +163,7 @@ async fn a_redirect_that_never_expires_is_followed_from_postgresql() {
         .ledger(database.records(&[1, 2], ""))
         .rules("retention: { unknown: never }");
     let gateway = deployment.gateway().await;
-    // So many records leave ZooKeeper without delay.
+    // This many records leave ZooKeeper without delay.
     for number in 0..20 {
         assert_eq!(gateway.ask(&post(&format!("k{number}"))).await.status, 307);
     }

@@ -131,7 +131,7 @@ pub(super) fn is_blank(text: &str) -> bool {
     text.chars().all(|c| c.is_whitespace() || c == '"' || DELIMITERS.contains(&c))
 }
 
-/// Whether a line has so many hex digits in a row that it is about a key, and can't be a title.
+/// Whether a line has enough hex digits in a row to name a key. Such a line is not a title.
 pub(super) fn mentions_key(line: &str) -> bool {
     line.split(|c: char| !c.is_ascii_hexdigit()).any(|digits| digits.len() >= 16)
 }

@@ -50,7 +50,7 @@ async fn skip(time: Duration) {
     tokio::time::resume();
 }
 
-/// A query that is true if so many backends of the gateway meet the condition.
+/// A query that is true if this many backends of the gateway meet the condition.
 fn backends(count: usize, condition: &str) -> String {
     format!(
         "SELECT count(*) = {count} FROM pg_stat_activity \

@@ -11,7 +11,7 @@ use crate::ledger::{
 const ADD_DAYS: &str =
     "SELECT oncegate.add_day(current_date + day) FROM generate_series(-1, 7) day";
 
-/// Copies a record that expires in so many days, and returns its mark.
+/// Copies a record that expires in this many days, and returns its mark.
 async fn copy(store: &Postgres, number: u8, days: u32) -> Uuid {
     let mark = Uuid::new_v4();
     store.copy(&[record(number, days * DAY, b"answer")], mark).await.unwrap();
