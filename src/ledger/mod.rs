@@ -12,6 +12,7 @@ mod key_rules;
 mod lifecycle;
 mod operator;
 pub mod records;
+pub(crate) mod shared;
 mod status;
 mod stored_rules;
 #[cfg(test)]

@@ -1,0 +1,1 @@
+//! Rows in a table of PostgreSQL, changed by one function.

@@ -1,0 +1,26 @@
+//! Rows in a hash of Redis or Valkey, changed by one script.
+
+use crate::{domain::Secret, tls};
+
+/// How to reach the servers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Settings {
+    /// Each as `host:port`. Never empty.
+    pub(crate) hosts: Vec<String>,
+    /// The start of the names of the ledger's keys in Redis.
+    pub(crate) prefix: String,
+    pub(crate) user: Option<String>,
+    pub(crate) password: Option<Secret>,
+    pub(crate) tls: Option<tls::Files>,
+    /// How many replicas must have a batch before it counts as stored.
+    pub(crate) min_replicas: usize,
+    pub(crate) durability: Durability,
+}
+
+/// What the gateway requires of the server's settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Durability {
+    /// It syncs each write to its disk, and evicts nothing.
+    Fsync,
+    Unchecked,
+}
