@@ -120,6 +120,28 @@ pub(super) const ALL: &[Description] = &[
         names::RECORDS_COPIED_AGAIN,
         "Records that were copied again, because the record store may have lost their copy.",
     ),
+    counter(names::STORE_BATCHES, "Transactions in the store, by result."),
+    histogram(names::STORE_BATCH_DURATION, "Round trips of transactions in the store."),
+    counter(names::STORE_BATCH_KEYS, "Keys in the applied transactions."),
+    gauge(names::STORE_SESSIONS, Unit::Count, "Sessions of this gateway that can take keys."),
+    counter(names::STORE_SESSIONS_OPENED, "Sessions that this gateway has opened."),
+    counter(
+        names::STORE_LEASES_LAPSED,
+        "Leases that ran out, because the store did not reply in time.",
+    ),
+    gauge(
+        names::STORE_ROLL_CALL,
+        Unit::Count,
+        "1 while the gateways check that a new server has their writes.",
+    ),
+    gauge(names::STORE_SIZE, Unit::Bytes, "Size of the store."),
+    gauge(names::STORE_CAPACITY, Unit::Bytes, "The size at which the store refuses new keys."),
+    gauge(
+        names::STORE_CLOCK_SPREAD,
+        Unit::Seconds,
+        "How far the clocks of the gateways and the store are apart.",
+    ),
+    counter(names::STORE_SWEPT, "Expired keys that this gateway has deleted."),
     counter(names::ZK_SESSION_EXPIRED, "Sessions that were lost, by reason."),
     counter(names::ZK_WATCH_NOTIFICATIONS, "Watch notifications received."),
     counter(
@@ -137,7 +159,7 @@ pub(super) const ALL: &[Description] = &[
     gauge(
         names::KEY_RULE_CONFLICTS,
         Unit::Count,
-        "Conflicts between the routes and the key rules in ZooKeeper.",
+        "Conflicts between the routes and the key rules in the ledger.",
     ),
     Description {
         name: names::ZK_OPERATION_LATENCY,

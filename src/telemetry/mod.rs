@@ -29,6 +29,7 @@ mod recorder;
 pub mod records;
 mod sampler;
 mod samples;
+pub(crate) mod shared;
 #[cfg(test)]
 mod tests;
 pub mod trace;

@@ -78,6 +78,29 @@ pub const RECORDS_MOVED: &str = "oncegate_records_moved_total";
 /// Records that were copied again.
 pub const RECORDS_COPIED_AGAIN: &str = "oncegate_records_copied_again_total";
 
+/// Transactions in the store, by result.
+pub(crate) const STORE_BATCHES: &str = "oncegate_store_batches_total";
+/// Round trips of transactions in the store.
+pub(crate) const STORE_BATCH_DURATION: &str = "oncegate_store_batch_duration_seconds";
+/// Keys in the applied transactions.
+pub(crate) const STORE_BATCH_KEYS: &str = "oncegate_store_batch_keys_total";
+/// Sessions of this gateway that can take keys.
+pub(crate) const STORE_SESSIONS: &str = "oncegate_store_sessions";
+/// Sessions that this gateway has opened.
+pub(crate) const STORE_SESSIONS_OPENED: &str = "oncegate_store_sessions_opened_total";
+/// Leases that ran out, because the store did not reply in time.
+pub(crate) const STORE_LEASES_LAPSED: &str = "oncegate_store_leases_lapsed_total";
+/// 1 while the gateways check that a new server has their writes.
+pub(crate) const STORE_ROLL_CALL: &str = "oncegate_store_roll_call";
+/// Size of the store.
+pub(crate) const STORE_SIZE: &str = "oncegate_store_size_bytes";
+/// The size at which the store refuses new keys.
+pub(crate) const STORE_CAPACITY: &str = "oncegate_store_capacity_bytes";
+/// How far the clocks of the gateways and the store are apart.
+pub(crate) const STORE_CLOCK_SPREAD: &str = "oncegate_store_clock_spread_seconds";
+/// Expired keys that this gateway has deleted.
+pub(crate) const STORE_SWEPT: &str = "oncegate_store_swept_total";
+
 /// Sessions that were lost, by reason.
 pub const ZK_SESSION_EXPIRED: &str = "zk_session_expired_total";
 /// Watch notifications received.
@@ -92,7 +115,7 @@ pub const ZK_EPHEMERAL_NODES_PER_KEY: &str = "zk_ephemeral_nodes_per_key_max";
 pub const ZK_QUORUM_SIZE: &str = "zk_quorum_size";
 /// Servers of the ensemble.
 pub const ZK_ENSEMBLE_SIZE: &str = "zk_ensemble_size";
-/// Conflicts between the routes and the key rules in ZooKeeper.
+/// Conflicts between the routes and the key rules in the ledger.
 pub(crate) const KEY_RULE_CONFLICTS: &str = "oncegate_key_rule_conflicts";
 /// Round trips to the ensemble, by operation.
 pub const ZK_OPERATION_LATENCY: &str = "zk_operation_latency_ms";

@@ -64,6 +64,10 @@ fn rendered() -> String {
         ensemble::SessionMetrics::new(0).state(ensemble::SessionState::Connected);
         ensemble::OperationMetrics::new()
             .answered(ensemble::Operation::MultiBegin, Duration::from_millis(1));
+        shared::register();
+        shared::batch(2, Duration::from_millis(1), shared::BatchResult::Applied);
+        shared::size(1, None);
+        shared::clock_spread(Duration::from_secs(1));
         records::register();
         Probe::Settled.count();
         records::took(records::Operation::Look, Duration::from_millis(1));
