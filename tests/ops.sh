@@ -117,7 +117,7 @@ REQUEST
 
 start() {
   local base program
-  reserve_ports
+  reserve_ports ONCEGATE_ZK_PORT
   base=$ONCEGATE_ZK_PORT
   ONCEGATE_ZK_DIR=$(mktemp -d "$work/zookeeper.XXXXXX")
   export ONCEGATE_ZK_DIR ONCEGATE_ZK_PORT

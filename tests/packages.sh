@@ -18,6 +18,13 @@ done
   echo "install these packages first, or run this as root: ${missing[*]}" >&2
   exit 1
 }
+# Debian starts the service of a new package, unless this program forbids it.
+policy=/usr/sbin/policy-rc.d
+if [[ ! -e $policy ]]; then
+  trap 'rm -f "$policy"' EXIT
+  printf '#!/bin/sh\nexit 101\n' >"$policy"
+  chmod +x "$policy"
+fi
 # Without the lock, which a service of a package would keep.
 {
   apt-get update -qq

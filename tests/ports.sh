@@ -11,8 +11,8 @@ are_free() {
   return 0
 }
 
-# Sets ONCEGATE_ZK_PORT to the first of a hundred free ports in a row. A lock keeps other scripts away
-# from them until this shell and its children have ended.
+# reserve_ports VARIABLE: exports the first of a hundred free ports in a row. A lock keeps other scripts
+# away from them until this shell and its children have ended.
 reserve_ports() {
   local base lock
   for base in {22180..30080..100}; do
@@ -20,7 +20,7 @@ reserve_ports() {
     mkdir -p "/tmp/oncegate-ports.$base"
     exec {lock}<"/tmp/oncegate-ports.$base" || continue
     if flock --nonblock "$lock" && are_free "$base"; then
-      export ONCEGATE_ZK_PORT=$base
+      export "$1=$base"
       return
     fi
     exec {lock}<&-

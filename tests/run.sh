@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# Runs all tests. Starts three ZooKeeper servers and two of PostgreSQL on free ports before, and stops
-# them afterwards.
+# Runs all tests. Starts ZooKeeper, PostgreSQL, Redis and etcd on free ports before, and stops them
+# afterwards.
 #
 #   tests/run.sh                                  all tests
 #   tests/run.sh --test zookeeper lost_replies    some tests; the arguments go to `cargo test`
 #   tests/run.sh --times [ARGUMENTS]              also prints the time of each test
 #
-# ensemble.sh and postgres.sh list the settings of the servers. To use servers that are already
-# running, set ONCEGATE_TEST_ZK or ONCEGATE_TEST_PG to their addresses, and ONCEGATE_ZK_DIR and
-# ONCEGATE_ZK_PORT, or ONCEGATE_PG_DIR and ONCEGATE_PG_PORT, as for their start.
+# ensemble.sh, postgres.sh, redis.sh and etcd.sh list the settings of the servers. To use servers that
+# are already running, set ONCEGATE_TEST_X to their addresses, and ONCEGATE_X_DIR and ONCEGATE_X_PORT as
+# for their start. X is ZK, PG, REDIS or ETCD.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -30,25 +30,26 @@ trap destroy EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 
-if [[ -z ${ONCEGATE_TEST_ZK:-} ]]; then
-  ONCEGATE_ZK_DIR=$(mktemp -d "${TMPDIR:-/tmp}/oncegate-zookeeper.XXXXXX")
-  [[ -n ${ONCEGATE_ZK_PORT:-} ]] || reserve_ports
-  export ONCEGATE_ZK_DIR ONCEGATE_ZK_PORT
-  started+=(tests/ensemble.sh)
-  tests/ensemble.sh start
-  ONCEGATE_TEST_ZK=$(tests/ensemble.sh servers)
-  export ONCEGATE_TEST_ZK
-fi
+# provide X SCRIPT PORT: starts the script's servers, unless ONCEGATE_TEST_X lists some.
+provide() {
+  local -n servers=ONCEGATE_TEST_$1 folder=ONCEGATE_$1_DIR port=ONCEGATE_$1_PORT
+  [[ -z ${servers:-} ]] || return 0
+  folder=$(mktemp -d "${TMPDIR:-/tmp}/oncegate-${1,,}.XXXXXX")
+  port=${port:-$3}
+  export "${!folder}" "${!port}"
+  started+=("$2")
+  "$2" start
+  servers=$("$2" servers)
+  export "${!servers}"
+}
 
-if [[ -z ${ONCEGATE_TEST_PG:-} ]]; then
-  ONCEGATE_PG_DIR=$(mktemp -d "${TMPDIR:-/tmp}/oncegate-postgres.XXXXXX")
-  # Above the ports of the ensembles.
-  ONCEGATE_PG_PORT=${ONCEGATE_PG_PORT:-$((${ONCEGATE_ZK_PORT:-22180} + 90))}
-  export ONCEGATE_PG_DIR ONCEGATE_PG_PORT
-  started+=(tests/postgres.sh)
-  tests/postgres.sh start
-  ONCEGATE_TEST_PG=$(tests/postgres.sh servers)
-  export ONCEGATE_TEST_PG
-fi
+# A hundred ports are for ensembles and PostgreSQL, and a hundred for the other stores.
+[[ -n ${ONCEGATE_ZK_PORT:-} ]] || reserve_ports ONCEGATE_ZK_PORT
+[[ -n ${ONCEGATE_STORES_PORT:-} ]] || reserve_ports ONCEGATE_STORES_PORT
+provide ZK tests/ensemble.sh "$ONCEGATE_ZK_PORT"
+provide PG tests/postgres.sh $((ONCEGATE_ZK_PORT + 90))
+provide REDIS tests/redis.sh "$ONCEGATE_STORES_PORT"
+provide ETCD tests/etcd.sh $((ONCEGATE_STORES_PORT + 10))
+tests/packages.sh pgbouncer=/usr/sbin/pgbouncer
 
 cargo test --locked "$@"
