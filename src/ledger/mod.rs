@@ -11,6 +11,7 @@ mod id;
 mod key_rules;
 mod lifecycle;
 mod operator;
+pub(crate) mod postgres;
 pub mod records;
 pub(crate) mod shared;
 mod status;

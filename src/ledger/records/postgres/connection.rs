@@ -11,11 +11,13 @@ use uuid::Uuid;
 
 use super::{
     SCHEMA_VERSION, Settings,
-    connect::{Address, CONNECT_TIMEOUT, Driver, connect},
     error::explained,
     look::{Looks, Reply, Wanted},
 };
-use crate::ledger::records::StoreError;
+use crate::ledger::{
+    postgres::{Address, CONNECT_TIMEOUT, Task},
+    records::StoreError,
+};
 
 /// An open connection. Requests are pipelined, so one carries many at a time.
 pub(super) struct Connection {
@@ -25,7 +27,7 @@ pub(super) struct Connection {
     pub(super) store: Uuid,
     /// When it was opened, or last failed to be renewed. Locked during a renewal.
     since: Arc<Mutex<Instant>>,
-    driver: Driver,
+    task: Task,
 }
 
 /// Which store may be used. Fields are `None` until they are known.
@@ -188,7 +190,7 @@ async fn open(
     address: Address,
 ) -> Result<Connection, StoreError> {
     let writes = address == Address::Primary;
-    let (client, driver) = connect(settings, host, address).await?;
+    let (client, task) = settings.connect(host, address).await?;
     let failed = |error| explained(host, &error);
     let identity = client.query_typed_opt(IDENTITY, &[]).await.map_err(failed)?;
     let Some(identity) = identity else {
@@ -223,7 +225,7 @@ async fn open(
         )));
     }
     let looks = Looks::prepare(&client).await.map_err(failed)?;
-    Ok(Connection { client, looks, store, since: Arc::new(Mutex::new(Instant::now())), driver })
+    Ok(Connection { client, looks, store, since: Arc::new(Mutex::new(Instant::now())), task })
 }
 
 fn other_version(host: &str, version: i32) -> String {
@@ -249,7 +251,7 @@ impl Connection {
     /// Closes the connection, because it is late. Never cancels a statement: one that waits for a
     /// standby would then be reported as committed.
     pub(super) fn close(&self) {
-        self.driver.abort();
+        self.task.abort();
     }
 }
 

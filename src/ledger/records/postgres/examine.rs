@@ -2,9 +2,10 @@
 
 use tokio::time::{Instant, timeout};
 
-use super::{Settings, WRITE_TIMEOUT, connect::Address, connection::Expected, server::ask};
+use super::{Settings, WRITE_TIMEOUT, connection::Expected, server::ask};
 use crate::ledger::{
     Finding,
+    postgres::Address,
     records::{Question, StoreError},
 };
 

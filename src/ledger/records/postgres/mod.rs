@@ -1,7 +1,6 @@
 //! The record store in PostgreSQL, on any number of servers that replicate each other.
 
 mod body;
-mod connect;
 mod connection;
 mod error;
 mod examine;
@@ -10,6 +9,7 @@ mod marks;
 mod owner;
 mod schema;
 mod server;
+mod settings;
 #[cfg(test)]
 mod tests;
 
@@ -28,34 +28,21 @@ use tokio::time::{Instant, timeout};
 use tokio_postgres::{error::SqlState, types::Type};
 use uuid::Uuid;
 
-pub use self::schema::{SCHEMA_VERSION, schema};
 use self::{
     connection::{Connection, Expected, Lane, MAX_AGE_IF_FAILING},
     error::explained,
     look::Wanted,
 };
+pub use self::{
+    schema::{SCHEMA_VERSION, schema},
+    settings::Settings,
+};
 use super::{Binding, Copied, Question, Range, RecordStore, StoreError};
 use crate::{
-    domain::{AttemptId, KeyId, Secret, Timestamp},
+    domain::{AttemptId, KeyId, Timestamp},
     ledger::{BoxFuture, Finding},
     telemetry::records::{Operation, took},
-    tls,
 };
-
-/// How to reach the servers.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Settings {
-    /// Each as `host:port`. Never empty.
-    pub hosts: Vec<String>,
-    pub database: String,
-    pub user: String,
-    pub password: Option<Secret>,
-    /// How many connections to one server carry the looks.
-    pub connections: usize,
-    pub tls: Option<tls::Files>,
-    /// How long one server may take to answer a look.
-    pub timeout: Duration,
-}
 
 /// See the [module docs](self).
 pub struct Postgres {

@@ -6,15 +6,14 @@ use tokio_postgres::types::Type;
 use uuid::Uuid;
 
 use super::{
-    SCHEMA_VERSION, Settings,
-    connect::{Address, connect},
-    connection::Expected,
-    error::explained,
-    marks::INCOMPLETE_PARTITIONS,
+    SCHEMA_VERSION, Settings, connection::Expected, error::explained, marks::INCOMPLETE_PARTITIONS,
 };
 use crate::{
     domain::Timestamp,
-    ledger::records::{Question, StoreError},
+    ledger::{
+        postgres::Address,
+        records::{Question, StoreError},
+    },
 };
 
 /// What a server says about itself.
@@ -154,7 +153,7 @@ pub(super) async fn ask(
     address: Address,
     mark: Option<Uuid>,
 ) -> Result<Server, StoreError> {
-    let (client, _driver) = connect(settings, host, address).await?;
+    let (client, _task) = settings.connect(host, address).await?;
     let row = client.query_typed_opt(QUESTION, &[(&mark, Type::UUID)]).await;
     let read = row.and_then(|row| {
         let Some(row) = row else { return Ok(None) };

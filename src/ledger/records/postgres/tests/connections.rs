@@ -18,14 +18,12 @@ use tokio_postgres::NoTls;
 use uuid::Uuid;
 
 use super::{
-    super::{
-        connect::{Address, config, connect},
-        connection::{MAX_AGE, MAX_AGE_IF_FAILING},
-    },
+    super::connection::{MAX_AGE, MAX_AGE_IF_FAILING},
     DAY, Database, control, key, now, record, script, until,
 };
 use crate::{
     domain::AttemptId,
+    ledger::postgres::{Address, config},
     ledger::records::{RecordStore, StoreError},
 };
 
@@ -103,7 +101,7 @@ async fn old_connections_are_replaced_and_no_look_fails() {
 async fn the_writer_finds_the_primary_among_several_addresses() {
     let database = Database::shared().await;
     let store = database.store(&[2]);
-    let mut config = config(&store.settings, &database.hosts[1], Address::Primary).unwrap();
+    let mut config = config(&store.settings.login(), &database.hosts[1], Address::Primary).unwrap();
     let (host, port) = database.hosts[0].split_once(':').unwrap();
     let _open = config.host(host).port(port.parse().unwrap()).connect(NoTls).await.unwrap();
     assert_eq!(database.sql(&backends(1, "true")).trim(), "t");
@@ -115,7 +113,7 @@ async fn a_connection_that_times_out_while_it_opens_leaves_no_backend() {
     let database = Database::alone().await;
     let store = database.store(&[1]);
     let owner = super::Settings { user: "postgres".to_owned(), ..(*store.settings).clone() };
-    let (owner, _driver) = connect(&owner, &database.hosts[0], Address::First).await.unwrap();
+    let (owner, _task) = owner.connect(&database.hosts[0], Address::First).await.unwrap();
     owner.batch_execute("BEGIN; LOCK TABLE oncegate.store").await.unwrap();
     let (looked, ()) = tokio::join!(store.look(key(1), now(), None), async {
         database.until(&backends(1, "wait_event_type = 'Lock'")).await;

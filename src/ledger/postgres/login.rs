@@ -1,0 +1,14 @@
+//! Where a database is, and how to log in.
+
+use crate::{domain::Secret, tls};
+
+/// Everything that opens a connection.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Login {
+    /// Each as `host:port`. Never empty.
+    pub(crate) hosts: Vec<String>,
+    pub(crate) database: String,
+    pub(crate) user: String,
+    pub(crate) password: Option<Secret>,
+    pub(crate) tls: Option<tls::Files>,
+}

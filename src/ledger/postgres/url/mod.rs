@@ -1,0 +1,218 @@
+//! Reads a `postgres://` URL, as hosting services hand it out.
+//!
+//! The parser of `tokio-postgres` refuses `verify-full` and `sslrootcert`, and quotes its input.
+
+#[cfg(test)]
+mod tests;
+
+use std::{net::Ipv6Addr, path::PathBuf};
+
+use percent_encoding::percent_decode_str;
+
+use super::login::Login;
+use crate::{
+    domain::Secret,
+    tls::{Files, IdentityFiles, Side},
+};
+
+/// The other settings in the section of a URL.
+#[derive(Debug)]
+pub(crate) struct Beside<'a> {
+    /// Like `ledger.postgres`.
+    pub(crate) section: &'a str,
+    /// Used if the URL has none, like `password`.
+    pub(crate) user: &'a str,
+    pub(crate) password: Option<Secret>,
+    pub(crate) tls: Option<Files>,
+}
+
+/// What is wrong with a URL. Quotes no part of it, because a mistake can put the password anywhere.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct UrlError {
+    /// Continues a sentence that begins with the setting.
+    pub(crate) wrong: String,
+    pub(crate) right: &'static str,
+}
+
+/// The parameters after the `?`.
+#[derive(Default)]
+struct Parameters {
+    user: Option<String>,
+    password: Option<String>,
+    database: Option<String>,
+    mode: Option<String>,
+    binds_channel: bool,
+    ca: Option<String>,
+    certificate: Option<String>,
+    private_key: Option<String>,
+}
+
+const MAX_LENGTH: usize = 4096;
+
+const FORM: &str = "write it like `postgres://user:password@host:5432/database?sslmode=require`";
+
+const ENCODE: &str = "percent-encode the user and the password: `%2F` for `/`, `%40` for `@`, `%3F` \
+    for `?`, `%26` for `&` and `%25` for `%`";
+
+/// They tune other clients, and change neither the database nor who can read the connection.
+const IGNORED: [&str; 19] = [
+    "application_name",
+    "client_encoding",
+    "connect_timeout",
+    "connection_limit",
+    "fallback_application_name",
+    "keepalives",
+    "keepalives_count",
+    "keepalives_idle",
+    "keepalives_interval",
+    "load_balance_hosts",
+    "pgbouncer",
+    "pool_timeout",
+    "schema",
+    "sslnegotiation",
+    "supa",
+    "target_session_attrs",
+    "tcp_user_timeout",
+    "uselibpqcompat",
+    "workaround",
+];
+
+// === impl Login ===
+
+impl Login {
+    pub(crate) fn from_url(url: &[u8], beside: Beside<'_>) -> Result<Self, UrlError> {
+        if url.len() > MAX_LENGTH {
+            return Err(mistake(format!("is longer than {MAX_LENGTH} bytes"), FORM));
+        }
+        let url = str::from_utf8(url).unwrap_or_default().trim();
+        let rest = url.strip_prefix("postgres://").or_else(|| url.strip_prefix("postgresql://"));
+        let rest = rest.ok_or_else(|| mistake("is not a URL of PostgreSQL", FORM))?;
+        let (credentials, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
+        let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
+        if credentials.contains('/') || user.contains('?') {
+            return Err(mistake("has a `/` or a `?` before its last `@`", ENCODE));
+        }
+        let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
+        let (hosts, database) = rest.split_once('/').unwrap_or((rest, ""));
+        let hosts = hosts.split(',').map(server).collect::<Result<_, _>>()?;
+        let parameters = Parameters::read(query)?;
+        let tls = parameters.tls(beside.section, beside.tls)?;
+        let user = parameters.user.or(decoded(user)?).unwrap_or_else(|| beside.user.to_owned());
+        let password = parameters.password.or(decoded(password)?);
+        Ok(Self {
+            hosts,
+            database: parameters.database.or(decoded(database)?).unwrap_or_else(|| user.clone()),
+            user,
+            password: password.map(|it| Secret::new(it.into_bytes())).or(beside.password),
+            tls,
+        })
+    }
+}
+
+fn mistake(wrong: impl Into<String>, right: &'static str) -> UrlError {
+    UrlError { wrong: wrong.into(), right }
+}
+
+/// `None` if it is empty.
+fn decoded(text: &str) -> Result<Option<String>, UrlError> {
+    let is_escape = |after: &str| {
+        after.as_bytes().get(..2).is_some_and(|it| it.iter().all(u8::is_ascii_hexdigit))
+    };
+    let decoded = percent_decode_str(text).decode_utf8().ok();
+    let decoded = decoded.filter(|it| text.split('%').skip(1).all(is_escape) && !it.contains('\0'));
+    let decoded = decoded.ok_or_else(|| mistake("has a `%` that encodes no character", ENCODE))?;
+    Ok((!decoded.is_empty()).then(|| decoded.into_owned()))
+}
+
+/// Returns it as `host:port`.
+fn server(text: &str) -> Result<String, UrlError> {
+    let with_port = text.rsplit_once(':').filter(|_| !text.ends_with(']'));
+    let (host, port) = with_port.unwrap_or((text, "5432"));
+    let is_host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
+        Some(address) => address.parse::<Ipv6Addr>().is_ok(),
+        None => host.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_')),
+    };
+    if host.is_empty() || !is_host {
+        return Err(mistake("has no valid host name or IP address", FORM));
+    }
+    match port.parse::<u16>() {
+        Ok(port @ 1..) => Ok(format!("{host}:{port}")),
+        Ok(0) | Err(_) => Err(mistake("has a port that is not from 1 to 65535", FORM)),
+    }
+}
+
+// === impl Parameters ===
+
+impl Parameters {
+    fn read(query: &str) -> Result<Self, UrlError> {
+        let mut read = Self::default();
+        for (parameter, number) in query.split('&').filter(|it| !it.is_empty()).zip(1..) {
+            let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
+            let value = decoded(value)?;
+            match (name, value.as_deref().unwrap_or_default()) {
+                ("user", _) => read.user = value,
+                ("password", _) => read.password = value,
+                ("dbname", _) => read.database = value,
+                ("sslmode", _) => read.mode = value,
+                ("ssl", "true") => read.mode = Some("require".to_owned()),
+                ("sslrootcert", _) => read.ca = value,
+                ("sslcert", _) => read.certificate = value,
+                ("sslkey", _) => read.private_key = value,
+                ("channel_binding", binding) => read.binds_channel = binding == "require",
+                // Neon needs this only from clients that don't send the host's name with TLS.
+                ("options", it) if it.starts_with("endpoint=") && !it.contains(' ') => {}
+                ("options", _) => {
+                    let right = "leave it out, and use `ALTER ROLE … SET`";
+                    return Err(mistake(
+                        "has the parameter `options`, which poolers refuse",
+                        right,
+                    ));
+                }
+                _ if IGNORED.contains(&name) => {}
+                _ => {
+                    let wrong = format!("has an unknown parameter in position {number}");
+                    return Err(mistake(wrong, "leave it out; docs/postgres.md lists the others"));
+                }
+            }
+        }
+        Ok(read)
+    }
+
+    /// TLS always verifies the server, and is never given up if a server refuses it.
+    fn tls(&self, section: &str, given: Option<Files>) -> Result<Option<Files>, UrlError> {
+        let identity = match (&self.certificate, &self.private_key) {
+            (Some(certificate), Some(private_key)) => Some(IdentityFiles {
+                certificate: certificate.into(),
+                private_key: private_key.into(),
+            }),
+            (None, None) => None,
+            _ => return Err(mistake("has only one of `sslcert` and `sslkey`", "write both")),
+        };
+        let has_files = self.ca.is_some() || identity.is_some();
+        let is_implied = given.is_some() || has_files || self.binds_channel;
+        match (self.mode.as_deref(), is_implied) {
+            (None | Some("disable"), false) => return Ok(None),
+            (Some("require" | "verify-ca" | "verify-full"), _)
+            | (None | Some("allow" | "prefer"), true) => {}
+            (Some("disable"), true) => {
+                let wrong = "has `sslmode=disable`, but other settings need TLS";
+                return Err(mistake(wrong, "write `sslmode=require`, or leave those out"));
+            }
+            (Some(_), _) => {
+                let wrong = "has an `sslmode` that is not supported";
+                return Err(mistake(wrong, "write `sslmode=require` or `sslmode=disable`"));
+            }
+        }
+        let ca = self.ca.as_ref().filter(|ca| *ca != "system").map(PathBuf::from);
+        let Some(given) = given else {
+            let section = format!("{section}.tls").into();
+            return Ok(Some(Files { section, side: Side::Client, ca, identity }));
+        };
+        if (self.ca.is_some() && given.ca.is_some())
+            || (identity.is_some() && given.identity.is_some())
+        {
+            return Err(mistake("names a file that `tls` names, too", "keep only one of them"));
+        }
+        Ok(Some(Files { ca: given.ca.or(ca), identity: given.identity.or(identity), ..given }))
+    }
+}
