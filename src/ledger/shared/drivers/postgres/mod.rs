@@ -1,1 +1,59 @@
 //! Rows in a table of PostgreSQL, changed by one function.
+
+mod connection;
+mod examine;
+mod schema;
+mod statements;
+
+use self::connection::Connection;
+pub(crate) use self::schema::SCHEMA;
+use crate::ledger::{
+    BoxFuture, Finding,
+    postgres::{Failure, Login},
+    shared::store::{Driver, Store, StoreError},
+};
+
+/// How to reach the servers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Settings {
+    pub(crate) login: Login,
+}
+
+impl Driver for Settings {
+    fn kind(&self) -> &'static str {
+        "postgres"
+    }
+
+    fn place(&self) -> String {
+        self.login.database.clone()
+    }
+
+    fn servers(&self) -> &[String] {
+        &self.login.hosts
+    }
+
+    fn connect(&self) -> Box<dyn Store> {
+        Box::new(Connection::new(self.login.clone()))
+    }
+
+    fn prepare(&self) -> BoxFuture<'_, Result<(), StoreError>> {
+        Box::pin(async {
+            let mut connection = Connection::new(self.login.clone());
+            let open = connection.open().await?;
+            schema::create(&open.client, &open.host).await
+        })
+    }
+
+    fn examine(&self) -> BoxFuture<'_, Vec<Finding>> {
+        Box::pin(examine::examine(&self.login))
+    }
+}
+
+impl From<Failure> for StoreError {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Unavailable(text) => Self::Unavailable(text),
+            Failure::Tls(text) | Failure::Unusable(text) => Self::Unusable(text),
+        }
+    }
+}
