@@ -15,7 +15,8 @@
 //! [`world`] has the whole state, [`task`] what a gateway is doing, [`setup`] what a search starts with and the mistakes that can be
 //! planted, [`promises`] what is checked, and [`search`] the search itself.
 //!
-//! [`switch`] is a model of its own, for a change of the scope or `key_secret`.
+//! [`switch`] is a model of its own, for a change of the scope or `key_secret`. [`shared`] has the models
+//! of the ledgers in PostgreSQL, Redis and etcd, and of a move between ledgers.
 
 pub mod lost_replies;
 pub mod mover;
@@ -27,6 +28,7 @@ pub mod request;
 pub mod search;
 pub mod session_loss;
 pub mod setup;
+pub mod shared;
 pub mod switch;
 pub mod task;
 pub mod world;
