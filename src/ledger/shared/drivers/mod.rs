@@ -1,5 +1,7 @@
 //! The databases that can hold a ledger.
 
+mod dial;
 pub(crate) mod etcd;
+mod index;
 pub(crate) mod postgres;
 pub(crate) mod redis;

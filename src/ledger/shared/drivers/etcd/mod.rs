@@ -1,6 +1,21 @@
 //! Rows as keys of etcd, changed by nested transactions.
 
-use crate::{domain::Secret, tls};
+mod connection;
+mod examine;
+mod layout;
+mod link;
+mod messages;
+mod pager;
+
+use self::connection::Connection;
+use crate::{
+    domain::Secret,
+    ledger::{
+        BoxFuture, Finding,
+        shared::store::{Driver, Store},
+    },
+    tls,
+};
 
 /// How to reach the members.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,4 +29,39 @@ pub(crate) struct Settings {
     pub(crate) tls: Option<tls::Files>,
     /// The `--quota-backend-bytes` of the members.
     pub(crate) quota: u64,
+}
+
+/// The part of the quota that new keys may fill. A full etcd refuses even deletes.
+const NEW_KEYS_PERCENT: u64 = 80;
+
+// === impl Settings ===
+
+impl Settings {
+    /// The size at which new keys are refused. A member that does not report its quota sends 0.
+    fn capacity(&self, reported_quota: u64) -> u64 {
+        let quota = if reported_quota == 0 { self.quota } else { self.quota.min(reported_quota) };
+        quota.saturating_mul(NEW_KEYS_PERCENT) / 100
+    }
+}
+
+impl Driver for Settings {
+    fn kind(&self) -> &'static str {
+        "etcd"
+    }
+
+    fn place(&self) -> String {
+        self.prefix.clone()
+    }
+
+    fn servers(&self) -> &[String] {
+        &self.hosts
+    }
+
+    fn connect(&self) -> Box<dyn Store> {
+        Box::new(Connection::new(self))
+    }
+
+    fn examine(&self) -> BoxFuture<'_, Vec<Finding>> {
+        Box::pin(examine::examine(self))
+    }
 }

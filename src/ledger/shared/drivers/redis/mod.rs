@@ -1,6 +1,19 @@
 //! Rows in a hash of Redis or Valkey, changed by one script.
 
-use crate::{domain::Secret, tls};
+mod connection;
+mod examine;
+mod info;
+mod link;
+
+use self::connection::Connection;
+use crate::{
+    domain::Secret,
+    ledger::{
+        BoxFuture, Finding,
+        shared::store::{Driver, Store, StoreError},
+    },
+    tls,
+};
 
 /// How to reach the servers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,4 +36,32 @@ pub(crate) enum Durability {
     /// It syncs each write to its disk, and evicts nothing.
     Fsync,
     Unchecked,
+}
+
+// === impl Settings ===
+
+impl Driver for Settings {
+    fn kind(&self) -> &'static str {
+        "redis"
+    }
+
+    fn place(&self) -> String {
+        self.prefix.clone()
+    }
+
+    fn servers(&self) -> &[String] {
+        &self.hosts
+    }
+
+    fn connect(&self) -> Box<dyn Store> {
+        Box::new(Connection::new(self))
+    }
+
+    fn repair(&self) -> BoxFuture<'_, Result<(), StoreError>> {
+        Box::pin(async { Connection::new(self).repair().await })
+    }
+
+    fn examine(&self) -> BoxFuture<'_, Vec<Finding>> {
+        Box::pin(examine::examine(self))
+    }
 }
