@@ -58,8 +58,6 @@ BEGIN
       hashtextextended(encode(c.name, 'hex'), 0) lock
     WHERE NOT CASE c.expected WHEN -1 THEN pg_try_advisory_xact_lock_shared(lock)
       ELSE pg_try_advisory_xact_lock(lock) END);
-  -- Drawn before the locks, it could be lower than a version that a name already had.
-  next_version := nextval('oncegate_ledger.revision');
   seen := ARRAY(SELECT (SELECT value FROM oncegate_ledger.entry WHERE name = guard)
     FROM unnest(guards) guard);
   here := oncegate_ledger.server_id();
@@ -68,6 +66,8 @@ BEGIN
     RETURN;
   END IF;
 
+  -- Drawn before the locks, it could be lower than a version that a name already had.
+  next_version := nextval('oncegate_ledger.revision');
   RETURN QUERY WITH change AS (
     SELECT c.*, e.version AS old_version, e.rank AS old_rank,
       CASE WHEN coalesce(e.version, 0) <> c.expected THEN e.value END AS old_value,
