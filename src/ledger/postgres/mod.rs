@@ -3,6 +3,8 @@
 mod connect;
 mod error;
 mod login;
+#[cfg(test)]
+pub(super) mod tests;
 mod url;
 
 #[cfg(test)]

@@ -5,3 +5,5 @@ pub(crate) mod etcd;
 mod index;
 pub(crate) mod postgres;
 pub(crate) mod redis;
+#[cfg(test)]
+pub(in crate::ledger) mod suite;

@@ -1,11 +1,6 @@
 //! Host names that move, poolers, and connections that time out.
 
-use std::{
-    io::{BufRead, BufReader},
-    process::Stdio,
-    sync::Arc,
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use tokio::{
@@ -19,11 +14,14 @@ use uuid::Uuid;
 
 use super::{
     super::connection::{MAX_AGE, MAX_AGE_IF_FAILING},
-    DAY, Database, control, key, now, record, script, until,
+    DAY, Database, control, key, now, record, until,
 };
 use crate::{
     domain::AttemptId,
-    ledger::postgres::{Address, config},
+    ledger::postgres::{
+        Address, config,
+        tests::{Finally, Pooler},
+    },
     ledger::records::{RecordStore, StoreError},
 };
 
@@ -54,15 +52,6 @@ fn backends(count: usize, condition: &str) -> String {
         "SELECT count(*) = {count} FROM pg_stat_activity \
          WHERE datname = current_database() AND usename = 'oncegate' AND {condition}"
     )
-}
-
-/// Runs SQL at a server when the test ends, also if it fails.
-struct Finally(&'static str, &'static str);
-
-impl Drop for Finally {
-    fn drop(&mut self) {
-        control(&["sql", self.0, self.1]);
-    }
 }
 
 #[tokio::test]
@@ -150,14 +139,8 @@ async fn writes_that_wait_for_a_missing_standby_leave_one_backend() {
 #[tokio::test]
 async fn looks_work_through_a_pooler_that_loses_prepared_statements() {
     let database = Database::shared().await;
-    // The port below the primary's is reserved for these servers, too.
-    let port = database.hosts[0].rsplit_once(':').unwrap().1.parse::<u16>().unwrap() - 1;
-    let mut pooler = script();
-    pooler.args(["pooler", &port.to_string()]).stdin(Stdio::piped()).stdout(Stdio::piped());
-    let mut pooler = pooler.spawn().unwrap();
-    BufReader::new(pooler.stdout.take().unwrap()).lines().next().unwrap().unwrap();
-
-    let mut store = database.store_at(vec![format!("127.0.0.1:{port}")]);
+    let pooler = Pooler::start(-1);
+    let mut store = database.store_at(vec![pooler.address.clone()]);
     Arc::make_mut(&mut store.settings).timeout = Duration::from_mins(2);
     let store = Arc::new(store);
     let mark = Uuid::new_v4();
@@ -172,5 +155,4 @@ async fn looks_work_through_a_pooler_that_loses_prepared_statements() {
     }
     looks.join_all().await;
     assert_eq!(store.body(AttemptId::random()).await, Ok(None));
-    pooler.wait().unwrap();
 }

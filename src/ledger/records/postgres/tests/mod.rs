@@ -1,14 +1,12 @@
 //! The contract of the record store, with a real primary and its standby.
-//!
-//! `ONCEGATE_TEST_PG` lists their addresses, the primary's first. `tests/run.sh` starts them.
 
 mod connections;
 mod gaps;
 
-use std::{path::Path, process::Command, time::Duration};
+use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
+use tokio::sync::{RwLockReadGuard, RwLockWriteGuard};
 use uuid::Uuid;
 
 use super::{Postgres, Settings, schema};
@@ -16,12 +14,10 @@ use crate::{
     domain::{AttemptId, Clock, KeyId, Timestamp},
     ledger::{
         Severity,
+        postgres::tests::{TURN, control, hosts, replicated, until},
         records::{Binding, Copied, Question, Range, RecordStore, StoreError},
     },
 };
-
-/// A test that pauses a server needs it alone.
-static TURN: RwLock<()> = RwLock::const_new(());
 
 /// A database of its own for each test.
 struct Database {
@@ -41,27 +37,6 @@ enum Turn {
     },
 }
 
-fn script() -> Command {
-    Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/postgres.sh"))
-}
-
-/// Waits for something that a server does on its own.
-async fn until(what: &str, mut is_done: impl AsyncFnMut() -> bool) {
-    let done = async {
-        while !is_done().await {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_mins(2), done).await.expect(what);
-}
-
-fn control(arguments: &[&str]) -> String {
-    let output = script().args(arguments).output().unwrap();
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "postgres.sh {arguments:?}: {errors}");
-    String::from_utf8(output.stdout).unwrap()
-}
-
 impl Database {
     async fn shared() -> Self {
         Self::with_schema(Turn::Shared { _guard: TURN.read().await }).await
@@ -75,19 +50,15 @@ impl Database {
         let database = Self::empty(turn);
         database.sql(&schema(0).unwrap());
         // A store may ask the standby first.
-        database.replicated().await;
+        replicated().await;
         database
     }
 
     fn empty(turn: Turn) -> Self {
-        let servers = std::env::var("ONCEGATE_TEST_PG").unwrap_or_default();
-        assert!(
-            !servers.is_empty(),
-            "ONCEGATE_TEST_PG lists no servers (host:port,...): run tests/run.sh, which starts some"
-        );
+        let hosts = hosts();
         let name = format!("test_{}", Uuid::new_v4().simple());
         control(&["sql", "1", &format!("CREATE DATABASE {name}")]);
-        Self { name, hosts: servers.split(',').map(str::to_owned).collect(), _turn: turn }
+        Self { name, hosts, _turn: turn }
     }
 
     fn sql(&self, sql: &str) -> String {
@@ -114,15 +85,6 @@ impl Database {
             tls: None,
             timeout: Duration::from_secs(5),
         })
-    }
-
-    /// Waits until the standby has everything that the primary has committed.
-    async fn replicated(&self) {
-        let end = control(&["sql", "1", "SELECT pg_current_wal_lsn()"]);
-        let is_there = format!("SELECT pg_last_wal_replay_lsn() >= '{}'", end.trim());
-        while control(&["sql", "2", &is_there]).trim() != "t" {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
     }
 }
 
@@ -192,7 +154,7 @@ async fn a_standby_that_lags_is_passed_over() {
     let database = Database::alone().await;
     let (both, standby) = (database.store(&[2, 1]), database.store(&[2]));
     let mark = Uuid::new_v4();
-    database.replicated().await;
+    replicated().await;
     control(&["sql", "2", "SELECT pg_wal_replay_pause()"]);
     both.copy(&[record(1, DAY, b"answer")], mark).await.unwrap();
     let alone = standby.look(key(1), now(), Some(mark)).await;
@@ -202,7 +164,7 @@ async fn a_standby_that_lags_is_passed_over() {
 
     assert_eq!(alone, Err(StoreError::Behind));
     assert_eq!(answers, [Ok(Some(b"answer"[..].into())), Ok(None)]);
-    database.replicated().await;
+    replicated().await;
     assert_eq!(standby.look(key(1), now(), Some(mark)).await.unwrap().unwrap(), b"answer"[..]);
     let refused = standby.copy(&[], Uuid::new_v4()).await.unwrap_err();
     assert!(refused.to_string().contains("takes no writes"), "{refused}");
@@ -214,7 +176,7 @@ async fn another_server_answers_for_one_that_hangs() {
     let store = database.store(&[1, 2]);
     let mark = Uuid::new_v4();
     store.copy(&[record(1, DAY, b"answer")], mark).await.unwrap();
-    database.replicated().await;
+    replicated().await;
     store.look(key(1), now(), Some(mark)).await.unwrap();
     control(&["pause", "1"]);
     let answer = store.look(key(1), now(), Some(mark)).await;
@@ -297,7 +259,7 @@ async fn the_doctor_sees_both_servers_and_missing_rights() {
     let store = database.store(&[1, 2]);
     let mark = Uuid::new_v4();
     store.copy(&[], mark).await.unwrap();
-    database.replicated().await;
+    replicated().await;
     let question = Question { now: now(), mark: Some(mark), gateways: 3 };
     let findings = store.examine(question).await;
     assert!(findings.iter().all(|finding| finding.severity == Severity::Ok), "{findings:?}");

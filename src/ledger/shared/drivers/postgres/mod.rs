@@ -4,6 +4,8 @@ mod connection;
 mod examine;
 mod schema;
 mod statements;
+#[cfg(test)]
+pub(in crate::ledger) mod tests;
 
 use self::connection::Connection;
 pub(crate) use self::schema::SCHEMA;

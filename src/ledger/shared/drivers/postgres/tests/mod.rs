@@ -1,0 +1,56 @@
+//! The driver with a real primary and its standby.
+
+mod database;
+mod doctor;
+mod faults;
+mod setup;
+
+use std::sync::Arc;
+
+use self::database::Database;
+use super::statements::scan_statement;
+use crate::ledger::{
+    postgres::tests::Pooler,
+    shared::{
+        drivers::suite::{bytes, connections, contract},
+        store::{Driver, Range, Scan},
+    },
+};
+
+/// Returns a new database with the schema. Its role is no superuser.
+pub(in crate::ledger) async fn fresh() -> Arc<dyn Driver> {
+    Arc::new(Database::prepared().await)
+}
+
+contract!(fresh);
+
+#[tokio::test]
+async fn six_connections_never_own_a_key_together_through_a_pooler() {
+    let database = Database::empty().await;
+    let pooler = Pooler::start(2);
+    let driver = database.at(&[&pooler.address]);
+    driver.prepare().await.unwrap();
+    connections::six_connections_never_own_a_key_together(&driver).await;
+}
+
+#[tokio::test]
+async fn a_scan_follows_an_index_even_if_the_statistics_expect_few_rows() {
+    let database = Database::prepared().await;
+    let fill = |numbers: &str| {
+        format!(
+            "INSERT INTO oncegate_ledger.entry SELECT sha256(int8send(n)), 1, n, 'value' \
+             FROM generate_series({numbers}) n;"
+        )
+    };
+    database.sql(&format!("{} ANALYZE; {}", fill("1, 1000"), fill("1001, 20000")));
+    let (from, to) = ((990, bytes("")), (30_000, bytes("")));
+    let ranks = |descending| Range::Ranks { from: from.clone(), to: to.clone(), descending };
+    for range in [Range::Names { from: bytes("a"), to: bytes("b") }, ranks(false), ranks(true)] {
+        let statement = scan_statement(&Scan { range, limit: 128, with_values: true });
+        let plan = database.sql(&format!(
+            "PREPARE scan (int8, bytea, int8, bytea, int8) AS {statement}; \
+             EXPLAIN EXECUTE scan (990, 'a', 30000, 'b', 128)"
+        ));
+        assert!(plan.contains("Index Scan") && !plan.contains("Sort"), "{plan}");
+    }
+}
