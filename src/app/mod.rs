@@ -8,6 +8,7 @@ mod drain;
 mod error;
 mod handover;
 mod housekeeping;
+mod init;
 pub(crate) mod layer;
 mod ledger;
 mod listen;
@@ -20,7 +21,8 @@ mod workers;
 use std::net::SocketAddr;
 
 pub(crate) use self::{
-    directory::id_of_key, doctor::examine, ledger::backend, probe::probe_key, run::serve,
+    directory::id_of_key, doctor::examine, init::IfMissing, ledger::backend, probe::probe_key,
+    run::serve,
 };
 pub use self::{error::RunError, handover::Inherited, probe::ProbeError};
 pub use crate::compat::app::{

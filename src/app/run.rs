@@ -12,6 +12,7 @@ use super::{
     drain::{Limits, Unfinished},
     handover::{Inherited, Predecessor, Sockets, Successor, notify, take_over, unless_ended},
     housekeeping::Housekeeping,
+    init::{self, IfMissing},
     ledger,
     listen::{Listeners, cannot_listen, processors},
     probe::start_prober,
@@ -44,6 +45,7 @@ pub(crate) async fn serve(
     config: Setup,
     file: Option<&Path>,
     Inherited { sockets, predecessor }: Inherited,
+    if_missing: IfMissing,
     started: impl FnOnce(Addresses),
 ) -> Result<(), RunError> {
     let log = telemetry::log::init(build::log(&config))?;
@@ -75,8 +77,9 @@ pub(crate) async fn serve(
         // Not later, because a ledger can take long, and systemd would give up.
         notify("READY=1");
     }
-    let opening = unless_ended(predecessor.as_ref(), ledger::open(&config, &gateway_id, if_in_use));
-    let Some(opened) = unless_stopped(&mut signals, opening).await.flatten() else {
+    let opening = init::open(&config, &gateway_id, if_in_use, if_missing);
+    let opened = unless_stopped(&mut signals, unless_ended(predecessor.as_ref(), opening)).await;
+    let Some(opened) = opened.flatten() else {
         tracing::info!("gateway stopped before it was ready");
         return Ok(());
     };
@@ -123,7 +126,6 @@ pub(crate) async fn serve(
     );
     started(addresses);
 
-    let buffered = shared.buffered.clone();
     let mut running = Running {
         config,
         shared,
@@ -141,7 +143,7 @@ pub(crate) async fn serve(
     // Closes the sockets here, and ends a new process that has not taken over.
     drop(successor);
     refuse_more(is_replaced, &listener, &readiness);
-    let limits = Limits::of(&running.config);
+    let (limits, buffered) = (Limits::of(&running.config), running.shared.buffered.clone());
     let unfinished = Unfinished { workers, arbiter, tally, ledger, buffered, limits };
     unfinished.finish(&mut signals, is_replaced).await;
     if let Some(exporter) = exporter {

@@ -31,6 +31,10 @@ pub(super) enum Command {
         /// The configuration file.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
+        /// Create the ledger in PostgreSQL, Redis or etcd if it is missing. A wiped store then looks
+        /// like a new one, so set `ledger.id` after the first start.
+        #[arg(long)]
+        init: bool,
     },
     /// Write a first configuration file. Asks three questions, unless the options answer them.
     ///
@@ -109,7 +113,7 @@ pub(super) enum Command {
     ///
     /// Exits with 0 on success, 1 if the gateway doesn't answer, 2 if the command line is wrong.
     Report(Report),
-    /// Manage the ledger as a whole.
+    /// Create a ledger, move its keys to another one, or continue after a loss.
     ///
     /// Exits with 0 on success, 1 if the change is refused, 2 if the configuration or the command line
     /// has errors.

@@ -13,7 +13,8 @@ use super::{
     Exit, arguments, doctor,
     init::{self, Init, InitError},
     keys::{self, Keys, Name, Output, Report},
-    ledger::Ledger,
+    ledger::{Ledger, UnsealTarget},
+    moving,
     openapi::OpenApi,
     probe,
     request::RequestLine,
@@ -22,11 +23,12 @@ use crate::{
     admin, app,
     config::{self, ProcessEnvironment, Setup},
     demo,
-    ledger::{Severity, backend::Backend, records},
+    ledger::{Severity, backend::Backend, records, shared::drivers::postgres, transfer::MoveError},
     telemetry::Chain,
 };
 
-pub(super) fn serve(file: &Path) -> Exit {
+pub(super) fn serve(file: &Path, init: bool) -> Exit {
+    let if_missing = if init { app::IfMissing::Create } else { app::IfMissing::Default };
     let config = match Setup::load(file, &ProcessEnvironment) {
         Ok(loaded) => loaded,
         Err(errors) => {
@@ -42,7 +44,9 @@ pub(super) fn serve(file: &Path) -> Exit {
             return Exit::Failure;
         }
     };
-    with_runtime(async { app::serve(config, Some(file), inherited, |_addresses| ()).await })
+    with_runtime(async {
+        app::serve(config, Some(file), inherited, if_missing, |_addresses| ()).await
+    })
 }
 
 pub(super) fn init(arguments: &Init) -> Exit {
@@ -152,11 +156,48 @@ pub(super) fn health(url: &str) -> Exit {
 
 pub(super) fn ledger(command: &Ledger) -> Exit {
     match command {
+        Ledger::Init { config, importing } => {
+            change(config, async |backend| moving::init(backend, *importing).await)
+        }
+        Ledger::Schema => print(postgres::SCHEMA),
+        Ledger::Export { .. } if io::stdout().is_terminal() => {
+            misused("an export is binary; pipe it into `oncegate ledger import`, or into a file")
+        }
+        Ledger::Export { config, seal_for } => change(config, async |backend| {
+            say(io::stderr(), moving::export(backend, *seal_for).await?);
+            Ok::<_, moving::Failed>("")
+        }),
+        Ledger::Import { .. } if io::stdin().is_terminal() => {
+            misused("an import reads standard input; pipe `oncegate ledger export` into it")
+        }
+        Ledger::Import { config, drop_large_bodies } => {
+            change(config, async |backend| moving::import(backend, *drop_large_bodies).await)
+        }
+        Ledger::Unseal { config, target } => unseal(config, target),
         Ledger::AcceptLoss { config, reason } => change(config, async |backend| {
             let text = "the gateways accept keys within seconds; retries of lost keys run again\n";
-            backend.accept_loss(reason).await.map(|done| format!("{done}\n{text}"))
+            Ok::<_, MoveError>(format!("{}\n{text}", backend.accept_loss(reason).await?))
         }),
     }
+}
+
+fn unseal(file: &Path, UnsealTarget { target, without_target }: &UnsealTarget) -> Exit {
+    match (target.as_deref().map(|file| Setup::load(file, &ProcessEnvironment)), without_target) {
+        (Some(Ok(target)), _) => {
+            change(file, async |source| moving::unseal(source, &*app::backend(&target)).await)
+        }
+        (Some(Err(errors)), _) => {
+            say(io::stderr(), config::render_errors(&errors));
+            Exit::Usage
+        }
+        (None, Some(id)) => change(file, async |source| moving::unseal_alone(source, *id).await),
+        (None, None) => misused("name the configuration of the new ledger with --target"),
+    }
+}
+
+fn misused(text: &str) -> Exit {
+    say(io::stderr(), format_args!("oncegate: {text}\n"));
+    Exit::Usage
 }
 
 pub(super) fn records(command: &arguments::Records) -> Exit {

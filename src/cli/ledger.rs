@@ -2,11 +2,59 @@
 
 use std::path::PathBuf;
 
-use clap::Subcommand;
+use clap::{Args, Subcommand};
+use uuid::Uuid;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Ledger {
-    /// Continue although ZooKeeper has lost keys, for example after a restore.
+    /// Create the ledger unless it exists, and print its id.
+    ///
+    /// It is safe to run again, also while gateways are working. With `ledger.id`, it creates nothing.
+    Init {
+        /// The configuration file.
+        #[arg(long, value_name = "FILE")]
+        config: PathBuf,
+        /// Create it as the target of a move. Its gateways refuse keys until an import has ended.
+        #[arg(long)]
+        importing: bool,
+    },
+    /// Print the SQL that creates a ledger in PostgreSQL, for a gateway whose role may not.
+    Schema,
+    /// Seal the ledger, and write all its keys to standard output.
+    ///
+    /// Its gateways refuse keys from then on. The output contains the stored responses, so keep it
+    /// secret. It is safe to run again with the same id.
+    Export {
+        /// The configuration file of the old ledger.
+        #[arg(long, value_name = "FILE")]
+        config: PathBuf,
+        /// The id that `oncegate ledger init --importing` printed for the new ledger.
+        #[arg(long, value_name = "ID")]
+        seal_for: Uuid,
+    },
+    /// Read an export from standard input, and open the ledger once all of it is stored.
+    ///
+    /// It is safe to run again.
+    Import {
+        /// The configuration file of the new ledger.
+        #[arg(long, value_name = "FILE")]
+        config: PathBuf,
+        /// Keep a key without its response if the body is too large for the new ledger. Its retries
+        /// get 409 not-replayable.
+        #[arg(long)]
+        drop_large_bodies: bool,
+    },
+    /// Cancel a move: seal the new ledger for good, then open the old one again.
+    ///
+    /// Fails if the new ledger has ever been open.
+    Unseal {
+        /// The configuration file of the old ledger.
+        #[arg(long, value_name = "FILE")]
+        config: PathBuf,
+        #[command(flatten)]
+        target: UnsealTarget,
+    },
+    /// Continue although a shared ledger has lost keys, for example after a restore or a failover.
     ///
     /// Retries of the lost keys run again, so first try to bring the data back. With `ledger.records`,
     /// the ledger adopts that database and keeps its responses.
@@ -18,6 +66,18 @@ pub(super) enum Ledger {
         #[arg(long, value_name = "TEXT", value_parser = reason)]
         reason: String,
     },
+}
+
+#[derive(Args, Debug)]
+#[group(required = true, multiple = false)]
+pub(super) struct UnsealTarget {
+    /// The configuration file of the new ledger.
+    #[arg(long, value_name = "FILE")]
+    pub(super) target: Option<PathBuf>,
+    /// Don't ask the ledger with this id, because it is gone or the id was wrong. If it serves, now or
+    /// later, keys can run twice.
+    #[arg(long, value_name = "ID")]
+    pub(super) without_target: Option<Uuid>,
 }
 
 const MAX_REASON_BYTES: usize = 1000;

@@ -7,6 +7,7 @@ mod init;
 mod keys;
 mod ledger;
 mod manual;
+mod moving;
 mod openapi;
 mod probe;
 mod request;
@@ -31,7 +32,7 @@ enum Exit {
 /// Runs the command in the arguments of this process.
 pub fn main() -> ExitCode {
     let exit = match Arguments::parse().command {
-        Command::Serve { config } => commands::serve(&config),
+        Command::Serve { config, init } => commands::serve(&config, init),
         Command::Init(init) => commands::init(&init),
         Command::Demo(demo) => commands::demo(&demo),
         Command::Check { config, request: Some(request), .. } => {

@@ -5,7 +5,8 @@ use std::{io, path::PathBuf};
 use crate::{
     admin::{KeyName, NameError},
     app::{
-        Addresses, Inherited, ProbeError, RunError, backend, examine, id_of_key, probe_key, serve,
+        Addresses, IfMissing, Inherited, ProbeError, RunError, backend, examine, id_of_key,
+        probe_key, serve,
     },
     config::{Agreement, Config, Setup, Warning},
     domain::KeyId,
@@ -32,7 +33,7 @@ pub async fn run(program: Program, started: impl FnOnce(Addresses)) -> Result<()
     let Program { config, file, warnings, inherited } = program;
     let mut setup = Setup::from(config);
     setup.warnings = warnings;
-    serve(setup, file.as_deref(), inherited, started).await
+    serve(setup, file.as_deref(), inherited, IfMissing::Default, started).await
 }
 
 /// Examines the ledger and all upstreams. Fails if the process can't receive signals.

@@ -63,14 +63,20 @@ pub async fn run(settings: Settings, print: impl FnOnce(String)) -> Result<(), D
     config.listen.tls = certificate.as_ref().map(|certificate| certificate.settings(http2));
     let trusted = certificate.as_ref().map(Certificate::path);
     let mut sending = None;
-    let ran = app::serve(config.into(), None, Inherited::default(), |addresses| {
-        if settings.traffic {
-            print(tour::with_traffic(addresses, api_address));
-            sending = Some(tokio::spawn(traffic::run(addresses.public)));
-        } else {
-            print(tour::text(addresses, api_address, trusted.as_deref()));
-        }
-    })
+    let ran = app::serve(
+        config.into(),
+        None,
+        Inherited::default(),
+        app::IfMissing::Default,
+        |addresses| {
+            if settings.traffic {
+                print(tour::with_traffic(addresses, api_address));
+                sending = Some(tokio::spawn(traffic::run(addresses.public)));
+            } else {
+                print(tour::text(addresses, api_address, trusted.as_deref()));
+            }
+        },
+    )
     .await;
     serving.abort();
     if let Some(sending) = sending {

@@ -19,6 +19,7 @@ mod stored_rules;
 #[cfg(test)]
 pub mod suite;
 mod switch;
+pub(crate) mod transfer;
 mod watch;
 pub mod zookeeper;
 

@@ -4,18 +4,24 @@ use std::sync::Arc;
 
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
+use uuid::Uuid;
 
 use super::{Amendment, Backend, IfInUse, OpenError, Opened, RebindError};
 use crate::{
+    BoxError,
     domain::KeyId,
     ledger::{
         BoxFuture, CurrentRules, Finding, Inventory, KeyRules, Ledger,
-        zookeeper::{self, LossError, RecordsError, ZooKeeper},
+        zookeeper::{self, RecordsError, ZooKeeper},
     },
     telemetry::Chain,
 };
 
 impl Backend for zookeeper::Settings {
+    fn init(&self, importing: bool) -> BoxFuture<'_, Result<Uuid, BoxError>> {
+        Box::pin(zookeeper::init(self, importing))
+    }
+
     fn open(&self, _if_in_use: IfInUse) -> BoxFuture<'_, Result<Opened, OpenError>> {
         Box::pin(async {
             let ledger = ZooKeeper::open(self.clone()).await?;
@@ -88,8 +94,8 @@ impl Backend for zookeeper::Settings {
         Some(zookeeper::znode_of(&self.ensemble.root, key))
     }
 
-    fn accept_loss<'a>(&'a self, reason: &'a str) -> BoxFuture<'a, Result<String, LossError>> {
-        Box::pin(zookeeper::accept_ledger_loss(self, reason))
+    fn accept_loss<'a>(&'a self, reason: &'a str) -> BoxFuture<'a, Result<String, BoxError>> {
+        Box::pin(async { Ok(zookeeper::accept_ledger_loss(self, reason).await?) })
     }
 
     fn accept_record_loss<'a>(

@@ -11,14 +11,20 @@ use std::{
 
 use tokio::{runtime::Handle, sync::oneshot, task::spawn_blocking};
 use tokio_util::sync::CancellationToken;
+use uuid::Uuid;
 
 use super::{Amendment, Backend, IfInUse, OpenError, Opened, RebindError};
+use crate::BoxError;
 use crate::ledger::{
     BoxFuture, CurrentRules, Finding, Inventory, KeyRules, Ledger,
     embedded::{self, Awaited, Durability},
 };
 
 impl Backend for embedded::Settings {
+    fn init(&self, importing: bool) -> BoxFuture<'_, Result<Uuid, BoxError>> {
+        Box::pin(embedded::init(self, importing))
+    }
+
     fn open(&self, if_in_use: IfInUse) -> BoxFuture<'_, Result<Opened, OpenError>> {
         Box::pin(async move {
             let ledger = open_file(self.clone(), if_in_use).await?;
@@ -116,12 +122,17 @@ async fn open_file(
         }
     };
     let thread = thread::Builder::new().name("ledger-opener".to_owned()).spawn(opening);
-    let thread = thread.map_err(OpenError::Thread)?;
+    let failed = |error| {
+        OpenError(
+            format!("could not start the thread that opens the ledger's file: {error}").into(),
+        )
+    };
+    let thread = thread.map_err(failed)?;
     match opened.await {
         Ok(ledger) => Ok(ledger?),
         Err(closed) => match thread.join() {
             Err(panicked) => std::panic::resume_unwind(panicked),
-            Ok(()) => Err(OpenError::Thread(io::Error::other(closed))),
+            Ok(()) => Err(failed(io::Error::other(closed))),
         },
     }
 }

@@ -3,22 +3,28 @@
 mod ensemble;
 mod file;
 
-use std::{future::ready, io, sync::Arc};
+use std::{future::ready, sync::Arc};
 
 use tokio_util::sync::CancellationToken;
+use uuid::Uuid;
 
 use super::{
     BoxFuture, CurrentRules, Finding, Inventory, KeyRules, Ledger, Operator, Watch,
     embedded::{self, Awaited, Handover},
     stored_rules::Amendment,
-    zookeeper::{self, LossError, RecordsError},
+    transfer::Transfer,
+    zookeeper::{self, RecordsError},
 };
-use crate::domain::KeyId;
+use crate::{BoxError, domain::KeyId};
 
 /// A ledger that is configured, but not open. The settings of each kind implement it.
 ///
 /// No method that keeps a key from running twice has a default.
-pub(crate) trait Backend: Send + Sync {
+pub(crate) trait Backend: Transfer {
+    /// Creates the ledger unless it exists, and returns its id. Never changes the phase of one that
+    /// exists. Can run twice, also at once. With `ledger.id`, it creates nothing.
+    fn init(&self, importing: bool) -> BoxFuture<'_, Result<Uuid, BoxError>>;
+
     /// A ledger whose file is in use may open later.
     fn open(&self, if_in_use: IfInUse) -> BoxFuture<'_, Result<Opened, OpenError>>;
 
@@ -69,8 +75,9 @@ pub(crate) trait Backend: Send + Sync {
     }
 
     /// Continues without the keys that the ledger has lost. Returns what to tell the operator.
-    fn accept_loss<'a>(&'a self, _reason: &'a str) -> BoxFuture<'a, Result<String, LossError>> {
-        Box::pin(ready(Err(LossError::OtherKind)))
+    fn accept_loss<'a>(&'a self, _reason: &'a str) -> BoxFuture<'a, Result<String, BoxError>> {
+        let reason = "only a shared ledger waits for this command; ledger.kind is `embedded`";
+        Box::pin(ready(Err(reason.into())))
     }
 
     /// Continues without the responses that the record store has lost.
@@ -97,25 +104,15 @@ pub(crate) struct Opened {
     pub(crate) rules: CurrentRules,
 }
 
-/// Why the ledger could not be opened.
+/// Why the ledger could not be opened. Shows the error of its kind.
 #[derive(Debug, thiserror::Error)]
-pub enum OpenError {
-    #[error(transparent)]
-    Embedded(#[from] embedded::OpenError),
-    #[error(transparent)]
-    ZooKeeper(#[from] Arc<zookeeper::OpenError>),
-    #[error("could not start the thread that opens the ledger's file")]
-    Thread(#[source] io::Error),
-}
+#[error(transparent)]
+pub struct OpenError(#[from] BoxError);
 
-/// Why the rules of a ledger could not be replaced.
+/// Why the rules of a ledger could not be replaced. Shows the error of its kind.
 #[derive(Debug, thiserror::Error)]
-pub enum RebindError {
-    #[error(transparent)]
-    Embedded(#[from] embedded::OpenError),
-    #[error(transparent)]
-    ZooKeeper(#[from] zookeeper::RebindError),
-}
+#[error(transparent)]
+pub struct RebindError(#[from] BoxError);
 
 /// What to do if another process uses the ledger's file.
 #[derive(Clone, Copy, Debug)]
@@ -124,6 +121,34 @@ pub(crate) enum IfInUse {
     Wait,
     /// It must be in use, by the process that this one replaces.
     Succeed(Handover),
+}
+
+// === impl OpenError ===
+
+impl From<embedded::OpenError> for OpenError {
+    fn from(error: embedded::OpenError) -> Self {
+        Self(error.into())
+    }
+}
+
+impl From<Arc<zookeeper::OpenError>> for OpenError {
+    fn from(error: Arc<zookeeper::OpenError>) -> Self {
+        Self(error.into())
+    }
+}
+
+// === impl RebindError ===
+
+impl From<embedded::OpenError> for RebindError {
+    fn from(error: embedded::OpenError) -> Self {
+        Self(error.into())
+    }
+}
+
+impl From<zookeeper::RebindError> for RebindError {
+    fn from(error: zookeeper::RebindError) -> Self {
+        Self(error.into())
+    }
 }
 
 // === impl Opened ===

@@ -8,7 +8,7 @@ mod raw;
 mod readable;
 mod request;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 mod traced;
 mod wire;
 

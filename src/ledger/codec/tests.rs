@@ -152,6 +152,10 @@ fn intent() -> impl Strategy<Value = Stored> {
     )
 }
 
+pub(crate) fn stored() -> impl Strategy<Value = Stored> {
+    prop_oneof![record(), intent()]
+}
+
 fn encode(codec: &Codec, stored: &Stored) -> Vec<u8> {
     match stored {
         Stored::Intent { intent, ended_at } => codec.encode_intent(&KEY, intent, *ended_at),
@@ -169,13 +173,13 @@ fn readable(stored: &Stored) -> Vec<u8> {
 
 proptest! {
     #[test]
-    fn a_value_is_read_as_it_was_written(stored in prop_oneof![record(), intent()]) {
+    fn a_value_is_read_as_it_was_written(stored in stored()) {
         let bytes = Bytes::from(compact(&stored));
         prop_assert_eq!(Stored::decode(&bytes), Ok(stored));
     }
 
     #[test]
-    fn a_value_with_a_summary_is_read_as_it_was_written(stored in prop_oneof![record(), intent()]) {
+    fn a_value_with_a_summary_is_read_as_it_was_written(stored in stored()) {
         prop_assert_eq!(Stored::decode(&Bytes::from(readable(&stored))), Ok(stored));
     }
 
@@ -224,7 +228,7 @@ proptest! {
     }
 
     #[test]
-    fn a_value_that_was_cut_or_grew_is_corrupt(stored in prop_oneof![record(), intent()]) {
+    fn a_value_that_was_cut_or_grew_is_corrupt(stored in stored()) {
         let bytes = compact(&stored);
         let cut = Bytes::from(bytes[..bytes.len() - 1].to_vec());
         prop_assert!(Stored::decode(&cut).is_err());

@@ -5,7 +5,7 @@ use super::{
     agreement::judge,
     store::file::{Check, check, id, rules_of_keys},
 };
-use crate::ledger::Finding;
+use crate::ledger::{Finding, transfer::marked};
 
 /// Blocks, because it reads the file. Does not disturb a running gateway, but one that starts at this
 /// moment may find the file in use.
@@ -41,6 +41,9 @@ pub fn examine(settings: &Settings) -> Vec<Finding> {
         Err(error) => Finding::fail(subject, crate::telemetry::Chain(&error).to_string()),
     };
     let Some(stored) = rules_of_keys(path) else { return vec![finding] };
+    if let Some(closed) = marked::finding(id::of_closed(path).unwrap_or_default(), &stored) {
+        return vec![finding, closed];
+    }
     let switches =
         settings.key_rules.get().map(|it| it.switch_findings(&stored, settings.clock.wall()));
     [finding]

@@ -16,6 +16,7 @@ mod examine;
 mod generation;
 mod held;
 mod list;
+mod moving;
 mod operation;
 mod operator;
 mod queue;
@@ -53,7 +54,7 @@ pub use self::{
     settings::{Durability, Settings, Sweep},
     store::file::OpenError,
 };
-pub(crate) use self::{awaited::Handover, examine::examine_id, store::FORMAT};
+pub(crate) use self::{awaited::Handover, examine::examine_id, moving::init, store::FORMAT};
 use super::{
     Begin, Begun, BoxFuture, Candidates, Inventory, KeyRules, Ledger, LedgerError, Side,
     codec::Codec,
@@ -62,6 +63,7 @@ use super::{
         state::{Seen, State, Unknown},
     },
     stored_rules::{Amendment, switch_at_once},
+    transfer::marked,
 };
 use crate::{
     BoxError,
@@ -217,7 +219,22 @@ pub(super) fn amend_rules(settings: &Settings, amend: Amendment<'_>) -> Result<(
     }
 }
 
+/// Fails if the file is sealed or waits for an import.
 fn open_store(settings: &Settings, opener: Opener) -> Result<FileStore, OpenError> {
+    let path = opener.path().to_owned();
+    let store = open_in_any_phase(settings, opener)?;
+    let error = match store.rules() {
+        Ok(rules) => match marked::ensure_open(store.id(), &rules) {
+            Ok(()) => return Ok(store),
+            Err(refusal) => OpenError::Io { path, source: io::Error::other(refusal) },
+        },
+        Err(error) => OpenError::unusable(path, error),
+    };
+    store.close();
+    Err(error)
+}
+
+fn open_in_any_phase(settings: &Settings, opener: Opener) -> Result<FileStore, OpenError> {
     let start = store::Mark { now: settings.clock.wall(), token: first_token(&settings.clock) };
     FileStore::open(opener, &settings.key_rules.id, start, &|now, key, value| {
         orphan(settings.key_rules.codec(), now, key, value)

@@ -14,14 +14,14 @@ use super::{
     watch::watched,
 };
 use crate::{
-    domain::{FencingToken, Intent, KeyId, Probed, Record, StoredResponse},
+    domain::{FencingToken, KeyId, Probed, Record, StoredResponse},
     ledger::{
         BoxFuture, Counts, DecideError, Ended, Entry, LedgerError, LedgerStatus, ListError,
         Operator, Page, Query,
         codec::encode_note,
         lifecycle::{
-            decide::decidable,
-            state::{Seen, State},
+            decide::{decidable, ensure_releasable},
+            state::{Seen, State, Unknown},
         },
     },
 };
@@ -29,7 +29,7 @@ use crate::{
 /// An unknown key, and its lock.
 struct LockedKey {
     claim: Claim,
-    intent: Intent,
+    unknown: Unknown,
     /// `None` for an intent that a holder of this process left without an end.
     place: Option<Place>,
 }
@@ -70,9 +70,10 @@ impl Operator for Embedded {
         answer: StoredResponse,
     ) -> BoxFuture<'_, Result<Arc<Record>, DecideError>> {
         Box::pin(async move {
-            let LockedKey { claim, intent, place } = lock(&self.core, key, Some(attempt)).await?;
-            let record = intent.complete(answer, self.core.now());
-            let at = Place { expires_at: record.expires_at, token: record.token };
+            let LockedKey { claim, unknown, place } = lock(&self.core, key, Some(attempt)).await?;
+            let record = unknown.intent.complete(answer, self.core.now());
+            // Imported keys can have equal tokens.
+            let at = Place { expires_at: record.expires_at, token: self.core.next_token() };
             let value = Some((at, self.core.codec().encode_record(&key, &record)));
             let change = Change::Decide { key, replaces: place, record: value };
             let record = Arc::new(record);
@@ -83,7 +84,10 @@ impl Operator for Embedded {
 
     fn release(&self, key: KeyId, attempt: FencingToken) -> BoxFuture<'_, Result<(), DecideError>> {
         Box::pin(async move {
-            let LockedKey { claim, place, .. } = lock(&self.core, key, Some(attempt)).await?;
+            let LockedKey { claim, unknown, place } = lock(&self.core, key, Some(attempt)).await?;
+            // Only the call of an imported key can outlive its lock.
+            let age = self.core.time_for_expiry().since(unknown.intent.begun_at);
+            ensure_releasable(&unknown, age)?;
             let change = Change::Decide { key, replaces: place, record: None };
             decide(&self.core, change, claim, Ended::Released).await
         })
@@ -167,7 +171,7 @@ async fn lock(
     let place = value.as_ref().and_then(|value| value.place);
     let state = value.map_or(State::Absent, |value| State::of(value.stored, seen));
     match (decidable(state, attempt), claim) {
-        (Ok(unknown), Some(claim)) => Ok(LockedKey { claim, intent: unknown.intent, place }),
+        (Ok(unknown), Some(claim)) => Ok(LockedKey { claim, unknown, place }),
         (Err(error), Some(_)) | (Err(error @ DecideError::KeyChanged { .. }), None) => Err(error),
         // An attempt keeps its claim for a moment after its end is stored.
         (_, None) => Err(DecideError::InProgress),

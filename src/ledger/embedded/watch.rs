@@ -1,6 +1,6 @@
 //! Stores the requests of watched routes, and their counts.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use http::{HeaderMap, StatusCode};
 use sha2::{Digest, Sha256};
@@ -8,14 +8,15 @@ use sha2::{Digest, Sha256};
 use super::{
     Embedded,
     core::Core,
-    entry::{Value, read, read_failed},
+    entry::{read, read_failed},
     snapshot::{Snapshot, decide, snapshot},
     store::{Change, Place},
     table::Claim,
 };
 use crate::{
     domain::{
-        AttemptId, BodyMode, Fingerprint, KeyId, Origin, Recipe, Record, StoredBody, StoredResponse,
+        AttemptId, BodyMode, FencingToken, Fingerprint, KeyId, Origin, Recipe, Record, StoredBody,
+        StoredResponse, Timestamp,
     },
     ledger::{
         BoxFuture, Counts, Day, DecideError, Ended, LedgerError, Watch, WatchedRequest,
@@ -53,10 +54,9 @@ impl Watch for Embedded {
             let key = key_of(&day);
             let Snapshot { claim, value } = snapshot(&self.core, key).await?;
             // A restart on the same day counts under another name.
-            let mut all = value.as_ref().map(counts_in).unwrap_or_default();
+            let mut all = value.as_ref().map(|it| counts_in(&it.stored)).unwrap_or_default();
             all.insert(gateway, counts);
-            let body = serde_json::to_vec(&all).expect("a vector takes all, and the keys are text");
-            let record = self.record_of_counts(body);
+            let record = record_of_counts(&all, self.core.next_token(), self.core.now());
             self.store(key, claim, value.and_then(|value| value.place), record).await
         })
     }
@@ -80,30 +80,35 @@ impl Embedded {
             if let DecideError::Ledger(error) = error { error } else { self.core.unavailable() }
         })
     }
+}
 
-    fn record_of_counts(&self, body: Vec<u8>) -> Record {
-        let now = self.core.now();
-        let recipe = Recipe::new(BodyMode::None, Vec::new(), false);
-        Record {
-            attempt_id: AttemptId::random(),
-            attempt: 1,
-            token: self.core.next_token(),
-            fingerprint: Fingerprint { recipe: recipe.into(), digest: [0; 32], outline: None },
-            origin: Origin {
-                route: COUNTS.into(),
-                gateway: "".into(),
-                request_id: "".into(),
-                trace: None,
-            },
-            response: StoredResponse {
-                status: StatusCode::OK,
-                reason: None,
-                headers: HeaderMap::new(),
-                body: StoredBody::Kept(body.into()),
-            },
-            completed_at: now,
-            expires_at: now.after(KEPT),
-        }
+/// Takes the counts of a day by the name of the gateway.
+pub(super) fn record_of_counts(
+    all: &BTreeMap<String, Counts>,
+    token: FencingToken,
+    now: Timestamp,
+) -> Record {
+    let body = serde_json::to_vec(all).expect("a vector takes all, and the keys are text");
+    let recipe = Recipe::new(BodyMode::None, Vec::new(), false);
+    Record {
+        attempt_id: AttemptId::random(),
+        attempt: 1,
+        token,
+        fingerprint: Fingerprint { recipe: recipe.into(), digest: [0; 32], outline: None },
+        origin: Origin {
+            route: COUNTS.into(),
+            gateway: "".into(),
+            request_id: "".into(),
+            trace: None,
+        },
+        response: StoredResponse {
+            status: StatusCode::OK,
+            reason: None,
+            headers: HeaderMap::new(),
+            body: StoredBody::Kept(body.into()),
+        },
+        completed_at: now,
+        expires_at: now.after(KEPT),
     }
 }
 
@@ -114,19 +119,26 @@ pub(super) fn watched(core: &Core, days: u32) -> Result<Vec<Counts>, LedgerError
         let key = key_of(&day);
         let found = core.store.find(&key).map_err(|error| read_failed(core, &error))?;
         if let Some(value) = read(core, &key, found)? {
-            all.extend(counts_in(&value).into_values());
+            all.extend(counts_in(&value.stored).into_values());
         }
     }
     Ok(all)
 }
 
-fn key_of(day: &Day) -> KeyId {
+/// The day whose counts were stored under `key` at about that time.
+pub(super) fn day_of(key: &KeyId, stored_at: Timestamp) -> Option<Day> {
+    const DAY: Duration = Duration::from_hours(24);
+    let days = u32::try_from(KEPT.as_secs() / DAY.as_secs()).ok()?;
+    Day::last(stored_at.after(DAY), days).find(|day| key_of(day) == *key)
+}
+
+pub(super) fn key_of(day: &Day) -> KeyId {
     KeyId::from_bytes(Sha256::digest(format!("{COUNTS} {day}")).into())
 }
 
 /// By the name of the gateway.
-fn counts_in(value: &Value) -> BTreeMap<String, Counts> {
-    match &value.stored {
+pub(super) fn counts_in(stored: &Stored) -> BTreeMap<String, Counts> {
+    match stored {
         Stored::Completed(Record {
             response: StoredResponse { body: StoredBody::Kept(body), .. },
             ..

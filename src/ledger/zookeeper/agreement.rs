@@ -4,16 +4,19 @@
 use super::{
     paths::Layout,
     session::{
-        client::Client,
+        client::{Client, Node},
         connect::visit,
         error::OpenError,
+        id,
         join::join_all,
         request_error::{RequestError, ServerError},
         time::ServerTime,
     },
     settings::Settings,
 };
-use crate::ledger::{Inventory, KeyRules, key_rules::KEYS_WITHOUT_RULES, stored_rules::Amendment};
+use crate::ledger::{
+    Inventory, KeyRules, key_rules::KEYS_WITHOUT_RULES, stored_rules::Amendment, transfer::marked,
+};
 
 /// The largest rules. With the rest of their request, they fit into the default `jute.maxbuffer`.
 pub(crate) const MAX_RULES_BYTES: usize = 1_048_000;
@@ -74,6 +77,7 @@ pub(super) async fn renewal(
     let stored = client.get(layout.root()).await;
     let stored = stored.map_err(|error| OpenError::root(layout, &error))?;
     let (stored, version) = stored.map_or((Vec::new(), 0), |it| (it.data, it.stat.version));
+    ensure_open(client, layout, &stored).await?;
     let text = match &stored[..] {
         [] => rules.text(),
         stored => rules
@@ -91,6 +95,32 @@ pub(super) async fn renewal(
     Ok(Renewal { stored, version, text })
 }
 
+/// Fails if the `stored` rules show that the ledger is sealed or waits for an import. That is not final:
+/// the gateway starts, and serves once the ledger opens.
+pub(super) async fn ensure_open(
+    client: &Client,
+    layout: &Layout,
+    stored: &[u8],
+) -> Result<(), OpenError> {
+    if !marked::is_marked(stored) {
+        return Ok(());
+    }
+    let (id, root) = (id::read(client, layout).await?, layout.root().to_owned());
+    marked::ensure_open(id.unwrap_or_default(), stored).map_err(|refusal| OpenError::Root {
+        root,
+        reason: refusal.to_string(),
+        is_final: false,
+    })
+}
+
+/// Reads the root for a change of its rules.
+async fn open_root(client: &Client, layout: &Layout) -> Result<Option<Node>, RebindError> {
+    let Some(root) = client.get(layout.root()).await.map_err(refused)? else { return Ok(None) };
+    let open = ensure_open(client, layout, &root.data).await;
+    open.map_err(|error| RebindError::Refused(error.to_string()))?;
+    Ok(Some(root))
+}
+
 /// Counts the nodes of keys, without reading them.
 pub(super) async fn count_keys(client: &Client, layout: &Layout) -> Result<u64, RequestError> {
     let shards = (0..Layout::SHARDS).map(|it| Box::pin(count_children(client, layout.shard(it))));
@@ -104,7 +134,7 @@ async fn count_children(client: &Client, path: String) -> Result<u64, RequestErr
 /// Counts the keys in ZooKeeper, for a [`rebind`]. Refused while a gateway is running.
 pub(crate) async fn inventory(settings: &Settings) -> Result<Inventory, RebindError> {
     let (client, layout) = visit_stopped(settings).await?;
-    let root = client.get(layout.root()).await.map_err(refused)?;
+    let root = open_root(&client, &layout).await?;
     let keys = count_keys(&client, &layout).await.map_err(refused)?;
     let unknown = count_children(&client, layout.hints()).await.map_err(refused)?;
     client.close();
@@ -128,7 +158,7 @@ fn refused(error: RequestError) -> RebindError {
 /// Replaces the stored rules, whatever they are. Refused while a gateway is running.
 pub async fn rebind(settings: &Settings, rules: &dyn KeyRules) -> Result<(), RebindError> {
     let (client, layout) = visit_stopped(settings).await?;
-    let root = client.get(layout.root()).await.map_err(refused)?;
+    let root = open_root(&client, &layout).await?;
     if let Some(root) = root {
         client.replace(layout.root(), &rules.text(), root.stat.version).await.map_err(refused)?;
     }
@@ -142,7 +172,7 @@ pub(crate) async fn amend_rules(
     amend: Amendment<'_>,
 ) -> Result<(), RebindError> {
     let (client, layout) = visit(settings).await?;
-    while let Some(root) = client.get(layout.root()).await.map_err(refused)?
+    while let Some(root) = open_root(&client, &layout).await?
         && !root.data.is_empty()
         && let Some(text) = amend(&root.data)
     {

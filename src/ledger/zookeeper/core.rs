@@ -17,6 +17,7 @@ use super::{
     tls::Tls,
 };
 use crate::{
+    domain::FencingToken,
     ledger::{LedgerError, codec::Codec},
     telemetry::ensemble,
 };
@@ -71,6 +72,12 @@ impl Core {
 
     pub(super) fn time(&self) -> &ServerTime {
         &self.sessions.time
+    }
+
+    /// The token of a transaction. Transaction numbers grow over all keys and leaders.
+    pub(super) fn token(&self, zxid: i64) -> FencingToken {
+        let base = self.sessions.history.token_base();
+        FencingToken::new(base.saturating_add(u64::try_from(zxid).unwrap_or_default()))
     }
 
     /// The key rules as this session knows them. Usually asks no server.

@@ -16,8 +16,6 @@ use super::{
 /// Why a loss was not accepted.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LossError {
-    #[error("only a ledger in ZooKeeper waits for this command; ledger.kind is another")]
-    OtherKind,
     #[error(transparent)]
     Open(#[from] OpenError),
     #[error(

@@ -15,6 +15,7 @@ mod examine;
 mod follow_rules;
 mod hints;
 mod loss;
+mod moving;
 mod operator;
 mod paths;
 mod pause;
@@ -33,7 +34,6 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::timeout;
 
 pub(crate) use self::agreement::{MAX_RULES_BYTES, amend_rules, inventory};
-pub(crate) use self::loss::{LossError, accept_ledger_loss};
 pub use self::{
     agreement::{RebindError, identity, rebind},
     examine::examine,
@@ -50,6 +50,7 @@ use self::{
     session::lease::Terms,
     tls::Tls,
 };
+pub(crate) use self::{loss::accept_ledger_loss, moving::init};
 use crate::{
     BoxError,
     domain::{KeyId, Record},

@@ -30,7 +30,9 @@ use super::{
 use crate::{
     BoxError,
     domain::{KeyId, Record},
-    ledger::{Begin, Begun, BoxFuture, Candidates, KeyRules, Ledger, LedgerError, Side},
+    ledger::{
+        Begin, Begun, BoxFuture, Candidates, KeyRules, Ledger, LedgerError, Side, transfer::Refusal,
+    },
     telemetry::Chain,
 };
 
@@ -58,6 +60,14 @@ pub(crate) struct Handover {
 /// Between two attempts to open a file that is free, but can't be opened.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
+/// Between two looks at a file that is sealed or waits for an import.
+const MOVE_INTERVAL: Duration = Duration::from_secs(1);
+
+fn is_moving(error: &OpenError) -> bool {
+    let OpenError::Io { source, .. } = error else { return false };
+    matches!(source.get_ref(), Some(inner) if inner.is::<Refusal>())
+}
+
 fn in_use(path: &Path) -> String {
     format!("{} is in use by another process, which may be stopping", path.display())
 }
@@ -68,11 +78,13 @@ impl Awaited {
     /// Opens the ledger like [`Embedded::open`]. Blocks.
     ///
     /// If another process has the file, this returns a ledger that needs
-    /// [`open_when_free`](Self::open_when_free), or an error unless it `may_wait`.
+    /// [`open_when_free`](Self::open_when_free), or an error unless it `may_wait`. A file that is
+    /// sealed or waits for an import always needs that call.
     pub fn open(settings: Settings, may_wait: bool) -> Result<Self, OpenError> {
         let (ledger, trouble) = match Embedded::open(&settings) {
             Ok(ledger) => (OnceLock::from(ledger), None),
             Err(OpenError::InUse { path }) if may_wait => (OnceLock::new(), Some(in_use(&path))),
+            Err(error) if is_moving(&error) => (OnceLock::new(), Some(Chain(&error).to_string())),
             Err(error) => return Err(error),
         };
         let trouble = watch::Sender::new(trouble);
@@ -114,7 +126,8 @@ impl Awaited {
                         tracing::error!(%reason, "ledger file can't be opened, retrying");
                         self.trouble.send_replace(Some(reason));
                     }
-                    thread::park_timeout(RETRY_INTERVAL);
+                    let pause = if is_moving(&error) { MOVE_INTERVAL } else { RETRY_INTERVAL };
+                    thread::park_timeout(pause);
                 }
             }
         }

@@ -54,7 +54,7 @@ impl Found {
             }
             Stored::Intent { intent, ended_at } => {
                 if intent.token == UNSTAMPED {
-                    intent.token = token(stat.mzxid);
+                    intent.token = core.token(stat.mzxid);
                 }
                 core.settings.key_rules.extend_retention(intent);
                 let session_timeout = core.settings.ensemble.session_timeout;
@@ -87,8 +87,3 @@ impl Found {
 
 /// The token in an intent that is being written. The servers' stamp replaces it.
 pub(super) const UNSTAMPED: FencingToken = FencingToken::new(0);
-
-/// The token of a transaction. Transaction numbers grow over all keys and leaders.
-pub(crate) fn token(zxid: i64) -> FencingToken {
-    FencingToken::new(u64::try_from(zxid).unwrap_or_default())
-}

@@ -4,9 +4,10 @@ use super::{Client, Examination, Silent};
 use crate::ledger::{
     Severity,
     key_rules::KEYS_WITHOUT_RULES,
+    transfer::marked,
     zookeeper::{
         agreement::{count_keys, renewal},
-        session::time::ServerTime,
+        session::{id, time::ServerTime},
     },
 };
 
@@ -16,6 +17,13 @@ const SUBJECT: &str = "key rules";
 
 impl Examination<'_> {
     pub(super) async fn rules(&mut self, client: &Client) -> Result<(), Silent> {
+        if let Ok(Some(root)) = client.get(self.layout.root()).await
+            && marked::is_marked(&root.data)
+        {
+            let id = id::read(client, &self.layout).await.ok().flatten().unwrap_or_default();
+            self.findings.extend(marked::finding(id, &root.data));
+            return Ok(());
+        }
         let Some(rules) = self.settings.key_rules.get() else { return Ok(()) };
         let time = ServerTime::new(self.settings.clock.clone());
         match renewal(client, &self.layout, &*rules, &time).await {

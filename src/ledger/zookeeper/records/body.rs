@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::failed;
+use super::{Records, failed};
 use crate::{
     domain::{BodyPlace, KeyId, Record, StoredBody, StoredResponse},
-    ledger::{Ended, LedgerError, zookeeper::core::Core},
+    ledger::{Ended, LedgerError, records::StoreError, zookeeper::core::Core},
     telemetry,
 };
 
@@ -36,19 +36,27 @@ pub(in crate::ledger::zookeeper) async fn put(
     let store = core.records.as_ref().filter(|records| {
         body.len() > MAX_INLINE && records.is_shared() && (records.pace.moves || is_too_large)
     });
-    if let Some(records) = store {
+    let stored = put_apart(store?, key, record).await;
+    stored.inspect_err(|error| tracing::warn!(%error, "could not store a large body")).ok()?;
+    Some(body)
+}
+
+/// Replaces a large body with its place in the store.
+pub(in crate::ledger::zookeeper) async fn put_apart(
+    records: &Records,
+    key: &KeyId,
+    record: &mut Record,
+) -> Result<(), StoreError> {
+    if let StoredBody::Kept(body) = &record.response.body
+        && body.len() > MAX_INLINE
+    {
         let (id, expires_at) = (record.attempt_id, record.expires_at.after(LONGER));
         let place = BodyPlace { id, length: body.len() };
         let bytes = records.codec.encode_body(key, place, body.clone());
-        match records.store.put_body(id, expires_at, bytes).await {
-            Ok(()) => {
-                record.response.body = StoredBody::Apart(place);
-                return Some(body);
-            }
-            Err(error) => tracing::warn!(%error, "could not store a large body"),
-        }
+        records.store.put_body(id, expires_at, bytes).await?;
+        record.response.body = StoredBody::Apart(place);
     }
-    None
+    Ok(())
 }
 
 /// Leaves out a body that is too large for a request of `max` bytes. Returns how many bytes the request

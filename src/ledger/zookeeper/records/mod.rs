@@ -56,7 +56,7 @@ use crate::{
 pub(crate) struct Records {
     pub(super) store: Arc<dyn RecordStore>,
     pub(super) pace: Pace,
-    codec: Codec,
+    pub(super) codec: Codec,
     layout: Layout,
     time: Arc<ServerTime>,
     /// The newest content of `moved` that this gateway has seen.
@@ -264,7 +264,7 @@ pub(super) fn check(layout: &Layout, moved: i32) -> Op {
     Op::CheckVersion { path: layout.moved(), version: moved }
 }
 
-fn decode(codec: &Codec, key: &KeyId, value: &Bytes) -> Result<Record, StoreError> {
+pub(super) fn decode(codec: &Codec, key: &KeyId, value: &Bytes) -> Result<Record, StoreError> {
     match codec.decode(key, value) {
         Ok(Stored::Completed(record)) => Ok(record),
         Ok(Stored::Intent { .. }) => {

@@ -21,7 +21,7 @@ use zookeeper_client::{
 pub(crate) use super::op::Op;
 use super::{
     group::{Servers, Transactions, Transactor},
-    limits::{MAX_BYTES, REQUEST_TIMEOUT},
+    limits::{MAX_BYTES, MOVE_TIMEOUT, REQUEST_TIMEOUT},
     op,
     request_error::{Closed, Overdue, RequestError, ServerError},
     witness::Fence,
@@ -281,6 +281,18 @@ impl Client {
             self.metrics.answered(operation, started.elapsed());
         }
         reply
+    }
+
+    /// Applies all of `ops` or none, without a fence. For a move, which has no witness.
+    pub(crate) async fn apply(&self, ops: &[Op]) -> Result<(), RequestError> {
+        let library = self.lock().clone().ok_or(RequestError::NotSent(CLOSED))?;
+        let mut writer = library.new_multi_writer();
+        for op in ops {
+            op.add_to(&mut writer, self.acls)?;
+        }
+        let reply = timeout(MOVE_TIMEOUT, writer.commit()).await;
+        reply.map_err(|_elapsed| RequestError::InDoubt(Arc::new(Overdue)))??;
+        Ok(())
     }
 
     fn servers(&self, fence: &Arc<Fence>) -> Result<Servers, RequestError> {

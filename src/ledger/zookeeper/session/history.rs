@@ -25,7 +25,7 @@ use crate::{
     telemetry,
 };
 
-/// The content of the node `history`, as JSON. The node is empty until the first loss.
+/// The content of the node `history`, as JSON. The node is empty until the first loss or move.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Head {
@@ -35,6 +35,11 @@ pub(crate) struct Head {
     pub(crate) stopped: Option<String>,
     /// When and why an operator last accepted a loss.
     pub(crate) accepted_loss: Option<String>,
+    /// The ledger whose import has opened this one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) source: Option<Uuid>,
+    /// Added to each token, so that it is above those of the source.
+    pub(crate) token_base: u64,
     /// The version of the node when it was read.
     #[serde(skip)]
     version: i32,
@@ -47,6 +52,7 @@ pub(crate) struct History {
     witness: Mutex<Arc<Witness>>,
     /// That of the witness. Every request reads it, so it needs no lock.
     generation: AtomicU64,
+    token_base: AtomicU64,
     /// The latest generation that this process has seen stopped. A restore can remove the stop from
     /// the ledger, so only a later generation lifts it.
     stopped: Mutex<Option<u64>>,
@@ -78,12 +84,20 @@ impl Head {
 
     /// Returns false if the node has changed since it was read.
     pub(crate) async fn write(&self, client: &Client, layout: &Layout) -> Result<bool, OpenError> {
-        let json = serde_json::to_vec(self).expect("texts and numbers can be written as JSON");
-        match client.replace(&layout.history(), &json, self.version).await {
+        match client.replace(&layout.history(), &self.to_json(), self.version).await {
             Ok(()) => Ok(true),
             Err(error) if error.is_refused_with(&ServerError::BadVersion) => Ok(false),
             Err(error) => Err(OpenError::root(layout, &error)),
         }
+    }
+
+    /// The same write, as a part of a transaction.
+    pub(crate) fn replace(&self, layout: &Layout) -> Op {
+        Op::SetData { path: layout.history(), data: self.to_json(), version: self.version }
+    }
+
+    fn to_json(&self) -> Vec<u8> {
+        serde_json::to_vec(self).expect("texts and numbers can be written as JSON")
     }
 
     /// Why the ledger is stopped, and what to do about it.
@@ -102,7 +116,16 @@ impl Head {
 impl History {
     pub(super) fn new(layout: Layout) -> Self {
         let witness = Mutex::new(new_witness(&layout, 0));
-        Self { layout, witness, generation: AtomicU64::new(0), stopped: Mutex::default() }
+        let (generation, token_base) = (AtomicU64::new(0), AtomicU64::new(0));
+        Self { layout, witness, generation, token_base, stopped: Mutex::default() }
+    }
+
+    pub(crate) fn token_base(&self) -> u64 {
+        self.token_base.load(Ordering::SeqCst)
+    }
+
+    pub(crate) fn raise_token_base(&self, head: &Head) {
+        self.token_base.fetch_max(head.token_base, Ordering::SeqCst);
     }
 
     pub(crate) fn generation(&self) -> u64 {
@@ -152,6 +175,7 @@ impl History {
             if let Some(reason) = head.trouble() {
                 return Err(unusable(layout, reason));
             }
+            self.raise_token_base(&head);
             let check = Op::CheckVersion { path: layout.history(), version: head.version };
             return Ok(Fence::new(witness, check));
         }

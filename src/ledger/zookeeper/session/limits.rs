@@ -10,3 +10,6 @@ pub(crate) const MAX_BYTES: usize = 1_000_000;
 
 /// A request without a reply after this time is in doubt.
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The same for the large transactions of a move.
+pub(super) const MOVE_TIMEOUT: Duration = Duration::from_secs(30);

@@ -11,7 +11,7 @@ pub(super) mod id;
 pub(super) mod join;
 pub(super) mod lease;
 pub(super) mod limits;
-mod op;
+pub(super) mod op;
 pub(super) mod packets;
 pub(super) mod pool;
 pub(super) mod prepare;

@@ -40,7 +40,7 @@ pub(crate) enum Op {
 pub(super) const ANY_VERSION: i32 = -1;
 
 /// The size of their part of the packet, rounded up.
-pub(super) fn size(ops: &[Op]) -> usize {
+pub(crate) fn size(ops: &[Op]) -> usize {
     ops.iter().map(Op::size).sum()
 }
 

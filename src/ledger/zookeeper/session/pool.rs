@@ -26,7 +26,7 @@ use super::{
 use crate::{
     domain::KeyId,
     ledger::zookeeper::{
-        agreement::{agree, renewal},
+        agreement::{agree, ensure_open, renewal},
         paths::Layout,
         pause::backoff,
         records::moved,
@@ -263,6 +263,10 @@ impl SessionPool {
         if let Some(rules) = &rules {
             // A gateway with conflicting rules must not decide which record store the ledger uses.
             renewal(&client, &self.layout, &**rules, &self.time).await?;
+        } else {
+            let root = client.get(self.layout.root()).await;
+            let root = root.map_err(|error| OpenError::root(&self.layout, &error))?;
+            ensure_open(&client, &self.layout, &root.map(|it| it.data).unwrap_or_default()).await?;
         }
         let store = match &settings.records {
             Some((store, _)) => Some(moved::bind(&client, &self.layout, &**store).await?),

@@ -22,7 +22,7 @@ pub(crate) async fn prepare(client: &Client, layout: &Layout) -> Result<(), Open
     let existing: HashSet<String> = match children {
         Ok(Some(children)) => children.into_iter().collect(),
         Ok(None) => {
-            root(client, layout).await?;
+            create_root(client, layout).await?;
             HashSet::new()
         }
         Err(error) => return Err(OpenError::root(layout, &error)),
@@ -50,7 +50,7 @@ pub(crate) async fn prepare(client: &Client, layout: &Layout) -> Result<(), Open
 
 /// Creates the root and its missing parents. Goes up only as far as needed, because the servers check
 /// the right to create a node before they check whether it exists.
-async fn root(client: &Client, layout: &Layout) -> Result<(), OpenError> {
+pub(crate) async fn create_root(client: &Client, layout: &Layout) -> Result<(), OpenError> {
     let root = layout.root();
     let mut missing = vec![root];
     while let Some(path) = missing.pop() {

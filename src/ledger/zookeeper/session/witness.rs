@@ -40,7 +40,7 @@ pub(super) struct Written {
 #[derive(Debug)]
 pub(super) struct Fence {
     pub(super) witness: Arc<Witness>,
-    /// Fails once the ledger was stopped.
+    /// Fails once the ledger was stopped or sealed.
     check: Op,
     /// Cancelled when the session is lost.
     pub(super) lost: CancellationToken,
@@ -112,7 +112,7 @@ impl Fence {
                 }
                 // The next session finds out why.
                 self.lost.cancel();
-                return Err(RequestError::NotSent("the ledger has lost data"));
+                return Err(RequestError::NotSent("the ledger has lost data, or is sealed"));
             }
             reply => reply?,
         };

@@ -11,6 +11,7 @@ use rustix::fs::{Access, access};
 
 use super::open::{OpenError, Trouble, refusal};
 use crate::ledger::embedded::store::layout::{FileKind, IDENTITY, INDEX, Identity, RULES};
+use crate::ledger::transfer::marked::is_marked;
 
 /// The state of the file, as a start would find it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,17 +72,16 @@ fn read(path: &Path) -> Result<(), Trouble> {
     }
 }
 
-/// Reads the key rules of a closed file, which are empty if it has none. `None` if it has no keys, or
-/// can't be read now.
+/// Reads the key rules of a closed file, which are empty if it has none. `None` if it is open and has
+/// no keys, or can't be read now.
 pub(in crate::ledger::embedded) fn rules_of_keys(path: &Path) -> Option<Vec<u8>> {
     let read = || {
         let database = Builder::new().open_read_only(path).ok()?;
         let snapshot = database.begin_read().ok()?;
-        if snapshot.open_table(INDEX).ok()?.is_empty().ok()? {
-            return None;
-        }
+        let has_keys = !snapshot.open_table(INDEX).ok()?.is_empty().ok()?;
         let rules = snapshot.open_table(IDENTITY).ok()?.get(RULES).ok()?;
-        Some(rules.map(|text| text.value().to_vec()).unwrap_or_default())
+        let rules = rules.map(|text| text.value().to_vec()).unwrap_or_default();
+        (has_keys || is_marked(&rules)).then_some(rules)
     };
     catch_unwind(AssertUnwindSafe(read)).ok().flatten()
 }

@@ -4,6 +4,7 @@ mod boxed;
 mod check;
 pub(in crate::ledger::embedded) mod id;
 mod lock;
+mod moving;
 mod open;
 
 use std::{

@@ -27,6 +27,7 @@ use crate::{
         settled::Settled,
     },
     ledger::id::{IdGuard, WrongLedger},
+    ledger::transfer::Refusal,
 };
 
 /// Enough for the inner pages of about ten million keys. The kernel caches the rest.
@@ -97,7 +98,7 @@ pub(in crate::ledger::embedded) enum Purpose {
 }
 
 fn advice(error: &io::Error) -> &'static str {
-    let has_own = matches!(error.get_ref(), Some(inner) if inner.is::<WrongLedger>());
+    let has_own = error.get_ref().is_some_and(|it| it.is::<WrongLedger>() || it.is::<Refusal>());
     if has_own { "" } else { "; check that its folder exists and is writable" }
 }
 

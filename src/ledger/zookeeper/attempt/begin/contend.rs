@@ -19,7 +19,7 @@ use crate::{
         zookeeper::{
             attempt::{
                 lock::{Lock, NotLowest, NotQueued},
-                stored::{Found, token},
+                stored::Found,
                 undo,
             },
             core::Core,
@@ -74,7 +74,7 @@ impl BeginRequest<'_> {
             match next {
                 Next::Own(opening, stat) => {
                     let intent = self.intent(lock.guard.attempt(), &opening);
-                    let intent = Intent { token: token(stat.mzxid), ..intent };
+                    let intent = Intent { token: self.core.token(stat.mzxid), ..intent };
                     return self.own(lock, intent, stat.version, opening.earlier_cause);
                 }
                 Next::Leave(step) => {

@@ -14,7 +14,6 @@ use crate::{
         zookeeper::{
             attempt::{
                 lock::{self, Lock, Search},
-                stored::token,
                 undo,
             },
             pause::jitter,
@@ -121,7 +120,7 @@ impl BeginRequest<'_> {
         let Some(lock) = Lock::new(guard, path) else {
             return Step::Done(Err(self.core.unavailable()));
         };
-        self.own_new(lock, Intent { token: token(zxid), ..intent }, 0)
+        self.own_new(lock, Intent { token: self.core.token(zxid), ..intent }, 0)
     }
 
     fn own_new(&self, mut lock: Lock, intent: Intent, version: i32) -> Step {
@@ -142,7 +141,7 @@ impl BeginRequest<'_> {
         loop {
             match guard.session().client.get(&self.paths.record).await {
                 Ok(Some(node)) => {
-                    let intent = Intent { token: token(node.stat.mzxid), ..intent };
+                    let intent = Intent { token: self.core.token(node.stat.mzxid), ..intent };
                     let Some(lock) = Lock::new(guard, path) else { return Step::Again };
                     return self.own_new(lock, intent, node.stat.version);
                 }

@@ -1,0 +1,68 @@
+//! Creates the ledger for `oncegate serve --init`.
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::{
+    sync::oneshot,
+    time::{sleep, timeout},
+};
+
+use super::ledger;
+use crate::{
+    config::Setup,
+    gateway::Disputes,
+    ledger::backend::{IfInUse, OpenError, Opened},
+    telemetry::Chain,
+};
+
+/// What a start does if there is no ledger.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum IfMissing {
+    /// What the kind of ledger does by itself: it creates one, or waits for `oncegate ledger init`.
+    Default,
+    Create,
+}
+
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(super) async fn open(
+    config: &Setup,
+    gateway: &Arc<str>,
+    if_in_use: IfInUse,
+    if_missing: IfMissing,
+) -> Result<(Opened, Disputes), OpenError> {
+    if if_missing == IfMissing::Create {
+        create(config).await;
+    }
+    ledger::open(config, gateway, if_in_use).await
+}
+
+/// Creates a missing ledger. Waits for the first attempt, at most for `ledger.timeout`. If the store is
+/// down, a task goes on trying until it has succeeded once.
+async fn create(config: &Setup) {
+    let backend = ledger::backend(config);
+    if config.ledger_id.is_none() {
+        tracing::warn!(
+            "with --init, a wiped store looks like a new one, and its keys run again; after the first \
+             start, write the ledger's id into ledger.id, or start without --init"
+        );
+    }
+    // Opening creates a file, and `ledger.id` allows nothing new.
+    if !backend.is_shared() || config.ledger_id.is_some() {
+        return;
+    }
+    let (first, tried) = oneshot::channel::<()>();
+    tokio::spawn(async move {
+        let (mut first, mut reported) = (Some(first), String::new());
+        while let Err(error) = backend.init(false).await {
+            let reason = Chain(&*error).to_string();
+            if reason != reported {
+                tracing::warn!(%reason, "could not create the ledger, retrying");
+                reported = reason;
+            }
+            drop(first.take());
+            sleep(RETRY_INTERVAL).await;
+        }
+    });
+    drop(timeout(config.ledger.timeout, tried).await);
+}
