@@ -4,6 +4,7 @@
 # It has the commands that servers.sh lists, and these:
 #
 #   postgres.sh sql N SQL [NAME]   runs SQL at server N as its owner, in the database NAME
+#   postgres.sh replicated N       waits until server N has what the primary has now
 #   postgres.sh detach N           ends the replication to server N
 #   postgres.sh follow N M         replaces server N with a new standby of server M
 #   postgres.sh fill NAME          lets no table of the database NAME grow over 1 MiB, for connections
@@ -17,6 +18,7 @@
 #   ONCEGATE_PG_DIR       folder for data, logs and sockets    (TMPDIR/oncegate-postgres)
 #   ONCEGATE_PG_PORT      server N has the port PORT+N         (22270)
 #   ONCEGATE_PG_SERVERS   1 for a server without a standby     (2)
+#   ONCEGATE_PG_SEGMENT   size of a log segment in MiB         (1)
 #   ONCEGATE_PG_CONFIG    additional lines for each postgresql.conf
 set -euo pipefail
 
@@ -93,7 +95,7 @@ create() {
   ((EUID != 0)) || chown postgres "$dir"
   # With small segments of the log, `fill` can limit the size of all files.
   as_owner "$bin/initdb" -D "$dir/1" -A trust -U postgres --no-sync --locale=C -E UTF8 \
-    --wal-segsize=1 >/dev/null
+    --wal-segsize="${ONCEGATE_PG_SEGMENT:-1}" >/dev/null
   settings 1 >>"$dir/1/postgresql.conf"
   start_servers 1
   local server
@@ -159,6 +161,10 @@ bin=$(programs)
 case ${1:-} in
 sql) sql "$2" "${4:-postgres}" <<<"$3" ;;
 detach) configure "$2" "primary_conninfo = ''" "SELECT count(*) = 0 FROM pg_stat_wal_receiver" ;;
+replicated)
+  end=$(sql "$(leader)" postgres <<<"SELECT pg_current_wal_flush_lsn()")
+  until_true "the replication to server $2" answers_true "$2" "SELECT pg_last_wal_replay_lsn() >= '$end'"
+  ;;
 follow) follow "$2" "$3" ;;
 tls) for server in "${all[@]}"; do accept_tls "$server" "$2" "$3"; done ;;
 backup) as_owner "$bin/pg_dump" -h "$dir" -p $((base + 1)) -U postgres "$2" >"$dir/$2.sql" ;;

@@ -4,6 +4,7 @@
 # It has the commands that servers.sh lists, and these:
 #
 #   redis.sh cli N ARGUMENT...   runs redis-cli at server N
+#   redis.sh replicated N        waits until server N has what the primary has now
 #   redis.sh detach N            ends the replication to server N, which stays a replica
 #   redis.sh follow N M          makes server N a replica of server M, and starts it if necessary
 #   redis.sh cut N BYTES         cuts the end off the append-only file of server N, which must not run
@@ -47,6 +48,10 @@ follow() {
   change "$1" REPLICAOF 127.0.0.1 $((base + $2))
   until_true "the replication to server $1" reports "$1" master_link_status:up
 }
+
+offset() { cli "$1" INFO replication | sed -n 's/^master_repl_offset:\([0-9]*\).*/\1/p'; }
+
+has_reached() { reports "$1" master_link_status:up && (($(offset "$1") >= $2)); }
 
 create() {
   "$here/packages.sh" redis-server redis-tools=redis-cli
@@ -93,6 +98,7 @@ cli) cli "${@:2}" ;;
 promote) change "$2" REPLICAOF NO ONE ;;
 # No server has the first port.
 detach) change "$2" REPLICAOF 127.0.0.1 "$base" ;;
+replicated) until_true "the replication to server $2" has_reached "$2" "$(offset "$(leader)")" ;;
 follow) follow "$2" "$3" ;;
 tls)
   for server in "${all[@]}"; do

@@ -6,6 +6,7 @@
 #   servers         prints their addresses; server 1 is the first primary
 #   leader          prints the number of the first server that leads
 #   kill N          kills server N with SIGKILL, and waits for its end
+#   stop N          stops server N cleanly; a primary first sends its last writes to the others
 #   pause N         pauses server N; `resume N` continues it
 #   restart N       starts server N, after a clean stop if it runs
 #   heal            resumes and starts all servers
@@ -13,7 +14,7 @@
 #   tls CERT KEY    lets all servers accept TLS, with this certificate and its key
 #   backup          saves the data; `restore` puts it back
 #
-# N is a number. `kill`, `pause`, `resume` and `restart` also take `leader` and `all`.
+# N is a number. `kill`, `stop`, `pause`, `resume` and `restart` also take `leader` and `all`.
 #
 # A script sets `dir`, `base`, `size` and `pid_file`. It defines `create`, `launch N`, `serves N`,
 # `leads N` and `stop_signal`.
@@ -114,7 +115,7 @@ common_command() {
   leader) chosen=("$(until_true "a leader" leader)") ;;
   esac
   case ${1:-} in
-  kill | pause | resume | restart)
+  kill | stop | pause | resume | restart)
     [[ ${chosen[0]} =~ ^[1-9]$ && -d $dir/${chosen[0]} ]] || fail "no server '${2:-}'"
     ;;&
   start)
@@ -131,6 +132,7 @@ common_command() {
   servers) for server in "${all[@]}"; do address "$server"; done | paste -sd , ;;
   leader) until_true "a leader" leader ;;
   kill) kill_servers "${chosen[@]}" ;;
+  stop) for server in "${chosen[@]}"; do stop_server "$server"; done ;;
   pause) for server in "${chosen[@]}"; do signal STOP "$server"; done ;;
   resume) for server in "${chosen[@]}"; do signal CONT "$server"; done ;;
   restart)
