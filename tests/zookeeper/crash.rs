@@ -3,35 +3,13 @@
 use std::net::SocketAddr;
 
 use rustix::process::Signal;
-use tokio::net::{TcpSocket, TcpStream};
 
 use crate::{
     shared::{
         Answer, Client, Gateway, Request, Step, Upstream, answer, ask, poll_interval, post, soon,
     },
-    support::{Deployment, Fate, KazooClient, Kind, Link},
+    support::{Deployment, Fate, Full, KazooClient, Kind, Link},
 };
-
-/// An address that neither accepts nor refuses connections, so a gateway holds a key and cannot send.
-pub(crate) struct Full {
-    pub(crate) address: SocketAddr,
-    _listener: tokio::net::TcpListener,
-    _queued: TcpStream,
-}
-
-// === impl Full ===
-
-impl Full {
-    pub(crate) async fn new() -> Self {
-        let socket = TcpSocket::new_v4().unwrap();
-        socket.bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
-        // A backlog of zero takes one connection.
-        let listener = socket.listen(0).unwrap();
-        let address = listener.local_addr().unwrap();
-        let queued = TcpStream::connect(address).await.unwrap();
-        Self { address, _listener: listener, _queued: queued }
-    }
-}
 
 fn is_unknown(answer: &Answer) {
     assert_eq!((answer.status, answer.code()), (409, "outcome-unknown".into()), "{answer:?}");

@@ -10,7 +10,6 @@ mod support;
 
 mod agreement;
 mod balancer;
-mod chaos;
 mod clocks;
 mod costs;
 mod crash;

@@ -5,10 +5,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::{
-    crash::Full,
     shared::{Answer, Client, Upstream, ask, eventually, poll_interval, post, soon},
     support::{
-        Deployment, Ensemble, Fate, KazooClient, Kind, Link, SlowLink, hang_up, lost_sessions,
+        Deployment, Ensemble, Fate, Full, KazooClient, Kind, Link, SlowLink, hang_up, lost_sessions,
     },
 };
 

@@ -3,10 +3,9 @@
 use rustix::process::Signal;
 
 use crate::{
-    crash::Full,
     limits::set_quota,
     shared::{Gateway, Step, Upstream, answer, eventually, post},
-    support::{Deployment, Fate, KazooClient, Kind, Link},
+    support::{Deployment, Fate, Full, KazooClient, Kind, Link},
 };
 
 /// Stops a gateway with two signals, so that it waits only for its cleanup.

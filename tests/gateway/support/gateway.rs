@@ -147,21 +147,22 @@ impl Home {
         gateway
     }
 
-    fn spawn(&self, environment: &[(&'static str, String)]) -> Gateway {
+    /// Starts a gateway with the file as it is, and does not wait for it.
+    pub(crate) fn spawn(&self, environment: &[(&'static str, String)]) -> Gateway {
         self.spawn_with(environment, Stdio::null())
     }
 
     fn spawn_with(&self, environment: &[(&'static str, String)], stdin: Stdio) -> Gateway {
         // Tests simulate a full disk by a limit on the size of files, whose signal must not kill.
         // `LIMIT` holds arguments of `ulimit`. `HOSTS` is a file that replaces /etc/hosts.
-        // With `SOCKET`, standard input is the port of the gateway.
+        // With `SOCKET`, standard input is the port of the gateway. `FLAGS` follow `serve`.
         let script = r#"
             trap '' XFSZ
             [ -z "$SOCKET" ] || { exec 3<&0 </dev/null; export LISTEN_FDS=1 LISTEN_PID=$$; }
             [ -z "$LIMIT" ] || ulimit $LIMIT
             [ -z "$HOSTS" ] || exec unshare --map-root-user --mount \
                 sh -c 'mount --bind "$HOSTS" /etc/hosts && exec "$0" "$@"' "$0" "$@"
-            exec "$0" "$@""#;
+            exec "$0" "$@" $FLAGS"#;
         let mut child = Command::new("sh")
             .args(["-c", script, BINARY, "serve", "--config"])
             .arg(self.file())
@@ -186,7 +187,7 @@ impl Gateway {
         (home.start(config).await, home)
     }
 
-    async fn learn_addresses(&mut self) {
+    pub(crate) async fn learn_addresses(&mut self) {
         let started = self.logged("gateway started").await;
         let address = |field: &str| started[field].as_str().unwrap().parse().unwrap();
         (self.address, self.admin) = (address("address"), address("admin"));

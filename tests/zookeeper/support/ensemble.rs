@@ -1,6 +1,6 @@
 //! Controls the ZooKeeper servers of the tests, and reads their counters.
 
-use std::{collections::HashMap, net::SocketAddr, path::Path, process::Command};
+use std::{collections::HashMap, net::SocketAddr, path::Path};
 
 use tempfile::TempDir;
 use tokio::{
@@ -42,12 +42,7 @@ pub(crate) enum Which {
 const SCRIPT: &str = "tests/ensemble.sh";
 
 fn control(arguments: &[&str], environment: &[(&'static str, String)]) -> String {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join(SCRIPT);
-    let environment = environment.iter().map(|(name, value)| (name, value));
-    let output = Command::new(script).args(arguments).envs(environment).output().unwrap();
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{SCRIPT} {arguments:?}: {errors}");
-    String::from_utf8(output.stdout).unwrap()
+    super::script::run(SCRIPT, arguments, environment)
 }
 
 // === impl Ensemble ===

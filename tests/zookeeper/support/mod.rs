@@ -2,11 +2,13 @@
 
 mod deployment;
 mod ensemble;
+mod full;
 mod jute;
 mod kazoo;
 mod link;
 mod ports;
 mod postgres;
+mod script;
 mod slow_link;
 mod wall_clock;
 mod wires;
@@ -14,6 +16,7 @@ mod wires;
 pub(crate) use self::{
     deployment::Deployment,
     ensemble::{Ensemble, Which, word},
+    full::Full,
     jute::Kind,
     kazoo::{KazooClient, Node},
     link::{Fate, Link},

@@ -1,4 +1,4 @@
-//! Reserves ports for the servers that a test starts, among the hundred of `tests/ports.sh`.
+//! Reserves ports for the servers that a test starts, among the hundreds of `tests/ports.sh`.
 
 use std::{
     collections::VecDeque,
@@ -10,38 +10,61 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// An ensemble uses the ports 1 to 3, 11 to 13 and 21 to 23 above its base. The shared one is at
 /// offset 0, and PostgreSQL is at 90.
-const OFFSETS: [u16; 8] = [3, 6, 30, 33, 36, 60, 63, 66];
+static ENSEMBLES: LazyLock<Pool> =
+    LazyLock::new(|| Pool::new("ONCEGATE_ZK_PORT", 22180, &[3, 6, 30, 33, 36, 60, 63, 66]));
 
-static FREE: LazyLock<Mutex<VecDeque<u16>>> = LazyLock::new(|| Mutex::new(OFFSETS.into()));
-static AVAILABLE: Semaphore = Semaphore::const_new(OFFSETS.len());
+/// Bases for the ports of servers.
+#[derive(Debug)]
+pub(super) struct Pool {
+    free: Mutex<VecDeque<u16>>,
+    available: Semaphore,
+}
 
-/// The ports of one ensemble, until this is dropped.
+/// The ports of one set of servers, until this is dropped.
 #[derive(Debug)]
 pub(super) struct Ports {
-    offset: u16,
+    base: u16,
+    pool: &'static Pool,
     _permit: SemaphorePermit<'static>,
 }
 
-impl Ports {
+// === impl Pool ===
+
+impl Pool {
+    /// Counts the offsets from the port in the environment variable, or else from `default`.
+    pub(super) fn new(variable: &str, default: u16, offsets: &[u16]) -> Self {
+        let first = std::env::var(variable).map_or(default, |port| port.parse().unwrap());
+        let free = Mutex::new(offsets.iter().map(|offset| first + offset).collect());
+        Self { free, available: Semaphore::new(offsets.len()) }
+    }
+
     /// Takes the ports that have been free the longest.
+    pub(super) async fn reserve(&'static self) -> Ports {
+        let permit = self.available.acquire().await.unwrap();
+        Ports { base: self.free.lock().unwrap().pop_front().unwrap(), pool: self, _permit: permit }
+    }
+}
+
+// === impl Ports ===
+
+impl Ports {
+    /// Takes the ports for an ensemble.
     pub(super) async fn reserve() -> Self {
-        let permit = AVAILABLE.acquire().await.unwrap();
-        Self { offset: FREE.lock().unwrap().pop_front().unwrap(), _permit: permit }
+        ENSEMBLES.reserve().await
     }
 
     pub(super) fn base(&self) -> u16 {
-        let shared = std::env::var("ONCEGATE_ZK_PORT").map_or(22180, |port| port.parse().unwrap());
-        shared + self.offset
+        self.base
     }
 
-    /// Where clients reach the server with this number, from 1 to 3.
+    /// Where clients reach the server with this number.
     pub(super) fn server(&self, number: u16) -> SocketAddr {
-        SocketAddr::from(([127, 0, 0, 1], self.base() + number))
+        SocketAddr::from(([127, 0, 0, 1], self.base + number))
     }
 }
 
 impl Drop for Ports {
     fn drop(&mut self) {
-        FREE.lock().unwrap().push_back(self.offset);
+        self.pool.free.lock().unwrap().push_back(self.base);
     }
 }

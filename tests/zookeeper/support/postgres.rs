@@ -1,6 +1,6 @@
 //! Databases for the record stores of the tests.
 
-use std::{path::Path, process::Command, time::Duration};
+use std::{path::Path, time::Duration};
 
 use tempfile::TempDir;
 use tokio_postgres::{Client, NoTls};
@@ -29,12 +29,7 @@ const SCRIPT: &str = "tests/postgres.sh";
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 fn control(arguments: &[&str], environment: &[(&'static str, String)]) -> String {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join(SCRIPT);
-    let environment = environment.iter().map(|(name, value)| (name, value));
-    let output = Command::new(script).args(arguments).envs(environment).output().unwrap();
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{SCRIPT} {arguments:?}: {errors}");
-    String::from_utf8(output.stdout).unwrap()
+    super::script::run(SCRIPT, arguments, environment)
 }
 
 // === impl Database ===

@@ -1,0 +1,279 @@
+//! Three gateways under retrying clients, during one random fault after another.
+//!
+//! `ONCEGATE_TEST_SEED` repeats the faults of a run, and `ONCEGATE_TEST_FAULTS` sets their number:
+//!
+//! ```console
+//! ONCEGATE_TEST_FAULTS=300 tests/run.sh --test stores whatever_fails -- --nocapture
+//! ```
+#![expect(clippy::print_stdout, reason = "the counts are this test's second outcome")]
+
+mod book;
+mod clients;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use rustix::process::Signal;
+use tokio::{
+    join,
+    time::{Instant, sleep},
+};
+use tokio_util::sync::CancellationToken;
+
+use self::clients::Clients;
+use crate::{
+    shared::{Config, Dice, eventually, soon},
+    support::{Fate, Kind, Plan, RETRY_AFTER, Relay, Running, Store, api},
+};
+
+on_each_store!(
+    whatever_fails_no_key_runs_twice_and_no_answer_changes:
+    postgres Postgres, redis Redis, etcd Etcd, zookeeper ZooKeeper
+);
+
+const GATEWAYS: usize = 3;
+
+/// A roll call, and two seconds for the gateways to connect.
+const RECOVERY: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Fault {
+    /// The leader is killed, and another server takes over. It may lack the last writes.
+    Failover,
+    CutLink,
+    StalledLink,
+    /// A batch or its reply is lost, or the batch is late.
+    LostMessage,
+    PausedGateway,
+    KilledGateway,
+    PausedServer,
+    KilledServer,
+}
+
+/// Every run begins with these, and then draws from them.
+const FAULTS: [Fault; 11] = [
+    Fault::Failover,
+    Fault::CutLink,
+    Fault::StalledLink,
+    Fault::LostMessage,
+    Fault::PausedGateway,
+    Fault::KilledGateway,
+    Fault::PausedServer,
+    Fault::KilledServer,
+    // Again, because they are short.
+    Fault::CutLink,
+    Fault::LostMessage,
+    Fault::PausedGateway,
+];
+
+struct Run {
+    /// First, so that they end before the servers.
+    gateways: Vec<Running>,
+    relays: Vec<Relay>,
+    store: Store,
+    plan: Plan,
+    session_timeout: Duration,
+    clients: Arc<Clients>,
+    dice: Dice,
+    accepted: usize,
+}
+
+/// Whether a fault can need an operator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Risk {
+    None,
+    /// The lineage has changed, so a gateway that was killed blocks the roll call.
+    Blocked,
+    /// The writes from this time on may be gone.
+    Loss(Instant),
+}
+
+async fn whatever_fails_no_key_runs_twice_and_no_answer_changes(kind: Kind) {
+    let count = std::env::var("ONCEGATE_TEST_FAULTS");
+    let count = count.map_or(FAULTS.len(), |count| count.parse().unwrap());
+    let (clients, done, started) = (Clients::new(), CancellationToken::new(), Instant::now());
+    let mut run = Run::start(kind, Arc::clone(&clients)).await;
+    let mut faults = BTreeMap::<Fault, usize>::new();
+    let scenario = async {
+        let load = clients.send(run.dice.split(), &done);
+        let breaking = async {
+            for number in 0..count {
+                let drawn =
+                    if number < FAULTS.len() { number } else { run.dice.roll(FAULTS.len()) };
+                *faults.entry(FAULTS[drawn]).or_default() += 1;
+                print!("{kind:?}: fault {number} at {:.0?}: ", started.elapsed());
+                let risk = run.cause(FAULTS[drawn]).await;
+                run.recover(risk).await;
+                assert_eq!(clients.book().broken, [""; 0]);
+            }
+            done.cancel();
+        };
+        join!(load, breaking);
+        run.judge().await;
+    };
+    tokio::select! {
+        () = Box::pin(scenario) => {}
+        () = clients.answer_calls() => {}
+    }
+
+    let (counts, took) = (clients.book().counts(), started.elapsed());
+    println!("{kind:?}: {count} faults in {took:.0?}: {faults:?}");
+    println!("{kind:?}: {counts:?}, accept-loss ran {} times", run.accepted);
+    assert_eq!(clients.book().broken, [""; 0]);
+}
+
+impl Run {
+    async fn start(kind: Kind, clients: Arc<Clients>) -> Self {
+        let store = Store::replicated(kind).await;
+        // The lease of a ZooKeeper session is a smaller part of its timeout.
+        let seconds = if kind == Kind::ZooKeeper { 6 } else { 4 };
+        let plan = Plan::new(&store, clients.upstream.address).session_timeout(seconds);
+        let plan = plan.with(|config| Config {
+            rules: "scope: [X-Api-Key], in_progress: { wait: 1s }".into(),
+            ..config
+        });
+        if kind != Kind::ZooKeeper {
+            plan.succeeds(&["ledger", "init"]).await;
+        }
+        let (mut gateways, mut relays) = (Vec::new(), Vec::new());
+        for _ in 0..GATEWAYS {
+            let relay = Relay::to(&store.servers()).await;
+            let gateway = plan.via(&relay).start().await;
+            clients.gateways.lock().unwrap().push(gateway.address);
+            gateways.push(gateway);
+            relays.push(relay);
+        }
+        let (session_timeout, dice) = (Duration::from_secs(seconds), Dice::new());
+        Self { gateways, relays, store, plan, session_timeout, clients, dice, accepted: 0 }
+    }
+
+    /// Causes a fault, and ends it.
+    async fn cause(&mut self, fault: Fault) -> Risk {
+        let (target, variant) = (self.dice.roll(GATEWAYS), self.dice.roll(3));
+        let server = 1 + self.dice.roll(self.store.servers().len());
+        let short = Duration::from_millis(self.dice.roll(900).try_into().unwrap());
+        // Some faults last about as long as a session, whose end they may or may not reach.
+        let is_long = self.dice.roll(5) == 0 && fault != Fault::Failover;
+        let time =
+            if is_long { self.session_timeout.saturating_sub(short) + short * 2 } else { short };
+        println!("{fault:?} of gateway {target} or server {server} for {time:?}");
+        let relay = &self.relays[target];
+        match fault {
+            Fault::Failover => return self.fail_over(variant, time).await,
+            Fault::CutLink => relay.cut(),
+            Fault::StalledLink => {
+                relay.stall();
+                sleep(time).await;
+                relay.flow();
+            }
+            Fault::LostMessage => {
+                relay.next([Fate::RequestLost, Fate::ReplyLost, Fate::Late][variant]);
+                relay.happened().await;
+                sleep(short).await;
+                relay.deliver().await;
+            }
+            Fault::PausedGateway => {
+                self.gateways[target].signal(Signal::STOP);
+                sleep(time).await;
+                self.gateways[target].signal(Signal::CONT);
+            }
+            Fault::KilledGateway => {
+                self.gateways.remove(target).kill();
+                let gateway = self.plan.via(relay).start_with("").await;
+                self.clients.gateways.lock().unwrap()[target] = gateway.address;
+                self.gateways.insert(target, gateway);
+            }
+            Fault::PausedServer | Fault::KilledServer => {
+                let command = if fault == Fault::PausedServer { "pause" } else { "kill" };
+                self.store.run(&format!("{command} {server}")).await;
+                sleep(time).await;
+                self.store.run("heal").await;
+                if fault == Fault::KilledServer && self.store.kind == Kind::Redis {
+                    return Risk::Blocked;
+                }
+            }
+        }
+        Risk::None
+    }
+
+    /// The replica gets all writes, what has reached it before a kill, or none for `time`.
+    async fn fail_over(&self, variant: usize, time: Duration) -> Risk {
+        let store = &self.store;
+        if !store.kind.has_primary() {
+            store.run("kill leader").await;
+            sleep(time).await;
+            store.run("heal").await;
+            return Risk::None;
+        }
+        let (old, new) = if store.run("leader").await == "1" { (1, 2) } else { (2, 1) };
+        let replicated_at = Instant::now();
+        store.run(&format!("replicated {new}")).await;
+        if variant == 2 {
+            store.run(&format!("detach {new}")).await;
+            sleep(time).await;
+        }
+        store.run(&format!("{} {old}", if variant == 0 { "stop" } else { "kill" })).await;
+        store.run(&format!("promote {new}")).await;
+        store.run(&format!("follow {old} {new}")).await;
+        if variant == 0 { Risk::Blocked } else { Risk::Loss(replicated_at) }
+    }
+
+    /// Waits until new keys run again. Acts as the operator if the ledger needs one, and may.
+    async fn recover(&mut self, risk: Risk) {
+        let clients = Arc::clone(&self.clients);
+        let (go_on, healed) = (clients.go_on(), Instant::now());
+        let recovered = async {
+            while !go_on() {
+                sleep(RETRY_AFTER).await;
+                if risk == Risk::None {
+                    continue;
+                }
+                let is_stopped = self.reports("oncegate_ledger_stopped").await;
+                assert!(!is_stopped || risk != Risk::Blocked, "the ledger stopped without a loss");
+                let is_blocked = healed.elapsed() > self.session_timeout + RECOVERY
+                    && self.reports("oncegate_store_roll_call").await;
+                if is_stopped || is_blocked {
+                    return self.accept_loss(risk).await;
+                }
+            }
+        };
+        soon("the ledger's recovery", recovered).await;
+        eventually("new keys", async || go_on()).await;
+    }
+
+    /// Whether a gauge is set at every gateway.
+    async fn reports(&self, gauge: &str) -> bool {
+        for gateway in &self.gateways {
+            if gateway.metric(gauge, &[]).await < 1.0 {
+                return false;
+            }
+        }
+        true
+    }
+
+    async fn accept_loss(&mut self, risk: Risk) {
+        println!("{:?}: accept-loss", self.store.kind);
+        // The command keeps the ledger stopped for a session timeout. Earlier executions count in full.
+        let forgive = async {
+            sleep(self.session_timeout / 2).await;
+            if let Risk::Loss(replicated_at) = risk {
+                self.clients.book().forgive(replicated_at);
+            }
+        };
+        join!(self.plan.accept_loss(), forgive);
+        self.accepted += 1;
+    }
+
+    /// Asks a gateway with an empty cache about every key, and checks that none is still held.
+    async fn judge(&self) {
+        let judge = self.plan.start().await;
+        *self.clients.gateways.lock().unwrap() = vec![judge.address];
+        let names = self.clients.book().names();
+        for name in names {
+            soon(&name, self.clients.settle(&name, 0)).await;
+        }
+        let is_idle = async || {
+            api(&judge, "keys?state=in_progress").await["keys"].as_array().unwrap().is_empty()
+        };
+        eventually("no key in progress", is_idle).await;
+    }
+}

@@ -1,0 +1,31 @@
+//! Tests real gateways with real PostgreSQL, Redis and etcd. The upstream counts executions.
+#![expect(clippy::panic, clippy::unwrap_used, reason = "a test may panic")]
+
+/// Makes one test for each store from each function that takes a [`support::Kind`].
+macro_rules! on_each_store {
+    ($($test:ident),+ $(,)?) => {
+        $(on_each_store!($test: postgres Postgres, redis Redis, etcd Etcd);)+
+    };
+    ($test:ident: $($name:ident $kind:ident),+) => {
+        mod $test {
+            $(#[tokio::test]
+            async fn $name() {
+                Box::pin(super::$test(crate::support::Kind::$kind)).await;
+            })+
+        }
+    };
+}
+
+#[path = "../certificates.rs"]
+mod certificates;
+#[expect(dead_code, unused_imports, reason = "the tests of one gateway use more of this folder")]
+#[path = "../gateway/support/mod.rs"]
+mod shared;
+mod support;
+
+mod chaos;
+mod failures;
+mod features;
+mod loss;
+mod operators;
+mod refusals;
