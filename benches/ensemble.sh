@@ -7,8 +7,9 @@
 #
 # bare                  the bare client, with two transactions per key and 64 keys at once
 # bare-read             the same, but it also reads each record first, as a gateway does
-# gateway, gateways     one gateway and three gateways, with 64 requests at once
-# gateway-hot, gateways-hot   the same, but every tenth request has a key that others use, too
+# gateway               one gateway, with 64 requests at once; ledgers.sh compares it with three
+# gateway-hot           the same, but every tenth request has a key that others use, too
+# gateways-hot          the same with three gateways
 # gateway-records       one gateway that moves answers to PostgreSQL after 20 seconds
 # bare-1, gateway-1     bare-read and gateway, with one key at a time
 # direct-1              only the upstream, over one connection
@@ -28,68 +29,13 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 rounds=${ROUNDS:-3} duration=${DURATION:-5} in_flight=${IN_FLIGHT:-64}
-all=(direct-1 bare bare-read gateway gateway-hot gateway-records gateways gateways-hot bare-1 gateway-1)
+all=(direct-1 bare bare-read gateway gateway-hot gateway-records gateways-hot bare-1 gateway-1)
 cases=("${@:-${all[@]}}")
 
 # The keys of all rounds stay there. With less memory, the last rounds measure the garbage collector.
 export ONCEGATE_ZK_HEAP=${ONCEGATE_ZK_HEAP:-2g}
 
 . benches/gateways.sh
-
-# load PORT SECONDS CONNECTIONS MODE NONCE: sends requests and prints the figures.
-load() {
-  wrk -t 1 -c "$3" -d "$2s" --timeout 10s -s benches/compare/load.lua \
-    "http://127.0.0.1:$1/v1/charges" -- "$4" "$5" 0 | grep '^figures'
-}
-
-# settled: counts executions like `executed`, once there are no new ones. wrk leaves requests behind, which
-# slow servers let run seconds later. Each count is a request, too.
-settled() {
-  local before=0 now
-  now=$(executed)
-  while ((now != before + 1)); do
-    before=$now
-    sleep 0.5
-    now=$(executed)
-  done
-  echo "$now"
-}
-
-# through NUMBER CONNECTIONS MODE: measures NUMBER gateways, with CONNECTIONS in total.
-through() {
-  local number=$1 connections=$2 mode=$3 which pids=() before ran requests errors least most
-  start_gateways "$number"
-  for ((which = 0; which < number; which++)); do
-    load $((18080 + 2 * which)) 1 $((connections / number)) "$mode" "$nonce-warm-$which" >/dev/null
-  done
-  before=$(settled)
-  for ((which = 0; which < number; which++)); do
-    load $((18080 + 2 * which)) "$duration" $((connections / number)) "$mode" \
-      "$nonce-$which" >"$dir/figures-$which" &
-    pids+=($!)
-  done
-  wait "${pids[@]}"
-  sleep 0.2
-  ran=$(($(executed) - before - 1))
-  stop_gateways
-  awk '{ n += $2; us = $3 > us ? $3 : us; bad += $4; p50 += $5; p99 = $6 > p99 ? $6 : p99 }
-    END { print "figures", n, us, bad, p50 / NR, p99 }' "$dir"/figures-? >"$dir/figures"
-  rm "$dir"/figures-?
-  read -r _ requests _ errors _ <"$dir/figures"
-  [ "$errors" = 0 ] || {
-    cat "$dir"/log* >&2
-    fail "$errors requests failed"
-  }
-  least=$requests most=$((requests + connections))
-  if [ "$mode" = hot ]; then
-    # There are 50 hot keys per second.
-    least=$((requests - (requests + connections) / 10))
-    most=$((least + 2 * connections + 50 * (duration + 1)))
-  fi
-  if [ "$ran" -lt "$least" ] || [ "$ran" -gt "$most" ]; then
-    fail "the upstream ran $ran times for $requests requests, instead of $least to $most times"
-  fi
-}
 
 run() {
   local case=$1 nonce=$run-$2-$1
@@ -111,7 +57,6 @@ run() {
       records: { postgres: { hosts: [$postgres] }, overlap: 20s } }"
     through 1 "$in_flight" fresh
     ;;
-  gateways) through 3 "$in_flight" fresh ;;
   gateways-hot) through 3 "$in_flight" hot ;;
   gateway-1) through 1 1 fresh ;;
   *) fail "unknown case $case; use one of ${all[*]}" ;;

@@ -1,10 +1,15 @@
-# Runs gateways, three ZooKeeper servers and an upstream. For ensemble.sh and steady.sh.
+# Runs gateways, their servers and an upstream, and measures them. For ensemble.sh, ledgers.sh and
+# steady.sh.
 # shellcheck shell=bash
-# shellcheck disable=SC2034 # used by those who source it
+# shellcheck disable=SC2034,SC2154 # used and set by those who source it
 
 . benches/tools.sh
 
-export ONCEGATE_ZK_PORT=18160 ONCEGATE_ZK_TICK=${ONCEGATE_ZK_TICK:-2000}
+first_port=${FIRST_PORT:-18080}
+upstream=$((first_port + 10))
+export ONCEGATE_PG_PORT=$((first_port + 110)) ONCEGATE_REDIS_PORT=$((first_port + 120))
+export ONCEGATE_ETCD_PORT=$((first_port + 130))
+export ONCEGATE_ZK_PORT=$((first_port + 80)) ONCEGATE_ZK_TICK=${ONCEGATE_ZK_TICK:-2000}
 export ONCEGATE_ZK_TIER=${ONCEGATE_ZK_TIER:-4} ONCEGATE_ZK_HEAP=${ONCEGATE_ZK_HEAP:-512m}
 
 # The processes that this script has started.
@@ -14,12 +19,18 @@ stop_gateways() {
   for pid in "${gateways[@]}"; do stop "$pid"; done
   gateways=()
 }
+destroy_servers() {
+  local script
+  for script in ensemble postgres redis etcd; do
+    [ ! -d "$dir/$script" ] || "tests/$script.sh" destroy
+  done
+}
 clean_up() {
   stop_gateways
   stop "$upstream_pid"
-  [ -z "${ONCEGATE_PG_DIR:-}" ] || tests/postgres.sh destroy
-  [ -z "${ONCEGATE_ZK_DIR:-}" ] || tests/ensemble.sh destroy
-  [ -z "$dir" ] || rm -rf "$dir"
+  [ -n "$dir" ] || return 0
+  destroy_servers
+  rm -rf "$dir"
 }
 trap clean_up EXIT
 trap 'exit 130' INT TERM
@@ -35,33 +46,103 @@ filled() {
 start_gateways() {
   local number port
   for ((number = 0; number < $1; number++)); do
-    port=$((18080 + 2 * number))
+    port=$((first_port + 2 * number))
     "$program" serve --config "$(filled "$port" oncegate.yaml)" >"$dir/log-$number" 2>&1 &
     gateways+=($!)
     await $! "$port"
   done
+  for ((number = 0; number < $1; number++)); do
+    curl -fso "$dir/answer" --retry 60 --retry-delay 1 "127.0.0.1:$((first_port + 2 * number + 1))/readyz" ||
+      fail "a gateway is not ready: $(cat "$dir/log-$number")"
+  done
 }
 
-# Starts the ensemble and the upstream. Sets `servers` to the addresses of the ensemble.
-start_servers() {
+# Makes `dir`, and starts the upstream.
+start_upstream() {
   dir=$(mktemp -d "${TMPDIR:-/tmp}/oncegate-bench.XXXXXX")
   # PostgreSQL has a user of its own.
   chmod 755 "$dir"
-  export ONCEGATE_ZK_DIR=$dir/servers
-  tests/ensemble.sh start
-  servers=$(tests/ensemble.sh servers)
-  nginx -e stderr -c "$(filled 18080 upstream.conf)" 2>"$dir/log" &
+  export ONCEGATE_ZK_DIR=$dir/ensemble ONCEGATE_PG_DIR=$dir/postgres
+  export ONCEGATE_REDIS_DIR=$dir/redis ONCEGATE_ETCD_DIR=$dir/etcd
+  nginx -e stderr -c "$(filled "$first_port" upstream.conf)" 2>"$dir/log" &
   upstream_pid=$!
   await "$upstream_pid" "$upstream"
+}
+
+# Starts the upstream and the ensemble. Sets `servers` to the addresses of the ensemble.
+start_servers() {
+  start_upstream
+  tests/ensemble.sh start
+  servers=$(tests/ensemble.sh servers)
 }
 
 sql() { tests/postgres.sh sql 1 "$1" oncegate; }
 
 # Starts PostgreSQL. Sets `postgres` to its address.
 start_record_store() {
-  export ONCEGATE_PG_DIR=$dir/postgres ONCEGATE_PG_PORT=18190
   tests/postgres.sh start
   tests/postgres.sh sql 1 "CREATE DATABASE oncegate"
   sql "$("$program" records schema)"
   postgres=$(tests/postgres.sh servers)
+}
+
+# load PORT SECONDS CONNECTIONS MODE NONCE: sends requests and prints the figures.
+load() {
+  wrk -t 1 -c "$3" -d "$2s" --timeout 10s -s benches/compare/load.lua \
+    "http://127.0.0.1:$1/v1/charges" -- "$4" "$5" 0 | grep '^figures'
+}
+
+# settled: counts executions like `executed`, once there are no new ones. wrk leaves requests behind, which
+# slow servers let run seconds later. Each count is a request, too.
+settled() {
+  local before=0 now
+  now=$(executed)
+  while ((now != before + 1)); do
+    before=$now
+    sleep 0.5
+    now=$(executed)
+  done
+  echo "$now"
+}
+
+# through NUMBER CONNECTIONS MODE: measures NUMBER gateways, with CONNECTIONS in total, for `duration`
+# seconds. Their keys begin with `nonce`. Writes the file `figures`, and sets `gateway_kib` to the peak
+# memory of the first.
+through() {
+  local number=$1 connections=$2 mode=$3 which pids=() before ran requests errors least most
+  start_gateways "$number"
+  for ((which = 0; which < number; which++)); do
+    load $((first_port + 2 * which)) 1 $((connections / number)) "$mode" "$nonce-warm-$which" >/dev/null &
+    pids+=($!)
+  done
+  wait "${pids[@]}"
+  pids=()
+  before=$(settled)
+  for ((which = 0; which < number; which++)); do
+    load $((first_port + 2 * which)) "$duration" $((connections / number)) "$mode" \
+      "$nonce-$which" >"$dir/figures-$which" &
+    pids+=($!)
+  done
+  wait "${pids[@]}"
+  sleep 0.2
+  ran=$(($(executed) - before - 1))
+  gateway_kib=$(awk '$1 == "VmHWM:" { print $2 }' "/proc/${gateways[0]}/status")
+  stop_gateways
+  awk '{ n += $2; us = $3 > us ? $3 : us; bad += $4; p50 += $5; p99 = $6 > p99 ? $6 : p99 }
+    END { print "figures", n, us, bad, p50 / NR, p99 }' "$dir"/figures-? >"$dir/figures"
+  rm "$dir"/figures-?
+  read -r _ requests _ errors _ <"$dir/figures"
+  [ "$errors" = 0 ] || {
+    cat "$dir"/log* >&2
+    fail "$errors requests failed"
+  }
+  least=$requests most=$((requests + connections))
+  if [ "$mode" = hot ]; then
+    # There are 50 hot keys per second.
+    least=$((requests - (requests + connections) / 10))
+    most=$((least + 2 * connections + 50 * (duration + 1)))
+  fi
+  if [ "$ran" -lt "$least" ] || [ "$ran" -gt "$most" ]; then
+    fail "the upstream ran $ran times for $requests requests, instead of $least to $most times"
+  fi
 }

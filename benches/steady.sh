@@ -58,7 +58,7 @@ log_start=$(sql "SELECT pg_current_wal_lsn()")
 before=$(executed)
 
 wrk -t 1 -c "$connections" -d "$((minutes * 60))s" --timeout 10s -s benches/compare/load.lua \
-  http://127.0.0.1:18080/v1/charges -- steady "$(date +%s)-$$" "$rate" >"$dir/load" &
+  "http://127.0.0.1:$first_port/v1/charges" -- steady "$(date +%s)-$$" "$rate" >"$dir/load" &
 load=$!
 started=$SECONDS
 echo "$rate new keys per second; $("$program" --version)"

@@ -1,0 +1,47 @@
+# Prints the table of one part of ledgers.sh. Fields: case, keys/s, p50, p99 (µs), memory (KiB). A move
+# has its seconds and its keys in place of p50 and p99.
+
+function figure(format, case, field, unit) {
+    return case in rounds ? sprintf(format, median(case, field) / unit) : "–"
+}
+
+function ratio(case, other) {
+    return (case in rounds) && (other in rounds) ? sprintf("%.2f", median(case, 2) / median(other, 2)) : "–"
+}
+
+function rates(kind,    one) {
+    one = kind " 1"
+    printf "| %s | %s | %s | %s | %s | %s | %s | %s |\n", kind, figure("%.0f", one, 2, 1),
+        figure("%.1f", one, 3, 1000), figure("%.1f", one, 4, 1000), ratio(one, "zookeeper 1"),
+        kind == "postgres" ? ratio(one, "bare") : "–", figure("%.0f", kind " 3", 2, 1), ratio(kind " 3", one)
+}
+
+function sizes(kind, size,    case) {
+    case = kind " " size
+    printf "| %s | %s | %s | %s | %s | %s | %s | %s | %s |\n", kind, figure("%.0f", case " import", 4, 1),
+        figure("%.0f", case, 2, 1), ratio(case, kind " small"), figure("%.0f", case, 5, 1024),
+        figure("%.1f", case " import", 3, 1), figure("%.0f", case " import", 5, 1024),
+        figure("%.1f", case " export", 3, 1), figure("%.0f", case " export", 5, 1024)
+}
+
+{
+    rounds[$1]++
+    for (field = 2; field <= NF; field++) value[$1, field, rounds[$1]] = $field + 0
+}
+
+END {
+    count = split(kinds, names, " ")
+    if (part == "rate") {
+        print "| ledger | keys/s | p50 ms | p99 ms | × ZooKeeper | × bare client | three gateways | × one |"
+        print "|---|--:|--:|--:|--:|--:|--:|--:|"
+        for (row = 1; row <= count; row++) rates(names[row])
+        if ("bare" in rounds) printf "| bare client | %.0f | – | – | – | 1.00 | – | – |\n", median("bare", 2)
+    } else {
+        print "| ledger | imported keys | keys/s | × small | gateway MiB | import s | MiB | export s | MiB |"
+        print "|---|--:|--:|--:|--:|--:|--:|--:|--:|"
+        for (row = 1; row <= count; row++) {
+            sizes(names[row], "small")
+            sizes(names[row], "large")
+        }
+    }
+}

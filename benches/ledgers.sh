@@ -1,0 +1,182 @@
+#!/usr/bin/env bash
+# Compares all ledgers in one run, with fsync and 64 keys in flight. Prints a table for each part.
+#
+#   benches/ledgers.sh                        the part `rate`, with all ledgers (5 minutes)
+#   benches/ledgers.sh rate size redis etcd   some parts, with some ledgers
+#
+# rate   new keys per second, through one gateway and through three. The *bare client* is pgbench. It
+#        sends one INSERT and one UPDATE for each key, as a middleware does, and has no HTTP to do.
+# size   the rate and the memory of one gateway with KEYS stored keys, and with ten times as many. An
+#        import fills each ledger, and an export ends it, so this also measures both sides of a move.
+#
+# The ledgers are embedded, zookeeper, postgres, redis and etcd. ZooKeeper and etcd have three servers,
+# PostgreSQL and Redis one. Each rate is the median of several rounds. ZooKeeper first runs for WARM
+# seconds, because Java is slow at the start.
+#
+# ROUNDS=3 DURATION=4 IN_FLIGHT=64 WARM=20 KEYS=100000
+# ONCEGATE=FILE      the program; by default the script builds it
+# FIRST_PORT=18080   the first of 140 ports on loopback
+# ONCEGATE_PG_SERVERS, ONCEGATE_ZK_HEAP, ...   see the scripts of the servers in tests/
+#
+# As root on Debian it installs the programs that it needs. Fails if a request fails, or if the upstream
+# runs requests too often or too rarely.
+
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+rounds=${ROUNDS:-3} duration=${DURATION:-4} in_flight=${IN_FLIGHT:-64} keys=${KEYS:-100000}
+
+# The servers of the tests are too small for a million keys.
+export ONCEGATE_ZK_HEAP=${ONCEGATE_ZK_HEAP:-4g}
+export ONCEGATE_PG_SERVERS=${ONCEGATE_PG_SERVERS:-1} ONCEGATE_PG_SEGMENT=16
+export ONCEGATE_PG_CONFIG=${ONCEGATE_PG_CONFIG:-$'shared_buffers = 1GB\nmax_wal_size = 4GB'}
+export ONCEGATE_REDIS_SERVERS=${ONCEGATE_REDIS_SERVERS:-1}
+export ONCEGATE_ETCD_FLAGS=${ONCEGATE_ETCD_FLAGS:---quota-backend-bytes $((8 << 30))}
+
+. benches/gateways.sh
+
+parts=() kinds=()
+for word in "$@"; do
+  case $word in
+  rate | size) parts+=("$word") ;;
+  embedded | zookeeper | postgres | redis | etcd) kinds+=("$word") ;;
+  *) fail "unknown part or ledger $word; see the first lines of $0" ;;
+  esac
+done
+((${#parts[@]})) || parts=(rate)
+((${#kinds[@]})) || kinds=(embedded zookeeper postgres redis etcd)
+
+start_store() {
+  case $1 in
+  embedded) rm -f "$dir/ledger.redb" ;;
+  zookeeper) tests/ensemble.sh start ;;
+  *) "tests/$1.sh" start ;;
+  esac
+  [ "$1" != postgres ] || tests/postgres.sh sql 1 "CREATE DATABASE oncegate"
+}
+
+# use KIND [FILE]: sets `ledger` to its section, and `config` to a file with it.
+use() {
+  local fields
+  case $1 in
+  embedded) fields="path: $dir/${2:-ledger}.redb" ;;
+  zookeeper) fields="servers: [$(tests/ensemble.sh servers)]" ;;
+  postgres) fields="hosts: [$(tests/postgres.sh servers)], database: oncegate, user: postgres" ;;
+  redis) fields="hosts: [$(tests/redis.sh servers)]" ;;
+  etcd) fields="hosts: [$(tests/etcd.sh servers)], quota: 8GiB" ;;
+  esac
+  ledger="{ kind: $1, $1: { $fields } }"
+  config=$dir/${2:-$1}.yaml
+  mv "$(filled "$first_port" oncegate.yaml)" "$config"
+}
+
+# quietly COMMAND...: shows the errors of the command only if it fails.
+quietly() {
+  local errors
+  errors=$(mktemp "$dir/errors.XXXXXX")
+  "$@" 2>"$errors" || fail "$*: $(cat "$errors")"
+}
+
+# measure CASE GATEWAYS: adds a round of this case, with the ledger in `ledger`.
+measure() {
+  local nonce=$((++measurements))
+  through "$2" "$in_flight" fresh
+  awk -v OFS='\t' -v case="$1" -v kib="$gateway_kib" '{ print case, $2 * 1e6 / $3, $5, $6, kib }' \
+    "$dir/figures" | note
+}
+
+note() { tee -a "$dir/all" | awk -F '\t' '{ printf "  %s: %.0f/s\n", $1, $2 }' >&2; }
+
+warm_up() { [ "$1" != zookeeper ] || duration=${WARM:-20} measure warm-up 1; }
+
+bare_client() {
+  sql "CREATE TABLE IF NOT EXISTS bare (key bytea PRIMARY KEY, value bytea NOT NULL)" 2>/dev/null
+  local seconds
+  for seconds in 1 "$duration"; do
+    quietly pgbench --no-vacuum --protocol prepared --client "$in_flight" --time "$seconds" \
+      --file benches/compare/bare.sql -h 127.0.0.1 -p $((ONCEGATE_PG_PORT + 1)) -U postgres oncegate \
+      >"$dir/figures"
+  done
+  awk -v OFS='\t' '$1 == "tps" { print "bare", $3 }' "$dir/figures" | note
+}
+
+part_rate() {
+  local kind round
+  for kind in "${kinds[@]}"; do
+    start_store "$kind"
+    use "$kind"
+    quietly "$program" ledger init --config "$config" >/dev/null
+    warm_up "$kind"
+  done
+  for round in $(seq "$rounds"); do
+    echo "round $round of $rounds" >&2
+    for kind in "${kinds[@]}"; do
+      use "$kind"
+      measure "$kind 1" 1
+      [ "$kind" = embedded ] || measure "$kind 3" 3
+      [ "$kind" != postgres ] || bare_client
+    done
+  done
+  destroy_servers
+}
+
+# fill KEYS: lets the ledger `template` grow to this size, or a little more. An embedded ledger is the
+# quickest to fill, and can be copied.
+fill() {
+  use embedded template
+  start_gateways 1
+  local before
+  before=$(($(executed) - stored))
+  while ((stored < $1)); do
+    load "$first_port" 1 "$in_flight" fresh "fill-$stored" >/dev/null
+    stored=$(($(executed) - before))
+  done
+  stop_gateways
+}
+
+# timed CASE COMMAND...: adds the rate and the peak memory of a command that moves the stored keys.
+timed() {
+  quietly /usr/bin/time -o "$dir/time" -f '%e %M' "${@:2}"
+  awk -v OFS='\t' -v case="$1" -v keys="$stored" '{ print case, keys / ($1 + 0.005), $1, keys, $2 }' \
+    "$dir/time" | note
+}
+
+part_size() {
+  local stored=0 size kind id round
+  for size in small large; do
+    fill "$keys"
+    keys=$((10 * stored))
+    for kind in "${kinds[@]}"; do
+      echo "$kind with $stored keys" >&2
+      start_store "$kind"
+      use "$kind"
+      id=$(quietly "$program" ledger init --importing --config "$config" | grep -Eom 1 '[0-9a-f-]{36}')
+      # An export seals its source.
+      cp "$dir/template.redb" "$dir/source.redb"
+      use embedded source
+      quietly "$program" ledger export --seal-for "$id" --config "$config" >"$dir/export"
+      use "$kind"
+      timed "$kind $size import" "$program" ledger import --config "$config" <"$dir/export"
+      warm_up "$kind"
+      for round in $(seq "$rounds"); do measure "$kind $size" 1; done
+      id=$(cat /proc/sys/kernel/random/uuid)
+      timed "$kind $size export" "$program" ledger export --seal-for "$id" --config "$config" >"$dir/export"
+      destroy_servers
+    done
+  done
+}
+
+tests/packages.sh wrk curl nginx-light=nginx time=/usr/bin/time
+build_gateway
+start_upstream
+measurements=0
+for part in "${parts[@]}"; do
+  : >"$dir/all"
+  "part_$part"
+  echo
+  echo "$in_flight in flight, medians of $rounds rounds of $duration s; $(nproc) processors for everything;" \
+    "$("$program" --version)"
+  echo
+  awk -F '\t' -v part="$part" -v kinds="${kinds[*]}" -f benches/compare/median.awk \
+    -f benches/compare/ledgers.awk "$dir/all"
+done
