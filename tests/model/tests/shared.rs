@@ -137,7 +137,11 @@ fn a_key_runs_once_through_a_failover_that_loses_writes() {
 fn a_key_runs_once_while_the_old_primary_takes_writes() {
     use roll_call::{Mistake::*, Setup};
     holds_without(
-        &[(ReturnsToServer, RunsTwice), (TrustsAnyScan, RunsTwice)],
+        &[
+            (ReturnsToServer, RunsTwice),
+            (LeavesServerOnlyAfterReply, RunsTwice),
+            (TrustsAnyScan, RunsTwice),
+        ],
         Setup { restarts: 1, ..after(&[Split]) },
     );
     holds_without(&[(ReturnsToLineage, RunsTwice)], after(&[Split, Restart]));
@@ -175,15 +179,14 @@ fn a_restart_of_everything_needs_no_operator() {
 #[test]
 fn gateways_go_on_after_a_failover_unless_it_lost_their_writes() {
     use roll_call::{Mistake::*, Setup};
-    holds_without(
-        &[(LeavesPreviousSessionLive, Stuck)],
-        Setup {
-            must_serve: true,
-            has_unseen_sessions: true,
-            is_punctual: true,
-            ..after(&[Failover])
-        },
-    );
+    let setup = Setup {
+        must_serve: true,
+        has_unseen_sessions: true,
+        is_punctual: true,
+        ..after(&[Failover])
+    };
+    holds_without(&[(LeavesPreviousSessionLive, Stuck)], setup);
+    holds_without(&[(ForgetsUnacknowledgedSession, Stuck)], Setup { newcomers: 1, ..setup });
 }
 
 #[test]

@@ -7,12 +7,17 @@ use crate::search::Next;
 pub(super) struct Gateway {
     /// The id and the lineage of its server.
     server: Option<(u8, u8)>,
+    /// The same for the last one that it has written to.
+    written_to: Option<(u8, u8)>,
     /// One bit for each.
     left_servers: u8,
     left_lineages: u8,
     /// The ledger id and the token base.
     known: Option<(u8, u8)>,
     session: u8,
+    /// The highest number that a session had.
+    newest: u8,
+    /// The counter goes on from one session to the next.
     sent: u8,
     acknowledged: u8,
     /// The previous session and its counter, until a batch of this one is acknowledged.
@@ -23,11 +28,20 @@ pub(super) struct Gateway {
 impl Gateway {
     pub(super) fn with_session() -> Self {
         let (server, known) = (Some((0, 0)), Some((0, 0)));
-        Self { server, known, sent: 1, acknowledged: 1, ..Self::default() }
+        Self { server, written_to: server, known, sent: 1, acknowledged: 1, ..Self::default() }
+    }
+
+    fn leave_other_server(&mut self) {
+        if let (Some(old), Some(new)) = (self.written_to, self.server) {
+            self.left_servers |= u8::from(old.0 != new.0) << old.0;
+            self.left_lineages |= u8::from(old.1 != new.1) << old.1;
+        }
+        self.written_to = self.server;
     }
 
     fn open_next_session(&mut self, previous: Option<(u8, u8)>) {
-        *self = Self { session: self.session + 1, sent: 0, acknowledged: 0, previous, ..*self };
+        let newest = self.newest + 1;
+        *self = Self { session: newest, newest, acknowledged: 0, previous, ..*self };
     }
 }
 
@@ -73,11 +87,7 @@ impl World {
         }
         let event = ["reaches server 0", "reaches server 1", "reaches server 2"];
         next.add(Some(who), event[usize::from(server.id)], |world| {
-            let gateway = &mut world.gateways[who];
-            if let Some((id, lineage)) = gateway.server.replace((server.id, server.lineage)) {
-                gateway.left_servers |= 1 << id;
-                gateway.left_lineages |= u8::from(lineage != server.lineage) << lineage;
-            }
+            world.gateways[who].server = Some((server.id, server.lineage));
         });
     }
 
@@ -99,7 +109,8 @@ impl World {
         let Some(row) = server.data.sessions[who][session] else { return };
         let replace = |world: &mut Self| {
             world.setup.restarts -= 1;
-            world.gateways[who] = Gateway { session: gateway.session + 1, ..Gateway::default() };
+            let newest = gateway.newest + 1;
+            world.gateways[who] = Gateway { session: newest, newest, ..Gateway::default() };
         };
         if self.setup.restarts > 0 {
             next.add(Some(who), "is killed and replaced", replace);
@@ -127,11 +138,26 @@ impl World {
 
     fn events_of_session(&self, who: usize, at: usize, head: Head, next: &mut Next<'_, Self>) {
         let (gateway, Some(server)) = (self.gateways[who], &self.servers[at]) else { return };
+        if let Some((session, acknowledged)) = gateway.previous
+            && server.data.sessions[who][usize::from(session)].is_none_or(|row| !row.is_ended)
+            && !self.makes(Mistake::LeavesPreviousSessionLive)
+        {
+            // A number without a row is used again, or going back and forth would have no end.
+            let mut rows = self.servers.iter().flatten().map(|server| server.data.sessions[who]);
+            let is_unused = rows.all(|rows| rows[usize::from(gateway.newest)].is_none());
+            let newest = gateway.newest - u8::from(is_unused);
+            return next.add(Some(who), "goes on in its previous session", |world| {
+                world.gateways[who] =
+                    Gateway { session, newest, acknowledged, previous: None, ..gateway };
+            });
+        }
         let row = server.data.sessions[who][usize::from(gateway.session)];
         if row.is_some_and(|row| row.is_ended) {
             return next.add(Some(who), "finds its session ended", |world| {
                 let previous = gateway.previous.or(Some((gateway.session, gateway.acknowledged)));
-                let forgets = self.makes(Mistake::ForgetsPreviousSession);
+                let forgets = self.makes(Mistake::ForgetsPreviousSession)
+                    || self.makes(Mistake::ForgetsUnacknowledgedSession)
+                        && previous.is_some_and(|(_, counter)| counter == 0);
                 world.gateways[who].open_next_session(previous.filter(|_| !forgets));
             });
         }
@@ -156,20 +182,13 @@ impl World {
 
     /// Sends a batch of the session, with or without the key.
     fn write(&self, who: usize, at: usize, has_key: bool, next: &mut Next<'_, Self>) {
-        let Gateway { session, sent, previous, .. } = self.gateways[who];
+        let Gateway { session, sent, .. } = self.gateways[who];
         let ours = (who as u8, session);
         let apply = |world: &mut Self| {
             world.gateways[who].sent += 1;
             let Server { id, data, .. } = world.server(at);
-            let rows = &mut data.sessions[who];
-            rows[usize::from(session)] =
+            data.sessions[who][usize::from(session)] =
                 Some(Session { counter: sent + 1, server: *id, is_ended: false });
-            if let Some((previous, _)) = previous
-                && !self.makes(Mistake::LeavesPreviousSessionLive)
-            {
-                let ended = rows[usize::from(previous)..usize::from(session)].iter_mut();
-                ended.flatten().for_each(|row| row.is_ended = true);
-            }
             has_key && *data.key.get_or_insert(ours) == ours
         };
         let (event, lost) = if has_key {
@@ -184,11 +203,15 @@ impl World {
             let gateway = &mut world.gateways[who];
             (gateway.acknowledged, gateway.previous) = (sent + 1, None);
             gateway.is_served |= has_key;
+            gateway.leave_other_server();
         });
         if self.setup.faults > 0 {
             next.add(Some(who), lost, |world| {
                 world.setup.faults -= 1;
                 apply(world);
+                if !self.makes(Mistake::LeavesServerOnlyAfterReply) {
+                    world.gateways[who].leave_other_server();
+                }
             });
         }
     }

@@ -55,6 +55,8 @@ pub enum Mistake {
     /// Trusts a scan without its own new row, which another server may have answered.
     TrustsAnyScan,
     ReturnsToServer,
+    /// Can return until the new server has acknowledged a batch.
+    LeavesServerOnlyAfterReply,
     /// Returns to an old primary after that has restarted with a new id.
     ReturnsToLineage,
     IgnoresLineage,
@@ -67,7 +69,9 @@ pub enum Mistake {
     ChecksLossBeforeBase,
     /// Opens its next session without checking the row of the previous one.
     ForgetsPreviousSession,
-    /// Doesn't end the previous session on a server that lost the mark.
+    /// Does that only if no batch of the previous session was acknowledged.
+    ForgetsUnacknowledgedSession,
+    /// Doesn't go on in the previous session, on a server that has lost its end.
     LeavesPreviousSessionLive,
     DeletesEndedSession,
     /// Still expects its row when the sweeper may have deleted it.
