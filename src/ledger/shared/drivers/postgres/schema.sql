@@ -9,7 +9,9 @@ CREATE TABLE oncegate_ledger.entry (
   rank    int8  NOT NULL, -- sorts rows by their times
   value   bytea NOT NULL
 ) WITH (autovacuum_vacuum_scale_factor = 0.02);
-CREATE INDEX ON oncegate_ledger.entry (rank, name);
+-- Every row meets the condition. It keeps a search for a name off this index, which the planner would
+-- choose while the table is empty, and then read in full for each key.
+CREATE INDEX ON oncegate_ledger.entry (rank, name) WHERE rank <= 9223372036854775807;
 DO $$ BEGIN
   ALTER TABLE oncegate_ledger.entry ALTER value SET COMPRESSION lz4;
 EXCEPTION WHEN feature_not_supported THEN NULL; -- this server was built without lz4
@@ -40,8 +42,7 @@ END $$;
 CREATE OR REPLACE FUNCTION oncegate_ledger.apply(server text, guards bytea[], wanted bytea[],
   names bytea[], versions int8[], ranks int8[], new_values bytea[])
 RETURNS TABLE (outcome text, its_version int8, its_rank int8, its_value bytea) LANGUAGE plpgsql
-SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
-SET enable_hashjoin = off SET enable_mergejoin = off SET jit = off AS $$
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 DECLARE busy bytea[]; seen bytea[]; here text; next_version int8;
 BEGIN
   -- At other levels, the reads below would not see what was committed before the locks.
@@ -68,23 +69,26 @@ BEGIN
 
   -- Drawn before the locks, it could be lower than a version that a name already had.
   next_version := nextval('oncegate_ledger.revision');
-  RETURN QUERY WITH change AS (
-    SELECT c.*, e.version AS old_version, e.rank AS old_rank,
-      CASE WHEN coalesce(e.version, 0) <> c.expected THEN e.value END AS old_value,
-      CASE WHEN c.name = ANY (busy) THEN 'busy'
-        WHEN coalesce(e.version, 0) <> c.expected THEN 'found' ELSE 'done' END AS result
-    FROM unnest(names, versions, ranks, new_values) WITH ORDINALITY c (name, expected, rank, value, number)
-    LEFT JOIN oncegate_ledger.entry e ON e.name = c.name
-  ), inserted AS (
-    INSERT INTO oncegate_ledger.entry SELECT c.name, next_version, c.rank, c.value FROM change c
-    WHERE c.result = 'done' AND c.value IS NOT NULL AND c.old_version IS NULL
-  ), updated AS (
-    UPDATE oncegate_ledger.entry e SET version = next_version, rank = c.rank, value = c.value FROM change c
-    WHERE c.result = 'done' AND c.value IS NOT NULL AND c.old_version IS NOT NULL AND e.name = c.name
-  ), deleted AS (
-    DELETE FROM oncegate_ledger.entry e USING change c
-    WHERE c.result = 'done' AND c.value IS NULL AND e.name = c.name
-  )
-  SELECT c.result, CASE c.result WHEN 'done' THEN next_version ELSE c.old_version END, c.old_rank, c.old_value
-  FROM change c ORDER BY c.number;
+  -- A join is hardly faster, and one that was planned on a small table reads all rows for ever.
+  FOR i IN 1..cardinality(names) LOOP
+    SELECT version, rank, CASE WHEN version <> versions[i] THEN value END
+    INTO its_version, its_rank, its_value FROM oncegate_ledger.entry WHERE name = names[i];
+    IF names[i] = ANY (busy) THEN
+      outcome := 'busy';
+    ELSIF coalesce(its_version, 0) <> versions[i] THEN
+      outcome := 'found';
+    ELSE
+      IF new_values[i] IS NULL THEN
+        DELETE FROM oncegate_ledger.entry WHERE name = names[i];
+      ELSIF its_version IS NULL THEN
+        INSERT INTO oncegate_ledger.entry VALUES (names[i], next_version, ranks[i], new_values[i]);
+      ELSE
+        UPDATE oncegate_ledger.entry SET version = next_version, rank = ranks[i], value = new_values[i]
+        WHERE name = names[i];
+      END IF;
+      outcome := 'done';
+      its_version := next_version;
+    END IF;
+    RETURN NEXT;
+  END LOOP;
 END $$;

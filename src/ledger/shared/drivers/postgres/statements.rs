@@ -116,7 +116,9 @@ pub(super) async fn scan(client: &Client, scan: &Scan) -> Result<Vec<(Bytes, Row
 /// The subquery hides the limit from the planner, which then follows the index. With old statistics,
 /// it could otherwise expect less than a page, and sort the whole range.
 pub(super) fn scan_statement(scan: &Scan) -> String {
-    const RANKS: &str = "(rank, name) >= ($1, $2) AND (rank, name) < ($3, $4)";
+    // The last condition is that of the index.
+    const RANKS: &str =
+        "(rank, name) >= ($1, $2) AND (rank, name) < ($3, $4) AND rank <= 9223372036854775807";
     let (range, order) = match scan.range {
         Range::Names { .. } => ("name >= $2 AND name < $4", "name"),
         Range::Ranks { descending: false, .. } => (RANKS, "rank, name"),

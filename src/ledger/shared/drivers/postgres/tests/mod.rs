@@ -24,6 +24,14 @@ pub(in crate::ledger) async fn fresh() -> Arc<dyn Driver> {
 
 contract!(fresh);
 
+/// Inserts a row for each of these numbers.
+fn fill(numbers: &str) -> String {
+    format!(
+        "INSERT INTO oncegate_ledger.entry SELECT sha256(int8send(n)), 1, n, 'value' \
+         FROM generate_series({numbers}) n;"
+    )
+}
+
 #[tokio::test]
 async fn six_connections_never_own_a_key_together_through_a_pooler() {
     let database = Database::empty().await;
@@ -36,12 +44,6 @@ async fn six_connections_never_own_a_key_together_through_a_pooler() {
 #[tokio::test]
 async fn a_scan_follows_an_index_even_if_the_statistics_expect_few_rows() {
     let database = Database::prepared().await;
-    let fill = |numbers: &str| {
-        format!(
-            "INSERT INTO oncegate_ledger.entry SELECT sha256(int8send(n)), 1, n, 'value' \
-             FROM generate_series({numbers}) n;"
-        )
-    };
     database.sql(&format!("{} ANALYZE; {}", fill("1, 1000"), fill("1001, 20000")));
     let (from, to) = ((990, bytes("")), (30_000, bytes("")));
     let ranks = |descending| Range::Ranks { from: from.clone(), to: to.clone(), descending };
@@ -53,4 +55,26 @@ async fn a_scan_follows_an_index_even_if_the_statistics_expect_few_rows() {
         ));
         assert!(plan.contains("Index Scan") && !plan.contains("Sort"), "{plan}");
     }
+}
+
+#[tokio::test]
+async fn a_batch_reads_a_few_pages_even_if_it_was_planned_on_an_empty_table() {
+    let database = Database::prepared().await;
+    let batch = |name: &str| {
+        format!(
+            "SELECT FROM oncegate_ledger.apply(oncegate_ledger.server_id(), '{{head}}', '{{NULL}}', \
+             '{{session,{name},gone}}', '{{NULL,0,NULL}}', '{{0,1,1}}', '{{value,value,NULL}}')"
+        )
+    };
+    let plan = database.sql(&format!(
+        "ALTER TABLE oncegate_ledger.entry SET (autovacuum_enabled = off); ANALYZE; {}; {}; {} \
+         EXPLAIN (ANALYZE, BUFFERS) {}",
+        batch("first"),
+        batch("second"),
+        fill("1, 20000"),
+        batch("third"),
+    ));
+    let (_, pages) = plan.split_once("shared hit=").expect(&plan);
+    let pages = pages.lines().next().unwrap().split([' ', '=']);
+    assert!(pages.filter_map(|count| count.parse::<u32>().ok()).sum::<u32>() < 100, "{plan}");
 }
