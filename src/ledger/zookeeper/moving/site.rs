@@ -71,14 +71,19 @@ impl Site {
         Ok(Self { client, core: Core::new(settings.clone(), None, Handle::current()), id })
     }
 
-    /// Shows every change that has ended before this call.
+    /// Shows every change that has ended before this call. Fails after a loss of data, which can have
+    /// taken keys from a source, or the opening from a target.
     pub(super) async fn read(&self) -> Result<State, BoxError> {
         let (client, layout) = (&self.client, &self.core.layout);
         patiently(|| client.sync(layout.root())).await.map_err(|error| self.failed(&error))?;
         let root = patiently(|| client.get(layout.root())).await;
         let root = root.map_err(|error| self.failed(&error))?.ok_or(Refusal::NoLedger)?;
         let head = Head::read(client, layout).await?;
-        let (standing, rules) = marked::read(self.id, head.source, &root.data)?;
+        if let Some(trouble) = head.trouble() {
+            return Err(trouble.into());
+        }
+        let (standing, rules) =
+            marked::read(self.id, head.imported.map(|it| it.source), &root.data)?;
         let (version, zxid) = (root.stat.version, root.stat.mzxid);
         Ok(State { standing, rules: rules.to_vec(), version, zxid, head })
     }

@@ -96,9 +96,6 @@ impl Export {
         let state = loop {
             let state = site.read().await?;
             let sealed = state.standing.sealed_for(target)?;
-            if let Some(trouble) = state.head.trouble() {
-                return Err(trouble.into());
-            }
             if state.standing.phase == sealed {
                 break state;
             }
@@ -106,7 +103,7 @@ impl Export {
         };
         wait_for_gateways(&site).await?;
         site.stamp().await?;
-        site.core.sessions.history.raise_token_base(&state.head);
+        site.core.sessions.history.note_import(&state.head);
         let moved = moved(&site).await?;
         let keys = count_keys(&site.client, &site.core.layout).await.ok();
         let keys = keys.filter(|_| moved.is_none());
@@ -207,9 +204,6 @@ impl Export {
         let state = self.site.read().await?;
         if state.zxid != self.sealed {
             return Err(Refusal::Unsealed(self.target).into());
-        }
-        if let Some(trouble) = state.head.trouble() {
-            return Err(trouble.into());
         }
         Ok(self.site.core.token(self.site.stamp().await?))
     }

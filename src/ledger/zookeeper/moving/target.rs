@@ -22,7 +22,9 @@ use crate::{
                 body,
                 moved::{self, Moved, MovedNode},
             },
-            session::{client::Op, op, prepare::create, request_error::RequestError},
+            session::{
+                client::Op, history::Imported, op, prepare::create, request_error::RequestError,
+            },
         },
     },
 };
@@ -57,7 +59,6 @@ impl Import {
                 break state.version.wrapping_add(1);
             }
         };
-        site.stamp().await?;
         let (client, layout) = (&site.client, &site.core.layout);
         create(client, &layout.watched()).await.map_err(|error| site.failed(&error))?;
         let records = site.core.records.as_ref().filter(|records| records.pace.moves);
@@ -114,11 +115,7 @@ impl Import {
     fn nodes(&self, Key { id, stored, note }: Key) -> Vec<Op> {
         let core = &self.site.core;
         let (data, hint) = match stored {
-            Stored::Completed(mut record) => {
-                // The retention of a node counts from its creation, so it gets only what is left.
-                record.completed_at = record.completed_at.max(core.time().now());
-                (core.codec.encode_record(&id, &record), None)
-            }
+            Stored::Completed(record) => (core.codec.encode_record(&id, &record), None),
             Stored::Intent { intent, ended_at } => {
                 let note = note.map(|probed| encode_note(intent.token, probed));
                 (core.codec.encode_intent(&id, &intent, ended_at), Some(note.unwrap_or_default()))
@@ -179,7 +176,8 @@ impl Import {
 
     async fn end(&mut self, Opening { source, rules, token }: Opening) -> Result<(), BoxError> {
         let mut head = self.site.read().await?.head;
-        (head.source, head.token_base) = (Some(source), token.get());
+        let zxid = self.site.stamp().await?;
+        head.imported = Some(Imported { source, token_base: token.get(), zxid });
         let (client, layout) = (&self.site.client, &self.site.core.layout);
         self.ops.push(head.replace(layout));
         if let Some(mark) = self.mark {

@@ -3,7 +3,7 @@
 use std::{
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicI64, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -35,14 +35,21 @@ pub(crate) struct Head {
     pub(crate) stopped: Option<String>,
     /// When and why an operator last accepted a loss.
     pub(crate) accepted_loss: Option<String>,
-    /// The ledger whose import has opened this one.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) source: Option<Uuid>,
-    /// Added to each token, so that it is above those of the source.
-    pub(crate) token_base: u64,
+    pub(crate) imported: Option<Imported>,
     /// The version of the node when it was read.
     #[serde(skip)]
     version: i32,
+}
+
+/// The import that has opened a ledger.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Imported {
+    pub(crate) source: Uuid,
+    /// Added to each token, so that it is above those of the source.
+    pub(crate) token_base: u64,
+    /// The import wrote all records up to this transaction, so their stamps mean nothing.
+    pub(crate) zxid: i64,
 }
 
 /// What this process has seen of the ledger.
@@ -52,7 +59,9 @@ pub(crate) struct History {
     witness: Mutex<Arc<Witness>>,
     /// That of the witness. Every request reads it, so it needs no lock.
     generation: AtomicU64,
+    /// As of the last admitted session.
     token_base: AtomicU64,
+    imported_until: AtomicI64,
     /// The latest generation that this process has seen stopped. A restore can remove the stop from
     /// the ledger, so only a later generation lifts it.
     stopped: Mutex<Option<u64>>,
@@ -116,16 +125,29 @@ impl Head {
 impl History {
     pub(super) fn new(layout: Layout) -> Self {
         let witness = Mutex::new(new_witness(&layout, 0));
-        let (generation, token_base) = (AtomicU64::new(0), AtomicU64::new(0));
-        Self { layout, witness, generation, token_base, stopped: Mutex::default() }
+        Self {
+            layout,
+            witness,
+            generation: AtomicU64::new(0),
+            token_base: AtomicU64::new(0),
+            imported_until: AtomicI64::new(0),
+            stopped: Mutex::default(),
+        }
     }
 
     pub(crate) fn token_base(&self) -> u64 {
         self.token_base.load(Ordering::SeqCst)
     }
 
-    pub(crate) fn raise_token_base(&self, head: &Head) {
-        self.token_base.fetch_max(head.token_base, Ordering::SeqCst);
+    /// Whether an import wrote the transaction `zxid`.
+    pub(crate) fn is_imported(&self, zxid: i64) -> bool {
+        zxid <= self.imported_until.load(Ordering::SeqCst)
+    }
+
+    pub(crate) fn note_import(&self, head: &Head) {
+        let (base, zxid) = head.imported.map_or((0, 0), |it| (it.token_base, it.zxid));
+        self.token_base.store(base, Ordering::SeqCst);
+        self.imported_until.store(zxid, Ordering::SeqCst);
     }
 
     pub(crate) fn generation(&self) -> u64 {
@@ -175,7 +197,7 @@ impl History {
             if let Some(reason) = head.trouble() {
                 return Err(unusable(layout, reason));
             }
-            self.raise_token_base(&head);
+            self.note_import(&head);
             let check = Op::CheckVersion { path: layout.history(), version: head.version };
             return Ok(Fence::new(witness, check));
         }
