@@ -21,6 +21,7 @@ mod ledger_id;
 mod limits;
 mod loss;
 mod lost_replies;
+mod moving;
 mod oauth;
 mod observed;
 mod outage;

@@ -81,6 +81,11 @@ impl Database {
         )
     }
 
+    /// The fields of `ledger.postgres` for the primary.
+    pub(crate) fn login(&self) -> String {
+        format!("hosts: [{}], database: {}", self.address(1), self.name)
+    }
+
     pub(crate) fn address(&self, server: usize) -> &str {
         &self.servers.addresses[server - 1]
     }
