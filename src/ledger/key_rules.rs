@@ -12,7 +12,10 @@ use uuid::Uuid;
 use super::{
     Basis, Finding, Generation, codec::Codec, id::IdGuard, lifecycle::expiry::UnknownRetention,
 };
-use crate::domain::{Intent, Timestamp};
+use crate::{
+    domain::{Intent, Timestamp},
+    telemetry::ensemble,
+};
 
 /// The rules by which this gateway gives requests their keys.
 pub trait KeyRules: fmt::Debug + Send + Sync {
@@ -91,6 +94,8 @@ pub(crate) struct Inventory {
     pub(crate) unknown: u64,
 }
 
+pub(super) const RULES_SUBJECT: &str = "key rules";
+
 /// The warning about a ledger that only versions without stored rules have used.
 pub(super) const KEYS_WITHOUT_RULES: &str = "the ledger has keys but no key rules, so this \
     configuration can't be compared with the one that stored them; if `key_secret` or a route's \
@@ -104,6 +109,31 @@ pub(crate) fn safe_way(conflicts: &str) -> &'static str {
     } else {
         ""
     }
+}
+
+/// Reports a change of the conflicts that make this gateway refuse requests.
+pub(super) fn report_conflicts(conflicts: &[String]) {
+    ensemble::rule_conflicts(conflicts.len());
+    if conflicts.is_empty() {
+        tracing::info!("the routes agree with the ledger again");
+    } else {
+        let conflicts = conflicts.join(", ");
+        tracing::error!(conflicts, "refusing requests that the ledger protects under other routes");
+    }
+}
+
+/// What `oncegate doctor` shows about the `text` that a gateway with `rules` would store.
+pub(super) fn rule_findings(rules: &dyn KeyRules, text: &[u8], past: Timestamp) -> Vec<Finding> {
+    let mut findings = rules.switch_findings(text, past);
+    rules.follow(text, past);
+    let conflicts = rules.open_conflicts().join(", ");
+    findings.push(if conflicts.is_empty() {
+        Finding::ok(RULES_SUBJECT, "the routes agree with the ledger")
+    } else {
+        let remedy = "such requests get 503 if they have a key: add the route that protects them";
+        Finding::warn(RULES_SUBJECT, format!("{conflicts}; {remedy}"))
+    });
+    findings
 }
 
 /// The rules in effect, which a reload can change. `None` agrees with everybody.

@@ -2,6 +2,7 @@
 
 mod ensemble;
 mod file;
+mod shared;
 
 use std::{future::ready, sync::Arc};
 

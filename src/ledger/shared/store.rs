@@ -204,6 +204,9 @@ pub(crate) enum StoreError {
     Damaged(String),
 }
 
+/// The lineage of any server that has no replica, and so can't have been replaced by one.
+pub(crate) const ALONE: &str = "alone";
+
 /// The most keys in a batch.
 pub(crate) const MAX_CHANGES: usize = 64;
 

@@ -15,6 +15,6 @@ mod tests;
 pub(crate) use self::{
     item::{Item, Key},
     phase::{Phase, Refusal, Standing},
-    sides::{Contents, Opening, Source, Target, Transfer},
+    sides::{Contents, Opening, Sealed, Source, Target, Transfer},
     steps::{LargeBodies, MoveError, Tally, export, import, unseal},
 };

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 
 use super::{agreement::agree, core::Core, session::error::OpenError, switch::Switch};
-use crate::{ledger::KeyRules, telemetry::ensemble};
+use crate::ledger::{KeyRules, key_rules::report_conflicts};
 
 /// Between two looks at the version of the root.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -66,7 +66,7 @@ async fn run(core: Arc<Core>) {
         switch.advance(&core, &*rules).await;
         let conflicts = rules.open_conflicts();
         if conflicts != reported {
-            report(&conflicts);
+            report_conflicts(&conflicts);
             reported = conflicts;
         }
     }
@@ -91,14 +91,4 @@ async fn look(
         }
     }
     version
-}
-
-fn report(conflicts: &[String]) {
-    ensemble::rule_conflicts(conflicts.len());
-    if conflicts.is_empty() {
-        tracing::info!("the routes agree with the ledger again");
-    } else {
-        let conflicts = conflicts.join(", ");
-        tracing::error!(conflicts, "refusing requests that the ledger protects under other routes");
-    }
 }

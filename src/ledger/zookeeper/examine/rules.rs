@@ -3,15 +3,13 @@
 use super::{Client, Examination, Silent};
 use crate::ledger::{
     Severity,
-    key_rules::KEYS_WITHOUT_RULES,
+    key_rules::{KEYS_WITHOUT_RULES, RULES_SUBJECT as SUBJECT, rule_findings},
     transfer::marked,
     zookeeper::{
         agreement::{count_keys, renewal},
         session::{id, time::ServerTime},
     },
 };
-
-const SUBJECT: &str = "key rules";
 
 // === impl Examination ===
 
@@ -35,20 +33,7 @@ impl Examination<'_> {
                 }
             }
             Ok(renewal) => {
-                for finding in rules.switch_findings(&renewal.text, time.last_expiry()) {
-                    self.push(finding.severity, &finding.subject, finding.detail);
-                }
-                rules.follow(&renewal.text, time.last_expiry());
-                let conflicts = rules.open_conflicts().join(", ");
-                if conflicts.is_empty() {
-                    self.push(Severity::Ok, SUBJECT, "the routes agree with the ledger");
-                } else {
-                    let detail = format!(
-                        "{conflicts}; such requests get 503 if they have a key: add the route that \
-                         protects them"
-                    );
-                    self.push(Severity::Warn, SUBJECT, detail);
-                }
+                self.findings.extend(rule_findings(&*rules, &renewal.text, time.last_expiry()));
             }
         }
         Ok(())

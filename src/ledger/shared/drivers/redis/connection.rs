@@ -100,7 +100,11 @@ async fn status(link: &mut Link, durability: Durability) -> Result<Status, Store
         && info.field("repl_backlog_active") == Some("0");
     Ok(Status {
         server: info.server(),
-        lineage: Some(if is_alone { "alone".to_owned() } else { info.server() }),
+        lineage: Some(if is_alone {
+            crate::ledger::shared::store::ALONE.to_owned()
+        } else {
+            info.server()
+        }),
         address: link.host.clone(),
         release: info.release().to_owned(),
         clock: info.clock(),

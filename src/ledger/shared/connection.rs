@@ -1,0 +1,242 @@
+//! Calls a store within a time limit, and reads and writes the head without a session.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::time::{error::Elapsed, timeout};
+
+use super::{
+    rows::{self, HEAD, Head},
+    store::{
+        Applied, Batch, Change, Driver, MAX_PAGE, Outcome, Range, Row, Scan, Status, Store,
+        StoreError,
+    },
+    trouble::Trouble,
+};
+
+#[derive(Debug)]
+pub(super) struct Connection {
+    store: Box<dyn Store>,
+    patience: Duration,
+    /// The id of the connected server, if it is known.
+    server: Option<String>,
+}
+
+/// A server, and the head that it had.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Contact {
+    pub(super) server: String,
+    pub(super) head: Head,
+    /// For guards.
+    pub(super) bytes: Bytes,
+}
+
+/// Rows at one moment. A failover can undo what they show, so only a later batch confirms it.
+#[derive(Debug)]
+pub(super) struct Snapshot<const N: usize> {
+    pub(super) server: String,
+    pub(super) values: [Option<Bytes>; N],
+}
+
+/// Reads a range page by page.
+#[derive(Debug)]
+pub(super) struct Pages {
+    /// `None` after the last page.
+    scan: Option<Scan>,
+}
+
+// === impl Connection ===
+
+impl Connection {
+    /// Leaves a server that takes longer than `patience` for a call.
+    pub(super) fn new(driver: &dyn Driver, patience: Duration) -> Self {
+        Self { store: driver.connect(), patience, server: None }
+    }
+
+    pub(super) async fn apply(&mut self, batch: &Batch) -> Result<Applied, StoreError> {
+        let applied = timeout(self.patience, self.store.apply(batch)).await;
+        let applied = self.in_time(applied)?;
+        let (got, wanted) = match &applied {
+            Applied::Yes(outcomes) => (outcomes.len(), batch.changes.len()),
+            Applied::Refused { server, guards } => {
+                self.server = Some(server.clone());
+                (guards.len(), batch.guards.len())
+            }
+        };
+        if got == wanted { Ok(applied) } else { Err(incomplete()) }
+    }
+
+    pub(super) async fn read(&mut self, names: &[Bytes]) -> Result<Vec<Option<Row>>, StoreError> {
+        if names.is_empty() {
+            return Ok(Vec::new());
+        }
+        let rows = timeout(self.patience, self.store.read(names)).await;
+        let rows = self.in_time(rows)?;
+        if rows.len() == names.len() { Ok(rows) } else { Err(incomplete()) }
+    }
+
+    pub(super) async fn scan(&mut self, scan: &Scan) -> Result<Vec<(Bytes, Row)>, StoreError> {
+        let rows = timeout(self.patience, self.store.scan(scan)).await;
+        self.in_time(rows)
+    }
+
+    pub(super) async fn status(&mut self) -> Result<Status, StoreError> {
+        let status = timeout(self.patience, self.store.status()).await;
+        self.in_time(status)
+    }
+
+    pub(super) fn leave(&mut self) {
+        self.server = None;
+        self.store.leave();
+    }
+
+    /// Sends a batch that every server refuses.
+    pub(super) async fn snapshot<const N: usize>(
+        &mut self,
+        names: [Bytes; N],
+    ) -> Result<Snapshot<N>, StoreError> {
+        let guards = names.into_iter().map(|name| (name, None)).collect();
+        match self.apply(&Batch { guards, ..Batch::default() }).await? {
+            Applied::Refused { server, guards } => {
+                Ok(Snapshot { server, values: guards.try_into().map_err(|_| incomplete())? })
+            }
+            Applied::Yes(_) => Err(incomplete()),
+        }
+    }
+
+    pub(super) async fn contact(&mut self) -> Result<Contact, Trouble> {
+        let Snapshot { server, values: [head] } = self.snapshot([HEAD]).await?;
+        Contact::new(server, head)
+    }
+
+    /// Fails unless reads come from `server`, and then leaves the other one.
+    pub(super) async fn ensure_at(&mut self, server: &str) -> Result<(), Trouble> {
+        if self.server.as_deref() != Some(server) && self.snapshot([HEAD]).await?.server != server {
+            self.leave();
+            return Err(Trouble::OldServer);
+        }
+        Ok(())
+    }
+
+    /// Applies changes without a session, so they can arrive late. `None` if the server or the head is
+    /// another by now.
+    pub(super) async fn change(
+        &mut self,
+        contact: &Contact,
+        changes: Vec<Change>,
+    ) -> Result<Option<Vec<Outcome>>, StoreError> {
+        Ok(match self.apply(&contact.batch(changes)).await? {
+            Applied::Yes(outcomes) => Some(outcomes),
+            Applied::Refused { .. } => None,
+        })
+    }
+
+    /// Replaces the head, unless it has changed. Returns the version of the write.
+    pub(super) async fn write_head(
+        &mut self,
+        contact: &Contact,
+        head: &Head,
+    ) -> Result<Option<u64>, StoreError> {
+        let outcomes =
+            self.change(contact, vec![rows::overwrite(HEAD, Some(head.encode()))]).await?;
+        Ok(if let Some(&[Outcome::Done(version)]) = outcomes.as_deref() {
+            Some(version)
+        } else {
+            None
+        })
+    }
+
+    /// Writes the head, unless there is one.
+    pub(super) async fn create_head(
+        &mut self,
+        server: &str,
+        head: &Head,
+    ) -> Result<(), StoreError> {
+        let batch = Batch {
+            server: server.to_owned(),
+            guards: vec![(HEAD, None)],
+            changes: vec![rows::overwrite(HEAD, Some(head.encode()))],
+            has_new_keys: false,
+        };
+        self.apply(&batch).await.map(drop)
+    }
+
+    fn in_time<T>(
+        &mut self,
+        result: Result<Result<T, StoreError>, Elapsed>,
+    ) -> Result<T, StoreError> {
+        let result = result.unwrap_or_else(|_elapsed| {
+            self.leave();
+            Err(StoreError::Unavailable(format!(
+                "the store did not reply within {:?}",
+                self.patience
+            )))
+        });
+        if result.is_err() {
+            self.server = None;
+        }
+        result
+    }
+}
+
+fn incomplete() -> StoreError {
+    StoreError::Unavailable("the store's reply does not fit the request".to_owned())
+}
+
+// === impl Contact ===
+
+impl Contact {
+    pub(super) fn new(server: String, head: Option<Bytes>) -> Result<Self, Trouble> {
+        let bytes = head.ok_or(Trouble::NoLedger)?;
+        Ok(Self { server, head: Head::decode(&bytes)?, bytes })
+    }
+
+    /// Whether the server has passed its roll call.
+    pub(super) fn is_verified(&self) -> bool {
+        self.server == self.head.server
+    }
+
+    /// A batch that needs this server and this head.
+    pub(super) fn batch(&self, changes: Vec<Change>) -> Batch {
+        let guards = vec![(HEAD, Some(self.bytes.clone()))];
+        Batch { server: self.server.clone(), guards, changes, has_new_keys: false }
+    }
+}
+
+// === impl Pages ===
+
+impl Pages {
+    pub(super) fn new(range: Range) -> Self {
+        Self { scan: Some(Scan { range, limit: MAX_PAGE, with_values: true }) }
+    }
+
+    /// The values of the rows may be empty.
+    pub(super) fn of_names(range: Range) -> Self {
+        Self { scan: Some(Scan { range, limit: MAX_PAGE, with_values: false }) }
+    }
+
+    /// Leaves out this row, and all that come before it.
+    pub(super) fn skip_through(&mut self, rank: i64, name: &Bytes) {
+        let after = || Bytes::from([name, &[0][..]].concat());
+        match self.scan.as_mut().map(|scan| &mut scan.range) {
+            Some(Range::Names { from, .. }) => *from = after(),
+            Some(Range::Ranks { from, descending: false, .. }) => *from = (rank, after()),
+            Some(Range::Ranks { to, descending: true, .. }) => *to = (rank, name.clone()),
+            None => {}
+        }
+    }
+
+    /// `None` after the last page, which can be empty.
+    pub(super) async fn next(
+        &mut self,
+        connection: &mut Connection,
+    ) -> Result<Option<Vec<(Bytes, Row)>>, StoreError> {
+        let Some(scan) = &self.scan else { return Ok(None) };
+        let rows = connection.scan(scan).await?;
+        match rows.last().filter(|_| rows.len() >= MAX_PAGE) {
+            Some((name, row)) => self.skip_through(row.rank, name),
+            None => self.scan = None,
+        }
+        Ok(Some(rows))
+    }
+}

@@ -1,0 +1,207 @@
+//! The ledger's side of a hold: each end is one change by version, repeated until it is answered.
+
+use std::{
+    future::ready,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{
+    core::Core,
+    lane::{Reply, Terms, View},
+    rows::{self, Holder, SessionId},
+    store::{Change, Expect, Row},
+    value::{self, Value},
+};
+use crate::{
+    domain::{Cause, Intent, KeyId},
+    ledger::{
+        BoxFuture, End, EndError, Ended, Gate, Held, Hold, LockPlace, codec::Stored,
+        lifecycle::end::Ending,
+    },
+};
+
+#[derive(Debug)]
+pub(super) struct HeldKey {
+    pub(super) core: Arc<Core>,
+    pub(super) slot: usize,
+    /// The intent was written in this view.
+    pub(super) view: Arc<View>,
+    pub(super) key: KeyId,
+    pub(super) intent: Intent,
+    /// The row of the intent.
+    pub(super) expect: Expect,
+    /// Why the outcome of the attempt before this one is unknown.
+    pub(super) earlier_cause: Option<Cause>,
+}
+
+/// How long the client of an aborted call waits for its end to be stored.
+const GRACE: Duration = Duration::from_millis(250);
+
+/// How long one wait for a session takes before the next begins.
+const SESSION_WAIT: Duration = Duration::from_mins(1);
+
+/// For the log.
+pub(super) fn place(key: &KeyId, session: SessionId) -> LockPlace {
+    LockPlace { path: key.to_string().into(), session: session.0.cast_signed(), queued: false }
+}
+
+// === impl HeldKey ===
+
+impl HeldKey {
+    /// `passed` is the gate of a call that goes on.
+    pub(super) fn into_hold(self, passed: Option<Gate>) -> Hold {
+        self.core.lanes[self.slot].holds.fetch_add(1, Ordering::Relaxed);
+        let gate = passed.unwrap_or_else(|| Gate::new(None));
+        let gate = gate.with_lease(Arc::clone(&self.view.lease) as _);
+        Hold::new(&self.intent.clone(), gate, Box::new(self))
+    }
+
+    fn count_end(&self) {
+        self.core.lanes[self.slot].holds.fetch_sub(1, Ordering::Relaxed);
+    }
+
+    /// Goes on in later sessions, until a loss is accepted or the ledger is closed.
+    async fn store(self, ending: Ending) -> Result<Ended, EndError> {
+        let (core, key) = (&self.core, &self.key);
+        let put = match &ending {
+            Ending::Complete(record) => Some(value::of_record(&core.settings, key, record)),
+            Ending::Abandon(intent) => {
+                let ended_at = Some(core.time.latest());
+                Some(value::of_intent(&core.settings, key, (intent, ended_at), Holder::None))
+            }
+            Ending::Free => None,
+        };
+        let change = Change { name: rows::key_name(key), expect: self.expect, put };
+        let (terms, mut is_in_doubt) = (Terms::Base(self.view.contact.head.token_base), false);
+        let other = loop {
+            match core.lanes[self.slot].send(change.clone(), terms.clone()).await {
+                Reply::Done(_) => break None,
+                Reply::Found(row) => {
+                    let written = change.put.as_ref().map(|(_, value)| value);
+                    break (row.as_ref().map(|row| &row.value) != written).then_some(row);
+                }
+                Reply::InDoubt | Reply::Full => is_in_doubt = true,
+                Reply::Void if is_in_doubt => return Err(not_stored("its reply was lost")),
+                Reply::Void => return Err(EndError::LockLost),
+            }
+        };
+        core.waiters.wake(key);
+        match (other, ending) {
+            (None, Ending::Complete(record)) => Ok(Ended::Completed(Arc::from(record))),
+            (None, Ending::Abandon(_)) => Ok(Ended::Unknown),
+            (None, Ending::Free) => Ok(Ended::Released),
+            (Some(row), ending) => match (self.decode(row.as_ref()).map(|it| it.stored), ending) {
+                (Some(Stored::Completed(record)), _)
+                    if record.attempt_id == self.intent.attempt_id =>
+                {
+                    Ok(Ended::Decided(Arc::new(record)))
+                }
+                // The key is another's, and that is a first attempt. So ours was freed before.
+                (Some(Stored::Intent { intent, .. }), Ending::Free)
+                    if intent.attempt == 1 && intent.attempt_id != self.intent.attempt_id =>
+                {
+                    Ok(Ended::Released)
+                }
+                (Some(Stored::Completed(record)), Ending::Free) if record.attempt == 1 => {
+                    Ok(Ended::Released)
+                }
+                _ => Err(EndError::LockLost),
+            },
+        }
+    }
+
+    fn decode(&self, row: Option<&Row>) -> Option<Value> {
+        Value::decode(&self.core.settings, &self.key, row?).ok()
+    }
+
+    /// Names the lane's next usable session in the intent. `None` once the key is another's.
+    async fn hold_again(mut self) -> Option<Self> {
+        let (core, caller) = (Arc::clone(&self.core), Arc::new(()));
+        let token_base = self.view.contact.head.token_base;
+        while !core.closing.is_cancelled() && core.history.token_base() <= token_base {
+            let Ok(view) = core.view(self.slot, Instant::now() + SESSION_WAIT).await else {
+                continue;
+            };
+            if view.contact.head.token_base != token_base {
+                break;
+            }
+            let holder = Holder::Session(view.session);
+            let (rank, value) =
+                value::of_intent(&core.settings, &self.key, (&self.intent, None), holder);
+            let (name, put) = (rows::key_name(&self.key), Some((rank, value)));
+            let terms = Terms::View(Arc::clone(&view), Arc::downgrade(&caller));
+            match core.lanes[self.slot].send(Change { name, expect: self.expect, put }, terms).await
+            {
+                Reply::Done(version) => {
+                    return Some(Self { view, expect: Expect::Version { version, rank }, ..self });
+                }
+                // An earlier try was applied, if the attempt still has a holder.
+                Reply::Found(row) => match self.decode(row.as_ref())? {
+                    Value { stored: Stored::Intent { intent, .. }, holder: Some(_), .. }
+                        if intent.attempt_id == self.intent.attempt_id =>
+                    {
+                        self.expect = Expect::of(row.as_ref());
+                    }
+                    Value { .. } => break,
+                },
+                Reply::Void | Reply::InDoubt | Reply::Full => {}
+            }
+        }
+        None
+    }
+}
+
+fn not_stored(reason: impl Into<String>) -> EndError {
+    EndError::NotStored { reason: reason.into() }
+}
+
+impl Held for HeldKey {
+    fn end(self: Box<Self>, end: End) -> BoxFuture<'static, Result<Ended, EndError>> {
+        self.count_end();
+        let (core, slot, lost) = (Arc::clone(&self.core), self.slot, self.lost());
+        if core.closed.is_cancelled() {
+            return Box::pin(ready(Err(EndError::LockLost)));
+        }
+        let ending = Ending::of(end, self.intent.clone(), self.earlier_cause, core.time.latest());
+        let (is_answer, is_free) =
+            (matches!(ending, Ending::Complete(_)), matches!(ending, Ending::Free));
+        let stored = core.spawn(self.store(ending));
+        // Long enough for a restart of the store and its roll call.
+        let patience = core.settings.timeout.max(core.settings.options.session_timeout);
+        Box::pin(async move {
+            let aborted = async {
+                lost.await;
+                sleep(GRACE).await;
+            };
+            tokio::select! {
+                biased;
+                stored = timeout(patience, stored) => match stored {
+                    Ok(stored) => stored.unwrap_or(Err(EndError::LockLost)),
+                    Err(_elapsed) => Err(not_stored(core.unavailable(slot).to_string())),
+                },
+                () = aborted, if !is_answer => {
+                    Err(if is_free { EndError::LockLost } else { not_stored("the session was lost") })
+                }
+            }
+        })
+    }
+
+    fn reacquire(self: Box<Self>, gate: Gate) -> BoxFuture<'static, Result<Hold, EndError>> {
+        self.count_end();
+        let core = Arc::clone(&self.core);
+        // A hold that nobody takes leaves the key unknown.
+        let hold = core.spawn(async move { Some(self.hold_again().await?.into_hold(Some(gate))) });
+        Box::pin(async move { hold.await.ok().flatten().ok_or(EndError::LockLost) })
+    }
+
+    fn lost(&self) -> BoxFuture<'static, ()> {
+        Box::pin(self.view.lease.lost.clone().cancelled_owned())
+    }
+
+    fn place(&self) -> Option<LockPlace> {
+        Some(place(&self.key, self.view.session))
+    }
+}

@@ -1,0 +1,47 @@
+//! Runs the contracts of all ledgers on a store in memory, also one that loses and delays batches.
+
+use std::{sync::Arc, time::Duration};
+
+use super::{
+    Fresh, StoreHarness,
+    memory::{Cluster, Fault},
+};
+use crate::ledger::{
+    shared::Driver,
+    suite::{ledger_suite, operator_suite},
+};
+
+/// If it is faulty, every second batch with keys fails. Each kind of fault has its turn.
+struct Memory<const IS_FAULTY: bool>;
+
+impl<const IS_FAULTY: bool> Fresh for Memory<IS_FAULTY> {
+    const IS_PAUSED: bool = true;
+
+    async fn fresh() -> Arc<dyn Driver> {
+        let link = Cluster::new().link();
+        if IS_FAULTY {
+            let late = |millis| Fault::Late(Duration::from_millis(millis));
+            let faults = [Fault::LostReply, late(0), Fault::LostRequest, Fault::Busy, late(40)];
+            let turns = faults.into_iter().flat_map(|fault| [Some(fault), None]);
+            link.plan().faults = turns.collect();
+            link.plan().repeats = true;
+        }
+        Arc::new(link)
+    }
+}
+
+ledger_suite!(memory, StoreHarness<Memory<false>>, start_paused = true);
+operator_suite!(operator, StoreHarness<Memory<false>>, start_paused = true);
+
+ledger_suite!(faulty, StoreHarness<Memory<true>>, start_paused = true);
+operator_suite!(faulty_operator, StoreHarness<Memory<true>>, start_paused = true);
+
+mod store {
+    use super::*;
+
+    crate::ledger::shared::drivers::suite::contract!(fresh);
+
+    async fn fresh() -> Arc<dyn Driver> {
+        Memory::<false>::fresh().await
+    }
+}

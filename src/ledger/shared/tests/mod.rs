@@ -1,0 +1,13 @@
+//! Tests of the protocol, on a store in memory with paused time.
+
+mod batches;
+mod clocks;
+mod commands;
+mod contract;
+mod failover;
+mod formats;
+mod harness;
+mod memory;
+mod sessions;
+
+pub(in crate::ledger) use self::harness::{Fresh, StoreHarness, ledger_contract};

@@ -1,0 +1,119 @@
+//! Why a shared ledger can't be used.
+
+use std::sync::Arc;
+
+use super::store::StoreError;
+use crate::ledger::{LedgerError, id::WrongLedger, safe_way, transfer::Refusal};
+
+/// Each text has the remedy, if there is one.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(crate) enum Trouble {
+    #[error(transparent)]
+    Store(StoreError),
+    #[error(
+        "the store has no ledger; if it is new, run `oncegate ledger init --config FILE`, or start \
+         with `oncegate serve --init`; if it had one, check the settings or restore it"
+    )]
+    NoLedger,
+    #[error("the ledger has format {0}, which a newer oncegate wrote; upgrade this one")]
+    NewerFormat(u32),
+    #[error(
+        "the ledger's {0} is corrupt; check that no other program uses its place, or restore it"
+    )]
+    Corrupt(&'static str),
+    #[error(transparent)]
+    WrongLedger(Arc<WrongLedger>),
+    #[error(transparent)]
+    Move(#[from] Refusal),
+    #[error(
+        "the ledger is stopped, because {0}; retries of lost keys would run again, so bring the data \
+         back if you can, and then run `oncegate ledger accept-loss`"
+    )]
+    Stopped(String),
+    #[error("the store can lose acknowledged writes: {0}")]
+    Unsafe(String),
+    #[error("the store's server is new, so the gateways check that it has their writes")]
+    RollCall,
+    #[error(
+        "the store's server is new, and may lack the writes of {0}; reconnect these gateways, or run \
+         `oncegate ledger accept-loss` if they are gone"
+    )]
+    Silent(String),
+    #[error(
+        "the store's server was replaced, but still takes writes; stop it, or take it out of the hosts"
+    )]
+    OldServer,
+    #[error(
+        "other gateways of this ledger give requests other keys: {0}; use their settings, or stop all \
+         of them and run `oncegate keys rebind --config FILE`{way}",
+        way = safe_way(.0)
+    )]
+    Keys(String),
+    #[error(
+        "with the removed and changed routes whose keys are still stored, the key rules take {0} bytes, \
+         which is over the limit; change fewer routes until these keys have expired"
+    )]
+    LargeRules(usize),
+    #[error("{0} is still running; stop all gateways of this ledger first")]
+    Running(String),
+    #[error("the store keeps refusing a write, because other transactions change the same rows")]
+    Contended,
+    #[error("there is no usable session with the store")]
+    NoSession,
+}
+
+// === impl Trouble ===
+
+impl Trouble {
+    /// Whether a gateway should not start, because its configuration or the store's must change.
+    pub(super) fn is_final(&self) -> bool {
+        match self {
+            Self::Store(error) => matches!(error, StoreError::Unusable(_)),
+            Self::Move(refusal) => !matches!(refusal, Refusal::Importing(_)),
+            Self::NewerFormat(_)
+            | Self::Corrupt(_)
+            | Self::WrongLedger(_)
+            | Self::Unsafe(_)
+            | Self::Keys(_)
+            | Self::LargeRules(_) => true,
+            Self::NoLedger
+            | Self::Stopped(_)
+            | Self::RollCall
+            | Self::Silent(_)
+            | Self::OldServer
+            | Self::Running(_)
+            | Self::Contended
+            | Self::NoSession => false,
+        }
+    }
+
+    /// Whether it usually ends within seconds, and without a person.
+    pub(super) fn is_brief(&self) -> bool {
+        matches!(
+            self,
+            Self::Store(StoreError::Unavailable(_))
+                | Self::RollCall
+                | Self::OldServer
+                | Self::Contended
+                | Self::NoSession
+        )
+    }
+}
+
+impl From<StoreError> for Trouble {
+    fn from(error: StoreError) -> Self {
+        if error == StoreError::NoSchema { Self::NoLedger } else { Self::Store(error) }
+    }
+}
+
+impl From<WrongLedger> for Trouble {
+    fn from(wrong: WrongLedger) -> Self {
+        Self::WrongLedger(Arc::new(wrong))
+    }
+}
+
+impl From<Trouble> for LedgerError {
+    fn from(trouble: Trouble) -> Self {
+        Self::Unavailable { reason: trouble.to_string(), source: None }
+    }
+}

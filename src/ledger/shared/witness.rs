@@ -1,0 +1,136 @@
+//! Compares the rows of a lane's sessions with what the store has acknowledged.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::{
+    rows::{SESSION_KEPT, SessionId, SessionRow},
+    trouble::Trouble,
+};
+use crate::domain::BootInstant;
+
+/// A lane's session, and the one before it until the new one has a row.
+#[derive(Debug)]
+pub(super) struct Witness {
+    own: Own,
+    /// Has ended. Its row proves that a server has the lane's earlier writes.
+    previous: Option<Own>,
+    acknowledged_at: Option<BootInstant>,
+}
+
+#[derive(Debug)]
+struct Own {
+    id: SessionId,
+    name: Bytes,
+    /// The value that the next batch expects.
+    row: Option<Bytes>,
+    /// The counter of the last batch that was sent, and of the last that was acknowledged.
+    sent: u64,
+    acknowledged: u64,
+}
+
+/// What the rows have shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Whole,
+    /// Another gateway has ended the session, and the lane has a new one.
+    Ended,
+    Lost,
+}
+
+/// After this time without a reply, a missing row may have been swept.
+const FORGET_AFTER: Duration = SESSION_KEPT.saturating_sub(Duration::from_hours(24));
+
+// === impl Own ===
+
+impl Own {
+    fn new() -> Self {
+        let id = SessionId::random();
+        Self { id, name: id.name(), row: None, sent: 0, acknowledged: 0 }
+    }
+
+    fn check(&mut self, found: Option<Bytes>) -> Result<Verdict, Trouble> {
+        let row = found.as_deref().map(SessionRow::decode).transpose()?;
+        if row.as_ref().map_or(0, |row| row.counter) < self.acknowledged {
+            return Ok(Verdict::Lost);
+        }
+        self.row = found;
+        Ok(if row.is_some_and(|row| row.is_ended) { Verdict::Ended } else { Verdict::Whole })
+    }
+}
+
+// === impl Witness ===
+
+impl Witness {
+    pub(super) fn new() -> Self {
+        Self { own: Own::new(), previous: None, acknowledged_at: None }
+    }
+
+    pub(super) fn session(&self) -> SessionId {
+        self.own.id
+    }
+
+    /// Whether the store has acknowledged anything that it could lose.
+    pub(super) fn has_writes(&self) -> bool {
+        self.acknowledged_at.is_some()
+    }
+
+    /// Whether the session has a row. Its first batch must have no keys, because an export that has
+    /// sealed the ledger could miss it.
+    pub(super) fn is_open(&self) -> bool {
+        self.own.acknowledged > 0
+    }
+
+    /// Whether a row may exist.
+    pub(super) fn has_sent(&self) -> bool {
+        self.own.sent > 0
+    }
+
+    pub(super) fn is_too_old(&self, now: BootInstant) -> bool {
+        self.acknowledged_at.is_some_and(|at| now.since(at) > FORGET_AFTER)
+    }
+
+    /// The rows to [`check`](Self::check). Without a previous session, the second one is absent.
+    pub(super) fn names(&self) -> [Bytes; 2] {
+        let previous = self.previous.as_ref().map(|previous| previous.name.clone());
+        [self.own.name.clone(), previous.unwrap_or_else(|| SessionId(0).name())]
+    }
+
+    /// Takes the rows as the next guards, unless they show a loss.
+    pub(super) fn check(
+        &mut self,
+        [own, previous]: [Option<Bytes>; 2],
+    ) -> Result<Verdict, Trouble> {
+        match self.previous.as_mut().map(|it| it.check(previous)).transpose()? {
+            Some(Verdict::Lost) => return Ok(Verdict::Lost),
+            // A failover has undone its end. Left alone, its row would block the roll call.
+            Some(Verdict::Whole) => {
+                self.own = self.previous.take().unwrap_or_else(Own::new);
+                return Ok(Verdict::Ended);
+            }
+            Some(Verdict::Ended) | None => {}
+        }
+        let verdict = self.own.check(own)?;
+        if verdict == Verdict::Ended {
+            let ended = std::mem::replace(&mut self.own, Own::new());
+            if ended.acknowledged > 0 || self.previous.is_none() {
+                self.previous = Some(ended);
+            }
+        }
+        Ok(verdict)
+    }
+
+    /// Returns the guards and the counter of the next batch.
+    pub(super) fn next(&mut self) -> (impl Iterator<Item = (Bytes, Option<Bytes>)>, u64) {
+        self.own.sent += 1;
+        let guards = [&self.own].into_iter().chain(&self.previous);
+        (guards.map(|own| (own.name.clone(), own.row.clone())), self.own.sent)
+    }
+
+    /// The last batch has written `row`.
+    pub(super) fn acknowledge(&mut self, row: Bytes, at: BootInstant) {
+        (self.own.row, self.own.acknowledged) = (Some(row), self.own.sent);
+        (self.previous, self.acknowledged_at) = (None, Some(at));
+    }
+}
