@@ -404,3 +404,60 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 4m, exp_samples: [] }
       - { expr: 'count by (alertname, operation) (ALERTS{alertstate="firing"})', eval_time: 12m, exp_samples: [{ labels: '{alertname="OncegateEnsembleSlow", operation="multi_begin"}', value: 1 }] }
+
+  - name: the store restarts, and later goes down
+    interval: 10s
+    input_series:
+      - { series: 'oncegate_build_info{job="gw", instance="a"}', values: "1x150" }
+      - { series: 'oncegate_store_sessions{job="gw", instance="a"}', values: "2x10 0x2 2x16 0x30" }
+      - { series: 'oncegate_store_roll_call{job="gw", instance="a"}', values: "0x12 1 0x50" }
+      - { series: 'oncegate_ledger_stopped{job="gw", instance="a"}', values: "0x60" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 2m20s, exp_samples: [] }
+      - { expr: *firing, eval_time: 4m, exp_samples: [] }
+      - { expr: *firing, eval_time: 7m, exp_samples: [{ labels: '{alertname="OncegateStoreUnavailable"}', value: 1 }] }
+
+  - name: a roll call waits for a dead gateway, and then the ledger stops
+    interval: 10s
+    input_series:
+      - { series: 'oncegate_build_info{job="gw", instance="a"}', values: "1x150" }
+      - { series: 'oncegate_store_sessions{job="gw", instance="a"}', values: "2x10 0x80" }
+      - { series: 'oncegate_store_roll_call{job="gw", instance="a"}', values: "0x10 1x30 0x50" }
+      - { series: 'oncegate_ledger_stopped{job="gw", instance="a"}', values: "0x41 1x50" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 2m, exp_samples: [] }
+      - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="OncegateRollCallStuck"}', value: 1 }] }
+      - { expr: *firing, eval_time: 10m, exp_samples: [{ labels: '{alertname="OncegateLedgerLostData"}', value: 1 }] }
+
+  - name: two leases lapse once, and later more and more
+    interval: 10s
+    input_series:
+      - { series: 'oncegate_build_info{job="gw", instance="a"}', values: "1x150" }
+      - { series: 'oncegate_store_leases_lapsed_total{job="gw", instance="a"}', values: "0x10 2x50 2+1x30" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 5m, exp_samples: [] }
+      - { expr: *firing, eval_time: 13m, exp_samples: [{ labels: '{alertname="OncegateLeasesLapse"}', value: 1 }] }
+
+  - name: a tenth of the transactions fail; those of another job are only refused
+    interval: 10s
+    input_series:
+      - { series: 'oncegate_build_info{job="gw", instance="a"}', values: "1x150" }
+      - { series: 'oncegate_store_batches_total{job="gw", result="applied"}', values: "0+90x150" }
+      - { series: 'oncegate_store_batches_total{job="gw", result="failed"}', values: "0+10x150" }
+      - { series: 'oncegate_store_batches_total{job="other", result="refused"}', values: "0+50x150" }
+      - { series: 'oncegate_store_batches_total{job="other", result="failed"}', values: "0+1x150" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }
+      - { expr: *firing, eval_time: 12m, exp_samples: [{ labels: '{alertname="OncegateStoreFails"}', value: 1 }] }
+
+  - name: one store fills up; another has no limit
+    interval: 10s
+    input_series:
+      - { series: 'oncegate_build_info{job="gw", instance="a"}', values: "1x150" }
+      - { series: 'oncegate_store_size_bytes{job="gw", instance="a"}', values: "700x30 850x60" }
+      - { series: 'oncegate_store_capacity_bytes{job="gw", instance="a"}', values: "1000x90" }
+      - { series: 'oncegate_store_size_bytes{job="other"}', values: "5000x90" }
+      - { series: 'oncegate_store_capacity_bytes{job="other"}', values: "Inf+0x90" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }
+      - { expr: *firing, eval_time: 12m, exp_samples: [{ labels: '{alertname="OncegateStoreNearlyFull"}', value: 1 }] }

@@ -183,7 +183,7 @@ groups:
             1 % of the requests wait this long for the ledger. When it reaches `ledger.timeout`,
             requests are refused.
           steps: >-
-            1. Check the disk of the ledger, or of the ZooKeeper servers. 2. With ZooKeeper, compare
+            1. Check the disk of the ledger, or of its servers. 2. With ZooKeeper, compare
             `zk_operation_latency_ms` by operation. 3. Check whether the machine has enough CPU and
             memory.
           runbook_url: docs/runbook.md#oncegateledgerslow
@@ -232,10 +232,10 @@ groups:
         expr: max by (namespace, job) (oncegate_ledger_stopped) > 0
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.job }} has stopped, because ZooKeeper has lost data'
+          summary: '{{ $labels.job }} has stopped, because its ledger has lost data'
           description: >-
-            ZooKeeper lacks writes that it had acknowledged, usually after a restore. Protected
-            requests get 503, because any of them could be the retry of a lost payment.
+            The servers lack writes that they had acknowledged, usually after a restore or a failover.
+            Protected requests get 503, because any of them could be the retry of a lost payment.
           steps: >-
             1. Start the servers with their newest data, if it exists. 2. Only if the data is gone
             for good: `oncegate ledger accept-loss`. Retries of lost payments then run again.
@@ -320,7 +320,7 @@ groups:
             Its clock differs from the ledger's clock by more than 5 minutes. Answers are correct,
             but the ledger grows.
           steps: >-
-            1. Compare the clocks of the gateway and the ZooKeeper servers with `chronyc tracking`.
+            1. Compare the clocks of the gateways and the ledger's servers with `chronyc tracking`.
             2. Correct the wrong one. The gateway then continues by itself.
           runbook_url: docs/runbook.md#oncegatesweepstopped
 
@@ -432,7 +432,7 @@ groups:
         annotations:
           summary: 'the certificate in {{ $labels.file }} of {{ $labels.job }} expires in {{ $value | humanizeDuration }}'
           description: >-
-            After that, the other side refuses new connections. With a certificate for ZooKeeper,
+            After that, the other side refuses new connections. With a certificate for the ledger,
             protected requests get 503.
           steps: >-
             1. Find the gateway: `oncegate_certificate_expiry_timestamp_seconds`. 2. Replace the
@@ -502,3 +502,79 @@ groups:
             2. Look for `fsync` warnings in the logs of the servers. 3. Check whether the servers
             write a snapshot or collect garbage at these times.
           runbook_url: docs/runbook.md#oncegateensembleslow
+
+  - name: oncegate-store
+    rules:
+      - alert: OncegateStoreUnavailable
+        # A roll call and a stopped ledger have their own alerts.
+        expr: >-
+          oncegate_store_sessions == 0
+          unless oncegate_store_roll_call > 0
+          unless oncegate_ledger_stopped > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: '{{ $labels.instance }} has no session with its ledger'
+          description: >-
+            The gateway can't use PostgreSQL, Redis or etcd, or the ledger there is not open. It
+            refuses protected requests with 503.
+          steps: >-
+            1. `/readyz` gives the reason. 2. `oncegate doctor` shows what each server answers. 3. Repair
+            the store, or the way to it. The gateway then continues by itself.
+          runbook_url: docs/runbook.md#oncegatestoreunavailable
+
+      - alert: OncegateRollCallStuck
+        expr: max by (namespace, job) (oncegate_store_roll_call) > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: '{{ $labels.job }} waits for a gateway that is silent since a failover'
+          description: >-
+            Only that gateway can check that the new server has its writes. Until then, protected
+            requests get 503.
+          steps: >-
+            1. `oncegate doctor` names the gateway. 2. If it is running, let it reach the new server. Don't
+            restart it. 3. Only if it is gone: `oncegate ledger accept-loss`.
+          runbook_url: docs/runbook.md#oncegaterollcallstuck
+
+      - alert: OncegateLeasesLapse
+        expr: sum by (namespace, job) (increase(oncegate_store_leases_lapsed_total[5m])) > 5
+        labels: { severity: page }
+        annotations:
+          summary: '{{ $labels.job }} loses more than one lease per minute'
+          description: >-
+            Each loss aborts requests. Their clients get 503 session-lost, and their keys can be
+            unknown.
+          steps: >-
+            1. Check the store: `oncegate_store_batch_duration_seconds`. 2. Check whether gateways are
+            paused, by a CPU limit or a suspended machine. 3. Decide about the unknown keys.
+          runbook_url: docs/runbook.md#oncegateleaseslapse
+
+      - alert: OncegateStoreFails
+        expr: >-
+          sum by (namespace, job) (rate(oncegate_store_batches_total{result="failed"}[5m]))
+          / sum by (namespace, job) (rate(oncegate_store_batches_total[5m])) > 0.05
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the transactions of {{ $labels.job }} fail'
+          description: >-
+            The gateways send them again, so requests take longer. If the failures last for a
+            `session_timeout`, requests are aborted.
+          steps: >-
+            1. Read the error in the log of a gateway. 2. Check whether a pooler or a load balancer closes
+            connections. 3. Check the replicas that the store waits for.
+          runbook_url: docs/runbook.md#oncegatestorefails
+
+      - alert: OncegateStoreNearlyFull
+        expr: max by (namespace, job) (oncegate_store_size_bytes / oncegate_store_capacity_bytes) > 0.8
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: 'the store of {{ $labels.job }} is {{ $value | humanizePercentage }} full'
+          description: >-
+            At 100 %, requests with new keys get 503 overloaded. Stored answers are still replayed.
+          steps: >-
+            1. Redis: raise `maxmemory`. 2. etcd: compact and defragment, or raise its quota and
+            `ledger.etcd.quota`. 3. Shorten `retention.completed`. Never delete keys by hand.
+          runbook_url: docs/runbook.md#oncegatestorenearlyfull
