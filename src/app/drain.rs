@@ -51,7 +51,7 @@ struct Drain<'a> {
     is_replaced: bool,
 }
 
-/// A ledger in ZooKeeper waits for `ledger.timeout` itself. After that, it may take this long to end
+/// A shared ledger waits for `ledger.timeout` itself. After that, it may take this long to end
 /// its sessions, which releases their locks.
 const SESSIONS_CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 

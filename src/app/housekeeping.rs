@@ -16,7 +16,7 @@ pub(super) struct Housekeeping {
     pub(super) metrics: Metrics,
     pub(super) arbiter: Arbiter,
     pub(super) buffered: Quota,
-    /// `None` with ZooKeeper, where the sweeper counts the records.
+    /// `None` with a shared ledger, where the sweeper counts the records.
     pub(super) embedded: Option<Arc<Awaited>>,
 }
 

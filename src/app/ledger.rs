@@ -6,7 +6,7 @@ use tokio::time::{Instant, timeout};
 
 use super::build;
 use crate::{
-    config::{Agreement, LedgerKind, Model, Setup, SharedRules},
+    config::{Agreement, LedgerKindModel, Model, Setup, SharedRules},
     domain::{Cause, Clock},
     gateway::Disputes,
     ledger::{
@@ -14,7 +14,7 @@ use crate::{
         backend::{Backend, IfInUse, OpenError, Opened},
         embedded::{self, Awaited},
         records::{self, Postgres, RecordStore},
-        zookeeper,
+        shared, zookeeper,
     },
     telemetry::unknown_keys,
 };
@@ -31,14 +31,14 @@ fn construct(config: &Setup, gateway: Arc<str>) -> (Box<dyn Backend>, Disputes) 
     let (timeout, clock) = (config.ledger.timeout, Clock::system());
     let key_rules = CurrentRules::for_ledger(config.ledger_id);
     let backend: Box<dyn Backend> = match &config.ledger.kind {
-        LedgerKind::Embedded(durability) => Box::new(embedded::Settings {
+        LedgerKindModel::Embedded(durability) => Box::new(embedded::Settings {
             durability: durability.clone(),
             timeout,
             clock,
             sweep: embedded::Sweep::default(),
             key_rules,
         }),
-        LedgerKind::ZooKeeper(ensemble, records) => Box::new(zookeeper::Settings {
+        LedgerKindModel::ZooKeeper(ensemble, records) => Box::new(zookeeper::Settings {
             ensemble: ensemble.clone(),
             timeout,
             gateway,
@@ -49,6 +49,15 @@ fn construct(config: &Setup, gateway: Arc<str>) -> (Box<dyn Backend>, Disputes) 
                 let store: Arc<dyn RecordStore> = Arc::new(Postgres::new(postgres.clone()));
                 (store, *pace)
             }),
+        }),
+        LedgerKindModel::Shared(store, options) => Box::new(shared::Settings {
+            driver: store.driver(),
+            options: *options,
+            timeout,
+            gateway,
+            clock,
+            key_rules,
+            roll_call: shared::ROLL_CALL,
         }),
     };
     let (rules, disputes) = rules_of(config, &*backend);

@@ -5,10 +5,11 @@ use std::{path::Path, time::Duration};
 use http::Method;
 use serde_json::Value;
 
+use super::ledger::Ledger;
 use crate::{
     config::{
-        Admin, Agreement, Bypass, ConfigError, Environment, Ledger, Limits, Listen, Log, Model,
-        RouteModel, Setup, Tracing, UpstreamModel, Warning,
+        Admin, Agreement, Bypass, ConfigError, Environment, Limits, Listen, Log, Model, RouteModel,
+        Setup, Tracing, UpstreamModel, Warning,
     },
     domain::Secret,
     gateway::{ErrorFormat, Match, idempotency, proxy},
@@ -85,13 +86,13 @@ fn convert(file: &str, setup: Setup) -> Result<Loaded, Vec<ConfigError>> {
     if !setup.refusals.is_empty() {
         return Err(setup.refusals);
     }
-    let config = Config::from(setup.config.clone());
     // An old setting can have a new form of value, which the conversion loses.
-    if config.model() != setup.config {
+    let config = Config::of(setup.config.clone()).filter(|config| config.model() == setup.config);
+    let Some(config) = config else {
         let wrong =
             "has a value that this program would lose, because it reads the file into a `Config`";
         return Err(vec![ConfigError::of_file(file, wrong, "use `oncegate serve`")]);
-    }
+    };
     Ok(Loaded { config, warnings: setup.warnings })
 }
 
@@ -127,6 +128,24 @@ impl Config {
         self.model().key_conflicts(&new.model())
     }
 
+    /// `None` if the ledger has a kind that the public type lacks.
+    fn of(config: Model) -> Option<Self> {
+        Some(Self {
+            listen: config.listen,
+            admin: config.admin,
+            gateway_id: config.gateway_id,
+            ledger: Ledger::of(config.ledger)?,
+            limits: config.limits,
+            key_secret: config.key_secret,
+            upstreams: config.upstreams.into_iter().map(|upstream| upstream.settings).collect(),
+            routes: config.routes.into_iter().map(Into::into).collect(),
+            drain_delay: config.drain_delay,
+            drain_timeout: config.drain_timeout,
+            log: config.log,
+            tracing: config.tracing,
+        })
+    }
+
     pub(super) fn model(&self) -> Model {
         self.clone().into()
     }
@@ -138,7 +157,7 @@ impl From<Config> for Model {
             listen: config.listen,
             admin: config.admin,
             gateway_id: config.gateway_id,
-            ledger: config.ledger,
+            ledger: config.ledger.into(),
             limits: config.limits,
             key_secret: config.key_secret,
             upstreams: config
@@ -153,25 +172,6 @@ impl From<Config> for Model {
             tracing: config.tracing,
             verifiers: Vec::new(),
             ledger_id: None,
-        }
-    }
-}
-
-impl From<Model> for Config {
-    fn from(config: Model) -> Self {
-        Self {
-            listen: config.listen,
-            admin: config.admin,
-            gateway_id: config.gateway_id,
-            ledger: config.ledger,
-            limits: config.limits,
-            key_secret: config.key_secret,
-            upstreams: config.upstreams.into_iter().map(|upstream| upstream.settings).collect(),
-            routes: config.routes.into_iter().map(Into::into).collect(),
-            drain_delay: config.drain_delay,
-            drain_timeout: config.drain_timeout,
-            log: config.log,
-            tracing: config.tracing,
         }
     }
 }

@@ -5,4 +5,5 @@
 pub(crate) mod app;
 pub(crate) mod config;
 pub(crate) mod idempotency;
+pub(crate) mod ledger;
 pub(crate) mod route;

@@ -227,7 +227,7 @@ impl Checker<'_> {
                 entries.push(Entry { key, key_span: span, value });
             } else if !entries
                 .iter()
-                .any(|it| it.key == field.key || field.stand_in() == Some(&it.key))
+                .any(|it| it.key == field.key || field.stand_in == Some(&it.key))
             {
                 entries.extend(self.left_out(field, span, path));
             }

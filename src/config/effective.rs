@@ -9,7 +9,7 @@ use http::{HeaderName, Method};
 use serde_json::{Map, Value, json};
 
 use super::{
-    model::{LedgerKind, ListenTls, Model, RouteModel, UpstreamModel},
+    model::{LedgerKindModel, LedgerModel, ListenTls, Model, RouteModel, UpstreamModel},
     units::Measure,
 };
 use crate::{
@@ -54,36 +54,7 @@ impl Model {
                 "token": hidden(self.admin.token.as_ref()),
             },
             "gateway_id": self.gateway_id,
-            "ledger": {
-                "kind": match &self.ledger.kind {
-                    LedgerKind::Embedded(_) => "embedded",
-                    LedgerKind::ZooKeeper(..) => "zookeeper",
-                },
-                "timeout": duration(self.ledger.timeout),
-                "embedded": match &self.ledger.kind {
-                    LedgerKind::Embedded(Durability::Fsync { path }) => {
-                        json!({ "durability": "fsync", "path": path.display().to_string() })
-                    }
-                    LedgerKind::Embedded(Durability::Memory) => json!({ "durability": "memory" }),
-                    LedgerKind::ZooKeeper(..) => Value::Null,
-                },
-                "zookeeper": match &self.ledger.kind {
-                    LedgerKind::Embedded(_) => Value::Null,
-                    LedgerKind::ZooKeeper(ensemble, _) => json!({
-                        "servers": ensemble.servers,
-                        "root": ensemble.root,
-                        "session_timeout": duration(ensemble.session_timeout),
-                        "tick_time": duration(ensemble.tick_time),
-                        "sessions": ensemble.sessions,
-                        "auth": schemes(&ensemble.auth),
-                        "tls": ensemble.tls.as_ref().map(tls),
-                    }),
-                },
-                "records": match &self.ledger.kind {
-                    LedgerKind::ZooKeeper(_, Some(it)) => records(it),
-                    LedgerKind::Embedded(_) | LedgerKind::ZooKeeper(_, None) => Value::Null,
-                },
-            },
+            "ledger": ledger(&self.ledger),
             "limits": {
                 "max_in_flight": self.limits.max_in_flight,
                 "max_in_flight_per_scope": self.limits.max_in_flight_per_scope,
@@ -142,6 +113,32 @@ impl Model {
             "unprotected": route.allows_unprotected.then_some("allowed"),
         })
     }
+}
+
+fn ledger(ledger: &LedgerModel) -> Value {
+    let (kind, section, store) = match &ledger.kind {
+        LedgerKindModel::Embedded(Durability::Fsync { path }) => {
+            ("embedded", json!({ "durability": "fsync", "path": path.display().to_string() }), None)
+        }
+        LedgerKindModel::Embedded(Durability::Memory) => {
+            ("embedded", json!({ "durability": "memory" }), None)
+        }
+        LedgerKindModel::ZooKeeper(ensemble, store) => {
+            let section = json!({
+                "servers": ensemble.servers,
+                "root": ensemble.root,
+                "session_timeout": duration(ensemble.session_timeout),
+                "tick_time": duration(ensemble.tick_time),
+                "sessions": ensemble.sessions,
+                "auth": schemes(&ensemble.auth),
+                "tls": ensemble.tls.as_ref().map(tls),
+            });
+            ("zookeeper", section, store.as_deref().map(records))
+        }
+        // Its section is derived from the field table.
+        LedgerKindModel::Shared(store, _) => (store.driver().kind(), Value::Null, None),
+    };
+    json!({ "kind": kind, "timeout": duration(ledger.timeout), kind: section, "records": store })
 }
 
 fn records(records::Settings { postgres, pace }: &records::Settings) -> Value {

@@ -31,7 +31,7 @@ pub use self::{
     diagnostic::{ConfigError, Warning},
     environment::{Environment, ProcessEnvironment},
     first::FirstConfig,
-    model::{Admin, Bypass, Ledger, LedgerKind, Limits, Listen, ListenTls, Log, Tracing},
+    model::{Admin, Bypass, Limits, Listen, ListenTls, Log, Tracing},
     report::{Report, check, render_errors, render_warnings},
     schema::schema,
 };
@@ -39,7 +39,10 @@ pub(crate) use self::{
     agreement::shared::SharedRules,
     fields::webhook::SENDERS,
     first_verifier::{FirstVerifier, WithClientSecret},
-    model::{Model, RouteModel, UpstreamModel},
+    model::{LedgerKindModel, LedgerModel, Model, RouteModel, UpstreamModel},
     setup::Setup,
 };
-pub use crate::compat::config::{Config, Loaded, Route, load, parse};
+pub use crate::compat::{
+    config::{Config, Loaded, Route, load, parse},
+    ledger::{Ledger, LedgerKind},
+};

@@ -2,7 +2,7 @@
 
 use super::{
     agreement::Agreement,
-    model::{LedgerKind, Model},
+    model::{LedgerKindModel, Model, Store},
 };
 
 // === impl Model ===
@@ -29,20 +29,23 @@ impl Model {
         if self.ledger == new.ledger {
             return None;
         }
-        let advice = match (&self.ledger.kind, &new.ledger.kind) {
-            (LedgerKind::Embedded(old), LedgerKind::Embedded(new)) if old == new => String::new(),
-            (LedgerKind::ZooKeeper(old, _), LedgerKind::ZooKeeper(new, _))
+        let other_servers = match (&self.ledger.kind, &new.ledger.kind) {
+            (LedgerKindModel::Embedded(old), LedgerKindModel::Embedded(new)) if old == new => None,
+            (LedgerKindModel::ZooKeeper(old, _), LedgerKindModel::ZooKeeper(new, _))
                 if old.root == new.root =>
             {
-                if old.servers == new.servers {
-                    String::new()
-                } else {
-                    format!(", but if the servers are another ensemble, {LOST}")
-                }
+                (old.servers != new.servers).then_some("ensemble")
+            }
+            (LedgerKindModel::Shared(old, _), LedgerKindModel::Shared(new, _))
+                if place(old) == place(new) =>
+            {
+                (old.driver().servers() != new.driver().servers()).then_some("cluster")
             }
             _ => return Some(format!("`ledger` names another place; after a restart {LOST}")),
         };
-        Some(format!("`ledger` has changed; restart to apply{advice}"))
+        let advice =
+            other_servers.map(|what| format!(", but if the servers are another {what}, {LOST}"));
+        Some(format!("`ledger` has changed; restart to apply{}", advice.unwrap_or_default()))
     }
 
     /// The rules in `new` by which retries would run as new requests, and what to do about that.
@@ -59,4 +62,9 @@ impl Model {
             .map(|it| format!("{it}; to change that, {remedy}{}", crate::ledger::safe_way(it)))
             .collect()
     }
+}
+
+fn place(store: &Store) -> (&'static str, String) {
+    let driver = store.driver();
+    (driver.kind(), driver.place())
 }

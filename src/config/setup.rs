@@ -116,6 +116,8 @@ impl Setup {
             .iter()
             .chain(&new.values)
             .filter(|value| FIXED.iter().any(|section| value.name.starts_with(section)))
+            // The model's own sentence about the ledger says whether a restart is safe.
+            .filter(|value| self.ledger == new.ledger || !value.name.starts_with("ledger."))
             .filter(|value| self.values.contains(value) != new.values.contains(value))
             .map(|value| format!("`{}` has changed; restart to apply", value.name))
             .collect();

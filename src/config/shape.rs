@@ -20,6 +20,8 @@ pub(super) struct Field {
     pub(super) about: &'static str,
     /// Whether the public `Config` has no field for it.
     pub(super) is_extra: bool,
+    /// The field beside which this one is not mandatory and has no default.
+    pub(super) stand_in: Option<&'static str>,
 }
 
 #[derive(Debug)]
@@ -73,18 +75,15 @@ pub(super) fn has_alternatives(fields: &[Field]) -> bool {
     ALTERNATIVES.iter().all(|key| fields.iter().any(|field| field.key == *key))
 }
 
-/// The first field is mandatory only without the second. With it, the reader decides.
-const STAND_IN: (&str, &str) = ("scope", "verifier");
-
 // === impl Field ===
 
 impl Field {
     pub(super) const fn mandatory(key: &'static str, shape: Shape, about: &'static str) -> Self {
-        Self { key, presence: Presence::Mandatory, shape, about, is_extra: false }
+        Self { key, presence: Presence::Mandatory, shape, about, is_extra: false, stand_in: None }
     }
 
     pub(super) const fn optional(key: &'static str, shape: Shape, about: &'static str) -> Self {
-        Self { key, presence: Presence::Optional, shape, about, is_extra: false }
+        Self { key, presence: Presence::Optional, shape, about, is_extra: false, stand_in: None }
     }
 
     pub(super) const fn default(
@@ -93,7 +92,14 @@ impl Field {
         shape: Shape,
         about: &'static str,
     ) -> Self {
-        Self { key, presence: Presence::Default(default), shape, about, is_extra: false }
+        Self {
+            key,
+            presence: Presence::Default(default),
+            shape,
+            about,
+            is_extra: false,
+            stand_in: None,
+        }
     }
 
     pub(super) const fn not_built(key: &'static str, what: &'static str) -> Self {
@@ -109,9 +115,9 @@ impl Field {
         matches!(self.presence, Presence::Mandatory)
     }
 
-    /// The field beside which this one can be left out.
-    pub(super) fn stand_in(&self) -> Option<&'static str> {
-        (self.is_mandatory() && self.key == STAND_IN.0).then_some(STAND_IN.1)
+    /// Beside the field `other`, the reader decides whether this one is needed.
+    pub(super) const fn unless(self, other: &'static str) -> Self {
+        Self { stand_in: Some(other), ..self }
     }
 
     /// Whether the field is not supported yet.
@@ -171,6 +177,9 @@ impl Shape {
             Self::OneOf(words) => format!("write {}", one_of(words, "or")),
             Self::Section(fields) if has_alternatives(fields) => {
                 format!("write a section with {}", one_of(&ALTERNATIVES, "or"))
+            }
+            Self::Section(fields) if fields.iter().any(|field| field.stand_in == Some("url")) => {
+                "write a section with `url` or `hosts`".to_owned()
             }
             Self::Section(fields) => {
                 let known = fields.iter().filter(|field| !field.is_planned());

@@ -32,6 +32,9 @@ const SECRET_KEYS: [&str; 6] = ["token", "key_secret", "secret", "credentials", 
 const SECRET_WORDS: [&str; 8] =
     ["secret", "token", "password", "credential", "authorization", "cookie", "api-key", "api_key"];
 
+/// What follows one of these is masked, under any key.
+const DATABASE_SCHEMES: [&str; 4] = ["postgres://", "postgresql://", "redis://", "rediss://"];
+
 /// How many aliases in a row are followed to a secret. Each step reads the whole file.
 const MAX_ALIAS_STEPS: usize = 4;
 
@@ -158,6 +161,7 @@ fn mask(line: &str, is_secret: bool, anchors: &HashSet<String>) -> (String, Opti
             below = below.or(Some(indentation(&chars, at)));
         }
         hidden[user_information(&chars, at)].fill(true);
+        hidden[database_url(&chars, at)].fill(true);
     }
     let masked = chars.iter().zip(hidden).map(|(&c, hidden)| match c {
         c if hidden && !c.is_whitespace() => '*',
@@ -192,10 +196,12 @@ fn secret_value(chars: &[char], at: usize) -> Option<Range<usize>> {
         return None;
     }
     let key: String = chars[at..at + length].iter().collect();
-    if !looks_secret(&key) {
+    let value = skip_quotes(chars, colon + 1);
+    // The URL of a database has a password, and a broken one can have it anywhere.
+    let is_database = key.to_lowercase().ends_with("url") && !begins_with(&chars[value..], "http");
+    if !is_database && !looks_secret(&key) {
         return None;
     }
-    let value = skip_quotes(chars, colon + 1);
     if chars[value..].starts_with(&['$', '{']) {
         return Some(reference_default(chars, value));
     }
@@ -222,6 +228,16 @@ fn reference_default(chars: &[char], at: usize) -> Range<usize> {
     let close = chars[at..].iter().position(|&c| c == '}').map_or(chars.len(), |end| at + end);
     let dash = (at..close).find(|&index| chars[index..].starts_with(&[':', '-']));
     dash.map_or(at..at, |dash| dash + 2..close)
+}
+
+fn begins_with(chars: &[char], lower: &str) -> bool {
+    chars.iter().take(lower.len()).map(char::to_ascii_lowercase).eq(lower.chars())
+}
+
+/// Finds the rest of the line behind the scheme of a database that starts at `at`.
+fn database_url(chars: &[char], at: usize) -> Range<usize> {
+    let scheme = DATABASE_SCHEMES.iter().find(|scheme| begins_with(&chars[at..], scheme));
+    scheme.map_or(at..at, |scheme| at + scheme.len()..chars.len())
 }
 
 /// Finds `user:password` in a URL whose `//` starts at `at`.
@@ -255,6 +271,8 @@ mod tests {
         assert_eq!(shown("token: |\n  ab\n\n  c: d"), ["token: |", "  **", "", "  ** *"]);
         assert_eq!(shown("token: \"a\n  b\"\nc: d"), ["token: \"*", "  **", "c: d"]);
         assert_eq!(shown("- http://me:pw@host/a@b"), ["- http://*****@host/a@b"]);
+        assert_eq!(shown("url: host=a password=b"), ["url: ****** **********"]);
+        assert_eq!(shown("postgres: postgres://me:p/w@a"), ["postgres: postgres://********"]);
         assert_eq!(shown("Authorization: Bearer ab"), ["Authorization: ****** **"]);
         assert_eq!(shown("headers: { X-Api-Key: ab }"), ["headers: { X-Api-Key: ** *"]);
     }

@@ -126,7 +126,7 @@ fn configuration(settings: Settings, api: SocketAddr) -> Model {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{config::LedgerKind, ledger::embedded::Durability};
+    use crate::{config::LedgerKindModel, ledger::embedded::Durability};
 
     #[test]
     fn an_error_about_an_address_names_its_flag() {
@@ -152,6 +152,6 @@ mod tests {
             ([127, 0, 0, 1], 9).into(),
         );
         assert_eq!(config.routes.len(), 3);
-        assert_eq!(config.ledger.kind, LedgerKind::Embedded(Durability::Memory));
+        assert_eq!(config.ledger.kind, LedgerKindModel::Embedded(Durability::Memory));
     }
 }

@@ -81,11 +81,16 @@ fn each_warning_in_the_documentation_is_printed_with_its_name() {
     let printed: String = texts.map(Result::unwrap).collect();
     // Those need certificates or a base path: see `tls.rs` and `tests/gateway/outbound.rs`.
     // `tests/gateway/verified_callers.rs` has those about verifiers, and
-    // `src/config/warnings/keys.rs` those about keys.
+    // `src/config/warnings/keys.rs` those about keys. `src/config/reader/stores/tests.rs` has
+    // those about PostgreSQL, Redis and etcd.
     let is_elsewhere = |name: &str| {
         name.starts_with("certificate-")
             || name.starts_with("verifier-")
             || matches!(name, "base-path-twice" | "key-logged" | "key-redirect")
+            || matches!(
+                name,
+                "ledger-auth" | "ledger-trust" | "ledger-unchecked" | "ledger-without-tls"
+            )
     };
     for name in names.into_iter().filter(|name| !is_elsewhere(name)) {
         assert!(printed.contains(&format!("[{name}]\n")), "no file has the warning {name}");
@@ -152,6 +157,12 @@ fn the_examples_pass_and_are_warned_of_what_they_choose() {
     for example in fs::read_dir(folder().join("../../config")).unwrap() {
         let path = example.unwrap().path();
         if path.extension().is_none_or(|end| end != "yaml") {
+            continue;
+        }
+        // A `Config` can't hold its kind of ledger.
+        if path.ends_with("postgres.yaml") {
+            let report = config::check(&path, &BTreeMap::new());
+            assert!(report.text.ends_with("passes, no warnings\n"), "{}", report.text);
             continue;
         }
         let loaded = config::load(&path, &BTreeMap::new());

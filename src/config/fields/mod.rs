@@ -5,6 +5,7 @@ mod probe;
 mod records;
 mod response_rule;
 mod route;
+pub(super) mod stores;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -200,8 +201,8 @@ const ADMIN: &[Field] = &[
 const LEDGER: &[Field] = &[
     Field::mandatory(
         "kind",
-        Shape::OneOf(&["embedded", "zookeeper"]),
-        "`embedded` is a local file for one gateway. `zookeeper` works with any number of gateways.",
+        Shape::OneOf(&["embedded", "zookeeper", "postgres", "redis", "etcd"]),
+        "`embedded` is a local file for one gateway. `zookeeper`, `postgres`, `redis` and `etcd` work with any number of gateways.",
     ),
     Field::default(
         "timeout",
@@ -220,6 +221,9 @@ const LEDGER: &[Field] = &[
     .extra(),
     Field::optional("embedded", Shape::Section(EMBEDDED), "Settings for `kind: embedded`."),
     Field::optional("zookeeper", Shape::Section(ZOOKEEPER), "Settings for `kind: zookeeper`."),
+    Field::optional("postgres", Shape::Section(stores::POSTGRES), "Settings for `kind: postgres`.").extra(),
+    Field::optional("redis", Shape::Section(stores::REDIS), "Settings for `kind: redis`, which also works with Valkey.").extra(),
+    Field::optional("etcd", Shape::Section(stores::ETCD), "Settings for `kind: etcd`.").extra(),
     Field::optional(
         "records",
         Shape::Section(records::RECORDS),

@@ -1,12 +1,10 @@
 //! Describes the fields of `ledger.records`.
 
-use super::{COUNT, HOUR, TIMEOUT, tls};
+use super::{COUNT, HOUR, TIMEOUT, stores};
 use crate::config::{
-    shape::{Field, Shape, Text},
+    shape::{Field, Shape},
     units::Measure,
 };
-
-const NAME: Shape = Shape::Text(Text { pattern: r"\S+", form: "write a name without spaces" });
 
 pub(super) const RECORDS: &[Field] = &[
     Field::mandatory("postgres", Shape::Section(POSTGRES), "The PostgreSQL servers."),
@@ -37,26 +35,21 @@ pub(super) const RECORDS: &[Field] = &[
 ];
 
 const POSTGRES: &[Field] = &[
+    stores::URL.extra(),
     Field::mandatory(
         "hosts",
-        Shape::Filled(&Shape::Text(Text {
-            pattern: r"[^/?#@, ]+:[0-9]{1,5}",
-            form: "write `host:port`",
-        })),
-        "The primary and its standbys, in any order.",
-    ),
-    Field::default("database", "oncegate", NAME, "The name of the database."),
-    Field::default("user", "oncegate", NAME, "The role that the gateway uses."),
-    Field::optional("password", Shape::Password, "The password of the role. Use `${NAME}`."),
+        stores::HOSTS,
+        "The primary and its standbys, in any order. Leave it out with `url`.",
+    )
+    .unless("url"),
+    stores::DATABASE,
+    stores::ROLE,
+    stores::ROLE_PASSWORD,
     Field::default(
         "connections",
         "2",
         COUNT,
         "The number of connections to a server. One carries many requests at a time. The gateway opens another one for writes.",
     ),
-    Field::optional(
-        "tls",
-        Shape::Section(tls::POSTGRES),
-        "Encrypts the connections. Write `{}` to trust the CAs of the system.",
-    ),
+    stores::TLS,
 ];

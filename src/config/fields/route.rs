@@ -102,7 +102,8 @@ const IDEMPOTENCY: &[Field] = &[
         "scope",
         Shape::AnyOf(&[Shape::Filled(&IDENTITY), Shape::OneOf(&["none"])]),
         "What identifies the caller: headers, `claim:NAME` for a claim from the `verifier`, or `certificate:uri`, `certificate:dns` or `certificate:subject` for a name in the client's certificate. A request may lack a part that begins with `optional:`, but not all parts. `none` if there is only one caller. Leave it out for a webhook.",
-    ),
+    )
+    .unless("verifier"),
     Field::default(
         "scope_missing",
         "reject",
@@ -153,7 +154,7 @@ const IDEMPOTENCY: &[Field] = &[
         "on_session_loss",
         "abort",
         Shape::OneOf(&["abort", "settle"]),
-        "What happens to a running request if the gateway loses its ZooKeeper session. `abort` aborts it. `settle` lets it finish and stores the answer for retries.",
+        "What happens to a running request if the gateway loses its session with the ledger. `abort` aborts it. `settle` lets it finish and stores the answer for retries.",
     ),
     Field::default("retention", "{}", Shape::Section(RETENTION), "How long keys are remembered."),
     Field::default(

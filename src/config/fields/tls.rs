@@ -33,7 +33,7 @@ pub(super) const ZOOKEEPER: &[Field] = &[
     Field::optional("private_key", PATH, PRIVATE_KEY),
 ];
 
-pub(super) const POSTGRES: &[Field] = &[
+pub(super) const STORE: &[Field] = &[
     Field::optional(
         "ca",
         PATH,

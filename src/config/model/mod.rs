@@ -3,6 +3,7 @@
 mod bypass;
 mod finder;
 mod index;
+mod ledger;
 mod route;
 #[cfg(test)]
 mod tests;
@@ -13,6 +14,7 @@ use std::{net::SocketAddr, time::Duration};
 use uuid::Uuid;
 
 pub use self::bypass::Bypass;
+pub(crate) use self::ledger::{LedgerKindModel, LedgerModel, Store};
 pub(crate) use self::route::RouteModel;
 pub(crate) use self::upstream::UpstreamModel;
 pub(super) use self::{bypass::identity_changes, index::MatchIndex};
@@ -20,7 +22,6 @@ use crate::{
     arbiter::StoredLimits,
     domain::Secret,
     gateway::{NamedVerifier, headers::TrustedProxies, idempotency::PreviousRules, proxy},
-    ledger::{embedded::Durability, records, zookeeper},
     server,
     telemetry::{KeyNaming, log},
     tls,
@@ -33,7 +34,7 @@ pub(crate) struct Model {
     pub(crate) admin: Admin,
     /// As in the file. Each start adds a random suffix.
     pub(crate) gateway_id: String,
-    pub(crate) ledger: Ledger,
+    pub(crate) ledger: LedgerModel,
     /// The only ledger that the gateway may use.
     pub(crate) ledger_id: Option<Uuid>,
     pub(crate) limits: Limits,
@@ -92,23 +93,6 @@ pub struct Admin {
     pub token: Option<Secret>,
 }
 
-/// Where keys and answers are stored.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Ledger {
-    /// How long a keyed request waits until the ledger is available.
-    pub timeout: Duration,
-    pub kind: LedgerKind,
-}
-
-/// The kind of the ledger, with its settings.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LedgerKind {
-    /// For one gateway process.
-    Embedded(Durability),
-    /// For any number of gateways. With a record store, answers leave ZooKeeper after a while.
-    ZooKeeper(zookeeper::Ensemble, Option<Box<records::Settings>>),
-}
-
 /// Limits for the whole process. None is zero.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Limits {
@@ -130,14 +114,6 @@ pub struct Log {
     pub format: log::Format,
     pub level: tracing::Level,
     pub keys: KeyNaming,
-}
-
-// === impl Ledger ===
-
-impl Ledger {
-    pub(crate) fn use_memory(&mut self) {
-        self.kind = LedgerKind::Embedded(Durability::Memory);
-    }
 }
 
 // === impl Model ===

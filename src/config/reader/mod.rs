@@ -6,6 +6,7 @@ mod fingerprint;
 mod headers;
 mod idempotency;
 mod key;
+mod ledger;
 pub(super) mod paths;
 mod policy;
 mod previous;
@@ -14,6 +15,7 @@ mod records;
 mod responses;
 mod routes;
 mod scope;
+mod stores;
 mod tls;
 mod upstreams;
 mod value;
@@ -21,13 +23,9 @@ mod verifiers;
 mod webhook;
 mod zookeeper;
 
-use std::{
-    net::{IpAddr, SocketAddr},
-    path::PathBuf,
-};
+use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
-use uuid::{Uuid, fmt::Hyphenated};
 
 use self::{
     upstreams::{Words, read_endpoint},
@@ -35,14 +33,13 @@ use self::{
 };
 use super::{
     diagnostic::Diagnostics,
-    model::{Admin, Ledger, LedgerKind, Limits, Listen, Log, Model, RouteModel, Tracing},
+    model::{Admin, Limits, Listen, Log, Model, RouteModel, Tracing},
     tree::Node,
     units::Measure,
 };
 use crate::{
     arbiter::StoredLimits,
     gateway::headers::TrustedProxies,
-    ledger::embedded::Durability,
     server,
     telemetry::{KeyNaming, log},
 };
@@ -58,8 +55,8 @@ pub(super) fn read(tree: &Node, diagnostics: &Diagnostics<'_>) -> Option<Model> 
         one_address_each(&listen, &admin, public, private);
     }
     let gateway_id = file.get("gateway_id").and_then(|id| id.name());
-    let ledger = file.get("ledger").and_then(|ledger| read_ledger(&ledger));
-    let ledger_id = file.get("ledger").and_then(|ledger| read_ledger_id(&ledger));
+    let ledger = file.get("ledger").and_then(|section| ledger::read(&section));
+    let ledger_id = file.get("ledger").and_then(|section| ledger::read_id(&section));
     let upstreams = file.get("upstreams").map(|upstreams| upstreams::read(&upstreams));
     let names = file.get("upstreams").map(|upstreams| upstreams.entries());
     let names: Option<Vec<&str>> =
@@ -95,9 +92,7 @@ pub(super) fn read(tree: &Node, diagnostics: &Diagnostics<'_>) -> Option<Model> 
     };
     previous::read(&file, &mut config);
     room_for_a_body(&file, &config);
-    zookeeper::room_for_an_answer(&file, &config);
-    zookeeper::room_for_the_rules(&file, &config);
-    zookeeper::sessions_to_lose(&file, &config);
+    ledger::check_routes(&file, &config);
     bypass::refuse(&file, &config);
     idempotency::certificates_for_scopes(&file, &config);
     headers::not_sent_and_identity(&file, &config);
@@ -209,51 +204,6 @@ fn one_address_each(listen: &Value<'_>, admin: &Value<'_>, public: &Listen, priv
     }
 }
 
-fn read_ledger(ledger: &Value<'_>) -> Option<Ledger> {
-    let timeout = ledger.duration("timeout");
-    let kind = match ledger.get("kind")?.text()? {
-        "embedded" => {
-            records::refuse(ledger);
-            LedgerKind::Embedded(read_embedded(ledger)?)
-        }
-        "zookeeper" => {
-            let ensemble = zookeeper::read(ledger)?;
-            let records = match ledger.get("records") {
-                Some(section) => Some(Box::new(records::read(&section, &ensemble)?)),
-                None => None,
-            };
-            LedgerKind::ZooKeeper(ensemble, records)
-        }
-        _ => return None,
-    };
-    Some(Ledger { timeout: timeout?, kind })
-}
-
-fn read_embedded(ledger: &Value<'_>) -> Option<Durability> {
-    let Some(embedded) = ledger.get("embedded") else {
-        let right = "write a section with `path` and `durability`";
-        ledger.error("`kind: embedded` has no `embedded` section", right);
-        return None;
-    };
-    let memory = embedded.word("durability", &[("fsync", false), ("memory", true)]);
-    let path = embedded.get("path");
-    match (memory?, path) {
-        (false, Some(path)) => Some(Durability::Fsync { path: PathBuf::from(path.text()?) }),
-        (false, None) => {
-            let right =
-                "write `path: /var/lib/oncegate/oncegate.redb`, or `durability: memory` for a test";
-            embedded.error("`path` is missing", right);
-            None
-        }
-        (true, None) => Some(Durability::Memory),
-        (true, Some(path)) => {
-            let right = "leave it out, or write `durability: fsync`";
-            path.error("`durability: memory` uses no file", right);
-            None
-        }
-    }
-}
-
 fn read_limits(limits: &Value<'_>, routes: &[RouteModel]) -> Option<Limits> {
     let buffered_bodies = limits.size("buffered_bodies")?;
     let needed = routes.iter().filter_map(|route| Some(route.idempotency.as_ref()?.max_buffered()));
@@ -318,14 +268,4 @@ fn room_for_a_body(file: &Value<'_>, config: &Model) {
             );
         }
     }
-}
-
-fn read_ledger_id(ledger: &Value<'_>) -> Option<Uuid> {
-    let id = ledger.get("id")?;
-    let durability = ledger.get("embedded").and_then(|it| it.get("durability")?.text());
-    if durability == Some("memory") && ledger.get("kind")?.text()? == "embedded" {
-        id.error("a ledger in memory has no id", "leave it out, or write `durability: fsync`");
-    }
-    let read = id.text()?.parse().ok().map(Hyphenated::into_uuid);
-    read.or_else(|| id.is_not("is not a ledger id", "write the id that `oncegate doctor` prints"))
 }

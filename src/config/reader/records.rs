@@ -2,21 +2,12 @@
 
 use std::time::Duration;
 
-use super::{tls, value::Value, zookeeper::read_server};
-use crate::{
-    ledger::{
-        records::{INTERVAL, Pace, PostgresSettings, Settings},
-        zookeeper::{Ensemble, can_be_certified},
-    },
-    tls::{Side, Version, client_config},
+use super::{stores::read_login, value::Value};
+use crate::ledger::{
+    postgres::Login,
+    records::{INTERVAL, Pace, PostgresSettings, Settings},
+    zookeeper::Ensemble,
 };
-
-/// Refuses the section for an embedded ledger, which needs no other store.
-pub(super) fn refuse(ledger: &Value<'_>) {
-    if let Some(records) = ledger.get("records") {
-        records.error("only works with `kind: zookeeper`", "leave it out");
-    }
-}
 
 /// Reads the section `records`.
 pub(super) fn read(records: &Value<'_>, ensemble: &Ensemble) -> Option<Settings> {
@@ -39,28 +30,7 @@ pub(super) fn read(records: &Value<'_>, ensemble: &Ensemble) -> Option<Settings>
 }
 
 fn read_postgres(section: &Value<'_>, timeout: Option<Duration>) -> Option<PostgresSettings> {
-    let hosts = section.get("hosts").and_then(|hosts| hosts.each(read_server));
-    let tls = section.get("tls").map(|tls| {
-        tls::read(&tls, Side::Client, |contents| client_config(contents, Version::Tls12))
-    });
-    if let (Some(_), Some(hosts)) = (&tls, &hosts) {
-        let fields = section.get("hosts")?.items();
-        let mut named = hosts.iter().zip(fields);
-        if let Some((_, field)) = named.find(|(name, _)| !can_be_certified(name)) {
-            let right = "write a valid host name or an IP address";
-            return field.is_not("can't be verified with TLS", right);
-        }
-    }
-    Some(PostgresSettings {
-        hosts: hosts?,
-        database: section.get("database")?.text()?.to_owned(),
-        user: section.get("user")?.text()?.to_owned(),
-        password: section.secret("password"),
-        connections: section.count("connections")?,
-        tls: match tls {
-            Some(tls) => Some(tls?),
-            None => None,
-        },
-        timeout: timeout?,
-    })
+    let Login { hosts, database, user, password, tls } = read_login(section)?;
+    let connections = section.count("connections")?;
+    Some(PostgresSettings { hosts, database, user, password, connections, tls, timeout: timeout? })
 }

@@ -72,7 +72,8 @@ pub(super) fn min_version(tls: &Value<'_>) -> Option<Version> {
     tls.word("min_version", &[("1.2", Version::Tls12), ("1.3", Version::Tls13)])
 }
 
-fn check<T>(
+/// Reports the mistakes of `files` at their fields in `section`.
+pub(super) fn check<T>(
     section: &Value<'_>,
     files: Files,
     build: impl FnOnce(&Contents) -> Result<T, Mistake>,

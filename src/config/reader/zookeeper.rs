@@ -1,24 +1,13 @@
-//! Reads the settings of a ZooKeeper ensemble, and checks the other settings against them.
+//! Reads the settings of a ZooKeeper ensemble.
 
 use std::collections::HashSet;
 
 use super::{tls, value::Value};
 use crate::{
-    config::{
-        agreement::Agreement,
-        model::{LedgerKind, Model},
-    },
     domain::Secret,
-    ledger::{
-        KeyRules,
-        zookeeper::{Auth, Ensemble, MAX_RULES_BYTES, can_be_certified, lease},
-    },
+    ledger::zookeeper::{Auth, Ensemble, can_be_certified, lease},
     tls::{Side, Version, client_config},
 };
-
-/// The largest `max_stored_body` that is allowed, in bytes. An answer is stored in one packet, and the
-/// servers accept about 1 MiB.
-const MAX_STORED_BODY: u64 = 512 * 1024;
 
 const SERVER_FORM: &str = "write `host:port`, like `zk1:2181`";
 
@@ -111,13 +100,9 @@ fn split_chroot<'a>(item: &Value<'a>, is_last: bool) -> Option<(&'a str, &'a str
     }
 }
 
-pub(super) fn read_server(value: &Value<'_>) -> Option<String> {
+pub(super) fn read_server(value: &Value<'_>, form: &str) -> Option<String> {
     let text = value.text()?;
-    if is_server(text) {
-        Some(text.to_owned())
-    } else {
-        value.is_not("is not a server", SERVER_FORM)
-    }
+    if is_server(text) { Some(text.to_owned()) } else { value.is_not("is not a server", form) }
 }
 
 fn is_server(text: &str) -> bool {
@@ -160,52 +145,4 @@ fn read_auth(value: &Value<'_>) -> Option<Auth> {
     }
     let scheme = value.get("scheme")?.text()?.to_owned();
     Some(Auth { scheme, credentials: Secret::new(text.as_bytes()) })
-}
-
-/// Refuses answers that would never fit into one packet.
-pub(super) fn room_for_an_answer(file: &Value<'_>, config: &Model) {
-    match config.ledger.kind {
-        LedgerKind::ZooKeeper(_, None) => {}
-        LedgerKind::ZooKeeper(_, Some(_)) | LedgerKind::Embedded(_) => return,
-    }
-    let fields = file.get("routes").map(|routes| routes.items()).unwrap_or_default();
-    for (route, field) in config.routes.iter().zip(fields) {
-        let is_over =
-            route.idempotency.as_ref().is_some_and(|rules| rules.max_stored_body > MAX_STORED_BODY);
-        let rules = field.get("idempotency");
-        if let Some(size) = rules.and_then(|rules| rules.get("max_stored_body"))
-            && is_over
-        {
-            size.error(
-                "is too large: ZooKeeper can't store such an answer",
-                "write 512KiB or less, or use `ledger.records`",
-            );
-        }
-    }
-}
-
-/// Refuses routes whose key rules would not fit into the root node.
-pub(super) fn room_for_the_rules(file: &Value<'_>, config: &Model) {
-    let LedgerKind::ZooKeeper(..) = config.ledger.kind else { return };
-    let bytes = Agreement::new(config).text().len();
-    if let Some(routes) = file.get("routes").filter(|_| bytes > MAX_RULES_BYTES) {
-        let wrong = format!("take {bytes} bytes in ZooKeeper, and the limit is {MAX_RULES_BYTES}");
-        routes.error(&wrong, "write fewer routes, or shorter names and paths");
-    }
-}
-
-/// Refuses `settle` with an embedded ledger, which has no sessions.
-pub(super) fn sessions_to_lose(file: &Value<'_>, config: &Model) {
-    let LedgerKind::Embedded(_) = config.ledger.kind else { return };
-    let fields = file.get("routes").map(|routes| routes.items()).unwrap_or_default();
-    for (route, field) in config.routes.iter().zip(fields) {
-        let settles =
-            route.idempotency.as_ref().is_some_and(|rules| rules.policy.settles_within.is_some());
-        let rules = field.get("idempotency");
-        if let Some(field) = rules.and_then(|rules| rules.get("on_session_loss"))
-            && settles
-        {
-            field.error("`settle` only works with ZooKeeper", "write `abort`, or leave it out");
-        }
-    }
 }

@@ -31,16 +31,15 @@ fn section(fields: &[Field]) -> Map<String, Value> {
     let built = || fields.iter().filter(|field| !field.is_planned());
     let properties: Map<String, Value> =
         built().map(|field| (field.key.to_owned(), property(field))).collect();
-    let is_mandatory = |field: &&Field| {
-        matches!(field.presence, Presence::Mandatory) && field.stand_in().is_none()
-    };
-    let required: Vec<&str> = built().filter(is_mandatory).map(|field| field.key).collect();
+    let mandatory = || built().filter(|field| matches!(field.presence, Presence::Mandatory));
+    let required: Vec<&str> =
+        mandatory().filter(|field| field.stand_in.is_none()).map(|field| field.key).collect();
     let mut schema = Map::new();
     schema.insert("type".to_owned(), "object".into());
     schema.insert("additionalProperties".to_owned(), false.into());
     schema.insert("properties".to_owned(), properties.into());
     schema.insert("required".to_owned(), required.into());
-    if let Some((key, other)) = built().find_map(|field| Some((field.key, field.stand_in()?))) {
+    if let Some((key, other)) = mandatory().find_map(|field| Some((field.key, field.stand_in?))) {
         schema.insert("if".to_owned(), json!({ "required": [other] }));
         schema.insert("else".to_owned(), json!({ "required": [key] }));
     }

@@ -2,7 +2,7 @@
 
 use super::{Warnings, name::Name};
 use crate::{
-    config::model::{LedgerKind, Model},
+    config::model::{LedgerKindModel, Model},
     domain::Clock,
     tls::{EXPIRES_SOON, Files, ignored_revocations},
 };
@@ -13,8 +13,9 @@ impl Warnings<'_> {
     pub(super) fn certificates(&mut self, config: &Model) {
         let listen = config.listen.tls.as_ref().map(|tls| &tls.files);
         let ledger = match &config.ledger.kind {
-            LedgerKind::Embedded(_) => [None, None],
-            LedgerKind::ZooKeeper(ensemble, records) => {
+            LedgerKindModel::Embedded(_) => [None, None],
+            LedgerKindModel::Shared(store, _) => [store.tls(), None],
+            LedgerKindModel::ZooKeeper(ensemble, records) => {
                 [ensemble.tls.as_ref(), records.as_ref().and_then(|it| it.postgres.tls.as_ref())]
             }
         };

@@ -6,16 +6,17 @@ mod keys;
 mod methods;
 mod name;
 mod routes;
+mod stores;
 mod verifiers;
 mod webhooks;
 
-use std::{collections::HashSet, net::IpAddr, path::Path, time::Duration};
+use std::{collections::HashSet, path::Path, time::Duration};
 
 use self::allowed::Allowed;
 pub(super) use self::name::Name;
 use super::{
     diagnostic::{MAX_DIAGNOSTICS, WHOLE_FILE, Warning},
-    model::{LedgerKind, Model},
+    model::{LedgerKindModel, Model},
     source::{Source, Span},
     tree::{Entry, Kind, Node},
 };
@@ -24,7 +25,6 @@ use crate::{
     gateway::{headers::TrustedProxies, proxy::KeyedConnections},
     ledger::{
         embedded::Durability,
-        records,
         zookeeper::{Ensemble, lease},
     },
 };
@@ -183,11 +183,12 @@ impl Warnings<'_> {
 
     fn ledger(&mut self, config: &Model) {
         let storage = match &config.ledger.kind {
-            LedgerKind::Embedded(storage) => storage,
-            LedgerKind::ZooKeeper(ensemble, records) => {
+            LedgerKindModel::Embedded(storage) => storage,
+            LedgerKindModel::ZooKeeper(ensemble, records) => {
                 self.ensemble(ensemble);
                 return self.records(records.as_deref());
             }
+            LedgerKindModel::Shared(store, options) => return self.store(store, *options),
         };
         self.warn(
             Name::LedgerEmbedded,
@@ -215,22 +216,6 @@ impl Warnings<'_> {
                 Name::LedgerMemory,
                 &["ledger", "embedded", "durability"],
                 "a restart forgets every key; write `fsync` if a request must not run twice",
-            );
-        }
-    }
-
-    fn records(&mut self, records: Option<&records::Settings>) {
-        let Some(postgres) = records.map(|records| &records.postgres) else { return };
-        let is_local = |host: &String| {
-            let host = host.rsplit_once(':').map_or(host.as_str(), |(host, _)| host);
-            let address = host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>();
-            host == "localhost" || address.is_ok_and(|address| address.is_loopback())
-        };
-        if postgres.tls.is_none() && !postgres.hosts.iter().all(is_local) {
-            self.warn(
-                Name::RecordsWithoutTls,
-                &["ledger", "records", "postgres"],
-                "others on the network can read the stored answers; write `tls`",
             );
         }
     }

@@ -1,0 +1,45 @@
+# Several gateways in front of a payment API. They share their keys through PostgreSQL.
+#
+# Create the ledger once, and then start any number of gateways:
+#
+#   export DATABASE_URL='postgres://oncegate:PASSWORD@db.example.com/oncegate?sslmode=verify-full'
+#   oncegate ledger init --config config/postgres.yaml
+#   oncegate serve --config config/postgres.yaml
+
+listen:
+  address: ${LISTEN:-127.0.0.1:8080}
+
+admin:
+  address: ${ADMIN:-127.0.0.1:9090}
+
+ledger:
+  kind: postgres
+  # Set this to the id that `oncegate ledger init` prints. Then no gateway starts with an empty or
+  # wrong ledger, where retries would run again.
+  # id: 6f1c2a9e-4b7d-4e0a-9c35-d81f0b62a7e4
+  postgres:
+    # The URL contains the password, so take it from the environment.
+    url: ${DATABASE_URL:-postgres://oncegate@localhost:5432/oncegate}
+    # If a private CA has signed the server's certificate:
+    # tls: { ca: /etc/oncegate/postgres/ca.crt }
+    # When a gateway dies, its keys stay in progress for this long. A longer timeout survives longer
+    # pauses and failovers.
+    session_timeout: 12s
+
+upstreams:
+  payments:
+    endpoints: ["${UPSTREAM:-http://127.0.0.1:9000}"]
+
+routes:
+  - name: charges
+    match: { path_prefix: /v1/charges }
+    upstream: payments
+    idempotency:
+      scope: [X-Api-Key]
+      namespace: charges
+      # This ledger can store answers of up to 512KiB.
+      max_stored_body: 64KiB
+
+  - name: everything-else
+    match: { path_prefix: / }
+    upstream: payments

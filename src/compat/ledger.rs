@@ -1,0 +1,54 @@
+//! The public [`Ledger`] of a configuration.
+
+use std::time::Duration;
+
+use crate::{
+    config::{LedgerKindModel, LedgerModel},
+    ledger::{embedded::Durability, records, zookeeper},
+};
+
+/// Where keys and answers are stored.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Ledger {
+    /// How long a keyed request waits until the ledger is available.
+    pub timeout: Duration,
+    pub kind: LedgerKind,
+}
+
+/// The kind of the ledger, with its settings. For PostgreSQL, Redis and etcd, use the
+/// [`Builder`](crate::Builder) of a layer or `oncegate serve`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LedgerKind {
+    /// For one gateway process.
+    Embedded(Durability),
+    /// For any number of gateways. With a record store, answers leave ZooKeeper after a while.
+    ZooKeeper(zookeeper::Ensemble, Option<Box<records::Settings>>),
+}
+
+// === impl Ledger ===
+
+impl Ledger {
+    /// `None` for a kind that [`LedgerKind`] lacks.
+    pub(super) fn of(ledger: LedgerModel) -> Option<Self> {
+        let kind = match ledger.kind {
+            LedgerKindModel::Embedded(durability) => LedgerKind::Embedded(durability),
+            LedgerKindModel::ZooKeeper(ensemble, records) => {
+                LedgerKind::ZooKeeper(ensemble, records)
+            }
+            LedgerKindModel::Shared(..) => return None,
+        };
+        Some(Self { timeout: ledger.timeout, kind })
+    }
+}
+
+impl From<Ledger> for LedgerModel {
+    fn from(ledger: Ledger) -> Self {
+        let kind = match ledger.kind {
+            LedgerKind::Embedded(durability) => LedgerKindModel::Embedded(durability),
+            LedgerKind::ZooKeeper(ensemble, records) => {
+                LedgerKindModel::ZooKeeper(ensemble, records)
+            }
+        };
+        Self { timeout: ledger.timeout, kind }
+    }
+}

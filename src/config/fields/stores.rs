@@ -1,0 +1,146 @@
+//! Describes the fields of `ledger.postgres`, `ledger.redis` and `ledger.etcd`.
+
+use super::{GIB, HOUR, MIB, SECOND, tls};
+use crate::{
+    config::{
+        shape::{Field, Shape, Text},
+        units::Measure,
+    },
+    ledger::shared::MIN_SESSION_TIMEOUT,
+};
+
+/// The role in PostgreSQL, unless the file names one.
+pub(in crate::config) const DEFAULT_ROLE: &str = "oncegate";
+
+pub(in crate::config) const REDIS_PREFIX: Text = Text {
+    pattern: "[A-Za-z0-9._:-]{1,128}",
+    form: "write up to 128 letters, digits, dots, colons, underscores and dashes",
+};
+
+pub(in crate::config) const ETCD_PREFIX: Text = Text {
+    pattern: "(/[A-Za-z0-9._-]+)+",
+    form: "write a path like `/oncegate`, with up to 128 characters",
+};
+
+const NAME: Shape = Shape::Text(Text { pattern: r"\S+", form: "write a name without spaces" });
+
+pub(super) const HOSTS: Shape = Shape::Filled(&Shape::Text(Text {
+    pattern: r"[^/?#@, ]+:[0-9]{1,5}",
+    form: "write `host:port`",
+}));
+
+pub(super) const URL: Field = Field::optional(
+    "url",
+    Shape::Password,
+    "A URL like `postgres://user:password@host:5432/database?sslmode=verify-full`, instead of `hosts` and `database`. Use `${NAME}`.",
+);
+
+pub(super) const DATABASE: Field =
+    Field::default("database", "oncegate", NAME, "The name of the database.").unless("url");
+
+pub(super) const ROLE: Field =
+    Field::default("user", DEFAULT_ROLE, NAME, "The role that the gateway uses.").unless("url");
+
+pub(super) const ROLE_PASSWORD: Field =
+    Field::optional("password", Shape::Password, "The password of the role. Use `${NAME}`.");
+
+pub(super) const TLS: Field = Field::optional(
+    "tls",
+    Shape::Section(tls::STORE),
+    "Encrypts the connections. Write `{}` to trust the CAs of the system.",
+);
+
+const SESSIONS: Field = Field::default(
+    "sessions",
+    "2",
+    Shape::Number(Measure::Count, 1..=16),
+    "The number of sessions. Each has one transaction in flight, with up to 64 keys.",
+);
+
+const SESSION_TIMEOUT: Field = Field::default(
+    "session_timeout",
+    "12s",
+    Shape::Number(Measure::Duration, MIN_SESSION_TIMEOUT.as_secs() * SECOND..=HOUR),
+    "When a gateway dies, its keys stay in progress for this long. A gateway that can't reach the store for a second less gives up its running requests.",
+);
+
+const AFTER_RESTART: Field = Field::default(
+    "after_restart",
+    "verify",
+    Shape::OneOf(&["verify", "trust"]),
+    "What happens if a gateway dies around a failover. With `verify`, protected requests get 503 until you run `oncegate ledger accept-loss`, because its writes may be lost. With `trust`, the others continue. Use it only if a failover never loses a write.",
+);
+
+pub(super) const POSTGRES: &[Field] = &[
+    URL,
+    Field::mandatory(
+        "hosts",
+        HOSTS,
+        "The primary and its standbys, in any order. The gateway uses the one that accepts writes. Leave it out with `url`.",
+    )
+    .unless("url"),
+    DATABASE,
+    ROLE,
+    ROLE_PASSWORD,
+    TLS,
+    SESSIONS,
+    SESSION_TIMEOUT,
+    AFTER_RESTART,
+];
+
+pub(super) const REDIS: &[Field] = &[
+    Field::mandatory(
+        "hosts",
+        HOSTS,
+        "The primary and its replicas, in any order. The gateway uses the one that accepts writes. Redis Cluster is not supported.",
+    ),
+    Field::default(
+        "prefix",
+        "oncegate",
+        Shape::Text(REDIS_PREFIX),
+        "The start of the names of the ledger's keys in Redis. Gateways with the same prefix share their keys.",
+    ),
+    Field::optional("user", NAME, "The ACL user, if it is not the default one. Needs `password`."),
+    Field::optional("password", Shape::Password, "The password. Use `${NAME}`."),
+    TLS,
+    Field::default(
+        "min_replicas",
+        "0",
+        Shape::Number(Measure::Count, 0..=16),
+        "How many replicas must have a write before the gateway relies on it.",
+    ),
+    Field::default(
+        "durability",
+        "fsync",
+        Shape::OneOf(&["fsync", "unchecked"]),
+        "With `fsync`, the gateway uses only a server that syncs each write to disk and evicts nothing. With `unchecked` it uses any server, also one that forbids `CONFIG`.",
+    ),
+    SESSIONS,
+    SESSION_TIMEOUT,
+    Field {
+        about: "Only `verify`. The gateway refuses `trust`, because a failover of Redis can always lose writes.",
+        ..AFTER_RESTART
+    },
+];
+
+pub(super) const ETCD: &[Field] = &[
+    Field::mandatory("hosts", HOSTS, "The client addresses of the members, in any order."),
+    Field::default(
+        "prefix",
+        "/oncegate",
+        Shape::Text(ETCD_PREFIX),
+        "The start of the ledger's keys in etcd. Gateways with the same prefix share their keys.",
+    ),
+    Field::optional("user", NAME, "The user, if etcd has authentication. Needs `password`."),
+    Field::optional("password", Shape::Password, "The password of `user`. Use `${NAME}`."),
+    TLS,
+    Field::default(
+        "quota",
+        "2GiB",
+        Shape::Number(Measure::Size, MIB..=1024 * GIB),
+        "Must be the same as `--quota-backend-bytes` of the members. At 80% of it, requests with new keys get 503.",
+    ),
+    SESSIONS,
+    SESSION_TIMEOUT,
+    AFTER_RESTART,
+];

@@ -1,0 +1,204 @@
+//! Reads the settings of PostgreSQL, Redis and etcd.
+
+#[cfg(test)]
+mod tests;
+
+use super::{tls, value::Value, zookeeper::read_server};
+use crate::{
+    config::{
+        fields::stores::{DEFAULT_ROLE, ETCD_PREFIX, REDIS_PREFIX},
+        model::Store,
+    },
+    domain::Secret,
+    ledger::{
+        postgres::{Beside, Login},
+        shared::{
+            AfterRestart, Options,
+            drivers::{etcd, postgres, redis},
+        },
+        zookeeper::can_be_certified,
+    },
+    tls::{Contents, Files, Mistake, Side, Version, client_config},
+};
+
+/// The longest prefix, in bytes.
+const MAX_PREFIX: usize = 128;
+
+const CERTIFIABLE: &str = "write a valid host name or an IP address";
+
+/// The fields that say how to reach servers.
+struct Access {
+    /// Empty beside a `url`.
+    hosts: Vec<String>,
+    user: Option<String>,
+    password: Option<Secret>,
+    tls: Option<Files>,
+}
+
+/// Reads the section that `kind` names.
+pub(super) fn read(ledger: &Value<'_>, kind: &str) -> Option<(Store, Options)> {
+    let (read_store, example): (fn(&Value<'_>) -> Option<Store>, _) = match kind {
+        "postgres" => (read_postgres, "{ url: \"${DATABASE_URL}\" }"),
+        "redis" => (read_redis, "{ hosts: [redis:6379] }"),
+        "etcd" => (read_etcd, "{ hosts: [etcd:2379] }"),
+        _ => return None,
+    };
+    let Some(section) = ledger.get(kind) else {
+        let wrong = format!("`kind: {kind}` has no `{kind}` section");
+        ledger.error(&wrong, &format!("write one like `{kind}: {example}`"));
+        return None;
+    };
+    let store = read_store(&section);
+    let meanings = [("verify", AfterRestart::Verify), ("trust", AfterRestart::Trust)];
+    let after_restart = section.word("after_restart", &meanings)?;
+    if kind == "redis" && after_restart == AfterRestart::Trust {
+        section.get("after_restart")?.error(
+            "`trust` is not safe, because a failover of Redis can always lose writes",
+            "write `verify`, or leave it out",
+        );
+        return None;
+    }
+    let options = Options {
+        sessions: section.count("sessions")?,
+        session_timeout: section.duration("session_timeout")?,
+        after_restart,
+    };
+    Some((store?, options))
+}
+
+/// Reads how to log in to PostgreSQL, for a ledger or a record store.
+pub(super) fn read_login(section: &Value<'_>) -> Option<Login> {
+    let access = read_access(section);
+    let Some(url) = section.get("url") else {
+        let Access { hosts, user, password, tls } = access?;
+        let database = section.get("database")?.text()?.to_owned();
+        return Some(Login { hosts, database, user: user?, password, tls });
+    };
+    for field in ["hosts", "database"].into_iter().filter_map(|key| section.named(key)) {
+        field.error("can't be used with `url`", "leave it out, and write it into the URL");
+    }
+    let Access { user, password, tls, .. } = access?;
+    let text = url.text()?;
+    if text.starts_with('$') {
+        url.error("is not a URL", "write `${NAME}` with braces to take it from the environment");
+        return None;
+    }
+    let beside = Beside {
+        section: &section.path,
+        user: user.as_deref().unwrap_or(DEFAULT_ROLE),
+        password: password.clone(),
+        tls: tls.clone(),
+    };
+    let login = Login::from_url(text.as_bytes(), beside);
+    let login = login.map_err(|error| url.error(&error.wrong, error.right)).ok()?;
+    let overruled = [
+        ("user", user.is_some_and(|user| user != login.user)),
+        ("password", password.is_some() && password != login.password),
+    ];
+    for (key, _) in overruled.into_iter().filter(|(_, is_overruled)| *is_overruled) {
+        section.named(key)?.error("differs from the one in `url`", "keep one of them");
+    }
+    let Some(files) = &login.tls else { return Some(login) };
+    if !login.hosts.iter().all(|host| can_be_certified(host)) {
+        url.error("has a host that can't be verified with TLS", CERTIFIABLE);
+        return None;
+    }
+    // The URL can name files of its own.
+    if login.tls != tls {
+        tls::check(&url, files.clone(), usable)?;
+    }
+    Some(login)
+}
+
+fn read_postgres(section: &Value<'_>) -> Option<Store> {
+    Some(Store::Postgres(postgres::Settings { login: read_login(section)? }))
+}
+
+fn read_redis(section: &Value<'_>) -> Option<Store> {
+    let is_prefix = |text: &str| text.bytes().all(|byte| is_plain(byte) || byte == b':');
+    let prefix = read_prefix(section, is_prefix, REDIS_PREFIX.form);
+    needs(section, "user", "password");
+    let Access { hosts, user, password, tls } = read_access(section)?;
+    let meanings =
+        [("fsync", redis::Durability::Fsync), ("unchecked", redis::Durability::Unchecked)];
+    Some(Store::Redis(redis::Settings {
+        hosts,
+        prefix: prefix?,
+        user,
+        password,
+        tls,
+        min_replicas: section.count("min_replicas")?,
+        durability: section.word("durability", &meanings)?,
+    }))
+}
+
+fn read_etcd(section: &Value<'_>) -> Option<Store> {
+    let is_step = |step: &str| !step.is_empty() && step.bytes().all(is_plain);
+    let is_path = |text: &str| text.strip_prefix('/').is_some_and(|it| it.split('/').all(is_step));
+    let prefix = read_prefix(section, is_path, ETCD_PREFIX.form);
+    needs(section, "user", "password");
+    needs(section, "password", "user");
+    let Access { hosts, user, password, tls } = read_access(section)?;
+    let quota = section.size("quota")?;
+    Some(Store::Etcd(etcd::Settings { hosts, prefix: prefix?, user, password, tls, quota }))
+}
+
+fn read_access(section: &Value<'_>) -> Option<Access> {
+    let tls = section.get("tls").map(|tls| tls::read(&tls, Side::Client, usable));
+    let hosts = match section.get("hosts") {
+        Some(hosts) => hosts.each(|host| read_host(host, tls.is_some()))?,
+        None => section.get("url").map(|_| Vec::new())?,
+    };
+    Some(Access {
+        hosts,
+        user: section.get("user").and_then(|user| user.text()).map(str::to_owned),
+        password: section.secret("password"),
+        tls: match tls {
+            Some(tls) => Some(tls?),
+            None => None,
+        },
+    })
+}
+
+fn read_host(host: &Value<'_>, has_tls: bool) -> Option<String> {
+    let text = host.text()?;
+    // The message doesn't quote it, because it can contain a password.
+    if text.contains("://") || text.contains('@') {
+        let right = "write `host:port`, and use `user`, `password` and `tls` for the other parts";
+        host.error("is a URL", right);
+        return None;
+    }
+    if text.contains(',') {
+        return host.is_not("names several servers", "write a list, like `[a:5000, b:5000]`");
+    }
+    let server = read_server(host, "write `host:port`")?;
+    if has_tls && !can_be_certified(&server) {
+        return host.is_not("can't be verified with TLS", CERTIFIABLE);
+    }
+    Some(server)
+}
+
+fn read_prefix(section: &Value<'_>, fits: impl Fn(&str) -> bool, form: &str) -> Option<String> {
+    let prefix = section.get("prefix")?;
+    let text = prefix.text()?;
+    if text.len() <= MAX_PREFIX && fits(text) {
+        Some(text.to_owned())
+    } else {
+        prefix.is_not("is not a prefix", form)
+    }
+}
+
+/// Refuses `field` without `other`, because the gateway would connect without logging in.
+fn needs(section: &Value<'_>, field: &str, other: &str) {
+    if let Some(field) = section.named(field).filter(|_| section.get(other).is_none()) {
+        field.error(&format!("needs `{other}`"), "write both, or neither");
+    }
+}
+
+fn usable(contents: &Contents) -> Result<(), Mistake> {
+    client_config(contents, Version::Tls12).map(drop)
+}
+
+fn is_plain(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-')
+}

@@ -1,0 +1,145 @@
+//! Checks what the sections of PostgreSQL, Redis and etcd mean. `tests/config` has their errors.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use serde_json::json;
+
+use super::*;
+use crate::config::{self, LedgerKindModel, Setup};
+
+const URL: &str = "postgres://shop:pa55word@localhost:6432/payments";
+
+fn file(ledger: &str) -> String {
+    format!(
+        "listen: {{ address: ':8080' }}\n\
+         admin: {{ address: 'localhost:9090' }}\n\
+         ledger: {{ {ledger} }}\n\
+         upstreams: {{ api: {{ endpoints: 'http://api' }} }}\n\
+         routes:\n\
+         - name: all\n  match: {{ path_prefix: / }}\n  upstream: api\n  \
+           idempotency: {{ scope: X-Api-Key, namespace: all, on_session_loss: settle }}\n"
+    )
+}
+
+fn environment() -> BTreeMap<String, String> {
+    BTreeMap::from([("URL".to_owned(), URL.to_owned())])
+}
+
+fn load(ledger: &str) -> Setup {
+    let loaded = Setup::parse("x.yaml", file(ledger).as_bytes(), &environment());
+    loaded.unwrap_or_else(|errors| panic!("{}", config::render_errors(&errors)))
+}
+
+fn section(kind: &str, fields: &str) -> Setup {
+    load(&format!("kind: {kind}, {kind}: {{ {fields} }}"))
+}
+
+fn store(kind: &str, fields: &str) -> (Store, Options) {
+    let LedgerKindModel::Shared(store, options) = section(kind, fields).config.ledger.kind else {
+        panic!("{kind} is not a shared ledger");
+    };
+    (store, options)
+}
+
+#[test]
+fn a_url_means_the_same_as_its_parts() {
+    let parts = "hosts: localhost:6432, database: payments, user: shop, password: pa55word";
+    assert_eq!(store("postgres", "url: '${URL}'"), store("postgres", parts));
+    let beside = "url: 'postgres://localhost:6432/payments', user: shop, password: pa55word";
+    assert_eq!(store("postgres", beside), store("postgres", parts));
+
+    let records = |fields| {
+        let zookeeper = "kind: zookeeper, zookeeper: { servers: zk:2181 }";
+        load(&format!("{zookeeper}, records: {{ postgres: {{ {fields} }} }}")).config
+    };
+    assert_eq!(records("url: '${URL}'"), records(parts));
+}
+
+#[test]
+fn each_setting_reaches_its_driver() {
+    let login = "hosts: [a:1, b:2], user: me, password: pw, sessions: 3, session_timeout: 4s";
+    let (hosts, user) = (vec!["a:1".to_owned(), "b:2".to_owned()], Some("me".to_owned()));
+    let password = Some(Secret::new(b"pw".as_slice()));
+    let options = Options {
+        sessions: 3,
+        session_timeout: Duration::from_secs(4),
+        after_restart: AfterRestart::Verify,
+    };
+    let redis = redis::Settings {
+        hosts: hosts.clone(),
+        prefix: "shop:keys".to_owned(),
+        user: user.clone(),
+        password: password.clone(),
+        tls: None,
+        min_replicas: 1,
+        durability: redis::Durability::Unchecked,
+    };
+    let fields = format!("{login}, prefix: 'shop:keys', min_replicas: 1, durability: unchecked");
+    assert_eq!(store("redis", &fields), (Store::Redis(redis), options));
+
+    let prefix = "/shop/keys".to_owned();
+    let etcd = etcd::Settings { hosts, prefix, user, password, tls: None, quota: 8 << 30 };
+    let fields = format!("{login}, prefix: /shop/keys, quota: 8GiB, after_restart: trust");
+    let options = Options { after_restart: AfterRestart::Trust, ..options };
+    assert_eq!(store("etcd", &fields), (Store::Etcd(etcd), options));
+}
+
+#[test]
+fn the_effective_configuration_has_the_defaults_and_no_secret() {
+    let setup = section("postgres", "url: '${URL}'");
+    let postgres = json!({
+        "url": "<hidden>", "sessions": 2, "session_timeout": "12s", "after_restart": "verify",
+    });
+    let ledger = json!({ "kind": "postgres", "timeout": "5s", "postgres": postgres });
+    assert_eq!(setup.effective()["ledger"], ledger);
+    assert!(!format!("{setup:?}").contains("pa55word"));
+
+    for kind in ["postgres", "redis", "etcd"] {
+        let setup = section(kind, "hosts: a:1, user: me, password: pa55word");
+        assert_eq!(setup.effective()["ledger"][kind]["password"], "<hidden>");
+        assert!(!format!("{setup:?}").contains("pa55word"));
+    }
+}
+
+#[test]
+fn risky_settings_get_their_warnings() {
+    for (kind, fields, expected) in [
+        ("postgres", "url: '${URL}'", ""),
+        ("postgres", "url: 'postgres://db/a?sslmode=verify-full'", ""),
+        ("postgres", "hosts: [localhost:1, db:1]", "ledger-without-tls"),
+        ("postgres", "hosts: '[::1]:1', after_restart: trust", "ledger-trust"),
+        ("redis", "hosts: localhost:1, durability: unchecked", "ledger-unchecked"),
+        ("redis", "hosts: redis:1, password: pw, tls: {}", ""),
+        ("redis", "hosts: redis:1, tls: {}", "ledger-auth"),
+        ("etcd", "hosts: etcd:1", "ledger-without-tls ledger-auth"),
+    ] {
+        let setup = section(kind, fields);
+        let warnings = setup.warnings.iter().filter(|it| it.field().starts_with("ledger"));
+        let names = warnings.filter_map(|it| it.text().rsplit_once('[')?.1.strip_suffix(']'));
+        assert_eq!(names.collect::<Vec<_>>().join(" "), expected, "{kind}: {fields}");
+    }
+}
+
+#[test]
+fn a_reload_refuses_each_change_and_says_whether_a_restart_keeps_the_keys() {
+    let old = section("redis", "hosts: a:1");
+    assert_eq!(old.needs_restart(&section("redis", "hosts: [a:1], sessions: 2")), [""; 0]);
+    for (kind, fields, ending) in [
+        ("redis", "hosts: a:1, sessions: 3", "restart to apply"),
+        ("redis", "hosts: a:1, password: new", "restart to apply"),
+        ("redis", "hosts: b:1", "are another cluster, the stored keys stay behind, and their"),
+        ("redis", "hosts: a:1, prefix: other", "names another place"),
+        ("postgres", "hosts: a:1", "names another place"),
+    ] {
+        let [conflict] = old.needs_restart(&section(kind, fields)).try_into().unwrap();
+        assert!(conflict.contains(ending), "{fields}: {conflict}");
+        assert_eq!(conflict.contains("run again"), ending != "restart to apply", "{conflict}");
+    }
+}
+
+#[test]
+fn a_program_with_a_config_gets_an_error_instead_of_another_ledger() {
+    let text = file("kind: etcd, etcd: { hosts: etcd:2379 }");
+    let errors = config::parse("x.yaml", text.as_bytes(), &environment()).unwrap_err();
+    assert_eq!(errors.iter().map(config::ConfigError::field).collect::<Vec<_>>(), ["ledger.etcd"]);
+}

@@ -1,0 +1,15 @@
+listen: { address: "127.0.0.1:8080" }
+admin: { address: "127.0.0.1:9090" }
+ledger:
+  kind: postgres
+  zookeeper: { servers: [zk1:2181] }
+  redis: { hosts: [redis:6379] }
+  records:
+    postgres: { hosts: [db:5432] }
+upstreams:
+  payments: { endpoints: ["http://127.0.0.1:9000"] }
+routes:
+  - name: charges
+    match: { path_prefix: /v1/charges }
+    upstream: payments
+    idempotency: { scope: [X-Api-Key], namespace: charges }

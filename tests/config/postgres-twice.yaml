@@ -1,0 +1,17 @@
+listen: { address: "127.0.0.1:8080" }
+admin: { address: "127.0.0.1:9090" }
+ledger:
+  kind: postgres
+  postgres:
+    url: postgres://shop:pa55word@localhost/payments
+    hosts: [localhost:5432]
+    database: payments
+    user: oncegate
+    password: s3cr3t
+upstreams:
+  payments: { endpoints: ["http://127.0.0.1:9000"] }
+routes:
+  - name: charges
+    match: { path_prefix: /v1/charges }
+    upstream: payments
+    idempotency: { scope: [X-Api-Key], namespace: charges }

@@ -1,0 +1,12 @@
+listen: { address: "127.0.0.1:8080" }
+admin: { address: "127.0.0.1:9090" }
+ledger:
+  kind: postgres
+  postgres: postgres://shop:s3cr3t/pa55word@db/payments
+upstreams:
+  payments: { endpoints: ["http://127.0.0.1:9000"] }
+routes:
+  - name: charges
+    match: { path_prefix: /v1/charges }
+    upstream: payments
+    idempotency: { scope: [X-Api-Key], namespace: charges }
