@@ -25,7 +25,8 @@
 //!
 //! # With hyper and ZooKeeper
 //!
-//! A file serves one process. Several processes must share a ledger:
+//! A file serves one process. Several processes must share a ledger, in ZooKeeper,
+//! [PostgreSQL](Builder::postgres), [Redis](Builder::redis) or [etcd](Builder::etcd):
 //!
 //! ```no_run
 //! use hyper::{Request, Response, server::conn::http1};

@@ -26,6 +26,7 @@ mod support;
 mod chaos;
 mod failures;
 mod features;
+mod layer;
 mod loss;
 mod operators;
 mod refusals;

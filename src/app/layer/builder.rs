@@ -62,6 +62,28 @@ impl Builder {
             .set("ledger.zookeeper.root", root)
     }
 
+    /// Stores keys in PostgreSQL, for any number of processes. `url` is like
+    /// `postgres://user:password@host/database?sslmode=verify-full`. Call [`init`](Self::init) first.
+    pub fn postgres(self, url: &str) -> Self {
+        self.set("ledger.kind", "postgres").set("ledger.postgres.url", url)
+    }
+
+    /// Stores keys in Redis or Valkey under `prefix`, for any number of processes. Each host is
+    /// `host:port`. Call [`init`](Self::init) first.
+    pub fn redis(self, hosts: impl IntoIterator<Item: AsRef<str>>, prefix: &str) -> Self {
+        self.set("ledger.kind", "redis")
+            .set("ledger.redis.hosts", list(hosts))
+            .set("ledger.redis.prefix", prefix)
+    }
+
+    /// Stores keys in etcd below a `prefix` like `/payments`, for any number of processes. Each host is
+    /// `host:port`. Call [`init`](Self::init) first.
+    pub fn etcd(self, hosts: impl IntoIterator<Item: AsRef<str>>, prefix: &str) -> Self {
+        self.set("ledger.kind", "etcd")
+            .set("ledger.etcd.hosts", list(hosts))
+            .set("ledger.etcd.prefix", prefix)
+    }
+
     /// Stores keys in memory, for tests. After a restart, retries run again.
     pub fn memory(self) -> Self {
         self.set("ledger.kind", "embedded")
@@ -89,7 +111,30 @@ impl Builder {
         self
     }
 
-    /// Opens the ledger. If ZooKeeper can't be reached, protected requests get 503 until it can.
+    /// Creates the ledger unless it exists, like `oncegate ledger init`. A ledger in PostgreSQL, Redis or
+    /// etcd needs this once. Several processes can call it at the same time.
+    ///
+    /// A store that has lost all its data looks like a new one, and **retries then run again**. So if
+    /// you call this at each start, set [`ledger_id`](Self::ledger_id) in production.
+    ///
+    /// ```no_run
+    /// # async fn start(url: &str) -> Result<(), Box<dyn std::error::Error>> {
+    /// let builder = oncegate::IdempotencyLayer::builder("payments").scope(["x-api-key"]).postgres(url);
+    /// builder.init().await?;
+    /// let once = builder.build().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// A setting is invalid, the store is unavailable or refuses, or it lacks the ledger with that id.
+    pub async fn init(&self) -> Result<(), Error> {
+        let setup = self.options.read(&self.name)?;
+        backend(&setup).init(false).await.map(drop).map_err(|error| Error::of(&*error))
+    }
+
+    /// Opens the ledger. If its servers can't be reached, protected requests get 503 until they can.
     ///
     /// # Errors
     ///

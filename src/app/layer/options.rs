@@ -53,7 +53,8 @@ impl Options {
         let mut file = self.file(name)?;
         allow_claims(&mut file)?;
         if file["ledger"].is_null() {
-            return Err(Error("choose a ledger: call `file`, `zookeeper` or `memory`".to_owned()));
+            let text = "choose a ledger: call `file`, `postgres`, `redis`, `etcd`, `zookeeper` or `memory`";
+            return Err(Error(text.to_owned()));
         }
         // Values are literal, not references to the environment.
         let text = file.to_string().replace("${", "$${");

@@ -85,7 +85,7 @@ impl IdempotencyLayer {
         })
     }
 
-    /// The id of the ledger. `None` in memory, and before the first ZooKeeper session.
+    /// The id of the ledger. `None` in memory, and before the first session of a shared ledger.
     pub fn ledger_id(&self) -> Option<String> {
         self.rules.id.opened().map(|id| id.to_string())
     }

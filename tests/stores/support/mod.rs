@@ -18,7 +18,7 @@ pub(crate) use self::{
     full::Full,
     plan::{Plan, Running},
     relay::{Fate, Relay},
-    store::{Kind, Store},
+    store::{DATABASE, Kind, Store},
 };
 use crate::shared::{
     Answer, Gateway, Received, Script, Step, Upstream, answer, ask, get, post, soon,

@@ -34,7 +34,7 @@ static STORES: LazyLock<Pool> =
     LazyLock::new(|| Pool::new("ONCEGATE_STORES_PORT", 22280, &[20, 30, 40, 50, 60, 70, 80, 90]));
 
 /// The database in PostgreSQL.
-pub(super) const DATABASE: &str = "payments";
+pub(crate) const DATABASE: &str = "payments";
 
 // === impl Kind ===
 
