@@ -47,7 +47,7 @@ export const shown = () => keys;
 export async function refresh() {
   if (isLong) return;
   const wanted = query();
-  // With ZooKeeper, a list of all keys in progress takes long. The gateway has its own in memory.
+  // With a shared ledger, a list of all keys in progress takes long. The gateway has its own in memory.
   const page = await get(state === "in_progress" ? "keys/in-flight" : `keys?${wanted}`);
   // The filter can have changed meanwhile.
   if (String(wanted) !== String(query()) || isLong) return;

@@ -82,17 +82,20 @@ function showLine() {
   fill(
     find("facts"),
     fact("Gateway", dot(ready ? "good" : "bad"), element("b", {}, gateway), state),
-    ledger && fact("Ledger", ledger.servers.length ? quorum(ledger) : file(ledger)),
+    ledger && fact("Ledger", ledger.ledger === "zookeeper" ? quorum(ledger) : store(ledger)),
     ledger?.sessions.length > 0 &&
       fact("Leases", element("span.leases", {}, ledger.sessions.map(lease))),
     fact("Running for", span(uptime)),
   );
 }
 
-const file = ({ usable, trouble, ledger: kind }) => [
-  dot(usable ? "good" : "bad"),
-  usable ? kind : element("span.problem", {}, trouble),
-];
+/** The kind of the ledger, and the one server that the gateway uses, if it has any. */
+function store({ usable, trouble, ledger: kind, servers }) {
+  if (!usable) return [dot("bad"), element("span.problem", {}, trouble)];
+  const used = servers.find(({ serves }) => serves);
+  const time = used?.round_trip_seconds ? `, ${short(used.round_trip_seconds)}` : "";
+  return [dot("good"), kind, used && element("span.note", {}, ` ${used.address}${time}`)];
+}
 
 /** The servers that vote, and how many of them work. */
 function quorum({ servers, usable, trouble }) {

@@ -72,7 +72,7 @@ pub(crate) enum Keys {
         #[arg(long)]
         yes: bool,
         /// Only end the wait for `previous_scope` and `previous_key_secret`, so that you can remove them.
-        /// With ZooKeeper, the gateways can keep running.
+        /// With a shared ledger, the gateways can keep running.
         #[arg(long)]
         forget_previous: bool,
     },
@@ -110,7 +110,7 @@ pub(crate) enum Keys {
         #[command(flatten)]
         filter: Filter,
         /// Remove a lock whose holder can't be working any more. The outcome of the key is then
-        /// unknown. Only with ZooKeeper.
+        /// unknown. Not with an embedded ledger.
         #[arg(long, requires = "id")]
         force: bool,
         #[command(flatten)]

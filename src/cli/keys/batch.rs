@@ -54,7 +54,7 @@ pub(super) enum Why {
     Refused(String),
 }
 
-/// Decisions at once. With ZooKeeper, each can wait until a session has certainly expired.
+/// Decisions at once. With a shared ledger, each can wait until a session has certainly expired.
 const MAX_AT_ONCE: usize = 32;
 
 /// Asks once, and then makes all decisions. A key that has changed since the preview stays as it is.
