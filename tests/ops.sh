@@ -3,8 +3,8 @@
 #
 #   tests/ops.sh            runs both parts
 #   tests/ops.sh files      checks the alert rules, the queries of the dashboard, and the systemd unit
-#   tests/ops.sh live       runs two gateways with ZooKeeper, load and Prometheus for a minute; an alert
-#                           must fire, and every query of the dashboard must return data
+#   tests/ops.sh live       runs two gateways with ZooKeeper, one with PostgreSQL, load and Prometheus for
+#                           a minute; an alert must fire, and every query of the dashboard must return data
 #
 # Needs prometheus, jq and curl. As root on Debian it installs them. SECONDS_OF_LOAD sets the length
 # of the load.
@@ -23,6 +23,7 @@ finish() {
   ((${#pids[@]} == 0)) || kill "${pids[@]}" 2>/dev/null || true
   wait
   [[ -z ${ONCEGATE_ZK_DIR:-} ]] || tests/ensemble.sh destroy
+  [[ -z ${third:-} ]] || tests/postgres.sh destroy
   rm -rf "$work"
 }
 trap finish EXIT
@@ -139,7 +140,15 @@ start() {
     LISTEN=127.0.0.1:$port ADMIN=127.0.0.1:$((port + 5)) UPSTREAM=http://127.0.0.1:$api \
       background "gateway-$port" "$program" serve --config "$work/gateway.yaml"
   done
-  for port in "$first" "$second"; do
+  export ONCEGATE_PG_DIR=$work/postgres ONCEGATE_PG_PORT=$((base + 60)) ONCEGATE_PG_SERVERS=1
+  third=$((base + 70))
+  # The server runs as a user of its own.
+  chmod o+x "$work"
+  tests/postgres.sh start
+  DATABASE_URL=postgres://oncegate@127.0.0.1:$((base + 61))/postgres LISTEN=127.0.0.1:$third \
+    ADMIN=127.0.0.1:$((third + 5)) UPSTREAM=http://127.0.0.1:$api \
+    background "gateway-$third" "$program" serve --init --config config/postgres.yaml
+  for port in "$first" "$second" "$third"; do
     until_true "a gateway" answers "http://127.0.0.1:$((port + 5))/readyz"
   done
   cat >"$work/prometheus.yaml" <<CONFIG
@@ -148,6 +157,8 @@ rule_files: [$rules]
 scrape_configs:
   - job_name: oncegate
     static_configs: [{ targets: ["127.0.0.1:$((first + 5))", "127.0.0.1:$((second + 5))"] }]
+  - job_name: oncegate-postgres
+    static_configs: [{ targets: ["127.0.0.1:$((third + 5))"] }]
 CONFIG
   background prometheus prometheus --config.file "$work/prometheus.yaml" \
     --storage.tsdb.path "$work/tsdb" --web.listen-address "127.0.0.1:$prometheus"
@@ -169,7 +180,7 @@ counts() { curl -sf "http://127.0.0.1:$(($1 + 5))/metrics" | grep -qxF "$2"; }
 check_metrics() {
   local port found
   # The demo's gateway has no ZooKeeper metrics.
-  for port in "$first" "$second" $((first - 1)); do
+  for port in "$first" "$second" "$third" $((first - 1)); do
     found=$(curl -sf "http://127.0.0.1:$((port + 5))/metrics" | promtool check metrics 2>&1 |
       grep -vE '^zk_(ephemeral_nodes_total|operation_latency_ms) ') || true
     [[ -z $found ]] || fail "promtool check metrics: $found"
@@ -189,6 +200,8 @@ check_live() {
   statuses=$(post "$second" shared)
   [[ $statuses == 201 ]] || fail "the second of two equal requests is answered with $statuses"
   wait "$leader"
+  statuses=$(post "$third" stored && post "$third" stored)
+  [[ $statuses == $'201\n201' ]] || fail "a charge and its retry with PostgreSQL are answered with $statuses"
   send_load a &
   local loads=$!
   send_load b
@@ -205,7 +218,7 @@ check_live() {
     grep -q . "$work/answer" || { empty=$((empty + 1)) && echo "no data: $query"; }
   done < <(queries)
   ((empty == 0)) || fail "$empty of $asked queries of the dashboard return no data"
-  keys=$((5 + $(cat "$work/keys-a") + $(cat "$work/keys-b")))
+  keys=$((6 + $(cat "$work/keys-a") + $(cat "$work/keys-b")))
   executions=$(curl -sf "http://127.0.0.1:$api/executions")
   ((executions == keys)) || fail "$keys keys ran $executions times"
   echo "ops: an alert fired, $asked queries returned data, and each of $keys keys ran once"
