@@ -88,7 +88,7 @@ takes() {
     sed "s/^/ok    $case: /"
 
   # Only with the environment variables of the pod.
-  mapfile -t environment < <(sed 's/$/=0123456789abcdef:x/' "$work/environment")
+  mapfile -t environment < <(sed 's|_URL$|&=postgres://me:x@db/keys|; t; s/$/=0123456789abcdef:x/' "$work/environment")
   env -i HOSTNAME=pod "${environment[@]}" "$oncegate" check --config "$work/config.yaml" \
     >"$work/check" 2>&1 || fail "$case: the gateway refuses its configuration: $(cat "$work/check")"
   # Only this warning is expected.
@@ -101,6 +101,13 @@ takes() {
 takes default
 takes full --values "$expected/full.yaml"
 takes embedded --values "$expected/embedded.yaml"
+postgres=(--values "$expected/postgres.yaml")
+takes postgres "${postgres[@]}"
+for kind in redis etcd; do
+  takes "$kind" --set config.ledger.zookeeper=null,config.ledger.kind=$kind,movingLedger=true \
+    --set-json "config.ledger.$kind="'{"hosts": ["a:1"], "user": "me", "password": "${ZK_AUTH}", "tls": {}}'
+  grep -q 'path: /readyz$' "$work/$kind.yaml" && fail "a probe waits for the ledger during a move"
+done
 awk '/^```yaml/ { on = 1; next } /^```/ && on { exit } on' "$chart/README.md" >"$work/values.yaml"
 takes readme --values "$work/values.yaml"
 takes spellings --values "$expected/spellings.yaml"
@@ -117,8 +124,10 @@ for case in default full; do
   same_as "$expected/$case.golden" "$work/$case.golden"
 done
 # Only the difference to the default.
-shortened "$work/embedded.yaml" | diff -U1 "$work/default.golden" - | sed 1,2d >"$work/embedded.golden" || true
-same_as "$expected/embedded.golden" "$work/embedded.golden"
+for case in embedded postgres; do
+  shortened "$work/$case.yaml" | diff -U1 "$work/default.golden" - | sed 1,2d >"$work/$case.golden" || true
+  same_as "$expected/$case.golden" "$work/$case.golden"
+done
 ok "the output is as expected"
 
 # refuses WANTED ARGUMENTS...: Helm fails, and its message contains WANTED.
@@ -145,6 +154,16 @@ refuses 'config.ledger.embedded.durability: `memory` loses all keys' \
 refuses 'config.ledger.embedded.path: `/tmp/oncegate.redb` is not on the volume; write /var/lib/oncegate/oncegate.redb' \
   "${embedded[@]}" --set config.ledger.embedded.path=/tmp/oncegate.redb
 refuses "persistence.enabled: the volume is for an embedded ledger" --set persistence.enabled=true
+
+refuses "config.ledger.redis: is missing" --set config.ledger.kind=redis
+refuses 'config.ledger.zookeeper: does not work with `kind: etcd`; set it to null, and secretEnvironment.ZK_AUTH too' \
+  --set config.ledger.kind=etcd,config.ledger.etcd.hosts=etcd:2379
+refuses 'config.ledger.redis: does not work with `kind: zookeeper`' --set config.ledger.redis.hosts=redis:6379
+refuses "initLedger: during a move it could create an empty, open ledger" "${postgres[@]}" --set movingLedger=true
+for field in postgres.url postgres.password redis.password etcd.password records.postgres.url; do
+  refuses "config.ledger.$field: don't write a secret into a ConfigMap" \
+    --set "config.ledger.${field%.*}.hosts=a:1,config.ledger.$field=postgres://me:hunter2@db/keys"
+done
 
 refuses 'config.admin.address: `127.0.0.1:9090` can only be reached from inside the pod, so health checks fail; write 0.0.0.0:9090' \
   --set config.admin.address=127.0.0.1:9090
@@ -181,7 +200,7 @@ refuses "invalid propertyName 'ZK-AUTH'" \
 
 refuses "at '/config/drain_timeout': '\${DRAIN}' does not match" --set 'config.drain_timeout=${DRAIN}'
 refuses "at '/config/drain_delay': got number, want string" --set config.drain_delay=5
-refuses "at '/config/ledger/kind': value must be one of" --set config.ledger.kind=redis
+refuses "at '/config/ledger/kind': value must be one of" --set config.ledger.kind=mysql
 refuses "at '/config': additional properties 'route' not allowed" --set config.route=charges
 refuses "at '/config/limits/max_in_flight': minimum: got 0, want 1" --set config.limits.max_in_flight=0
 refuses "at '/config': missing property 'routes'" --set config.routes=null
@@ -235,6 +254,10 @@ ok "pods are replaced when their configuration changes"
 "$helm" install api "$chart" --dry-run=client --set 'config.ledger.zookeeper.servers=a:2181\,b:2181/pay' >"$work/notes"
 [[ $(<"$work/notes") == *$'below /pay/dedup at\n  a:2181, b:2181\n'* ]] || fail "the notes misread a connect string"
 ok "the notes put a chroot before the root"
+
+"$helm" install api "$chart" --dry-run=client "${postgres[@]}" --set initLedger=false >"$work/notes"
+[[ $(<"$work/notes") == *'keys in PostgreSQL. If '*'oncegate ledger init'* ]] || fail "the notes omit how to create the ledger"
+ok "the notes say how to create a ledger"
 
 # Install from an archive, to check that it is complete.
 "$helm" package "$chart" --destination "$work" >/dev/null

@@ -6,6 +6,6 @@ version: 0.1.0
 appVersion: 0.1.0
 # The first version that can spread the pods of each rollout separately.
 kubeVersion: ">=1.27.0-0"
-keywords: [idempotency, reverse-proxy, payments, zookeeper, retry]
+keywords: [idempotency, reverse-proxy, payments, zookeeper, postgresql, redis, etcd, retry]
 annotations:
   artifacthub.io/license: Apache-2.0 OR MIT

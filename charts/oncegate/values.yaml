@@ -1,5 +1,6 @@
 # Gateways in front of one API, which share their keys through an existing ZooKeeper ensemble. These
-# defaults need a Secret `oncegate` with the keys `admin-token` and `zookeeper-auth`: see README.md.
+# defaults need a Secret `oncegate` with the keys `admin-token` and `zookeeper-auth`. README.md
+# shows how to create it, and how to use PostgreSQL, Redis or etcd instead.
 
 # The number of gateways. If `autoscaling` is enabled, it decides.
 replicas: 2
@@ -70,6 +71,13 @@ config:
   # Must be above every request_timeout.
   drain_timeout: 40s
 
+# Creates a missing ledger in PostgreSQL, Redis or etcd (`serve --init`). A wiped store looks
+# like a new one, so turn this off after the first start, or set `config.ledger.id`.
+initLedger: false
+
+# Lets pods start while their ledger waits for an import. Set it only during a move: see README.md.
+movingLedger: false
+
 # Environment variables for `config`. Each comes from a key of an existing Secret.
 secretEnvironment:
   ONCEGATE_ADMIN_TOKEN: { secret: oncegate, key: admin-token }
@@ -123,7 +131,8 @@ networkPolicy:
   clients: []
   # Who may use the admin port, such as Prometheus. If this is empty, only Kubernetes can.
   operators: []
-  # Egress rules for ZooKeeper, the upstreams, the verifiers and DNS. Empty means no restriction.
+  # Egress rules for the ledger's servers, the upstreams, the verifiers and DNS.
+  # Empty means no restriction.
   egress: []
 
 # These two need the Prometheus operator.

@@ -6,12 +6,12 @@
 {{- if eq $config.ledger.kind "embedded" -}}
   {{- $embedded := $config.ledger.embedded | default dict -}}
   {{- if .Values.autoscaling.enabled -}}
-    {{- $wrong = append $wrong "autoscaling.enabled: an embedded ledger works with one gateway only, because a second one would not know its keys; set it to false, or config.ledger.kind to zookeeper" -}}
+    {{- $wrong = append $wrong "autoscaling.enabled: an embedded ledger works with one gateway only, because a second one would not know its keys; set it to false, or config.ledger.kind to a shared ledger" -}}
   {{- else if gt (int .Values.replicas) 1 -}}
-    {{- $wrong = append $wrong (printf "replicas: an embedded ledger works with one gateway only, because a second one would not know its keys; set replicas to 1 instead of %d, or config.ledger.kind to zookeeper" (int .Values.replicas)) -}}
+    {{- $wrong = append $wrong (printf "replicas: an embedded ledger works with one gateway only, because a second one would not know its keys; set replicas to 1 instead of %d, or config.ledger.kind to a shared ledger" (int .Values.replicas)) -}}
   {{- end -}}
   {{- if not .Values.persistence.enabled -}}
-    {{- $wrong = append $wrong "persistence.enabled: without a volume an embedded ledger loses all keys when its pod ends, and retries run again; set it to true, or config.ledger.kind to zookeeper" -}}
+    {{- $wrong = append $wrong "persistence.enabled: without a volume an embedded ledger loses all keys when its pod ends, and retries run again; set it to true, or config.ledger.kind to a shared ledger" -}}
   {{- end -}}
   {{- if eq ($embedded.durability | default "fsync") "memory" -}}
     {{- $wrong = append $wrong "config.ledger.embedded.durability: `memory` loses all keys when the pod ends, and retries run again; write `fsync`" -}}
@@ -20,6 +20,21 @@
   {{- end -}}
 {{- else if .Values.persistence.enabled -}}
   {{- $wrong = append $wrong "persistence.enabled: the volume is for an embedded ledger, and pods could not share it; set it to false, or config.ledger.kind to embedded" -}}
+{{- end -}}
+
+{{- $stores := list "postgres" "redis" "etcd" -}}
+{{- $kind := $config.ledger.kind -}}
+{{- if and (has $kind $stores) (not (get $config.ledger $kind)) -}}
+  {{- $wrong = append $wrong (printf "config.ledger.%s: is missing; write the section that config.ledger.kind names" $kind) -}}
+{{- end -}}
+{{- range $section := has $kind $stores | ternary (list "embedded" "zookeeper" "records") list | concat $stores -}}
+  {{- if and (ne $section $kind) (get $config.ledger $section) -}}
+    {{- $default := eq $section "zookeeper" | ternary ", and secretEnvironment.ZK_AUTH too" "" -}}
+    {{- $wrong = append $wrong (printf "config.ledger.%s: does not work with `kind: %s`; set it to null%s" $section $kind $default) -}}
+  {{- end -}}
+{{- end -}}
+{{- if and .Values.initLedger .Values.movingLedger -}}
+  {{- $wrong = append $wrong "initLedger: during a move it could create an empty, open ledger, where retries run again; set it to false, and run `oncegate ledger init --importing`" -}}
 {{- end -}}
 
 {{- range $field := list "listen" "admin" -}}
@@ -63,7 +78,12 @@
 {{- range $index, $identity := kindIs "map" $auth | ternary (list $auth) $auth -}}
   {{- $_ := set $secrets (printf "config.ledger.zookeeper.auth[%d].credentials" $index) $identity.credentials -}}
 {{- end -}}
-{{- $_ := set $secrets "config.ledger.records.postgres.password" (dig "records" "postgres" "password" "" $config.ledger) -}}
+{{- range $field := list "url" "password" -}}
+  {{- $_ := set $secrets (printf "config.ledger.records.postgres.%s" $field) (dig "records" "postgres" $field "" $config.ledger) -}}
+  {{- range $store := $stores -}}
+    {{- $_ := set $secrets (printf "config.ledger.%s.%s" $store $field) (get (get $config.ledger $store | default dict) $field) -}}
+  {{- end -}}
+{{- end -}}
 {{- range $field, $secret := $secrets -}}
   {{- if and $secret (not (regexMatch "\\$\\{[A-Za-z_][A-Za-z0-9_]*\\}" $secret)) -}}
     {{- $wrong = append $wrong (printf "%s: don't write a secret into a ConfigMap; write ${NAME}, and name its Secret in secretEnvironment.NAME" $field) -}}

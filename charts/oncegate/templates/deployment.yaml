@@ -73,7 +73,7 @@ spec:
         - name: oncegate
           image: {{ include "oncegate.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args: [serve, --config, /etc/oncegate/oncegate.yaml]
+          args: [serve, {{ if .Values.initLedger }}--init, {{ end }}--config, /etc/oncegate/oncegate.yaml]
           {{- with .Values.secretEnvironment }}
           env:
             {{- range $name, $source := . }}
@@ -89,10 +89,14 @@ spec:
               containerPort: {{ include "oncegate.port" .Values.config.listen.address }}
             - name: admin
               containerPort: {{ include "oncegate.port" .Values.config.admin.address }}
+          {{- if .Values.movingLedger }}
+          # Ignores the ledger, which opens only after all old gateways have been replaced.
+          {{- else }}
           # Includes the ledger, so that a rollout stops if new gateways can't reach it.
+          {{- end }}
           startupProbe:
             httpGet:
-              path: /readyz
+              path: /readyz{{ if .Values.movingLedger }}?exclude=ledger{{ end }}
               port: admin
             periodSeconds: 2
             timeoutSeconds: 2
