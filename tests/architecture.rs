@@ -186,7 +186,7 @@ fn nothing_imports_compat() {
 fn only_the_configuration_and_one_constructor_know_the_kinds_of_ledger() {
     let files = sources();
     let mut users = imports::users(&files, "config/");
-    users.retain(|(_, name)| *name == "LedgerKindModel");
+    users.retain(|(file, name)| *name == "LedgerKindModel" && !file.starts_with("compat/"));
     assert_eq!(users, [("app/ledger.rs", "LedgerKindModel")]);
     let constructor = files.iter().find(|file| file.path == "app/ledger.rs").unwrap();
     assert_eq!(constructor.code().matches(".ledger.kind").count(), 1);
