@@ -67,7 +67,9 @@ async fn store((core, slot): (Arc<Core>, usize), change: Change, terms: Terms) -
             Reply::Found(_) | Reply::Void if !is_in_doubt => return Some(false),
             Reply::Found(row) => {
                 let written = change.put.as_ref().map(|(_, value)| value);
-                return (row.as_ref().map(|row| &row.value) == written).then_some(true);
+                let is_written = row.as_ref().map(|row| &row.value) == written;
+                // After a release, the next request can have created the key again.
+                return (is_written || written.is_some()).then_some(is_written);
             }
             Reply::Void => return None,
             Reply::InDoubt | Reply::Full => is_in_doubt = true,

@@ -11,7 +11,7 @@ use crate::ledger::{
     suite::{ledger_suite, operator_suite},
 };
 
-/// If it is faulty, every second batch with keys fails. Each kind of fault has its turn.
+/// If it is faulty, each kind of fault hits a batch in turn, with one to five good ones between.
 struct Memory<const IS_FAULTY: bool>;
 
 impl<const IS_FAULTY: bool> Fresh for Memory<IS_FAULTY> {
@@ -22,7 +22,9 @@ impl<const IS_FAULTY: bool> Fresh for Memory<IS_FAULTY> {
         if IS_FAULTY {
             let late = |millis| Fault::Late(Duration::from_millis(millis));
             let faults = [Fault::LostReply, late(0), Fault::LostRequest, Fault::Busy, late(40)];
-            let turns = faults.into_iter().flat_map(|fault| [Some(fault), None]);
+            let turns = (1..)
+                .zip(faults)
+                .flat_map(|(good, fault)| [vec![Some(fault)], vec![None; good]].concat());
             link.plan().faults = turns.collect();
             link.plan().repeats = true;
         }

@@ -109,6 +109,7 @@ impl Server {
     pub(super) fn restart(&mut self) {
         self.status.server = uuid::Uuid::new_v4().to_string();
         self.status.address = "memory:1".to_owned();
+        self.status.release = "1".to_owned();
         self.status.size = 1;
     }
 
