@@ -179,9 +179,7 @@ impl Core {
 
     /// Makes every session send a batch now, so that it notices a new head.
     pub(super) fn wake_sessions(&self) {
-        for lane in &self.lanes {
-            lane.has_work.notify_one();
-        }
+        self.lanes.iter().for_each(Lane::wake);
     }
 
     /// Logs each trouble once, and its end.

@@ -21,8 +21,7 @@ use crate::ledger::{Lease, stored_rules::StoredRules};
 #[derive(Debug)]
 pub(super) struct Lane {
     queue: Mutex<Queue>,
-    /// Wakes the session.
-    pub(super) has_work: Notify,
+    has_work: Notify,
     pub(super) view: watch::Sender<Result<Arc<View>, Trouble>>,
     /// What the session's last batch has confirmed. `None` after an error.
     pub(super) contact: watch::Sender<Option<(SessionId, Arc<Contact>)>>,
@@ -72,6 +71,8 @@ pub(super) struct Queued {
 struct Queue {
     ends: VecDeque<Queued>,
     others: VecDeque<Queued>,
+    /// Whether a batch is due, even without changes.
+    is_woken: bool,
     is_closed: bool,
 }
 
@@ -138,6 +139,23 @@ impl Lane {
         *self.queue() = Queue { is_closed: true, ..Queue::default() };
         self.revoke();
         self.withdraw(Trouble::NoSession);
+    }
+
+    /// Makes the session send a batch now.
+    pub(super) fn wake(&self) {
+        self.queue().is_woken = true;
+        self.has_work.notify_one();
+    }
+
+    /// Resolves after a [`wake`](Self::wake), and with `by_changes` also while any are queued.
+    pub(super) async fn woken(&self, by_changes: bool) {
+        loop {
+            let is_woken = std::mem::take(&mut self.queue().is_woken);
+            if is_woken || (by_changes && self.waiting() > 0) {
+                return;
+            }
+            self.has_work.notified().await;
+        }
     }
 
     pub(super) fn waiting(&self) -> usize {

@@ -4,7 +4,10 @@ mod check;
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::{
+    task::yield_now,
+    time::{Instant, sleep, timeout_at},
+};
 
 use super::{
     connection::{Connection, Contact},
@@ -89,10 +92,10 @@ impl Runner {
         let mut changes = Vec::new();
         let contact = if let Some(contact) = self.trusted.clone().filter(|_| self.is_in_touch) {
             let is_verified = contact.is_verified();
-            if !is_verified || self.lane().waiting() == 0 {
-                let idle = if is_verified { HEARTBEAT } else { HEARTBEAT_IN_ROLL_CALL };
-                drop(timeout_at(self.sent_at + idle, self.lane().has_work.notified()).await);
-            }
+            let idle = if is_verified { HEARTBEAT } else { HEARTBEAT_IN_ROLL_CALL };
+            timeout_at(self.sent_at + idle, self.lane().woken(is_verified)).await.ok();
+            // One reply wakes many attempts. Their next changes can travel together.
+            yield_now().await;
             self.ensure_current(&contact)?;
             self.publish(&contact).await?;
             if is_verified && self.witness.is_open() {
@@ -225,7 +228,7 @@ impl Runner {
             }
             // The head has changed, which the next batch finds out.
             Err(Trouble::Contended) => {
-                lane.has_work.notify_one();
+                lane.wake();
                 lane.withdraw(Trouble::NoSession);
                 return Ok(());
             }

@@ -148,3 +148,17 @@ async fn a_full_store_refuses_new_keys_but_stores_and_replays_answers() {
     world.cluster.servers()[0].is_full = false;
     owner(begin(&gateway.ledger, request(2)).await);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_lone_request_waits_for_one_batch_at_each_end() {
+    let world = World::new().await;
+    let gateway = world.gateway_with(|settings, _| settings.options.sessions = 1).await;
+    sleep(SECOND / 2).await;
+
+    let started = Instant::now();
+    for key in 0..10 {
+        executing(&gateway.ledger, request(key)).await.commit(answer("receipt")).await.unwrap();
+    }
+
+    assert_eq!(started.elapsed(), 10 * 2 * Duration::from_millis(2));
+}
