@@ -145,7 +145,8 @@ start() {
   # The server runs as a user of its own.
   chmod o+x "$work"
   tests/postgres.sh start
-  DATABASE_URL=postgres://oncegate@127.0.0.1:$((base + 61))/postgres LISTEN=127.0.0.1:$third \
+  tests/postgres.sh sql 1 "CREATE ROLE oncegate LOGIN; CREATE DATABASE oncegate OWNER oncegate"
+  DATABASE_URL=postgres://oncegate@127.0.0.1:$((base + 61))/oncegate LISTEN=127.0.0.1:$third \
     ADMIN=127.0.0.1:$((third + 5)) UPSTREAM=http://127.0.0.1:$api \
     background "gateway-$third" "$program" serve --init --config config/postgres.yaml
   for port in "$first" "$second" "$third"; do
