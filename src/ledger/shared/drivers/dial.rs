@@ -69,11 +69,13 @@ impl<L: Link> Servers<L> {
     }
 
     /// Returns the connection, or the first that opens. The error names each server.
+    ///
+    /// A closed connection is returned, too. Only its error tells the caller that the server can change.
     pub(super) async fn link<F: Future<Output = Result<L, StoreError>>>(
         &mut self,
         open: impl Fn(String) -> F,
     ) -> Result<&mut L, StoreError> {
-        if let Some(link) = self.link.take().filter(|link| !link.is_closed()) {
+        if let Some(link) = self.link.take() {
             return Ok(self.link.insert(link));
         }
         let mut errors = Vec::new();

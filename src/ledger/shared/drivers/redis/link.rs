@@ -21,7 +21,7 @@ use crate::{
 pub(super) struct Link {
     pub(super) host: String,
     connection: MultiplexedConnection,
-    task: AbortOnDropHandle<()>,
+    _task: AbortOnDropHandle<()>,
     is_broken: bool,
     /// What to check if the connection breaks before the first answer.
     hint: Option<String>,
@@ -54,7 +54,7 @@ impl Link {
         let (connection, task) = opened.map_err(|error| dial::broken(&host, &error, None))?;
         let task = AbortOnDropHandle::new(tokio::spawn(task));
         let hint = Some(transport.hint());
-        let mut link = Self { host, connection, task, is_broken: false, hint };
+        let mut link = Self { host, connection, _task: task, is_broken: false, hint };
         if settings.user.is_some() || settings.password.is_some() {
             let password = settings.password.as_ref().map_or(&[][..], Secret::expose);
             link.run::<()>(cmd("AUTH").arg(&settings.user).arg(password)).await?;
@@ -162,7 +162,7 @@ impl Link {
 
 impl dial::Link for Link {
     fn is_closed(&self) -> bool {
-        self.is_broken || self.task.is_finished()
+        self.is_broken
     }
 }
 
