@@ -1,10 +1,11 @@
 //! Maps rows and batches to the keys and transactions of etcd.
 //!
-//! A row is two keys. One has its name, and stores the length of the value, the value and the rank.
+//! A row is two keys. One has its name, and stores the digest of the value, the rank and the value.
 //! The other has its rank and name, and is empty. Each put writes both, so both have the row's
 //! version as their `mod_revision`.
 
 use bytes::Bytes;
+use sha2::{Digest, Sha256};
 
 use super::messages::{Compare, KeyValue, Operation, OperationReply, Txn, TxnReply};
 use crate::ledger::shared::{
@@ -19,18 +20,22 @@ pub(super) struct Layout {
     ranks: Vec<u8>,
 }
 
-/// Sorts after each encoded rank.
-const AFTER_ALL_RANKS: [u8; 9] = [0xff; 9];
+/// The digest of a value, and a zero byte.
+const STAMP_BYTES: usize = 33;
 
-/// The length comes first, so that a guard can compare the value without knowing the rank.
-fn stored(value: &[u8], end: &[u8]) -> Vec<u8> {
-    [&(value.len() as u64).to_be_bytes(), value, end].concat()
+/// The digest comes first, so that a guard needs neither the rank nor a large value.
+fn stored(rank: i64, value: &[u8]) -> Vec<u8> {
+    [&Sha256::digest(value)[..], &[0], &index::entry(rank, &[]), value].concat()
+}
+
+/// Holds if a row has this value, whatever its rank.
+fn has_value(key: &[u8], value: &[u8]) -> [Compare; 2] {
+    let digest = Sha256::digest(value);
+    Compare::value_between(key, digest.to_vec(), [&digest[..], &[1]].concat())
 }
 
 fn row(found: &KeyValue) -> Option<Row> {
-    let (length, rest) = found.value.split_first_chunk()?;
-    let (value, rank) = rest.split_at_checked(u64::from_be_bytes(*length).try_into().ok()?)?;
-    let (rank, _) = index::split(rank)?;
+    let (rank, value) = index::split(found.value.get(STAMP_BYTES..)?)?;
     Some(Row { version: found.mod_revision, rank, value: Bytes::copy_from_slice(value) })
 }
 
@@ -98,8 +103,7 @@ impl Layout {
         for (name, value) in &batch.guards {
             let key = self.row_key(name);
             if let Some(value) = value {
-                let (low, high) = (stored(value, &[]), stored(value, &AFTER_ALL_RANKS));
-                compare.extend(Compare::value_between(&key, low, high));
+                compare.extend(has_value(&key, value));
             } else {
                 compare.push(Compare::revision(key, 0));
             }
@@ -120,7 +124,7 @@ impl Layout {
         let compare = version.map(|version| Compare::revision(key.clone(), version));
         let mut success = match put {
             Some((rank, value)) => vec![
-                Operation::put(key, stored(value, &index::entry(*rank, &[]))),
+                Operation::put(key, stored(*rank, value)),
                 Operation::put(self.rank_key(*rank, name), Vec::new()),
             ],
             None => vec![Operation::delete(key)],
