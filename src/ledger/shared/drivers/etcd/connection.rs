@@ -170,7 +170,8 @@ impl Keys {
         let member = link.call(&MemberStatus {}).await?;
         // The file never shrinks by itself, but etcd fills its free pages before it grows.
         let (size, capacity) = (member.size_in_use, self.settings.capacity(member.quota));
-        self.was_full = Some((size >= capacity, Instant::now()));
+        // etcd may not count nested puts against its quota, so its alarm alone would not stop them.
+        self.was_full = Some((size >= capacity || member.has_no_space(), Instant::now()));
         Ok(Status {
             server: link.server(),
             address: link.host.clone(),

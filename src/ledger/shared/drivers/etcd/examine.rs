@@ -85,7 +85,7 @@ fn alarms(status: &StatusReply) -> Finding {
     let raised = status.errors.iter().map(|error| error.trim()).collect::<Vec<_>>().join(", ");
     if raised.is_empty() {
         Finding::ok("alarms", "none")
-    } else if raised.contains("NOSPACE") {
+    } else if status.has_no_space() {
         Finding::fail("alarms", format!("{raised}; {NO_SPACE_REMEDY}"))
     } else {
         Finding::fail("alarms", format!("{raised}; read the log of that member"))

@@ -217,6 +217,14 @@ impl Call for Login {
     type Reply = LoginReply;
 }
 
+// === impl StatusReply ===
+
+impl StatusReply {
+    pub(super) fn has_no_space(&self) -> bool {
+        self.errors.iter().any(|error| error.contains("NOSPACE"))
+    }
+}
+
 // === impl Compare ===
 
 impl Compare {
