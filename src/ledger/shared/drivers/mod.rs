@@ -3,6 +3,8 @@
 mod dial;
 pub(crate) mod etcd;
 mod index;
+#[cfg(test)]
+mod own_servers;
 pub(crate) mod postgres;
 pub(crate) mod redis;
 #[cfg(test)]

@@ -6,6 +6,8 @@ mod layout;
 mod link;
 mod messages;
 mod pager;
+#[cfg(test)]
+mod tests;
 
 use self::connection::Connection;
 use crate::{
@@ -31,7 +33,7 @@ pub(crate) struct Settings {
     pub(crate) quota: u64,
 }
 
-/// The part of the quota that new keys may fill. A full etcd refuses even deletes.
+/// The part of the quota that new keys may fill. The rest is for responses and deletes.
 const NEW_KEYS_PERCENT: u64 = 80;
 
 // === impl Settings ===

@@ -4,6 +4,8 @@ mod connection;
 mod examine;
 mod info;
 mod link;
+#[cfg(test)]
+mod tests;
 
 use self::connection::Connection;
 use crate::{
