@@ -8,8 +8,8 @@ use tokio::time::{error::Elapsed, timeout};
 use super::{
     rows::{self, HEAD, Head},
     store::{
-        Applied, Batch, Change, Driver, MAX_PAGE, Outcome, Range, Row, Scan, Status, Store,
-        StoreError,
+        Applied, Batch, Change, Driver, MAX_LOGIN, MAX_PAGE, Outcome, Range, Row, Scan, Status,
+        Store, StoreError,
     },
     trouble::Trouble,
 };
@@ -18,6 +18,9 @@ use super::{
 pub(super) struct Connection {
     store: Box<dyn Store>,
     patience: Duration,
+    /// What a call may take in addition, if it has to connect.
+    login: Duration,
+    is_connected: bool,
     /// The id of the connected server, if it is known.
     server: Option<String>,
 }
@@ -50,11 +53,12 @@ pub(super) struct Pages {
 impl Connection {
     /// Leaves a server that takes longer than `patience` for a call.
     pub(super) fn new(driver: &dyn Driver, patience: Duration) -> Self {
-        Self { store: driver.connect(), patience, server: None }
+        let login = MAX_LOGIN * u32::try_from(driver.servers().len()).unwrap_or(1);
+        Self { store: driver.connect(), patience, login, is_connected: false, server: None }
     }
 
     pub(super) async fn apply(&mut self, batch: &Batch) -> Result<Applied, StoreError> {
-        let applied = timeout(self.patience, self.store.apply(batch)).await;
+        let applied = timeout(self.limit(), self.store.apply(batch)).await;
         let applied = self.in_time(applied)?;
         let (got, wanted) = match &applied {
             Applied::Yes(outcomes) => (outcomes.len(), batch.changes.len()),
@@ -70,23 +74,23 @@ impl Connection {
         if names.is_empty() {
             return Ok(Vec::new());
         }
-        let rows = timeout(self.patience, self.store.read(names)).await;
+        let rows = timeout(self.limit(), self.store.read(names)).await;
         let rows = self.in_time(rows)?;
         if rows.len() == names.len() { Ok(rows) } else { Err(incomplete()) }
     }
 
     pub(super) async fn scan(&mut self, scan: &Scan) -> Result<Vec<(Bytes, Row)>, StoreError> {
-        let rows = timeout(self.patience, self.store.scan(scan)).await;
+        let rows = timeout(self.limit(), self.store.scan(scan)).await;
         self.in_time(rows)
     }
 
     pub(super) async fn status(&mut self) -> Result<Status, StoreError> {
-        let status = timeout(self.patience, self.store.status()).await;
+        let status = timeout(self.limit(), self.store.status()).await;
         self.in_time(status)
     }
 
     pub(super) fn leave(&mut self) {
-        self.server = None;
+        (self.server, self.is_connected) = (None, false);
         self.store.leave();
     }
 
@@ -161,6 +165,11 @@ impl Connection {
         self.apply(&batch).await.map(drop)
     }
 
+    /// Leaves a driver the time to pass over hosts that hang.
+    fn limit(&self) -> Duration {
+        if self.is_connected { self.patience } else { self.patience + self.login }
+    }
+
     fn in_time<T>(
         &mut self,
         result: Result<Result<T, StoreError>, Elapsed>,
@@ -172,7 +181,8 @@ impl Connection {
                 self.patience
             )))
         });
-        if result.is_err() {
+        self.is_connected = matches!(result, Ok(_) | Err(StoreError::Full));
+        if !self.is_connected {
             self.server = None;
         }
         result

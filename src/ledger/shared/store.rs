@@ -1,6 +1,6 @@
 //! What the protocol needs from a database: rows with versions, changed in guarded batches.
 
-use std::fmt;
+use std::{fmt, time::Duration};
 
 use bytes::Bytes;
 
@@ -206,6 +206,9 @@ pub(crate) enum StoreError {
 
 /// The lineage of any server that has no replica, and so can't have been replaced by one.
 pub(crate) const ALONE: &str = "alone";
+
+/// The longest that a driver waits for one host to accept a connection.
+pub(crate) const MAX_LOGIN: Duration = Duration::from_secs(4);
 
 /// The most keys in a batch.
 pub(crate) const MAX_CHANGES: usize = 64;

@@ -40,7 +40,8 @@ pub(crate) enum Trouble {
     )]
     Silent(String),
     #[error(
-        "the store's server was replaced, but still takes writes; stop it, or take it out of the hosts"
+        "the gateway has left this server for another, so it may be an old primary; stop it, or restart \
+         the gateway if it is the right one"
     )]
     OldServer,
     #[error(

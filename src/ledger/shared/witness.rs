@@ -40,7 +40,7 @@ pub(super) enum Verdict {
 }
 
 /// After this time without a reply, a missing row may have been swept.
-const FORGET_AFTER: Duration = SESSION_KEPT.saturating_sub(Duration::from_hours(24));
+pub(super) const FORGET_AFTER: Duration = SESSION_KEPT.saturating_sub(Duration::from_hours(24));
 
 // === impl Own ===
 
@@ -87,8 +87,9 @@ impl Witness {
         self.own.sent > 0
     }
 
-    pub(super) fn is_too_old(&self, now: BootInstant) -> bool {
-        self.acknowledged_at.is_some_and(|at| now.since(at) > FORGET_AFTER)
+    /// The time since the last acknowledged batch was sent.
+    pub(super) fn age(&self, now: BootInstant) -> Option<Duration> {
+        self.acknowledged_at.map(|at| now.since(at))
     }
 
     /// The rows to [`check`](Self::check). Without a previous session, the second one is absent.

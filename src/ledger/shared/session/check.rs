@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use super::Runner;
 use crate::{
     ledger::shared::{
@@ -9,7 +11,7 @@ use crate::{
         rows::{HEAD, Head},
         store::StoreError,
         trouble::Trouble,
-        witness::{Verdict, Witness},
+        witness::{FORGET_AFTER, Verdict, Witness},
     },
     telemetry,
 };
@@ -19,7 +21,7 @@ use crate::{
 impl Runner {
     /// Reads the head and the lane's rows. Fails unless the next batch can rely on them.
     pub(super) async fn check(&mut self) -> Result<Arc<Contact>, Trouble> {
-        if self.witness.is_too_old(self.core.settings.clock.boot()) {
+        if self.witness.age(self.core.settings.clock.boot()) > Some(FORGET_AFTER) {
             self.forget();
         }
         let [own, previous] = self.witness.names();
@@ -28,18 +30,18 @@ impl Runner {
                 Ok(snapshot) => snapshot,
                 Err(error) => return Err(self.unreadable(error)),
             };
-        let token_base = head.as_deref().and_then(|head| Head::decode(head).ok());
-        self.arrive(&server, token_base.map_or(0, |head| head.token_base)).await?;
         if head.is_none() {
+            self.arrive(&server, 0).await?;
             return Err(self.without_head(&server).await);
         }
-        let contact = Contact::new(server, head).inspect_err(|_| self.lane().revoke())?;
+        let contact = self.identify(server, head).inspect_err(|_| self.lane().revoke())?;
         let token_base = contact.head.token_base;
+        self.arrive(&contact.server, token_base).await?;
         // An accepted loss comes first, or a late gateway would stop the ledger again.
-        if self.trusted.as_ref().is_some_and(|it| it.head.token_base < token_base) {
+        if self.is_accepted(&contact.head) {
             self.forget();
         } else if self.trusted.as_ref().is_some_and(|it| it.head.id != contact.head.id) {
-            self.lose("another ledger has replaced it");
+            self.lose("another ledger has replaced it", token_base);
         } else {
             match self.witness.check([own, previous])? {
                 Verdict::Whole => {}
@@ -48,7 +50,7 @@ impl Runner {
                     self.lane().revoke();
                     self.trusted = self.trusted.as_deref().cloned().map(Arc::new);
                 }
-                Verdict::Lost => self.lose("the store has lost writes"),
+                Verdict::Lost => self.lose("the store has lost writes", 0),
             }
         }
         self.core.history.raise(token_base);
@@ -68,6 +70,23 @@ impl Runner {
         loss.map_or(Ok(()), |(_, reason)| Err(Trouble::Stopped(reason)))
     }
 
+    /// Leaves a ledger alone that `ledger.id` rules out.
+    fn identify(&self, server: String, head: Option<Bytes>) -> Result<Contact, Trouble> {
+        let contact = Contact::new(server, head)?;
+        self.core.settings.key_rules.id.check(Some(contact.head.id))?;
+        Ok(contact)
+    }
+
+    /// Whether an operator has accepted a loss since the lane trusted a head. Another ledger can have
+    /// a higher base from its own past, so there the base must also be a later time than the last batch.
+    fn is_accepted(&self, head: &Head) -> bool {
+        let Some(trusted) = &self.trusted else { return false };
+        let clock = &self.core.settings.clock;
+        let written_at = self.witness.age(clock.boot()).map(|age| clock.wall().before(age));
+        let is_later = written_at.is_none_or(|at| at.as_millis() < head.token_base / 1000);
+        trusted.head.token_base < head.token_base && (trusted.head.id == head.id || is_later)
+    }
+
     async fn arrive(&mut self, server: &str, token_base: u64) -> Result<(), Trouble> {
         if self.core.history.is_at(server) {
             return Ok(());
@@ -81,8 +100,12 @@ impl Runner {
 
     async fn trust(&mut self, contact: Contact) -> Result<Arc<Contact>, Trouble> {
         let (head, id) = (&contact.head, &self.core.settings.key_rules.id);
+        if let Some(reason) = &head.stopped {
+            // So the gateway puts the stop back if a restore removes it.
+            self.core.history.lose(head.token_base, reason.clone());
+        }
         let loss = self.core.history.loss(head.token_base);
-        telemetry::ledger_stopped(loss.is_some() || head.stopped.is_some());
+        telemetry::ledger_stopped(loss.is_some());
         if let Some((token_base, reason)) = loss {
             if head.stopped.is_none() || head.token_base < token_base {
                 // With the gateway's base, so that accepting the loss raises it above that.
@@ -91,7 +114,6 @@ impl Runner {
             }
             return Err(Trouble::Stopped(reason));
         }
-        id.check(Some(head.id))?;
         head.ensure_open()?;
         id.set_opened(head.id);
         telemetry::ledger_created(head.created_at);
@@ -104,8 +126,8 @@ impl Runner {
 
     fn unreadable(&mut self, error: StoreError) -> Trouble {
         match &error {
-            StoreError::Damaged(reason) => self.lose(reason),
-            StoreError::NoSchema => self.lose("its table is gone"),
+            StoreError::Damaged(reason) => self.lose(reason, 0),
+            StoreError::NoSchema => self.lose("its table is gone", 0),
             StoreError::Unavailable(_) | StoreError::Unusable(_) | StoreError::Full => {
                 return error.into();
             }
@@ -119,7 +141,7 @@ impl Runner {
 
     /// Writes a stopped head if the ledger is lost, so that `--init` can't create an empty one.
     async fn without_head(&mut self, server: &str) -> Trouble {
-        self.lose("the store is empty");
+        self.lose("the store is empty", 0);
         let (Some((token_base, reason)), Some(trusted)) = (self.loss(), &self.trusted) else {
             return self.no_ledger();
         };
@@ -143,12 +165,13 @@ impl Runner {
         self.core.history.loss(self.trusted.as_ref()?.head.token_base)
     }
 
-    /// Aborts all calls of the gateway, unless this lane had nothing to lose.
-    fn lose(&mut self, reason: &str) {
+    /// Aborts all calls of the gateway, unless this lane had nothing to lose. Only a token base above
+    /// its own and `other_base` ends that.
+    fn lose(&mut self, reason: &str, other_base: u64) {
         let Some(trusted) = self.trusted.as_ref().filter(|_| self.witness.has_writes()) else {
             return self.forget();
         };
-        let (core, token_base) = (&self.core, trusted.head.token_base);
+        let (core, token_base) = (&self.core, trusted.head.token_base.max(other_base));
         let reason = format!("{} found that {reason}", core.settings.gateway);
         // Another lane can have seen this loss accepted already.
         if core.history.lose(token_base, reason) && token_base >= core.history.token_base() {

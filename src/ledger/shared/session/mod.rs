@@ -150,6 +150,10 @@ impl Runner {
                 }
                 self.witness.acknowledge(row, sent_at);
                 self.renew(contact, sent_at);
+                // A batch without keys says nothing about a change that keeps failing.
+                if !queued.is_empty() || !contact.is_verified() || self.lane().waiting() == 0 {
+                    self.failures = 0;
+                }
                 self.deliver(queued, outcomes).await;
                 return Ok(true);
             }
@@ -184,7 +188,7 @@ impl Runner {
 
     /// Notes that a batch which was sent at this time has renewed the session.
     fn renew(&mut self, contact: &Arc<Contact>, sent_at: BootInstant) {
-        (self.is_in_touch, self.failures) = (true, 0);
+        self.is_in_touch = true;
         let (core, lane) = (&self.core, self.lane());
         let until = sent_at.after(core.settings.options.session_timeout.saturating_sub(MARGIN));
         if !lane.lease.borrow().as_ref().is_some_and(|lease| lease.renew(until)) {

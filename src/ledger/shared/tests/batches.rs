@@ -162,3 +162,17 @@ async fn a_lone_request_waits_for_one_batch_at_each_end() {
 
     assert_eq!(started.elapsed(), 10 * 2 * Duration::from_millis(2));
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_end_that_keeps_failing_is_sent_at_most_four_times_a_second() {
+    let world = World::new().await;
+    let gateway = world.gateway().await;
+    let hold = executing(&gateway.ledger, request(1)).await;
+    gateway.link.plan().faults = vec![Some(Fault::LostRequest)];
+    gateway.link.plan().repeats = true;
+
+    hold.commit(answer("receipt")).await.unwrap_err();
+
+    let sent = gateway.link.plan().sizes.len() as u64;
+    assert!(sent <= 4 * SESSION_TIMEOUT.as_secs() + 6, "{sent}");
+}

@@ -6,7 +6,7 @@ use tokio::time::{Instant, sleep};
 
 use super::harness::{Gateway, SECOND, SESSION_TIMEOUT, World};
 use crate::ledger::{
-    Begun, EndError,
+    Begun, CurrentRules, EndError,
     shared::{AfterRestart, ROLL_CALL, accept_loss, init},
     suite::requests::{answer, begin, completed, executing, owner, patient, request, unknown},
 };
@@ -177,4 +177,64 @@ async fn a_wiped_store_runs_no_key_of_a_running_gateway_even_after_init() {
         accept_loss(&world.settings(), "test").await.unwrap();
         assert!(matches!(begin(&one.ledger, request(1)).await, Begun::Owner(_)));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn another_ledger_is_not_adopted_because_of_a_loss_in_its_own_past() {
+    let (world, foreign) = (World::new().await, World::new().await);
+    accept_loss(&foreign.settings(), "long ago").await.unwrap();
+    let gateway = world.gateway().await;
+    pay(&gateway, 1).await;
+
+    world.cluster.fail_over_to(foreign.cluster.backup());
+
+    never_runs(&gateway, 1).await;
+    accept_loss(&world.settings(), "test").await.unwrap();
+    owner(begin(&gateway.ledger, request(1)).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pinned_gateway_leaves_another_ledger_alone_and_returns_to_its_own() {
+    let (world, foreign) = (World::new().await, World::new().await);
+    let id = init(&world.settings(), false).await.unwrap();
+    let gateway =
+        world.gateway_with(|it, _| it.key_rules = CurrentRules::for_ledger(Some(id))).await;
+    pay(&gateway, 1).await;
+
+    let own = std::mem::replace(&mut world.cluster.servers()[0], foreign.cluster.backup());
+
+    never_runs(&gateway, 1).await;
+    assert_eq!(world.cluster.backup().rows, foreign.cluster.backup().rows);
+    world.cluster.servers()[0] = own;
+    completed(begin(&gateway.ledger, request(1)).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_that_has_only_seen_a_stop_puts_it_back_after_a_restore() {
+    let world = World::new().await;
+    let mut backup = world.cluster.backup();
+    let before = world.gateway().await;
+    pay(&before, 1).await;
+    world.cluster.servers()[0] = backup.clone();
+    sleep(2 * SECOND).await;
+    before.shared.stop();
+    let after = world.gateway().await;
+
+    backup.restart();
+    world.cluster.servers()[0] = backup;
+
+    never_runs(&after, 1).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_passes_over_a_host_that_hangs() {
+    let world = World::new().await;
+    let working = world.cluster.backup();
+    world.cluster.servers().push(working);
+    world.cluster.servers()[0].hangs = true;
+
+    let gateway = world.gateway().await;
+
+    sleep(SESSION_TIMEOUT).await;
+    pay(&gateway, 1).await;
 }

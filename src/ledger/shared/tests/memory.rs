@@ -12,7 +12,8 @@ use tokio::time::sleep;
 use crate::ledger::{
     BoxFuture, Finding,
     shared::store::{
-        Applied, Batch, Driver, Expect, Outcome, Range, Row, Scan, Status, Store, StoreError,
+        Applied, Batch, Driver, Expect, MAX_LOGIN, Outcome, Range, Row, Scan, Status, Store,
+        StoreError,
     },
 };
 
@@ -27,6 +28,8 @@ pub(super) struct Server {
     pub(super) rows: BTreeMap<Bytes, Row>,
     version: u64,
     pub(super) is_down: bool,
+    /// Accepts connections, but no login.
+    pub(super) hangs: bool,
     pub(super) is_full: bool,
 }
 
@@ -218,6 +221,11 @@ impl Driver for Link {
 
 impl Session {
     async fn call<T>(&mut self, call: impl FnOnce(&mut Server) -> T) -> Result<T, StoreError> {
+        let count = self.link.cluster.servers().len();
+        while self.link.cluster.servers()[self.server % count].hangs {
+            sleep(MAX_LOGIN).await;
+            self.server += 1;
+        }
         sleep(LATENCY).await;
         let result = {
             let (mut servers, plan) = (self.link.cluster.servers(), self.link.plan());
