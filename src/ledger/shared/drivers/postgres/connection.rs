@@ -44,10 +44,11 @@ impl Connection {
         Self { login, current: 0, open: None }
     }
 
+    /// Keeps a closed connection, so that a call fails before another server answers.
     pub(super) async fn open(&mut self) -> Result<&mut Open, StoreError> {
         let open = match self.open.take() {
-            Some(open) if !open.client.is_closed() => open,
-            Some(_) | None => self.find_primary().await?,
+            Some(open) => open,
+            None => self.find_primary().await?,
         };
         Ok(self.open.insert(open))
     }

@@ -71,7 +71,7 @@ async fn a_batch_never_waits_for_an_open_transaction() {
 }
 
 #[tokio::test]
-async fn the_call_after_a_broken_connection_connects_again() {
+async fn a_broken_connection_fails_one_call_and_then_opens_again() {
     let database = Database::prepared().await;
     let mut client = Client::new(&database).await;
     let row = client.insert("a", 0, "value").await;
@@ -79,8 +79,10 @@ async fn the_call_after_a_broken_connection_connects_again() {
         "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity \
          WHERE datname = current_database() AND usename = 'oncegate'",
     );
+    // This round trip lets the connection's task see the end.
+    database.connect().status().await.unwrap();
     let first = client.store.status().await;
-    assert!(matches!(first, Ok(_) | Err(StoreError::Unavailable(_))), "{first:?}");
+    assert!(matches!(first, Err(StoreError::Unavailable(_))), "{first:?}");
     assert_eq!(client.row("a").await, Some(row));
 }
 
