@@ -23,6 +23,7 @@ pub(in crate::ledger) async fn fresh() -> Arc<dyn Driver> {
 }
 
 contract!(fresh);
+crate::ledger::shared::tests::ledger_contract!(fresh);
 
 /// Inserts a row for each of these numbers.
 fn fill(numbers: &str) -> String {
