@@ -131,7 +131,9 @@ impl<F: Fresh> Harness for StoreHarness<F> {
 
     async fn advance(&self, duration: Duration) {
         sleep(Duration::from_millis(2)).await;
-        self.ledger.core.time.skip(duration);
+        // A real store's clock seems behind by the time that its reply took, and ages count by it.
+        let lag = if F::IS_PAUSED { Duration::ZERO } else { 10 * SECOND };
+        self.ledger.core.time.skip(duration + lag);
     }
 
     fn is_durable(&self) -> bool {
