@@ -8,6 +8,7 @@
 #        sends one INSERT and one UPDATE for each key, as a middleware does, and has no HTTP to do.
 # size   the rate and the memory of one gateway with KEYS stored keys, and with ten times as many. An
 #        import fills each ledger, and an export ends it, so this also measures both sides of a move.
+#        The export also has the keys of the rounds.
 #
 # The ledgers are embedded, zookeeper, postgres, redis and etcd. ZooKeeper and etcd have three servers,
 # PostgreSQL and Redis one. Each rate is the median of several rounds. ZooKeeper first runs for WARM
@@ -129,14 +130,16 @@ fill() {
   before=$(($(executed) - stored))
   while ((stored < $1)); do
     load "$first_port" 1 "$in_flight" fresh "fill-$stored" >/dev/null
+    # Each count is a request, too.
+    before=$((before + 1))
     stored=$(($(executed) - before))
   done
   stop_gateways
 }
 
-# timed CASE COMMAND...: adds the rate and the peak memory of a command that moves the stored keys.
+# timed CASE COMMAND...: adds the time and the peak memory of a command that moves the stored keys.
 timed() {
-  quietly /usr/bin/time -o "$dir/time" -f '%e %M' "${@:2}"
+  quietly /usr/bin/time -o "$dir/time" -f '%e %M' "${@:2}" >/dev/null
   awk -v OFS='\t' -v case="$1" -v keys="$stored" '{ print case, keys / ($1 + 0.005), $1, keys, $2 }' \
     "$dir/time" | note
 }
@@ -160,7 +163,7 @@ part_size() {
       warm_up "$kind"
       for round in $(seq "$rounds"); do measure "$kind $size" 1; done
       id=$(cat /proc/sys/kernel/random/uuid)
-      timed "$kind $size export" "$program" ledger export --seal-for "$id" --config "$config" >"$dir/export"
+      timed "$kind $size export" "$program" ledger export --seal-for "$id" --config "$config"
       destroy_servers
     done
   done

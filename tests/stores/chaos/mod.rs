@@ -100,8 +100,7 @@ async fn whatever_fails_no_key_runs_twice_and_no_answer_changes(kind: Kind) {
                 let drawn =
                     if number < FAULTS.len() { number } else { run.dice.roll(FAULTS.len()) };
                 *faults.entry(FAULTS[drawn]).or_default() += 1;
-                print!("{kind:?}: fault {number} at {:.0?}: ", started.elapsed());
-                let risk = run.cause(FAULTS[drawn]).await;
+                let risk = run.cause(number, FAULTS[drawn]).await;
                 run.recover(risk).await;
                 assert_eq!(clients.book().broken, [""; 0]);
             }
@@ -147,7 +146,7 @@ impl Run {
     }
 
     /// Causes a fault, and ends it.
-    async fn cause(&mut self, fault: Fault) -> Risk {
+    async fn cause(&mut self, number: usize, fault: Fault) -> Risk {
         let (target, variant) = (self.dice.roll(GATEWAYS), self.dice.roll(3));
         let server = 1 + self.dice.roll(self.store.servers().len());
         let short = Duration::from_millis(self.dice.roll(900).try_into().unwrap());
@@ -155,7 +154,10 @@ impl Run {
         let is_long = self.dice.roll(5) == 0 && fault != Fault::Failover;
         let time =
             if is_long { self.session_timeout.saturating_sub(short) + short * 2 } else { short };
-        println!("{fault:?} of gateway {target} or server {server} for {time:?}");
+        let kind = self.store.kind;
+        println!(
+            "{kind:?} {number}: {fault:?} {variant} at gateway {target} or server {server}, {time:?}"
+        );
         let relay = &self.relays[target];
         match fault {
             Fault::Failover => return self.fail_over(variant, time).await,
@@ -187,7 +189,7 @@ impl Run {
                 self.store.run(&format!("{command} {server}")).await;
                 sleep(time).await;
                 self.store.run("heal").await;
-                if fault == Fault::KilledServer && self.store.kind == Kind::Redis {
+                if fault == Fault::KilledServer && kind == Kind::Redis {
                     return Risk::Blocked;
                 }
             }
