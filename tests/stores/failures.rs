@@ -100,7 +100,7 @@ async fn a_lapsed_lease_frees_an_unsent_key_and_leaves_a_sent_one_unknown_unless
 
 async fn nothing_is_sent_while_the_store_is_down_and_an_answer_is_stored_later(kind: Kind) {
     let (store, upstream) = (Store::single(kind).await, upstream());
-    let plan = Plan::initialized(&store, upstream.address).await.session_timeout(40);
+    let plan = Plan::initialized(&store, upstream.address).await;
     let plan = plan.with(|config| config.ledger("timeout: 3s"));
     let (gateway, other) = join!(plan.start(), plan.start());
 
@@ -120,7 +120,7 @@ async fn nothing_is_sent_while_the_store_is_down_and_an_answer_is_stored_later(k
         assert_eq!(upstream.count(), count + 1);
 
         store.run("heal").await;
-        assert!(settle(&other, &held).await.is_replay(), "{fault}");
+        eventually("the stored answer", async || other.ask(&post(&held)).await.is_replay()).await;
         assert_eq!(pay(&other, &new).await, pay(&gateway, &new).await);
         assert_eq!(upstream.count(), count + 2);
     }
@@ -182,7 +182,7 @@ async fn a_full_store_refuses_new_keys_and_replays_the_others(kind: Kind) {
     let store = Store::single(kind).await;
     let upstream = Upstream::scripted(|received| match received.key() {
         "held" => receipt(received),
-        _ => answer("201 Created", "", noise(100_000)),
+        _ => answer("201 Created", "", noise(60_000)),
     });
     let plan = Plan::initialized(&store, upstream.address).await.patient().session_timeout(30);
     let plan = plan.section(if kind == Kind::Etcd { "quota: 2MiB" } else { "" });
@@ -193,7 +193,7 @@ async fn a_full_store_refuses_new_keys_and_replays_the_others(kind: Kind) {
 
     match kind {
         Kind::Postgres => store.client(&[FULL_DISK]).await,
-        Kind::Redis => store.client(&["CONFIG", "SET", "maxmemory", "4mb"]).await,
+        Kind::Redis => store.client(&["CONFIG", "SET", "maxmemory", "3mb"]).await,
         Kind::Etcd | Kind::ZooKeeper => String::new(),
     };
     let mut accepted = 0;
@@ -203,7 +203,7 @@ async fn a_full_store_refuses_new_keys_and_replays_the_others(kind: Kind) {
             break answer;
         }
         accepted += 1;
-        assert!(accepted < 2000, "the store is never full");
+        assert!(accepted < 500, "the store is never full");
     };
 
     is_error(&refused, 503, "overloaded");

@@ -70,7 +70,7 @@ async fn the_keys_of_a_killed_gateway_are_in_progress_and_then_unknown_until_an_
     assert_eq!((resolved.status, resolved.is_replay()), (202, true));
     assert_eq!(upstream.count(), 3);
     let before = upstream.all().iter().map(token).max().unwrap();
-    keys(&other, &[&release[..], &["--force"]].concat()).await.unwrap();
+    keys(&other, &release).await.unwrap();
     let _retry = other.send(&post("hung-1")).await;
     upstream.received(4).await;
     assert!(token(&upstream.last()) > before);

@@ -2,6 +2,7 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
 use tokio::join;
 
 use crate::{
@@ -23,7 +24,7 @@ async fn no_ledger_another_ledger_and_a_newer_format_get_no_request(kind: Kind) 
     is_error(&waiting.ask(&post("k")).await, 503, "ledger-unavailable");
     let log = waiting.log_text();
     assert!(log.contains("oncegate ledger init") && log.contains("--init"), "{log}");
-    plan.doctor_finds(&["oncegate ledger init"]).await;
+    assert!(plan.succeeds(&["doctor"]).await.contains("oncegate ledger init"));
     assert_eq!(upstream.count(), 0);
 
     let init = ["ledger", "init"];
@@ -69,6 +70,10 @@ async fn raise_format(store: &Store) {
             let mut head = STANDARD.decode(found["kvs"][0]["value"].as_str().unwrap()).unwrap();
             let at = head.windows(from.len()).position(|part| part == from.as_bytes()).unwrap();
             head[at..][..to.len()].copy_from_slice(to.as_bytes());
+            // The row begins with the digest of its value, which is the JSON object at its end.
+            let value = head.windows(2).skip(32).position(|part| part == b"{\"").unwrap() + 32;
+            let digest = Sha256::digest(&head[value..]);
+            head[..32].copy_from_slice(&digest);
             call("put", json!({ "key": key, "value": STANDARD.encode(head) })).await;
         }
     }

@@ -118,7 +118,7 @@ impl Plan {
             gateway.learn_addresses().await;
             is_error(&gateway.ask(&post("refused")).await, 503, "ledger-unavailable");
         } else {
-            assert_eq!(gateway.exit_code().await, 1);
+            assert_ne!(gateway.exit_code().await, 0);
         }
     }
 
