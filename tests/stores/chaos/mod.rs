@@ -151,7 +151,7 @@ impl Run {
         let server = 1 + self.dice.roll(self.store.servers().len());
         let short = Duration::from_millis(self.dice.roll(900).try_into().unwrap());
         // Some faults last about as long as a session, whose end they may or may not reach.
-        let is_long = self.dice.roll(5) == 0 && fault != Fault::Failover;
+        let is_long = self.dice.roll(7) == 0 && fault != Fault::Failover;
         let time =
             if is_long { self.session_timeout.saturating_sub(short) + short * 2 } else { short };
         let kind = self.store.kind;
@@ -160,6 +160,8 @@ impl Run {
         );
         let relay = &self.relays[target];
         match fault {
+            // The first one loses writes, so that each run has a loss.
+            Fault::Failover if number == 0 => return self.fail_over(2, time).await,
             Fault::Failover => return self.fail_over(variant, time).await,
             Fault::CutLink => relay.cut(),
             Fault::StalledLink => {
