@@ -70,7 +70,7 @@ impl Trouble {
     pub(super) fn is_final(&self) -> bool {
         match self {
             Self::Store(error) => matches!(error, StoreError::Unusable(_)),
-            Self::Move(refusal) => !matches!(refusal, Refusal::Importing(_)),
+            Self::Move(refusal) => *refusal == Refusal::Unreadable,
             Self::NewerFormat(_)
             | Self::Corrupt(_)
             | Self::WrongLedger(_)
