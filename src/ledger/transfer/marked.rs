@@ -5,8 +5,9 @@ use uuid::Uuid;
 use super::phase::{Phase, Refusal, Standing};
 use crate::ledger::Finding;
 
-/// A line of JSON follows, and then the rules.
-const PREFIX: &[u8] = b"oncegate move ";
+/// The phase follows as a line of JSON, and then the rules. Older builds quote this in their error,
+/// which would otherwise only advise `keys rebind`.
+const PREFIX: &[u8] = b"\"closed for a move to or from another ledger; do not rebind it\" ";
 
 /// Whether the ledger with these `stored` rules is closed to gateways.
 pub(crate) fn is_marked(stored: &[u8]) -> bool {

@@ -212,5 +212,7 @@ fn marked_rules_keep_their_text_and_are_no_json() {
         assert!(serde_json::from_slice::<serde_json::Value>(&stored).is_err());
     }
     assert_eq!(marked::write(Phase::Open { source: None }, rules), rules);
-    assert_eq!(marked::ensure_open(SOURCE, b"oncegate move \"later\"\n"), Err(Refusal::Unreadable));
+    let newer = String::from_utf8(marked::write(Phase::Importing, rules)).unwrap();
+    let newer = newer.replace("importing", "of_the_future");
+    assert_eq!(marked::ensure_open(SOURCE, newer.as_bytes()), Err(Refusal::Unreadable));
 }
