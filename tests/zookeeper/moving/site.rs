@@ -71,7 +71,7 @@ impl Site {
                 format!("{}, {}", zookeeper(), database.as_ref().unwrap().records(&[1], ""))
             }
             Kind::Postgres => {
-                let login = database.as_ref().unwrap().login();
+                let login = database.as_ref().unwrap().for_ledger().await;
                 format!("postgres, postgres: {{ {login}, {timeout} }}")
             }
             Kind::Redis => {

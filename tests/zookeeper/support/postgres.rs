@@ -81,8 +81,9 @@ impl Database {
         )
     }
 
-    /// The fields of `ledger.postgres` for the primary.
-    pub(crate) fn login(&self) -> String {
+    /// Lets the gateways' role create a ledger. Returns the fields of `ledger.postgres`.
+    pub(crate) async fn for_ledger(&self) -> String {
+        self.sql(&format!("GRANT CREATE ON DATABASE {} TO oncegate", self.name)).await;
         format!("hosts: [{}], database: {}", self.address(1), self.name)
     }
 
