@@ -13,7 +13,4 @@ pub(super) use self::{
     connect::{Address, CONNECT_TIMEOUT, Task, connect},
     error::{Failure, Purpose, explained},
 };
-pub(crate) use self::{
-    login::Login,
-    url::{Beside, UrlError},
-};
+pub(crate) use self::{login::Login, url::Beside};

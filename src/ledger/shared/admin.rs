@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use super::{
     connection::{Connection, Contact, Pages},
-    roster::{Roster, can_end},
+    roster::{Member, Roster, can_end},
     rows::{self, Head, KEYS},
     rules::{self, MAX_PAUSE, MAX_TRIES},
     settings::Settings,
@@ -222,7 +222,7 @@ impl Admin {
             {
                 return Err(Trouble::Silent(absent));
             }
-            let is_over = |member: &super::roster::Member| {
+            let is_over = |member: &Member| {
                 member.is_silent(now) && (can_end || member.row.server == contact.server)
             };
             roster.end((&mut self.connection, contact), settings.clock.wall(), is_over).await?;

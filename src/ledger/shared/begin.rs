@@ -6,7 +6,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::{
     core::{Core, closed},
-    held::HeldKey,
+    held::{HeldKey, place},
     lane::{Reply, Terms},
     look::{Interrupted, Look},
     rows::{self, Holder},
@@ -73,8 +73,7 @@ async fn run(
         let Some(until) = request.wait_until.filter(|until| Instant::now() < *until) else {
             return Ok((side, Begun::InProgress));
         };
-        let place =
-            LockPlace { queued: true, ..super::held::place(&request.key, look.view.session) };
+        let place = LockPlace { queued: true, ..place(&request.key, look.view.session) };
         if let Some(observer) = request.observer.as_ref().filter(|_| !has_waited) {
             observer.queued(&place);
         }

@@ -42,7 +42,7 @@ pub(crate) trait Driver: fmt::Debug + Send + Sync + 'static {
 /// # Contract
 ///
 /// - It connects when it is called, and tries the servers in turn until one takes writes. After an
-///   error of the connection, the next call connects again.
+///   error of the connection, the next call connects again. It never does so without that error.
 /// - Every call is cancel safe. The caller limits its time, and then calls [`leave`](Self::leave).
 /// - Versions are above 0. They grow for each name, also after a delete.
 /// - Names have 1 to 255 bytes, and values are never empty.

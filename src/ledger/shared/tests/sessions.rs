@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::harness::{SECOND, SESSION_TIMEOUT, World};
+use super::{
+    harness::{SECOND, SESSION_TIMEOUT, World},
+    memory::Fault,
+};
 use crate::{
     domain::{Cause, KeyId},
     ledger::{
@@ -101,7 +104,7 @@ async fn a_call_that_settles_takes_its_key_back_and_is_not_released_meanwhile() 
     one.cut();
     unknown(begin(&other.ledger, patient(1)).await);
     assert!(matches!(other.shared.release(KEY, token).await, Err(DecideError::CallOpen { .. })));
-    one.link.plan().faults = vec![Some(super::memory::Fault::LostReply)];
+    one.link.plan().faults = vec![Some(Fault::LostReply)];
     one.heal();
 
     let hold = hold.reacquire().await.unwrap();

@@ -12,8 +12,8 @@ use tokio_postgres::{
 use super::statements;
 use crate::ledger::{
     BoxFuture,
-    postgres::{Address, CONNECT_TIMEOUT, Failure, Login, Purpose, Task, connect, explained},
-    shared::store::{Applied, Batch, Row, Scan, Status, Store, StoreError},
+    postgres::{Address, Failure, Login, Purpose, Task, connect, explained},
+    shared::store::{Applied, Batch, MAX_LOGIN, Row, Scan, Status, Store, StoreError},
 };
 
 /// Opens with its first call.
@@ -29,9 +29,6 @@ pub(super) struct Open {
     pub(super) host: String,
     task: Task,
 }
-
-/// How long one host may take to accept a connection and the login.
-const LOGIN_TIMEOUT: Duration = CONNECT_TIMEOUT.saturating_mul(2);
 
 /// Makes the server drop a gateway that hangs or vanishes during a batch, which keeps its keys locked.
 const LIMIT_SILENCE: &str =
@@ -58,7 +55,7 @@ impl Connection {
         let mut failures = Vec::new();
         for _ in 0..self.login.hosts.len() {
             let host = &self.login.hosts[self.current];
-            match timeout(LOGIN_TIMEOUT, Open::new(&self.login, host)).await {
+            match timeout(MAX_LOGIN, Open::new(&self.login, host)).await {
                 Ok(Ok(open)) => return Ok(open),
                 Ok(Err(failure)) => failures.push(failure),
                 Err(_) => failures.push(Failure::Unavailable(format!("{host} does not answer"))),

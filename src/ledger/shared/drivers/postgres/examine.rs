@@ -166,13 +166,9 @@ impl Server {
         if !self.takes_writes {
             return warnings;
         }
-        if self.standbys > 0 && self.synchronous_standby_names.is_empty() {
-            warnings.push(
-                "its standbys are asynchronous, so a failover can lose keys and stop the ledger \
-                 until `oncegate ledger accept-loss`; set synchronous_standby_names"
-                    .to_owned(),
-            );
-        }
+        warnings.extend(
+            about_standbys(self.standbys > 0, &self.synchronous_standby_names).map(Into::into),
+        );
         if !self.has_autovacuum {
             warnings.push("the table grows without end; set `autovacuum = on`".to_owned());
         }
@@ -183,5 +179,30 @@ impl Server {
             ));
         }
         warnings
+    }
+}
+
+fn about_standbys(has_standbys: bool, synchronous_names: &str) -> Option<&'static str> {
+    match (has_standbys, synchronous_names) {
+        (true, "") => Some(
+            "its standbys are asynchronous, so a failover can lose keys and stop the ledger until \
+             `oncegate ledger accept-loss`; set synchronous_standby_names",
+        ),
+        (false, "") | (true, _) => None,
+        (false, _) => Some(
+            "synchronous_standby_names is set, but no standby is connected, so commits wait and \
+             protected requests get 503; start the standby",
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_synchronous_standby_that_is_missing_is_a_warning() {
+        assert!(about_standbys(false, "db2").unwrap().contains("no standby is connected"));
+        assert_eq!((about_standbys(true, "db2"), about_standbys(false, "")), (None, None));
     }
 }

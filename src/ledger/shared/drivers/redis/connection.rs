@@ -14,7 +14,8 @@ use crate::ledger::{
             index,
         },
         store::{
-            Applied, Batch, Expect, MAX_PAGE, Outcome, Range, Row, Scan, Status, Store, StoreError,
+            ALONE, Applied, Batch, Expect, MAX_PAGE, Outcome, Range, Row, Scan, Status, Store,
+            StoreError,
         },
     },
 };
@@ -100,11 +101,7 @@ async fn status(link: &mut Link, durability: Durability) -> Result<Status, Store
         && info.field("repl_backlog_active") == Some("0");
     Ok(Status {
         server: info.server(),
-        lineage: Some(if is_alone {
-            crate::ledger::shared::store::ALONE.to_owned()
-        } else {
-            info.server()
-        }),
+        lineage: Some(if is_alone { ALONE.to_owned() } else { info.server() }),
         address: link.host.clone(),
         release: info.release().to_owned(),
         clock: info.clock(),
