@@ -25,6 +25,7 @@ use crate::{
 };
 
 /// What a visit of one id has shown.
+#[expect(clippy::large_enum_variant, reason = "the large variant is the usual one")]
 enum Step {
     Done(Begun),
     /// The request may not create this id, and it has no key.
@@ -125,10 +126,10 @@ async fn look_at(
         look.read(name.clone()).await?
     };
     let found = look.interpret(&request.key, row).await?;
-    let (expect, held) = (found.expect, found.held);
+    let (expect, awaited) = (found.expect, found.held);
     let opening = match judge(request, found.into_state(core)) {
         KeyStatus::Closed(begun) => return Ok(Step::Done(begun)),
-        KeyStatus::Held => return held.map(Step::Held).ok_or(Interrupted::Again),
+        KeyStatus::Held => return awaited.map(Step::Held).ok_or(Interrupted::Again),
         KeyStatus::Open(opening) => opening,
     };
     match visit.permit(&opening, core.time.latest()) {

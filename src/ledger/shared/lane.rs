@@ -104,7 +104,6 @@ impl Lane {
     }
 
     /// Reads a row in a batch. `None` if the terms no longer hold.
-    #[expect(clippy::option_option, reason = "the inner one is the row, which can be absent")]
     pub(super) async fn read(&self, name: Bytes, terms: &Terms) -> Option<Option<Row>> {
         loop {
             match self.send(Change::read(name.clone()), terms.clone()).await {

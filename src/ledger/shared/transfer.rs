@@ -193,12 +193,15 @@ impl Source for Exporter {
             }
             let found = connection.contact().await?;
             found.head.ensure_whole()?;
-            Err(match head.phase {
-                Phase::Sealed { target } if found.head.phase != head.phase => {
-                    Refusal::Unsealed(target).into()
-                }
-                _ if found.server != self.contact.server => new_server(),
-                _ => Trouble::Contended.into(),
+            if let Phase::Sealed { target } = head.phase
+                && found.head.phase != head.phase
+            {
+                return Err(Refusal::Unsealed(target).into());
+            }
+            Err(if found.server == self.contact.server {
+                Trouble::Contended.into()
+            } else {
+                new_server()
             })
         })
     }

@@ -8,6 +8,7 @@ use super::Runner;
 use crate::{
     ledger::shared::{
         connection::{Contact, Snapshot},
+        lane::Lane,
         rows::{HEAD, Head},
         store::StoreError,
         trouble::Trouble,
@@ -176,7 +177,7 @@ impl Runner {
         // Another lane can have seen this loss accepted already.
         if core.history.lose(token_base, reason) && token_base >= core.history.token_base() {
             telemetry::ledger_stopped(true);
-            core.lanes.iter().for_each(|lane| lane.revoke());
+            core.lanes.iter().for_each(Lane::revoke);
             core.wake_sessions();
         }
     }

@@ -167,7 +167,9 @@ impl Runner {
             Err(StoreError::Full) if batch.has_new_keys => {
                 count(BatchResult::Refused);
                 let (new, others): (Vec<_>, _) = queued.into_iter().partition(Queued::is_new_key);
-                new.into_iter().for_each(|new| new.answer(Reply::Full));
+                for new in new {
+                    new.answer(Reply::Full);
+                }
                 return Box::pin(self.send(contact, others, is_ended)).await;
             }
             Err(error) => error.into(),
@@ -175,7 +177,9 @@ impl Runner {
         count(BatchResult::Failed);
         // Before the replies, so that no attempt plans another change with the old view.
         self.lane().withdraw(trouble.clone());
-        queued.into_iter().for_each(|queued| queued.answer(Reply::InDoubt));
+        for queued in queued {
+            queued.answer(Reply::InDoubt);
+        }
         Err(trouble)
     }
 

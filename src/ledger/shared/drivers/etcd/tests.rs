@@ -28,7 +28,6 @@ use crate::{
     tls::certificates::Authority,
 };
 
-#[expect(clippy::unused_async, reason = "the suite awaits it")]
 async fn fresh() -> Arc<dyn Driver> {
     Arc::new(shared(format!("/{}", Uuid::new_v4())))
 }

@@ -1,6 +1,6 @@
 //! One connection to the server that takes writes, and what its errors mean.
 
-use std::{fmt, time::Duration};
+use std::fmt;
 
 use bytes::Bytes;
 use tokio::time::timeout;

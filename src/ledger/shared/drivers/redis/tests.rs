@@ -21,7 +21,6 @@ use crate::{
     tls::certificates::Authority,
 };
 
-#[expect(clippy::unused_async, reason = "the suite awaits it")]
 async fn fresh() -> Arc<dyn Driver> {
     let prefix = Uuid::new_v4().to_string();
     Arc::new(Settings { prefix, ..at(shared_hosts("ONCEGATE_TEST_REDIS")) })
