@@ -39,7 +39,9 @@ pub(super) async fn export(source: &dyn Backend, target: Uuid) -> Result<String,
     let is_piped = fstat(stdout()).is_ok_and(|it| FileType::from_raw_mode(it.st_mode).is_fifo());
     let bar = if is_piped { ProgressBar::hidden() } else { bar("exporting") };
     let output = BufWriter::with_capacity(OUTPUT_BUFFER_BYTES, stdout().lock());
-    match transfer::export(source, target, output, |tally| show(&bar, tally)).await {
+    match transfer::export((source, source.rules()), target, output, |tally| show(&bar, tally))
+        .await
+    {
         Ok(tally) => Ok(format!("exported {}; the ledger is sealed for {target}\n", keys(&tally))),
         Err(error @ MoveError::Stream(_)) => Err(Failed {
             error,

@@ -131,7 +131,12 @@ impl Builder {
     /// A setting is invalid, the store is unavailable or refuses, or it lacks the ledger with that id.
     pub async fn init(&self) -> Result<(), Error> {
         let setup = self.options.read(&self.name)?;
-        backend(&setup).init(false).await.map(drop).map_err(|error| Error::of(&*error))
+        let backend = backend(&setup);
+        // `build` creates a ledger in a file or in memory.
+        if !backend.is_shared() {
+            return Ok(());
+        }
+        backend.init(false).await.map(drop).map_err(|error| Error::of(&*error))
     }
 
     /// Opens the ledger. If its servers can't be reached, protected requests get 503 until they can.

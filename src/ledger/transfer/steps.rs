@@ -65,14 +65,18 @@ pub(crate) enum MoveError {
 const MAX_PAGE_ITEMS: usize = 256;
 const MAX_PAGE_BYTES: usize = 4 << 20;
 
-/// Seals `source` for the ledger `target`, and writes all that it has.
+/// Seals `source` for the ledger `target`, and writes all that it has. The `rules` of its gateways
+/// stand in if it has stored none.
 pub(crate) async fn export(
-    source: &dyn Transfer,
+    (source, rules): (&dyn Transfer, &CurrentRules),
     target: Uuid,
     output: impl Write,
     progress: impl Fn(&Tally),
 ) -> Result<Tally, MoveError> {
-    let (contents, mut source) = source.seal(target).await?;
+    let (mut contents, mut source) = source.seal(target).await?;
+    if let Some(own) = rules.get().filter(|_| contents.rules.is_empty()) {
+        contents.rules = own.text();
+    }
     let mut tally = Tally { expected: contents.keys, ..Tally::default() };
     let mut writer = Writer::start(output, &Header { source: contents, target })?;
     while let Some(items) = source.next().await? {

@@ -205,6 +205,13 @@ async fn large_bodies_of_a_record_store_move_or_are_dropped_on_request() {
     first.run(&["ledger", "export", "--seal-for", &id]).await.failed("for a record store");
     std::fs::write(first.home.file(), text).unwrap();
 
+    // So would one from a ledger that does not know its record store.
+    let text = std::fs::read_to_string(first.home.file()).unwrap();
+    first.home.change("root: /move-", "root: /wiped-");
+    first.run(&["ledger", "init"]).await.succeeded();
+    first.run(&["ledger", "export", "--seal-for", &id]).await.failed("would miss keys");
+    std::fs::write(first.home.file(), text).unwrap();
+
     assert!(first.pipe(&second, &id).await.contains("imported 17 keys"));
     book.check(&second.start().await, &upstream).await;
 
@@ -243,4 +250,18 @@ async fn a_call_that_may_still_run_keeps_its_key_from_being_released() {
     assert!(output.status.code() == Some(1) && said.contains("lets the call finish"), "{said}");
     assert_eq!(settle(gateway.address, "hung").await.code(), "outcome-unknown");
     assert_eq!(upstream.count(), 1);
+}
+
+#[tokio::test]
+async fn a_source_without_stored_rules_exports_those_of_its_configuration() {
+    let config = config(&upstream());
+    let source = Site::new(Kind::Embedded, &config).await;
+    let own = source.run(&["ledger", "init"]).await.succeeded();
+    let (target, id) = Site::importing(Kind::Embedded, &config).await;
+    target.home.change("[X-Api-Key], max_stored", "[X-Tenant], max_stored");
+    target.import(&source.export(&id).await).await.failed("made by other rules");
+
+    source.unseal(&target).await.succeeded();
+    let _gateway = source.start().await;
+    assert_eq!(source.run(&["ledger", "init"]).await.succeeded(), own);
 }

@@ -86,6 +86,7 @@ impl LedgerFile {
     }
 
     pub(super) fn set_phase(&self, phase: Phase) -> Result<(), BoxError> {
+        self.store.set_open(matches!(phase, Phase::Open { .. }));
         Ok(overrule(&self.store, marked::write(phase, &self.rules), self.store.mark())?)
     }
 }

@@ -10,7 +10,10 @@ mod target;
 use uuid::Uuid;
 
 use self::{file::LedgerFile, source::Export, target::Import};
-use super::settings::Settings;
+use super::{
+    settings::{Durability, Settings},
+    store::file::{Check, check, id::of_used},
+};
 use crate::{
     BoxError,
     ledger::{
@@ -21,6 +24,13 @@ use crate::{
 
 /// Creates the file unless it exists, and returns its id.
 pub(crate) async fn init(settings: &Settings, importing: bool) -> Result<Uuid, BoxError> {
+    if !importing
+        && let Durability::Fsync { path } = &settings.durability
+        && let (Ok(Check::InUse), Some(id)) = (check(path), of_used(path))
+    {
+        settings.key_rules.id.check(Some(id))?;
+        return Ok(id);
+    }
     let file = LedgerFile::create(settings).await?;
     if importing && settings.key_rules.id.required.is_none() && file.is_unused()? {
         file.set_phase(Phase::Importing)?;

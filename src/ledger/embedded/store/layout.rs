@@ -31,6 +31,10 @@ const CREATED: &str = "created";
 /// The only format so far.
 pub(crate) const FORMAT: u32 = 1;
 
+/// The same format while the file is sealed or importing. Older versions refuse it, also those that
+/// ignore the rules.
+pub(super) const CLOSED_FORMAT: u32 = 1000 + FORMAT;
+
 /// Bytes in a row of `settled` before the value.
 pub(super) const HEAD: usize = 33;
 
@@ -107,9 +111,11 @@ impl Identity {
         let Some(row) = table.get(ROW)? else { return Ok(FileKind::Foreign) };
         // Every format begins with its number.
         let kinship = match postcard::take_from_bytes::<u32>(row.value()) {
-            Ok((FORMAT, _)) => postcard::take_from_bytes(row.value()).map(|(identity, rest)| {
-                FileKind::Ours(Self { is_indexed: rest == [INDEXED], ..identity })
-            }),
+            Ok((FORMAT | CLOSED_FORMAT, _)) => {
+                postcard::take_from_bytes(row.value()).map(|(identity, rest)| {
+                    FileKind::Ours(Self { is_indexed: rest == [INDEXED], ..identity })
+                })
+            }
             Ok((format, _)) => Ok(FileKind::Format(format)),
             Err(error) => Err(error),
         };

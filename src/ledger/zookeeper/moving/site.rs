@@ -130,6 +130,13 @@ impl Site {
         Ok(stat.czxid)
     }
 
+    /// Changes whenever a session of a gateway begins or ends.
+    pub(super) async fn sessions_version(&self) -> Result<i32, BoxError> {
+        let path = self.core.layout.gateways();
+        let stat = patiently(|| self.client.exists(&path)).await;
+        Ok(stat.map_err(|error| self.failed(&error))?.map_or(0, |stat| stat.cversion))
+    }
+
     /// Empty if the node is missing.
     pub(super) async fn children(&self, path: &str) -> Result<Vec<String>, BoxError> {
         let names = patiently(|| self.client.children(path)).await;

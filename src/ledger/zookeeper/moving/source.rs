@@ -32,6 +32,8 @@ pub(super) struct Export {
     target: Uuid,
     /// The transaction that sealed the root.
     sealed: i64,
+    /// The version of the list of sessions while it was empty.
+    sessions: i32,
     /// `None` unless a record store can have keys.
     moved: Option<Moved>,
     stage: Stage,
@@ -62,7 +64,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Finds out whether keys are in a record store, and fails if that is not configured.
 async fn moved(site: &Site) -> Result<Option<Moved>, BoxError> {
     let moved = match MovedNode::read(&site.client, &site.core.layout).await {
-        Err(MovedError::Missing) => return Ok(None),
+        Err(MovedError::Missing) => Moved::default(),
         read => read?.moved,
     };
     match (&site.core.records, moved.deployment.zip(moved.store)) {
@@ -71,20 +73,29 @@ async fn moved(site: &Site) -> Result<Option<Moved>, BoxError> {
             Ok(Some(moved))
         }
         _ if moved.moving => Err(OpenError::RecordsMoved.into()),
+        (Some(records), None) if records.store.owner().await?.is_some() => {
+            let reason = "the record store belongs to a ledger, but the node `moved` does not name \
+                it, so an export would miss keys; correct ledger.records, restore that node, or \
+                run `oncegate ledger accept-loss`";
+            Err(reason.into())
+        }
         _ => Ok(None),
     }
 }
 
-/// Old builds don't check `history`, so only the end of their sessions stops them.
-async fn wait_for_gateways(site: &Site) -> Result<(), BoxError> {
+/// Old builds don't check `history`, so only the end of their sessions stops them. Returns the
+/// version of the empty list.
+async fn wait_for_gateways(site: &Site) -> Result<i32, BoxError> {
     let until = Instant::now() + 2 * site.core.settings.ensemble.session_timeout + SESSIONS_GRACE;
-    while let Some(name) = site.children(&site.core.layout.gateways()).await?.first() {
+    loop {
+        let version = site.sessions_version().await?;
+        let names = site.children(&site.core.layout.gateways()).await?;
+        let Some(name) = names.first() else { return Ok(version) };
         if Instant::now() >= until {
             return Err(format!("{name} still has a session; stop that gateway").into());
         }
         sleep(POLL_INTERVAL).await;
     }
-    Ok(())
 }
 
 // === impl Export ===
@@ -101,7 +112,7 @@ impl Export {
             }
             site.store(&state, sealed).await?;
         };
-        wait_for_gateways(&site).await?;
+        let sessions = wait_for_gateways(&site).await?;
         site.stamp().await?;
         site.core.sessions.history.note_import(&state.head);
         let moved = moved(&site).await?;
@@ -111,6 +122,7 @@ impl Export {
             site,
             target,
             sealed: state.zxid,
+            sessions,
             moved,
             stage: Stage::Shard(0),
             in_ensemble: HashSet::new(),
@@ -204,6 +216,11 @@ impl Export {
         let state = self.site.read().await?;
         if state.zxid != self.sealed {
             return Err(Refusal::Unsealed(self.target).into());
+        }
+        if self.site.sessions_version().await? != self.sessions {
+            return Err(
+                "a gateway had a session during the export; stop it, and export again".into()
+            );
         }
         Ok(self.site.core.token(self.site.stamp().await?))
     }

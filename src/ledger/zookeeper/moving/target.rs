@@ -176,6 +176,10 @@ impl Import {
 
     async fn end(&mut self, Opening { source, rules, token }: Opening) -> Result<(), BoxError> {
         let mut head = self.site.read().await?.head;
+        // The oldest builds ignore the root.
+        if let Some(name) = self.site.children(&self.site.core.layout.gateways()).await?.first() {
+            return Err(format!("{name} has a session with the target; stop that gateway").into());
+        }
         let zxid = self.site.stamp().await?;
         head.imported = Some(Imported { source, token_base: token.get(), zxid });
         let (client, layout) = (&self.site.client, &self.site.core.layout);

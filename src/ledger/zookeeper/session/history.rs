@@ -59,7 +59,6 @@ pub(crate) struct History {
     witness: Mutex<Arc<Witness>>,
     /// That of the witness. Every request reads it, so it needs no lock.
     generation: AtomicU64,
-    /// As of the last admitted session.
     token_base: AtomicU64,
     imported_until: AtomicI64,
     /// The latest generation that this process has seen stopped. A restore can remove the stop from
@@ -144,9 +143,10 @@ impl History {
         zxid <= self.imported_until.load(Ordering::SeqCst)
     }
 
+    /// Another slot can bring a `head` from before the import, so that undoes nothing.
     pub(crate) fn note_import(&self, head: &Head) {
-        let (base, zxid) = head.imported.map_or((0, 0), |it| (it.token_base, it.zxid));
-        self.token_base.store(base, Ordering::SeqCst);
+        let Some(Imported { token_base, zxid, .. }) = head.imported else { return };
+        self.token_base.fetch_max(token_base, Ordering::SeqCst);
         self.imported_until.store(zxid, Ordering::SeqCst);
     }
 
@@ -281,4 +281,19 @@ fn new_witness(layout: &Layout, generation: u64) -> Arc<Witness> {
 /// Not final: the gateway starts, reports the reason, and continues once that is gone.
 fn unusable(layout: &Layout, reason: String) -> OpenError {
     OpenError::Root { root: layout.root().to_owned(), reason, is_final: false }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_head_from_before_the_import_keeps_the_token_base() {
+        let history = History::new(Layout::new("/root"));
+        let imported = Some(Imported { source: Uuid::nil(), token_base: 7, zxid: 5 });
+        history.note_import(&Head { imported, ..Head::default() });
+        history.note_import(&Head::default());
+        assert_eq!(history.token_base(), 7);
+        assert!(history.is_imported(5) && !history.is_imported(6));
+    }
 }

@@ -6,7 +6,7 @@ use uuid::Uuid;
 use super::{FileStore, catch_panic};
 use crate::ledger::embedded::store::{
     Mark, StoreError, Totals,
-    layout::{IDENTITY, INDEX, RULES, SETTLED},
+    layout::{CLOSED_FORMAT, FORMAT, IDENTITY, INDEX, RULES, SETTLED},
     settled::UNKNOWN,
 };
 
@@ -50,6 +50,11 @@ impl FileStore {
         })
     }
 
+    /// Chooses the format that the next transaction writes.
+    pub(in crate::ledger::embedded) fn set_open(&self, is_open: bool) {
+        self.writer().identity.format = if is_open { FORMAT } else { CLOSED_FORMAT };
+    }
+
     /// Stores the source, its rules and its token in one transaction.
     pub(in crate::ledger::embedded) fn end_import(
         &self,
@@ -57,6 +62,7 @@ impl FileStore {
         rules: &[u8],
         mark: Mark,
     ) -> Result<(), StoreError> {
+        self.set_open(true);
         self.transact(mark, |transaction, _totals| {
             let mut table = transaction.open_table(IDENTITY)?;
             table.insert(SOURCE, &source.as_bytes()[..])?;
