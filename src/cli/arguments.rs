@@ -36,7 +36,7 @@ pub(super) enum Command {
         #[arg(long)]
         init: bool,
     },
-    /// Write a first configuration file. Asks three questions, unless the options answer them.
+    /// Write a first configuration file. Asks a few questions, unless the options answer them.
     ///
     /// With `--openapi`, protects the operations that declare a key. Never changes a file that exists.
     ///

@@ -171,10 +171,7 @@ impl Admin {
     /// Fails if the server can lose acknowledged writes.
     pub(super) async fn safe_status(&mut self) -> Result<Status, Trouble> {
         let status = self.connection.status().await?;
-        if status.unsafe_settings.is_empty() {
-            return Ok(status);
-        }
-        Err(Trouble::Unsafe(status.unsafe_settings.join("; ")))
+        Trouble::unless_safe(&status).map(|()| status)
     }
 
     /// Returns the new head, and a version that is higher than all before it.

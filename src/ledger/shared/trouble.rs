@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::store::StoreError;
+use super::store::{Status, StoreError};
 use crate::ledger::{LedgerError, id::WrongLedger, safe_way, transfer::Refusal};
 
 /// Each text has the remedy, if there is one.
@@ -11,8 +11,9 @@ pub(crate) enum Trouble {
     #[error(transparent)]
     Store(StoreError),
     #[error(
-        "the store has no ledger; if it is new, run `oncegate ledger init --config FILE`, or start \
-         with `oncegate serve --init`; if it had one, check the settings or restore it"
+        "the store has no ledger; if it is new, run `oncegate ledger init --config FILE` (with \
+         `--importing` to move keys here), or start with `oncegate serve --init`; if it had one, check \
+         the settings or restore it"
     )]
     NoLedger,
     #[error("the ledger has format {0}, which a newer oncegate wrote; upgrade this one")]
@@ -66,6 +67,12 @@ pub(crate) enum Trouble {
 // === impl Trouble ===
 
 impl Trouble {
+    /// Fails if the server can lose acknowledged writes.
+    pub(super) fn unless_safe(status: &Status) -> Result<(), Self> {
+        let settings = &status.unsafe_settings;
+        if settings.is_empty() { Ok(()) } else { Err(Self::Unsafe(settings.join("; "))) }
+    }
+
     /// Whether a gateway should not start, because its configuration or the store's must change.
     pub(super) fn is_final(&self) -> bool {
         match self {

@@ -50,8 +50,8 @@ pub(crate) enum Refusal {
     )]
     Importing(Uuid),
     #[error(
-        "the ledger is sealed, because its keys move to the ledger {0}; use the configuration of \
-         that one, or cancel an unfinished move with `oncegate ledger unseal`"
+        "the ledger is sealed, because its keys move to the ledger {0}; use that one once its import \
+         has succeeded, or cancel the move with `oncegate ledger unseal`"
     )]
     Sealed(Uuid),
     #[error(
@@ -60,8 +60,9 @@ pub(crate) enum Refusal {
     )]
     Abandoned,
     #[error(
-        "the ledger {0} has been open, so it may have keys of its own; only a new ledger from \
-         `oncegate ledger init --importing` can be the target of a move"
+        "the ledger {0} has been open, so it may have keys of its own; for a move, create one in \
+         another place with `oncegate ledger init --importing`, and see docs/moving.md if a source \
+         is sealed for this one"
     )]
     WasOpen(Uuid),
     #[error("the ledger is not sealed for {0} any more, so the export is incomplete")]

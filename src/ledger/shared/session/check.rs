@@ -144,7 +144,9 @@ impl Runner {
     async fn without_head(&mut self, server: &str) -> Trouble {
         self.lose("the store is empty", 0);
         let (Some((token_base, reason)), Some(trusted)) = (self.loss(), &self.trusted) else {
-            return self.no_ledger();
+            // With these settings, `--init` creates nothing.
+            let status = self.connection.status().await.unwrap_or_default();
+            return Trouble::unless_safe(&status).err().unwrap_or_else(|| self.no_ledger());
         };
         let stopped = Head { stopped: Some(reason.clone()), token_base, ..trusted.head.clone() };
         if let Err(error) = self.connection.create_head(server, &stopped).await {

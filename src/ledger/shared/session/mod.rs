@@ -266,18 +266,15 @@ impl Runner {
     fn ensure_ready(&self, contact: &Contact) -> Result<(), Trouble> {
         let seen = self.core.seen();
         let status = seen.status.as_ref().filter(|(status, _)| status.server == contact.server);
-        match status {
-            _ if self.core.closing.is_cancelled() => Err(Trouble::NoSession),
-            Some((status, _)) if !status.unsafe_settings.is_empty() => {
-                Err(Trouble::Unsafe(status.unsafe_settings.join("; ")))
-            }
-            _ if !contact.is_verified() => {
-                Err(seen.silent.clone().map_or(Trouble::RollCall, Trouble::Silent))
-            }
-            // The patrol has not seen the server's settings and the other clocks yet.
-            None => Err(Trouble::NoSession),
-            Some(_) => Ok(()),
+        if self.core.closing.is_cancelled() {
+            return Err(Trouble::NoSession);
         }
+        status.map_or(Ok(()), |(status, _)| Trouble::unless_safe(status))?;
+        if !contact.is_verified() {
+            return Err(seen.silent.clone().map_or(Trouble::RollCall, Trouble::Silent));
+        }
+        // Without it, the patrol has not seen the server's settings and the other clocks yet.
+        status.map(drop).ok_or(Trouble::NoSession)
     }
 
     /// Asks the store only for a new session, after a reload, and after a change of the head.

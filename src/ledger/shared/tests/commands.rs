@@ -158,3 +158,12 @@ async fn a_source_that_may_have_lost_keys_is_not_exported() {
 
     assert!(refused.to_string().contains("accept-loss"), "{refused}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_unsafe_store_without_a_ledger_is_refused_for_its_settings() {
+    let world = World::empty();
+    world.cluster.servers()[0].status.unsafe_settings = vec!["fsync is off".to_owned()];
+
+    assert!(init(&world.settings(), false).await.unwrap_err().to_string().contains("fsync is off"));
+    assert!(open(world.settings()).await.unwrap_err().contains("fsync is off"));
+}
