@@ -69,7 +69,8 @@ pub(super) enum Command {
     /// Connects to each server like the gateway and prints the results: `ok`, `warn` if something
     /// works but could be better, and `FAIL` if it doesn't work. For a ZooKeeper ensemble, it checks
     /// every server and its version, the quorum, the session timeout, the credentials and access
-    /// rights, response times, clocks, and the size limit of packets.
+    /// rights, response times, clocks, and the size limit of packets. For PostgreSQL, Redis and etcd,
+    /// it checks every server, its durability and size, and the sessions of the gateways.
     ///
     /// It is safe to run while gateways are working. It only writes a few short-lived nodes of its
     /// own, and removes them even if it is stopped.

@@ -55,9 +55,7 @@ pub(in crate::ledger) fn explained(purpose: Purpose, host: &str, error: &Error) 
             )
         }
         SqlState::INVALID_PASSWORD | SqlState::INVALID_AUTHORIZATION_SPECIFICATION => {
-            format!(
-                "correct the user and password in {section} or its url, or the server's pg_hba.conf"
-            )
+            format!("correct {section}.user and password, or the url, or the server's pg_hba.conf")
         }
         SqlState::INVALID_CATALOG_NAME => {
             format!("correct {section}.database or url, or create the database")
