@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fs, path::Path};
 
 use crate::{
     certificates::Authority,
-    shared::{Client, Gateway, Upstream, eventually, poll_interval, post, soon},
+    shared::{Client, Config, Gateway, Home, Upstream, eventually, poll_interval, post, soon},
     support::{Database, Deployment, KazooClient},
     tls::tls,
 };
@@ -39,6 +39,19 @@ async fn told_by(gateway: &Gateway) -> BTreeSet<String> {
     let samples = text.lines().filter(|line| !line.starts_with('#'));
     let series = samples.filter_map(|line| line.split(['{', ' ']).next());
     series.flat_map(|name| [name, name.trim_end_matches("_bucket")]).map(str::to_owned).collect()
+}
+
+/// The series that only the ledgers in PostgreSQL, Redis and etcd have.
+async fn told_on_postgres(upstream: &Upstream) -> BTreeSet<String> {
+    let (database, home) = (Database::new().await, Home::new());
+    let ledger = format!("postgres, postgres: {{ {} }}", database.for_ledger().await);
+    let text = Config::to(upstream.address).text("");
+    let text = text.replace("embedded, embedded: { durability: memory }", &ledger);
+    let gateway = home.start_under(&text, &[("FLAGS", "--init".to_owned())]).await;
+    // The clocks are compared once all sessions have written twice.
+    let has_all = async || told_by(&gateway).await.contains("oncegate_store_clock_spread_seconds");
+    eventually("a comparison of the clocks", has_all).await;
+    told_by(&gateway).await.into_iter().filter(|name| name.starts_with("oncegate_store_")).collect()
 }
 
 #[tokio::test]
@@ -94,6 +107,7 @@ async fn gateways_export_every_series_that_is_queried() {
     let verified = verified.top(VERIFIERS).gateway().await;
     assert_eq!(verified.ask(&post("k")).await.status, 401);
     told.extend(told_by(&verified).await.take("oncegate_verifications_total"));
+    told.extend(told_on_postgres(&upstream).await);
 
     for path in ASKING {
         let queried = queried(path);
