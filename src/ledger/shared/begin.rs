@@ -39,7 +39,7 @@ enum Written {
     Found(Option<Row>),
 }
 
-/// Cancel safe: the attempt is a task of its own, and a hold that nobody takes frees its key.
+/// Cancel safe: the attempt is a task of its own, and an unclaimed hold frees its key.
 pub(super) async fn begin(core: &Arc<Core>, ids: Candidates) -> Result<(Side, Begun), LedgerError> {
     if core.closing.is_cancelled() {
         return Err(closed());

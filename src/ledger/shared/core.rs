@@ -169,7 +169,7 @@ impl Core {
         Ok(side)
     }
 
-    /// Runs a task to its end on the ledger's runtime, even if nobody waits for it.
+    /// Runs a task to its end on the ledger's runtime, even if its caller is dropped.
     pub(super) fn spawn<T: Send + 'static>(
         &self,
         task: impl Future<Output = T> + Send + 'static,

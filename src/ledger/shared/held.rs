@@ -192,7 +192,7 @@ impl Held for HeldKey {
     fn reacquire(self: Box<Self>, gate: Gate) -> BoxFuture<'static, Result<Hold, EndError>> {
         self.count_end();
         let core = Arc::clone(&self.core);
-        // A hold that nobody takes leaves the key unknown.
+        // An unclaimed hold leaves the key unknown.
         let hold = core.spawn(async move { Some(self.hold_again().await?.into_hold(Some(gate))) });
         Box::pin(async move { hold.await.ok().flatten().ok_or(EndError::LockLost) })
     }

@@ -14,7 +14,7 @@ pub(crate) trait Transfer: Send + Sync {
     /// Changes nothing. Fails if there is no ledger.
     fn standing(&self) -> BoxFuture<'_, Result<Standing, BoxError>>;
 
-    /// Stores [`Standing::sealed_for`], and waits until nobody can write a key. Refuses a ledger that
+    /// Stores [`Standing::sealed_for`], and waits until no key can be written. Refuses a ledger that
     /// is stopped after a loss.
     fn seal(&self, target: Uuid) -> BoxFuture<'_, Result<Sealed, BoxError>>;
 
