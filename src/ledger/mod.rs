@@ -11,6 +11,7 @@ mod id;
 mod key_rules;
 mod lifecycle;
 mod operator;
+mod password;
 pub(crate) mod postgres;
 pub mod records;
 pub(crate) mod shared;
@@ -35,6 +36,7 @@ use tokio::time::Instant;
 
 pub(crate) use self::key_rules::{Inventory, safe_way};
 pub(crate) use self::lifecycle::expiry::UnknownRetention;
+pub(crate) use self::password::{Attempts, Password};
 pub(crate) use self::switch::{Basis, Candidates, Generation, Side};
 pub use self::{
     error::{Effect, EndError, LedgerError},
