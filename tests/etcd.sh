@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Runs an etcd cluster on loopback, for tests. It keeps 30 seconds of history.
 #
-# It has the commands that servers.sh lists, and this one:
+# It has the commands that servers.sh lists, and these:
 #
-#   etcd.sh cli N ARGUMENT...   runs etcdctl at member N
+#   etcd.sh cli N ARGUMENT...    runs etcdctl at member N
+#   etcd.sh password USER WORD   requires this password of USER, and ends its tokens
 #
 # `restore` gives the cluster a new id. `tls` restarts the members.
 #
@@ -82,7 +83,21 @@ restore() {
   start_servers "${all[@]}"
 }
 
+# password USER WORD
+password() {
+  if cli 1 user add root:root 2>/dev/null; then
+    cli 1 user add "$1:$2"
+    cli 1 role add "$1"
+    cli 1 role grant-permission "$1" --prefix=true readwrite /
+    cli 1 user grant-role "$1" "$1"
+    cli 1 auth enable
+  else
+    cli 1 --user root:root user passwd "$1" --interactive=false <<<"$2"
+  fi
+}
+
 case ${1:-} in
+password) password "$2" "$3" >/dev/null ;;
 cli) cli "${@:2}" ;;
 promote) leads "$2" || cli "$(leader)" move-leader "$(status "$2" 2)" >/dev/null ;;
 tls)

@@ -9,6 +9,7 @@
 #   postgres.sh follow N M         replaces server N with a new standby of server M
 #   postgres.sh fill NAME          lets no table of the database NAME grow over 1 MiB, for connections
 #                                  that are open; `free NAME` ends that
+#   postgres.sh password ROLE WORD lets server 1 require this password of ROLE, and ends its connections
 #   postgres.sh pooler PORT        runs PgBouncer in transaction mode in front of server 1, until its
 #                                  input ends
 #
@@ -128,6 +129,16 @@ limit_files() {
   done
 }
 
+needs_password() { ! "$bin/psql" -X -w -h 127.0.0.1 -p $((base + 1)) -U "$1" -d postgres -c '' 2>/dev/null; }
+
+# password ROLE WORD
+password() {
+  as_owner sed -i "1i host all $1 127.0.0.1/32 scram-sha-256" "$dir/1/pg_hba.conf"
+  sql 1 postgres <<<"ALTER ROLE $1 PASSWORD '$2'; SELECT pg_reload_conf()" >/dev/null
+  until_true "the rule for $1" needs_password "$1"
+  sql 1 postgres <<<"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '$1'" >/dev/null
+}
+
 # pooler PORT
 pooler() {
   "$here/packages.sh" pgbouncer=/usr/sbin/pgbouncer </dev/null
@@ -176,6 +187,7 @@ restore)
   ;;
 fill) limit_files "$2" $((1024 * 1024)) ;;
 free) limit_files "$2" unlimited ;;
+password) password "$2" "$3" ;;
 pooler) pooler "$2" ;;
 promote) as_owner "$bin/pg_ctl" -D "$dir/$2" -w promote >/dev/null ;;
 destroy)

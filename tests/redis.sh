@@ -7,6 +7,7 @@
 #   redis.sh replicated N        waits until server N has what the primary has now
 #   redis.sh detach N            ends the replication to server N, which stays a replica
 #   redis.sh follow N M          makes server N a replica of server M, and starts it if necessary
+#   redis.sh password USER WORD  lets server 1 require this password of USER, and ends its connections
 #   redis.sh cut N BYTES         cuts the end off the append-only file of server N, which must not run
 #
 # Environment variables (all optional) and their defaults:
@@ -105,6 +106,10 @@ tls)
     change "$server" CONFIG SET tls-cert-file "$2" tls-key-file "$3" tls-auth-clients no \
       tls-port $((base + 6 + server))
   done
+  ;;
+password)
+  cli 1 ACL SETUSER "$2" on resetpass ">$3" '~*' +@all >/dev/null
+  cli 1 CLIENT KILL USER "$2" >/dev/null
   ;;
 backup) backup ;;
 restore) restore ;;

@@ -46,8 +46,9 @@ fn construct(config: &Setup, gateway: Arc<str>) -> (Box<dyn Backend>, Disputes) 
             sweep: zookeeper::Sweep::default(),
             key_rules,
             records: records.as_deref().map(|records::Settings { postgres, pace }| {
-                let store: Arc<dyn RecordStore> = Arc::new(Postgres::new(postgres.clone()));
-                (store, *pace)
+                let store =
+                    Postgres::with_password(postgres, config.ledger.records_password.clone());
+                (Arc::new(store) as Arc<dyn RecordStore>, *pace)
             }),
         }),
         LedgerKindModel::Shared(store, options) => Box::new(shared::Settings {

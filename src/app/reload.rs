@@ -11,7 +11,7 @@ use super::{
     probe::keyed_routes,
 };
 use crate::{
-    config::{Agreement, ProcessEnvironment, Setup},
+    config::{Agreement, ProcessEnvironment, Setup, render_errors},
     gateway::{Disputes, Gateway, idempotency::Shared, probe::Prober, proxy::Upstream},
     ledger::{CurrentRules, Ledger},
     server::Drain,
@@ -46,7 +46,8 @@ impl Running {
         };
         let result = match Setup::load(file, &ProcessEnvironment) {
             Ok(loaded) => self.apply(loaded).await,
-            Err(errors) => refuse(&errors),
+            // One line, because one broken secret file can cause an error in many settings.
+            Err(errors) => refuse(&[render_errors(&errors).trim_end()]),
         };
         telemetry::config_reloaded(result);
     }
@@ -75,7 +76,7 @@ impl Running {
         conflicts.is_empty()
     }
 
-    async fn apply(&mut self, config: Setup) -> ReloadResult {
+    async fn apply(&mut self, mut config: Setup) -> ReloadResult {
         let (old, new) = (Agreement::new(&self.config), Agreement::new(&config));
         let mut conflicts = self.config.needs_restart(&config);
         let backend = backend(&config);
@@ -118,6 +119,7 @@ impl Running {
         self.shared.arbiter.resize(build::arbiter_limits(&config));
         self.drain.send_replace(build::drain(&config));
         self.rules.set_retention(unknown_retention(&config));
+        config.config.ledger.hand_passwords_to(&self.config.ledger);
         self.upstreams = upstreams;
         self.shared.secret = config.key_secret.clone().map(Arc::new);
         self.prober.set_secret(self.shared.secret.clone());

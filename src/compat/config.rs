@@ -73,7 +73,8 @@ pub fn load(path: &Path, environment: &dyn Environment) -> Result<Loaded, Vec<Co
     convert(&path.display().to_string(), Setup::load(path, environment)?)
 }
 
-/// Reads a configuration from `bytes`, like [`load`]. `file` is its name in errors.
+/// Reads a configuration from `bytes`, like [`load`]. `file` is its name in errors. A relative
+/// `${file:PATH}` starts in its folder.
 pub fn parse(
     file: &str,
     bytes: &[u8],

@@ -32,7 +32,10 @@ impl Ledger {
     pub(super) fn of(ledger: LedgerModel) -> Option<Self> {
         let kind = match ledger.kind {
             LedgerKindModel::Embedded(durability) => LedgerKind::Embedded(durability),
-            LedgerKindModel::ZooKeeper(ensemble, records) => {
+            LedgerKindModel::ZooKeeper(ensemble, mut records) => {
+                if let Some(records) = &mut records {
+                    records.postgres.password = ledger.records_password.map(|it| it.newest());
+                }
                 LedgerKind::ZooKeeper(ensemble, records)
             }
             LedgerKindModel::Shared(..) => return None,
@@ -49,6 +52,6 @@ impl From<Ledger> for LedgerModel {
                 LedgerKindModel::ZooKeeper(ensemble, records)
             }
         };
-        Self { timeout: ledger.timeout, kind }
+        Self::new(ledger.timeout, kind)
     }
 }

@@ -1,6 +1,6 @@
 //! Checks a tree against the description of the file: names, types and bounds.
 //!
-//! Afterwards, references to the environment are replaced, missing fields have their defaults, and
+//! Afterwards, references to variables and files are replaced, missing fields have their defaults, and
 //! everything that was reported is [`Kind::Invalid`]. Each list is a sequence, also if the file has only
 //! its one item, and flags are in lower case.
 
@@ -8,7 +8,7 @@ use std::collections::HashMap;
 
 use super::{
     diagnostic::Diagnostics,
-    environment::{Environment, ReferenceError, substitute},
+    environment::{ReferenceError, References},
     shape::{FLAGS, Field, IGNORED_PREFIX, Presence, Shape},
     source::Span,
     tree::{Entry, Kind, Node, Scalar},
@@ -21,7 +21,7 @@ const SWITCHES: [&str; 9] = ["all", "any", "none", "true", "false", "yes", "no",
 #[derive(Clone, Copy)]
 pub(super) struct Checker<'a> {
     pub(super) diagnostics: &'a Diagnostics<'a>,
-    pub(super) environment: &'a dyn Environment,
+    pub(super) references: &'a References<'a>,
 }
 
 /// The field that an error is about, and the place to point at.
@@ -130,7 +130,9 @@ impl Checker<'_> {
 
     fn is_switch(self, scalar: &Scalar, list: &Shape) -> bool {
         matches!(list, Shape::List(Shape::Text(_)) | Shape::Filled(Shape::Text(_)))
-            && substitute(&scalar.written, self.environment)
+            && self
+                .references
+                .substitute(&scalar.written)
                 .is_ok_and(|value| SWITCHES.contains(&value.to_ascii_lowercase().as_str()))
     }
 
@@ -153,7 +155,7 @@ impl Checker<'_> {
             let wrong = format!("is {}", describe(&node.kind));
             return self.reject(node, At { span, path }, &wrong, &forms);
         };
-        if let Err(error) = substitute(&scalar.written, self.environment) {
+        if let Err(error) = self.references.substitute(&scalar.written) {
             return self.reject(node, At { span, path }, &error.wrong(), &error.right());
         }
         let mut explanation =
@@ -275,9 +277,9 @@ impl Checker<'_> {
         });
     }
 
-    /// Replaces references to the environment in `scalar` and checks its value.
+    /// Replaces the references in `scalar` and checks its value.
     fn scalar(self, scalar: &mut Scalar, shape: &Shape) -> Result<(), (String, String)> {
-        scalar.value = substitute(&scalar.written, self.environment).map_err(|error| {
+        scalar.value = self.references.substitute(&scalar.written).map_err(|error| {
             match (&error, shape) {
                 // A default would be a secret that everybody can read.
                 (ReferenceError::Unset(_), Shape::Secret | Shape::Password) => {

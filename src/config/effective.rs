@@ -133,7 +133,7 @@ fn ledger(ledger: &LedgerModel) -> Value {
                 "auth": schemes(&ensemble.auth),
                 "tls": ensemble.tls.as_ref().map(tls),
             });
-            ("zookeeper", section, store.as_deref().map(records))
+            ("zookeeper", section, store.as_deref().map(|it| records(it, ledger)))
         }
         // Its section is derived from the field table.
         LedgerKindModel::Shared(store, _) => (store.driver().kind(), Value::Null, None),
@@ -141,13 +141,16 @@ fn ledger(ledger: &LedgerModel) -> Value {
     json!({ "kind": kind, "timeout": duration(ledger.timeout), kind: section, "records": store })
 }
 
-fn records(records::Settings { postgres, pace }: &records::Settings) -> Value {
+fn records(
+    records::Settings { postgres, pace }: &records::Settings,
+    ledger: &LedgerModel,
+) -> Value {
     json!({
         "postgres": {
             "hosts": postgres.hosts,
             "database": postgres.database,
             "user": postgres.user,
-            "password": hidden(postgres.password.as_ref()),
+            "password": ledger.records_password.as_ref().map(|_| HIDDEN),
             "connections": postgres.connections,
             "tls": postgres.tls.as_ref().map(tls),
         },

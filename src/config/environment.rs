@@ -1,6 +1,13 @@
-//! Replaces `${NAME}` and `${NAME:-default}` in values.
+//! Replaces `${NAME}`, `${NAME:-default}` and `${file:PATH}` in values.
 
-use std::{collections::BTreeMap, env::VarError};
+use std::{
+    cell::RefCell,
+    collections::BTreeMap,
+    env::VarError,
+    path::{Path, PathBuf},
+};
+
+use super::secret_file::{self, FileError};
 
 /// The source of the values of `${NAME}`.
 pub trait Environment {
@@ -14,12 +21,22 @@ pub trait Environment {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ProcessEnvironment;
 
-/// Why a reference could not be replaced. No variant contains a value from the environment.
+/// The sources of the references of one configuration.
+pub(super) struct References<'a> {
+    environment: &'a dyn Environment,
+    folder: &'a Path,
+    /// Each file is read once, so that all settings get the same value while it is being replaced.
+    files: RefCell<BTreeMap<PathBuf, Result<String, FileError>>>,
+}
+
+/// Why a reference could not be replaced. No variant contains the value of a variable or a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ReferenceError {
     Unset(String),
     NotUnicode(String),
     Malformed,
+    MalformedPath,
+    File(PathBuf, FileError),
 }
 
 // === impl Environment ===
@@ -44,6 +61,8 @@ impl ReferenceError {
             Self::Unset(name) => format!("`${{{name}}}` is not set in the environment"),
             Self::NotUnicode(name) => format!("`${{{name}}}` is not UTF-8 in the environment"),
             Self::Malformed => "`${` does not start a valid reference".to_owned(),
+            Self::MalformedPath => "`${file:` needs a plain path".to_owned(),
+            Self::File(path, error) => format!("the file `{}` {error}", path.display()),
         }
     }
 
@@ -54,15 +73,59 @@ impl ReferenceError {
             Self::Malformed => {
                 "write `${NAME}` or `${NAME:-default}`, or `$${` for a plain `${`".to_owned()
             }
+            Self::MalformedPath => {
+                "write `${file:PATH}`, without a default or another reference in it".to_owned()
+            }
+            Self::File(_, error) => error.right().to_owned(),
         }
     }
 }
 
-/// Replaces every reference in `written`. As in a shell, the default also replaces an empty value.
-/// References inside the values are left alone.
-pub(super) fn substitute(
+// === impl References ===
+
+impl<'a> References<'a> {
+    /// Relative paths begin at `folder`.
+    pub(super) fn new(environment: &'a dyn Environment, folder: &'a Path) -> Self {
+        Self { environment, folder, files: RefCell::default() }
+    }
+
+    /// Replaces every reference in `written`. As in a shell, the default also replaces an empty
+    /// value. References inside the values are left alone.
+    pub(super) fn substitute(&self, written: &str) -> Result<String, ReferenceError> {
+        replace(written, |reference| match path_in(reference) {
+            Some(path) => self.file(path),
+            None => variable(reference, self.environment),
+        })
+    }
+
+    fn file(&self, path: &str) -> Result<String, ReferenceError> {
+        if path.is_empty() || path.contains(":-") || path.contains("${") {
+            return Err(ReferenceError::MalformedPath);
+        }
+        let (path, mut files) = (self.folder.join(path), self.files.borrow_mut());
+        let read = files.entry(path.clone()).or_insert_with_key(|path| secret_file::read(path));
+        read.clone().map_err(|error| ReferenceError::File(path, error))
+    }
+}
+
+/// Whether a part of the value comes from a file.
+pub(super) fn names_a_file(written: &str) -> bool {
+    let mut found = false;
+    let replaced = replace(written, |reference| {
+        found |= path_in(reference).is_some();
+        Ok(String::new())
+    });
+    replaced.is_ok() && found
+}
+
+/// `${file:-default}` is the variable `file` with a default.
+fn path_in(reference: &str) -> Option<&str> {
+    reference.strip_prefix("file:").filter(|path| !path.starts_with('-'))
+}
+
+fn replace(
     written: &str,
-    environment: &dyn Environment,
+    mut look_up: impl FnMut(&str) -> Result<String, ReferenceError>,
 ) -> Result<String, ReferenceError> {
     let mut value = String::with_capacity(written.len());
     let mut rest = written;
@@ -74,7 +137,7 @@ pub(super) fn substitute(
             rest = after;
         } else if let Some(after) = rest.strip_prefix("${") {
             let (reference, after) = after.split_once('}').ok_or(ReferenceError::Malformed)?;
-            value.push_str(&look_up(reference, environment)?);
+            value.push_str(&look_up(reference)?);
             rest = after;
         } else {
             value.push('$');
@@ -85,7 +148,7 @@ pub(super) fn substitute(
     Ok(value)
 }
 
-fn look_up(reference: &str, environment: &dyn Environment) -> Result<String, ReferenceError> {
+fn variable(reference: &str, environment: &dyn Environment) -> Result<String, ReferenceError> {
     let (name, default) = match reference.split_once(":-") {
         Some((name, default)) => (name, Some(default)),
         None => (reference, None),
@@ -115,6 +178,10 @@ mod tests {
         fn variable(&self, _name: &str) -> Result<String, VarError> {
             Err(VarError::NotUnicode("secret".into()))
         }
+    }
+
+    fn substitute(written: &str, environment: &dyn Environment) -> Result<String, ReferenceError> {
+        References::new(environment, Path::new("")).substitute(written)
     }
 
     #[test]

@@ -131,6 +131,11 @@ fn json(node: &Node, shape: &Shape, mask: Option<&str>) -> Value {
 // === impl ExtraValue ===
 
 impl ExtraValue {
+    /// Whether both are the same, apart from their secrets.
+    pub(super) fn looks_like(&self, other: &Self) -> bool {
+        self.name == other.name && self.masked == other.masked
+    }
+
     /// Adds the setting to the effective configuration, unless its section is not in effect.
     pub(super) fn show_in(&self, effective: &mut Value) {
         if let Some(Value::Object(section)) = effective.pointer_mut(&self.section) {
@@ -141,12 +146,12 @@ impl ExtraValue {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
+    use std::{collections::BTreeMap, path::Path};
 
     use serde_json::json;
 
     use super::*;
-    use crate::config::{check::Checker, source::Source, tree};
+    use crate::config::{check::Checker, environment::References, source::Source, tree};
 
     const SIGNER: &[Field] = &[
         Field::mandatory("secrets", Shape::List(&Shape::Secret), ""),
@@ -163,7 +168,9 @@ mod tests {
         let diagnostics = Diagnostics::new(&source);
         let mut tree = tree::parse(&text, &diagnostics).unwrap();
         let span = tree.span;
-        let checker = Checker { diagnostics: &diagnostics, environment: &BTreeMap::new() };
+        let environment = BTreeMap::new();
+        let references = References::new(&environment, Path::new(""));
+        let checker = Checker { diagnostics: &diagnostics, references: &references };
         checker.check(&mut tree, span, "", &Shape::Section(FILE));
         values(&tree, FILE).remove(0)
     }

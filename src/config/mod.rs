@@ -17,6 +17,7 @@ mod reader;
 mod reload;
 mod report;
 mod schema;
+mod secret_file;
 mod setup;
 mod shape;
 pub(crate) mod source;

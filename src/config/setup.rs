@@ -7,14 +7,16 @@ use serde_json::Value;
 use super::{
     check::Checker,
     diagnostic::{ConfigError, Diagnostics, Warning},
-    environment::Environment,
+    effective::HIDDEN,
+    environment::{Environment, References, names_a_file},
     extra::{self, ExtraValue},
     fields,
     model::Model,
     reader,
     shape::Shape,
     source::{Place, Source, Span},
-    tree, warnings,
+    tree::{self, Kind, Node},
+    warnings,
 };
 
 /// A valid file.
@@ -26,6 +28,8 @@ pub(crate) struct Setup {
     /// An error for each extra in the file, for a caller that takes only a `Config`.
     pub(crate) refusals: Vec<ConfigError>,
     values: Vec<ExtraValue>,
+    /// The JSON pointers of the values that come from files.
+    from_files: Vec<String>,
 }
 
 /// The sections that a reload can't change.
@@ -42,7 +46,7 @@ impl Setup {
     /// # Errors
     ///
     /// All errors of the file, in its order. If the file isn't YAML, only the first. They never contain
-    /// a value from the environment.
+    /// a value from the environment or from another file.
     pub(crate) fn load(
         path: &Path,
         environment: &dyn Environment,
@@ -50,10 +54,10 @@ impl Setup {
         let file = path.display().to_string();
         let bytes =
             read_file(path).map_err(|error| vec![ConfigError::unreadable(&file, &error)])?;
-        Self::parse(&file, &bytes, environment)
+        Self::read(&file, &bytes, &References::new(environment, folder_of(path)))
     }
 
-    /// Reads a configuration from `bytes`. `file` is its name in errors.
+    /// Reads a configuration from `bytes`. `file` is its name in errors, and where `${file:PATH}` starts.
     ///
     /// # Errors
     ///
@@ -62,6 +66,14 @@ impl Setup {
         file: &str,
         bytes: &[u8],
         environment: &dyn Environment,
+    ) -> Result<Self, Vec<ConfigError>> {
+        Self::read(file, bytes, &References::new(environment, folder_of(Path::new(file))))
+    }
+
+    fn read(
+        file: &str,
+        bytes: &[u8],
+        references: &References<'_>,
     ) -> Result<Self, Vec<ConfigError>> {
         let text = String::from_utf8_lossy(bytes);
         let text = text.strip_prefix('\u{feff}').unwrap_or(&text);
@@ -79,9 +91,9 @@ impl Setup {
         let refusals = Diagnostics::new(&source);
         // Before the check, which adds the defaults.
         extra::refuse(&tree, fields::FILE, &refusals);
-        super::webhook_defaults::add(&mut tree, environment);
+        super::webhook_defaults::add(&mut tree, references);
         let span = tree.span;
-        Checker { diagnostics: &diagnostics, environment }.check(
+        Checker { diagnostics: &diagnostics, references }.check(
             &mut tree,
             span,
             "",
@@ -94,7 +106,8 @@ impl Setup {
             Some(config) if errors.is_empty() => {
                 let warnings = warnings::of(&config, &tree, &source);
                 let values = extra::values(&tree, fields::FILE);
-                Ok(Self { config, warnings, values, refusals: refusals.into_errors() })
+                let from_files = from_files(&tree, "");
+                Ok(Self { config, warnings, values, from_files, refusals: refusals.into_errors() })
             }
             Some(_) | None => Err(errors),
         }
@@ -106,28 +119,44 @@ impl Setup {
         for value in &self.values {
             value.show_in(&mut shown);
         }
+        for pointer in &self.from_files {
+            // The only item of a list can be shown without the list.
+            let places = [pointer.as_str(), pointer.strip_suffix("/0").unwrap_or(pointer)];
+            let place = places.into_iter().find(|place| shown.pointer(place).is_some());
+            if let Some(value) = place.and_then(|place| shown.pointer_mut(place)) {
+                *value = HIDDEN.into();
+            }
+        }
         shown
     }
 
     /// The changes in `new` that a reload can't apply, a sentence each.
     pub(crate) fn needs_restart(&self, new: &Self) -> Vec<String> {
+        let is_same_ledger = self.ledger.differs_only_in_passwords(&new.ledger);
         let changed: BTreeSet<_> = self
             .values
             .iter()
             .chain(&new.values)
             .filter(|value| FIXED.iter().any(|section| value.name.starts_with(section)))
             // The model's own sentence about the ledger says whether a restart is safe.
-            .filter(|value| self.ledger == new.ledger || !value.name.starts_with("ledger."))
-            .filter(|value| self.values.contains(value) != new.values.contains(value))
+            .filter(|value| is_same_ledger || !value.name.starts_with("ledger."))
+            .filter(|value| self.has(value) != new.has(value))
             .map(|value| format!("`{}` has changed; restart to apply", value.name))
             .collect();
         self.config.reload_conflicts(new).into_iter().chain(changed).collect()
+    }
+
+    /// Only the model knows which secrets of the ledger can change.
+    fn has(&self, value: &ExtraValue) -> bool {
+        let is_of_ledger = value.name.starts_with("ledger.");
+        self.values.iter().any(|own| own == value || (is_of_ledger && own.looks_like(value)))
     }
 }
 
 impl From<Model> for Setup {
     fn from(config: Model) -> Self {
-        Self { config, warnings: Vec::new(), refusals: Vec::new(), values: Vec::new() }
+        let (values, from_files) = (Vec::new(), Vec::new());
+        Self { config, warnings: Vec::new(), refusals: Vec::new(), values, from_files }
     }
 }
 
@@ -136,6 +165,24 @@ impl Deref for Setup {
 
     fn deref(&self) -> &Model {
         &self.config
+    }
+}
+
+fn folder_of(file: &Path) -> &Path {
+    file.parent().unwrap_or(file)
+}
+
+fn from_files(node: &Node, pointer: &str) -> Vec<String> {
+    let below = |node, key: &str| {
+        from_files(node, &format!("{pointer}/{}", key.replace('~', "~0").replace('/', "~1")))
+    };
+    match &node.kind {
+        Kind::Scalar(scalar) if names_a_file(&scalar.written) => vec![pointer.to_owned()],
+        Kind::Scalar(_) | Kind::Invalid => Vec::new(),
+        Kind::Sequence(items) => {
+            items.iter().enumerate().flat_map(|(at, item)| below(item, &at.to_string())).collect()
+        }
+        Kind::Mapping(entries) => entries.iter().flat_map(|it| below(&it.value, &it.key)).collect(),
     }
 }
 

@@ -53,6 +53,7 @@ mod response_rules;
 mod responses;
 mod restart;
 mod scripts;
+mod secret_files;
 mod streaming;
 mod support;
 mod switch;

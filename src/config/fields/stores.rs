@@ -32,7 +32,7 @@ pub(super) const HOSTS: Shape = Shape::Filled(&Shape::Text(Text {
 pub(super) const URL: Field = Field::optional(
     "url",
     Shape::Password,
-    "A URL like `postgres://user:password@host:5432/database?sslmode=verify-full`, instead of `hosts` and `database`. Use `${NAME}`.",
+    "A URL like `postgres://user:password@host:5432/database?sslmode=verify-full`, instead of `hosts` and `database`. Use `${file:PATH}`.",
 );
 
 pub(super) const DATABASE: Field =
@@ -42,7 +42,7 @@ pub(super) const ROLE: Field =
     Field::default("user", DEFAULT_ROLE, NAME, "The role that the gateway uses.").unless("url");
 
 pub(super) const ROLE_PASSWORD: Field =
-    Field::optional("password", Shape::Password, "The password of the role. Use `${NAME}`.");
+    Field::optional("password", Shape::Password, "The password of the role. Use `${file:PATH}`.");
 
 pub(super) const TLS: Field = Field::optional(
     "tls",
@@ -101,7 +101,7 @@ pub(super) const REDIS: &[Field] = &[
         "The start of the names of the ledger's keys in Redis. Gateways with the same prefix share their keys.",
     ),
     Field::optional("user", NAME, "The ACL user, if it is not the default one. Needs `password`."),
-    Field::optional("password", Shape::Password, "The password. Use `${NAME}`."),
+    Field::optional("password", Shape::Password, "The password. Use `${file:PATH}`."),
     TLS,
     Field::default(
         "min_replicas",
@@ -132,7 +132,7 @@ pub(super) const ETCD: &[Field] = &[
         "The start of the ledger's keys in etcd. Gateways with the same prefix share their keys.",
     ),
     Field::optional("user", NAME, "The user, if etcd has authentication. Needs `password`."),
-    Field::optional("password", Shape::Password, "The password of `user`. Use `${NAME}`."),
+    Field::optional("password", Shape::Password, "The password of `user`. Use `${file:PATH}`."),
     TLS,
     Field::default(
         "quota",

@@ -13,8 +13,9 @@ const HEAD: &str = "\
 # All settings
 
 Durations are numbers with a unit: `ms`, `s`, `m`, `h`, `d` or `w`. Sizes use `B`, `KiB`, `MiB` or
-`GiB`. `${NAME}` and `${NAME:-default}` insert environment variables, so that secrets stay out of
-the file. You can also write [other forms](yaml.md), like `1h30m`, `10MB` or anchors.
+`GiB`. `${file:PATH}` inserts a file and `${NAME}` an environment variable, so that
+[secrets](yaml.md#files-and-variables) stay out of the configuration. You can also write
+[other forms](yaml.md), like `1h30m`, `10MB` or anchors.
 
 `oncegate schema` prints the same list as a JSON Schema. Save it as `oncegate.schema.json`, and write
 this line at the top of your file. Editors with a YAML language server then complete and check it:
@@ -101,7 +102,7 @@ fn values(shape: &Shape) -> String {
             format!("{key}, each with {}", values(value))
         }
         Shape::AnyOf(shapes) => shapes.iter().map(values).collect::<Vec<_>>().join("; or "),
-        Shape::Secret => "visible ASCII characters; use `${NAME}`".to_owned(),
+        Shape::Secret => "visible ASCII characters; use `${file:PATH}`".to_owned(),
         Shape::Flag | Shape::Text(_) | Shape::Password | Shape::OneOf(_) | Shape::NotBuilt(_) => {
             shape.form().trim_start_matches("write ").to_owned()
         }

@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use crate::{
     ledger::{
+        Password,
         embedded::Durability,
         records,
         shared::{
@@ -21,6 +22,8 @@ pub(crate) struct LedgerModel {
     /// How long a keyed request waits until the ledger is available.
     pub(crate) timeout: Duration,
     pub(crate) kind: LedgerKindModel,
+    /// Taken out of the record store's settings, because those are public and can't share it.
+    pub(crate) records_password: Option<Password>,
 }
 
 /// The kind of the ledger, with its settings.
@@ -44,6 +47,45 @@ pub(crate) enum Store {
 // === impl LedgerModel ===
 
 impl LedgerModel {
+    pub(crate) fn new(timeout: Duration, mut kind: LedgerKindModel) -> Self {
+        let records_password = match &mut kind {
+            LedgerKindModel::ZooKeeper(_, Some(records)) => records.postgres.password.take(),
+            LedgerKindModel::Embedded(_)
+            | LedgerKindModel::ZooKeeper(_, None)
+            | LedgerKindModel::Shared(..) => None,
+        };
+        Self { timeout, kind, records_password: records_password.map(Password::new) }
+    }
+
+    /// Whether a reload can change this section into `new`.
+    pub(in crate::config) fn differs_only_in_passwords(&self, new: &Self) -> bool {
+        let (mut old, mut new) = (self.clone(), new.clone());
+        for (old, new) in old.passwords_mut().into_iter().zip(new.passwords_mut()) {
+            *new = old.clone();
+        }
+        old == new
+    }
+
+    /// Gives these passwords to the ledger that was opened with `running`, and shares them with it
+    /// from now on.
+    pub(crate) fn hand_passwords_to(&mut self, running: &Self) {
+        for (own, shared) in self.passwords_mut().into_iter().zip(running.clone().passwords_mut()) {
+            shared.replace(own.newest());
+            *own = shared.clone();
+        }
+    }
+
+    /// The passwords that a reload can replace.
+    fn passwords_mut(&mut self) -> Vec<&mut Password> {
+        let own = match &mut self.kind {
+            LedgerKindModel::Embedded(_) | LedgerKindModel::ZooKeeper(..) => None,
+            LedgerKindModel::Shared(Store::Postgres(it), _) => it.login.password.as_mut(),
+            LedgerKindModel::Shared(Store::Redis(it), _) => it.password.as_mut(),
+            LedgerKindModel::Shared(Store::Etcd(it), _) => it.password.as_mut(),
+        };
+        own.into_iter().chain(&mut self.records_password).collect()
+    }
+
     pub(crate) fn use_memory(&mut self) {
         self.kind = LedgerKindModel::Embedded(Durability::Memory);
     }

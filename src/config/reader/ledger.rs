@@ -39,7 +39,7 @@ pub(super) fn read(ledger: &Value<'_>) -> Option<LedgerModel> {
             LedgerKindModel::Shared(store, options)
         }
     };
-    Some(LedgerModel { timeout: timeout?, kind })
+    Some(LedgerModel::new(timeout?, kind))
 }
 
 /// A reader would think that the keys are in the other section's ledger. Files with both `embedded`

@@ -31,6 +31,7 @@ pub(super) fn read(records: &Value<'_>, ensemble: &Ensemble) -> Option<Settings>
 
 fn read_postgres(section: &Value<'_>, timeout: Option<Duration>) -> Option<PostgresSettings> {
     let Login { hosts, database, user, password, tls } = read_login(section)?;
+    let password = password.map(|it| it.newest());
     let connections = section.count("connections")?;
     Some(PostgresSettings { hosts, database, user, password, connections, tls, timeout: timeout? })
 }

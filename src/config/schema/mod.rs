@@ -17,7 +17,7 @@ pub fn schema() -> String {
     let head = [
         ("$schema", "https://json-schema.org/draft/2020-12/schema"),
         ("title", "oncegate configuration"),
-        ("description", "Any value can contain `${NAME}` or `${NAME:-default}`."),
+        ("description", "Any value can contain `${file:PATH}`, `${NAME}` or `${NAME:-default}`."),
     ];
     for (key, text) in head {
         schema.insert(key.to_owned(), text.into());

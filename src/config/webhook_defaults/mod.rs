@@ -6,7 +6,7 @@ mod tests;
 use std::collections::HashMap;
 
 use super::{
-    environment::{Environment, substitute},
+    environment::References,
     source::Span,
     tree::{Entry, Kind, Node},
 };
@@ -21,26 +21,26 @@ const COMMON: [(&[&str], &str); 4] = [
 ];
 
 /// Skips values that have a wrong form, because the check reports them.
-pub(super) fn add(file: &mut Node, environment: &dyn Environment) {
+pub(super) fn add(file: &mut Node, references: &References<'_>) {
     let Some(Node { kind: Kind::Mapping(verifiers), .. }) = at(file, &["verifiers"]) else {
         return;
     };
     let sender = |it: &mut Entry| {
-        Some((it.key.clone(), text(at(&mut it.value, &["webhook", "sender"])?, environment)?))
+        Some((it.key.clone(), text(at(&mut it.value, &["webhook", "sender"])?, references)?))
     };
     let senders: HashMap<_, _> = verifiers.iter_mut().filter_map(sender).collect();
     let routes = at(file, &["routes"]).map(items).unwrap_or_default();
     for rules in routes.iter_mut().filter_map(|route| at(route, &["idempotency"])) {
         if let Some(name) = at(rules, &["verifier"])
-            && let Some(sender) = text(name, environment).and_then(|name| senders.get(&name))
+            && let Some(sender) = text(name, references).and_then(|name| senders.get(&name))
         {
             let span = name.span;
-            add_to_route(rules, sender, span, environment);
+            add_to_route(rules, sender, span, references);
         }
     }
 }
 
-fn add_to_route(rules: &mut Node, sender: &str, span: Span, environment: &dyn Environment) {
+fn add_to_route(rules: &mut Node, sender: &str, span: Span, references: &References<'_>) {
     for (path, value) in COMMON {
         assume(rules, path, value, span);
     }
@@ -53,9 +53,9 @@ fn add_to_route(rules: &mut Node, sender: &str, span: Span, environment: &dyn En
             _ => {}
         }
     }
-    let header = at(rules, &["header"]).and_then(|it| text(it, environment)).unwrap_or_default();
+    let header = at(rules, &["header"]).and_then(|it| text(it, references)).unwrap_or_default();
     let from = at(rules, &["key", "from"]).map(items).unwrap_or_default();
-    let from: Vec<_> = from.iter().filter_map(|part| text(part, environment)).collect();
+    let from: Vec<_> = from.iter().filter_map(|part| text(part, references)).collect();
     if is_id_signed(sender == "standard", &header, &from) {
         assume(rules, &["fingerprint", "body"], "none", span);
     }
@@ -95,7 +95,7 @@ fn items(list: &mut Node) -> &mut [Node] {
     }
 }
 
-fn text(node: &Node, environment: &dyn Environment) -> Option<String> {
+fn text(node: &Node, references: &References<'_>) -> Option<String> {
     let Kind::Scalar(scalar) = &node.kind else { return None };
-    substitute(&scalar.written, environment).ok()
+    references.substitute(&scalar.written).ok()
 }

@@ -20,7 +20,10 @@ use super::{
     error::{Failure, Purpose, explained, explained_with_tls},
     login::Login,
 };
-use crate::tls::{Version, client_config};
+use crate::{
+    ledger::Attempts,
+    tls::{Version, client_config},
+};
 
 /// Which address to use if a host name has several.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,7 +59,25 @@ pub(in crate::ledger) async fn connect(
     server: &str,
     address: Address,
 ) -> Result<(Client, Task), Failure> {
-    let config = config(login, server, address)?;
+    let mut config = config(login, server, address)?;
+    let mut attempts = Attempts::new(login.password.as_ref());
+    loop {
+        if let Some(password) = attempts.secret() {
+            config.password(password.expose());
+        }
+        match connect_once(&config, login, purpose, server).await {
+            Err(Failure::Login(_)) if attempts.fall_back(server) => {}
+            connected => return connected,
+        }
+    }
+}
+
+async fn connect_once(
+    config: &Config,
+    login: &Login,
+    purpose: Purpose,
+    server: &str,
+) -> Result<(Client, Task), Failure> {
     let (client, task) = if let Some(files) = &login.tls {
         // The files are read for each connection, so that new certificates need no restart.
         let tls = files.load().and_then(|contents| client_config(&contents, Version::Tls12));
@@ -99,9 +120,6 @@ pub(in crate::ledger) fn config(
         Address::Random => config.load_balance_hosts(LoadBalanceHosts::Random),
         Address::Primary => config.target_session_attrs(TargetSessionAttrs::ReadWrite),
     };
-    if let Some(password) = &login.password {
-        config.password(password.expose());
-    }
     Ok(config)
 }
 

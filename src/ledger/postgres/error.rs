@@ -25,6 +25,9 @@ pub(in crate::ledger) enum Failure {
     /// The gateway and the server can't agree on TLS.
     #[error("{0}")]
     Tls(String),
+    /// The server refuses the user or the password.
+    #[error("{0}")]
+    Login(String),
     /// It stays so until somebody changes the configuration or the database.
     #[error("{0}")]
     Unusable(String),
@@ -41,6 +44,11 @@ pub(in crate::ledger) fn explained(purpose: Purpose, host: &str, error: &Error) 
     };
     let (code, said) = (said.code(), format!("{host}: {}", said.message()));
     let (section, schema) = (purpose.section(), purpose.schema_command());
+    let refused = || {
+        Failure::Login(format!(
+            "{said}; correct {section}.user and password, or the url, or the server's pg_hba.conf"
+        ))
+    };
     let remedy = match *code {
         SqlState::UNDEFINED_TABLE | SqlState::INVALID_SCHEMA_NAME => {
             format!("let the owner of the database run what `{schema}` prints")
@@ -55,8 +63,10 @@ pub(in crate::ledger) fn explained(purpose: Purpose, host: &str, error: &Error) 
             )
         }
         SqlState::INVALID_PASSWORD | SqlState::INVALID_AUTHORIZATION_SPECIFICATION => {
-            format!("correct {section}.user and password, or the url, or the server's pg_hba.conf")
+            return refused();
         }
+        // PgBouncer has no code of its own for this.
+        SqlState::PROTOCOL_VIOLATION if said.contains("authentication failed") => return refused(),
         SqlState::INVALID_CATALOG_NAME => {
             format!("correct {section}.database or url, or create the database")
         }

@@ -1,6 +1,6 @@
 //! Where a database is, and how to log in.
 
-use crate::{domain::Secret, tls};
+use crate::{ledger::Password, tls};
 
 /// Everything that opens a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -9,6 +9,6 @@ pub(crate) struct Login {
     pub(crate) hosts: Vec<String>,
     pub(crate) database: String,
     pub(crate) user: String,
-    pub(crate) password: Option<Secret>,
+    pub(crate) password: Option<Password>,
     pub(crate) tls: Option<tls::Files>,
 }

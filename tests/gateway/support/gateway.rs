@@ -90,6 +90,11 @@ impl Home {
         std::fs::write(self.file(), config.text(self.ledger().to_str().unwrap())).unwrap();
     }
 
+    /// Writes a file next to the configuration.
+    pub(crate) fn save(&self, name: &str, contents: impl AsRef<[u8]>) {
+        std::fs::write(self.path().join(name), contents).unwrap();
+    }
+
     /// Replaces a part of the configuration file.
     pub(crate) fn change(&self, from: &str, to: &str) {
         let text = std::fs::read_to_string(self.file()).unwrap();
@@ -240,6 +245,20 @@ impl Gateway {
 
     pub(crate) fn signal(&self, signal: Signal) {
         kill_process(Pid::from_child(&self.child), signal).unwrap();
+    }
+
+    /// Sends SIGHUP. Returns the log line that says whether the reload was applied.
+    pub(crate) async fn reload(&self) -> Value {
+        let results = || {
+            let is_result =
+                |text: &str| text == "configuration reloaded" || text.starts_with("reload refused");
+            let events = self.events().into_iter();
+            events.filter(|it| it["message"].as_str().is_some_and(is_result)).collect::<Vec<_>>()
+        };
+        let before = results().len();
+        self.signal(Signal::HUP);
+        eventually("the end of a reload", async || results().len() > before).await;
+        results().swap_remove(before)
     }
 
     /// Kills the process with SIGKILL and waits for its end.

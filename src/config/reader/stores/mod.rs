@@ -9,8 +9,8 @@ use crate::{
         fields::stores::{DEFAULT_ROLE, ETCD_PREFIX, REDIS_PREFIX},
         model::Store,
     },
-    domain::Secret,
     ledger::{
+        Password,
         postgres::{Beside, Login},
         shared::{
             AfterRestart, Options,
@@ -31,7 +31,7 @@ struct Access {
     /// Empty beside a `url`.
     hosts: Vec<String>,
     user: Option<String>,
-    password: Option<Secret>,
+    password: Option<Password>,
     tls: Option<Files>,
 }
 
@@ -152,7 +152,7 @@ fn read_access(section: &Value<'_>) -> Option<Access> {
     Some(Access {
         hosts,
         user: section.get("user").and_then(|user| user.text()).map(str::to_owned),
-        password: section.secret("password"),
+        password: section.secret("password").map(Password::new),
         tls: match tls {
             Some(tls) => Some(tls?),
             None => None,

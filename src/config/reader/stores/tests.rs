@@ -5,7 +5,10 @@ use std::{collections::BTreeMap, time::Duration};
 use serde_json::json;
 
 use super::*;
-use crate::config::{self, LedgerKindModel, Setup};
+use crate::{
+    config::{self, LedgerKindModel, Setup},
+    domain::Secret,
+};
 
 const URL: &str = "postgres://shop:pa55word@localhost:6432/payments";
 
@@ -59,7 +62,7 @@ fn a_url_means_the_same_as_its_parts() {
 fn each_setting_reaches_its_driver() {
     let login = "hosts: [a:1, b:2], user: me, password: pw, sessions: 3, session_timeout: 4s";
     let (hosts, user) = (vec!["a:1".to_owned(), "b:2".to_owned()], Some("me".to_owned()));
-    let password = Some(Secret::new(b"pw".as_slice()));
+    let password = Some(Password::new(Secret::new(b"pw".as_slice())));
     let options = Options {
         sessions: 3,
         session_timeout: Duration::from_secs(4),
@@ -121,7 +124,43 @@ fn risky_settings_get_their_warnings() {
 }
 
 #[test]
-fn a_reload_refuses_each_change_and_says_whether_a_restart_keeps_the_keys() {
+fn a_reload_gives_a_new_password_to_the_running_ledger() {
+    let records = "kind: zookeeper, zookeeper: { servers: zk:2181 }, records: { postgres:";
+    for ledger in [
+        "kind: postgres, postgres: { url: 'postgres://me:WORD@a/b' }".to_owned(),
+        "kind: postgres, postgres: { hosts: a:1, user: me, password: WORD }".to_owned(),
+        "kind: redis, redis: { hosts: a:1, user: me, password: WORD }".to_owned(),
+        "kind: etcd, etcd: { hosts: a:1, user: me, password: WORD }".to_owned(),
+        format!("{records} {{ url: 'postgres://me:WORD@a/b' }} }}"),
+        format!("{records} {{ hosts: a:1, user: me, password: WORD }} }}"),
+    ] {
+        let with = |password| load(&ledger.replace("WORD", password));
+        let running = with("first");
+        let mut in_effect = running.clone();
+        for password in ["second", "third"] {
+            let mut new = with(password);
+            assert_eq!(in_effect.needs_restart(&new), [""; 0], "{ledger}");
+            assert_ne!(running.ledger, new.ledger, "a comparison applies nothing");
+            new.config.ledger.hand_passwords_to(&in_effect.ledger);
+            assert_eq!(running.ledger, with(password).ledger, "{ledger}");
+            in_effect = new;
+        }
+        let other_user = load(&ledger.replace("me", "you"));
+        assert_eq!(running.needs_restart(&other_user).len(), 1, "{ledger}");
+    }
+}
+
+#[test]
+fn a_reload_refuses_a_new_digest_password_because_it_is_the_identity() {
+    let with = |password: &str| {
+        let auth = format!("{{ scheme: digest, credentials: 'me:{password}' }}");
+        section("zookeeper", &format!("servers: zk:2181, auth: {auth}"))
+    };
+    assert_eq!(with("old").needs_restart(&with("new")).len(), 1);
+}
+
+#[test]
+fn a_reload_refuses_other_changes_and_says_whether_a_restart_keeps_the_keys() {
     let old = section("redis", "hosts: a:1");
     assert_eq!(old.needs_restart(&section("redis", "hosts: [a:1], sessions: 2")), [""; 0]);
     for (kind, fields, ending) in [

@@ -12,6 +12,7 @@ use percent_encoding::percent_decode_str;
 use super::login::Login;
 use crate::{
     domain::Secret,
+    ledger::Password,
     tls::{Files, IdentityFiles, Side},
 };
 
@@ -22,7 +23,7 @@ pub(crate) struct Beside<'a> {
     pub(crate) section: &'a str,
     /// Used if the URL has none, like `password`.
     pub(crate) user: &'a str,
-    pub(crate) password: Option<Secret>,
+    pub(crate) password: Option<Password>,
     pub(crate) tls: Option<Files>,
 }
 
@@ -103,7 +104,9 @@ impl Login {
             hosts,
             database: parameters.database.or(decoded(database)?).unwrap_or_else(|| user.clone()),
             user,
-            password: password.map(|it| Secret::new(it.into_bytes())).or(beside.password),
+            password: password
+                .map(|it| Password::new(Secret::new(it.into_bytes())))
+                .or(beside.password),
             tls,
         })
     }

@@ -1,9 +1,9 @@
 //! The URLs of hosting services, and mistakes in them.
 
-use super::{Beside, Files, Login, Secret, Side, UrlError};
+use super::{Beside, Files, Login, Password, Secret, Side, UrlError};
 
 fn read_with(url: &str, tls: Option<Files>) -> Result<Login, UrlError> {
-    let password = Some(Secret::new(*b"beside"));
+    let password = Some(Password::new(Secret::new(*b"beside")));
     let beside = Beside { section: "ledger.postgres", user: "oncegate", password, tls };
     Login::from_url(url.as_bytes(), beside)
 }
@@ -22,7 +22,7 @@ fn a_url_has_several_hosts_and_encoded_parts() {
     let login = read("postgresql://a%40b:p%2Fw+:?#@%25@one,two:6432,[::1],[::2]:1/my%20db\n");
     assert_eq!(login.hosts, ["one:5432", "two:6432", "[::1]:5432", "[::2]:1"]);
     assert_eq!((&*login.user, &*login.database), ("a@b", "my db"));
-    assert_eq!(login.password.unwrap().expose(), b"p/w+:?#@%");
+    assert_eq!(login.password.unwrap().newest().expose(), b"p/w+:?#@%");
     assert_eq!(login.tls, None);
 }
 
@@ -30,10 +30,10 @@ fn a_url_has_several_hosts_and_encoded_parts() {
 fn the_section_supplies_what_the_url_lacks() {
     let login = read("postgres://db");
     assert_eq!((&*login.user, &*login.database), ("oncegate", "oncegate"));
-    assert_eq!(login.password.unwrap().expose(), b"beside");
+    assert_eq!(login.password.unwrap().newest().expose(), b"beside");
     let login = read("postgres://db?user=me&password=a+b&dbname=pay");
     assert_eq!((&*login.user, &*login.database), ("me", "pay"));
-    assert_eq!(login.password.unwrap().expose(), b"a+b");
+    assert_eq!(login.password.unwrap().newest().expose(), b"a+b");
 }
 
 #[test]

@@ -10,9 +10,10 @@ use tokio_postgres::{Client, types::Type};
 use uuid::Uuid;
 
 use super::{
-    SCHEMA_VERSION, Settings,
+    SCHEMA_VERSION,
     error::explained,
     look::{Looks, Reply, Wanted},
+    settings::Access,
 };
 use crate::ledger::{
     postgres::{Address, CONNECT_TIMEOUT, Task},
@@ -84,7 +85,7 @@ impl Lane {
     /// does not stop it.
     pub(super) async fn connection(
         self: &Arc<Self>,
-        settings: &Arc<Settings>,
+        settings: &Arc<Access>,
         expected: Expected,
     ) -> Result<Arc<Connection>, StoreError> {
         let mut changes = self.state.subscribe();
@@ -130,7 +131,7 @@ impl Lane {
         self: &Arc<Self>,
         connection: &Arc<Connection>,
         max_age: Duration,
-        settings: &Arc<Settings>,
+        settings: &Arc<Access>,
         expected: Expected,
     ) {
         let Ok(mut since) = Arc::clone(&connection.since).try_lock_owned() else { return };
@@ -163,7 +164,7 @@ impl Lane {
 
     async fn open(
         &self,
-        settings: &Settings,
+        settings: &Access,
         expected: Expected,
         address: Address,
     ) -> Result<Connection, StoreError> {
@@ -184,7 +185,7 @@ impl Lane {
 
 /// Connects to `host`, and checks that it is the right store.
 async fn open(
-    settings: &Settings,
+    settings: &Access,
     host: &str,
     expected: Expected,
     address: Address,

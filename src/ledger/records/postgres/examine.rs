@@ -2,7 +2,7 @@
 
 use tokio::time::{Instant, timeout};
 
-use super::{Settings, WRITE_TIMEOUT, connection::Expected, server::ask};
+use super::{WRITE_TIMEOUT, connection::Expected, server::ask, settings::Access};
 use crate::ledger::{
     Finding,
     postgres::Address,
@@ -10,14 +10,14 @@ use crate::ledger::{
 };
 
 pub(super) async fn examine(
-    settings: &Settings,
+    settings: &Access,
     expected: Expected,
     question: Question,
 ) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut primaries = Vec::new();
     let mut has_answer = false;
-    for host in &settings.hosts {
+    for host in &settings.login.hosts {
         let subject = format!("record store {host}");
         let started = Instant::now();
         let answer = async {

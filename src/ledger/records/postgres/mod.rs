@@ -32,6 +32,7 @@ use self::{
     connection::{Connection, Expected, Lane, MAX_AGE_IF_FAILING},
     error::explained,
     look::Wanted,
+    settings::Access,
 };
 pub use self::{
     schema::{SCHEMA_VERSION, schema},
@@ -40,13 +41,13 @@ pub use self::{
 use super::{Binding, Copied, Question, Range, RecordStore, StoreError};
 use crate::{
     domain::{AttemptId, KeyId, Timestamp},
-    ledger::{BoxFuture, Finding},
+    ledger::{BoxFuture, Finding, Password},
     telemetry::records::{Operation, took},
 };
 
 /// See the [module docs](self).
 pub struct Postgres {
-    settings: Arc<Settings>,
+    settings: Arc<Access>,
     expected: Mutex<Expected>,
     /// For looks: some for each server.
     lanes: Vec<Vec<Arc<Lane>>>,
@@ -78,14 +79,20 @@ const DROP_DAY: &str = "SELECT CASE WHEN abs(extract(epoch FROM now() - $1)) <= 
 // === impl Postgres ===
 
 impl Postgres {
-    pub fn new(settings: Settings) -> Self {
+    pub fn new(mut settings: Settings) -> Self {
+        let password = settings.password.take().map(Password::new);
+        Self::with_password(&settings, password)
+    }
+
+    /// Logs in with `password` instead of the one in `settings`.
+    pub(crate) fn with_password(settings: &Settings, password: Option<Password>) -> Self {
         let lanes = settings.hosts.iter().map(|host| {
             (0..settings.connections.max(1)).map(|_| Lane::new(vec![host.clone()], false)).collect()
         });
         Self {
             lanes: lanes.collect(),
             writer: Lane::new(settings.hosts.clone(), true),
-            settings: Arc::new(settings),
+            settings: Arc::new(Access::new(settings, password)),
             expected: Mutex::default(),
             preferred: AtomicUsize::new(0),
             turn: AtomicUsize::new(0),
@@ -366,6 +373,8 @@ impl RecordStore for Postgres {
 
 impl fmt::Debug for Postgres {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Postgres").field("hosts", &self.settings.hosts).finish_non_exhaustive()
+        f.debug_struct("Postgres")
+            .field("hosts", &self.settings.login.hosts)
+            .finish_non_exhaustive()
     }
 }

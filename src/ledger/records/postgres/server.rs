@@ -6,7 +6,8 @@ use tokio_postgres::types::Type;
 use uuid::Uuid;
 
 use super::{
-    SCHEMA_VERSION, Settings, connection::Expected, error::explained, marks::INCOMPLETE_PARTITIONS,
+    SCHEMA_VERSION, connection::Expected, error::explained, marks::INCOMPLETE_PARTITIONS,
+    settings::Access,
 };
 use crate::{
     domain::Timestamp,
@@ -72,7 +73,7 @@ impl Server {
     /// The most important thing that is wrong.
     pub(super) fn trouble(
         &self,
-        settings: &Settings,
+        settings: &Access,
         expected: Expected,
         question: Question,
     ) -> Option<Trouble> {
@@ -96,7 +97,7 @@ impl Server {
         if !self.missing_rights.is_empty() {
             return fatal(format!(
                 "{} may not {}; run the grants at the end of `oncegate records schema`",
-                settings.user,
+                settings.login.user,
                 self.missing_rights.join(", ")
             ));
         }
@@ -148,7 +149,7 @@ impl Server {
 }
 
 pub(super) async fn ask(
-    settings: &Settings,
+    settings: &Access,
     host: &str,
     address: Address,
     mark: Option<Uuid>,

@@ -8,6 +8,7 @@ use super::error::of_store;
 use crate::{
     domain::Secret,
     ledger::{
+        Password,
         postgres::{Address, Login, Purpose, Task, connect},
         records::StoreError,
     },
@@ -29,12 +30,20 @@ pub struct Settings {
     pub timeout: Duration,
 }
 
-// === impl Settings ===
+/// The settings of an open store, whose password a reload can replace.
+#[derive(Clone, Debug)]
+pub(super) struct Access {
+    pub(super) login: Login,
+    pub(super) connections: usize,
+    pub(super) timeout: Duration,
+}
 
-impl Settings {
-    pub(super) fn login(&self) -> Login {
-        let Self { hosts, database, user, password, tls, .. } = self.clone();
-        Login { hosts, database, user, password, tls }
+// === impl Access ===
+
+impl Access {
+    pub(super) fn new(settings: &Settings, password: Option<Password>) -> Self {
+        let Settings { hosts, database, user, tls, connections, timeout, .. } = settings.clone();
+        Self { login: Login { hosts, database, user, password, tls }, connections, timeout }
     }
 
     pub(super) async fn connect(
@@ -42,6 +51,6 @@ impl Settings {
         host: &str,
         address: Address,
     ) -> Result<(Client, Task), StoreError> {
-        connect(&self.login(), Purpose::Records, host, address).await.map_err(of_store)
+        connect(&self.login, Purpose::Records, host, address).await.map_err(of_store)
     }
 }

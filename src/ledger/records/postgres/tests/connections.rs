@@ -90,7 +90,7 @@ async fn old_connections_are_replaced_and_no_look_fails() {
 async fn the_writer_finds_the_primary_among_several_addresses() {
     let database = Database::shared().await;
     let store = database.store(&[2]);
-    let mut config = config(&store.settings.login(), &database.hosts[1], Address::Primary).unwrap();
+    let mut config = config(&store.settings.login, &database.hosts[1], Address::Primary).unwrap();
     let (host, port) = database.hosts[0].split_once(':').unwrap();
     let _open = config.host(host).port(port.parse().unwrap()).connect(NoTls).await.unwrap();
     assert_eq!(database.sql(&backends(1, "true")).trim(), "t");
@@ -101,7 +101,8 @@ async fn a_connection_that_times_out_while_it_opens_leaves_no_backend() {
     // An open transaction would delay the replication slots of other tests.
     let database = Database::alone().await;
     let store = database.store(&[1]);
-    let owner = super::Settings { user: "postgres".to_owned(), ..(*store.settings).clone() };
+    let mut owner = (*store.settings).clone();
+    owner.login.user = "postgres".to_owned();
     let (owner, _task) = owner.connect(&database.hosts[0], Address::First).await.unwrap();
     owner.batch_execute("BEGIN; LOCK TABLE oncegate.store").await.unwrap();
     let (looked, ()) = tokio::join!(store.look(key(1), now(), None), async {

@@ -17,9 +17,12 @@ use super::{
 };
 use crate::{
     domain::Secret,
-    ledger::shared::{
-        drivers::dial::{self, Transport, malformed},
-        store::{MAX_BATCH_BYTES, MAX_PAGE, StoreError},
+    ledger::{
+        Attempts, Password,
+        shared::{
+            drivers::dial::{self, Transport, malformed},
+            store::{MAX_BATCH_BYTES, MAX_PAGE, StoreError},
+        },
     },
 };
 
@@ -33,7 +36,7 @@ pub(super) struct Link {
     _task: AbortOnDropHandle<hyper::Result<()>>,
     /// What to check if the connection breaks before the first answer.
     hint: Option<String>,
-    credentials: Option<(String, Option<Secret>)>,
+    credentials: Option<(String, Option<Password>)>,
     token: Option<HeaderValue>,
     /// Makes a member without a leader refuse calls at once, instead of waiting for one.
     needs_leader: bool,
@@ -131,10 +134,17 @@ impl Link {
 
     async fn log_in(&mut self) -> Result<(), StoreError> {
         let Some((user, password)) = &self.credentials else { return Ok(()) };
-        let password = password.as_ref().map_or(&[][..], Secret::expose).to_vec();
-        let login = Login { user: user.clone(), password };
+        let (user, mut attempts) = (user.clone(), Attempts::new(password.as_ref()));
         self.token = None;
-        match self.exchange(&login).await? {
+        let reply = loop {
+            let password = attempts.secret().map_or(&[][..], Secret::expose).to_vec();
+            let reply = self.exchange(&Login { user: user.clone(), password }).await?;
+            let is_refused = reply.as_ref().is_err_and(|it| it.says("authentication failed"));
+            if !(is_refused && attempts.fall_back(&self.host)) {
+                break reply;
+            }
+        };
+        match reply {
             Ok(reply) => {
                 let token = HeaderValue::try_from(reply.token);
                 let token = self.token.insert(token.map_err(|_| malformed(&self.host))?);

@@ -11,9 +11,8 @@ mod tests;
 
 use self::connection::Connection;
 use crate::{
-    domain::Secret,
     ledger::{
-        BoxFuture, Finding,
+        BoxFuture, Finding, Password,
         shared::store::{Driver, Store},
     },
     tls,
@@ -27,7 +26,7 @@ pub(crate) struct Settings {
     /// The start of the ledger's keys in etcd, like `/oncegate`.
     pub(crate) prefix: String,
     pub(crate) user: Option<String>,
-    pub(crate) password: Option<Secret>,
+    pub(crate) password: Option<Password>,
     pub(crate) tls: Option<tls::Files>,
     /// The `--quota-backend-bytes` of the members.
     pub(crate) quota: u64,

@@ -13,7 +13,7 @@ use super::{
 use crate::{
     domain::Secret,
     ledger::{
-        Severity,
+        Password, Severity,
         shared::{
             drivers::own_servers::{
                 OwnServers, assert_finds, assert_unusable, eventually, has, insert, shared_hosts,
@@ -207,7 +207,7 @@ async fn a_user_needs_only_its_prefix_and_logs_in_again_when_its_token_ends() {
     let (servers, settings) = own(1, "--bcrypt-cost 4").await;
     let with = |password: &str| Settings {
         user: Some("oncegate".to_owned()),
-        password: Some(Secret::new(password.as_bytes())),
+        password: Some(Password::new(Secret::new(password.as_bytes()))),
         ..settings.clone()
     };
     let mut store = with("sesame").connect();

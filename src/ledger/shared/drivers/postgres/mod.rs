@@ -55,7 +55,9 @@ impl From<Failure> for StoreError {
     fn from(failure: Failure) -> Self {
         match failure {
             Failure::Unavailable(text) => Self::Unavailable(text),
-            Failure::Tls(text) | Failure::Unusable(text) => Self::Unusable(text),
+            Failure::Tls(text) | Failure::Login(text) | Failure::Unusable(text) => {
+                Self::Unusable(text)
+            }
         }
     }
 }

@@ -11,9 +11,12 @@ use tokio_util::task::AbortOnDropHandle;
 use super::{Durability, Settings, info::Info};
 use crate::{
     domain::Secret,
-    ledger::shared::{
-        drivers::dial::{self, Transport},
-        store::StoreError,
+    ledger::{
+        Attempts,
+        shared::{
+            drivers::dial::{self, Transport},
+            store::StoreError,
+        },
     },
 };
 
@@ -56,10 +59,22 @@ impl Link {
         let hint = Some(transport.hint());
         let mut link = Self { host, connection, _task: task, is_broken: false, hint };
         if settings.user.is_some() || settings.password.is_some() {
-            let password = settings.password.as_ref().map_or(&[][..], Secret::expose);
-            link.run::<()>(cmd("AUTH").arg(&settings.user).arg(password)).await?;
+            link.log_in(settings).await?;
         }
         Ok(link)
+    }
+
+    async fn log_in(&mut self, settings: &Settings) -> Result<(), StoreError> {
+        let mut attempts = Attempts::new(settings.password.as_ref());
+        loop {
+            let mut command = cmd("AUTH");
+            command.arg(&settings.user).arg(attempts.secret().map_or(&[][..], Secret::expose));
+            let reply: RedisResult<()> = command.query_async(&mut self.connection).await;
+            let is_refused = reply.as_ref().is_err_and(|error| error.code() == Some("WRONGPASS"));
+            if !(is_refused && attempts.fall_back(&self.host)) {
+                return self.explained(reply);
+            }
+        }
     }
 
     /// Connects to a server that takes writes.

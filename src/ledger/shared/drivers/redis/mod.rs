@@ -9,9 +9,8 @@ mod tests;
 
 use self::connection::Connection;
 use crate::{
-    domain::Secret,
     ledger::{
-        BoxFuture, Finding,
+        BoxFuture, Finding, Password,
         shared::store::{Driver, Store, StoreError},
     },
     tls,
@@ -25,7 +24,7 @@ pub(crate) struct Settings {
     /// The start of the names of the ledger's keys in Redis.
     pub(crate) prefix: String,
     pub(crate) user: Option<String>,
-    pub(crate) password: Option<Secret>,
+    pub(crate) password: Option<Password>,
     pub(crate) tls: Option<tls::Files>,
     /// How many replicas must have a batch before it counts as stored.
     pub(crate) min_replicas: usize,

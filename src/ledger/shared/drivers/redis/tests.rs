@@ -9,7 +9,7 @@ use super::{Durability, Settings, info::Info};
 use crate::{
     domain::Secret,
     ledger::{
-        Severity,
+        Password, Severity,
         shared::{
             drivers::own_servers::{
                 OwnServers, assert_finds, assert_unusable, eventually, has, insert, shared_hosts,
@@ -190,7 +190,7 @@ async fn the_documented_rights_suffice_and_a_missing_one_damages_nothing() {
     servers.run(&format!("cli 1 ACL SETUSER oncegate on >sesame {}", documented_rights()));
     let with = |password: &str| Settings {
         user: Some("oncegate".to_owned()),
-        password: Some(Secret::new(password.as_bytes())),
+        password: Some(Password::new(Secret::new(password.as_bytes()))),
         ..settings.clone()
     };
     let wrong = with("barley").connect().status().await;
