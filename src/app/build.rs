@@ -11,13 +11,14 @@ use super::descriptors::{Descriptors, MAX_ADMIN_CONNECTIONS};
 use crate::{
     arbiter::{self, Arbiter, Quota},
     config::{Agreement, ListenTls, Model},
-    domain::Code,
+    domain::{Clock, Code},
     gateway::{
         Disputes, Gateway, NamedVerifier, Route, Tally,
         idempotency::{FairSemaphore, Protection, Shared},
         problem::{KnownOutcome, Problem},
         proxy::Upstream,
     },
+    ledger::{CurrentRules, Ledger},
     server,
     telemetry::{
         log,
@@ -47,6 +48,10 @@ pub(super) fn gateway_id(config: &Model) -> Arc<str> {
 
 pub(super) fn log(config: &Model) -> log::Settings {
     log::Settings { format: config.log.format, level: LevelFilter::from_level(config.log.level) }
+}
+
+pub(super) fn arbiter(config: &Model, ledger: Arc<dyn Ledger>, rules: &CurrentRules) -> Arbiter {
+    Arbiter::sealing(ledger, rules.sealing.clone(), arbiter_limits(config), Clock::system())
 }
 
 pub(super) fn arbiter_limits(config: &Model) -> arbiter::Limits {

@@ -64,6 +64,7 @@ fn construct(config: &Setup, gateway: Arc<str>) -> (Box<dyn Backend>, Disputes) 
     let (rules, disputes) = rules_of(config, &*backend);
     backend.rules().set(rules);
     backend.rules().set_retention(unknown_retention(config));
+    backend.rules().sealing.set(&config.answer_secrets);
     (backend, disputes)
 }
 
@@ -74,7 +75,8 @@ pub(super) async fn open(
     if_in_use: IfInUse,
 ) -> Result<(Opened, Disputes), OpenError> {
     let (backend, disputes) = construct(config, Arc::clone(gateway));
-    let opened = backend.open(if_in_use).await?;
+    let mut opened = backend.open(if_in_use).await?;
+    opened.operator = opened.rules.sealing.around(opened.operator);
     let (operator, awaited) = (Arc::clone(&opened.operator), opened.local.clone());
     let usual = config.drain_delay + config.drain_timeout;
     tokio::spawn(async move {

@@ -120,6 +120,7 @@ impl Running {
         self.drain.send_replace(build::drain(&config));
         self.rules.set_retention(unknown_retention(&config));
         config.config.ledger.hand_passwords_to(&self.config.ledger);
+        self.rules.sealing.set(&config.answer_secrets);
         self.upstreams = upstreams;
         self.shared.secret = config.key_secret.clone().map(Arc::new);
         self.prober.set_secret(self.shared.secret.clone());

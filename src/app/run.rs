@@ -22,7 +22,6 @@ use super::{
 };
 use crate::{
     admin::{Api, Readiness, Starting},
-    arbiter::Arbiter,
     config::{Model, Setup},
     domain::Clock,
     gateway::Tally,
@@ -86,8 +85,7 @@ pub(crate) async fn serve(
     let (Opened { ledger, operator, watch, local, rules }, disputes) = opened?;
     let tally = Tally::start(watch, &gateway_id, Clock::system());
     let readiness = Readiness::new(Arc::clone(&ledger));
-    let arbiter =
-        Arbiter::new(Arc::clone(&ledger), build::arbiter_limits(&config), Clock::system());
+    let arbiter = build::arbiter(&config, Arc::clone(&ledger), &rules);
     let in_effect = watch::Sender::new(Arc::new(config.clone()));
     let shared = build::shared(&config, arbiter.clone(), &tally, tracer, descriptors);
     build::start_verifiers(&config, &[])?;

@@ -71,7 +71,12 @@ impl Arbiter {
             _ => (call, queue),
         };
         ids.select(call.key);
-        let begun = begun.map(|(_, begun)| begun);
+        let begun = match begun {
+            Ok((_, Begun::Completed(record))) => {
+                self.0.sealing.open(&call.key, record).map(Begun::Completed)
+            }
+            begun => begun.map(|(_, begun)| begun),
+        };
         let mut took = started.elapsed();
         if let Ok(Begun::Owner(hold)) = &begun {
             call.trace.attempt(hold.attempt(), hold.token());

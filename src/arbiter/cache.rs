@@ -23,6 +23,8 @@ pub(super) struct ReplayCache {
 
 struct Cached {
     record: Arc<Record>,
+    /// That of the ledger before the record was read.
+    generation: u64,
     /// On the boot-time clock, so that a step of the wall clock can't prolong it.
     until: BootInstant,
     replays: AtomicU32,
@@ -48,7 +50,7 @@ pub struct Replays {
 struct ByMemory;
 
 /// The bytes that an answer takes in the cache's own tables.
-const ENTRY: usize = 208;
+const ENTRY: usize = 216;
 
 // === impl ReplayCache ===
 
@@ -64,8 +66,8 @@ impl ReplayCache {
         }
     }
 
-    /// Drops all records if the ledger has another generation. A lost key can get another response
-    /// there, and all gateways must replay the same one.
+    /// Drops all records if the ledger has another generation. A response may have been erased, or
+    /// a lost key may have got another one.
     pub(super) fn follow(&self, generation: u64) {
         if self.generation.load(Ordering::Acquire) != generation {
             self.records.clear();
@@ -73,10 +75,11 @@ impl ReplayCache {
         }
     }
 
-    pub(super) fn get(&self, key: &KeyId) -> Option<Hit> {
+    pub(super) fn get(&self, key: &KeyId, generation: u64) -> Option<Hit> {
+        self.follow(generation);
         let cached = self.records.get(key)?;
         let left = cached.until.since(self.clock.boot());
-        if !left.is_zero() {
+        if !left.is_zero() && cached.generation == generation {
             return Some(Hit { cached, left });
         }
         self.records.remove(key);
@@ -92,12 +95,19 @@ impl ReplayCache {
         (times > 0).then_some(Replays { times, last })
     }
 
-    /// Keeps the record for `remaining`, until it expires.
-    pub(super) fn insert(&self, key: KeyId, record: &Arc<Record>, remaining: Duration) {
+    /// Keeps the record for `remaining`, until it expires. The ledger had this `generation` before it
+    /// was asked.
+    pub(super) fn insert(
+        &self,
+        key: KeyId,
+        record: &Arc<Record>,
+        remaining: Duration,
+        generation: u64,
+    ) {
         let until = self.clock.boot().after(remaining);
         let record = Arc::clone(record);
         let (replays, left) = (AtomicU32::new(0), AtomicU64::new(0));
-        self.records.insert(key, Arc::new(Cached { record, until, replays, left }));
+        self.records.insert(key, Arc::new(Cached { record, generation, until, replays, left }));
     }
 
     pub(super) fn weight(&self) -> u64 {

@@ -66,9 +66,8 @@ impl Arbiter {
             return Verdict::Refused(call.begin_failed(&error)).into();
         }
         loop {
-            self.0.cache.follow(self.0.ledger.generation());
             let first = ids.first(&call);
-            if let Some(hit) = self.0.cache.get(&first) {
+            if let Some(hit) = self.0.cache.get(&first, self.generation()) {
                 let stored = ids.select(first).map_or(&call, Arc::as_ref);
                 let verdict = replay_or_refuse(stored, hit.record(), false);
                 if matches!(verdict, Verdict::Replay { .. }) {
@@ -106,16 +105,18 @@ impl Arbiter {
         call: &Call,
     ) -> Result<Option<(Arc<Record>, Duration)>, Refusal> {
         let (ledger, cache) = (&self.0.ledger, &self.0.cache);
-        cache.follow(self.0.ledger.generation());
-        if let Some(record) = cache.get(&key).map(|hit| hit.record()) {
+        let generation = self.generation();
+        if let Some(record) = cache.get(&key, generation).map(|hit| hit.record()) {
             let remaining = ledger.remaining(&record);
             return Ok(Some((record, remaining)));
         }
         let read = ledger.completed(key).await.map_err(|error| call.begin_failed(&error))?;
         let Some(record) = read else { return Ok(None) };
+        let record =
+            self.0.sealing.open(&key, record).map_err(|error| call.begin_failed(&error))?;
         let remaining = ledger.remaining(&record);
         if matches!(record.response.body, StoredBody::Kept(_)) {
-            cache.insert(key, &record, remaining);
+            cache.insert(key, &record, remaining, generation);
         }
         Ok(Some((record, remaining)))
     }

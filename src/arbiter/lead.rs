@@ -53,7 +53,7 @@ impl Arbiter {
         E: FnOnce(Attempt) -> F + Send + 'static,
         F: Future<Output = Execution<L>> + Send + 'static,
     {
-        let current = Arc::new(call);
+        let (current, generation) = (Arc::new(call), self.generation());
         let ((call, begun), is_asking) = self.begin_or_inquire(&current, &ids).await;
         if ids.previous.is_some() {
             leader.stored_under(call.key);
@@ -96,7 +96,8 @@ impl Arbiter {
                 verdict.into()
             }
             Ok(Begun::Completed(record)) => {
-                self.0.cache.insert(call.key, &record, self.0.ledger.remaining(&record));
+                let remaining = self.0.ledger.remaining(&record);
+                self.0.cache.insert(call.key, &record, remaining, generation);
                 Judged::unexecuted(replay_or_refuse(&call, record, false), &current, execute)
             }
             Ok(Begun::FingerprintMismatch(state, differs)) => {

@@ -49,7 +49,7 @@ pub(crate) use self::{
 };
 use crate::{
     domain::{Clock, KeyId},
-    ledger::Ledger,
+    ledger::{Ledger, Sealing},
 };
 
 /// Limits of the [`Arbiter`].
@@ -68,6 +68,8 @@ pub struct Arbiter(Arc<Inner>);
 
 struct Inner {
     ledger: Arc<dyn Ledger>,
+    /// Responses are encrypted on their way to the ledger, and decrypted on their way back.
+    sealing: Sealing,
     clock: Clock,
     flights: Arc<Flights>,
     cache: ReplayCache,
@@ -85,8 +87,18 @@ struct Inner {
 
 impl Arbiter {
     pub fn new(ledger: Arc<dyn Ledger>, limits: Limits, clock: Clock) -> Self {
+        Self::sealing(ledger, Sealing::default(), limits, clock)
+    }
+
+    pub(crate) fn sealing(
+        ledger: Arc<dyn Ledger>,
+        sealing: Sealing,
+        limits: Limits,
+        clock: Clock,
+    ) -> Self {
         Self(Arc::new(Inner {
             ledger,
+            sealing,
             flights: Arc::default(),
             stored: StoredBytes::new(limits.stored, clock.clone()),
             cache: ReplayCache::new(limits.replay_cache, clock.clone()),
@@ -129,7 +141,13 @@ impl Arbiter {
 
     /// The bytes of memory that the replay cache takes.
     pub fn cached_bytes(&self) -> u64 {
+        self.0.cache.follow(self.generation());
         self.0.cache.weight()
+    }
+
+    /// Changes when records that were read earlier must not be replayed from memory anymore.
+    fn generation(&self) -> u64 {
+        self.0.ledger.generation().wrapping_add(self.0.sealing.removals())
     }
 
     /// Waits until no attempt runs. Cancel safe.

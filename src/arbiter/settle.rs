@@ -7,7 +7,7 @@ use super::{
     judge::replay_or_refuse, report::numbers,
 };
 use crate::{
-    domain::{Cause, StoredResponse},
+    domain::{Cause, Record, StoredBody, StoredResponse},
     ledger::{EndError, Ended, Hold},
     telemetry::{AnswerDropped, Happened},
 };
@@ -29,16 +29,16 @@ impl Arbiter {
             }
             Execution::Answered { stored, disposition: Disposition::Release, live } => {
                 let ended = free(call, hold).await;
-                return pass_on(call, ended, stored, live, can_settle);
+                return self.pass_on(call, ended, stored, live, can_settle);
             }
             Execution::Answered { stored, disposition: Disposition::Unknown, live } => {
                 let cause = Cause::Status(stored.status.as_u16());
                 let ended = leave_unknown(call, hold, cause).await;
-                return pass_on(call, ended, stored, live, can_settle);
+                return self.pass_on(call, ended, stored, live, can_settle);
             }
             Execution::InUse { response, live } => {
                 let ended = leave_unknown(call, hold, Cause::InUse).await;
-                return pass_on(call, ended, response, live, can_settle);
+                return self.pass_on(call, ended, response, live, can_settle);
             }
             Execution::NotSent => release(call, hold, NotSent::UpstreamUnreachable).await,
             Execution::Lapsed => release(call, hold, NotSent::SessionLost).await,
@@ -60,17 +60,24 @@ impl Arbiter {
     ) -> Verdict<L> {
         let can_settle = call.can_settle(hold.attempt());
         let response = self.drop_if_full(call, response);
-        match hold.commit(response).await {
+        let (stored, clear) = match self.0.sealing.seal(&call.key, hold.token(), &response) {
+            Some(sealed) => (sealed, Some(response)),
+            None => (response, None),
+        };
+        let generation = self.generation();
+        match hold.commit(stored).await {
             Ok(Ended::Completed(record)) => {
+                let record = in_clear_text(record, clear);
                 let (attempt, status) = ((record.attempt, record.token), record.response.status);
                 call.remember(Happened::Answered(status), Some(attempt));
                 let bytes = record.response.stored_bytes();
                 let retention = record.response.retention(call.policy.retention.completed);
                 self.0.stored.add(call.permit.scope(), bytes, retention);
-                self.0.cache.insert(call.key, &record, self.0.ledger.remaining(&record));
+                let remaining = self.0.ledger.remaining(&record);
+                self.0.cache.insert(call.key, &record, remaining, generation);
                 Verdict::Executed { live, record }
             }
-            Ok(Ended::Decided(record)) => replay_or_refuse(call, record, false),
+            Ok(Ended::Decided(record)) => self.replay_decided(call, record),
             Ok(Ended::Released | Ended::Unknown) => Verdict::Refused(Refusal::AnswerNotStored),
             Err(error) => Verdict::Refused(end_failed(call, &error, can_settle)),
         }
@@ -92,24 +99,43 @@ impl Arbiter {
             }
         }
     }
+
+    /// Passes on an answer that is not stored. `ended` is the result of ending its attempt.
+    fn pass_on<L>(
+        &self,
+        call: &Call,
+        ended: Result<Ended, EndError>,
+        response: StoredResponse,
+        live: L,
+        can_settle: bool,
+    ) -> Verdict<L> {
+        let disposition = match ended {
+            Ok(Ended::Released | Ended::Completed(_)) => Disposition::Release,
+            // This can also follow a release, if an earlier attempt may have run.
+            Ok(Ended::Unknown) => Disposition::Unknown,
+            Ok(Ended::Decided(record)) => return self.replay_decided(call, record),
+            Err(error) => return Verdict::Refused(end_failed(call, &error, can_settle)),
+        };
+        Verdict::NotStored { live, response: Arc::new(response), disposition }
+    }
+
+    /// Gives a client the response that an operator has stored while its call ran.
+    fn replay_decided<L>(&self, call: &Call, record: Arc<Record>) -> Verdict<L> {
+        match self.0.sealing.open(&call.key, record) {
+            Ok(record) => replay_or_refuse(call, record, false),
+            Err(error) => Verdict::Refused(call.begin_failed(&error)),
+        }
+    }
 }
 
-/// Passes on an answer that is not stored. `ended` is the result of ending its attempt.
-fn pass_on<L>(
-    call: &Call,
-    ended: Result<Ended, EndError>,
-    response: StoredResponse,
-    live: L,
-    can_settle: bool,
-) -> Verdict<L> {
-    let disposition = match ended {
-        Ok(Ended::Released | Ended::Completed(_)) => Disposition::Release,
-        // This can also follow a release, if an earlier attempt may have run.
-        Ok(Ended::Unknown) => Disposition::Unknown,
-        Ok(Ended::Decided(record)) => return replay_or_refuse(call, record, false),
-        Err(error) => return Verdict::Refused(end_failed(call, &error, can_settle)),
-    };
-    Verdict::NotStored { live, response: Arc::new(response), disposition }
+/// Spares the decryption of a response that was just stored. The ledger may have dropped its body, and an
+/// operator may have erased it.
+fn in_clear_text(record: Arc<Record>, clear: Option<StoredResponse>) -> Arc<Record> {
+    let Some(mut response) = clear.filter(|_| record.response.is_sealed()) else { return record };
+    if record.response.is_tombstone() {
+        response.body = StoredBody::Dropped;
+    }
+    Arc::new(Record { response, ..Arc::unwrap_or_clone(record) })
 }
 
 /// Frees the key of an attempt that sent nothing because of `reason`. If an earlier attempt may have

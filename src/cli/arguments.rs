@@ -167,6 +167,9 @@ pub(super) enum Records {
         /// The version of the schema that the database has.
         #[arg(long, value_name = "VERSION", default_value_t = 0)]
         from: usize,
+        /// Print the function that `oncegate keys erase` needs instead.
+        #[arg(long, conflicts_with = "from")]
+        erase: bool,
     },
     /// Let gateways without `ledger.records` start again.
     ///

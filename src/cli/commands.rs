@@ -202,7 +202,8 @@ fn misused(text: &str) -> Exit {
 
 pub(super) fn records(command: &arguments::Records) -> Exit {
     match command {
-        arguments::Records::Schema { from } => {
+        arguments::Records::Schema { erase: true, .. } => print(records::ERASE_SCHEMA),
+        arguments::Records::Schema { from, .. } => {
             if let Some(sql) = records::schema(*from) {
                 return print(sql);
             }

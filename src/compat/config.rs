@@ -171,6 +171,7 @@ impl From<Config> for Model {
             drain_timeout: config.drain_timeout,
             log: config.log,
             tracing: config.tracing,
+            answer_secrets: crate::ledger::codec::AnswerSecrets::default(),
             verifiers: Vec::new(),
             ledger_id: None,
         }

@@ -3,7 +3,7 @@
 use std::{fmt, time::Duration};
 
 use bytes::{Bytes, BytesMut};
-use http::{HeaderMap, HeaderValue, StatusCode, header::LOCATION};
+use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header::LOCATION};
 use hyper::ext::ReasonPhrase;
 
 use super::{AttemptId, NextHop};
@@ -47,6 +47,48 @@ const MAX_LOCATION: usize = 1024;
 // === impl StoredResponse ===
 
 impl StoredResponse {
+    /// Holds the encrypted head of a response, from before a ledger gets it until after it was read.
+    pub(crate) const SEALED: HeaderName = HeaderName::from_static("oncegate-sealed");
+
+    /// How many bytes encryption adds to a body.
+    pub(crate) const SEAL_LENGTH: usize = 16;
+
+    /// Marks the tombstone that an operator has made. It is a header, so that earlier releases can read
+    /// the record.
+    pub(crate) const ERASED: HeaderName = HeaderName::from_static("oncegate-erased");
+
+    pub(crate) fn is_sealed(&self) -> bool {
+        self.headers.contains_key(Self::SEALED)
+    }
+
+    pub(crate) fn is_erased(&self) -> bool {
+        self.is_tombstone() && self.headers.contains_key(Self::ERASED)
+    }
+
+    /// The size of the body that clients get. `None` for a tombstone.
+    pub(crate) fn body_length(&self) -> Option<usize> {
+        let stored = match &self.body {
+            StoredBody::Kept(body) => body.len(),
+            StoredBody::Apart(place) => place.length,
+            StoredBody::Dropped => return None,
+        };
+        Some(stored.saturating_sub(if self.is_sealed() { Self::SEAL_LENGTH } else { 0 }))
+    }
+
+    /// A tombstone with nothing but the status and the notes.
+    pub(crate) fn erased(&self) -> Self {
+        let mut headers = self.notes();
+        headers.insert(Self::ERASED, HeaderValue::from_static("1"));
+        Self { status: self.status, reason: None, headers, body: StoredBody::Dropped }
+    }
+
+    /// The headers that the gateway has added for itself. They are neither encrypted nor erased: the next
+    /// hop of a redirect may have run, and is only found through its note.
+    pub(crate) fn notes(&self) -> HeaderMap {
+        let notes = self.headers.iter().filter(|(name, _)| **name == NextHop::HEADER);
+        notes.map(|(name, value)| (name.clone(), value.clone())).collect()
+    }
+
     /// Whether the body is not stored.
     pub fn is_tombstone(&self) -> bool {
         matches!(self.body, StoredBody::Dropped)
@@ -61,11 +103,14 @@ impl StoredResponse {
         self.next_hop().map_or(completed, |hop| hop.retention.max(completed))
     }
 
-    /// Drops the body and all headers but `Location`, by which a caller finds what was made.
+    /// Drops the body and all headers but `Location`, by which a caller finds what was made. Encrypted
+    /// headers stay.
     #[must_use]
     pub fn into_tombstone(self) -> Self {
         let location = self.headers.get(LOCATION).filter(|value| value.len() <= MAX_LOCATION);
-        let mut headers = location.map(|value| (LOCATION, value.clone())).into_iter().collect();
+        let location = location.map(|value| (LOCATION, value.clone()));
+        let sealed = self.headers.get(Self::SEALED).map(|value| (Self::SEALED, value.clone()));
+        let mut headers = location.into_iter().chain(sealed).collect();
         // The first client gets the whole redirect, and follows it.
         if let Some(hop) = self.next_hop() {
             hop.write(&mut headers);

@@ -162,9 +162,14 @@ impl Problem {
     /// The answer was given once and is not stored.
     pub(super) fn not_replayable(record: &Record) -> Self {
         let status = record.response.status.as_u16();
+        let why = if record.response.is_erased() {
+            "an operator has erased it"
+        } else {
+            "it was too large, or a limit on stored answers was reached"
+        };
         let detail = format!(
             "The operation was executed and answered with status {status}. The answer is \
-             not stored: it was too large, or a limit on stored answers was reached."
+             not stored: {why}."
         );
         Self::new(Code::NotReplayable, KnownOutcome::Completed, detail)
     }

@@ -10,7 +10,8 @@ use std::{
 use uuid::Uuid;
 
 use super::{
-    Basis, Finding, Generation, codec::Codec, id::IdGuard, lifecycle::expiry::UnknownRetention,
+    Basis, Finding, Generation, Sealing, codec::Codec, id::IdGuard,
+    lifecycle::expiry::UnknownRetention,
 };
 use crate::{
     domain::{Intent, Timestamp},
@@ -143,6 +144,7 @@ pub struct CurrentRules {
     retention: Arc<Mutex<UnknownRetention>>,
     codec: Codec,
     pub(crate) id: IdGuard,
+    pub(crate) sealing: Sealing,
 }
 
 // === impl CurrentRules ===

@@ -14,6 +14,7 @@ mod operator;
 mod password;
 pub(crate) mod postgres;
 pub mod records;
+mod sealing;
 pub(crate) mod shared;
 mod status;
 mod stored_rules;
@@ -36,7 +37,9 @@ use tokio::time::Instant;
 
 pub(crate) use self::key_rules::{Inventory, safe_way};
 pub(crate) use self::lifecycle::expiry::UnknownRetention;
+pub(crate) use self::operator::EraseError;
 pub(crate) use self::password::{Attempts, Password};
+pub(crate) use self::sealing::Sealing;
 pub(crate) use self::switch::{Basis, Candidates, Generation, Side};
 pub use self::{
     error::{Effect, EndError, LedgerError},
@@ -65,7 +68,7 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 ///   before [`Hold::commit`], [`Hold::release`] and [`Hold::abandon`] return.
 /// - The fencing token of a key grows with every attempt.
 /// - Every later `begin` of an equal request gets the committed answer, and no other, until its
-///   retention ends.
+///   retention ends or an operator erases it.
 /// - A different request under the same key is refused, whatever state the key is in.
 /// - If a hold is dropped or its holder vanishes after the gate was opened, the key is *unknown*. It
 ///   is not granted again until `retention.unknown` ends, unless the caller asks for a takeover.
@@ -114,7 +117,8 @@ pub trait Ledger: fmt::Debug + Send + Sync + 'static {
         Duration::ZERO
     }
 
-    /// Changes when an operator accepts that the ledger has lost records. Cached ones are then void.
+    /// Changes when an operator erases a response, or accepts that the ledger has lost records. Records
+    /// whose read began earlier must then not be replayed from memory.
     fn generation(&self) -> u64 {
         0
     }

@@ -7,7 +7,7 @@ use http::{HeaderName, StatusCode};
 use super::{BoxFuture, Counts, KeyState, LedgerError, LedgerStatus};
 use crate::domain::{
     Cause, ClientRequest, FencingToken, Fingerprint, Intent, KeyId, Origin, Probed, Record,
-    StoredBody, StoredResponse, Timestamp,
+    StoredResponse, Timestamp,
 };
 
 /// The operator's side of a [`Ledger`](super::Ledger).
@@ -29,7 +29,7 @@ use crate::domain::{
 /// - A cancelled decision is either made or not made, never half made.
 ///
 /// Caches of completed records need no notice of decisions, because a completed key cannot be
-/// decided.
+/// decided. An erasure changes the ledger's [generation](super::Ledger::generation).
 pub trait Operator: fmt::Debug + Send + Sync + 'static {
     /// Lists one page of the keys, newest first if the ledger has an order. It always has one for the
     /// unknown keys.
@@ -64,6 +64,13 @@ pub trait Operator: fmt::Debug + Send + Sync + 'static {
         attempt: Option<FencingToken>,
         longest_call: Duration,
     ) -> BoxFuture<'_, Result<(), DecideError>>;
+
+    /// `completed -> completed`: replaces the response with a tombstone. Fingerprint and expiry stay, so
+    /// the key never runs again. It can be repeated, and must be after an error.
+    #[doc(hidden)]
+    fn erase(&self, _key: KeyId) -> BoxFuture<'_, Result<Entry, EraseError>> {
+        Box::pin(std::future::ready(Err(EraseError::Unsupported("this ledger can't erase"))))
+    }
 
     /// Notes what the upstream said about an unknown attempt. Operators see it. It may get lost, and
     /// nothing else depends on it.
@@ -199,6 +206,30 @@ pub enum DecideError {
     NotStored { reason: String },
 }
 
+/// Why a response may still be there.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum EraseError {
+    #[error("the key has no response: it is in progress, or its outcome is unknown")]
+    NotCompleted,
+    #[error("{0}")]
+    Unsupported(&'static str),
+    #[error(
+        "the response is erased in the ledger, but other gateways may still replay it from their \
+         memory; erase it again: {0}"
+    )]
+    NotAnnounced(String),
+    #[error(transparent)]
+    Decide(#[from] DecideError),
+}
+
+// === impl EraseError ===
+
+impl From<LedgerError> for EraseError {
+    fn from(error: LedgerError) -> Self {
+        Self::Decide(error.into())
+    }
+}
+
 // === impl Query ===
 
 impl Query {
@@ -302,11 +333,7 @@ impl Answer {
         Self {
             status: response.status,
             headers: response.headers.iter().map(|(name, _)| name.clone()).collect(),
-            body: match &response.body {
-                StoredBody::Kept(body) => Some(body.len()),
-                StoredBody::Apart(place) => Some(place.length),
-                StoredBody::Dropped => None,
-            },
+            body: response.body_length(),
         }
     }
 }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::{
     admin::Directory,
-    domain::{BodyMode, Cause, Clock, KeyId, Probed, Timestamp},
+    domain::{BodyMode, Cause, Clock, KeyId, Probed, StoredResponse, Timestamp},
     ledger::{Answer, Entry, KeyState, Page},
 };
 
@@ -162,11 +162,15 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 fn response(answer: &Answer) -> Value {
-    let headers: Vec<&str> = answer.headers.iter().map(http::HeaderName::as_str).collect();
+    let marks = [StoredResponse::SEALED, StoredResponse::ERASED];
+    let headers = answer.headers.iter().filter(|name| !marks.contains(name));
+    let headers: Vec<&str> = headers.map(http::HeaderName::as_str).collect();
     json!({
         "status": answer.status.as_u16(),
         "headers": headers,
         "body_bytes": answer.body,
         "replayable": answer.body.is_some(),
+        "encrypted": answer.headers.contains(&StoredResponse::SEALED),
+        "erased": answer.headers.contains(&StoredResponse::ERASED),
     })
 }

@@ -16,8 +16,9 @@ pub struct Error(pub(super) String);
 pub(super) struct Options(Vec<(String, Value)>);
 
 /// The settings of the file that apply to a layer, and those of its route.
-const OF_FILE: [&str; 7] = [
+const OF_FILE: [&str; 8] = [
     "allow",
+    "answer_secrets",
     "drain_timeout",
     "gateway_id",
     "key_secret",
@@ -64,8 +65,15 @@ impl Options {
         })?;
         for warning in &setup.warnings {
             let setting = setting(warning.field());
-            if ["key_secret", "previous_key_secret", "ledger", "limits", "idempotency"]
-                .contains(&section(setting))
+            if [
+                "answer_secrets",
+                "key_secret",
+                "previous_key_secret",
+                "ledger",
+                "limits",
+                "idempotency",
+            ]
+            .contains(&section(setting))
             {
                 tracing::warn!(setting, warning = warning.text(), "configuration");
             }

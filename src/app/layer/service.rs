@@ -18,7 +18,6 @@ use crate::{
     app::{build, drain::Limits, ledger},
     arbiter::Arbiter,
     config::{Agreement, Setup},
-    domain::Clock,
     gateway::{
         Disputes, ResponseBody,
         idempotency::{self, OpensGate, ResponseFuture},
@@ -71,8 +70,7 @@ impl IdempotencyLayer {
             let Error(text) = Error::of(&error);
             Error(text.replace("oncegate keys rebind --config FILE", "Builder::rebind"))
         })?;
-        let arbiter =
-            Arbiter::new(Arc::clone(&ledger), build::arbiter_limits(setup), Clock::system());
+        let arbiter = build::arbiter(setup, Arc::clone(&ledger), &rules);
         let shared = build::layer_state(setup, arbiter.clone(), id, setup.limits.max_in_flight);
         let layer = idempotency::IdempotencyLayer::protecting(shared, settings);
         Ok(Self {

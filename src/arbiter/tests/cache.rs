@@ -59,7 +59,7 @@ fn fill(bound: u64, record: impl Fn() -> Record) -> u64 {
         for number in 0..count {
             let mut key = [0; 32];
             key[..8].copy_from_slice(&number.to_le_bytes());
-            cache.insert(KeyId::from_bytes(key), &Arc::new(record()), WAIT);
+            cache.insert(KeyId::from_bytes(key), &Arc::new(record()), WAIT, 0);
         }
         filled = Some(cache);
     });

@@ -97,6 +97,12 @@ pub(super) const FILE: &[Field] = &[
         "The `key_secret` that this file replaces, or `none` if there was none. Retries still find the keys that were stored with it.",
     )
     .extra(),
+    Field::optional(
+        "answer_secrets",
+        Shape::Filled(&Shape::Secret),
+        "Encrypts stored responses. Up to 8 secrets, each 32 random bytes as base64. The first encrypts, and all decrypt. `none` in first place stores clear text.",
+    )
+    .extra(),
     Field::mandatory("upstreams", Shape::Named(upstream::UPSTREAM), "The APIs behind the gateway."),
     Field::optional(
         "verifiers",

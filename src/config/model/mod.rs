@@ -22,6 +22,7 @@ use crate::{
     arbiter::StoredLimits,
     domain::Secret,
     gateway::{NamedVerifier, headers::TrustedProxies, idempotency::PreviousRules, proxy},
+    ledger::codec::AnswerSecrets,
     server,
     telemetry::{KeyNaming, log},
     tls,
@@ -40,6 +41,7 @@ pub(crate) struct Model {
     pub(crate) limits: Limits,
     /// With a secret, key ids and fingerprints are HMACs instead of plain SHA-256.
     pub(crate) key_secret: Option<Secret>,
+    pub(crate) answer_secrets: AnswerSecrets,
     /// In the order of the file, with unique names.
     pub(crate) upstreams: Vec<UpstreamModel>,
     pub(crate) verifiers: Vec<NamedVerifier>,

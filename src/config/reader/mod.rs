@@ -1,5 +1,6 @@
 //! Turns a checked tree into the [`Model`], and checks rules that involve several fields.
 
+mod answer_secrets;
 mod bypass;
 mod cors;
 mod fingerprint;
@@ -69,6 +70,7 @@ pub(super) fn read(tree: &Node, diagnostics: &Diagnostics<'_>) -> Option<Model> 
     });
     let limits = file.get("limits");
     let limits = limits.and_then(|limits| read_limits(&limits, routes.as_deref()?));
+    let answer_secrets = answer_secrets::read(&file);
     let log = file.get("log").and_then(|log| read_log(&log));
     let tracing = file.get("tracing").map(|tracing| read_tracing(&tracing));
     let mut config = Model {
@@ -79,6 +81,7 @@ pub(super) fn read(tree: &Node, diagnostics: &Diagnostics<'_>) -> Option<Model> 
         ledger_id,
         limits: limits?,
         key_secret: file.secret("key_secret"),
+        answer_secrets: answer_secrets?,
         upstreams: upstreams??,
         verifiers: verifiers?,
         routes: routes?,

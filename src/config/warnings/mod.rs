@@ -57,6 +57,7 @@ pub(super) fn of(config: &Model, tree: &Node, source: &Source) -> Vec<Warning> {
     let mut warnings = Warnings { tree, source, found: Vec::new(), allowed: Allowed::of(tree) };
     warnings.secret(&["key_secret"], config.key_secret.as_ref());
     warnings.secret(&["admin", "token"], config.admin.token.as_ref());
+    warnings.fingerprints(config);
     warnings.references(tree, "");
     warnings.proxies(&config.listen.trusted_proxies);
     warnings.ledger(config);
@@ -123,6 +124,14 @@ impl Warnings<'_> {
                 path,
                 "a secret of less than 16 characters can be guessed; write a longer one",
             );
+        }
+    }
+
+    fn fingerprints(&mut self, config: &Model) {
+        if config.answer_secrets.is_sealing() && config.key_secret.is_none() {
+            let text = "without `key_secret`, whoever reads the ledger can test guesses about \
+                        requests; set it, with `previous_key_secret: none` if the ledger has keys";
+            self.warn(Name::FingerprintsGuessable, &["answer_secrets"], text);
         }
     }
 

@@ -6,10 +6,10 @@ use http::{
 };
 
 use super::{IDEMPOTENCY_ERROR_SOURCE, IDEMPOTENCY_EXPIRES, hop, present::remove_where};
-use crate::domain::NextHop;
+use crate::domain::{NextHop, StoredResponse};
 
 /// Headers about one message or one moment, not about the result of the operation.
-static NOT_REPLAYED: [HeaderName; 8] = [
+static NOT_REPLAYED: [HeaderName; 10] = [
     CONTENT_LENGTH,
     DATE,
     SERVER,
@@ -18,6 +18,8 @@ static NOT_REPLAYED: [HeaderName; 8] = [
     IDEMPOTENCY_ERROR_SOURCE,
     IDEMPOTENCY_EXPIRES,
     NextHop::HEADER,
+    StoredResponse::SEALED,
+    StoredResponse::ERASED,
 ];
 
 /// Returns the header lines to store. It removes those for one connection, those of

@@ -3,10 +3,12 @@
 //! The version says what a reader must know. It is as low as the value allows, so that older builds
 //! can read all values but those with something new to them.
 
+mod head;
 mod note;
 mod raw;
 mod readable;
 mod request;
+mod sealed;
 #[cfg(test)]
 pub(super) mod tests;
 mod traced;
@@ -14,8 +16,11 @@ mod wire;
 
 use bytes::Bytes;
 
-pub(crate) use self::note::{decode_note, encode_note};
 use self::readable::Summary;
+pub(crate) use self::{
+    note::{decode_note, encode_note},
+    sealed::AnswerSecrets,
+};
 use crate::domain::{
     BodyPlace, Fingerprint, Intent, KeyId, Origin, Outline, Record, Timestamp, TracePoint,
 };
@@ -50,6 +55,10 @@ pub(crate) enum DecodeError {
     Recipe(u8),
     #[error("the value is corrupt: {0}")]
     Corrupt(&'static str),
+    #[error(
+        "its response was encrypted with a secret that `answer_secrets` lacks; add that secret"
+    )]
+    NoSecret,
 }
 
 /// The version of a plain value. Each of the following adds to it.
@@ -68,11 +77,14 @@ const EXTENDED: u8 = 4;
 /// The compact value has a variant that versions 1 to 8 did not have.
 const WITH_REQUEST: u8 = 8;
 
+/// The response is encrypted.
+const SEALED: u8 = 16;
+
 /// Bytes that most values need at most.
 const USUAL_SIZE: usize = 512;
 
 /// The highest version that this build reads.
-const NEWEST: u8 = PLAIN + SUMMARY + TRACE + EXTENDED + WITH_REQUEST;
+const NEWEST: u8 = PLAIN + SUMMARY + TRACE + EXTENDED + WITH_REQUEST + SEALED;
 
 // === impl Codec ===
 
@@ -97,7 +109,8 @@ impl Codec {
     pub(crate) fn encode_record(&self, _key: &KeyId, record: &Record) -> Vec<u8> {
         let summary = self.has_summary.then(|| readable::of_record(record));
         let notes = (record.fingerprint.outline, record.origin.trace);
-        encode(summary.as_ref(), &wire::Value::of_record(record), notes)
+        let envelope = sealed::envelope(&record.response);
+        encode(summary.as_ref(), &wire::Value::of_record(record, envelope.as_deref()), notes)
     }
 }
 

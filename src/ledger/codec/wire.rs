@@ -6,11 +6,16 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
-use hyper::ext::ReasonPhrase;
+use http::{HeaderName, StatusCode};
 use serde::{Deserialize, Serialize};
 
-use super::{DecodeError, EXTENDED, Stored, WITH_REQUEST, raw::Raw, request::ClientRequest};
+use super::{
+    DecodeError, EXTENDED, SEALED, Stored, WITH_REQUEST,
+    head::{self, Lines, header_name, phrase},
+    raw::Raw,
+    request::ClientRequest,
+    sealed::add_envelope,
+};
 use crate::domain::{
     self, AttemptId, BodyMode, BodyPlace, FencingToken, Recipe, Retention, StoredResponse,
     Timestamp,
@@ -34,6 +39,8 @@ pub(super) enum Value<'a> {
         Option<Duration>,
         #[serde(borrow)] ClientRequest<'a>,
     ),
+    /// With the envelope of its encrypted head, and the place of a body that is stored elsewhere.
+    Sealed(#[serde(borrow)] Record<'a>, #[serde(borrow)] Raw<'a>, Option<Place>),
 }
 
 /// Where a large body is.
@@ -72,9 +79,8 @@ pub(super) struct Record<'a> {
     completed_at: u64,
     expires_at: u64,
     status: u16,
-    /// Every line on its own: a name may come more than once, and the order of its lines counts.
     #[serde(borrow)]
-    headers: Vec<(&'a str, Raw<'a>)>,
+    headers: Lines<'a>,
     /// `None` for a tombstone.
     #[serde(borrow)]
     body: Option<Raw<'a>>,
@@ -145,9 +151,9 @@ impl<'a> Value<'a> {
         }
     }
 
-    pub(super) fn of_record(record: &'a domain::Record) -> Self {
+    pub(super) fn of_record(record: &'a domain::Record, envelope: Option<&'a [u8]>) -> Self {
         let response = &record.response;
-        let completed = Record {
+        let mut completed = Record {
             attempt_id: record.attempt_id,
             attempt: record.attempt,
             token: record.token.get(),
@@ -156,23 +162,24 @@ impl<'a> Value<'a> {
             completed_at: record.completed_at.as_millis(),
             expires_at: record.expires_at.as_millis(),
             status: response.status.as_u16(),
-            headers: response
-                .headers
-                .iter()
-                .map(|(name, value)| (name.as_str(), Raw(value.as_bytes())))
-                .collect(),
+            headers: head::lines(&response.headers),
             body: match &response.body {
                 domain::StoredBody::Kept(body) => Some(Raw(body)),
                 domain::StoredBody::Dropped | domain::StoredBody::Apart(_) => None,
             },
         };
-        if let domain::StoredBody::Apart(BodyPlace { id, length }) = response.body {
-            let reason = response.reason.as_ref().map(|reason| Raw(reason.as_bytes()));
-            return Self::CompletedApart(completed, reason, Place { id, length: length as u64 });
-        }
-        match &response.reason {
-            None => Self::Completed(completed),
-            Some(reason) => Self::CompletedWithReason(completed, Raw(reason.as_bytes())),
+        let place = match response.body {
+            domain::StoredBody::Apart(it) => Some(Place { id: it.id, length: it.length as u64 }),
+            domain::StoredBody::Kept(_) | domain::StoredBody::Dropped => None,
+        };
+        match (envelope, place, head::reason(response)) {
+            (Some(envelope), place, _) => {
+                completed.headers.retain(|(name, _)| StoredResponse::SEALED != *name);
+                Self::Sealed(completed, Raw(envelope), place)
+            }
+            (None, Some(place), reason) => Self::CompletedApart(completed, reason, place),
+            (None, None, Some(reason)) => Self::CompletedWithReason(completed, reason),
+            (None, None, None) => Self::Completed(completed),
         }
     }
 
@@ -185,6 +192,7 @@ impl<'a> Value<'a> {
             | Self::CompletedApart(..) => EXTENDED,
             Self::Intent(_) | Self::Completed(_) => 0,
             Self::IntentWithRequest(..) => WITH_REQUEST,
+            Self::Sealed(..) => SEALED,
         }
     }
 
@@ -196,16 +204,16 @@ impl<'a> Value<'a> {
             Self::IntentWithRequest(intent, time, request) => {
                 intent.into_stored(time, Some(request))
             }
-            Self::Completed(record) => record.into_domain(whole, None).map(Stored::Completed),
+            Self::Completed(record) => record.into_domain(whole, None, None).map(Stored::Completed),
             Self::CompletedWithReason(record, reason) => {
-                record.into_domain(whole, Some(phrase(&reason)?)).map(Stored::Completed)
+                record.into_domain(whole, Some(reason), None).map(Stored::Completed)
             }
-            Self::CompletedApart(record, reason, Place { id, length }) => {
-                let reason = reason.as_ref().map(phrase).transpose()?;
-                let mut record = record.into_domain(whole, reason)?;
-                let length = usize::try_from(length)
-                    .map_err(|_too_large| DecodeError::Corrupt("the length of the body"))?;
-                record.response.body = domain::StoredBody::Apart(BodyPlace { id, length });
+            Self::CompletedApart(record, reason, place) => {
+                record.into_domain(whole, reason, Some(place)).map(Stored::Completed)
+            }
+            Self::Sealed(record, envelope, place) => {
+                let mut record = record.into_domain(whole, None, place)?;
+                add_envelope(&mut record.response.headers, envelope.0);
                 Ok(Stored::Completed(record))
             }
         }
@@ -244,19 +252,21 @@ impl Record<'_> {
     fn into_domain(
         self,
         whole: &Bytes,
-        reason: Option<ReasonPhrase>,
+        reason: Option<Raw<'_>>,
+        place: Option<Place>,
     ) -> Result<domain::Record, DecodeError> {
-        let mut headers = HeaderMap::with_capacity(self.headers.len());
-        for (name, value) in self.headers {
-            let value = HeaderValue::from_bytes(value.0)
-                .map_err(|_invalid| DecodeError::Corrupt("a header value"))?;
-            headers.append(header_name(name)?, value);
-        }
+        let (reason, headers) =
+            (reason.as_ref().map(phrase).transpose()?, head::headers(self.headers)?);
         let status = StatusCode::from_u16(self.status)
             .map_err(|_invalid| DecodeError::Corrupt("the status"))?;
-        let body = match self.body {
-            Some(body) => domain::StoredBody::Kept(whole.slice_ref(body.0)),
-            None => domain::StoredBody::Dropped,
+        let body = match (place, self.body) {
+            (Some(Place { id, length }), _) => {
+                let length = usize::try_from(length)
+                    .map_err(|_too_large| DecodeError::Corrupt("the length of the body"))?;
+                domain::StoredBody::Apart(BodyPlace { id, length })
+            }
+            (None, Some(body)) => domain::StoredBody::Kept(whole.slice_ref(body.0)),
+            (None, None) => domain::StoredBody::Dropped,
         };
         Ok(domain::Record {
             attempt_id: self.attempt_id,
@@ -312,15 +322,6 @@ impl<'a> Fingerprint<'a> {
         let recipe = Recipe { version: self.version, body, headers, authority: self.authority };
         Ok(domain::Fingerprint { recipe: Arc::new(recipe), digest: self.digest, outline: None })
     }
-}
-
-fn phrase(reason: &Raw<'_>) -> Result<ReasonPhrase, DecodeError> {
-    ReasonPhrase::try_from(reason.0).map_err(|_invalid| DecodeError::Corrupt("the reason phrase"))
-}
-
-fn header_name(name: &str) -> Result<HeaderName, DecodeError> {
-    HeaderName::from_bytes(name.as_bytes())
-        .map_err(|_invalid| DecodeError::Corrupt("a header name"))
 }
 
 // === impl Origin ===

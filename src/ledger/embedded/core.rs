@@ -38,6 +38,8 @@ pub(super) struct Core {
     pub(super) damaged: Damaged,
     pub(super) rules: CurrentRules,
     pub(super) generation: CurrentGeneration,
+    /// How many responses this process has erased.
+    pub(super) erasures: AtomicU64,
     /// Cancelled once no attempt can begin anymore.
     pub(super) closing: CancellationToken,
     /// The last one that was given out.
@@ -101,6 +103,7 @@ impl Core {
             damaged: Damaged::default(),
             rules: settings.key_rules.clone(),
             generation: CurrentGeneration::new(StoredRules::new(rules, settings.key_rules.get())),
+            erasures: AtomicU64::new(0),
             closing: CancellationToken::new(),
             token: AtomicU64::new(token.get()),
             time,

@@ -278,6 +278,10 @@ impl Ledger for Embedded {
         record.expires_at.since(self.core.time_for_expiry())
     }
 
+    fn generation(&self) -> u64 {
+        self.core.erasures.load(std::sync::atomic::Ordering::SeqCst)
+    }
+
     fn stored_bytes(&self) -> Option<u64> {
         Some(self.core.store.totals().bytes)
     }

@@ -1,6 +1,9 @@
 //! Shows keys to an operator, and stores the operator's decisions.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use super::{
     Embedded,
@@ -16,11 +19,11 @@ use super::{
 use crate::{
     domain::{FencingToken, KeyId, Probed, Record, StoredResponse},
     ledger::{
-        BoxFuture, Counts, DecideError, Ended, Entry, LedgerError, LedgerStatus, ListError,
-        Operator, Page, Query,
+        BoxFuture, Counts, DecideError, Ended, Entry, EraseError, LedgerError, LedgerStatus,
+        ListError, Operator, Page, Query,
         codec::encode_note,
         lifecycle::{
-            decide::{decidable, ensure_releasable},
+            decide::{decidable, ensure_releasable, erasable},
             state::{Seen, State, Unknown},
         },
     },
@@ -110,6 +113,11 @@ impl Operator for Embedded {
         })
     }
 
+    fn erase(&self, key: KeyId) -> BoxFuture<'_, Result<Entry, EraseError>> {
+        let erasing = tokio::spawn(erase(Arc::clone(&self.core), key));
+        Box::pin(async { erasing.await.unwrap_or_else(|_stopped| Err(closed().into())) })
+    }
+
     fn note(
         &self,
         key: KeyId,
@@ -176,6 +184,23 @@ async fn lock(
         // An attempt keeps its claim for a moment after its end is stored.
         (_, None) => Err(DecideError::InProgress),
     }
+}
+
+/// Must run to its end, so that the replay cache learns of it.
+async fn erase(core: Arc<Core>, key: KeyId) -> Result<Entry, EraseError> {
+    let Snapshot { claim, value } = snapshot(&core, key).await?;
+    let claim = claim.ok_or(EraseError::NotCompleted)?;
+    let place = value.as_ref().and_then(|value| value.place);
+    let seen = Seen { is_held: false, is_expired: false };
+    let erased = erasable(value.map_or(State::Absent, |value| State::of(value.stored, seen)))?;
+    let at = place.ok_or(EraseError::NotCompleted)?;
+    let record = Some((at, core.codec().encode_record(&key, &erased)));
+    let entry = Entry::completed(key, &erased);
+    let change = Change::Decide { key, replaces: place, record };
+    let stored = decide(&core, change, claim, Ended::Completed(Arc::new(erased))).await;
+    core.erasures.fetch_add(1, Ordering::SeqCst);
+    stored?;
+    Ok(entry)
 }
 
 async fn show(core: &Arc<Core>, key: KeyId) -> Result<Option<Entry>, LedgerError> {

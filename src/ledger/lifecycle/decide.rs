@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use super::state::{State, Unknown};
-use crate::{domain::FencingToken, ledger::DecideError};
+use crate::{
+    domain::{FencingToken, Record},
+    ledger::{DecideError, EraseError},
+};
 
 /// Fails unless the key is unknown, and still has the attempt that was looked at.
 pub(in crate::ledger) fn decidable(
@@ -18,6 +21,15 @@ pub(in crate::ledger) fn decidable(
     };
     DecideError::unless_same(looked_at, token)?;
     result
+}
+
+/// Returns the record that replaces that of a completed key.
+pub(in crate::ledger) fn erasable(state: State) -> Result<Record, EraseError> {
+    match state {
+        State::Absent => Err(DecideError::Absent.into()),
+        State::InProgress(_) | State::Unknown(_) => Err(EraseError::NotCompleted),
+        State::Completed(record) => Ok(Record { response: record.response.erased(), ..record }),
+    }
 }
 
 /// Fails while the call may go on without its lock. The intent was written at least `age` ago.

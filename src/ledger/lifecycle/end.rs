@@ -1,8 +1,10 @@
 //! Decides what the end of an attempt does to its key.
 
+use std::sync::Arc;
+
 use crate::{
     domain::{Cause, Intent, Record, Timestamp},
-    ledger::End,
+    ledger::{End, Ended},
 };
 
 /// What replaces the intent of an attempt.
@@ -18,6 +20,16 @@ pub(in crate::ledger) enum Ending {
 /// key stays unknown.
 pub(in crate::ledger) fn may_free(intent: &Intent) -> bool {
     !intent.may_have_run
+}
+
+/// How an attempt has ended that wanted to store `own`, and finds a record of its own attempt.
+pub(in crate::ledger) fn found_completed(own: &Record, stored: Record) -> Ended {
+    // An operator can erase a response before the reply to its commit arrives.
+    if stored.response == own.response || stored.response == own.response.erased() {
+        Ended::Completed(Arc::new(stored))
+    } else {
+        Ended::Decided(Arc::new(stored))
+    }
 }
 
 // === impl Ending ===

@@ -1,7 +1,7 @@
 //! Stores completed records outside of ZooKeeper, which then needs memory for the recent ones only.
 //!
-//! ZooKeeper decides about every key. The record store has copies of completed records, which never
-//! change until they expire. So a copy needs no lock, and writing it twice does no harm.
+//! ZooKeeper decides about every key. The record store has copies of completed records, which only
+//! an erasure changes. So a copy needs no lock, and writing it twice does no harm.
 
 #[cfg(test)]
 pub(crate) mod memory;
@@ -12,6 +12,7 @@ use std::{fmt, time::Duration};
 use bytes::Bytes;
 use uuid::Uuid;
 
+pub(crate) use self::postgres::ERASE_SCHEMA;
 pub use self::postgres::{Postgres, SCHEMA_VERSION, Settings as PostgresSettings, schema};
 use super::{BoxFuture, Finding};
 use crate::domain::{AttemptId, KeyId, Timestamp};
@@ -24,7 +25,7 @@ use crate::domain::{AttemptId, KeyId, Timestamp};
 ///   a replica, or one that has been replaced.
 /// - A server that has a mark also has everything that was committed before it. A server that is
 ///   known to have a gap has no marks.
-/// - A row is never changed. Of several rows of a key, the one that expires last counts.
+/// - Only [`erase`](Self::erase) changes a row. Of several rows of a key, the one that expires last counts.
 /// - Dropping a future cancels nothing that was sent.
 pub trait RecordStore: fmt::Debug + Send + Sync + 'static {
     /// Reserves the store for the deployment, and returns the store's id. Fails if another
@@ -72,6 +73,17 @@ pub trait RecordStore: fmt::Debug + Send + Sync + 'static {
 
     /// Finds a large body. `None` if the server that takes writes does not have it either.
     fn body(&self, id: AttemptId) -> BoxFuture<'_, Result<Option<Bytes>, StoreError>>;
+
+    /// Writes the `tombstone` whether or not its row exists, and deletes the large `bodies`, in one
+    /// commit. Returns false if the store can't erase.
+    #[doc(hidden)]
+    fn erase<'a>(
+        &'a self,
+        _tombstone: &'a Copied,
+        _bodies: &'a [AttemptId],
+    ) -> BoxFuture<'a, Result<bool, StoreError>> {
+        Box::pin(std::future::ready(Ok(false)))
+    }
 
     /// Whether the server that takes writes has each of the marks.
     fn has(&self, marks: [Uuid; 2]) -> BoxFuture<'_, Result<[bool; 2], StoreError>>;

@@ -16,6 +16,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
     connection::Connection,
+    erasures::Erasures,
     history::History,
     lane::{Lane, View},
     rows::SessionId,
@@ -32,6 +33,7 @@ pub(super) struct Core {
     pub(super) settings: Settings,
     pub(super) lanes: Vec<Lane>,
     pub(super) history: History,
+    pub(super) erasures: Erasures,
     pub(super) time: Time,
     pub(super) waiters: Waiters,
     seen: Mutex<Seen>,
@@ -88,6 +90,7 @@ impl Core {
         Arc::new(Self {
             lanes: (0..settings.options.sessions).map(|_| Lane::new()).collect(),
             history: History::default(),
+            erasures: Erasures::default(),
             time: Time::new(settings.clock.clone()),
             waiters: Waiters::default(),
             seen: Mutex::default(),

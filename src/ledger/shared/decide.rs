@@ -21,11 +21,11 @@ use crate::{
 pub(super) type Decision<T> = (Option<(i64, Bytes)>, T);
 
 /// Reads the key, and stores what `decide` makes of it. Starts again if the key has changed meanwhile.
-pub(super) async fn decide<T>(
+pub(super) async fn decide<T, E: From<DecideError> + From<LedgerError>>(
     core: Arc<Core>,
     key: KeyId,
-    decide: impl Fn(&Core, State) -> Result<Decision<T>, DecideError>,
-) -> Result<T, DecideError> {
+    decide: impl Fn(&Core, State) -> Result<Decision<T>, E>,
+) -> Result<T, E> {
     let until = Instant::now() + core.settings.timeout;
     loop {
         let (look, found) = look::retrying(&core, &key, async |look| {
@@ -48,11 +48,11 @@ pub(super) async fn decide<T>(
             Ok(Ok(Some(false))) => return Err(core.unavailable(look.slot).into()),
             Ok(Ok(None) | Err(_)) => {
                 let reason = "its reply was lost, and the key has changed since".to_owned();
-                return Err(DecideError::NotStored { reason });
+                return Err(DecideError::NotStored { reason }.into());
             }
             Err(_elapsed) => {
                 let reason = core.unavailable(look.slot).to_string();
-                return Err(DecideError::NotStored { reason });
+                return Err(DecideError::NotStored { reason }.into());
             }
         }
     }

@@ -18,8 +18,9 @@ use super::{
 use crate::{
     domain::{Cause, Intent, KeyId},
     ledger::{
-        BoxFuture, End, EndError, Ended, Gate, Held, Hold, LockPlace, codec::Stored,
-        lifecycle::end::Ending,
+        BoxFuture, End, EndError, Ended, Gate, Held, Hold, LockPlace,
+        codec::Stored,
+        lifecycle::end::{Ending, found_completed},
     },
 };
 
@@ -94,6 +95,11 @@ impl HeldKey {
             (None, Ending::Abandon(_)) => Ok(Ended::Unknown),
             (None, Ending::Free) => Ok(Ended::Released),
             (Some(row), ending) => match (self.decode(row.as_ref()).map(|it| it.stored), ending) {
+                (Some(Stored::Completed(record)), Ending::Complete(own))
+                    if record.attempt_id == own.attempt_id =>
+                {
+                    Ok(found_completed(&own, record))
+                }
                 (Some(Stored::Completed(record)), _)
                     if record.attempt_id == self.intent.attempt_id =>
                 {

@@ -10,6 +10,8 @@ mod connection;
 mod core;
 mod decide;
 pub(crate) mod drivers;
+mod erase;
+mod erasures;
 mod examine;
 mod follow;
 mod held;
@@ -182,7 +184,7 @@ impl Ledger for Shared {
     }
 
     fn generation(&self) -> u64 {
-        self.core.history.token_base()
+        self.core.history.token_base().wrapping_add(self.core.erasures.count())
     }
 
     fn change_rules(&self, rules: Arc<dyn KeyRules>) -> BoxFuture<'_, Result<(), BoxError>> {

@@ -8,6 +8,7 @@ use std::{
 use super::{
     Shared,
     decide::decide,
+    erase::erase,
     list,
     rows::{self, Holder},
     sweep, value, watch,
@@ -15,8 +16,8 @@ use super::{
 use crate::{
     domain::{FencingToken, KeyId, Probed, Record, StoredResponse},
     ledger::{
-        BoxFuture, Counts, DecideError, Entry, Ledger, LedgerError, LedgerStatus, ListError,
-        Operator, Page, Query, Server, SessionView,
+        BoxFuture, Counts, DecideError, Entry, EraseError, Ledger, LedgerError, LedgerStatus,
+        ListError, Operator, Page, Query, Server, SessionView,
         codec::encode_note,
         lifecycle::{
             decide::{decidable, ensure_forceable, ensure_releasable},
@@ -83,6 +84,10 @@ impl Operator for Shared {
                 ))
             })
         })
+    }
+
+    fn erase(&self, key: KeyId) -> BoxFuture<'_, Result<Entry, EraseError>> {
+        self.run(|core| erase(core, key))
     }
 
     fn note(

@@ -34,6 +34,9 @@ pub(super) struct Head {
     pub(super) token_base: u64,
     /// Grows with each write of the rules.
     pub(super) generation: u64,
+    /// Grows when a response is erased. Gateways then empty their replay caches.
+    #[serde(default)]
+    pub(super) erasures: u64,
     /// When and why an operator last accepted a loss.
     pub(super) accepted_loss: Option<String>,
 }
@@ -169,6 +172,7 @@ impl Head {
             lineage,
             token_base: 0,
             generation: 0,
+            erasures: 0,
             accepted_loss: None,
         }
     }

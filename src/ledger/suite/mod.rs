@@ -4,6 +4,7 @@
 
 pub(in crate::ledger) mod cancel;
 pub(in crate::ledger) mod durable;
+pub(in crate::ledger) mod erase;
 pub(in crate::ledger) mod exclusive;
 pub(in crate::ledger) mod operator;
 pub(in crate::ledger) mod replay;
@@ -126,7 +127,7 @@ macro_rules! operator_suite {
     ($name:ident, $harness:ty $(, $($test:tt)+)?) => {
         mod $name {
             use super::*;
-            use crate::ledger::suite::{ledger_cases, operator, shown};
+            use crate::ledger::suite::{erase, ledger_cases, operator, shown};
 
             ledger_cases!($harness, ($($($test)+)?), operator: [
                 a_resolved_key_gives_the_operators_answer,
@@ -144,6 +145,12 @@ macro_rules! operator_suite {
                 a_decision_that_was_dropped_is_made_or_not,
                 decisions_outlive_a_crash,
                 a_key_whose_holder_crashed_can_be_released,
+            ]);
+            ledger_cases!($harness, ($($($test)+)?), erase: [
+                an_erased_key_stays_used_as_long_as_before,
+                an_erasure_outlives_a_crash,
+                a_key_without_a_response_is_not_erased,
+                an_encrypted_response_can_be_opened,
             ]);
             ledger_cases!($harness, ($($($test)+)?), shown: [
                 a_key_is_shown_as_it_is,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::{
-    domain::{Cause, Intent, KeyId, Probed, Record, StoredBody, Timestamp},
+    domain::{Cause, Intent, KeyId, Probed, Record, Timestamp},
     ledger::{Counts, Day, codec::Stored, lifecycle::expiry},
 };
 
@@ -37,9 +37,8 @@ impl Item {
     pub(crate) fn body_size(&self) -> usize {
         if let Self::Key(key) = self
             && let Stored::Completed(record) = &key.stored
-            && let StoredBody::Kept(body) = &record.response.body
         {
-            return body.len();
+            return record.response.body_length().unwrap_or_default();
         }
         0
     }

@@ -7,6 +7,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use super::{
     attempt::begin::new_keys::NewKeys,
     contention::Contention,
+    erasures::Erasures,
     hints::order::UnknownSince,
     paths::Layout,
     records::Records,
@@ -36,6 +37,7 @@ pub(super) struct Core {
     /// other thread. Requests of clients are served elsewhere.
     runtime: tokio::runtime::Handle,
     pub(super) contention: Contention,
+    pub(super) erasures: Erasures,
     pub(super) new_keys: NewKeys,
     pub(super) records: Option<Arc<Records>>,
     pub(super) unknown_since: UnknownSince,
@@ -65,6 +67,7 @@ impl Core {
             ends: TaskTracker::new(),
             runtime,
             contention: Contention::default(),
+            erasures: Erasures::default(),
             new_keys: NewKeys::default(),
             unknown_since: UnknownSince::default(),
         })

@@ -11,6 +11,7 @@ mod attempt;
 mod contention;
 mod core;
 mod entry;
+mod erasures;
 mod examine;
 mod follow_rules;
 mod hints;
@@ -109,6 +110,7 @@ impl ZooKeeper {
         core.sessions.start(runtime.handle());
         reconcile::start(&core, runtime.handle());
         follow_rules::start(&core, runtime.handle());
+        erasures::start(&core, runtime.handle());
         sweep::start(&core, runtime.handle());
         hints::search::start(&core, runtime.handle());
         records::follow::start(&core, runtime.handle());
@@ -120,6 +122,8 @@ impl ZooKeeper {
             // Keys are spread over all sessions, so the others should be open from the start, too.
             Ok(Ok(())) => {
                 drop(timeout(OTHER_SESSIONS_TIMEOUT, ledger.core.sessions.all_open()).await);
+                // The first look empties the replay cache, which is best done before it has anything.
+                drop(timeout(OTHER_SESSIONS_TIMEOUT, erasures::look(&ledger.core)).await);
             }
             Err(_elapsed) => {}
         }
@@ -163,7 +167,7 @@ impl Ledger for ZooKeeper {
     }
 
     fn generation(&self) -> u64 {
-        self.core.sessions.history.generation()
+        self.core.sessions.history.generation().wrapping_add(self.core.erasures.count())
     }
 
     fn change_rules(&self, rules: Arc<dyn KeyRules>) -> BoxFuture<'_, Result<(), BoxError>> {

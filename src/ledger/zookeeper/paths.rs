@@ -76,6 +76,11 @@ impl Layout {
         format!("{}/moved", self.root)
     }
 
+    /// Exists only within the transaction that announces an erasure.
+    pub(super) fn erased(&self) -> String {
+        format!("{}/erased", self.root)
+    }
+
     /// Shows whether the ledger has lost data. The parent of all witnesses.
     pub(super) fn history(&self) -> String {
         format!("{}/history", self.root)

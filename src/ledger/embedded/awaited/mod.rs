@@ -207,6 +207,10 @@ impl Ledger for Awaited {
         self.ledger.get().map_or(Duration::ZERO, |ledger| ledger.remaining(record))
     }
 
+    fn generation(&self) -> u64 {
+        self.ledger.get().map_or(0, Ledger::generation)
+    }
+
     fn stored_bytes(&self) -> Option<u64> {
         self.ledger.get().and_then(Ledger::stored_bytes)
     }

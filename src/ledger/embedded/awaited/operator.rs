@@ -6,8 +6,8 @@ use super::Awaited;
 use crate::{
     domain::{FencingToken, Fingerprint, KeyId, Probed, Record, StoredResponse},
     ledger::{
-        BoxFuture, Counts, Day, DecideError, Entry, LedgerError, LedgerStatus, ListError, Operator,
-        Page, Query, Watch, WatchedRequest, embedded::operator::status,
+        BoxFuture, Counts, Day, DecideError, Entry, EraseError, LedgerError, LedgerStatus,
+        ListError, Operator, Page, Query, Watch, WatchedRequest, embedded::operator::status,
     },
 };
 
@@ -44,6 +44,10 @@ impl Operator for Awaited {
         longest_call: Duration,
     ) -> BoxFuture<'_, Result<(), DecideError>> {
         self.ask(|ledger| ledger.force(key, attempt, longest_call))
+    }
+
+    fn erase(&self, key: KeyId) -> BoxFuture<'_, Result<Entry, EraseError>> {
+        self.ask(|ledger| ledger.erase(key))
     }
 
     fn note(

@@ -2,6 +2,7 @@
 
 mod body;
 mod connection;
+mod erase;
 mod error;
 mod examine;
 mod look;
@@ -28,6 +29,7 @@ use tokio::time::{Instant, timeout};
 use tokio_postgres::{error::SqlState, types::Type};
 use uuid::Uuid;
 
+pub(crate) use self::erase::ERASE_SCHEMA;
 use self::{
     connection::{Connection, Expected, Lane, MAX_AGE_IF_FAILING},
     error::explained,
@@ -298,6 +300,14 @@ impl RecordStore for Postgres {
 
     fn body(&self, id: AttemptId) -> BoxFuture<'_, Result<Option<Bytes>, StoreError>> {
         Box::pin(self.read_body(id))
+    }
+
+    fn erase<'a>(
+        &'a self,
+        tombstone: &'a Copied,
+        bodies: &'a [AttemptId],
+    ) -> BoxFuture<'a, Result<bool, StoreError>> {
+        Box::pin(self.write_tombstone(tombstone, bodies))
     }
 
     fn has(&self, [copied, named]: [Uuid; 2]) -> BoxFuture<'_, Result<[bool; 2], StoreError>> {

@@ -4,6 +4,7 @@ mod batches;
 mod clocks;
 mod commands;
 mod contract;
+mod erasures;
 mod failover;
 mod formats;
 mod harness;

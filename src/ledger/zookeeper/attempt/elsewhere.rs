@@ -1,7 +1,5 @@
 //! Stores an answer with another session, because its own was lost.
 
-use std::sync::Arc;
-
 use tokio::{sync::oneshot, time::Instant};
 
 use super::{
@@ -14,7 +12,7 @@ use crate::{
     ledger::{
         EndError, Ended,
         codec::Stored,
-        lifecycle::end::Ending,
+        lifecycle::end::{Ending, found_completed},
         zookeeper::{core::Core, paths::KeyPaths, records},
     },
 };
@@ -65,11 +63,7 @@ async fn find_stored(
     };
     match stored {
         Some(Stored::Completed(stored)) if stored.attempt_id == record.attempt_id => {
-            Ok(if stored.response == record.response {
-                Ended::Completed(Arc::new(stored))
-            } else {
-                Ended::Decided(Arc::new(stored))
-            })
+            Ok(found_completed(record, stored))
         }
         _ => Err(EndError::LockLost),
     }

@@ -19,7 +19,10 @@ use crate::{
     ledger::{
         BoxFuture, End, EndError, Ended, Gate, Held, Hold, LockPlace,
         codec::Stored,
-        lifecycle::{end::Ending, expiry},
+        lifecycle::{
+            end::{Ending, found_completed},
+            expiry,
+        },
         zookeeper::{
             core::Core,
             paths::KeyPaths,
@@ -216,12 +219,8 @@ impl HeldKey {
         match (stored, change) {
             (Some(Stored::Completed(record)), change) if record.attempt_id == ours => {
                 Ok(match change {
-                    Ending::Complete(own) if own.response == record.response => {
-                        Ended::Completed(Arc::new(record))
-                    }
-                    Ending::Complete(_) | Ending::Abandon(_) | Ending::Free => {
-                        Ended::Decided(Arc::new(record))
-                    }
+                    Ending::Complete(own) => found_completed(own, record),
+                    Ending::Abandon(_) | Ending::Free => Ended::Decided(Arc::new(record)),
                 })
             }
             (Some(Stored::Intent { intent, ended_at: Some(_) }), Ending::Abandon(_))

@@ -38,7 +38,7 @@ pub(crate) struct Found {
 impl Found {
     /// Adds the servers' stamps to what a gateway wrote. The token of an intent is the number of the
     /// transaction that wrote it, and retention begins no earlier than when that was applied. An
-    /// imported value has its own token and times.
+    /// imported or erased value has its own token and times.
     pub(crate) fn read(key: &KeyId, node: Node, core: &Core) -> Result<Self, LedgerError> {
         let time = core.time();
         let Node { data, stat } = node;
@@ -48,6 +48,7 @@ impl Found {
             LedgerError::RecordUnreadable { reason: error.to_string() }
         })?;
         let written_at = match &stored {
+            Stored::Completed(record) if record.response.is_erased() => record.completed_at,
             _ if !core.sessions.history.is_imported(stat.mzxid) => time.at(stat.mtime),
             Stored::Completed(record) => record.completed_at,
             Stored::Intent { intent, ended_at } => ended_at.unwrap_or(intent.begun_at),

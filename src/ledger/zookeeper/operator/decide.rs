@@ -42,7 +42,6 @@ pub(super) enum Decision {
 
 /// An unknown key, and its lock.
 pub(super) struct LockedKey {
-    session: Arc<Session>,
     paths: KeyPaths,
     lock: Lock,
     unknown: Unknown,
@@ -77,35 +76,50 @@ pub(super) async fn lock(
     let paths = core.layout.key(&key);
     let vanished = wait_for_lease(core, key, decision).await?;
     let session = fresh_session(core, &key).await?;
+    let error = match take_lock(core, &session, &paths).await {
+        Ok((lock, children)) => match find_unknown(core, &session, &paths, &children, decision)
+            .await
+        {
+            Ok(unknown) if unknown.is_reported || vanished == Some(unknown.intent.attempt_id) => {
+                return Ok(LockedKey { paths, lock, unknown });
+            }
+            found => {
+                lock.leave(core).await;
+                // Another attempt has begun, and its holder vanished, too.
+                found.err().unwrap_or(DecideError::InProgress)
+            }
+        },
+        Err(error) => error,
+    };
+    Err(if matches!(error, DecideError::InProgress) {
+        in_progress(core, &session, key, decision).await
+    } else {
+        error
+    })
+}
+
+/// Waits for the lock of a key, unless an attempt holds it. Also returns the children of its node.
+pub(super) async fn take_lock(
+    core: &Core,
+    session: &Arc<Session>,
+    paths: &KeyPaths,
+) -> Result<(Lock, Vec<String>), DecideError> {
     let until = Instant::now() + core.settings.timeout;
-    let lock = match Lock::enqueue(&session, &paths, AttemptId::random(), b"operator").await {
+    let lock = match Lock::enqueue(session, paths, AttemptId::random(), b"operator").await {
         Ok(lock) => lock,
         Err(NotQueued::NoKey) => return Err(DecideError::Absent),
         Err(NotQueued::Failed(error)) => return Err(unavailable(&error).into()),
     };
-    let lowest = lock.wait_until_lowest(&paths, |name| wait_unless_held(core, &lock, &paths, name));
-    let found = match timeout_at(until, lowest).await {
-        Ok(Ok(children)) => find_unknown(core, &session, &paths, &children, decision).await,
-        Ok(Err(NotLowest::GivenUp(error))) => Err(error),
-        Ok(Err(NotLowest::Refused(error))) => Err(unavailable(&error).into()),
-        Ok(Err(NotLowest::Vanished | NotLowest::SessionLost)) => Err(core.unavailable().into()),
-        Err(_elapsed) => Err(kept_waiting(core, &session, key).await),
+    let lowest = lock.wait_until_lowest(paths, |name| wait_unless_held(core, &lock, paths, name));
+    let error = match timeout_at(until, lowest).await {
+        Ok(Ok(children)) => return Ok((lock, children)),
+        Ok(Err(NotLowest::GivenUp(error))) => error,
+        Ok(Err(NotLowest::Refused(error))) => unavailable(&error).into(),
+        Ok(Err(NotLowest::Vanished | NotLowest::SessionLost)) => core.unavailable().into(),
+        Err(_elapsed) => kept_waiting(core, session, paths.key).await,
     };
-    match found {
-        Ok(unknown) if unknown.is_reported || vanished == Some(unknown.intent.attempt_id) => {
-            Ok(LockedKey { session, paths, lock, unknown })
-        }
-        found => {
-            // Another attempt has begun, and its holder vanished, too.
-            let error = found.err().unwrap_or(DecideError::InProgress);
-            lock.leave(core).await;
-            Err(if matches!(error, DecideError::InProgress) {
-                in_progress(core, &session, key, decision).await
-            } else {
-                error
-            })
-        }
-    }
+    lock.leave(core).await;
+    Err(error)
 }
 
 /// If the holder of an unknown key vanished, its gateway may not know yet. Waits until no lease can
@@ -219,7 +233,7 @@ pub(super) async fn resolve(
     let mut record = intent.clone().complete(answer, core.time().retention_start());
     let data = core.codec.encode_record(&locked.paths.key, &record);
     let change = Op::SetData { path: locked.paths.record.clone(), data, version: *version };
-    for result in store(core, locked, Operation::MultiCommit, change).await? {
+    for result in store(core, locked.lock, Operation::MultiCommit, change).await? {
         if let MultiWriteResult::SetData { stat } = result {
             expiry::restamp(&mut record, core.time().at(stat.mtime));
         }
@@ -230,39 +244,38 @@ pub(super) async fn resolve(
 pub(super) async fn release(core: &Core, locked: LockedKey) -> Result<(), DecideError> {
     let path = locked.paths.record.clone();
     let change = Op::Delete { path, version: Some(locked.unknown.version) };
-    store(core, locked, Operation::MultiRelease, change).await.map(drop)
+    store(core, locked.lock, Operation::MultiRelease, change).await.map(drop)
 }
 
 /// Stores the decision in the transaction that deletes the lock. Leaves an empty key node to the
 /// sweeper.
-async fn store(
+pub(super) async fn store(
     core: &Core,
-    locked: LockedKey,
+    lock: Lock,
     operation: Operation,
     change: Op,
 ) -> Result<Vec<MultiWriteResult>, DecideError> {
-    let lock = Op::Delete { path: locked.lock.path.clone(), version: None };
-    let ops = vec![lock, change];
-    locked.lock.guard.set_lock(false);
+    let ops = vec![Op::Delete { path: lock.path.clone(), version: None }, change];
+    lock.guard.set_lock(false);
     let mut in_doubt = None;
     loop {
-        match (locked.session.transact(operation, ops.clone()).await, in_doubt.take()) {
+        match (lock.session().transact(operation, ops.clone()).await, in_doubt.take()) {
             (Ok(results), _) => return Ok(results),
             // While the session lives, nobody else deletes this lock. So an earlier try was applied.
             (Err(RequestError::Refused { index: 0, error: ServerError::NoNode }), Some(_))
-                if locked.lock.guard.is_leased() =>
+                if lock.guard.is_leased() =>
             {
                 return Ok(Vec::new());
             }
-            (Err(RequestError::InDoubt(error)), _) if locked.session.barrier().await => {
+            (Err(RequestError::InDoubt(error)), _) if lock.session().barrier().await => {
                 in_doubt = Some(error);
             }
             (Err(RequestError::InDoubt(error)), _) | (Err(_), Some(error)) => {
-                locked.lock.leave(core).await;
+                lock.leave(core).await;
                 return Err(DecideError::NotStored { reason: error.to_string() });
             }
             (Err(error), None) => {
-                locked.lock.leave(core).await;
+                lock.leave(core).await;
                 return Err(unavailable(&error).into());
             }
         }

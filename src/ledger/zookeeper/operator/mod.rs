@@ -1,6 +1,7 @@
 //! Shows keys to an operator, and makes the operator's decisions.
 
 mod decide;
+mod erase;
 mod force;
 mod list;
 mod unknown;
@@ -26,8 +27,8 @@ use super::{
 use crate::{
     domain::{FencingToken, KeyId, Probed, Record, StoredResponse},
     ledger::{
-        BoxFuture, Counts, DecideError, Entry, KeyState, LedgerError, LedgerStatus, ListError,
-        Operator, Page, Query, lifecycle::state::State,
+        BoxFuture, Counts, DecideError, Entry, EraseError, KeyState, LedgerError, LedgerStatus,
+        ListError, Operator, Page, Query, lifecycle::state::State,
     },
 };
 
@@ -77,6 +78,13 @@ impl Operator for ZooKeeper {
         longest_call: Duration,
     ) -> BoxFuture<'_, Result<(), DecideError>> {
         Box::pin(force::force(&self.core, key, attempt, longest_call))
+    }
+
+    fn erase(&self, key: KeyId) -> BoxFuture<'_, Result<Entry, EraseError>> {
+        let (reply, response) = oneshot::channel();
+        let core = Arc::clone(&self.core);
+        self.core.spawn_end(async move { drop(reply.send(erase::erase(&core, key).await)) });
+        Box::pin(async move { response.await.unwrap_or_else(|_dropped| Err(closed().into())) })
     }
 
     fn note(

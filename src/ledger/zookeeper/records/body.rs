@@ -79,7 +79,9 @@ pub(in crate::ledger::zookeeper) fn fit(response: &mut StoredResponse, max: usiz
 /// Puts a body back into the answer that it was taken from.
 pub(in crate::ledger::zookeeper) fn restore(ended: Ended, body: Option<&Bytes>) -> Ended {
     match (ended, body) {
-        (Ended::Completed(record), Some(body)) => Ended::Completed(with_body(record, body.clone())),
+        (Ended::Completed(record), Some(body)) if !record.response.is_erased() => {
+            Ended::Completed(with_body(record, body.clone()))
+        }
         (ended, _) => ended,
     }
 }

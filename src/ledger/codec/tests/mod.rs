@@ -1,5 +1,7 @@
 //! Values are read as they were written, and everything else is refused.
 
+mod sealed;
+
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
@@ -238,13 +240,13 @@ proptest! {
 
     #[test]
     fn any_bytes_are_refused_or_read_but_never_panic(bytes in vec(any::<u8>(), 0..300)) {
-        for version in 1..17 {
+        for version in 1..33 {
             drop(Stored::decode(&Bytes::from([&[version], &bytes[..]].concat())));
         }
     }
 
     #[test]
-    fn a_version_from_the_future_is_named(version in 17_u8.., rest in vec(any::<u8>(), 0..9)) {
+    fn a_version_from_the_future_is_named(version in 33_u8.., rest in vec(any::<u8>(), 0..9)) {
         let bytes = Bytes::from([vec![version], rest].concat());
         prop_assert_eq!(Stored::decode(&bytes), Err(DecodeError::Version(version)));
     }

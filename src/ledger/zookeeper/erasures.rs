@@ -1,0 +1,102 @@
+//! Tells all gateways that a response was erased, so that they empty their replay caches.
+//!
+//! The signal is a child of the root that one transaction creates and deletes. That leaves no node, but
+//! changes the root's `pzxid`.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use tokio::{
+    sync::Mutex,
+    time::{Instant, sleep, timeout},
+};
+
+use super::{
+    core::Core,
+    session::{Session, client::Op, request_error::RequestError},
+};
+
+/// What this gateway knows of erasures.
+#[derive(Debug, Default)]
+pub(super) struct Erasures {
+    /// Grows whenever a response that was read earlier may have been erased.
+    count: AtomicU64,
+    seen: Mutex<Seen>,
+}
+
+#[derive(Debug, Default)]
+struct Seen {
+    /// The `pzxid` that the servers of all sessions have reached.
+    settled: Option<i64>,
+    /// Until then, a standby of the record store may still return an erased response.
+    lags_until: Option<Instant>,
+}
+
+const INTERVAL: Duration = Duration::from_secs(1);
+
+pub(super) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
+    let (closing, core) = (core.closing.clone(), Arc::clone(core));
+    drop(runtime.spawn(closing.run_until_cancelled_owned(async move {
+        loop {
+            sleep(INTERVAL).await;
+            look(&core).await;
+        }
+    })));
+}
+
+/// Call it once the tombstone is stored.
+pub(super) async fn announce(core: &Core, session: &Session) -> Result<(), RequestError> {
+    core.erasures.raise();
+    let path = core.layout.erased();
+    let create = Op::Create { path: path.clone(), data: Vec::new() };
+    session.client.apply(&[create, Op::Delete { path, version: None }]).await?;
+    look_with(core, session).await;
+    Ok(())
+}
+
+/// Cancel safe: the next look does what is left.
+pub(super) async fn look(core: &Core) {
+    if let Some(session) = core.sessions.any() {
+        look_with(core, &session).await;
+    }
+}
+
+async fn look_with(core: &Core, session: &Session) {
+    let Ok(Some(root)) = session.client.exists(core.layout.root()).await else { return };
+    let mut seen = core.erasures.seen.lock().await;
+    if seen.lags_until.take_if(|until| *until <= Instant::now()).is_some() {
+        core.erasures.raise();
+    }
+    if seen.settled == Some(root.pzxid) {
+        return;
+    }
+    core.erasures.raise();
+    // Another session may have a server that lags, and still read the response.
+    let caught_up = timeout(INTERVAL, async {
+        for session in core.sessions.all() {
+            session.barrier().await;
+        }
+    });
+    let is_settled = caught_up.await.is_ok();
+    core.erasures.raise();
+    if is_settled && seen.settled.replace(root.pzxid).is_some() {
+        seen.lags_until = core.records.as_ref().map(|it| Instant::now() + it.pace.overlap);
+    }
+}
+
+// === impl Erasures ===
+
+impl Erasures {
+    pub(super) fn count(&self) -> u64 {
+        self.count.load(Ordering::SeqCst)
+    }
+
+    fn raise(&self) {
+        self.count.fetch_add(1, Ordering::SeqCst);
+    }
+}

@@ -1,0 +1,100 @@
+//! Erases a response: first in the record store, where it may be copied at any time, then in ZooKeeper.
+
+use tokio::time::Instant;
+
+use super::{
+    decide::{store, take_lock},
+    fresh_session,
+};
+use crate::{
+    domain::{KeyId, Record, StoredBody},
+    ledger::{
+        DecideError, Entry, EraseError,
+        lifecycle::{decide::erasable, state::State},
+        records::Copied,
+        zookeeper::{
+            attempt::stored::Found,
+            core::Core,
+            entry::unavailable,
+            erasures,
+            paths::KeyPaths,
+            records,
+            session::{
+                Session,
+                client::{Op, Operation},
+            },
+        },
+    },
+};
+
+pub(super) async fn erase(core: &Core, key: KeyId) -> Result<Entry, EraseError> {
+    let (session, paths) = (fresh_session(core, &key).await?, core.layout.key(&key));
+    let erased = match take_lock(core, &session, &paths).await {
+        Err(DecideError::Absent) => erase_moved(core, &session, key).await?,
+        Err(DecideError::InProgress) => return Err(EraseError::NotCompleted),
+        Err(error) => return Err(error.into()),
+        Ok((lock, children)) => match prepare(core, &session, &paths, &children).await {
+            Ok((erased, Some(change))) => {
+                store(core, lock, Operation::MultiCommit, change).await?;
+                erased
+            }
+            prepared => {
+                lock.leave(core).await;
+                prepared?.0
+            }
+        },
+    };
+    let announced = erasures::announce(core, &session).await;
+    announced.map_err(|error| EraseError::NotAnnounced(error.explained()))?;
+    Ok(Entry::completed(key, &erased))
+}
+
+/// Erases the response in the record store. Returns the tombstone, and what stores it in ZooKeeper.
+async fn prepare(
+    core: &Core,
+    session: &Session,
+    paths: &KeyPaths,
+    children: &[String],
+) -> Result<(Record, Option<Op>), EraseError> {
+    let node = session.client.get(&paths.record).await.map_err(|error| unavailable(&error))?;
+    let Some(node) = node else { return Ok((erase_moved(core, session, paths.key).await?, None)) };
+    let found = Found::read(&paths.key, node, core)?;
+    let version = found.version;
+    let erased = erase_copy(core, paths.key, found.into_state(children)).await?;
+    let data = core.codec.encode_record(&paths.key, &erased);
+    Ok((erased, Some(Op::SetData { path: paths.record.clone(), data, version })))
+}
+
+/// For a key that has no record in ZooKeeper.
+async fn erase_moved(core: &Core, session: &Session, key: KeyId) -> Result<Record, EraseError> {
+    let records = core.records.as_ref().ok_or(DecideError::Absent)?;
+    let until = Instant::now() + core.settings.timeout;
+    match records.look_again(session, key, until).await? {
+        records::Found::Completed(record) => erase_copy(core, key, State::Completed(*record)).await,
+        records::Found::Absent { .. } => Err(DecideError::Absent.into()),
+    }
+}
+
+/// Returns the tombstone of a key, once the record store has it.
+async fn erase_copy(core: &Core, key: KeyId, state: State) -> Result<Record, EraseError> {
+    let mut bodies = Vec::new();
+    if let State::Completed(record) = &state {
+        // A body whose write was late is in the store, although the record doesn't name it.
+        bodies.push(record.attempt_id);
+        if let StoredBody::Apart(place) = record.response.body {
+            bodies.push(place.id);
+        }
+    }
+    let erased = erasable(state)?;
+    let Some(records) = &core.records else { return Ok(erased) };
+    let value = records.codec.encode_record(&key, &erased);
+    let tombstone = Copied { key, expires_at: erased.expires_at, value };
+    match records.store.erase(&tombstone, &bodies).await {
+        Ok(true) => Ok(erased),
+        Ok(false) => Err(EraseError::Unsupported(
+            "the record store lacks the function oncegate.erase, or the right to call it; let the \
+             owner of the database run what `oncegate records schema --erase` prints",
+        )),
+        Err(error) => Err(DecideError::NotStored { reason: error.to_string() }.into()),
+    }
+}
