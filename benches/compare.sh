@@ -13,6 +13,8 @@
 # jwt-seen, jwt-new    the same with a verifier and `claim:sub`; the second sends each token only once
 # fresh                new keys, stored in memory
 # durable, durable-1   new keys, stored on disk; the second over one connection
+# fresh-sealed, durable-sealed
+#                      the same with encrypted responses
 #
 # `floor` is the smallest proxy on the same HTTP library, in benches/floor. The column `× floor`
 # compares the processor time of each proxy with it.
@@ -35,7 +37,7 @@ rounds=${ROUNDS:-3} duration=${DURATION:-5} connections=${CONNECTIONS:-64} threa
 keys=${KEYS:-1024}
 all=(direct direct-post nginx nginx-post haproxy haproxy-post floor floor-post
   plain plain-post nginx-tls haproxy-tls floor-tls plain-tls nginx-h2 haproxy-h2 floor-h2 plain-h2
-  replay replays jwt-ignored jwt-seen jwt-new fresh durable durable-1)
+  replay replays jwt-ignored jwt-seen jwt-new fresh fresh-sealed durable durable-sealed durable-1)
 cases=("${@:-${all[@]}}")
 oncegate=18080 admin=18081 nginx=18082 haproxy=18083 floor=18084
 memory='{ kind: embedded, embedded: { durability: memory } }'
@@ -96,7 +98,9 @@ start_proxy() {
     rm -f "$dir"/ledger.redb*
     local file=oncegate.yaml
     [[ $1 != jwt-@(seen|new) ]] || file=jwt.yaml
-    "$program" serve --config "$(filled $file "$2")" >"$dir/log" 2>&1 &
+    file=$(filled $file "$2")
+    [[ $1 != *-sealed ]] || echo "answer_secrets: $(openssl rand -base64 32)" >>"$file"
+    "$program" serve --config "$file" >"$dir/log" 2>&1 &
     ;;
   esac
   proxy_pid=$!
@@ -153,8 +157,8 @@ run() {
   replay) mode=replay load_keys=1 ;;
   replays) mode=replay load_keys=$keys ;;
   jwt-ignored | jwt-seen | jwt-new) mode=replay load_keys=$keys tokens=("$dir/tokens") ;;
-  fresh) mode=fresh ;;
-  durable) mode=fresh ledger="{ kind: embedded, embedded: { path: $dir/ledger.redb } }" ;;
+  fresh | fresh-sealed) mode=fresh ;;
+  durable | durable-sealed) mode=fresh ledger="{ kind: embedded, embedded: { path: $dir/ledger.redb } }" ;;
   durable-1) mode=fresh ledger="{ kind: embedded, embedded: { path: $dir/ledger.redb } }" load_connections=1 load_threads=1 ;;
   *) fail "unknown case $case; use one of ${all[*]}" ;;
   esac

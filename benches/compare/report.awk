@@ -24,6 +24,11 @@ END {
             median(case, 4) / 1000, median(case, 5) / 1000,
             median(case, 6), ratio(case, "floor" suffix, 6), median(case, 7), median(case, 8)
     }
+    for (i = 1; i <= cases; i++) {
+        clear = order[i]
+        if (sub(/-sealed$/, "", clear))
+            printf "\n%s has %s × the rate of %s.\n", order[i], ratio(order[i], clear, 3), clear
+    }
     if ("jwt-seen" in rounds) {
         printf "\nA seen token has %s × the rate of jwt-ignored, and %s × that of replays.\n",
             ratio("jwt-seen", "jwt-ignored", 3), ratio("jwt-seen", "replays", 3)
