@@ -107,6 +107,7 @@ impl From<Settings> for Protection {
             max_stored_body: settings.max_stored_body,
             store_key: settings.store_key,
             probe: settings.probe,
+            probe_options: probe::Options::default(),
             forward_key: settings.forward_key,
             replay_header: settings.replay_header,
             verifier: None,

@@ -1,8 +1,13 @@
-//! An API that limits the rate of the probe's requests.
+//! An API that limits the rate of the probe's requests, or the length of its lists.
+
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::time::Instant;
 
 use crate::{
     probe::{assert_still_asking, lose, reload},
-    support::{Config, Gateway, PaymentApi, answer, payments_found, post},
+    support::{Config, Gateway, PaymentApi, answer, eventually, json_answer, payments_found, post},
 };
 
 #[tokio::test]
@@ -38,4 +43,34 @@ async fn a_pause_for_the_credential_of_one_caller_does_not_stop_the_others() {
 
     assert_still_asking(&gateway.ask(&post("a")).await);
     assert_eq!(api.payments(), 2);
+}
+
+#[tokio::test]
+async fn the_rate_of_the_file_spaces_the_questions() {
+    let api = PaymentApi::start();
+    let slow = PaymentApi::PROBE.replace("every: 1s", "every: 1h, rate: 1");
+    let (gateway, _home) = Gateway::start(&Config::to(api.upstream.address).rules(&slow)).await;
+    let started = Instant::now();
+    lose(&gateway, "a").await;
+
+    // The second question is for a key that doesn't exist.
+    assert_eq!(gateway.ask(&post("a")).await.json()["id"], "ch_1");
+
+    assert!(api.searches()[1] >= started + Duration::from_secs(1));
+    assert_eq!(api.payments(), 1);
+}
+
+#[tokio::test]
+async fn a_list_settles_no_key_while_its_own_cursor_announces_a_page() {
+    let api = PaymentApi::start();
+    api.finds(|payments| json_answer(&json!({ "data": payments, "paging": { "after": "x" } })));
+    let paged = PaymentApi::PROBE.replace("list: /data", "list: /data, more: /paging/after");
+    let (gateway, _home) = Gateway::start(&Config::to(api.upstream.address).rules(&paged)).await;
+    lose(&gateway, "a").await;
+    assert_still_asking(&gateway.ask(&post("a")).await);
+
+    api.finds(|payments| json_answer(&json!({ "data": payments, "paging": { "after": null } })));
+
+    eventually("the payment", async || gateway.ask(&post("a")).await.status == 201).await;
+    assert_eq!(api.payments(), 1);
 }

@@ -37,6 +37,12 @@ pub(super) const PROBE: &[Field] = &[
         "A JSON pointer to the list of operations in the API's answer. Without it, the answer is the operation.",
     ),
     Field::optional(
+        "more",
+        PLACE,
+        "A JSON pointer to the flag or cursor by which the API announces another page of `list`. Such a list proves nothing. The gateway also knows common signs, like `has_more`.",
+    )
+    .extra(),
+    Field::optional(
         "key",
         PLACE,
         "A JSON pointer to the idempotency key of an operation. With it, operations with other keys don't count.",
@@ -62,6 +68,13 @@ pub(super) const PROBE: &[Field] = &[
         Shape::Number(Measure::Duration, SECOND..=HOUR),
         "The first pause before the gateway asks again about a key. Later pauses grow, up to 5 minutes.",
     ),
+    Field::default(
+        "rate",
+        "50",
+        Shape::Number(Measure::Count, 1..=1000),
+        "The most requests per second that each gateway's probes send to the upstream. If several probes use the upstream, the lowest value counts.",
+    )
+    .extra(),
 ];
 
 const PLACE: Shape = Shape::Text(PLACE_TEXT);

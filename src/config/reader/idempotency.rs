@@ -73,6 +73,7 @@ pub(super) fn read(rules: &Value<'_>, route: &RouteParts<'_>) -> Option<Protecti
         Some(headers) => headers.each(read_dropped),
         None => Some(Vec::new()),
     };
+    let probe_options = probe::read_options(rules);
     let probe = match rules.get("probe") {
         Some(probe) => {
             probe::read(&probe, rules, route.matching, route.upstream, scope.as_ref()).map(Some)
@@ -108,6 +109,7 @@ pub(super) fn read(rules: &Value<'_>, route: &RouteParts<'_>) -> Option<Protecti
         // A probe needs the key to ask about it.
         store_key: rules.flag("store_key")? || rules.get("probe").is_some(),
         probe: probe?,
+        probe_options: probe_options?,
         forward_key: rules.word("forward_key", &[("pass", true), ("strip", false)])?,
         replay_header: replay_header?,
         drop_headers: drop_headers?,

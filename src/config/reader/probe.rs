@@ -10,7 +10,7 @@ use crate::{
     domain::{CallerRule, is_json_pointer},
     gateway::{
         Matcher,
-        probe::{Answer, Rule, Target, Template},
+        probe::{Answer, Options, Rule, Target, Template},
     },
 };
 
@@ -64,6 +64,20 @@ pub(super) fn read(
         every: probe.duration("every")?,
     };
     check_caller(probe, &rule, scope?).then(|| Arc::new(rule))
+}
+
+/// Reads `rate` and `more` of the probe in `rules`. A route without a probe gets their defaults.
+pub(super) fn read_options(rules: &Value<'_>) -> Option<Options> {
+    let Some(probe) = rules.get("probe") else { return Some(Options::default()) };
+    let more = match probe.get("more") {
+        Some(more) if probe.get("list").is_none() => {
+            more.error("has no effect without `list`", "write that too, or leave this out");
+            return None;
+        }
+        Some(more) => Some(more.pointer("/paging/next")?.into()),
+        None => None,
+    };
+    Some(Options { rate: u32::try_from(probe.count("rate")?).ok()?, more })
 }
 
 /// The answer must show whose operation it is. Otherwise one caller could get another's.

@@ -81,6 +81,7 @@ pub(crate) struct Protection {
     pub(crate) store_key: bool,
     /// How to ask the upstream about unknown outcomes. Needs `store_key` and `forward_key`.
     pub(crate) probe: Option<Arc<probe::Rule>>,
+    pub(crate) probe_options: probe::Options,
     /// Whether the wrapped service gets the key header.
     pub(crate) forward_key: bool,
     /// Set to `true` on replayed answers.
@@ -174,6 +175,7 @@ impl Protection {
             max_stored_body: 64 * 1024,
             store_key: false,
             probe: None,
+            probe_options: probe::Options::default(),
             forward_key: true,
             replay_header: HeaderName::from_static("idempotent-replayed"),
             drop_headers: Vec::new(),

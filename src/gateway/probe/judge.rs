@@ -27,6 +27,8 @@ pub(super) struct Wanted<'a> {
     /// When the attempt began. `None` if there is no attempt to compare with.
     pub(super) begun_at: Option<Timestamp>,
     pub(super) now: Timestamp,
+    /// Where a response announces another page, which its list must not have.
+    pub(super) more: Option<&'a str>,
 }
 
 /// The result, with every condition that was checked.
@@ -114,7 +116,7 @@ fn examine(
 ) -> Result<Proven, ProbeResult> {
     let mut found: Vec<Value> = Vec::new();
     for reply in replies {
-        let mut operations = operations(rule, reply).map_err(|(result, detail)| {
+        let mut operations = operations(rule, wanted.more, reply).map_err(|(result, detail)| {
             judgement.note("answer", false, detail);
             result
         })?;

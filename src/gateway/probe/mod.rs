@@ -31,6 +31,7 @@ use std::{
 use http::{HeaderMap, HeaderValue};
 use tokio::{runtime::Handle, sync::watch};
 
+pub(crate) use self::rule::Options;
 pub use self::{
     judge::{Condition, Judgement},
     rule::{Answer, Rule, Target, Template},
@@ -97,7 +98,9 @@ pub(crate) async fn examine_rule(
     key: &KnownKey<'_>,
     secret: Option<&Secret>,
 ) -> Option<Judgement> {
-    let route = ProbedRoute::new(settings, upstream, &Arc::new(Pace::new()))?;
+    let pace = Arc::new(Pace::new());
+    pace.set_rate(settings.probe_options.rate);
+    let route = ProbedRoute::new(settings, upstream, &pace)?;
     Some(route.examine(key, secret).await)
 }
 

@@ -2,7 +2,10 @@
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicU32, Ordering},
+    },
     time::{Duration, UNIX_EPOCH},
 };
 
@@ -12,6 +15,7 @@ use tokio::{
     time::{Instant, sleep, sleep_until},
 };
 
+use super::rule::DEFAULT_RATE;
 use crate::domain::{Scope, Timestamp};
 
 /// The pace for one upstream.
@@ -20,6 +24,8 @@ pub(super) struct Pace {
     at_once: Semaphore,
     /// Questions that no client waits for. They leave room for the others.
     in_background: Arc<Semaphore>,
+    /// Questions per second.
+    rate: AtomicU32,
     next: Mutex<Instant>,
     paused_until: Mutex<HashMap<Account, Instant>>,
 }
@@ -41,9 +47,6 @@ const MAX_AT_ONCE: usize = 10;
 /// The same, without those of clients that wait.
 const MAX_IN_BACKGROUND: usize = 8;
 
-/// 50 questions per second.
-const INTERVAL: Duration = Duration::from_millis(20);
-
 /// After a 429 without a valid `Retry-After`.
 const DEFAULT_PAUSE: Duration = Duration::from_secs(5);
 
@@ -59,9 +62,14 @@ impl Pace {
         Self {
             at_once: Semaphore::new(MAX_AT_ONCE),
             in_background: Arc::new(Semaphore::new(MAX_IN_BACKGROUND)),
+            rate: AtomicU32::new(DEFAULT_RATE),
             next: Mutex::new(Instant::now()),
             paused_until: Mutex::default(),
         }
+    }
+
+    pub(super) fn set_rate(&self, per_second: u32) {
+        self.rate.store(per_second.max(1), Ordering::Relaxed);
     }
 
     /// Waits until another question may be sent. Keep the permit until its answer is complete.
@@ -74,7 +82,7 @@ impl Pace {
         let at = {
             let mut next = self.next.lock().unwrap_or_else(PoisonError::into_inner);
             let at = (*next).max(Instant::now());
-            *next = at + INTERVAL;
+            *next = at + Duration::from_secs(1) / self.rate.load(Ordering::Relaxed);
             at
         };
         sleep_until(at).await;
@@ -162,6 +170,16 @@ mod tests {
             assert_eq!(started.elapsed().as_secs(), seconds, "{status} {value}");
             assert!(pace.turn(None).await.is_ok());
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_upstream_gets_no_more_questions_than_its_rate() {
+        let (pace, started) = (Pace::new(), Instant::now());
+        pace.set_rate(4);
+        for _ in 0..9 {
+            drop(pace.turn(None).await.unwrap());
+        }
+        assert_eq!(started.elapsed(), Duration::from_secs(2));
     }
 
     #[tokio::test(start_paused = true)]

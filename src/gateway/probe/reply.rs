@@ -35,8 +35,12 @@ pub(super) struct Reply {
     pub(super) body: Option<Bytes>,
 }
 
-/// The operations in a reply.
-pub(super) fn operations(rule: &Rule, reply: &Reply) -> Result<Vec<Value>, (ProbeResult, String)> {
+/// The operations in a reply. `more` points to a further sign of another page.
+pub(super) fn operations(
+    rule: &Rule,
+    more: Option<&str>,
+    reply: &Reply,
+) -> Result<Vec<Value>, (ProbeResult, String)> {
     let unusable = |detail: String| (ProbeResult::Unusable, detail);
     let status = reply.status.as_u16();
     match status {
@@ -52,6 +56,7 @@ pub(super) fn operations(rule: &Rule, reply: &Reply) -> Result<Vec<Value>, (Prob
         Some(list) => {
             let parent = list.rsplit_once('/').and_then(|(parent, _)| body.pointer(parent));
             if content::has_link(&reply.headers, "next")
+                || more.and_then(|more| body.pointer(more)).is_some_and(announces_page)
                 || has_more(&body)
                 || parent.is_some_and(has_more)
             {
@@ -69,14 +74,24 @@ pub(super) fn operations(rule: &Rule, reply: &Reply) -> Result<Vec<Value>, (Prob
     }
 }
 
+/// Whether the value at `more` announces another page. In doubt it does.
+fn announces_page(value: &Value) -> bool {
+    match value {
+        Value::Null => false,
+        Value::Bool(flag) => *flag,
+        Value::String(text) => !matches!(text.as_str(), "" | "false"),
+        Value::Number(number) => number.as_u64() != Some(0),
+        Value::Array(items) => !items.is_empty(),
+        Value::Object(members) => !members.is_empty(),
+    }
+}
+
 /// Whether a page announces another one, which may have an operation with the same key.
 fn has_more(page: &Value) -> bool {
     let is_set = |value: &Value| match value {
-        Value::Bool(flag) => *flag,
-        Value::String(text) => !matches!(text.as_str(), "" | "false"),
         Value::Number(number) => number.as_u64().is_some_and(|number| number > 0),
-        Value::Object(members) => !members.is_empty(),
-        Value::Null | Value::Array(_) => false,
+        Value::Array(_) => false,
+        Value::Null | Value::Bool(_) | Value::String(_) | Value::Object(_) => announces_page(value),
     };
     MORE.iter().filter_map(|member| page.pointer(member)).any(is_set)
         || page["links"].as_array().into_iter().flatten().any(|link| link["rel"] == "next")

@@ -176,6 +176,7 @@ impl ProbedRoute {
             is_caller: &is_caller,
             begun_at: known.begun_at,
             now: known.now,
+            more: self.settings.probe_options.more.as_deref(),
         };
         judge(&self.rule, replies, &wanted)
     }
@@ -192,8 +193,8 @@ impl ProbedRoute {
                 return failed(ProbeResult::Failed, format!("the API didn't answer: {error}"));
             }
         };
-        let now = Timestamp::from_millis(0);
-        let wanted = Wanted { keys: None, is_caller: &|_| None, begun_at: None, now };
+        let (now, more) = (Timestamp::from_millis(0), self.settings.probe_options.more.as_deref());
+        let wanted = Wanted { keys: None, is_caller: &|_| None, begun_at: None, now, more };
         // An upstream that calls the question invalid has read the key, too.
         let refuses = matches!(reply.status.as_u16(), 400 | 422);
         let finds_none = match judge(&self.rule, &[reply], &wanted).result {

@@ -30,20 +30,29 @@ struct Route {
 
 impl Routes {
     /// The routes after a reload. Each upstream keeps its pace, because it may have asked for a pause.
+    /// It gets the lowest rate of its probes.
     pub(super) fn replaced_by<'a>(
         &self,
         routes: impl IntoIterator<Item = (Option<&'a Matcher>, &'a Protection, &'a Arc<Upstream>)>,
     ) -> Self {
         let mut next = Self::default();
+        let mut rates = HashMap::new();
         for (matching, settings, upstream) in routes {
             let pace = next.paces.entry(upstream.name().to_owned()).or_insert_with_key(|name| {
                 self.paces.get(name).cloned().unwrap_or_else(|| Arc::new(Pace::new()))
             });
+            if settings.probe.is_some() {
+                let rate = rates.entry(upstream.name()).or_insert(u32::MAX);
+                *rate = settings.probe_options.rate.min(*rate);
+            }
             next.all.push(Route {
                 name: Arc::clone(&settings.route),
                 matching: matching.cloned(),
                 probed: ProbedRoute::new(settings, upstream, pace).map(Arc::new),
             });
+        }
+        for (upstream, rate) in rates {
+            next.paces[upstream].set_rate(rate);
         }
         next
     }

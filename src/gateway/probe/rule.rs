@@ -29,6 +29,15 @@ pub struct Rule {
     pub every: Duration,
 }
 
+/// The settings of a probe that the public [`Rule`] has no field for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Options {
+    /// The most questions per second to the route's upstream. Not zero.
+    pub(crate) rate: u32,
+    /// In a response: what announces another page, besides the common signs.
+    pub(crate) more: Option<Box<str>>,
+}
+
 /// The answer that retries get for an operation in a certain state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
@@ -44,6 +53,8 @@ pub struct Target(Box<str>);
 /// The value of a header, which can contain places like `{scope.X-Api-Key}`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Template(Box<str>);
+
+pub(super) const DEFAULT_RATE: u32 = 50;
 
 /// The place of the key in a [`Target`].
 const KEY: &str = "{key}";
@@ -77,6 +88,14 @@ impl Rule {
             }
         }
         shown.join(", ")
+    }
+}
+
+// === impl Options ===
+
+impl Default for Options {
+    fn default() -> Self {
+        Self { rate: DEFAULT_RATE, more: None }
     }
 }
 

@@ -52,6 +52,7 @@ fn judged(rule: &Rule, replies: &[Reply]) -> Judgement {
         is_caller: &|value| Some(value == Some("alice")),
         begun_at: Some(begun),
         now: begun.after(Duration::from_mins(1)),
+        more: Some("/paging/cursor"),
     };
     judge(rule, replies, &wanted)
 }
@@ -65,6 +66,20 @@ fn with(member: &str, value: Value) -> Value {
     let mut payment = payment();
     payment[member] = value;
     payment
+}
+
+#[test]
+fn a_list_proves_nothing_if_the_value_at_more_announces_a_page() {
+    let result = |cursor: &Value| {
+        let page = json!({ "data": [payment()], "paging": { "cursor": cursor } });
+        judged(&rule(), &[reply(&page)]).result.map(drop)
+    };
+    for cursor in [json!("abc"), json!(true), json!(2), json!(-1), json!([7]), json!({ "id": 7 })] {
+        assert_eq!(result(&cursor), Err(ProbeResult::Unusable), "{cursor}");
+    }
+    for cursor in [json!(null), json!(""), json!(false), json!(0), json!([]), json!({})] {
+        assert_eq!(result(&cursor), Ok(()), "{cursor}");
+    }
 }
 
 #[test]
@@ -180,9 +195,9 @@ fn a_payment_with_another_key_never_counts() {
 fn without_a_caller_or_an_attempt_to_compare_with_nothing_is_proven() {
     let now = Timestamp::from_millis((BEGUN + 60) * 1000);
     let replies = [reply(&json!({ "data": [payment()] }))];
-    let wanted = Wanted { keys: None, is_caller: &|_| None, begun_at: Some(now), now };
+    let wanted = Wanted { keys: None, is_caller: &|_| None, begun_at: Some(now), now, more: None };
     assert_eq!(judge(&rule(), &replies, &wanted).result, Err(ProbeResult::OtherCaller));
-    let wanted = Wanted { keys: None, is_caller: &|_| Some(true), begun_at: None, now };
+    let wanted = Wanted { keys: None, is_caller: &|_| Some(true), begun_at: None, now, more: None };
     assert_eq!(judge(&rule(), &replies, &wanted).result, Err(ProbeResult::TooOld));
 }
 
