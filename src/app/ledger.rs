@@ -46,8 +46,11 @@ fn construct(config: &Setup, gateway: Arc<str>) -> (Box<dyn Backend>, Disputes) 
             sweep: zookeeper::Sweep::default(),
             key_rules,
             records: records.as_deref().map(|records::Settings { postgres, pace }| {
-                let store =
-                    Postgres::with_password(postgres, config.ledger.records_password.clone());
+                let store = Postgres::with_login(
+                    postgres,
+                    config.ledger.records_password.clone(),
+                    config.ledger.records_name_check.clone(),
+                );
                 (Arc::new(store) as Arc<dyn RecordStore>, *pace)
             }),
         }),

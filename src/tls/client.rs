@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use rustls::{ClientConfig, SupportedProtocolVersion, client::WebPkiServerVerifier, version};
+use rustls::{
+    ClientConfig, SupportedProtocolVersion, client::WebPkiServerVerifier,
+    pki_types::CertificateRevocationListDer, version,
+};
 
 use super::{files::Contents, mistake::Mistake};
 
@@ -14,10 +17,19 @@ pub enum Version {
     Tls13,
 }
 
+/// What a client checks the certificate of a server with.
+pub(super) struct Checks {
+    pub(super) verifier: Arc<WebPkiServerVerifier>,
+    /// The revocation lists that `verifier` uses.
+    pub(super) lists: Vec<CertificateRevocationListDer<'static>>,
+    /// What is wrong with another list.
+    ignored: Option<Mistake>,
+}
+
 /// Certificates are always verified. Sessions are resumed, but nothing is ever sent as early data,
 /// because an attacker could repeat it.
 pub fn client_config(contents: &Contents, min_version: Version) -> Result<ClientConfig, Mistake> {
-    let (verifier, ignored) = verifier(contents)?;
+    let Checks { verifier, ignored, .. } = verifier(contents)?;
     if let Some(error) = ignored {
         tracing::warn!(%error, "ignoring a certificate revocation list");
     }
@@ -36,12 +48,12 @@ pub fn client_config(contents: &Contents, min_version: Version) -> Result<Client
 
 /// Why a client ignores one of the revocation lists in `ca`, if it does.
 pub(crate) fn ignored_revocations(contents: &Contents) -> Option<Mistake> {
-    contents.ca_pem().and_then(|_| verifier(contents).ok()?.1)
+    contents.ca_pem().and_then(|_| verifier(contents).ok()?.ignored)
 }
 
 /// Uses every revocation list that can be read, and returns what is wrong with another one. That
 /// is no error, because earlier releases start with such a file.
-fn verifier(contents: &Contents) -> Result<(Arc<WebPkiServerVerifier>, Option<Mistake>), Mistake> {
+pub(super) fn verifier(contents: &Contents) -> Result<Checks, Mistake> {
     // CAs without a revocation list revoke nothing.
     let builder = WebPkiServerVerifier::builder(Arc::new(contents.roots()?))
         .allow_unknown_revocation_status();
@@ -52,8 +64,8 @@ fn verifier(contents: &Contents) -> Result<(Arc<WebPkiServerVerifier>, Option<Mi
             Err(error) => ignored = Some(contents.unusable_revocations(&error)),
         }
     }
-    let verifier = builder.with_crls(lists).build();
-    Ok((verifier.map_err(|error| contents.unusable_ca(&error))?, ignored))
+    let verifier = builder.with_crls(lists.clone()).build();
+    Ok(Checks { verifier: verifier.map_err(|error| contents.unusable_ca(&error))?, lists, ignored })
 }
 
 // === impl Version ===

@@ -28,6 +28,10 @@ pub struct Advice {
     pub has_identity: bool,
 }
 
+/// Reasons that rustls gives only as text.
+const VERSION_1: &str = "UnsupportedCertVersion";
+const CA_AS_SERVER: &str = "CaUsedAsEndEntity";
+
 /// Explains why a handshake failed. `None` if TLS is not the reason.
 pub fn explain(error: &io::Error, advice: &Advice) -> Option<Trouble> {
     if let Some(error) = rustls_error(error) {
@@ -71,6 +75,29 @@ impl Advice {
         }
     }
 
+    /// The same for PostgreSQL, Redis and etcd, whose settings can accept more certificates.
+    pub(crate) fn store_tls(&self, error: &rustls::Error) -> Trouble {
+        let (trouble, section) = (self.tls(error), &self.section);
+        let rustls::Error::InvalidCertificate(wrong) = error else { return trouble };
+        if let CertificateError::Other(reason) = wrong
+            && let Some(own) = reason.0.downcast_ref::<Trouble>()
+        {
+            return own.clone();
+        }
+        let trusted = if is_other(wrong, CA_AS_SERVER) {
+            "this certificate itself"
+        } else if is_other(wrong, VERSION_1) || has_no_name(wrong) {
+            "its CA"
+        } else {
+            return trouble;
+        };
+        let right = format!(
+            "write the path of {trusted} into {section}.ca, and either its name into \
+             {section}.server_name or `verify: ca` into {section}"
+        );
+        Trouble { right, ..trouble }
+    }
+
     /// Explains why a server ended the connection after it saw the gateway's certificate.
     pub fn identity(&self) -> Trouble {
         let section = &self.section;
@@ -100,11 +127,10 @@ impl Advice {
         }
         let with_name =
             "give the server a certificate with its host name as a subject alternative name";
-        if matches!(wrong, Wrong::NotValidForNameContext { presented, .. } if presented.is_empty())
-        {
+        if has_no_name(wrong) {
             return Trouble::new("has a certificate with only a common name (CN)", with_name);
         }
-        if matches!(wrong, Wrong::Other(reason) if reason.to_string() == "UnsupportedCertVersion") {
+        if is_other(wrong, VERSION_1) {
             return Trouble::new("has an X.509 version 1 certificate", with_name);
         }
         if matches!(wrong, Wrong::NotValidForName | Wrong::NotValidForNameContext { .. }) {
@@ -119,7 +145,7 @@ impl Advice {
             return Trouble::new(wrong, "replace it, or correct the clock of this machine");
         }
         // The usual result of `openssl req -x509`.
-        if matches!(wrong, Wrong::Other(reason) if reason.to_string() == "CaUsedAsEndEntity") {
+        if is_other(wrong, CA_AS_SERVER) {
             let right = "give the server a certificate with the basic constraint CA:FALSE";
             return Trouble::new("has the certificate of an authority (CA:TRUE)", right);
         }
@@ -130,6 +156,14 @@ impl Advice {
     fn plain(&self) -> Trouble {
         Trouble::new("does not use TLS at this port", &self.no_tls)
     }
+}
+
+fn is_other(wrong: &CertificateError, expected: &str) -> bool {
+    matches!(wrong, CertificateError::Other(reason) if reason.to_string() == expected)
+}
+
+fn has_no_name(wrong: &CertificateError) -> bool {
+    matches!(wrong, CertificateError::NotValidForNameContext { presented, .. } if presented.is_empty())
 }
 
 /// The names in a certificate, which rustls gives as `DnsName("api.test")`.

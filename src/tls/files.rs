@@ -238,6 +238,12 @@ impl Contents {
         Ok(roots)
     }
 
+    /// The certificates in `ca`. Empty without it.
+    pub(super) fn ca_certificates(&self) -> Result<Vec<CertificateDer<'static>>, Mistake> {
+        let read = |text| self.files.certificates(self.files.ca_field(), text);
+        self.ca_pem().map_or(Ok(Vec::new()), read)
+    }
+
     /// The revocation lists beside the authorities.
     pub fn revocations(&self) -> Result<Vec<CertificateRevocationListDer<'static>>, Mistake> {
         let text = self.ca_pem().unwrap_or_default();

@@ -4,6 +4,7 @@
 #[path = "../../tests/certificates.rs"]
 pub(crate) mod certificates;
 mod client;
+mod direct;
 mod expiry;
 mod explain;
 mod files;
@@ -11,12 +12,20 @@ mod mistake;
 mod names;
 mod reload;
 mod server;
+mod store;
+#[cfg(test)]
+#[path = "../../tests/store_certificates.rs"]
+mod store_certificates;
 #[cfg(test)]
 mod tests;
 
 use std::time::Duration;
 
-pub(crate) use self::{client::ignored_revocations, names::client_certificate};
+pub(crate) use self::{
+    client::ignored_revocations,
+    names::client_certificate,
+    store::{NameCheck, store_config},
+};
 pub use self::{
     client::{Version, client_config},
     expiry::earliest as earliest_expiry,

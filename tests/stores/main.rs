@@ -21,6 +21,8 @@ mod certificates;
 #[expect(dead_code, unused_imports, reason = "the tests of one gateway use more of this folder")]
 #[path = "../gateway/support/mod.rs"]
 mod shared;
+#[path = "../store_certificates.rs"]
+mod store_certificates;
 mod support;
 
 mod chaos;
@@ -28,5 +30,6 @@ mod failures;
 mod features;
 mod layer;
 mod loss;
+mod names;
 mod operators;
 mod refusals;

@@ -1,6 +1,6 @@
 //! Describes the fields of `ledger.records`.
 
-use super::{COUNT, HOUR, TIMEOUT, stores};
+use super::{COUNT, HOUR, TIMEOUT, stores, tls};
 use crate::config::{
     shape::{Field, Shape},
     units::Measure,
@@ -51,5 +51,5 @@ const POSTGRES: &[Field] = &[
         COUNT,
         "The number of connections to a server. One carries many requests at a time. The gateway opens another one for writes.",
     ),
-    stores::TLS,
+    Field { shape: Shape::Section(tls::RECORDS), ..stores::TLS },
 ];

@@ -24,6 +24,8 @@ pub(crate) struct LedgerModel {
     pub(crate) kind: LedgerKindModel,
     /// Taken out of the record store's settings, because those are public and can't share it.
     pub(crate) records_password: Option<Password>,
+    /// For the certificates of the record store.
+    pub(crate) records_name_check: tls::NameCheck,
 }
 
 /// The kind of the ledger, with its settings.
@@ -54,7 +56,12 @@ impl LedgerModel {
             | LedgerKindModel::ZooKeeper(_, None)
             | LedgerKindModel::Shared(..) => None,
         };
-        Self { timeout, kind, records_password: records_password.map(Password::new) }
+        Self {
+            timeout,
+            kind,
+            records_password: records_password.map(Password::new),
+            records_name_check: tls::NameCheck::Host,
+        }
     }
 
     /// Whether a reload can change this section into `new`.

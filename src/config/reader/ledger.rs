@@ -12,6 +12,7 @@ use crate::{
     },
     gateway::idempotency::Protection,
     ledger::{KeyRules, embedded::Durability, shared, zookeeper::MAX_RULES_BYTES},
+    tls::NameCheck,
 };
 
 /// The largest `max_stored_body` with ZooKeeper, in bytes. An answer is stored in one packet, and the
@@ -24,12 +25,17 @@ pub(super) fn read(ledger: &Value<'_>) -> Option<LedgerModel> {
     let timeout = ledger.duration("timeout");
     let word = ledger.get("kind")?.text()?;
     refuse_other_sections(ledger, word);
+    let mut records_name_check = NameCheck::Host;
     let kind = match word {
         "embedded" => LedgerKindModel::Embedded(read_embedded(ledger)?),
         "zookeeper" => {
             let ensemble = zookeeper::read(ledger)?;
             let records = match ledger.get("records") {
-                Some(section) => Some(Box::new(records::read(&section, &ensemble)?)),
+                Some(section) => {
+                    let records;
+                    (records, records_name_check) = records::read(&section, &ensemble)?;
+                    Some(Box::new(records))
+                }
                 None => None,
             };
             LedgerKindModel::ZooKeeper(ensemble, records)
@@ -39,7 +45,7 @@ pub(super) fn read(ledger: &Value<'_>) -> Option<LedgerModel> {
             LedgerKindModel::Shared(store, options)
         }
     };
-    Some(LedgerModel::new(timeout?, kind))
+    Some(LedgerModel { records_name_check, ..LedgerModel::new(timeout?, kind) })
 }
 
 /// A reader would think that the keys are in the other section's ledger. Files with both `embedded`

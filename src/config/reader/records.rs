@@ -3,14 +3,17 @@
 use std::time::Duration;
 
 use super::{stores::read_login, value::Value};
-use crate::ledger::{
-    postgres::Login,
-    records::{INTERVAL, Pace, PostgresSettings, Settings},
-    zookeeper::Ensemble,
+use crate::{
+    ledger::{
+        postgres::Login,
+        records::{INTERVAL, Pace, PostgresSettings, Settings},
+        zookeeper::Ensemble,
+    },
+    tls::NameCheck,
 };
 
 /// Reads the section `records`.
-pub(super) fn read(records: &Value<'_>, ensemble: &Ensemble) -> Option<Settings> {
+pub(super) fn read(records: &Value<'_>, ensemble: &Ensemble) -> Option<(Settings, NameCheck)> {
     let postgres = read_postgres(&records.get("postgres")?, records.duration("timeout"));
     let overlap = records.duration("overlap")?;
     // A gateway that lost the reply to a commit reads the record, up to a session later.
@@ -26,12 +29,20 @@ pub(super) fn read(records: &Value<'_>, ensemble: &Ensemble) -> Option<Settings>
     let max_waiting = u32::try_from(records.count("max_waiting")?).ok()?;
     let moves = records.flag("move")?;
     let pace = Pace { interval: INTERVAL, overlap, max_waiting, moves };
-    Some(Settings { postgres: postgres?, pace })
+    let (postgres, name_check) = postgres?;
+    Some((Settings { postgres, pace }, name_check))
 }
 
-fn read_postgres(section: &Value<'_>, timeout: Option<Duration>) -> Option<PostgresSettings> {
-    let Login { hosts, database, user, password, tls } = read_login(section)?;
+fn read_postgres(
+    section: &Value<'_>,
+    timeout: Option<Duration>,
+) -> Option<(PostgresSettings, NameCheck)> {
+    let Login { hosts, database, user, password, tls, name_check } = read_login(section)?;
     let password = password.map(|it| it.newest());
     let connections = section.count("connections")?;
-    Some(PostgresSettings { hosts, database, user, password, connections, tls, timeout: timeout? })
+    let timeout = timeout?;
+    Some((
+        PostgresSettings { hosts, database, user, password, connections, tls, timeout },
+        name_check,
+    ))
 }

@@ -6,10 +6,13 @@ use super::value::Value;
 use crate::{
     config::model::ListenTls,
     tls::{
-        ClientCertificates, Contents, Files, IdentityFiles, Mistake, ServerRules, Side, Version,
-        server_config,
+        ClientCertificates, Contents, Files, IdentityFiles, Mistake, NameCheck, ServerRules, Side,
+        Version, server_config,
     },
 };
+
+/// Bytes of a DNS name. A common name is shorter.
+const MAX_NAME: usize = 253;
 
 /// Reads `listen.tls`.
 pub(super) fn read_listen(tls: &Value<'_>, http2: bool) -> Option<ListenTls> {
@@ -65,6 +68,27 @@ pub(super) fn read_system<T>(
 ) -> Option<Files> {
     let section = format!("{}.tls", upstream.path).into();
     check(upstream, Files { section, side: Side::Client, ca: None, identity: None }, build)
+}
+
+/// Reads `server_name` and `verify` of a store. Returns `Some(None)` if it has neither.
+#[expect(clippy::option_option, reason = "the outer one means that there are errors")]
+pub(super) fn read_name_check(tls: &Value<'_>) -> Option<Option<NameCheck>> {
+    let checks_name = tls.word("verify", &[("full", true), ("ca", false)]);
+    let Some(field) = tls.get("server_name") else {
+        return Some(
+            checks_name.map(|full| if full { NameCheck::Host } else { NameCheck::Skipped }),
+        );
+    };
+    if checks_name == Some(false) {
+        field.error("has no effect with `verify: ca`", "keep one of them");
+        return None;
+    }
+    let name = field.text()?;
+    if name.len() > MAX_NAME || name.contains(char::is_control) {
+        return field.is_not("is not a name", "write one like `db.internal` or `project:instance`");
+    }
+    let address = name.strip_prefix('[').and_then(|name| name.strip_suffix(']'));
+    Some(Some(NameCheck::Given(address.unwrap_or(name).to_owned())))
 }
 
 /// The oldest version of TLS to accept.

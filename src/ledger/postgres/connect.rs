@@ -12,6 +12,7 @@ use tokio_postgres::{
     AsyncMessage, Client, Config, Connection, NoTls, Socket,
     config::{LoadBalanceHosts, SslMode, TargetSessionAttrs},
     error::Severity,
+    tls::MakeTlsConnect,
 };
 use tokio_postgres_rustls::MakeRustlsConnect;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -22,7 +23,7 @@ use super::{
 };
 use crate::{
     ledger::Attempts,
-    tls::{Version, client_config},
+    tls::{NameCheck, store_config},
 };
 
 /// Which address to use if a host name has several.
@@ -41,6 +42,9 @@ pub(in crate::ledger) struct Task {
     warning: watch::Receiver<String>,
     _in_use: DropGuard,
 }
+
+/// Asks for the certificate of `tls.server_name` instead of the host.
+struct Named<'a>(MakeRustlsConnect, &'a NameCheck);
 
 /// How long a server may take to accept a connection.
 pub(in crate::ledger) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -80,9 +84,9 @@ async fn connect_once(
 ) -> Result<(Client, Task), Failure> {
     let (client, task) = if let Some(files) = &login.tls {
         // The files are read for each connection, so that new certificates need no restart.
-        let tls = files.load().and_then(|contents| client_config(&contents, Version::Tls12));
+        let tls = files.load().and_then(|contents| store_config(&contents, &login.name_check));
         let tls = tls.map_err(|mistake| Failure::Unusable(format!("{server}: {mistake}")))?;
-        let connected = config.connect(MakeRustlsConnect::new(tls)).await;
+        let connected = config.connect(Named(MakeRustlsConnect::new(tls), &login.name_check)).await;
         let (client, connection) =
             connected.map_err(|error| explained_with_tls(purpose, server, &error, files))?;
         (client, Task::spawn(connection, purpose))
@@ -121,6 +125,18 @@ pub(in crate::ledger) fn config(
         Address::Primary => config.target_session_attrs(TargetSessionAttrs::ReadWrite),
     };
     Ok(config)
+}
+
+// === impl Named ===
+
+impl MakeTlsConnect<Socket> for Named<'_> {
+    type Stream = <MakeRustlsConnect as MakeTlsConnect<Socket>>::Stream;
+    type TlsConnect = <MakeRustlsConnect as MakeTlsConnect<Socket>>::TlsConnect;
+    type Error = <MakeRustlsConnect as MakeTlsConnect<Socket>>::Error;
+
+    fn make_tls_connect(&mut self, host: &str) -> Result<Self::TlsConnect, Self::Error> {
+        MakeTlsConnect::<Socket>::make_tls_connect(&mut self.0, self.1.server_name(host))
+    }
 }
 
 // === impl Task ===

@@ -99,11 +99,11 @@ pub(super) fn explained_with_tls(
     let Some(refused) = refused else { return explained(purpose, host, error) };
     let advice = Advice {
         section: files.section.to_string(),
-        name: format!("{}.hosts", purpose.section()),
+        name: format!("{}.hosts or {}.server_name", purpose.section(), files.section),
         no_tls: NO_TLS.to_owned(),
         has_identity: files.identity.is_some(),
     };
-    Failure::Tls(format!("{host} {}", advice.tls(refused)))
+    Failure::Tls(format!("{host} {}", advice.store_tls(refused)))
 }
 
 // === impl Purpose ===

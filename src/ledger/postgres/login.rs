@@ -11,4 +11,5 @@ pub(crate) struct Login {
     pub(crate) user: String,
     pub(crate) password: Option<Password>,
     pub(crate) tls: Option<tls::Files>,
+    pub(crate) name_check: tls::NameCheck,
 }

@@ -1,6 +1,7 @@
 //! Tests with real files, made by `openssl`.
 
 mod servers;
+mod stores;
 
 use std::{fs, path::Path, sync::Arc};
 

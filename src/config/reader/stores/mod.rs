@@ -18,7 +18,7 @@ use crate::{
         },
         zookeeper::can_be_certified,
     },
-    tls::{Contents, Files, Mistake, Side, Version, client_config},
+    tls::{Contents, Files, Mistake, NameCheck, Side, Version, client_config},
 };
 
 /// The longest prefix, in bytes.
@@ -33,6 +33,8 @@ struct Access {
     user: Option<String>,
     password: Option<Password>,
     tls: Option<Files>,
+    /// `None` if `tls` has neither `server_name` nor `verify`.
+    name_check: Option<NameCheck>,
 }
 
 /// Reads the section that `kind` names.
@@ -70,14 +72,15 @@ pub(super) fn read(ledger: &Value<'_>, kind: &str) -> Option<(Store, Options)> {
 pub(super) fn read_login(section: &Value<'_>) -> Option<Login> {
     let access = read_access(section);
     let Some(url) = section.get("url") else {
-        let Access { hosts, user, password, tls } = access?;
+        let Access { hosts, user, password, tls, name_check } = access?;
+        let name_check = name_check.unwrap_or_default();
         let database = section.get("database")?.text()?.to_owned();
-        return Some(Login { hosts, database, user: user?, password, tls });
+        return Some(Login { hosts, database, user: user?, password, tls, name_check });
     };
     for field in ["hosts", "database"].into_iter().filter_map(|key| section.named(key)) {
         field.error("can't be used with `url`", "leave it out, and write it into the URL");
     }
-    let Access { user, password, tls, .. } = access?;
+    let Access { user, password, tls, name_check, .. } = access?;
     let text = url.text()?;
     if text.starts_with('$') {
         url.error("is not a URL", "write `${NAME}` with braces to take it from the environment");
@@ -88,6 +91,7 @@ pub(super) fn read_login(section: &Value<'_>) -> Option<Login> {
         user: user.as_deref().unwrap_or(DEFAULT_ROLE),
         password: password.clone(),
         tls: tls.clone(),
+        name_check,
     };
     let login = Login::from_url(text.as_bytes(), beside);
     let login = login.map_err(|error| url.error(&error.wrong, error.right)).ok()?;
@@ -118,7 +122,7 @@ fn read_redis(section: &Value<'_>) -> Option<Store> {
     let is_prefix = |text: &str| text.bytes().all(|byte| is_plain(byte) || byte == b':');
     let prefix = read_prefix(section, is_prefix, REDIS_PREFIX.form);
     needs(section, "user", "password");
-    let Access { hosts, user, password, tls } = read_access(section)?;
+    let Access { hosts, user, password, tls, name_check } = read_access(section)?;
     let meanings =
         [("fsync", redis::Durability::Fsync), ("unchecked", redis::Durability::Unchecked)];
     Some(Store::Redis(redis::Settings {
@@ -127,6 +131,7 @@ fn read_redis(section: &Value<'_>) -> Option<Store> {
         user,
         password,
         tls,
+        name_check: name_check.unwrap_or_default(),
         min_replicas: section.count("min_replicas")?,
         durability: section.word("durability", &meanings)?,
     }))
@@ -138,9 +143,17 @@ fn read_etcd(section: &Value<'_>) -> Option<Store> {
     let prefix = read_prefix(section, is_path, ETCD_PREFIX.form);
     needs(section, "user", "password");
     needs(section, "password", "user");
-    let Access { hosts, user, password, tls } = read_access(section)?;
+    let Access { hosts, user, password, tls, name_check } = read_access(section)?;
     let quota = section.size("quota")?;
-    Some(Store::Etcd(etcd::Settings { hosts, prefix: prefix?, user, password, tls, quota }))
+    Some(Store::Etcd(etcd::Settings {
+        hosts,
+        prefix: prefix?,
+        user,
+        password,
+        tls,
+        name_check: name_check.unwrap_or_default(),
+        quota,
+    }))
 }
 
 fn read_access(section: &Value<'_>) -> Option<Access> {
@@ -149,14 +162,28 @@ fn read_access(section: &Value<'_>) -> Option<Access> {
         Some(hosts) => hosts.each(|host| read_host(host, tls.is_some()))?,
         None => section.get("url").map(|_| Vec::new())?,
     };
+    let tls = match tls {
+        Some(tls) => Some(tls?),
+        None => None,
+    };
+    let name_check = match section.get("tls") {
+        Some(fields) => tls::read_name_check(&fields)?,
+        None => None,
+    };
+    // A URL can name the CA, too.
+    if section.get("url").is_none()
+        && let Some(what) = name_check.as_ref().and_then(|it| it.lacks_ca(tls.as_ref()))
+    {
+        let wrong = format!("has no `ca`, which is needed {what}");
+        section.get("tls")?.error(&wrong, "write the path of your CA there");
+        return None;
+    }
     Some(Access {
         hosts,
         user: section.get("user").and_then(|user| user.text()).map(str::to_owned),
         password: section.secret("password").map(Password::new),
-        tls: match tls {
-            Some(tls) => Some(tls?),
-            None => None,
-        },
+        tls,
+        name_check,
     })
 }
 

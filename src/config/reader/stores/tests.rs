@@ -74,6 +74,7 @@ fn each_setting_reaches_its_driver() {
         user: user.clone(),
         password: password.clone(),
         tls: None,
+        name_check: NameCheck::Host,
         min_replicas: 1,
         durability: redis::Durability::Unchecked,
     };
@@ -81,10 +82,35 @@ fn each_setting_reaches_its_driver() {
     assert_eq!(store("redis", &fields), (Store::Redis(redis), options));
 
     let prefix = "/shop/keys".to_owned();
-    let etcd = etcd::Settings { hosts, prefix, user, password, tls: None, quota: 8 << 30 };
+    let etcd = etcd::Settings {
+        hosts,
+        prefix,
+        user,
+        password,
+        tls: None,
+        name_check: NameCheck::Host,
+        quota: 8 << 30,
+    };
     let fields = format!("{login}, prefix: /shop/keys, quota: 8GiB, after_restart: trust");
     let options = Options { after_restart: AfterRestart::Trust, ..options };
     assert_eq!(store("etcd", &fields), (Store::Etcd(etcd), options));
+}
+
+#[test]
+fn the_cas_of_the_system_never_count_without_a_host_name() {
+    for (kind, place) in
+        [("postgres", "url: '${URL}'"), ("postgres", "hosts: a:1"), ("redis", "hosts: a:1")]
+    {
+        for (fields, wrong) in [
+            ("verify: ca", "needed to accept any name"),
+            ("server_name: 'shop:payments'", "is not a host name"),
+            ("verify: ca, server_name: db", "has no effect"),
+        ] {
+            let text = file(&format!("kind: {kind}, {kind}: {{ {place}, tls: {{ {fields} }} }}"));
+            let errors = Setup::parse("x.yaml", text.as_bytes(), &environment()).unwrap_err();
+            assert!(config::render_errors(&errors).contains(wrong), "{kind}: {fields}");
+        }
+    }
 }
 
 #[test]

@@ -13,7 +13,7 @@ use super::login::Login;
 use crate::{
     domain::Secret,
     ledger::Password,
-    tls::{Files, IdentityFiles, Side},
+    tls::{Files, IdentityFiles, NameCheck, Side},
 };
 
 /// The other settings in the section of a URL.
@@ -25,6 +25,8 @@ pub(crate) struct Beside<'a> {
     pub(crate) user: &'a str,
     pub(crate) password: Option<Password>,
     pub(crate) tls: Option<Files>,
+    /// `None` if `tls` has neither `server_name` nor `verify`.
+    pub(crate) name_check: Option<NameCheck>,
 }
 
 /// What is wrong with a URL. Quotes no part of it, because a mistake can put the password anywhere.
@@ -98,6 +100,7 @@ impl Login {
         let hosts = hosts.split(',').map(server).collect::<Result<_, _>>()?;
         let parameters = Parameters::read(query)?;
         let tls = parameters.tls(beside.section, beside.tls)?;
+        let name_check = parameters.name_check(tls.as_ref(), beside.name_check)?;
         let user = parameters.user.or(decoded(user)?).unwrap_or_else(|| beside.user.to_owned());
         let password = parameters.password.or(decoded(password)?);
         Ok(Self {
@@ -108,6 +111,7 @@ impl Login {
                 .map(|it| Password::new(Secret::new(it.into_bytes())))
                 .or(beside.password),
             tls,
+            name_check,
         })
     }
 }
@@ -179,6 +183,29 @@ impl Parameters {
             }
         }
         Ok(read)
+    }
+
+    /// If the URL and the section differ, the one that checks a name wins, or it is an error.
+    fn name_check(
+        &self,
+        tls: Option<&Files>,
+        given: Option<NameCheck>,
+    ) -> Result<NameCheck, UrlError> {
+        let check = match (self.mode.as_deref(), given) {
+            (Some("verify-full"), Some(NameCheck::Skipped)) => {
+                let wrong = "has `sslmode=verify-full`, but `tls` has `verify: ca`";
+                return Err(mistake(wrong, "keep only one of them"));
+            }
+            (Some("verify-ca"), None) => NameCheck::Skipped,
+            (_, given) => given.unwrap_or_default(),
+        };
+        match check.lacks_ca(tls) {
+            Some(what) => {
+                let right = "write the path of your CA into `sslrootcert` or `tls.ca`";
+                Err(mistake(format!("names no CA, which is needed {what}"), right))
+            }
+            None => Ok(check),
+        }
     }
 
     /// TLS always verifies the server, and is never given up if a server refuses it.

@@ -1,10 +1,11 @@
 //! The URLs of hosting services, and mistakes in them.
 
-use super::{Beside, Files, Login, Password, Secret, Side, UrlError};
+use super::{Beside, Files, Login, NameCheck, Password, Secret, Side, UrlError};
 
 fn read_with(url: &str, tls: Option<Files>) -> Result<Login, UrlError> {
     let password = Some(Password::new(Secret::new(*b"beside")));
-    let beside = Beside { section: "ledger.postgres", user: "oncegate", password, tls };
+    let beside =
+        Beside { section: "ledger.postgres", user: "oncegate", password, tls, name_check: None };
     Login::from_url(url.as_bytes(), beside)
 }
 
@@ -42,7 +43,7 @@ fn the_parameters_of_hosting_services_lead_to_verified_tls() {
         "sslmode=require&channel_binding=require",
         "sslmode=require&options=endpoint%3Dep-one-123",
         "sslmode=require&supa=base-pooler.x&pgbouncer=true&connection_limit=1",
-        "sslmode=verify-ca&target_session_attrs=read-write&connect_timeout=10",
+        "sslmode=verify-full&target_session_attrs=read-write&connect_timeout=10",
         "sslmode=verify-full&sslrootcert=system",
         "channel_binding=require",
         "ssl=true",
@@ -64,6 +65,24 @@ fn the_url_or_the_section_names_the_certificates() {
         (tls.ca.unwrap(), tls.identity.unwrap().private_key),
         ("/ca.pem".into(), "k".into())
     );
+}
+
+#[test]
+fn only_verify_ca_skips_the_name_and_only_if_the_section_asks_for_none() {
+    let check = |mode: &str, name_check| {
+        let tls = Some(files(Some("/ca.pem")));
+        let beside =
+            Beside { section: "ledger.postgres", user: "me", password: None, tls, name_check };
+        let url = format!("postgres://db/pay?sslmode={mode}");
+        Login::from_url(url.as_bytes(), beside).ok().map(|login| login.name_check)
+    };
+    assert_eq!(check("verify-ca", None), Some(NameCheck::Skipped));
+    assert_eq!(check("require", None), Some(NameCheck::Host));
+    assert_eq!(check("require", Some(NameCheck::Skipped)), Some(NameCheck::Skipped));
+    assert_eq!(check("verify-full", Some(NameCheck::Skipped)), None);
+    for stricter in [NameCheck::Host, NameCheck::Given("db".to_owned())] {
+        assert_eq!(check("verify-ca", Some(stricter.clone())), Some(stricter));
+    }
 }
 
 #[test]
@@ -93,6 +112,8 @@ fn a_mistake_is_explained_without_a_part_of_the_url() {
         ("postgres://db/pay?password=a&hunter2", "position 2"),
         ("postgres://db/pay?sslmode=hunter2", "`sslmode`"),
         ("postgres://db/pay?sslmode=prefer", "`sslmode`"),
+        ("postgres://db/pay?sslmode=verify-ca", "names no CA"),
+        ("postgres://db/pay?sslmode=verify-ca&sslrootcert=system", "names no CA"),
         ("postgres://db/pay?sslkey=hunter2", "only one"),
         ("postgres://db/pay?options=-c%20hunter2", "`options`"),
         (&format!("postgres://db/{}", "hunter2".repeat(600)), "longer than 4096"),

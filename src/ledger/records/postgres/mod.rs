@@ -45,6 +45,7 @@ use crate::{
     domain::{AttemptId, KeyId, Timestamp},
     ledger::{BoxFuture, Finding, Password},
     telemetry::records::{Operation, took},
+    tls::NameCheck,
 };
 
 /// See the [module docs](self).
@@ -83,18 +84,22 @@ const DROP_DAY: &str = "SELECT CASE WHEN abs(extract(epoch FROM now() - $1)) <= 
 impl Postgres {
     pub fn new(mut settings: Settings) -> Self {
         let password = settings.password.take().map(Password::new);
-        Self::with_password(&settings, password)
+        Self::with_login(&settings, password, NameCheck::Host)
     }
 
     /// Logs in with `password` instead of the one in `settings`.
-    pub(crate) fn with_password(settings: &Settings, password: Option<Password>) -> Self {
+    pub(crate) fn with_login(
+        settings: &Settings,
+        password: Option<Password>,
+        name_check: NameCheck,
+    ) -> Self {
         let lanes = settings.hosts.iter().map(|host| {
             (0..settings.connections.max(1)).map(|_| Lane::new(vec![host.clone()], false)).collect()
         });
         Self {
             lanes: lanes.collect(),
             writer: Lane::new(settings.hosts.clone(), true),
-            settings: Arc::new(Access::new(settings, password)),
+            settings: Arc::new(Access::new(settings, password, name_check)),
             expected: Mutex::default(),
             preferred: AtomicUsize::new(0),
             turn: AtomicUsize::new(0),

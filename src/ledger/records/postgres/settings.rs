@@ -41,9 +41,17 @@ pub(super) struct Access {
 // === impl Access ===
 
 impl Access {
-    pub(super) fn new(settings: &Settings, password: Option<Password>) -> Self {
+    pub(super) fn new(
+        settings: &Settings,
+        password: Option<Password>,
+        name_check: tls::NameCheck,
+    ) -> Self {
         let Settings { hosts, database, user, tls, connections, timeout, .. } = settings.clone();
-        Self { login: Login { hosts, database, user, password, tls }, connections, timeout }
+        Self {
+            login: Login { hosts, database, user, password, tls, name_check },
+            connections,
+            timeout,
+        }
     }
 
     pub(super) async fn connect(

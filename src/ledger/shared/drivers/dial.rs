@@ -10,7 +10,7 @@ use tokio_util::either::Either;
 use crate::{
     ledger::shared::store::StoreError,
     telemetry::Chain,
-    tls::{self, Advice, Version},
+    tls::{self, Advice, NameCheck},
 };
 
 /// An open connection to a server that takes writes.
@@ -34,6 +34,7 @@ pub(super) struct Transport<'a> {
     /// Like `ledger.redis`.
     pub(super) section: &'static str,
     pub(super) tls: Option<&'a tls::Files>,
+    pub(super) name_check: &'a NameCheck,
     /// The protocol to ask for with ALPN.
     pub(super) protocol: Option<&'static str>,
     /// How to turn on TLS in the server.
@@ -122,22 +123,25 @@ impl Transport<'_> {
 
         let unusable = |error: &dyn Error| StoreError::Unusable(format!("{host}: {error}"));
         // The files are read for each connection, so that new certificates need no restart.
-        let config = files.load().and_then(|files| tls::client_config(&files, Version::Tls12));
+        let config = files.load().and_then(|files| tls::store_config(&files, self.name_check));
         let mut config = config.map_err(|mistake| unusable(&mistake))?;
         config.alpn_protocols.extend(self.protocol.map(Vec::from));
         let name = host.rsplit_once(':').map_or(host, |(name, _)| name).trim_matches(['[', ']']);
-        let name = ServerName::try_from(name.to_owned()).map_err(|error| unusable(&error))?;
-        match TlsConnector::from(Arc::new(config)).connect(name, stream).await {
-            Ok(stream) => Ok(Either::Right(Box::new(stream))),
-            Err(error) => Err(match tls::explain(&error, &self.advice(files)) {
-                Some(trouble) if tls::rustls_error(&error).is_some() => {
-                    StoreError::Unusable(format!("{host} {trouble}"))
-                }
-                // A server that is shutting down also closes the connection.
-                Some(trouble) => StoreError::Unavailable(format!("{host} {trouble}")),
-                None => failed(error),
-            }),
+        let name = self.name_check.server_name(name).to_owned();
+        let name = ServerName::try_from(name).map_err(|error| unusable(&error))?;
+        let error = match TlsConnector::from(Arc::new(config)).connect(name, stream).await {
+            Ok(stream) => return Ok(Either::Right(Box::new(stream))),
+            Err(error) => error,
+        };
+        let advice = self.advice(files);
+        if let Some(refused) = tls::rustls_error(&error) {
+            return Err(StoreError::Unusable(format!("{host} {}", advice.store_tls(refused))));
         }
+        Err(match tls::explain(&error, &advice) {
+            // A server that is shutting down also closes the connection.
+            Some(trouble) => StoreError::Unavailable(format!("{host} {trouble}")),
+            None => failed(error),
+        })
     }
 
     /// What to check if a server closes a new connection without an answer. With TLS 1.3, that is
@@ -155,7 +159,7 @@ impl Transport<'_> {
     fn advice(self, files: &tls::Files) -> Advice {
         Advice {
             section: files.section.to_string(),
-            name: format!("{}.hosts", self.section),
+            name: format!("{}.hosts or {}.server_name", self.section, files.section),
             no_tls: self.no_tls.to_owned(),
             has_identity: files.identity.is_some(),
         }

@@ -69,6 +69,7 @@ impl Link {
         let transport = Transport {
             section: "ledger.etcd",
             tls: settings.tls.as_ref(),
+            name_check: &settings.name_check,
             protocol: Some("h2"),
             no_tls: "give it an https address in --listen-client-urls",
         };

@@ -28,6 +28,7 @@ pub(crate) struct Settings {
     pub(crate) user: Option<String>,
     pub(crate) password: Option<Password>,
     pub(crate) tls: Option<tls::Files>,
+    pub(crate) name_check: tls::NameCheck,
     /// The `--quota-backend-bytes` of the members.
     pub(crate) quota: u64,
 }

@@ -37,7 +37,15 @@ crate::ledger::shared::tests::ledger_contract!(fresh);
 
 fn at(hosts: Vec<String>) -> Settings {
     let prefix = "/oncegate".to_owned();
-    Settings { hosts, prefix, user: None, password: None, tls: None, quota: 2 << 30 }
+    Settings {
+        hosts,
+        prefix,
+        user: None,
+        password: None,
+        tls: None,
+        name_check: crate::tls::NameCheck::Host,
+        quota: 2 << 30,
+    }
 }
 
 fn shared(prefix: String) -> Settings {

@@ -46,6 +46,7 @@ impl Link {
         let transport = Transport {
             section: "ledger.redis",
             tls: settings.tls.as_ref(),
+            name_check: &settings.name_check,
             protocol: None,
             no_tls: "write the server's `tls-port` in ledger.redis.hosts",
         };

@@ -26,6 +26,7 @@ pub(crate) struct Settings {
     pub(crate) user: Option<String>,
     pub(crate) password: Option<Password>,
     pub(crate) tls: Option<tls::Files>,
+    pub(crate) name_check: tls::NameCheck,
     /// How many replicas must have a batch before it counts as stored.
     pub(crate) min_replicas: usize,
     pub(crate) durability: Durability,

@@ -36,6 +36,7 @@ fn at(hosts: Vec<String>) -> Settings {
         user: None,
         password: None,
         tls: None,
+        name_check: crate::tls::NameCheck::Host,
         min_replicas: 0,
         durability: Durability::Fsync,
     }

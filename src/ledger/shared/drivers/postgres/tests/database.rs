@@ -71,8 +71,14 @@ impl Database {
             "1",
             &format!("{CREATE_ROLE}; CREATE DATABASE {database} OWNER oncegate"),
         ]);
-        let login =
-            Login { hosts, database, user: "oncegate".to_owned(), password: None, tls: None };
+        let login = Login {
+            hosts,
+            database,
+            user: "oncegate".to_owned(),
+            password: None,
+            tls: None,
+            name_check: crate::tls::NameCheck::Host,
+        };
         Self { settings: Settings { login }, _turn: turn }
     }
 
