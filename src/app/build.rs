@@ -20,10 +20,7 @@ use crate::{
     },
     ledger::{CurrentRules, Ledger},
     server,
-    telemetry::{
-        log,
-        trace::{self, Tracer},
-    },
+    telemetry::{log, trace::Tracer},
     tls::{self, Reloaded},
 };
 
@@ -124,13 +121,6 @@ pub(super) fn admin_server(config: &Model) -> server::Settings {
         counts_clients: false,
         ..server(config)
     }
-}
-
-/// `None` if tracing is off.
-pub(super) fn tracing(config: &Model, gateway: &Arc<str>) -> Option<trace::Settings> {
-    let tracing = config.tracing.as_ref()?;
-    let collector = tracing.otlp_endpoint.to_string();
-    Some(trace::Settings { collector, gateway: Arc::clone(gateway) })
 }
 
 pub(super) fn shared(

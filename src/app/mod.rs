@@ -16,6 +16,7 @@ mod probe;
 mod reload;
 mod run;
 mod signals;
+mod spans;
 mod workers;
 
 use std::net::SocketAddr;

@@ -9,6 +9,7 @@ use super::{
     descriptors::Descriptors,
     ledger::{backend, rules_of, unknown_retention},
     probe::keyed_routes,
+    spans,
 };
 use crate::{
     config::{Agreement, ProcessEnvironment, Setup, render_errors},
@@ -107,7 +108,7 @@ impl Running {
         }
         let unchanged = [
             ("log", self.config.log == config.log),
-            ("tracing", self.config.tracing == config.tracing),
+            ("tracing", spans::is_reloadable(&self.config, &config)),
         ];
         for (field, _) in unchanged.iter().filter(|(_, unchanged)| !unchanged) {
             tracing::warn!(field, "change takes effect after a restart");

@@ -18,6 +18,7 @@ use super::{
     probe::start_prober,
     reload::Running,
     signals::{Request, Signals, unless_stopped},
+    spans,
     workers::Workers,
 };
 use crate::{
@@ -30,10 +31,7 @@ use crate::{
         embedded::Handover,
     },
     server::{self, Bound},
-    telemetry::{
-        self,
-        trace::{self, Exporter, Tracer},
-    },
+    telemetry,
 };
 
 /// Runs the gateway until it is stopped and the answers of all running requests are stored.
@@ -71,7 +69,7 @@ pub(crate) async fn serve(
         background.push(tokio::spawn(Arc::clone(tls).follow(CancellationToken::new())));
     }
     let gateway_id = build::gateway_id(&config);
-    let (tracer, exporter) = start_tracing(&config, &gateway_id)?;
+    let (tracer, exporter) = spans::start(&config, &gateway_id)?;
     if predecessor.is_none() {
         // Not later, because a ledger can take long, and systemd would give up.
         notify("READY=1");
@@ -87,6 +85,7 @@ pub(crate) async fn serve(
     let readiness = Readiness::new(Arc::clone(&ledger));
     let arbiter = build::arbiter(&config, Arc::clone(&ledger), &rules);
     let in_effect = watch::Sender::new(Arc::new(config.clone()));
+    exporter.as_ref().inspect(|exporter| exporter.follow(in_effect.subscribe()));
     let shared = build::shared(&config, arbiter.clone(), &tally, tracer, descriptors);
     build::start_verifiers(&config, &[])?;
     let upstreams = build::upstreams(&config, &[])?;
@@ -205,18 +204,6 @@ fn refuse_more(is_replaced: bool, listener: &server::Settings, readiness: &Readi
         notify("STOPPING=1");
         tracing::info!("shutting down, draining requests in flight");
     }
-}
-
-/// Without `tracing` in the configuration, the tracer does nothing and has no exporter.
-fn start_tracing(
-    config: &Model,
-    gateway_id: &Arc<str>,
-) -> Result<(Tracer, Option<Exporter>), RunError> {
-    let Some(settings) = build::tracing(config, gateway_id) else {
-        return Ok((Tracer::default(), None));
-    };
-    let (tracer, exporter) = trace::start(&settings).map_err(RunError::Tracing)?;
-    Ok((tracer, Some(exporter)))
 }
 
 /// Obeys signals until one ends this process. Returns whether a new one has taken over.

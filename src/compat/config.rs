@@ -8,8 +8,8 @@ use serde_json::Value;
 use super::ledger::Ledger;
 use crate::{
     config::{
-        Admin, Agreement, Bypass, ConfigError, Environment, Limits, Listen, Log, Model, RouteModel,
-        Setup, Tracing, UpstreamModel, Warning,
+        Admin, Agreement, Bypass, CollectorUrl, ConfigError, Environment, Limits, Listen, Log,
+        Model, RouteModel, Setup, Tracing, TracingModel, UpstreamModel, Warning,
     },
     domain::Secret,
     gateway::{ErrorFormat, Match, idempotency, proxy},
@@ -143,7 +143,9 @@ impl Config {
             drain_delay: config.drain_delay,
             drain_timeout: config.drain_timeout,
             log: config.log,
-            tracing: config.tracing,
+            tracing: config
+                .tracing
+                .and_then(|it| Some(Tracing { otlp_endpoint: it.endpoint?.server })),
         })
     }
 
@@ -170,8 +172,8 @@ impl From<Config> for Model {
             drain_delay: config.drain_delay,
             drain_timeout: config.drain_timeout,
             log: config.log,
-            tracing: config.tracing,
             answer_secrets: crate::ledger::codec::AnswerSecrets::default(),
+            tracing: config.tracing.map(Into::into),
             verifiers: Vec::new(),
             ledger_id: None,
         }
@@ -181,6 +183,13 @@ impl From<Config> for Model {
 impl From<Config> for Setup {
     fn from(config: Config) -> Self {
         Model::from(config).into()
+    }
+}
+
+impl From<Tracing> for TracingModel {
+    fn from(tracing: Tracing) -> Self {
+        let url = CollectorUrl { is_secure: false, server: tracing.otlp_endpoint, path: "".into() };
+        Self { endpoint: Some(url), ..Self::default() }
     }
 }
 

@@ -71,7 +71,7 @@ impl Model {
             "drain_delay": duration(self.drain_delay),
             "drain_timeout": duration(self.drain_timeout),
             "tracing": self.tracing.as_ref().map(|tracing| {
-                json!({ "otlp_endpoint": url(&tracing.otlp_endpoint) })
+                json!({ "otlp_endpoint": tracing.endpoint.as_ref().map(ToString::to_string) })
             }),
             "log": {
                 "format": match self.log.format {
@@ -208,10 +208,6 @@ fn listen_tls(settings: &ListenTls) -> Value {
         });
     }
     section
-}
-
-fn url(endpoint: &proxy::Endpoint) -> String {
-    format!("http://{endpoint}")
 }
 
 fn rules(rules: &idempotency::Protection, mode: &str) -> Value {

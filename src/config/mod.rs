@@ -12,6 +12,7 @@ mod first_verifier;
 mod first_webhook;
 mod model;
 pub(crate) mod openapi;
+mod otel;
 mod path_pattern;
 mod reader;
 mod reload;
@@ -40,7 +41,10 @@ pub(crate) use self::{
     agreement::shared::SharedRules,
     fields::webhook::SENDERS,
     first_verifier::{FirstVerifier, WithClientSecret},
-    model::{LedgerKindModel, LedgerModel, Model, RouteModel, UpstreamModel},
+    model::{
+        CollectorUrl, LedgerKindModel, LedgerModel, Model, RouteModel, TracingModel, UpstreamModel,
+    },
+    otel::Otlp,
     setup::Setup,
 };
 pub use crate::compat::{

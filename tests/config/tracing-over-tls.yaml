@@ -8,4 +8,4 @@ routes:
     match: { path_prefix: /v1/charges }
     upstream: payments
     idempotency: { scope: [X-Api-Key], namespace: charges }
-tracing: { otlp_endpoint: 'https://collector:4318' }
+tracing: { otlp_endpoint: 'http://collector:4318', tls: {} }

@@ -38,6 +38,7 @@ mod many_keys;
 mod oauth;
 mod observe;
 mod openapi;
+mod otlp;
 mod outbound;
 mod paths;
 mod possible_duplicates;

@@ -9,6 +9,7 @@ pub(super) mod stores;
 #[cfg(test)]
 mod tests;
 mod tls;
+mod tracing;
 mod upstream;
 mod verifiers;
 pub(super) mod webhook;
@@ -130,8 +131,8 @@ pub(super) const FILE: &[Field] = &[
     Field::default("log", "{}", Shape::Section(LOG), "The log, on standard error."),
     Field::optional(
         "tracing",
-        Shape::Section(TRACING),
-        "Sends spans of requests to a collector. By default there are none.",
+        Shape::Section(tracing::TRACING),
+        "Sends spans of requests to a collector. By default there are none. Write `{}` to take everything from the `OTEL_` variables.",
     ),
 ];
 
@@ -353,15 +354,6 @@ const GATEWAY_CERTIFICATE: &str =
     "The gateway's certificate chain as PEM, if the servers ask for one. Needs `private_key`.";
 
 const PRIVATE_KEY: &str = "The key of `certificate` as PEM, not encrypted.";
-
-const TRACING: &[Field] = &[Field::mandatory(
-    "otlp_endpoint",
-    Shape::Text(Text {
-        pattern: "[Hh][Tt][Tt][Pp]://[^/?#@ ]+/?",
-        form: "write `http://host:port`, without a path",
-    }),
-    "An OpenTelemetry collector that accepts OTLP over HTTP, usually on port 4318. The default port is 80.",
-)];
 
 const LOG: &[Field] = &[
     Field::default(

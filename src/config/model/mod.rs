@@ -7,6 +7,7 @@ mod ledger;
 mod route;
 #[cfg(test)]
 mod tests;
+mod tracing;
 mod upstream;
 
 use std::{net::SocketAddr, time::Duration};
@@ -16,6 +17,7 @@ use uuid::Uuid;
 pub use self::bypass::Bypass;
 pub(crate) use self::ledger::{LedgerKindModel, LedgerModel, Store};
 pub(crate) use self::route::RouteModel;
+pub(crate) use self::tracing::{CollectorUrl, TracingModel};
 pub(crate) use self::upstream::UpstreamModel;
 pub(super) use self::{bypass::identity_changes, index::MatchIndex};
 use crate::{
@@ -53,7 +55,7 @@ pub(crate) struct Model {
     pub(crate) drain_timeout: Duration,
     pub(crate) log: Log,
     /// `None` turns tracing off.
-    pub(crate) tracing: Option<Tracing>,
+    pub(crate) tracing: Option<TracingModel>,
 }
 
 /// Where to send spans.
@@ -114,7 +116,7 @@ pub struct Limits {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Log {
     pub format: log::Format,
-    pub level: tracing::Level,
+    pub level: ::tracing::Level,
     pub keys: KeyNaming,
 }
 

@@ -18,6 +18,7 @@ mod routes;
 mod scope;
 mod stores;
 mod tls;
+mod tracing;
 mod upstreams;
 mod value;
 mod verifiers;
@@ -28,13 +29,10 @@ use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
 
-use self::{
-    upstreams::{Words, read_endpoint},
-    value::Value,
-};
+use self::value::Value;
 use super::{
     diagnostic::Diagnostics,
-    model::{Admin, Limits, Listen, Log, Model, RouteModel, Tracing},
+    model::{Admin, Limits, Listen, Log, Model, RouteModel},
     tree::Node,
     units::Measure,
 };
@@ -72,7 +70,7 @@ pub(super) fn read(tree: &Node, diagnostics: &Diagnostics<'_>) -> Option<Model> 
     let limits = limits.and_then(|limits| read_limits(&limits, routes.as_deref()?));
     let answer_secrets = answer_secrets::read(&file);
     let log = file.get("log").and_then(|log| read_log(&log));
-    let tracing = file.get("tracing").map(|tracing| read_tracing(&tracing));
+    let tracing = file.get("tracing").map(|section| tracing::read(&section));
     let mut config = Model {
         listen: listeners.0?,
         admin: listeners.1?,
@@ -226,7 +224,7 @@ fn read_limits(limits: &Value<'_>, routes: &[RouteModel]) -> Option<Limits> {
 }
 
 fn read_log(fields: &Value<'_>) -> Option<Log> {
-    use tracing::Level;
+    use ::tracing::Level;
     let levels = [
         ("error", Level::ERROR),
         ("warn", Level::WARN),
@@ -240,16 +238,6 @@ fn read_log(fields: &Value<'_>) -> Option<Log> {
         level: fields.word("level", &levels)?,
         keys: fields.word("keys", &[("plain", KeyNaming::Plain), ("hashed", KeyNaming::Hashed)])?,
     })
-}
-
-fn read_tracing(tracing: &Value<'_>) -> Option<Tracing> {
-    let words = Words {
-        form: "write one like `http://collector:4318`",
-        no_tls: Some("needs TLS to the collector, which is not supported yet"),
-        no_path: Some("leave it out, because the gateway always uses `/v1/traces`"),
-    };
-    let (_, otlp_endpoint, _) = read_endpoint(&tracing.get("otlp_endpoint")?, &words)?;
-    Some(Tracing { otlp_endpoint })
 }
 
 /// Refuses limits that are too small for one request: clients would retry it for ever.

@@ -63,7 +63,7 @@ fn read_upstream(name: &str, upstream: &Value<'_>) -> Option<UpstreamModel> {
     let balances =
         [("least_requests", Balance::LeastRequests), ("round_robin", Balance::RoundRobin)];
     let endpoints = upstream.get("endpoints")?;
-    let read = endpoints.each(|it| read_endpoint(it, &TO_UPSTREAMS));
+    let read = endpoints.each(|it| read_endpoint(it, FORM));
     let tls = read_tls(upstream, &endpoints, read.as_deref().unwrap_or_default());
     let connections = [("reuse", KeyedConnections::Reuse), ("fresh", KeyedConnections::Fresh)];
     let health = match upstream.get("health") {
@@ -173,21 +173,7 @@ pub(super) fn read_client_tls(upstream: &Value<'_>) -> Option<Tls> {
     Some(Tls { files, server_name, min_version })
 }
 
-/// The advice for a URL that is not an [`Endpoint`].
-pub(super) struct Words {
-    /// What to write.
-    pub(super) form: &'static str,
-    /// What to say about `https`, if it is not supported.
-    pub(super) no_tls: Option<&'static str>,
-    /// What to do about a path, if it is not supported.
-    pub(super) no_path: Option<&'static str>,
-}
-
-const TO_UPSTREAMS: Words = Words {
-    form: "write one like `https://payments.internal:8443` or `http://10.0.0.7:9000`",
-    no_tls: None,
-    no_path: None,
-};
+const FORM: &str = "write one like `https://payments.internal:8443` or `http://10.0.0.7:9000`";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Scheme {
@@ -195,18 +181,16 @@ pub(super) enum Scheme {
     Https,
 }
 
-/// Reads a server as `http://host:port` or `https://host:port`.
-pub(super) fn read_endpoint(value: &Value<'_>, words: &Words) -> Option<Url> {
-    let form = words.form;
+/// Reads a server as `http://host:port` or `https://host:port`. `form` says what to write.
+pub(super) fn read_endpoint(value: &Value<'_>, form: &str) -> Option<Url> {
     let text = value.text()?;
     let (scheme, rest) = match text.split_once("://") {
         Some((scheme, rest)) => (scheme.to_ascii_lowercase(), rest),
         None => return value.is_not("has no scheme", form),
     };
-    let scheme = match (scheme.as_str(), words.no_tls) {
-        ("http", _) => Scheme::Http,
-        ("https", None) => Scheme::Https,
-        ("https", Some(wrong)) => return value.is_not(wrong, "write an `http://` URL"),
+    let scheme = match scheme.as_str() {
+        "http" => Scheme::Http,
+        "https" => Scheme::Https,
         _ => return value.is_not("is not an `http` URL", form),
     };
     let rest = rest.strip_suffix('/').unwrap_or(rest);
@@ -215,9 +199,6 @@ pub(super) fn read_endpoint(value: &Value<'_>, words: &Words) -> Option<Url> {
             .is_not("contains a user name or a password", "leave out everything before the `@`");
     }
     let (rest, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
-    if let Some(right) = words.no_path.filter(|_| !path.is_empty()) {
-        return value.is_not("has a path", right);
-    }
     if path.contains(['?', '#']) {
         return value.is_not("has a query or a fragment", "leave it out");
     }

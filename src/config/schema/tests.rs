@@ -38,6 +38,7 @@ const ACCEPTED: &[&str] = &[
     "records-without-tls.yaml",
     "settle-without-sessions.yaml",
     "templates-shadowed.yaml",
+    "tracing-over-tls.yaml",
     "tracing-port.yaml",
     "two-base-paths.yaml",
     "verified-scopes.yaml",

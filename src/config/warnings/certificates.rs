@@ -22,7 +22,9 @@ impl Warnings<'_> {
         let ledger = ledger.into_iter().flatten();
         let upstreams = config.upstreams.iter().filter_map(|upstream| upstream.tls.as_ref());
         let verifiers = config.verifiers.iter().filter_map(|it| it.settings().tls.as_ref());
-        let clients = upstreams.map(|tls| &tls.files).chain(verifiers.map(|tls| &tls.files));
+        let collector = config.tracing.iter().filter_map(|tracing| tracing.tls.as_ref());
+        let clients = upstreams.chain(collector).map(|tls| &tls.files);
+        let clients = clients.chain(verifiers.map(|tls| &tls.files));
         let now = Clock::system().wall();
         let soon = now.after(EXPIRES_SOON);
         for files in listen.into_iter().chain(ledger).chain(clients) {

@@ -17,6 +17,7 @@ pub(super) use self::name::Name;
 use super::{
     diagnostic::{MAX_DIAGNOSTICS, WHOLE_FILE, Warning},
     model::{LedgerKindModel, Model},
+    otel::{GRPC_PORT, is_local},
     source::{Source, Span},
     tree::{Entry, Kind, Node},
 };
@@ -40,9 +41,6 @@ const MIN_SECRET_LENGTH: usize = 16;
 
 /// A shorter lease can end during an ordinary pause of the process.
 const SHORT_LEASE: Duration = Duration::from_secs(2);
-
-/// Where collectors take OTLP over gRPC.
-const GRPC_PORT: u16 = 4317;
 
 /// Collects warnings and finds the places of their fields.
 struct Warnings<'a> {
@@ -180,7 +178,16 @@ impl Warnings<'_> {
     }
 
     fn tracing(&mut self, config: &Model) {
-        if config.tracing.as_ref().is_some_and(|tracing| tracing.otlp_endpoint.port == GRPC_PORT) {
+        let Some(tracing) = &config.tracing else { return };
+        let Some(url) = &tracing.endpoint else { return };
+        if !url.is_secure && !tracing.headers.is_empty() && !is_local(&url.server.host) {
+            self.warn(
+                Name::TracingWithoutTls,
+                &["tracing", "headers"],
+                "others on the network can read these headers; write `https` in `otlp_endpoint`",
+            );
+        }
+        if url.server.port == GRPC_PORT {
             self.warn(
                 Name::TracingPort,
                 &["tracing", "otlp_endpoint"],

@@ -69,6 +69,7 @@ names! {
     SecretShort             "secret-short"            "A secret has less than 16 characters."
     SessionTimeout          "session-timeout"         "The ZooKeeper servers would change the session timeout, or the lease is short."
     TracingPort             "tracing-port"            "The port of the collector is usually for gRPC."
+    TracingWithoutTls       "tracing-without-tls"     "The headers for the collector travel in clear text."
     TrustedProxies          "trusted-proxies"         "Any client can name another address as its own."
     UnprotectedUnused       "unprotected-unused"      "`unprotected: allowed` has no effect."
     UpstreamIdle            "upstream-idle"           "The API may close a connection at the moment when a request is sent."

@@ -1,10 +1,8 @@
 //! Warns about the settings of PostgreSQL, Redis and etcd.
 
-use std::net::IpAddr;
-
 use super::{Warnings, name::Name};
 use crate::{
-    config::model::Store,
+    config::{model::Store, otel::is_local},
     ledger::{
         records,
         shared::{AfterRestart, Options, drivers::redis::Durability},
@@ -70,9 +68,5 @@ impl Warnings<'_> {
 }
 
 fn are_local(hosts: &[String]) -> bool {
-    hosts.iter().all(|host| {
-        let host = host.rsplit_once(':').map_or(host.as_str(), |(host, _)| host);
-        let address = host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>();
-        host == "localhost" || address.is_ok_and(|address| address.is_loopback())
-    })
+    hosts.iter().all(|host| is_local(host.rsplit_once(':').map_or(host.as_str(), |(host, _)| host)))
 }

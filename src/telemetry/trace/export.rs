@@ -5,6 +5,7 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
+use http::HeaderMap;
 use metrics::Counter;
 use opentelemetry::{Context, KeyValue, Value, trace::TracerProvider};
 use opentelemetry_otlp::{Protocol, WithExportConfig, WithHttpConfig};
@@ -34,12 +35,36 @@ pub struct Settings {
     pub gateway: Arc<str>,
 }
 
+/// Which spans to send, and where.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Export {
+    /// With its whole path.
+    pub(crate) url: String,
+    /// For one batch, with its retries.
+    pub(crate) timeout: Duration,
+    /// Of the resource. Each replaces earlier ones with its key, and the gateway's own.
+    pub(crate) attributes: Vec<(String, String)>,
+    pub(crate) sampling: Sampling,
+}
+
+/// Which traces to record.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Sampling {
+    /// Whether the decision in a `traceparent` counts.
+    pub(crate) follows_caller: bool,
+    /// The share of the other traces, from 0 to 1.
+    pub(crate) ratio: f64,
+}
+
 /// Keeps spans sent. Call [`flush`](Self::flush) at the end, or the last ones are lost.
 #[derive(Debug)]
 pub struct Exporter {
     closing: CancellationToken,
     sending: JoinHandle<()>,
 }
+
+/// Follows the base URL of a collector.
+pub(crate) const TRACES_PATH: &str = "/v1/traces";
 
 /// Bytes of spans that wait to be sent; further spans are dropped. A span has about 1 KiB.
 const MAX_QUEUED: usize = 8 << 20;
@@ -50,7 +75,7 @@ const MAX_BATCH: usize = 512;
 /// How long the first span of a batch waits for others.
 const BATCH_DELAY: Duration = Duration::from_millis(200);
 
-/// For one request to the collector.
+/// For one batch, by default.
 const EXPORT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// For all spans that are left at the end.
@@ -58,31 +83,42 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Starts sending, in a task of the current runtime.
 pub fn start(settings: &Settings) -> Result<(Tracer, Exporter), crate::BoxError> {
+    let export = Export::to(format!("http://{}{TRACES_PATH}", settings.collector));
+    start_export(export, Collector::new(HeaderMap::new(), None, false), &settings.gateway)
+}
+
+/// Like [`start`]. `gateway` is this process, with its random suffix.
+pub(crate) fn start_export(
+    Export { url, timeout, attributes, sampling }: Export,
+    collector: Collector,
+    gateway: &str,
+) -> Result<(Tracer, Exporter), crate::BoxError> {
     let mut exporter = opentelemetry_otlp::SpanExporter::builder()
         .with_http()
-        .with_http_client(Collector)
+        .with_http_client(collector.clone())
         .with_protocol(Protocol::HttpBinary)
-        .with_endpoint(format!("http://{}/v1/traces", settings.collector))
-        .with_timeout(EXPORT_TIMEOUT)
+        .with_endpoint(url)
+        .with_timeout(timeout)
         .build()?;
     let resource = Resource::builder_empty()
         .with_attributes([
             KeyValue::new("service.name", env!("CARGO_PKG_NAME")),
             KeyValue::new("service.version", env!("CARGO_PKG_VERSION")),
-            KeyValue::new("service.instance.id", settings.gateway.to_string()),
+            KeyValue::new("service.instance.id", gateway.to_owned()),
         ])
+        .with_attributes(attributes.into_iter().map(|(key, value)| KeyValue::new(key, value)))
         .build();
     exporter.set_resource(&resource);
     let (sender, queue) = queue(MAX_QUEUED);
     let dropped = spans_dropped();
     let provider = SdkTracerProvider::builder()
         .with_span_processor(Processor { queue: sender, full: dropped.queue_full.clone() })
-        // Follows the caller's decision; without a caller, every trace is recorded.
-        .with_sampler(Sampler::ParentBased(Box::new(Sampler::AlwaysOn)))
+        .with_sampler(sampling.sampler())
         .with_resource(resource)
         .build();
     let closing = CancellationToken::new();
-    let sending = tokio::spawn(send_all(queue, exporter, closing.clone(), dropped));
+    let sending =
+        tokio::spawn(send_all(queue, exporter, collector, timeout, closing.clone(), dropped));
     // The tracer keeps its provider.
     Ok((Tracer::new(provider.tracer(env!("CARGO_PKG_NAME"))), Exporter { closing, sending }))
 }
@@ -91,6 +127,25 @@ pub fn start(settings: &Settings) -> Result<(Tracer, Exporter), crate::BoxError>
 struct Processor {
     queue: Sender<SpanData>,
     full: Counter,
+}
+
+// === impl Export ===
+
+impl Export {
+    /// Follows the caller's decision, and records every trace that has no caller.
+    pub(crate) fn to(url: String) -> Self {
+        let sampling = Sampling { follows_caller: true, ratio: 1.0 };
+        Self { url, timeout: EXPORT_TIMEOUT, attributes: Vec::new(), sampling }
+    }
+}
+
+// === impl Sampling ===
+
+impl Sampling {
+    fn sampler(self) -> Sampler {
+        let own = Sampler::TraceIdRatioBased(self.ratio);
+        if self.follows_caller { Sampler::ParentBased(Box::new(own)) } else { own }
+    }
 }
 
 // === impl Exporter ===
@@ -146,6 +201,8 @@ fn size(span: &SpanData) -> usize {
 async fn send_all(
     mut queue: Receiver<SpanData>,
     exporter: impl SpanExporter,
+    collector: Collector,
+    patience: Duration,
     closing: CancellationToken,
     dropped: SpansDropped,
 ) {
@@ -159,10 +216,12 @@ async fn send_all(
         let (batch, _room): (Vec<_>, Vec<_>) =
             batch.into_iter().map(|queued| (queued.item, queued.room)).unzip();
         let spans = batch.len() as u64;
-        let sent = match timeout(EXPORT_TIMEOUT, exporter.export(batch)).await {
+        let sent = match timeout(patience, exporter.export(batch)).await {
             Ok(sent) => sent.map_err(crate::BoxError::from),
             Err(elapsed) => Err(elapsed.into()),
         };
+        let failure = collector.take_failure();
+        let sent = sent.map_err(|error| failure.map_or(error, Into::into));
         // Logs only changes: a collector can be down for hours.
         let was_accepting = std::mem::replace(&mut is_accepting, sent.is_ok());
         match sent {

@@ -10,6 +10,10 @@ mod propagate;
 mod request;
 mod span;
 
+pub(crate) use self::{
+    collector::{Collector, Https},
+    export::{Export, Sampling, TRACES_PATH, start_export},
+};
 pub use self::{
     export::{Exporter, Settings, start},
     request::{Ended, Trace, Tracer},

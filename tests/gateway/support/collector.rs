@@ -2,15 +2,21 @@
 
 use std::{
     convert::Infallible,
+    io::Read,
     net::SocketAddr,
+    path::Path,
     sync::{Arc, Mutex},
 };
 
 use bytes::Bytes;
-use http::{Request, Response, StatusCode};
+use flate2::read::GzDecoder;
+use http::{HeaderMap, Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
+use oncegate::tls::{
+    ClientCertificates, Files, IdentityFiles, ServerRules, Side, Version, server_config,
+};
 use opentelemetry_proto::tonic::{
     collector::trace::v1::{ExportTraceServiceRequest, ExportTraceServiceResponse},
     common::v1::any_value::Value,
@@ -18,6 +24,8 @@ use opentelemetry_proto::tonic::{
 };
 use prost::Message;
 use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
+use tokio_rustls::TlsAcceptor;
+use tokio_util::either::Either;
 
 use super::soon;
 
@@ -33,6 +41,8 @@ struct Shared {
     received: Mutex<Vec<ResourceSpans>>,
     /// The raw messages, to search for what must not be in them.
     bytes: Mutex<Vec<u8>>,
+    /// The path and the headers of the latest request.
+    latest: Mutex<(String, HeaderMap)>,
     spans: watch::Sender<usize>,
 }
 
@@ -40,12 +50,39 @@ struct Shared {
 
 impl Collector {
     pub(crate) async fn start() -> Self {
+        Self::listen(None).await
+    }
+
+    /// Speaks HTTPS. With `client_ca`, it requires a certificate.
+    pub(crate) async fn start_secure(
+        certificate: &Path,
+        key: &Path,
+        client_ca: Option<&Path>,
+    ) -> Self {
+        let identity =
+            Some(IdentityFiles { certificate: certificate.into(), private_key: key.into() });
+        let ca = client_ca.map(Into::into);
+        let files = Files { section: "tls".into(), side: Side::Server, ca, identity };
+        let client_certificate = ClientCertificates::Required;
+        let rules = ServerRules { min_version: Version::Tls12, http2: false, client_certificate };
+        let config = server_config(&files.load().unwrap(), rules).unwrap();
+        Self::listen(Some(TlsAcceptor::from(Arc::new(config)))).await
+    }
+
+    async fn listen(tls: Option<TlsAcceptor>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let shared = Arc::<Shared>::default();
         let all = Arc::clone(&shared);
         let accepting = tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
+                let stream = match &tls {
+                    None => Either::Left(stream),
+                    Some(tls) => match tls.accept(stream).await {
+                        Ok(stream) => Either::Right(stream),
+                        Err(_) => continue,
+                    },
+                };
                 let shared = Arc::clone(&all);
                 let service = service_fn(move |request| receive(Arc::clone(&shared), request));
                 let serving = http1::Builder::new().serve_connection(TokioIo::new(stream), service);
@@ -79,6 +116,11 @@ impl Collector {
         text(found.value.as_ref()?.value.as_ref()?)
     }
 
+    /// Its path and its headers.
+    pub(crate) fn latest_request(&self) -> (String, HeaderMap) {
+        self.shared.latest.lock().unwrap().clone()
+    }
+
     pub(crate) fn has_seen(&self, words: &str) -> bool {
         let bytes = self.shared.bytes.lock().unwrap();
         bytes.windows(words.len()).any(|window| window == words.as_bytes())
@@ -96,9 +138,15 @@ async fn receive(
     request: Request<Incoming>,
 ) -> Result<Response<Full<Bytes>>, Infallible> {
     let (head, body) = request.into_parts();
-    let body = body.collect().await.unwrap().to_bytes();
+    let mut body = body.collect().await.unwrap().to_bytes();
+    if head.headers.get("content-encoding").is_some_and(|coding| coding == "gzip") {
+        let mut plain = Vec::new();
+        GzDecoder::new(&body[..]).read_to_end(&mut plain).unwrap();
+        body = plain.into();
+    }
+    *shared.latest.lock().unwrap() = (head.uri.path().to_owned(), head.headers.clone());
     let is_right = head.method == "POST"
-        && head.uri.path() == "/v1/traces"
+        && matches!(head.uri.path(), "/v1/traces" | "/otlp/v1/traces")
         && head.headers["content-type"] == "application/x-protobuf";
     let Some(export) = ExportTraceServiceRequest::decode(body.clone()).ok().filter(|_| is_right)
     else {
