@@ -223,11 +223,34 @@ within 20 restarted || fail "systemd does not restart the new process: $(log)"
   fail "quick failures would use up systemd's limit on starts"
 ok "systemd reloads the new process, and restarts it after a crash"
 
+# save TOKEN: writes the admin token as docs/installing.md says.
+save() { inside sh -c "umask 027 && echo $1 >/etc/oncegate/private/admin-token"; }
+accepts() { near curl -sf -H "Authorization: Bearer $1" http://127.0.0.1:9090/api/v1/status; }
+save the-first-token-of-the-test
+# shellcheck disable=SC2016 # the gateway expands it
+inside sed -i 's|^admin:$|&\n  token: ${file:private/admin-token}|' /etc/oncegate/oncegate.yaml
+inside systemctl reload oncegate || fail "$(log)"
+refuses() { ! accepts "$1"; }
+within 20 refuses the-second-token-of-the-test || fail "a reload does not apply a token: $(log)"
+save the-second-token-of-the-test
+under_load rotation inside systemctl reload oncegate
+accepts the-second-token-of-the-test >/dev/null || fail "a reload does not read the file again: $(log)"
+save ''
+! inside systemctl reload oncegate 2>/dev/null || fail "a reload accepts an empty secret"
+accepts the-second-token-of-the-test >/dev/null || fail "a broken file ends the old secret: $(log)"
+! inside runuser -u nobody -- ls /etc/oncegate/private 2>/dev/null || fail "other users see the secrets"
+ok "a reload reads secrets from a folder that is closed to other users"
+
+inside rm /etc/oncegate/private/admin-token
+inside sed -i 's/file:private.admin-token/TOKEN/' /etc/oncegate/oncegate.yaml
+inside sh -c 'echo TOKEN=the-token-in-the-environment >/etc/oncegate/secrets'
 inside systemctl stop oncegate
 inside systemctl enable --quiet --now oncegate.socket
 inside systemctl start oncegate
 within 20 ready || fail "it does not start with the socket: $(log)"
 under_load restart inside systemctl restart oncegate
+accepts the-token-in-the-environment >/dev/null || fail "it ignores the environment file: $(log)"
+inside rm /etc/oncegate/secrets
 
 inside dpkg --remove oncegate >"$work/dpkg.log" 2>&1 || fail "$(cat "$work/dpkg.log")"
 ! near curl -s --max-time 2 http://127.0.0.1:8080/ || fail "it still runs after its removal"
