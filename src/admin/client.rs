@@ -1,9 +1,10 @@
 //! A client of the operator's API, for the commands.
 
-use std::{fmt, time::Duration};
+use std::{fmt, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{HeaderValue, Request, StatusCode, header};
+use rustls::ClientConfig;
 use serde_json::Value;
 
 use super::exchange::{AskError, Limits, exchange};
@@ -14,6 +15,8 @@ use crate::domain::Secret;
 pub struct ApiClient {
     url: String,
     token: Option<Token>,
+    /// The library hides the private key from `Debug`.
+    tls: Option<Arc<ClientConfig>>,
 }
 
 #[derive(Clone)]
@@ -50,7 +53,12 @@ impl ApiClient {
             value.set_sensitive(true);
             Ok(Token(value))
         });
-        Ok(Self { url, token: token.transpose()? })
+        Ok(Self { url, token: token.transpose()?, tls: None })
+    }
+
+    /// Uses these CAs and this certificate for `https`, instead of the CAs of the system.
+    pub(crate) fn with_tls(self, tls: Option<Arc<ClientConfig>>) -> Self {
+        Self { tls, ..self }
     }
 
     /// `target` is a path and query below `/api/v1`.
@@ -74,7 +82,8 @@ impl ApiClient {
             request = request.header(header::AUTHORIZATION, token);
         }
         let target = format!("/api/v1{target}");
-        let (status, body) = exchange(&self.url, &target, request, body, LIMITS).await?;
+        let (status, body) =
+            exchange(&self.url, self.tls.clone(), &target, request, body, LIMITS).await?;
         let Ok(answer) = serde_json::from_slice::<Value>(&body) else {
             return Err(ApiError::Foreign { status });
         };

@@ -1,9 +1,10 @@
 //! Sends one request to an admin address on a connection of its own, for the commands.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{StatusCode, Uri, request::Builder};
+use rustls::ClientConfig;
 use tokio::time::timeout;
 
 use crate::{BoxError, client};
@@ -31,11 +32,13 @@ pub(super) struct Limits {
     pub(super) max_answer: usize,
 }
 
-/// Sends a request for `target` to the admin address `url` (`http[s]://host:port`).
+/// Sends a request for `target` to the admin address `url` (`http[s]://host:port`). Without `tls`,
+/// it trusts the CAs of the system.
 ///
 /// Not cancel safe: the gateway may have received a request that changes something.
 pub(super) async fn exchange(
     url: &str,
+    tls: Option<Arc<ClientConfig>>,
     target: &str,
     request: Builder,
     body: Bytes,
@@ -52,7 +55,7 @@ pub(super) async fn exchange(
     let address = format!("{}:{}", authority.host(), authority.port_u16().unwrap_or(default_port));
     let request = request.uri(format!("{scheme}://{address}{target}")).body(body);
 
-    let asking = async { client::send(request?, limits.max_answer).await };
+    let asking = async { client::send_with(tls, request?, limits.max_answer).await };
     let answer = timeout(limits.timeout, asking).await;
     let answer = answer.map_err(|_| AskError::TimedOut(limits.timeout))?;
     let answer = answer.map_err(|source| AskError::Unreachable { address, source })?;

@@ -1,9 +1,10 @@
 //! Asks a gateway whether it is ready, for health checks in images without a shell.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{Request, StatusCode};
+use rustls::ClientConfig;
 
 use super::exchange::{AskError, Limits, exchange};
 
@@ -23,8 +24,16 @@ const LIMITS: Limits = Limits { timeout: Duration::from_secs(3), max_answer: 409
 ///
 /// Cancel safe: it changes nothing.
 pub async fn health_check(url: &str) -> Result<(), HealthError> {
+    check_health(url, None).await
+}
+
+/// Like [`health_check`], with the CAs and the certificate in `tls`.
+pub(crate) async fn check_health(
+    url: &str,
+    tls: Option<Arc<ClientConfig>>,
+) -> Result<(), HealthError> {
     let request = Request::get("/");
-    let (status, body) = exchange(url, "/readyz", request, Bytes::new(), LIMITS).await?;
+    let (status, body) = exchange(url, tls, "/readyz", request, Bytes::new(), LIMITS).await?;
     if status.is_success() {
         return Ok(());
     }

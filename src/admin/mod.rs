@@ -1,5 +1,6 @@
 //! The services of the admin address: probes, metrics, and the operator's API over the keys.
 
+mod access;
 mod api;
 mod client;
 mod console;
@@ -14,7 +15,11 @@ mod start;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use self::api::MAX_ANSWER_BODY;
+pub(crate) use self::{
+    access::{ADMIN, Access, Account, Operators, Role, Sso},
+    api::MAX_ANSWER_BODY,
+    health::check_health,
+};
 pub use self::{
     api::Api,
     client::{ApiClient, ApiError, TokenError},

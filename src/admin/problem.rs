@@ -20,6 +20,7 @@ pub(super) enum Code {
     Unauthorized,
     ForbiddenHost,
     ForbiddenOrigin,
+    ForbiddenRole,
     NotFound,
     KeyAbsent,
     NoRoute,
@@ -37,6 +38,7 @@ pub(super) enum Code {
     LedgerUnavailable,
     RecordUnreadable,
     DecisionNotStored,
+    VerifierUnavailable,
     Internal,
 }
 
@@ -123,6 +125,7 @@ impl Code {
             Self::Unauthorized => "unauthorized",
             Self::ForbiddenHost => "forbidden-host",
             Self::ForbiddenOrigin => "forbidden-origin",
+            Self::ForbiddenRole => "forbidden-role",
             Self::NotFound => "not-found",
             Self::KeyAbsent => "key-absent",
             Self::NoRoute => "no-route",
@@ -140,6 +143,7 @@ impl Code {
             Self::LedgerUnavailable => "ledger-unavailable",
             Self::RecordUnreadable => "record-unreadable",
             Self::DecisionNotStored => "decision-not-stored",
+            Self::VerifierUnavailable => "verifier-unavailable",
             Self::Internal => "internal",
         }
     }
@@ -148,7 +152,9 @@ impl Code {
         match self {
             Self::BadRequest => StatusCode::BAD_REQUEST,
             Self::Unauthorized => StatusCode::UNAUTHORIZED,
-            Self::ForbiddenHost | Self::ForbiddenOrigin => StatusCode::FORBIDDEN,
+            Self::ForbiddenHost | Self::ForbiddenOrigin | Self::ForbiddenRole => {
+                StatusCode::FORBIDDEN
+            }
             Self::NotFound | Self::KeyAbsent | Self::NoRoute => StatusCode::NOT_FOUND,
             Self::MethodNotAllowed => StatusCode::METHOD_NOT_ALLOWED,
             Self::RequestTimeout => StatusCode::REQUEST_TIMEOUT,
@@ -161,9 +167,10 @@ impl Code {
             | Self::CannotAsk => StatusCode::CONFLICT,
             Self::RequestTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
             Self::UnsupportedMediaType => StatusCode::UNSUPPORTED_MEDIA_TYPE,
-            Self::LedgerUnavailable | Self::RecordUnreadable | Self::DecisionNotStored => {
-                StatusCode::SERVICE_UNAVAILABLE
-            }
+            Self::LedgerUnavailable
+            | Self::RecordUnreadable
+            | Self::DecisionNotStored
+            | Self::VerifierUnavailable => StatusCode::SERVICE_UNAVAILABLE,
             Self::Internal => StatusCode::INTERNAL_SERVER_ERROR,
         }
     }

@@ -1,4 +1,4 @@
-//! The paths of the admin address. Only those below `/api/` need the admin token.
+//! The paths of the admin address. Only those below `/api/` need credentials.
 
 use std::fmt::Display;
 
@@ -11,7 +11,9 @@ use axum::{
 use http::{StatusCode, header};
 
 use super::{
-    Api, Readiness, api, console,
+    Api, Readiness,
+    access::CurrentAccess,
+    api, console,
     problem::{Code, Problem},
 };
 use crate::telemetry::Metrics;
@@ -24,8 +26,13 @@ pub(super) fn starting(metrics: Metrics) -> Router {
 }
 
 /// The service of a gateway that has started.
-pub(super) fn router(readiness: Readiness, metrics: Metrics, keys: Option<Api>) -> Router {
-    let api = keys.map(|api| api::router(api, readiness.clone(), metrics.clone()));
+pub(super) fn router(
+    readiness: Readiness,
+    metrics: Metrics,
+    keys: Option<(Api, CurrentAccess)>,
+) -> Router {
+    let api =
+        keys.map(|(api, access)| api::router(api, access, readiness.clone(), metrics.clone()));
     always(metrics)
         .route("/readyz", get(readyz).with_state(readiness))
         .merge(api.unwrap_or_default())

@@ -1,9 +1,15 @@
 //! The service of the admin address, from the start of the gateway on.
 
+use std::sync::Arc;
+
 use axum::Router;
 use tokio::sync::watch;
 
-use super::{Api, Readiness, routes};
+use super::{
+    Api, Readiness,
+    access::{Access, CurrentAccess},
+    routes,
+};
 use crate::telemetry::Metrics;
 
 /// The start of a gateway: the admin address reports it as alive, but not ready.
@@ -30,6 +36,20 @@ impl Starting {
     /// From now on `readiness` decides whether the gateway is ready. Without `api`, which needs a
     /// ledger with an operator's side, every path below `/api/` is unknown.
     pub fn end(self, readiness: Readiness, api: Option<Api>) {
+        self.serve(readiness, api.map(Api::with_its_token));
+    }
+
+    /// Like [`end`](Self::end), but each request is checked by what `access` returns then.
+    pub(crate) fn end_with(
+        self,
+        readiness: Readiness,
+        api: Api,
+        access: impl Fn() -> Access + Send + Sync + 'static,
+    ) {
+        self.serve(readiness, Some((api, Arc::new(access))));
+    }
+
+    fn serve(self, readiness: Readiness, api: Option<(Api, CurrentAccess)>) {
         drop(self.service.send_replace(routes::router(readiness, self.metrics, api)));
     }
 }

@@ -118,8 +118,10 @@ fn metrics() -> Metrics {
 }
 
 async fn ask(readiness: &Readiness, request: Request<Body>) -> (StatusCode, Response<String>) {
-    let response =
-        router(readiness.clone(), metrics(), Some(api())).oneshot(request).await.unwrap();
+    let response = router(readiness.clone(), metrics(), Some(api().with_its_token()))
+        .oneshot(request)
+        .await
+        .unwrap();
     let (parts, body) = response.into_parts();
     let body = body.collect().await.unwrap().to_bytes().to_vec();
     (parts.status, Response::from_parts(parts, String::from_utf8(body).unwrap()))

@@ -9,6 +9,7 @@ use uuid::Uuid;
 
 use super::descriptors::{Descriptors, MAX_ADMIN_CONNECTIONS};
 use crate::{
+    admin::Access,
     arbiter::{self, Arbiter, Quota},
     config::{Agreement, ListenTls, Model},
     domain::{Clock, Code},
@@ -62,13 +63,15 @@ pub(super) fn arbiter_limits(config: &Model) -> arbiter::Limits {
 /// The public listener.
 pub(super) fn public_server(config: &Model) -> Result<server::Settings, tls::Mistake> {
     let listen = &config.listen;
-    let tls = listen.tls.as_ref();
-    let tls = tls.map(|ListenTls { files, rules }| Reloaded::server(files.load()?, *rules));
     Ok(server::Settings {
-        tls: tls.transpose()?.map(Arc::new),
+        tls: listen.tls.as_ref().map(certificates).transpose()?,
         proxy_protocol: listen.proxy_protocol.then(|| listen.trusted_proxies.clone()),
         ..server(config)
     })
+}
+
+fn certificates(tls: &ListenTls) -> Result<Arc<Reloaded<tls::Acceptance>>, tls::Mistake> {
+    Reloaded::server(tls.files.load()?, tls.rules).map(Arc::new)
 }
 
 /// What both listeners have in common. They speak plain HTTP.
@@ -113,14 +116,20 @@ pub(super) fn drain(config: &Model) -> server::Drain {
 }
 
 /// The admin listener has the time limits of the public one, but its own connections.
-pub(super) fn admin_server(config: &Model) -> server::Settings {
-    server::Settings {
+pub(super) fn admin_server(config: &Model) -> Result<server::Settings, tls::Mistake> {
+    Ok(server::Settings {
         address: config.admin.address,
+        tls: config.admin_tls.as_ref().map(certificates).transpose()?,
         limits: server::Limits { max_connections: MAX_ADMIN_CONNECTIONS, ..config.listen.limits },
         http2: false,
         counts_clients: false,
         ..server(config)
-    }
+    })
+}
+
+/// The credentials that the operator's API accepts.
+pub(super) fn access(config: &Model) -> Access {
+    Access { token: config.admin.token.clone(), operators: config.operators.clone() }
 }
 
 pub(super) fn shared(

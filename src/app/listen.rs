@@ -4,6 +4,7 @@ use std::{
     io,
     net::{SocketAddr, TcpListener},
     num::NonZero,
+    sync::Arc,
     thread,
 };
 
@@ -11,6 +12,7 @@ use super::{RunError, build, descriptors::Descriptors, handover::Sockets};
 use crate::{
     config::Model,
     server::{self, Bound, Server},
+    tls::{Acceptance, Reloaded},
 };
 
 /// The addresses of a gateway, bound.
@@ -22,6 +24,8 @@ pub(super) struct Listeners {
     pub(super) sockets: Sockets,
     /// How the public address is served.
     pub(super) settings: server::Settings,
+    /// Those of both addresses, to reload them.
+    pub(super) certificates: Vec<Arc<Reloaded<Acceptance>>>,
 }
 
 // === impl Listeners ===
@@ -38,14 +42,17 @@ impl Listeners {
         let limits = &mut settings.limits;
         limits.max_connections = descriptors.max_connections(limits.max_connections);
         let public = bind(&settings, inherited.public, processors()).map_err(public_failed)?;
-        let admin =
-            server::Settings { replaced: settings.replaced.clone(), ..build::admin_server(config) };
+        let admin = server::Settings {
+            replaced: settings.replaced.clone(),
+            ..build::admin_server(config)?
+        };
+        let certificates = settings.tls.iter().chain(&admin.tls).cloned().collect();
         let admin = bind(&admin, inherited.admin, 1).map_err(admin_failed)?;
         let sockets = Sockets {
             public: public.sockets().map_err(public_failed)?,
             admin: admin.sockets().map_err(admin_failed)?,
         };
-        Ok(Self { public, admin, sockets, settings })
+        Ok(Self { public, admin, sockets, settings, certificates })
     }
 }
 

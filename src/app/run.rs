@@ -56,7 +56,7 @@ pub(crate) async fn serve(
     let descriptors = Descriptors::claim(&config, processors());
     let if_in_use = if_in_use(&config, predecessor.as_ref(), &sockets);
     let listeners = Listeners::open(&config, &descriptors, sockets)?;
-    let Listeners { public, admin, sockets, settings: listener } = listeners;
+    let Listeners { public, admin, sockets, settings: listener, certificates } = listeners;
     let mut successor = Successor::new(sockets, place);
     let starting = Starting::new(metrics.clone());
     let addresses = Addresses { public: public.local_address(), admin: admin.local_address() };
@@ -65,9 +65,8 @@ pub(crate) async fn serve(
     if predecessor.is_none() {
         may_answer.cancel();
     }
-    if let Some(tls) = &listener.tls {
-        background.push(tokio::spawn(Arc::clone(tls).follow(CancellationToken::new())));
-    }
+    let following = certificates.into_iter().map(|tls| tls.follow(CancellationToken::new()));
+    background.extend(following.map(tokio::spawn));
     let gateway_id = build::gateway_id(&config);
     let (tracer, exporter) = spans::start(&config, &gateway_id)?;
     if predecessor.is_none() {
@@ -91,11 +90,8 @@ pub(crate) async fn serve(
     let upstreams = build::upstreams(&config, &[])?;
     let (prober, shared) = start_prober(&config, Arc::clone(&operator), &upstreams, shared);
     let (changes, gateway) = (in_effect.subscribe(), Arc::clone(&shared.gateway));
-    let api = Api {
-        operator,
-        directory: Arc::new(Directory::new(changes, arbiter.clone(), prober.clone(), gateway)),
-        token: config.admin.token.clone(),
-    };
+    let directory = Directory::new(changes.clone(), arbiter.clone(), prober.clone(), gateway);
+    let api = Api { operator, directory: Arc::new(directory), token: None };
     let services = watch::Sender::new(build::gateway(&config, &shared, &upstreams, &disputes));
 
     let Some(Ok(())) = unless_stopped(&mut signals, take_over(predecessor)).await else {
@@ -112,7 +108,7 @@ pub(crate) async fn serve(
         embedded: local,
     };
     background.extend([tokio::spawn(housekeeping.run()), tokio::spawn(prober.clone().run())]);
-    starting.end(readiness.clone(), Some(api));
+    starting.end_with(readiness.clone(), api, move || build::access(&changes.borrow()));
     may_answer.cancel();
     tracing::info!(
         address = %addresses.public,

@@ -6,6 +6,7 @@ use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
 
 use super::{
+    address::AdminAddress,
     init::Init,
     keys::{Keys, Name, Report},
     ledger::Ledger,
@@ -87,8 +88,8 @@ pub(super) enum Command {
     Schema,
     /// List and show keys, and decide about keys with an unknown outcome.
     ///
-    /// All commands except `path` call the API on a gateway's admin address. They take the admin token
-    /// from the environment variable `ONCEGATE_ADMIN_TOKEN`.
+    /// All commands except `path` call the API on a gateway's admin address. They take an operator's
+    /// token from the environment variable `ONCEGATE_ADMIN_TOKEN`.
     ///
     /// Exits with 0 on success, 1 if the gateway refuses, finds nothing or doesn't answer, 2 if the
     /// command line is wrong.
@@ -132,11 +133,7 @@ pub(super) enum Command {
     /// Ask a running gateway whether it is ready, for a container's HEALTHCHECK.
     ///
     /// Exits with 0 if it is ready, 1 if it isn't or doesn't answer.
-    Health {
-        /// The gateway's admin address.
-        #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:9090")]
-        admin: String,
-    },
+    Health(AdminAddress),
 }
 
 #[derive(Args, Debug)]

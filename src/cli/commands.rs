@@ -10,7 +10,9 @@ use std::{
 use tokio::runtime::Runtime;
 
 use super::{
-    Exit, arguments, doctor,
+    Exit,
+    address::AdminAddress,
+    arguments, doctor,
     init::{self, Init, InitError},
     keys::{self, Keys, Name, Output, Report},
     ledger::{Ledger, UnsealTarget},
@@ -150,8 +152,11 @@ pub(super) fn print(text: impl Display) -> Exit {
     Exit::Success
 }
 
-pub(super) fn health(url: &str) -> Exit {
-    with_runtime(admin::health_check(url))
+pub(super) fn health(address: &AdminAddress) -> Exit {
+    match address.tls() {
+        Ok(tls) => with_runtime(admin::check_health(&address.admin, tls)),
+        Err(text) => misused(&text),
+    }
 }
 
 pub(super) fn ledger(command: &Ledger) -> Exit {

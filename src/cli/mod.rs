@@ -1,5 +1,6 @@
 //! Parses the command line, runs the command and sets the exit code.
 
+mod address;
 mod arguments;
 mod commands;
 mod doctor;
@@ -48,7 +49,7 @@ pub fn main() -> ExitCode {
         Command::Records(records) => commands::records(&records),
         Command::Completions { shell } => commands::print(manual::completions(shell)),
         Command::Man => commands::print(manual::page()),
-        Command::Health { admin } => commands::health(&admin),
+        Command::Health(address) => commands::health(&address),
     };
     exit.into()
 }

@@ -31,18 +31,32 @@ static SYSTEM_ROOTS: OnceCell<Arc<RootCertStore>> = OnceCell::const_new();
 /// The caller limits the time. Dropping the future closes the connection, but the server may have
 /// received the request.
 pub(crate) async fn send(
+    request: Request<Bytes>,
+    max_body: usize,
+) -> Result<Response<Bytes>, BoxError> {
+    send_with(None, request, max_body).await
+}
+
+/// Like [`send`]. Without `tls`, it trusts the CAs of the system.
+pub(crate) async fn send_with(
+    tls: Option<Arc<ClientConfig>>,
     mut request: Request<Bytes>,
     max_body: usize,
 ) -> Result<Response<Bytes>, BoxError> {
-    let roots = if request.uri().scheme() == Some(&Scheme::HTTPS) {
-        Arc::clone(SYSTEM_ROOTS.get_or_try_init(system_roots).await?)
-    } else {
-        Arc::new(RootCertStore::empty())
+    let tls = match tls {
+        Some(tls) => tls,
+        None if request.uri().scheme() == Some(&Scheme::HTTPS) => {
+            trusting(Arc::clone(SYSTEM_ROOTS.get_or_try_init(system_roots).await?))?
+        }
+        None => trusting(Arc::new(RootCertStore::empty()))?,
     };
+    let mut tcp = HttpConnector::new();
+    tcp.enforce_http(false);
+    tcp.set_nodelay(true);
     let client = Client::builder(TokioExecutor::new())
         .retry_canceled_requests(false)
         .pool_max_idle_per_host(0)
-        .build(connector(roots)?);
+        .build(HttpsConnector::from((tcp, tls)));
     request.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
     let response = client.request(request.map(Full::new)).await;
     let (head, body) = response.map_err(|error| root_cause(&error))?.into_parts();
@@ -50,15 +64,12 @@ pub(crate) async fn send(
     Ok(Response::from_parts(head, body.to_bytes()))
 }
 
-fn connector(roots: Arc<RootCertStore>) -> Result<HttpsConnector<HttpConnector>, rustls::Error> {
+fn trusting(roots: Arc<RootCertStore>) -> Result<Arc<ClientConfig>, rustls::Error> {
     let tls = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_no_client_auth();
-    let mut tcp = HttpConnector::new();
-    tcp.enforce_http(false);
-    tcp.set_nodelay(true);
-    Ok(HttpsConnector::from((tcp, tls)))
+    Ok(Arc::new(tls))
 }
 
 async fn system_roots() -> Result<Arc<RootCertStore>, BoxError> {

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::ledger::Ledger;
 use crate::{
+    admin::Operators,
     config::{
         Admin, Agreement, Bypass, CollectorUrl, ConfigError, Environment, Limits, Listen, Log,
         Model, RouteModel, Setup, Tracing, TracingModel, UpstreamModel, Warning,
@@ -174,6 +175,8 @@ impl From<Config> for Model {
             log: config.log,
             answer_secrets: crate::ledger::codec::AnswerSecrets::default(),
             tracing: config.tracing.map(Into::into),
+            admin_tls: None,
+            operators: Operators::default(),
             verifiers: Vec::new(),
             ledger_id: None,
         }

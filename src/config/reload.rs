@@ -15,7 +15,7 @@ impl Model {
     pub(crate) fn reload_conflicts(&self, new: &Self) -> Vec<String> {
         let fields = [
             ("listen", self.listen != new.listen),
-            ("admin", self.admin != new.admin),
+            ("admin", self.admin.address != new.admin.address),
             ("gateway_id", self.gateway_id != new.gateway_id),
         ];
         let changed = fields.iter().filter(|(_, changed)| *changed);

@@ -33,7 +33,7 @@ pub(crate) struct Setup {
 }
 
 /// The sections that a reload can't change.
-const FIXED: [&str; 3] = ["listen.", "admin.", "ledger."];
+const FIXED: [&str; 3] = ["listen.", "admin.tls", "ledger."];
 
 /// The largest configuration file, in bytes.
 pub(super) const MAX_FILE: u64 = 1 << 20;

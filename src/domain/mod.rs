@@ -5,6 +5,7 @@ mod certificate;
 mod client_request;
 mod clock;
 mod code;
+mod decided_by;
 mod digest;
 mod fingerprint;
 mod intent;
@@ -56,6 +57,7 @@ pub use self::{
 };
 pub(crate) use self::{
     code::ErrorCode,
+    decided_by::DecidedBy,
     fingerprint::without_bom,
     key_source::{KeyCarrier, KeySource, KeySources, SourceError},
     redirect::NextHop,

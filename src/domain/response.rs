@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header::LOCATION};
 use hyper::ext::ReasonPhrase;
 
-use super::{AttemptId, NextHop};
+use super::{AttemptId, DecidedBy, NextHop};
 
 /// A stored answer.
 #[derive(Clone, PartialEq, Eq)]
@@ -85,7 +85,8 @@ impl StoredResponse {
     /// The headers that the gateway has added for itself. They are neither encrypted nor erased: the next
     /// hop of a redirect may have run, and is only found through its note.
     pub(crate) fn notes(&self) -> HeaderMap {
-        let notes = self.headers.iter().filter(|(name, _)| **name == NextHop::HEADER);
+        let is_note = |name: &HeaderName| *name == NextHop::HEADER || DecidedBy::is_note(name);
+        let notes = self.headers.iter().filter(|(name, _)| is_note(name));
         notes.map(|(name, value)| (name.clone(), value.clone())).collect()
     }
 

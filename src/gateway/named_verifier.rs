@@ -12,7 +12,7 @@ use crate::{
     domain::{ClaimValues, Clock, ErrorCode},
     telemetry::Verifications,
     tls::Mistake,
-    verifier::{Kind, Refusal, Settings, Verifier, webhook::Webhook},
+    verifier::{Claims, Kind, Refusal, Settings, Verifier, webhook::Webhook},
 };
 
 /// Clones share one running verifier. Reading a file starts none, and only the settings are compared.
@@ -76,6 +76,30 @@ impl NamedVerifier {
         self.0.metrics.get_or_init(|| Verifications::new(self.name()))
     }
 
+    /// Checks the credentials of a request, and counts the result. Cancel safe.
+    pub(crate) async fn verify(
+        &self,
+        head: &Parts,
+        withheld: &[HeaderName],
+    ) -> Result<Arc<Claims>, Refusal> {
+        let verified = match self.get() {
+            Ok(verifier) => verifier.verify(head, withheld).await,
+            Err(error) => {
+                tracing::error!(verifier = self.name(), %error, "can't start a verifier");
+                Err(Refusal::Unavailable)
+            }
+        };
+        let metrics = self.metrics();
+        let counter = match &verified {
+            Ok(_) => &metrics.accepted,
+            Err(Refusal::Invalid { .. }) => &metrics.invalid,
+            Err(Refusal::Forbidden) => &metrics.forbidden,
+            Err(Refusal::Unavailable) => &metrics.unavailable,
+        };
+        counter.increment(1);
+        verified
+    }
+
     /// Checks the credentials of a request, and returns the claims with these `names`. Cancel safe.
     pub(super) async fn claims(
         &self,
@@ -83,17 +107,12 @@ impl NamedVerifier {
         key_header: &HeaderName,
         names: &[&str],
     ) -> Result<ClaimValues, Problem> {
-        let verifier = self.get().map_err(|error| {
-            tracing::error!(verifier = self.name(), %error, "can't start a verifier");
-            self.refuse(Refusal::Unavailable)
-        })?;
         let mut withheld = Vec::new();
         if matches!(self.settings().kind, Kind::ForwardAuth(_)) {
             withheld.push(key_header.clone());
             withheld.extend(names.iter().filter_map(|name| name.parse::<HeaderName>().ok()));
         }
-        let claims = verifier.verify(head, &withheld).await.map_err(|it| self.refuse(it))?;
-        self.metrics().accepted.increment(1);
+        let claims = self.verify(head, &withheld).await.map_err(Self::refuse)?;
         let mut values = ClaimValues::default();
         for (index, name) in names.iter().enumerate() {
             if claims.contains(name) && !names[..index].contains(name) {
@@ -103,21 +122,18 @@ impl NamedVerifier {
         Ok(values)
     }
 
-    fn refuse(&self, refusal: Refusal) -> Problem {
-        let (metrics, known) = (self.metrics(), KnownOutcome::NotSent);
+    fn refuse(refusal: Refusal) -> Problem {
+        let known = KnownOutcome::NotSent;
         match refusal {
             Refusal::Invalid { reason, challenge } => {
-                metrics.invalid.increment(1);
                 let detail = format!("{reason} Renew the credentials, and keep the key.");
                 Problem::new(ErrorCode::CredentialsInvalid, known, detail).challenging(challenge)
             }
             Refusal::Forbidden => {
-                metrics.forbidden.increment(1);
                 let detail = "The credentials don't allow this request.";
                 Problem::new(ErrorCode::CallerForbidden, known, detail)
             }
             Refusal::Unavailable => {
-                metrics.unavailable.increment(1);
                 let detail = "The gateway can't check the credentials now.";
                 Problem::new(ErrorCode::VerifierUnavailable, known, detail)
             }

@@ -1,23 +1,36 @@
 //! The audit log: one event for each decision of an operator about a key, refused ones included.
 
-use super::{Action, Decision, Happened, KeyEvent};
+use std::net::SocketAddr;
+
+use super::{Audit, Decision, key_events};
 use crate::domain::FencingToken;
 
 /// Events with this target are logged at every level.
 pub(super) const TARGET: &str = "audit";
 
-// === impl Decision ===
+/// A request that the role of its operator doesn't allow. Its body was not read.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Forbidden<'a> {
+    pub(crate) action: &'a str,
+    /// As in the path, so it can be the first digits only.
+    pub(crate) key_id: Option<&'a str>,
+    pub(crate) operator: &'a str,
+    pub(crate) peer: Option<SocketAddr>,
+}
 
-impl Decision {
+// === impl Audit ===
+
+impl Audit {
     /// Writes the event at level info. `result` is `done` or the code of the error. If it is `done`, the
     /// decision becomes an event of the key.
-    pub fn log(self, result: &'static str) {
+    pub(crate) fn log(self, result: &'static str) {
         tracing::info!(
             target: TARGET,
             action = self.action.label(),
             key_id = %self.key,
             fencing_token = self.attempt.map(FencingToken::get),
             result,
+            operator = self.operator.as_deref(),
             actor = self.actor.as_deref(),
             peer = self.peer.map(tracing::field::display),
             reason = &*self.reason,
@@ -25,22 +38,33 @@ impl Decision {
             "operator acted"
         );
         if result == "done" {
-            let (key, token) = (self.key, self.attempt);
-            let event = KeyEvent::now(Happened::Decided(Box::new(self)));
-            KeyEvent { token, ..event }.remember(&key);
+            key_events::remember_decision(self);
         }
     }
 }
 
-// === impl Action ===
+// === impl Decision ===
 
-impl Action {
-    const fn label(self) -> &'static str {
-        match self {
-            Self::Resolve => "resolve",
-            Self::Release => "release",
-            Self::Force => "force",
-            Self::Ask => "ask",
-        }
+impl Decision {
+    /// Writes the event at level info. `result` is `done` or the code of the error. If it is `done`, the
+    /// decision becomes an event of the key.
+    pub fn log(self, result: &'static str) {
+        Audit::from(self).log(result);
+    }
+}
+
+// === impl Forbidden ===
+
+impl Forbidden<'_> {
+    pub(crate) fn log(self, result: &'static str) {
+        tracing::info!(
+            target: TARGET,
+            action = self.action,
+            key_id = self.key_id,
+            result,
+            operator = self.operator,
+            peer = self.peer.map(tracing::field::display),
+            "operator acted"
+        );
     }
 }

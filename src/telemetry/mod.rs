@@ -60,7 +60,10 @@ pub use self::{
     upstream::{ConnectionEvent, UpstreamMetrics},
 };
 pub(crate) use self::{
+    audit::Forbidden,
     bypass::IgnoredKeys,
+    decision::{Act, Audit},
+    key_events::{Noted, noted},
     loss::{ledger_created, ledger_stopped},
     metrics::possible_duplicates,
     verification::Verifications,

@@ -6,14 +6,14 @@ use serde::Deserialize;
 use super::{
     super::problem::{Code, Problem},
     Answered, Api, body,
-    decide::peer,
     keys::{PathKey, shown},
+    visitor::Visitor,
 };
 use crate::{
     arbiter::Inquired,
     domain::KeyId,
     ledger::{DecideError, KeyState},
-    telemetry::{Action, Decision},
+    telemetry::Act,
 };
 
 #[derive(Deserialize)]
@@ -29,14 +29,12 @@ const DEFAULT_REASON: &str = "to find out how the attempt ended";
 pub(super) async fn ask(
     State(api): State<Api>,
     PathKey(key): PathKey,
+    visitor: Visitor,
     request: Request,
 ) -> Answered {
-    let peer = peer(&request);
     let Ask { reason, actor } = body::read(request.into_body()).await?;
     let reason = reason.unwrap_or_else(|| DEFAULT_REASON.to_owned());
-    let (action, attempt, status) = (Action::Ask, None, None);
-    let question = Decision { action, key, attempt, actor, peer, reason, status }.checked()?;
-    question.carry_out(ask_upstream(api, key)).await
+    visitor.audit(Act::Ask, key, reason, actor)?.carry_out(ask_upstream(api, key)).await
 }
 
 async fn ask_upstream(api: Api, key: KeyId) -> Answered {

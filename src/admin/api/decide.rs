@@ -1,7 +1,5 @@
 //! Decisions about keys whose outcome is unknown. The audit log has each one, refused ones too.
 
-use std::net::SocketAddr;
-
 use axum::extract::{Request, State};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
@@ -13,12 +11,13 @@ use super::{
     Answered, Api, answer, body,
     keys::PathKey,
     view,
+    visitor::Visitor,
 };
 use crate::{
-    domain::{FencingToken, KeyId, Peer, StoredBody, StoredResponse},
+    domain::{DecidedBy, FencingToken, KeyId, StoredBody, StoredResponse},
     gateway::headers::storable,
     ledger::{DecideError, Entry},
-    telemetry::{Action, Decision},
+    telemetry::{Act, Audit},
 };
 
 #[derive(Deserialize)]
@@ -70,21 +69,20 @@ const NO_TOKEN: HeaderValue = HeaderValue::from_static(
 /// Bytes of an answer's body: what every ledger can store.
 pub(crate) const MAX_ANSWER_BODY: usize = 512 * 1024;
 
-/// Bytes of `reason` and of `actor`, which the audit log holds.
-const MAX_TEXT: usize = 1000;
-
 pub(super) async fn resolve(
     State(api): State<Api>,
     PathKey(key): PathKey,
+    visitor: Visitor,
     request: Request,
 ) -> Answered {
-    let peer = peer(&request);
     let Resolve { reason, actor, fencing_token, status, headers, body, body_base64 } =
         body::read(request.into_body()).await?;
-    let (action, attempt) = (Action::Resolve, None);
     let decision =
-        Decision { action, key, attempt, actor, peer, reason, status: Some(status) }.checked()?;
-    let response = response(status, headers, self::body(body, body_base64)?)?;
+        Audit { status: Some(status), ..visitor.audit(Act::Resolve, key, reason, actor)? };
+    let mut response = response(status, headers, self::body(body, body_base64)?)?;
+    if let Some(operator) = visitor.operator.filter(|_| visitor.signs) {
+        DecidedBy::write(&operator, &mut response.headers);
+    }
     decide(api, decision, fencing_token, move |api, attempt| {
         store_answer(api, key, attempt, response)
     })
@@ -94,13 +92,12 @@ pub(super) async fn resolve(
 pub(super) async fn release(
     State(api): State<Api>,
     PathKey(key): PathKey,
+    visitor: Visitor,
     request: Request,
 ) -> Answered {
-    let peer = peer(&request);
     let Release { reason, actor, fencing_token, force } = body::read(request.into_body()).await?;
-    let action = if force { Action::Force } else { Action::Release };
-    let decision =
-        Decision { action, key, attempt: None, actor, peer, reason, status: None }.checked()?;
+    let action = if force { Act::Force } else { Act::Release };
+    let decision = visitor.audit(action, key, reason, actor)?;
     if force {
         decide(api, decision, fencing_token, move |api, attempt| take_lock(api, key, attempt)).await
     } else {
@@ -111,7 +108,7 @@ pub(super) async fn release(
 /// Runs `work` for the attempt that the operator has looked at. It gets `None` if the key has no record.
 async fn decide<F>(
     api: Api,
-    decision: Decision,
+    decision: Audit,
     looked_at: LookedAt,
     work: impl FnOnce(Api, Option<FencingToken>) -> F,
 ) -> Answered
@@ -121,7 +118,7 @@ where
     let key = decision.key;
     let attempt = match looked_at {
         // A script meant to name an attempt, and failed to read its token.
-        LookedAt::Named(None) if !matches!(decision.action, Action::Force) => {
+        LookedAt::Named(None) if decision.action != Act::Force => {
             return Err(Problem::bad_request(
                 "fencing_token: name the attempt that you looked at, as the key's `fencing_token` shows it",
             ));
@@ -137,7 +134,7 @@ where
     if is_implied {
         tracing::warn!(key_id = %key, "decision has no fencing_token, using the current attempt");
     }
-    let mut response = Decision { attempt, ..decision }.carry_out(work(api, attempt)).await?;
+    let mut response = Audit { attempt, ..decision }.carry_out(work(api, attempt)).await?;
     if is_implied {
         response.headers_mut().insert(WARNING, NO_TOKEN);
     }
@@ -168,47 +165,6 @@ async fn take_lock(api: Api, key: KeyId, attempt: Option<FencingToken>) -> Answe
         Some(entry) => view::entry(&entry, &*api.directory),
         None => view::absent(&key),
     }))
-}
-
-pub(super) fn peer(request: &Request) -> Option<SocketAddr> {
-    request.extensions().get::<Peer>().map(|peer| peer.0)
-}
-
-// === impl Decision ===
-
-impl Decision {
-    /// Refuses a decision whose texts do not fit on a line of the audit log.
-    pub(super) fn checked(self) -> Result<Self, Problem> {
-        if self.reason.trim().is_empty() {
-            return Err(Problem::bad_request("reason: give a reason, for the audit log"));
-        }
-        for (name, text) in [("reason", Some(&self.reason)), ("actor", self.actor.as_ref())] {
-            if text.is_some_and(|text| text.len() > MAX_TEXT || text.chars().any(char::is_control))
-            {
-                let detail =
-                    format!("{name}: write at most {MAX_TEXT} bytes without control characters");
-                return Err(Problem::bad_request(detail));
-            }
-        }
-        Ok(self)
-    }
-
-    /// Runs `work` and logs its result, both in a task of their own: a client that disconnects must
-    /// not leave a decision without its audit event.
-    pub(super) async fn carry_out(
-        self,
-        work: impl Future<Output = Answered> + Send + 'static,
-    ) -> Answered {
-        let task = tokio::spawn(async move {
-            let answered = work.await;
-            self.log(answered.as_ref().err().map_or("done", |problem| problem.code.as_str()));
-            answered
-        });
-        task.await.unwrap_or_else(|_panicked| {
-            let detail = "the decision may or may not be stored: look at the key";
-            Err(Problem::new(Code::Internal, detail))
-        })
-    }
 }
 
 fn body(text: Option<String>, base64: Option<String>) -> Result<Bytes, Problem> {

@@ -1,6 +1,6 @@
 //! Shows what happened to a key, from this gateway's memory and from the ledger.
 
-use std::{borrow::Cow, sync::Arc};
+use std::{borrow::Cow, mem::discriminant, sync::Arc};
 
 use axum::extract::State;
 use serde::Serialize;
@@ -8,9 +8,9 @@ use serde_json::json;
 
 use super::{Answered, Api, answer, keys::PathKey};
 use crate::{
-    domain::{FencingToken, Timestamp},
+    domain::{DecidedBy, FencingToken, Timestamp},
     ledger::Entry,
-    telemetry::{Action, Decision, Happened, KeyEvent, remembered},
+    telemetry::{Act, Audit, Happened, KeyEvent, Noted, noted},
 };
 
 /// The members, in the order in which a person reads them.
@@ -25,32 +25,36 @@ struct View {
     gateway: Option<String>,
     request_id: Option<String>,
     detail: Option<Cow<'static, str>>,
+    operator: Option<String>,
     actor: Option<String>,
     reason: Option<String>,
 }
 
 /// An event, and the gateway that it happened on.
-type Located = (KeyEvent, Option<Arc<str>>);
+type Located = (Noted, Option<Arc<str>>);
+
+/// The name of an event, and what there is to say about it.
+type Description = (&'static str, Option<Cow<'static, str>>);
 
 pub(super) async fn show(State(api): State<Api>, PathKey(key): PathKey) -> Answered {
     let entry = api.operator.show(key).await?;
     // Read last, so that the memory isn't older than the record.
-    let remembered = remembered(&key);
+    let (since, noted) = noted(&key);
     let own = api.directory.gateway();
     let mut events: Vec<Located> =
-        remembered.events.into_iter().map(|event| (event, Some(Arc::clone(&own)))).collect();
+        noted.into_iter().map(|event| (event, Some(Arc::clone(&own)))).collect();
     if let Some(entry) = entry {
         add_stored(&mut events, &entry);
     }
     if let Some((times, ago)) = api.directory.replays(&key) {
         let event = KeyEvent::now(Happened::Replayed);
         let at = event.at.before(ago);
-        events.push((KeyEvent { at, times, ..event }, Some(own)));
+        events.push((Noted::Event(KeyEvent { at, times, ..event }), Some(own)));
     }
-    events.sort_by_key(|(event, _)| event.at);
+    events.sort_by_key(|(event, _)| event.at());
     let events: Vec<View> = events.into_iter().map(View::from).collect();
     let history = json!({
-        "since": remembered.since.to_rfc3339(),
+        "since": since.to_rfc3339(),
         "znode_path": api.operator.znode_path(&key),
         "events": events,
     });
@@ -73,77 +77,122 @@ fn add_stored(events: &mut Vec<Located>, entry: &Entry) {
         entry.answer.as_ref().map(|answer| event(entry.since, Happened::Answered(answer.status))),
     ];
     for stored in stored.into_iter().flatten() {
-        let is_known = |(event, _): &Located| event.token == stored.token && covers(event, &stored);
-        if !events.iter().any(is_known) {
-            events.push((stored, Some(Arc::clone(&entry.origin.gateway))));
+        if events.iter().any(|(noted, _)| covers(noted, &stored)) {
+            continue;
         }
+        let resolved = resolved(entry).filter(|_| matches!(stored.what, Happened::Answered(_)));
+        events.push(match resolved {
+            Some(resolved) => (resolved, None),
+            None => (Noted::Event(stored), Some(Arc::clone(&entry.origin.gateway))),
+        });
     }
     if let Some(probed) = entry.probed {
         // Several gateways can ask, and the record has the sum of their questions.
-        events.retain(|(event, _)| {
-            !matches!(event.what, Happened::Asked(_)) || event.at < probed.since
+        events.retain(|(noted, _)| {
+            !matches!(noted, Noted::Event(KeyEvent { what: Happened::Asked(_), .. }))
+                || noted.at() < probed.since
         });
         let asked = event(probed.last, Happened::Asked(probed.result));
-        events.push((KeyEvent { times: probed.times, request_id: None, ..asked }, None));
+        let asked = KeyEvent { times: probed.times, request_id: None, ..asked };
+        events.push((Noted::Event(asked), None));
     }
 }
 
+/// The decision that a stored answer names. Its reason is only in the audit log.
+fn resolved(entry: &Entry) -> Option<Noted> {
+    let answer = entry.answer.as_ref()?;
+    let audit = Audit {
+        action: Act::Resolve,
+        key: entry.key,
+        attempt: Some(entry.token),
+        operator: Some(answer.headers.iter().find_map(DecidedBy::read)?.into()),
+        actor: None,
+        peer: None,
+        reason: String::new(),
+        status: Some(answer.status.as_u16()),
+    };
+    Some(Noted::Decided(entry.since, Box::new(audit)))
+}
+
 /// Whether the event means at least what is stored.
-fn covers(event: &KeyEvent, stored: &KeyEvent) -> bool {
-    if let Happened::Decided(decision) = &event.what {
-        return decision.action == Action::Resolve && matches!(stored.what, Happened::Answered(_));
+fn covers(noted: &Noted, stored: &KeyEvent) -> bool {
+    match noted {
+        Noted::Event(event) => {
+            event.token == stored.token && discriminant(&event.what) == discriminant(&stored.what)
+        }
+        Noted::Decided(_, audit) => {
+            audit.attempt == stored.token
+                && audit.action == Act::Resolve
+                && matches!(stored.what, Happened::Answered(_))
+        }
     }
-    std::mem::discriminant(&event.what) == std::mem::discriminant(&stored.what)
 }
 
 // === impl View ===
 
 impl From<Located> for View {
-    fn from((event, gateway): Located) -> Self {
-        let KeyEvent { at, times, what, attempt, token, request_id } = event;
-        let (event, detail) = describe(&what, attempt);
-        let (mut actor, mut reason) = (None, None);
-        if let Happened::Decided(decision) = what {
-            (actor, reason) = (decision.actor, Some(decision.reason));
-        }
-        Self {
-            at: at.to_rfc3339(),
-            event,
-            times,
-            attempt,
-            fencing_token: token.map(FencingToken::get),
-            gateway: gateway.as_deref().map(str::to_owned),
-            request_id: request_id.as_deref().map(str::to_owned),
-            detail,
-            actor,
-            reason,
+    fn from((noted, gateway): Located) -> Self {
+        let view =
+            |at: Timestamp, (event, detail): Description, token: Option<FencingToken>| Self {
+                at: at.to_rfc3339(),
+                event,
+                times: 1,
+                attempt: None,
+                fencing_token: token.map(FencingToken::get),
+                gateway: gateway.as_deref().map(str::to_owned),
+                request_id: None,
+                detail,
+                operator: None,
+                actor: None,
+                reason: None,
+            };
+        match noted {
+            Noted::Event(KeyEvent { at, times, what, attempt, token, request_id }) => Self {
+                times,
+                attempt,
+                request_id: request_id.as_deref().map(str::to_owned),
+                ..view(at, describe(&what, attempt), token)
+            },
+            Noted::Decided(at, audit) => {
+                let Audit { action, attempt, operator, actor, reason, status, .. } = *audit;
+                Self {
+                    operator: operator.as_deref().map(str::to_owned),
+                    actor,
+                    reason: Some(reason).filter(|reason| !reason.is_empty()),
+                    ..view(at, describe_decision(action, status), attempt)
+                }
+            }
         }
     }
 }
 
-/// The name of an event, and what there is to say about it.
-fn describe(what: &Happened, attempt: Option<u32>) -> (&'static str, Option<Cow<'static, str>>) {
-    let status = |status: u16| Some(Cow::from(format!("status {status}")));
+fn describe(what: &Happened, attempt: Option<u32>) -> Description {
     match what {
         Happened::Begun if attempt > Some(1) => ("taken_over", None),
         Happened::Begun => ("begun", None),
         Happened::Sent => ("sent", None),
         Happened::Waited => ("waited", None),
         Happened::SessionLost => ("session_lost", None),
-        Happened::Answered(answer) => ("answered", status(answer.as_u16())),
+        Happened::Answered(answer) => ("answered", Some(with_status(answer.as_u16()))),
         Happened::Unknown(cause) => ("unknown", Some(cause.to_string().into())),
         Happened::Refused => ("refused", Some("the outcome is unknown".into())),
         Happened::Asked(result) => ("asked", Some(result.to_string().into())),
         Happened::Replayed => ("replayed", None),
         Happened::Freed => ("released", Some("nothing was executed".into())),
-        Happened::Decided(decision) => {
-            let Decision { action, status: answer, .. } = &**decision;
-            match action {
-                Action::Resolve => ("resolved", answer.and_then(status)),
-                Action::Release => ("released", None),
-                Action::Force => ("unknown", Some("the lock was taken from its holder".into())),
-                Action::Ask => ("asked", None),
-            }
-        }
+        Happened::Decided(decision) => describe_decision(decision.action.into(), decision.status),
     }
+}
+
+fn describe_decision(action: Act, status: Option<u16>) -> Description {
+    match action {
+        Act::Resolve => ("resolved", status.map(with_status)),
+        Act::Release => ("released", None),
+        Act::Force => ("unknown", Some("the lock was taken from its holder".into())),
+        Act::Ask => ("asked", None),
+        Act::Erase => ("erased", None),
+    }
+}
+
+fn with_status(status: u16) -> Cow<'static, str> {
+    format!("status {status}").into()
 }

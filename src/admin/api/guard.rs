@@ -1,61 +1,103 @@
-//! Lets in requests with the admin token or, if there is none, requests from this machine.
+//! Lets in what an operator's role allows or, without credentials in the file, requests from this
+//! machine.
+
+use std::{net::SocketAddr, sync::Arc};
 
 use axum::{
     extract::{Request, State},
     middleware::Next,
-    response::{IntoResponse, Response},
 };
-use http::{HeaderMap, HeaderName, HeaderValue, Method, Uri, header, uri::Authority};
-use sha2::{Digest, Sha256};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, header, request::Parts, uri::Authority};
 
 use super::{
-    super::problem::{Code, Problem},
-    Api,
+    super::{
+        access::{Access, CurrentAccess, Login, Role},
+        problem::{Code, Problem},
+    },
+    Answered,
+    refusals::Refusals,
+    visitor::Visitor,
 };
-use crate::domain::Secret;
+use crate::{
+    domain::{Connection, KeyId, Peer},
+    telemetry::Forbidden,
+};
 
-pub(super) async fn guard(State(api): State<Api>, request: Request, next: Next) -> Response {
-    match check(&api, request.method(), request.uri(), request.headers()) {
-        Ok(()) => next.run(request).await,
-        Err(problem) => problem.into_response(),
-    }
+pub(super) struct Guard {
+    access: CurrentAccess,
+    refusals: Refusals,
 }
 
-fn check(api: &Api, method: &Method, uri: &Uri, headers: &HeaderMap) -> Result<(), Problem> {
-    let is_write = !matches!(*method, Method::GET | Method::HEAD);
-    match &api.token {
-        Some(token) => {
-            if !is_authorised(token, headers) {
-                let detail = "the API needs `Authorization: Bearer` with the admin token";
-                return Err(Problem::new(Code::Unauthorized, detail));
-            }
-        }
-        None => is_local(is_write, uri, headers)?,
-    }
-    if is_write && !is_json(headers) {
+/// Changes nothing. It is a POST, because its body has the credentials of a caller.
+pub(super) const LOOKUP: &str = "/api/v1/keys/lookup";
+
+pub(super) async fn guard(
+    State(guard): State<Arc<Guard>>,
+    request: Request,
+    next: Next,
+) -> Answered {
+    let (mut head, body) = request.into_parts();
+    let visitor = guard.admit(&head).await?;
+    if is_write(&head) && !is_json(&head.headers) {
+        // A foreign page can't send this type without CORS, so it can't use the cookie of an SSO proxy.
         let detail = "a request that changes something must be `Content-Type: application/json`";
         return Err(Problem::new(Code::UnsupportedMediaType, detail));
     }
-    Ok(())
+    head.extensions.insert(visitor);
+    Ok(next.run(Request::from_parts(head, body)).await)
 }
 
-fn is_authorised(token: &Secret, headers: &HeaderMap) -> bool {
-    let Lines::One(given) = Lines::of(headers, &header::AUTHORIZATION) else { return false };
-    let given = given.as_bytes();
-    let is_bearer = given.get(..7).is_some_and(|scheme| scheme.eq_ignore_ascii_case(b"bearer "));
-    is_bearer && is_same(given[7..].trim_ascii(), token.expose())
+// === impl Guard ===
+
+impl Guard {
+    pub(super) fn new(access: CurrentAccess) -> Self {
+        Self { access, refusals: Refusals::default() }
+    }
+
+    async fn admit(&self, head: &Parts) -> Result<Visitor, Problem> {
+        let access: Access = (self.access)();
+        let peer = head.extensions.get::<Peer>().map(|peer| peer.0);
+        if access.is_open() {
+            is_local(head)?;
+            return Ok(Visitor { operator: None, role: Role::Decider, peer, signs: false });
+        }
+        let login = access.login(head).await;
+        let Login { operator, role } = login.inspect_err(|it| self.refusals.log(it, None, peer))?;
+        // A viewer has a list of rights, so that a new path is closed to it.
+        let is_view = !is_write(head) || head.method == Method::POST && head.uri.path() == LOOKUP;
+        if let Some(role) = role.filter(|role| is_view || *role == Role::Decider) {
+            let signs = !access.operators.is_empty();
+            return Ok(Visitor { operator: Some(operator), role, peer, signs });
+        }
+        let detail = match role {
+            Some(_) => format!("{operator} is a viewer, and this needs the role `decider`"),
+            None => format!("{operator} has no role; its claims match none in `admin.sso`"),
+        };
+        let problem = Problem::new(Code::ForbiddenRole, detail);
+        if is_view {
+            self.refusals.log(&problem, Some(&operator), peer);
+        } else {
+            forbidden(head, &operator, peer).log(problem.code.as_str());
+        }
+        Err(problem)
+    }
 }
 
-/// Takes the same time for all values, wherever they differ.
-fn is_same(given: &[u8], wanted: &[u8]) -> bool {
-    let (given, wanted) = (Sha256::digest(given), Sha256::digest(wanted));
-    let differing = given.iter().zip(&wanted).fold(0, |bits, (a, b)| bits | (a ^ b));
-    std::hint::black_box(differing) == 0
+/// Takes the action and the key from a path like `/api/v1/keys/ID/release`.
+fn forbidden<'a>(head: &'a Parts, operator: &'a str, peer: Option<SocketAddr>) -> Forbidden<'a> {
+    let named = head.uri.path().strip_prefix("/api/v1/keys/").and_then(|it| it.split_once('/'));
+    let key_id = named.map(|(id, _)| id).filter(|id| KeyId::range(id).is_ok());
+    Forbidden { action: named.map_or("other", |(_, action)| action), key_id, operator, peer }
+}
+
+fn is_write(head: &Parts) -> bool {
+    !matches!(head.method, Method::GET | Method::HEAD)
 }
 
 /// Without a token only the loopback address protects the API, and a browser on this machine can
 /// bypass that: a foreign page can post to it, or let its own name point to it (DNS rebinding).
-fn is_local(is_write: bool, uri: &Uri, headers: &HeaderMap) -> Result<(), Problem> {
+fn is_local(head: &Parts) -> Result<(), Problem> {
+    let Parts { uri, headers, extensions, .. } = head;
     let forbidden = || {
         let detail = "without an admin token the API accepts only a loopback `Host`";
         Problem::new(Code::ForbiddenHost, detail)
@@ -66,12 +108,14 @@ fn is_local(is_write: bool, uri: &Uri, headers: &HeaderMap) -> Result<(), Proble
     if named.is_none() || !authorities.into_iter().flatten().all(is_loopback) {
         return Err(forbidden());
     }
-    if !is_write {
+    if !is_write(head) {
         return Ok(());
     }
+    let is_tls = extensions.get::<Connection>().is_some_and(|connection| connection.is_tls);
+    let scheme = if is_tls { "https://" } else { "http://" };
     let own = |origin: &HeaderValue| {
         let origin = std::str::from_utf8(origin.as_bytes()).unwrap_or_default();
-        let authority = origin.strip_prefix("http://").and_then(|rest| rest.parse().ok());
+        let authority = origin.strip_prefix(scheme).and_then(|rest| rest.parse().ok());
         authority.is_some_and(|authority: Authority| Some(authority) == named)
     };
     match Lines::of(headers, &header::ORIGIN) {

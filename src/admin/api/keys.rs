@@ -19,6 +19,7 @@ use super::{
 use crate::{
     domain::{CertificateName, CertificateNames, ClaimValues, KeyId, NextHop, Timestamp},
     ledger::{DecideError, Entry, KeyState, Query},
+    telemetry::{Act, Noted, noted},
 };
 
 const DEFAULT_PAGE: usize = 100;
@@ -125,7 +126,15 @@ pub(super) async fn shown(api: &Api, key: KeyId) -> Result<Response, Problem> {
 
 /// Includes the id, so that a key that was looked up by name can be searched for elsewhere.
 fn absent(key: &KeyId) -> Problem {
-    Problem::new(Code::KeyAbsent, format_args!("{} (id {key})", DecideError::Absent))
+    let released = released(key).unwrap_or_default();
+    Problem::new(Code::KeyAbsent, format_args!("{} (id {key}){released}", DecideError::Absent))
+}
+
+/// Names the operator who released the key, if that is the last that this gateway remembers of it.
+fn released(key: &KeyId) -> Option<String> {
+    let Noted::Decided(at, audit) = noted(key).1.pop()? else { return None };
+    let operator = audit.operator.filter(|_| audit.action == Act::Release)?;
+    Some(format!("; {operator} released it at {}", at.to_rfc3339()))
 }
 
 fn parse(query: &str) -> Result<Query, Problem> {

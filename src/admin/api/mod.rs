@@ -8,6 +8,7 @@ mod events;
 mod guard;
 mod in_flight;
 mod keys;
+mod refusals;
 mod report;
 mod samples;
 mod status;
@@ -15,6 +16,7 @@ mod status;
 mod tests;
 mod upstreams;
 mod view;
+mod visitor;
 
 use std::sync::Arc;
 
@@ -28,7 +30,12 @@ use axum::{
 use http::{HeaderValue, header};
 
 pub(crate) use self::decide::MAX_ANSWER_BODY;
-use super::{Directory, Readiness, problem::Problem};
+use self::guard::Guard;
+use super::{
+    Directory, Readiness,
+    access::{Access, CurrentAccess, Operators},
+    problem::Problem,
+};
 use crate::{domain::Secret, ledger::Operator, telemetry::Metrics};
 
 /// What the API needs.
@@ -46,8 +53,23 @@ const NO_STORE: HeaderValue = HeaderValue::from_static("no-store");
 
 const OPEN_API: &str = include_str!("openapi.json");
 
+// === impl Api ===
+
+impl Api {
+    /// For an API whose only credential is its `token`.
+    pub(super) fn with_its_token(self) -> (Self, CurrentAccess) {
+        let access = Access { token: self.token.clone(), operators: Operators::default() };
+        (self, Arc::new(move || access.clone()))
+    }
+}
+
 /// The guard checks every request to these routes.
-pub(super) fn router(api: Api, readiness: Readiness, metrics: Metrics) -> Router {
+pub(super) fn router(
+    api: Api,
+    access: CurrentAccess,
+    readiness: Readiness,
+    metrics: Metrics,
+) -> Router {
     let status = get(status::show).with_state((api.clone(), readiness, metrics.clone()));
     let upstreams = get(upstreams::show).with_state((api.clone(), metrics.clone()));
     Router::new()
@@ -56,7 +78,7 @@ pub(super) fn router(api: Api, readiness: Readiness, metrics: Metrics) -> Router
         .route("/api/v1/upstreams", upstreams)
         .route("/api/v1/keys", get(keys::list))
         .route("/api/v1/keys/in-flight", get(in_flight::show))
-        .route("/api/v1/keys/lookup", post(keys::lookup))
+        .route(guard::LOOKUP, post(keys::lookup))
         .route("/api/v1/keys/{id}", get(keys::show))
         .route("/api/v1/keys/{id}/events", get(events::show))
         .route("/api/v1/keys/{id}/ask", post(ask::ask))
@@ -66,7 +88,7 @@ pub(super) fn router(api: Api, readiness: Readiness, metrics: Metrics) -> Router
         .route("/api/v1/ensemble", get(ensemble::show))
         .route("/api/v1/config", get(config))
         .route("/api/v1/openapi.json", get(async || answer(OPEN_API.to_owned())))
-        .route_layer(middleware::from_fn_with_state(api.clone(), guard::guard))
+        .route_layer(middleware::from_fn_with_state(Arc::new(Guard::new(access)), guard::guard))
         .with_state(api)
 }
 

@@ -3,11 +3,12 @@
 use axum::{extract::State, response::Response};
 use serde_json::json;
 
-use super::{super::Readiness, Api, answer};
+use super::{super::Readiness, Api, answer, visitor::Visitor};
 use crate::{admin::RouteSummary, telemetry::Metrics};
 
 pub(super) async fn show(
     State((api, readiness, metrics)): State<(Api, Readiness, Metrics)>,
+    visitor: Visitor,
 ) -> Response {
     let unknown = api.operator.count_unknown().await.ok();
     let trouble = readiness.check(true).err().map(|reason| reason.to_string());
@@ -25,6 +26,8 @@ pub(super) async fn show(
         "trouble": trouble,
         "unknown_keys": unknown,
         "keys_ignored": metrics.keys_ignored(),
+        "operator": visitor.operator.as_deref(),
+        "role": visitor.role.as_str(),
         "routes": routes.collect::<Vec<_>>(),
     });
     answer(status.to_string())

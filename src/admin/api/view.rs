@@ -7,8 +7,9 @@ use serde_json::{Value, json};
 
 use crate::{
     admin::Directory,
-    domain::{BodyMode, Cause, Clock, KeyId, Probed, StoredResponse, Timestamp},
+    domain::{BodyMode, Cause, Clock, DecidedBy, KeyId, Probed, StoredResponse, Timestamp},
     ledger::{Answer, Entry, KeyState, Page},
+    telemetry::{Act, Noted, noted},
 };
 
 /// The members, in the order in which a person reads them.
@@ -32,6 +33,8 @@ struct View {
     expires_at: Option<String>,
     cause: Option<Cow<'static, str>>,
     probe: Option<Value>,
+    /// The operator who stored the answer, or took the lock from its holder.
+    decided_by: Option<String>,
     waiters: usize,
     request: Value,
     response: Option<Value>,
@@ -96,6 +99,7 @@ fn view(entry: &Entry, directory: &dyn Directory) -> View {
         expires_at: entry.expires_at.map(Timestamp::to_rfc3339),
         cause: entry.cause.map(Cause::code),
         probe: entry.probed.map(probe),
+        decided_by: decided_by(entry),
         waiters: directory.waiters(&entry.key),
         request: request(entry, directory),
         response: entry.answer.as_ref().map(response),
@@ -112,6 +116,19 @@ fn may_still_run(entry: &Entry, age: Duration, directory: &dyn Directory) -> u64
         }
         KeyState::InProgress | KeyState::Completed => 0,
     }
+}
+
+/// Reads the note in the stored answer, or else the memory of this gateway.
+fn decided_by(entry: &Entry) -> Option<String> {
+    let mut stored = entry.answer.iter().flat_map(|answer| &answer.headers);
+    stored.find_map(DecidedBy::read).or_else(|| {
+        let action = if entry.answer.is_some() { Act::Resolve } else { Act::Force };
+        noted(&entry.key).1.into_iter().find_map(|noted| {
+            let Noted::Decided(_, audit) = noted else { return None };
+            let is_this = audit.action == action && audit.attempt == Some(entry.token);
+            audit.operator.as_deref().filter(|_| is_this).map(str::to_owned)
+        })
+    })
 }
 
 fn probe(Probed { result, times, since, last }: Probed) -> Value {
@@ -163,7 +180,7 @@ fn hex(bytes: &[u8]) -> String {
 
 fn response(answer: &Answer) -> Value {
     let marks = [StoredResponse::SEALED, StoredResponse::ERASED];
-    let headers = answer.headers.iter().filter(|name| !marks.contains(name));
+    let headers = answer.headers.iter().filter(|it| !marks.contains(it) && !DecidedBy::is_note(it));
     let headers: Vec<&str> = headers.map(http::HeaderName::as_str).collect();
     json!({
         "status": answer.status.as_u16(),

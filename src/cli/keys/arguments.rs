@@ -6,7 +6,10 @@ use clap::{Args, Subcommand, ValueEnum, builder::NonEmptyStringValueParser};
 use http::{HeaderName, HeaderValue};
 
 use super::filter::Filter;
-use crate::domain::{KeyId, NotKeyId};
+use crate::{
+    cli::address::AdminAddress,
+    domain::{KeyId, NotKeyId},
+};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Keys {
@@ -150,9 +153,8 @@ pub(crate) struct Released {
 
 #[derive(Args, Debug)]
 pub(crate) struct ApiArguments {
-    /// The gateway's admin address.
-    #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:9090")]
-    pub(super) admin: String,
+    #[command(flatten)]
+    pub(super) address: AdminAddress,
     /// Print the API's JSON.
     #[arg(long)]
     pub(super) json: bool,

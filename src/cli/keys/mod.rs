@@ -128,7 +128,9 @@ fn path(file: &Path, name: &Name, as_json: bool) -> Result<Output, Failed> {
 }
 
 fn client(api: &ApiArguments) -> Result<ApiClient, Failed> {
-    ApiClient::new(api.admin.clone(), input::token().as_ref())
+    let tls = api.address.tls().map_err(Failed::Usage)?;
+    ApiClient::new(api.address.admin.clone(), input::token().as_ref())
+        .map(|client| client.with_tls(tls))
         .map_err(|error| usage(&format!("ONCEGATE_ADMIN_TOKEN: {error}")))
 }
 

@@ -96,6 +96,7 @@ pub(super) fn key(key: &Value) -> String {
     line("id", &key["id"]);
     line("state", &key["state"]);
     line("since", &key["since"]);
+    line("decided by", &key["decided_by"]);
     line("expires", &key["expires_at"]);
     line("cause", &key["cause"]);
     if let Some(detail) = key["probe"]["detail"].as_str() {

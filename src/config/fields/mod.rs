@@ -1,6 +1,7 @@
 //! Describes every field of the file. The reader takes names, bounds and defaults from here; the
 //! schema and `docs/configuration.md` are generated from it.
 
+mod admin;
 mod probe;
 mod records;
 mod response_rule;
@@ -76,7 +77,7 @@ pub(super) const FILE: &[Field] = &[
     Field::mandatory("listen", Shape::Section(LISTEN), "The address for clients, and its limits."),
     Field::mandatory(
         "admin",
-        Shape::Section(ADMIN),
+        Shape::Section(admin::ADMIN),
         "The address for metrics, health checks and the API for keys.",
     ),
     Field::default(
@@ -193,15 +194,6 @@ const LISTEN: &[Field] = &[
         "false",
         Shape::Flag,
         "If true, each connection must begin with a PROXY header, version 1 or 2, from one of `trusted_proxies`. The address in it then counts as the client's.",
-    ),
-];
-
-const ADMIN: &[Field] = &[
-    Field::mandatory("address", ADDRESS, "The IP address and port. Don't make it public."),
-    Field::optional(
-        "token",
-        Shape::Secret,
-        "The password for the API for keys. Required unless the address is loopback.",
     ),
 ];
 

@@ -26,15 +26,19 @@ pub(super) const VERIFIER: &[Field] = &[
     ),
     Field::optional(
         "require",
-        Shape::Map(
-            &Text { pattern: "[!-~]{1,256}", form: "write the name of a claim" },
-            &Shape::Text(Text { pattern: ".+", form: "write the value that it must have" }),
-        ),
+        CLAIMS,
         "Claims that must equal or list these values. Other callers get 403. `scope` and `scp` are split at spaces. A name that begins with `/` is a JSON pointer.",
     ),
     Field::default("timeout", "2s", TIMEOUT, "How long one call of the verifier may take."),
     Field::optional("tls", Shape::Section(TLS), "Certificates for an `https` URL."),
 ];
+
+pub(super) const CLAIM: Text = Text { pattern: "[!-~]{1,256}", form: "write the name of a claim" };
+
+pub(super) const CLAIMS: Shape = Shape::Map(
+    &CLAIM,
+    &Shape::Text(Text { pattern: ".+", form: "write the value that it must have" }),
+);
 
 const JWT: &[Field] = &[
     Field::mandatory(

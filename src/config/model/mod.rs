@@ -21,6 +21,7 @@ pub(crate) use self::tracing::{CollectorUrl, TracingModel};
 pub(crate) use self::upstream::UpstreamModel;
 pub(super) use self::{bypass::identity_changes, index::MatchIndex};
 use crate::{
+    admin::Operators,
     arbiter::StoredLimits,
     domain::Secret,
     gateway::{NamedVerifier, headers::TrustedProxies, idempotency::PreviousRules, proxy},
@@ -35,6 +36,8 @@ use crate::{
 pub(crate) struct Model {
     pub(crate) listen: Listen,
     pub(crate) admin: Admin,
+    pub(crate) admin_tls: Option<ListenTls>,
+    pub(crate) operators: Operators,
     /// As in the file. Each start adds a random suffix.
     pub(crate) gateway_id: String,
     pub(crate) ledger: LedgerModel,
@@ -82,7 +85,7 @@ pub struct Listen {
     pub body_timeout: Duration,
 }
 
-/// The certificates of the public listener.
+/// The certificates of a listener.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListenTls {
     pub files: tls::Files,
@@ -93,7 +96,7 @@ pub struct ListenTls {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Admin {
     pub address: SocketAddr,
-    /// Always set if other machines can reach the address.
+    /// Set if other machines can reach the address, unless the file has other credentials.
     pub token: Option<Secret>,
 }
 

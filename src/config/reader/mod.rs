@@ -8,6 +8,7 @@ mod headers;
 mod idempotency;
 mod key;
 mod ledger;
+mod operators;
 pub(super) mod paths;
 mod policy;
 mod previous;
@@ -49,9 +50,9 @@ pub(super) fn read(tree: &Node, diagnostics: &Diagnostics<'_>) -> Option<Model> 
     // Reads every part before the first `?`, to find all errors.
     let (listen, admin) = (file.get("listen"), file.get("admin"));
     let listeners = (listen.as_ref().and_then(read_listen), admin.as_ref().and_then(read_admin));
-    if let (Some(listen), Some(admin), (Some(public), Some(private))) = (listen, admin, &listeners)
+    if let (Some(listen), Some(admin), (Some(public), Some(private))) = (listen, &admin, &listeners)
     {
-        one_address_each(&listen, &admin, public, private);
+        one_address_each(&listen, admin, public, private);
     }
     let gateway_id = file.get("gateway_id").and_then(|id| id.name());
     let ledger = file.get("ledger").and_then(|section| ledger::read(&section));
@@ -61,6 +62,8 @@ pub(super) fn read(tree: &Node, diagnostics: &Diagnostics<'_>) -> Option<Model> 
     let names: Option<Vec<&str>> =
         names.map(|entries| entries.into_iter().map(|(name, _)| name).collect());
     let verifiers = verifiers::read(&file);
+    let operators = admin.as_ref().and_then(|admin| operators::read(admin, verifiers.as_deref()));
+    let admin_tls = admin.and_then(|admin| admin.get("tls")).map(|it| tls::read_listen(&it, false));
     let routes = file.get("routes");
     let settings = upstreams.as_ref().and_then(Option::as_deref);
     let routes = routes.and_then(|routes| {
@@ -74,6 +77,11 @@ pub(super) fn read(tree: &Node, diagnostics: &Diagnostics<'_>) -> Option<Model> 
     let mut config = Model {
         listen: listeners.0?,
         admin: listeners.1?,
+        admin_tls: match admin_tls {
+            Some(tls) => Some(tls?),
+            None => None,
+        },
+        operators: operators?,
         gateway_id: gateway_id?,
         ledger: ledger?,
         ledger_id,
@@ -141,8 +149,9 @@ fn read_listen(listen: &Value<'_>) -> Option<Listen> {
 fn read_admin(admin: &Value<'_>) -> Option<Admin> {
     let field = admin.get("address")?;
     let address = read_address(&field)?;
-    // An invalid token was already reported.
-    if !address.ip().is_loopback() && admin.get("token").is_none() {
+    // Invalid credentials were already reported.
+    let is_open = ["token", "operators", "sso"].iter().all(|key| admin.get(key).is_none());
+    if !address.ip().is_loopback() && is_open {
         field.error(
             &format!("other machines can reach {}, and there is no token", field.shown()),
             "set `admin.token`, best to `${ONCEGATE_ADMIN_TOKEN}`, or listen on 127.0.0.1",

@@ -14,7 +14,7 @@ use crate::{
 /// Bytes of a DNS name. A common name is shorter.
 const MAX_NAME: usize = 253;
 
-/// Reads `listen.tls`.
+/// Reads `listen.tls` or `admin.tls`.
 pub(super) fn read_listen(tls: &Value<'_>, http2: bool) -> Option<ListenTls> {
     let meanings =
         [("required", ClientCertificates::Required), ("optional", ClientCertificates::Optional)];

@@ -66,7 +66,10 @@ pub(super) fn of_route(
     Some(Some(verifier.clone()))
 }
 
-fn find<'a>(name: &Value<'_>, verifiers: &'a [NamedVerifier]) -> Option<&'a NamedVerifier> {
+pub(super) fn find<'a>(
+    name: &Value<'_>,
+    verifiers: &'a [NamedVerifier],
+) -> Option<&'a NamedVerifier> {
     let text = name.text()?;
     verifiers.iter().find(|it| it.name() == text).or_else(|| {
         let names: Vec<_> = verifiers.iter().map(NamedVerifier::name).collect();
@@ -142,7 +145,7 @@ fn read_verifier(name: &str, verifier: &Value<'_>) -> Option<NamedVerifier> {
     Some(NamedVerifier::new(Settings { name: name.into(), kind, require, timeout, tls }))
 }
 
-fn read_require(require: &Value<'_>, kind: &Kind) -> Option<Require> {
+pub(super) fn read_require(require: &Value<'_>, kind: &Kind) -> Option<Require> {
     let entries = require.entries();
     check_claims(require, entries.iter().map(|(name, _)| *name), kind)?;
     let read = entries.iter().map(|(name, value)| {

@@ -12,6 +12,7 @@ use crate::{
 impl Warnings<'_> {
     pub(super) fn certificates(&mut self, config: &Model) {
         let listen = config.listen.tls.as_ref().map(|tls| &tls.files);
+        let admin = config.admin_tls.as_ref().map(|tls| &tls.files);
         let ledger = match &config.ledger.kind {
             LedgerKindModel::Embedded(_) => [None, None],
             LedgerKindModel::Shared(store, _) => [store.tls(), None],
@@ -27,7 +28,7 @@ impl Warnings<'_> {
         let clients = clients.chain(verifiers.map(|tls| &tls.files));
         let now = Clock::system().wall();
         let soon = now.after(EXPIRES_SOON);
-        for files in listen.into_iter().chain(ledger).chain(clients) {
+        for files in listen.into_iter().chain(admin).chain(ledger).chain(clients) {
             // The reader has reported mistakes in the files.
             let Ok(contents) = files.load() else { continue };
             if let Some(mistake) = ignored_revocations(&contents) {

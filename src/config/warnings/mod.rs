@@ -1,5 +1,6 @@
 //! Warns about valid settings that are usually an error.
 
+mod admin;
 mod allowed;
 mod certificates;
 mod keys;
@@ -54,7 +55,7 @@ struct Warnings<'a> {
 pub(super) fn of(config: &Model, tree: &Node, source: &Source) -> Vec<Warning> {
     let mut warnings = Warnings { tree, source, found: Vec::new(), allowed: Allowed::of(tree) };
     warnings.secret(&["key_secret"], config.key_secret.as_ref());
-    warnings.secret(&["admin", "token"], config.admin.token.as_ref());
+    warnings.admin(config);
     warnings.fingerprints(config);
     warnings.references(tree, "");
     warnings.proxies(&config.listen.trusted_proxies);

@@ -32,6 +32,7 @@ macro_rules! names {
 
 names! {
     // name                 text                      when
+    AdminWithoutTls         "admin-without-tls"       "The tokens of operators travel to the admin address in clear text."
     BasePathTwice           "base-path-twice"         "The path of a route begins with the base path of its upstream."
     BodyNotCompared         "body-not-compared"       "A retry can have another body than the first request."
     CertificateExpires      "certificate-expires"     "A certificate expires soon, or has expired."
@@ -74,7 +75,7 @@ names! {
     UnprotectedUnused       "unprotected-unused"      "`unprotected: allowed` has no effect."
     UpstreamIdle            "upstream-idle"           "The API may close a connection at the moment when a request is sent."
     UpstreamUnused          "upstream-unused"         "No route uses an upstream."
-    VerifierUnused          "verifier-unused"         "No route uses a verifier."
+    VerifierUnused          "verifier-unused"         "Neither a route nor `admin.sso` uses a verifier."
     VerifierWithoutTls      "verifier-without-tls"    "A verifier calls another machine in clear text."
     ZookeeperAuth           "zookeeper-auth"          "Others can read and change the keys in ZooKeeper, or know the password."
     ZookeeperServers        "zookeeper-servers"       "One server less would survive as many failures."

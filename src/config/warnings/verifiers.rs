@@ -11,7 +11,7 @@ use crate::{config::model::Model, domain::CallerRule, verifier::Kind};
 
 impl Warnings<'_> {
     pub(super) fn verifiers(&mut self, config: &Model) {
-        let mut used = Vec::new();
+        let mut used: Vec<_> = config.operators.sso.iter().map(|sso| sso.verifier.name()).collect();
         for (index, route) in config.routes.iter().enumerate() {
             if let Some(rules) = route.idempotency.as_ref().or(route.watched.as_ref())
                 && let Some(verifier) = &rules.verifier

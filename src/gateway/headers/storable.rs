@@ -6,7 +6,7 @@ use http::{
 };
 
 use super::{IDEMPOTENCY_ERROR_SOURCE, IDEMPOTENCY_EXPIRES, hop, present::remove_where};
-use crate::domain::{NextHop, StoredResponse};
+use crate::domain::{DecidedBy, NextHop, StoredResponse};
 
 /// Headers about one message or one moment, not about the result of the operation.
 static NOT_REPLAYED: [HeaderName; 10] = [
@@ -34,7 +34,10 @@ pub fn storable(
 ) -> HeaderMap {
     hop::strip(&mut headers, |_| false);
     remove_where(&mut headers, |name| {
-        NOT_REPLAYED.contains(name) || name == replay_header || drop_headers.contains(name)
+        NOT_REPLAYED.contains(name)
+            || DecidedBy::is_note(name)
+            || name == replay_header
+            || drop_headers.contains(name)
     });
     headers
 }

@@ -8,7 +8,7 @@ use http::{HeaderMap, HeaderValue, Response, StatusCode};
 use super::{Protection, execute::Live};
 use crate::{
     arbiter::{Disposition, Refusal, Share, Verdict},
-    domain::{NextHop, Record, StoredBody, StoredResponse},
+    domain::{DecidedBy, NextHop, Record, StoredBody, StoredResponse},
     gateway::{
         RequestId, ResponseBody,
         buffer::counted,
@@ -89,6 +89,7 @@ fn stored<B>(response: &StoredResponse, body: Bytes) -> Response<ResponseBody<B>
         answer.extensions_mut().insert(reason.clone());
     }
     answer.headers_mut().clone_from(&response.headers);
+    DecidedBy::remove(answer.headers_mut());
     if response.status.is_redirection() {
         answer.headers_mut().remove(NextHop::HEADER);
     }

@@ -47,11 +47,14 @@ impl Acceptor {
     ) -> Result<TlsStream<TcpStream>, Closed> {
         let made = timeout_at(deadline, self.accept(stream, acceptance)).await;
         let made = made.map_err(io::Error::from).flatten();
-        telemetry::handshake_ended(match &made {
-            Ok(_) => Handshake::Ok,
-            Err(error) if is_without_certificate(error) => Handshake::NoCertificate,
-            Err(_) => Handshake::Failed,
-        });
+        count(
+            &self.common,
+            match &made {
+                Ok(_) => Handshake::Ok,
+                Err(error) if is_without_certificate(error) => Handshake::NoCertificate,
+                Err(_) => Handshake::Failed,
+            },
+        );
         made.map_err(Closed::Handshake)
     }
 
@@ -73,6 +76,12 @@ impl Acceptor {
             handshake
         };
         handshake.await
+    }
+}
+
+fn count(common: &Common, handshake: Handshake) {
+    if common.settings.counts_clients {
+        telemetry::handshake_ended(handshake);
     }
 }
 
@@ -103,7 +112,7 @@ pub(super) fn send_close_notify(stream: &mut TlsStream<TcpStream>) {
 
 /// Answers a client that speaks HTTP without TLS.
 pub(super) async fn refuse_clear_text(mut stream: TcpStream, common: &Common) {
-    telemetry::handshake_ended(Handshake::Failed);
+    count(common, Handshake::Failed);
     if let Some(unmatched) = &common.unmatched {
         unmatched.request_ended(Outcome::Refused(Code::BadRequest), std::time::Duration::ZERO);
     }

@@ -4,7 +4,7 @@ use std::mem;
 
 use foldhash::HashMap;
 
-use super::{KeyEvent, Remembered};
+use super::{KeyEvent, Noted};
 use crate::domain::{KeyId, Timestamp};
 
 /// Events by key.
@@ -18,9 +18,9 @@ pub(super) struct Memory {
 /// Forgets the older half when the younger one is full. So there is no order to maintain.
 #[derive(Debug)]
 struct Generations {
-    young: HashMap<KeyId, Vec<KeyEvent>>,
+    young: HashMap<KeyId, Vec<Noted>>,
     young_since: Timestamp,
-    old: HashMap<KeyId, Vec<KeyEvent>>,
+    old: HashMap<KeyId, Vec<Noted>>,
     old_since: Timestamp,
     /// The size of a generation.
     max_keys: usize,
@@ -43,31 +43,32 @@ impl Memory {
         }
     }
 
-    pub(super) fn add(&mut self, key: KeyId, event: KeyEvent) {
-        let events = if event.what.is_notable() || self.notable.has(&key) {
+    pub(super) fn add(&mut self, key: KeyId, noted: Noted) {
+        let events = if noted.is_notable() || self.notable.has(&key) {
             let earlier = self.usual.take(&key);
-            let events = self.notable.events(key, event.at);
+            let events = self.notable.events(key, noted.at());
             events.extend(earlier.into_iter().flatten());
             events
         } else {
-            self.usual.events(key, event.at)
+            self.usual.events(key, noted.at())
         };
-        if let Some(last) = events.last_mut()
+        if let (Some(Noted::Event(last)), Noted::Event(event)) = (events.last_mut(), &noted)
             && last.what == event.what
             && last.what.is_repeated()
         {
-            *last = KeyEvent { times: last.times.saturating_add(1), ..event };
+            *last = KeyEvent { times: last.times.saturating_add(1), ..event.clone() };
             return;
         }
         if events.len() == MAX_EVENTS {
             events.remove(0);
         }
-        events.push(event);
+        events.push(noted);
     }
 
-    pub(super) fn recall(&self, key: &KeyId) -> Remembered {
+    /// Events before the returned time may be missing.
+    pub(super) fn recall(&self, key: &KeyId) -> (Timestamp, Vec<Noted>) {
         let events = self.notable.get(key).or_else(|| self.usual.get(key));
-        Remembered { since: self.usual.old_since, events: events.cloned().unwrap_or_default() }
+        (self.usual.old_since, events.cloned().unwrap_or_default())
     }
 }
 
@@ -83,16 +84,16 @@ impl Generations {
         self.get(key).is_some()
     }
 
-    fn get(&self, key: &KeyId) -> Option<&Vec<KeyEvent>> {
+    fn get(&self, key: &KeyId) -> Option<&Vec<Noted>> {
         self.young.get(key).or_else(|| self.old.get(key))
     }
 
-    fn take(&mut self, key: &KeyId) -> Option<Vec<KeyEvent>> {
+    fn take(&mut self, key: &KeyId) -> Option<Vec<Noted>> {
         self.young.remove(key).or_else(|| self.old.remove(key))
     }
 
     /// The events of a key, which is young again from now on.
-    fn events(&mut self, key: KeyId, now: Timestamp) -> &mut Vec<KeyEvent> {
+    fn events(&mut self, key: KeyId, now: Timestamp) -> &mut Vec<Noted> {
         if self.young.len() == self.max_keys && !self.young.contains_key(&key) {
             mem::swap(&mut self.young, &mut self.old);
             // Keeps its room for the next keys.
@@ -118,12 +119,16 @@ mod tests {
         KeyId::from_bytes(bytes)
     }
 
-    fn event(at: u64, what: Happened) -> KeyEvent {
-        KeyEvent { at: Timestamp::from_millis(at), ..KeyEvent::now(what) }
+    fn event(at: u64, what: Happened) -> Noted {
+        Noted::Event(KeyEvent { at: Timestamp::from_millis(at), ..KeyEvent::now(what) })
     }
 
-    fn whats(remembered: &Remembered) -> Vec<Happened> {
-        remembered.events.iter().map(|event| event.what.clone()).collect()
+    fn whats((_, noted): &(Timestamp, Vec<Noted>)) -> Vec<Happened> {
+        let what = |noted: &Noted| {
+            let Noted::Event(event) = noted else { panic!("{noted:?}") };
+            event.what.clone()
+        };
+        noted.iter().map(what).collect()
     }
 
     #[test]
@@ -139,7 +144,7 @@ mod tests {
         assert_eq!(whats(&memory.recall(&key(0))), [Begun, Sent, lost]);
         assert_eq!(whats(&memory.recall(&key(3 * MAX_USUAL))), [Begun]);
         assert_eq!(whats(&memory.recall(&key(MAX_USUAL))), []);
-        let since = memory.recall(&key(0)).since.as_millis();
+        let since = memory.recall(&key(0)).0.as_millis();
         assert_eq!(since, 10 + MAX_USUAL as u64 + 1);
         assert_eq!(whats(&memory.recall(&key(MAX_USUAL + 1))), [Begun]);
     }
@@ -150,11 +155,11 @@ mod tests {
         for at in 0..1000 {
             memory.add(key(1), event(at, Refused));
         }
-        let [refused] = &memory.recall(&key(1)).events[..] else { panic!("{memory:?}") };
+        let [Noted::Event(refused)] = &memory.recall(&key(1)).1[..] else { panic!("{memory:?}") };
         assert_eq!((refused.times, refused.at), (1000, Timestamp::from_millis(999)));
         for at in 0..1000 {
             memory.add(key(1), event(at, if at % 2 == 0 { Begun } else { Sent }));
         }
-        assert_eq!(memory.recall(&key(1)).events.len(), MAX_EVENTS);
+        assert_eq!(memory.recall(&key(1)).1.len(), MAX_EVENTS);
     }
 }

@@ -10,7 +10,7 @@ use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use http::StatusCode;
 
 use self::memory::Memory;
-use super::Decision;
+use super::{Audit, Decision};
 use crate::domain::{Cause, Clock, FencingToken, KeyId, ProbeResult, Timestamp};
 
 /// Something that happened to a key. It never contains a body, a scope value or the key itself.
@@ -48,6 +48,14 @@ pub enum Happened {
     Decided(Box<Decision>),
 }
 
+/// An item of the memory.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Noted {
+    Event(KeyEvent),
+    /// Unlike [`Happened::Decided`], it has the operator.
+    Decided(Timestamp, Box<Audit>),
+}
+
 /// What this process remembers of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Remembered {
@@ -70,7 +78,27 @@ pub(super) fn start() {
 
 /// Returns what happened to a key.
 pub fn remembered(key: &KeyId) -> Remembered {
+    let (since, noted) = noted(key);
+    let events = noted.into_iter().filter_map(|noted| match noted {
+        Noted::Event(event) => Some(event),
+        Noted::Decided(at, audit) => {
+            let token = audit.attempt;
+            let what = Happened::Decided(Box::new(audit.into_decision()?));
+            Some(KeyEvent { at, token, ..KeyEvent::now(what) })
+        }
+    });
+    Remembered { since, events: events.collect() }
+}
+
+/// Like [`remembered`], with all that is known about decisions.
+pub(crate) fn noted(key: &KeyId) -> (Timestamp, Vec<Noted>) {
     with_memory(key, |memory| memory.recall(key))
+}
+
+pub(super) fn remember_decision(audit: Audit) {
+    let key = audit.key;
+    let noted = Noted::Decided(Clock::system().wall(), Box::new(audit));
+    with_memory(&key, |memory| memory.add(key, noted));
 }
 
 fn with_memory<T>(key: &KeyId, use_it: impl FnOnce(&mut Memory) -> T) -> T {
@@ -88,7 +116,24 @@ impl KeyEvent {
     }
 
     pub fn remember(self, key: &KeyId) {
-        with_memory(key, |memory| memory.add(*key, self));
+        with_memory(key, |memory| memory.add(*key, Noted::Event(self)));
+    }
+}
+
+// === impl Noted ===
+
+impl Noted {
+    pub(crate) fn at(&self) -> Timestamp {
+        match self {
+            Self::Event(KeyEvent { at, .. }) | Self::Decided(at, _) => *at,
+        }
+    }
+
+    fn is_notable(&self) -> bool {
+        match self {
+            Self::Event(event) => event.what.is_notable(),
+            Self::Decided(..) => true,
+        }
     }
 }
 

@@ -147,7 +147,8 @@ impl Harness {
         let peer = Peer(([127, 0, 0, 1], 5).into());
         let request = request.extension(peer).body(body.into()).unwrap();
         let readiness = Readiness::new(Arc::clone(&self.ledger) as _);
-        let router = router(self.api.clone(), readiness, self.metrics.clone());
+        let (api, access) = self.api.clone().with_its_token();
+        let router = router(api, access, readiness, self.metrics.clone());
         let response = router.oneshot(request).await.unwrap();
         let (parts, body) = response.into_parts();
         let bytes = body.collect().await.unwrap().to_bytes();

@@ -1,0 +1,90 @@
+//! Tells a handler who sent its request, and audits what the handler does.
+
+use std::{net::SocketAddr, sync::Arc};
+
+use axum::extract::FromRequestParts;
+use http::request::Parts;
+
+use super::{
+    super::{
+        access::Role,
+        problem::{Code, Problem},
+    },
+    Answered,
+};
+use crate::{
+    domain::KeyId,
+    telemetry::{Act, Audit},
+};
+
+/// The sender of a request that the guard has let in.
+#[derive(Clone, Debug)]
+pub(super) struct Visitor {
+    /// `None` if the API needs no credentials.
+    pub(super) operator: Option<Arc<str>>,
+    pub(super) role: Role,
+    pub(super) peer: Option<SocketAddr>,
+    /// Whether a response of this operator is stored with the name. Files of earlier releases can
+    /// share a ledger with those releases, which would replay the name.
+    pub(super) signs: bool,
+}
+
+/// Bytes of `reason` and of `actor`, which the audit log holds.
+const MAX_TEXT: usize = 1000;
+
+// === impl Visitor ===
+
+impl Visitor {
+    /// Begins the audit event of a decision. Refuses texts that do not fit on a line of the log.
+    pub(super) fn audit(
+        &self,
+        action: Act,
+        key: KeyId,
+        reason: String,
+        actor: Option<String>,
+    ) -> Result<Audit, Problem> {
+        if reason.trim().is_empty() {
+            return Err(Problem::bad_request("reason: give a reason, for the audit log"));
+        }
+        for (name, text) in [("reason", Some(&reason)), ("actor", actor.as_ref())] {
+            if text.is_some_and(|text| text.len() > MAX_TEXT || text.chars().any(char::is_control))
+            {
+                let detail =
+                    format!("{name}: write at most {MAX_TEXT} bytes without control characters");
+                return Err(Problem::bad_request(detail));
+            }
+        }
+        let (operator, peer) = (self.operator.clone(), self.peer);
+        Ok(Audit { action, key, attempt: None, operator, actor, peer, reason, status: None })
+    }
+}
+
+impl<S: Sync> FromRequestParts<S> for Visitor {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
+        let visitor = parts.extensions.get().cloned();
+        visitor.ok_or_else(|| Problem::new(Code::Internal, "this path has no guard"))
+    }
+}
+
+// === impl Audit ===
+
+impl Audit {
+    /// Runs `work` and logs its result, both in a task of their own: a client that disconnects must
+    /// not leave a decision without its audit event.
+    pub(super) async fn carry_out(
+        self,
+        work: impl Future<Output = Answered> + Send + 'static,
+    ) -> Answered {
+        let task = tokio::spawn(async move {
+            let answered = work.await;
+            self.log(answered.as_ref().err().map_or("done", |problem| problem.code.as_str()));
+            answered
+        });
+        task.await.unwrap_or_else(|_panicked| {
+            let detail = "the decision may or may not be stored: look at the key";
+            Err(Problem::new(Code::Internal, detail))
+        })
+    }
+}
