@@ -17,7 +17,10 @@ export class Gateway {
   #folder = mkdtempSync(join(tmpdir(), "oncegate-console-"));
   #settings;
 
-  /** `upstream` is an address, `token` the admin token. With `durability: "memory"`, keys don't survive. */
+  /**
+   * `upstream` is an address, `token` the admin token. `access` has more fields of `admin`, and `top` more
+   * sections. With `durability: "memory"`, keys don't survive.
+   */
   static async start(settings) {
     const gateway = new Gateway();
     gateway.#settings = settings;
@@ -61,10 +64,11 @@ export class Gateway {
   }
 
   #configuration() {
-    const { upstream, token, durability, routes } = this.#settings;
+    const { upstream, token, access, top, durability, routes } = this.#settings;
     return `
 listen: { address: "${this.address ?? "127.0.0.1:0"}" }
-admin: { address: "${this.admin ?? "127.0.0.1:0"}"${token ? `, token: ${token}` : ""} }
+admin: { address: "${this.admin ?? "127.0.0.1:0"}"${token ? `, token: ${token}` : ""}, ${access ?? ""} }
+${top ?? ""}
 ledger: { kind: embedded, embedded: ${durability === "memory" ? "{ durability: memory }" : `{ path: ${join(this.#folder, "ledger.redb")} }`} }
 upstreams: { payments: { endpoints: ["http://${upstream}"] } }
 routes:${routes ?? this.#routes()}

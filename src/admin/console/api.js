@@ -1,4 +1,4 @@
-// Calls the API. Asks for the admin token if the gateway needs it, and reconnects if the gateway is away.
+// Calls the API. Asks for a token if the gateway needs it, and reconnects if the gateway is away.
 
 import { element, fill, find } from "./dom.js";
 
@@ -21,6 +21,8 @@ const RETRY = 1_000;
 
 /** Only in memory: a reload asks for it again. */
 let token = null;
+/** Whether an SSO proxy has signed the operator in. It does so again only for a whole page. */
+let isSso = false;
 let asking = null;
 let reconnecting = null;
 let report = () => {};
@@ -64,13 +66,20 @@ async function request(path, body) {
   for (;;) {
     const sent = token;
     const response = await send(path, body, sent);
+    if (isSso && (response.status === 401 || response.type === "opaqueredirect")) {
+      const detail = "your session has ended, so reload the page to sign in again";
+      throw new Refused({ status: 401, code: "signed-out", detail });
+    }
     if (response.status === 401) {
       if (token === sent)
         await (asking ??= askForToken(sent !== null).finally(() => (asking = null)));
       continue;
     }
     const answer = await response.json().catch(() => null);
-    if (response.ok && answer) return answer;
+    if (response.ok && answer) {
+      if (path === "status") isSso = sent === null && Boolean(answer.operator?.startsWith("sso:"));
+      return answer;
+    }
     throw new Refused({
       status: response.status,
       code: answer?.code ?? "no-json",
@@ -84,6 +93,7 @@ async function send(path, body, sent) {
   const headers = sent === null ? {} : { Authorization: `Bearer ${sent}` };
   const timeout = body === undefined ? TIMEOUT : DECISION_TIMEOUT;
   const options = { headers, cache: "no-store", signal: AbortSignal.timeout(timeout) };
+  if (isSso) options.redirect = "manual";
   if (body !== undefined) {
     Object.assign(options, { method: "POST", body: JSON.stringify(body) });
     headers["Content-Type"] = "application/json";
@@ -133,13 +143,15 @@ function askForToken(isWrong) {
       element(
         "form",
         { submit },
-        element("h2", { id: "token-title" }, "This gateway needs its admin token"),
+        element("h2", { id: "token-title" }, "This gateway needs a token"),
         element(
           "p",
           {},
-          "It is ",
+          "It is your token in ",
+          element("code", {}, "admin.operators"),
+          ", or ",
           element("code", {}, "admin.token"),
-          " in the configuration. This page keeps it in memory only.",
+          ". This page keeps it in memory only.",
         ),
         element("label", { for: "token-value" }, "Admin token"),
         input,

@@ -13,7 +13,7 @@ import { STATES, capital, found, nameOf } from "./words.js";
  * of one. `end` has what to call afterwards: `done` with the key as it is then, or `changed`.
  */
 export function decision(key, action, end) {
-  const form = element("div");
+  const form = element("div.for-decider");
   const choose = (chosen) => {
     for (const button of choices.children) {
       button.setAttribute("aria-expanded", String(button.value === chosen));
@@ -31,14 +31,15 @@ export function decision(key, action, end) {
     return element("button", properties, element("b", {}, title), element("span", {}, text));
   };
   const choices = element(
-    "div.choices",
+    "div.choices.for-decider",
     {},
     choice("resolve", "It ran…", "Retries get the answer that you store."),
     choice("release", "It did not run…", "The next retry runs the payment."),
   );
   // The form takes the focus, so it must be on the page first.
   if (action) queueMicrotask(() => choose(action));
-  return [element("h3", {}, "Did the payment run?"), evidence(key, end), choices, form];
+  const note = element("p.note.for-viewer", {}, "You are a viewer. A decider must settle this key.");
+  return [element("h3", {}, "Did the payment run?"), evidence(key, end), note, choices, form];
 }
 
 /** Where to look, and what the API has answered already. */
@@ -76,7 +77,7 @@ function answerOfApi(key, end) {
     }
     button.disabled = false;
   };
-  const button = element("button.copy", { type: "button", click: ask }, "Ask it now");
+  const button = element("button.copy.for-decider", { type: "button", click: ask }, "Ask it now");
   const text = element("span.found", { role: "status" }, found(key));
   return [text, hasProbe(key.route) && button, problem];
 }

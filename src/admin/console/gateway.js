@@ -1,4 +1,5 @@
-// What the page knows about the gateway: its clock, its routes, and how many keys are unknown.
+// What the page knows about the gateway: its clock, its routes, its unknown keys, and the
+// operator's role.
 
 import { setClock } from "./time.js";
 
@@ -7,6 +8,8 @@ let unknownKeys = null;
 
 export function setGateway(status) {
   setClock(status);
+  // The style sheet hides what the role doesn't allow. The API refuses it anyway.
+  document.body.dataset.role = status.role;
   unknownKeys = status.unknown_keys;
   routes = new Map(status.routes.map((route) => [route.name, route]));
 }

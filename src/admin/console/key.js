@@ -187,6 +187,7 @@ function details(key, path) {
     ["Request id", copied(key.request_id)],
     ["Trace id", key.trace_id && copied(key.trace_id)],
     ["Stored answer", response && answer(response)],
+    ["Decided by", key.decided_by],
     ["Its headers", response?.headers.length > 0 && response.headers.join(", ")],
     ["Retries waiting", key.waiters > 0 && key.waiters],
     ["Expires", expires && day(expires)],

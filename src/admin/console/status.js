@@ -75,7 +75,7 @@ function lease({ lease_seconds: left, timeout_seconds: timeout }) {
 
 function showLine() {
   if (!status) return;
-  const { gateway, ready, trouble, uptime_seconds: uptime } = status;
+  const { gateway, ready, trouble, operator, role, uptime_seconds: uptime } = status;
   const fact = (name, ...value) =>
     element("div", {}, element("dt", {}, name), element("dd", {}, value));
   const state = ready ? " ready" : element("span.problem", {}, ` not ready: ${trouble}`);
@@ -86,6 +86,8 @@ function showLine() {
     ledger?.sessions.length > 0 &&
       fact("Leases", element("span.leases", {}, ledger.sessions.map(lease))),
     fact("Running for", span(uptime)),
+    operator &&
+      fact("Signed in as", element("b", {}, operator), element("span.note", {}, ` ${role}`)),
   );
 }
 

@@ -12,22 +12,34 @@ const EVENTS = {
   waited: ({ times }) => [`${several(times, "retry", "retries")} waited for the answer`],
   session_lost: () => ["The gateway lost its session, and with it the lock", "bad"],
   answered: ({ detail }) => [`The API answered: ${detail}`, "good"],
-  unknown: ({ detail }) => [`The outcome became unknown: ${detail}`, "bad"],
+  unknown: ({ detail, operator }) => [
+    `The outcome became unknown: ${detail}${operator ? ` by ${operator}` : ""}`,
+    "bad",
+  ],
   refused: ({ times }) => [
     `${several(times, "retry was", "retries were")} refused, because the outcome is unknown`,
   ],
-  asked: ({ detail, times }) => [`The gateway asked the API ${several(times, "time")}: ${detail}`],
-  replayed: ({ times }) => [`${several(times, "retry", "retries")} got the stored answer`, "good"],
-  resolved: ({ actor, detail }) =>
-    actor === "probe"
-      ? ["The gateway found the payment at the API", "good"]
-      : [`${actor ?? "Somebody"} stored the answer: ${detail}`, "good"],
-  released: ({ actor, reason }) => [
-    reason
-      ? `${actor ?? "Somebody"} freed the key`
-      : "The gateway freed the key, because nothing ran",
+  asked: (event) => [
+    event.reason
+      ? `${who(event)} had the gateway ask the API`
+      : `The gateway asked the API ${several(event.times, "time")}: ${event.detail}`,
   ],
+  replayed: ({ times }) => [`${several(times, "retry", "retries")} got the stored answer`, "good"],
+  resolved: (event) =>
+    event.actor === "probe" && !event.operator
+      ? ["The gateway found the payment at the API", "good"]
+      : [`${who(event)} stored the answer: ${event.detail}`, "good"],
+  released: (event) => [
+    event.reason ? `${who(event)} freed the key` : "The gateway freed the key, because nothing ran",
+  ],
+  erased: (event) => [`${who(event)} erased the stored answer`],
 };
+
+/** The verified operator comes first, because anybody can send any `actor`. */
+function who({ operator, actor }) {
+  if (operator && actor && actor !== operator) return `${operator} (as “${actor}”)`;
+  return operator ?? actor ?? "Somebody";
+}
 
 export function story({ since, events }) {
   let today = "";

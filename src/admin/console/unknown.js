@@ -231,7 +231,7 @@ function row(key) {
   return element(
     "li",
     {},
-    element("input", {
+    element("input.for-decider", {
       type: "checkbox",
       value: id,
       "data-action": "choose",
@@ -261,7 +261,12 @@ function row(key) {
       finding(key),
       probe && element("small", {}, `asked ${several(probe.times, "time")}`),
     ),
-    element("div.actions", {}, act("resolve", "It ran…"), act("release", "It did not run…")),
+    element(
+      "div.actions.for-decider",
+      {},
+      act("resolve", "It ran…"),
+      act("release", "It did not run…"),
+    ),
   );
 }
 
