@@ -24,7 +24,12 @@ pub(crate) async fn keys(gateway: &Gateway, words: &[&str], input: &str) -> Comm
     keys_as(gateway, TOKEN, words, input).await
 }
 
-async fn keys_as(gateway: &Gateway, token: &str, words: &[&str], input: &str) -> CommandOutput {
+pub(crate) async fn keys_as(
+    gateway: &Gateway,
+    token: &str,
+    words: &[&str],
+    input: &str,
+) -> CommandOutput {
     let url = format!("http://{}", gateway.admin);
     let words = [&["keys"], words, &["--admin", &url]].concat();
     command(&words, &[("ONCEGATE_ADMIN_TOKEN", token), ("USER", "the-operator")], input).await

@@ -2,6 +2,7 @@
 #![expect(clippy::panic, clippy::unwrap_used, reason = "a test may panic")]
 
 mod addresses;
+mod admin_tls;
 mod agreement;
 mod answers;
 mod balancer;
@@ -38,6 +39,7 @@ mod many_keys;
 mod oauth;
 mod observe;
 mod openapi;
+mod operators;
 mod otlp;
 mod outbound;
 mod paths;
@@ -55,6 +57,7 @@ mod responses;
 mod restart;
 mod scripts;
 mod secret_files;
+mod sso;
 mod streaming;
 mod support;
 mod switch;

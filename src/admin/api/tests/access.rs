@@ -7,6 +7,10 @@ use super::{
     super::OPEN_API,
     support::{Answer, Harness, TOKEN, id, local},
 };
+use crate::{
+    admin::{Account, Role},
+    domain::Secret,
+};
 
 /// Each operation that the API describes.
 fn operations() -> Vec<(String, Method)> {
@@ -57,6 +61,26 @@ async fn with_a_token_every_path_needs_it() {
                 .header("host", "admin.example.com")
                 .header("authorization", format!("{scheme} {TOKEN}"));
             assert!(was_let_in(&harness.ask(request, "").await), "{scheme} {target}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_viewer_can_only_read_and_look_up() {
+    let mut harness = Harness::new(None);
+    let token = Secret::new(TOKEN.as_bytes());
+    harness.operators.accounts.push(Account { name: "support".into(), token, role: Role::Viewer });
+    for (target, described) in operations() {
+        assert_eq!(harness.ask(local(described, &target), "").await.status, 401, "{target}");
+        for method in [Method::GET, Method::POST, Method::PUT, Method::DELETE] {
+            let is_view =
+                method == Method::GET || method == Method::POST && target.ends_with("/lookup");
+            let request = local(method.clone(), &target)
+                .header("content-type", "application/json")
+                .header("authorization", format!("Bearer {TOKEN}"));
+            let answer = harness.ask(request, "{}").await;
+            assert_eq!(was_let_in(&answer), is_view, "{method} {target}");
+            assert!(is_view || answer.code() == "forbidden-role", "{answer:?}");
         }
     }
 }

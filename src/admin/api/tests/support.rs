@@ -15,7 +15,7 @@ use tower::ServiceExt;
 
 use super::super::{Api, router};
 use crate::{
-    admin::{Directory, KeyName, NameError, Readiness, RouteSummary},
+    admin::{Access, Directory, KeyName, NameError, Operators, Readiness, RouteSummary},
     arbiter::Inquired,
     domain::{
         BodyMode, Cause, ClientRequest, Clock, Fingerprint, KeyId, Origin, Peer, Recipe, Retention,
@@ -33,6 +33,7 @@ pub(super) const TOKEN: &str = "operator-token";
 pub(super) struct Harness {
     pub(super) ledger: Arc<Embedded>,
     pub(super) api: Api,
+    pub(super) operators: Operators,
     pub(super) metrics: Metrics,
     pub(super) asked: Arc<Mutex<Vec<KeyName>>>,
 }
@@ -140,15 +141,20 @@ impl Harness {
         };
         let recorder = PrometheusBuilder::new().build_recorder();
         let metrics = Metrics::new(recorder.handle(), DroppedLines::default());
-        Self { ledger, api, metrics, asked }
+        Self { ledger, api, operators: Operators::default(), metrics, asked }
     }
 
     pub(super) async fn ask(&self, request: Builder, body: impl Into<Body>) -> Answer {
         let peer = Peer(([127, 0, 0, 1], 5).into());
         let request = request.extension(peer).body(body.into()).unwrap();
         let readiness = Readiness::new(Arc::clone(&self.ledger) as _);
-        let (api, access) = self.api.clone().with_its_token();
-        let router = router(api, access, readiness, self.metrics.clone());
+        let access = Access { token: self.api.token.clone(), operators: self.operators.clone() };
+        let router = router(
+            self.api.clone(),
+            Arc::new(move || access.clone()),
+            readiness,
+            self.metrics.clone(),
+        );
         let response = router.oneshot(request).await.unwrap();
         let (parts, body) = response.into_parts();
         let bytes = body.collect().await.unwrap().to_bytes();
