@@ -91,8 +91,8 @@ takes() {
   mapfile -t environment < <(sed 's|_URL$|&=postgres://me:x@db/keys|; t; s/$/=0123456789abcdef:x/' "$work/environment")
   env -i HOSTNAME=pod "${environment[@]}" "$oncegate" check --config "$work/config.yaml" \
     >"$work/check" 2>&1 || fail "$case: the gateway refuses its configuration: $(cat "$work/check")"
-  # Only this warning is expected.
-  if grep ': warning: ' "$work/check" | grep -vF "an embedded ledger serves one gateway process"; then
+  # Only these warnings are expected.
+  if grep ': warning: ' "$work/check" | grep -vF -e "[ledger-embedded]" -e "[admin-without-tls]"; then
     fail "$case: the gateway warns about its configuration"
   fi
   ok "$case: the gateway accepts its configuration"

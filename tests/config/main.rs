@@ -82,11 +82,14 @@ fn each_warning_in_the_documentation_is_printed_with_its_name() {
     // Those need certificates or a base path: see `tls.rs` and `tests/gateway/outbound.rs`.
     // `tests/gateway/verified_callers.rs` has those about verifiers, and
     // `src/config/warnings/keys.rs` those about keys. `src/config/reader/stores/tests.rs` has
-    // those about PostgreSQL, Redis and etcd.
+    // those about PostgreSQL, Redis and etcd, and `tests/gateway/operators.rs` the one about `admin`.
     let is_elsewhere = |name: &str| {
         name.starts_with("certificate-")
             || name.starts_with("verifier-")
-            || matches!(name, "base-path-twice" | "key-logged" | "key-redirect")
+            || matches!(
+                name,
+                "admin-without-tls" | "base-path-twice" | "key-logged" | "key-redirect"
+            )
             || matches!(
                 name,
                 "ledger-auth" | "ledger-trust" | "ledger-unchecked" | "ledger-without-tls"
