@@ -29,7 +29,8 @@ pub(crate) fn backend(config: &Setup) -> Box<dyn Backend> {
 
 fn construct(config: &Setup, gateway: Arc<str>) -> (Box<dyn Backend>, Disputes) {
     let (timeout, clock) = (config.ledger.timeout, Clock::system());
-    let key_rules = CurrentRules::for_ledger(config.ledger_id);
+    let mut key_rules = CurrentRules::for_ledger(config.ledger_id);
+    key_rules.password.clone_from(&config.ledger.sasl_password);
     let backend: Box<dyn Backend> = match &config.ledger.kind {
         LedgerKindModel::Embedded(durability) => Box::new(embedded::Settings {
             durability: durability.clone(),

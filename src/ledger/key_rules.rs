@@ -145,6 +145,8 @@ pub struct CurrentRules {
     codec: Codec,
     pub(crate) id: IdGuard,
     pub(crate) sealing: Sealing,
+    /// The SASL credentials for ZooKeeper, whose public settings can't share them with a reload.
+    pub(crate) password: Option<super::Password>,
 }
 
 // === impl CurrentRules ===

@@ -9,7 +9,7 @@ ledger:
     root: /zookeeper
     session_timeout: 4s
     sessions: 0
-    auth: [{ scheme: digest, credentials: oncegate }, { scheme: kerberos, credentials: "a:secret12" }]
+    auth: [{ scheme: digest, credentials: oncegate }, { scheme: password, credentials: "a:secret12" }]
 upstreams:
   payments:
     endpoints: [http://127.0.0.1:9000]

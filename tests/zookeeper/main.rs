@@ -19,6 +19,7 @@ mod groups;
 mod layer;
 mod ledger_id;
 mod limits;
+mod logins;
 mod loss;
 mod lost_replies;
 mod moving;

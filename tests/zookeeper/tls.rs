@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// Puts the key and the certificate in one file, because ZooKeeper servers need that.
-fn in_one_file(signed: &Signed) -> PathBuf {
+pub(crate) fn in_one_file(signed: &Signed) -> PathBuf {
     let path = signed.certificate.with_extension("both.pem");
     let read = |path: &Path| fs::read_to_string(path).unwrap();
     fs::write(&path, read(&signed.private_key) + &read(&signed.certificate)).unwrap();

@@ -271,8 +271,12 @@ const ZOOKEEPER: &[Field] = &[
 ];
 
 const ZOOKEEPER_AUTH: &[Field] = &[
-    Field::mandatory("scheme", Shape::OneOf(&["digest"]), "The kind of credentials."),
-    Field::mandatory("credentials", Shape::Secret, "`user:password`. Use `${NAME}`."),
+    Field::mandatory(
+        "scheme",
+        Shape::OneOf(&["digest", "sasl", "kerberos", "x509"]),
+        "How the gateway logs in. `sasl` is DIGEST-MD5, and `x509` uses `tls.certificate`.",
+    ),
+    Field::optional("credentials", Shape::Secret, "`user:password`, for `digest` and `sasl`."),
 ];
 
 const EMBEDDED: &[Field] = &[

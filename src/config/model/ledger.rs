@@ -26,6 +26,8 @@ pub(crate) struct LedgerModel {
     pub(crate) records_password: Option<Password>,
     /// For the certificates of the record store.
     pub(crate) records_name_check: tls::NameCheck,
+    /// A copy of ZooKeeper's `sasl` credentials, which its public settings can't share.
+    pub(crate) sasl_password: Option<Password>,
 }
 
 /// The kind of the ledger, with its settings.
@@ -56,11 +58,16 @@ impl LedgerModel {
             | LedgerKindModel::ZooKeeper(_, None)
             | LedgerKindModel::Shared(..) => None,
         };
+        let sasl_password = match &kind {
+            LedgerKindModel::ZooKeeper(ensemble, _) => ensemble.sasl_credentials().cloned(),
+            LedgerKindModel::Embedded(_) | LedgerKindModel::Shared(..) => None,
+        };
         Self {
             timeout,
             kind,
             records_password: records_password.map(Password::new),
             records_name_check: tls::NameCheck::Host,
+            sasl_password: sasl_password.map(Password::new),
         }
     }
 
@@ -69,6 +76,11 @@ impl LedgerModel {
         let (mut old, mut new) = (self.clone(), new.clone());
         for (old, new) in old.passwords_mut().into_iter().zip(new.passwords_mut()) {
             *new = old.clone();
+        }
+        for kind in [&mut old.kind, &mut new.kind] {
+            if let LedgerKindModel::ZooKeeper(ensemble, _) = kind {
+                ensemble.forget_sasl_password();
+            }
         }
         old == new
     }
@@ -90,7 +102,7 @@ impl LedgerModel {
             LedgerKindModel::Shared(Store::Redis(it), _) => it.password.as_mut(),
             LedgerKindModel::Shared(Store::Etcd(it), _) => it.password.as_mut(),
         };
-        own.into_iter().chain(&mut self.records_password).collect()
+        own.into_iter().chain(&mut self.records_password).chain(&mut self.sasl_password).collect()
     }
 
     pub(crate) fn use_memory(&mut self) {

@@ -22,8 +22,9 @@ pub(super) fn read(ledger: &Value<'_>) -> Option<Ensemble> {
         .get("servers")
         .and_then(|servers| read_servers(&servers, section.get("tls").is_some()));
     let root = section.get("root").and_then(|root| read_root(&root));
+    let has_certificate = section.get("tls").is_some_and(|tls| tls.get("certificate").is_some());
     let auth = match section.get("auth") {
-        Some(auth) => auth.each(read_auth),
+        Some(auth) => read_logins(&auth, has_certificate),
         None => Some(Vec::new()),
     };
     let tls = section.get("tls").map(|tls| {
@@ -133,16 +134,53 @@ fn fault_of_path(text: &str) -> Option<&'static str> {
     }
 }
 
-fn read_auth(value: &Value<'_>) -> Option<Auth> {
-    let credentials = value.get("credentials")?;
-    let text = credentials.text()?;
-    if !text
-        .split_once(':')
-        .is_some_and(|(user, password)| !user.is_empty() && !password.is_empty())
-    {
-        credentials.error("has no user or no password", "write `user:password`");
+fn read_logins(list: &Value<'_>, has_certificate: bool) -> Option<Vec<Auth>> {
+    let all = list.each(|auth| read_auth(auth, has_certificate))?;
+    let is_sasl = |auth: &Auth| matches!(auth.scheme.as_str(), Auth::SASL | Auth::KERBEROS);
+    let Some((second, _)) = list.items().into_iter().zip(&all).filter(|it| is_sasl(it.1)).nth(1)
+    else {
+        return Some(all);
+    };
+    second.error("is a second SASL login", "keep one entry with `sasl` or `kerberos`");
+    None
+}
+
+fn read_auth(value: &Value<'_>, has_certificate: bool) -> Option<Auth> {
+    let field = value.get("scheme")?;
+    let scheme = field.text()?;
+    let credentials = match (scheme, value.get("credentials")) {
+        (Auth::DIGEST | Auth::SASL, Some(credentials)) => read_credentials(&credentials, scheme)?,
+        (Auth::DIGEST | Auth::SASL, None) => {
+            return field.is_not("needs `credentials`", "write `user:password` there");
+        }
+        (_, Some(credentials)) => {
+            credentials.error("is only for `digest` and `sasl`", "leave it out");
+            return None;
+        }
+        (Auth::KERBEROS, None) if !cfg!(feature = "kerberos") => {
+            let right = "use the Debian package or the image, or build with `cargo build --features kerberos`";
+            return field.is_not("is not built into this program", right);
+        }
+        (Auth::X509, None) if !has_certificate => {
+            let right = "write `certificate` and `private_key` in `ledger.zookeeper.tls`";
+            return field.is_not("needs a client certificate", right);
+        }
+        (_, None) => "",
+    };
+    Some(Auth { scheme: scheme.to_owned(), credentials: Secret::new(credentials.as_bytes()) })
+}
+
+fn read_credentials<'a>(value: &Value<'a>, scheme: &str) -> Option<&'a str> {
+    let text = value.text()?;
+    let (user, password) = text.split_once(':').unwrap_or_default();
+    if user.is_empty() || password.is_empty() {
+        value.error("has no user or no password", "write `user:password`");
         return None;
     }
-    let scheme = value.get("scheme")?.text()?.to_owned();
-    Some(Auth { scheme, credentials: Secret::new(text.as_bytes()) })
+    // The client library does not escape them.
+    if scheme == Auth::SASL && user.contains(['"', '\\']) {
+        value.error("has a quote or a backslash in its user", "choose another user");
+        return None;
+    }
+    Some(text)
 }

@@ -2,8 +2,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use zookeeper_client::Acls;
-
 use crate::ledger::CurrentRules;
 use crate::{
     domain::{Clock, Secret},
@@ -48,9 +46,9 @@ pub struct Ensemble {
 /// Credentials of this gateway.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Auth {
-    /// Usually `digest`.
+    /// Usually `digest`, `sasl`, `kerberos` or `x509`.
     pub scheme: String,
-    /// For `digest`, `user:password`.
+    /// For `digest` and `sasl`, `user:password`. Empty for `kerberos` and `x509`.
     pub credentials: Secret,
 }
 
@@ -66,10 +64,30 @@ pub struct Sweep {
 // === impl Ensemble ===
 
 impl Ensemble {
-    /// The access list of every node.
-    pub(super) fn acls(&self) -> Acls<'static> {
-        if self.auth.is_empty() { Acls::anyone_all() } else { Acls::creator_all() }
+    pub(super) fn has(&self, scheme: &str) -> bool {
+        self.auth.iter().any(|auth| auth.scheme == scheme)
     }
+
+    pub(crate) fn sasl_credentials(&self) -> Option<&Secret> {
+        self.auth.iter().find(|auth| auth.scheme == Auth::SASL).map(|auth| &auth.credentials)
+    }
+
+    /// Keeps only the user. Unlike the password, it decides who owns the nodes.
+    pub(crate) fn forget_sasl_password(&mut self) {
+        for auth in self.auth.iter_mut().filter(|auth| auth.scheme == Auth::SASL) {
+            let user = auth.credentials.expose().split(|byte| *byte == b':').next();
+            auth.credentials = Secret::new(user.unwrap_or_default());
+        }
+    }
+}
+
+// === impl Auth ===
+
+impl Auth {
+    pub(crate) const DIGEST: &'static str = "digest";
+    pub(crate) const SASL: &'static str = "sasl";
+    pub(crate) const KERBEROS: &'static str = "kerberos";
+    pub(crate) const X509: &'static str = "x509";
 }
 
 // === impl Sweep ===

@@ -45,6 +45,10 @@ fn control(arguments: &[&str], environment: &[(&'static str, String)]) -> String
     super::script::run(SCRIPT, arguments, environment)
 }
 
+fn users(jaas: &Path) -> (&'static str, String) {
+    ("JDK_JAVA_OPTIONS", format!("-Djava.security.auth.login.config={}", jaas.display()))
+}
+
 // === impl Ensemble ===
 
 impl Ensemble {
@@ -90,21 +94,37 @@ impl Ensemble {
         Self::start(Ports::reserve().await, 1, lines, Vec::new()).await
     }
 
+    /// Starts more servers that read their SASL users from the file `jaas` at each start.
+    pub(crate) async fn with_users(size: u16, lines: &str, jaas: &Path) -> Self {
+        Self::start(Ports::reserve().await, size, lines, vec![users(jaas)]).await
+    }
+
     /// Starts one more server that uses TLS at its address. It has the key and certificate in
     /// `key_store`, and accepts clients whose certificates `trust_store` has signed. Both are PEM.
     pub(crate) async fn secure(key_store: &Path, trust_store: &Path) -> Self {
+        Self::secure_with(key_store, trust_store, "", None).await
+    }
+
+    /// The same, with more lines in its configuration, and SASL users.
+    pub(crate) async fn secure_with(
+        key_store: &Path,
+        trust_store: &Path,
+        lines: &str,
+        jaas: Option<&Path>,
+    ) -> Self {
         let ports = Ports::reserve().await;
         let secure = ports.server(2);
         let lines = format!(
             "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory\n\
              secureClientPort={}\nsecureClientPortAddress=127.0.0.1\n\
              ssl.keyStore.type=PEM\nssl.keyStore.location={}\n\
-             ssl.trustStore.type=PEM\nssl.trustStore.location={}\nssl.clientAuth=need",
+             ssl.trustStore.type=PEM\nssl.trustStore.location={}\nssl.clientAuth=need\n{lines}",
             secure.port(),
             key_store.display(),
             trust_store.display()
         );
-        let mut ensemble = Self::start(ports, 1, &lines, Vec::new()).await;
+        let mut ensemble =
+            Self::start(ports, 1, &lines, jaas.map(users).into_iter().collect()).await;
         ensemble.servers = vec![secure];
         ensemble
     }

@@ -1,10 +1,13 @@
 //! Checks who may use the root, and whether all servers have the same data.
 
 use uuid::Uuid;
-use zookeeper_client::{Acl, CreateMode};
+use zookeeper_client::{Acl, AuthUser, CreateMode};
 
 use super::{Client, Examination, Silent, servers::knows_who_am_i};
-use crate::ledger::{Severity, zookeeper::session::request_error::RequestError};
+use crate::ledger::{
+    Severity,
+    zookeeper::{session::request_error::RequestError, settings::Auth},
+};
 
 /// The place where the examination may write.
 pub(super) struct Home {
@@ -33,16 +36,20 @@ impl Examination<'_> {
             return Ok(());
         }
         let identities = client.identities().await;
-        let detail = match self.answered("credentials", identities)? {
-            Ok(users) => {
-                let ours = users.iter().filter(|user| user.scheme() != "ip");
-                let names: Vec<_> =
-                    ours.map(|user| format!("{}:{}", user.scheme(), user.user())).collect();
-                format!("accepted as {}", names.join(", "))
-            }
-            Err(_refused) => "accepted".to_owned(),
+        let Ok(users) = self.answered("credentials", identities)? else {
+            self.push(Severity::Ok, "credentials", "accepted");
+            return Ok(());
         };
-        self.push(Severity::Ok, "credentials", detail);
+        let ours = users.iter().filter(|user| user.scheme() != "ip");
+        let names: Vec<_> = ours.map(|user| format!("{}:{}", user.scheme(), user.user())).collect();
+        self.push(Severity::Ok, "credentials", format!("accepted as {}", names.join(", ")));
+        let has_host = |user: &AuthUser| user.scheme() == Auth::SASL && user.user().contains('/');
+        if self.settings.ensemble.has(Auth::KERBEROS) && users.iter().any(has_host) {
+            let detail = "has a host part, so a gateway with the principal of another host can't \
+                          use the nodes; give all gateways one principal, or set \
+                          kerberos.removeHostFromPrincipal=true on the servers";
+            self.push(Severity::Warn, "principal", detail);
+        }
         Ok(())
     }
 
@@ -116,15 +123,15 @@ impl Examination<'_> {
             Ok(_) if self.settings.ensemble.auth.is_empty() => (
                 Severity::Warn,
                 "anyone who can reach the servers can read and change stored answers; set \
-                 ledger.zookeeper.auth (a TLS client certificate does not make nodes private)"
+                 ledger.zookeeper.auth (a TLS client certificate needs the scheme x509 there)"
                     .to_owned(),
             ),
             Ok(acl) => (
                 Severity::Warn,
                 format!(
                     "the root is open to others ({}), because it was created without \
-                     ledger.zookeeper.auth; close it in zkCli with `addauth digest USER:PASSWORD` \
-                     and `setAcl -R {} auth::cdrwa`",
+                     ledger.zookeeper.auth; log in to zkCli like the gateway, for example with \
+                     `addauth digest USER:PASSWORD`, and run `setAcl -R {} auth::cdrwa`",
                     described(&acl),
                     self.layout.root()
                 ),

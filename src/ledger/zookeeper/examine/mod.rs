@@ -26,7 +26,11 @@ use self::access::Home;
 use super::{
     paths::Layout,
     session::{
-        client::Client, connect::connect, error::OpenError, id, lease::Terms,
+        client::Client,
+        connect::{Connected, connect},
+        error::OpenError,
+        id,
+        lease::Terms,
         request_error::RequestError,
     },
     settings::Settings,
@@ -133,9 +137,9 @@ impl Examination<'_> {
             let tls = self.tls.clone();
             self.opening.push_back(tokio::spawn(async move {
                 let only = std::slice::from_ref(&server);
-                let (library, terms) = connect(&settings, only, tls.as_deref()).await?;
-                let client =
-                    Client::new(library, settings.ensemble.acls(), OperationMetrics::new());
+                let Connected { library, terms, acls, .. } =
+                    connect(&settings, only, tls.as_deref()).await?;
+                let client = Client::new(library, acls, OperationMetrics::new());
                 Ok(Session { server, client: Arc::new(client), terms })
             }));
         }

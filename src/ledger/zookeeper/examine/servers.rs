@@ -3,7 +3,13 @@
 use super::{Client, Examination, OpenError, Silent};
 use crate::ledger::{
     Server, Severity,
-    zookeeper::session::ask::{ask_all, voters},
+    zookeeper::{
+        session::{
+            ask::{ask_all, voters},
+            error::is_login,
+        },
+        settings::Auth,
+    },
 };
 
 /// The first version with `getEphemerals`.
@@ -25,10 +31,16 @@ impl Examination<'_> {
             }
             let (severity, detail) = match error {
                 None => judge(&server),
+                Some(OpenError::Connect { servers: reason, source }) if is_login(&source) => {
+                    (Severity::Fail, reason)
+                }
                 Some(OpenError::Connect { .. } | OpenError::Overdue) => {
+                    let kdc = if settings.ensemble.has(Auth::KERBEROS) { "the KDC, " } else { "" };
                     let silent = || {
-                        "serves, but gives no session; check its log, its quorum and its maxClientCnxns"
-                            .to_owned()
+                        format!(
+                            "serves, but gives no session; check {kdc}its log, its quorum and its \
+                             maxClientCnxns"
+                        )
                     };
                     (worst, server.trouble.clone().unwrap_or_else(silent))
                 }

@@ -38,7 +38,7 @@ pub(crate) struct Client {
     permits: Arc<Semaphore>,
     transactions: Transactions,
     order: Arc<tokio::sync::Mutex<()>>,
-    acls: Acls<'static>,
+    acls: Arc<[Acl]>,
     closed: CancellationToken,
     metrics: OperationMetrics,
 }
@@ -68,7 +68,7 @@ const CLOSED: &str = "the session is closed";
 impl Client {
     pub(crate) fn new(
         library: zookeeper_client::Client,
-        acls: Acls<'static>,
+        acls: Arc<[Acl]>,
         metrics: OperationMetrics,
     ) -> Self {
         Self {
@@ -214,10 +214,11 @@ impl Client {
         data: &[u8],
         mode: CreateMode,
     ) -> Result<(String, Stat), RequestError> {
-        let (path, data, options) = (path.to_owned(), data.to_vec(), mode.with_acls(self.acls));
+        let (path, data, acls) = (path.to_owned(), data.to_vec(), Arc::clone(&self.acls));
         self.call(Operation::Create, |client| {
             let client = client.clone();
             async move {
+                let options = mode.with_acls(Acls::new(&acls));
                 let (stat, sequence) = client.create(&path, &data, &options).await?;
                 let is_sequential = matches!(
                     mode,
@@ -288,7 +289,7 @@ impl Client {
         let library = self.lock().clone().ok_or(RequestError::NotSent(CLOSED))?;
         let mut writer = library.new_multi_writer();
         for op in ops {
-            op.add_to(&mut writer, self.acls)?;
+            op.add_to(&mut writer, Acls::new(&self.acls))?;
         }
         let reply = timeout(MOVE_TIMEOUT, writer.commit()).await;
         reply.map_err(|_elapsed| RequestError::InDoubt(Arc::new(Overdue)))??;
@@ -298,7 +299,7 @@ impl Client {
     fn servers(&self, fence: &Arc<Fence>) -> Result<Servers, RequestError> {
         Ok(Servers {
             library: self.lock().clone().ok_or(RequestError::NotSent(CLOSED))?,
-            acls: self.acls,
+            acls: Arc::clone(&self.acls),
             closed: self.closed.clone(),
             fence: Arc::clone(fence),
             order: Arc::clone(&self.order),

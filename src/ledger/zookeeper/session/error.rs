@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use zookeeper_client::Error;
 
-use super::request_error::RequestError;
+use super::{login::LoginError, request_error::RequestError};
 use crate::{
     ledger::records::StoreError,
     ledger::zookeeper::{paths::Layout, tls::TlsRefusal},
@@ -14,7 +14,7 @@ use crate::{
 /// Why there is no session.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// `servers` has what each of them answered when asked about itself.
+    /// `servers` has what each of them answered when asked about itself, or why the login failed.
     #[error("no server of ledger.zookeeper.servers gives a session: {servers}")]
     Connect { servers: String, source: Error },
     /// No answer arrived within `Settings::timeout`.
@@ -25,9 +25,9 @@ pub enum OpenError {
     #[error(transparent)]
     TlsFiles(#[from] tls::Mistake),
     #[error(
-        "the ensemble refuses this client: either it requires SASL (sessionRequireClientSASLAuth or \
-         enforce.auth.schemes), which oncegate does not support, or it does not accept \
-         ledger.zookeeper.auth; if that is set, check its scheme and its credentials"
+        "the ensemble refuses this client: if it requires SASL (sessionRequireClientSASLAuth or \
+         enforce.auth.schemes), write the scheme sasl or kerberos in ledger.zookeeper.auth; otherwise \
+         check the scheme and the credentials there"
     )]
     Auth,
     #[error(
@@ -57,12 +57,37 @@ pub enum OpenError {
     Threads(#[source] std::io::Error),
 }
 
+/// The `source` of [`OpenError::Connect`] after a login that no retry can help.
+const LOGIN_REFUSED: Error = Error::AuthFailed;
+
+/// The same after a login that may succeed later.
+const LOGIN_PENDING: Error = Error::NoAuth;
+
+/// Whether this `source` of [`OpenError::Connect`] stands for a failed login.
+pub(in crate::ledger::zookeeper) fn is_login(source: &Error) -> bool {
+    [LOGIN_REFUSED, LOGIN_PENDING].contains(source)
+}
+
 // === impl OpenError ===
+
+/// The enum is public, so it gets no variant for logins.
+impl From<LoginError> for OpenError {
+    fn from(error: LoginError) -> Self {
+        let source = if error.is_final() { LOGIN_REFUSED } else { LOGIN_PENDING };
+        Self::Connect { servers: error.to_string(), source }
+    }
+}
 
 impl OpenError {
     pub(in crate::ledger::zookeeper) fn root(layout: &Layout, error: &RequestError) -> Self {
         let (reason, is_final) = (error.explained(), error.is_final());
         Self::Root { root: layout.root().to_owned(), reason, is_final }
+    }
+
+    /// Whether a server has refused the credentials.
+    pub(super) fn is_refusal(&self) -> bool {
+        matches!(self, Self::Auth)
+            || matches!(self, Self::Connect { source, .. } if *source == LOGIN_REFUSED)
     }
 
     /// Whether no retry can help until somebody changes the configuration.
@@ -76,7 +101,8 @@ impl OpenError {
             | Self::RecordsMoved => true,
             Self::Root { is_final, .. } => *is_final,
             Self::Records(error) => error.is_final(),
-            Self::OtherRecords | Self::Connect { .. } | Self::Overdue | Self::Tls(_) => false,
+            Self::Connect { .. } => self.is_refusal(),
+            Self::OtherRecords | Self::Overdue | Self::Tls(_) => false,
         }
     }
 }

@@ -3,20 +3,24 @@
 pub(super) mod ask;
 pub(super) mod client;
 pub(super) mod connect;
+mod end;
 pub(super) mod error;
 mod group;
 mod heartbeats;
 pub(super) mod history;
 pub(super) mod id;
 pub(super) mod join;
+mod kerberos;
 pub(super) mod lease;
 pub(super) mod limits;
+mod login;
 pub(super) mod op;
 pub(super) mod packets;
 pub(super) mod pool;
 pub(super) mod prepare;
 pub(super) mod request_error;
 pub(super) mod root;
+mod rotation;
 #[cfg(test)]
 mod tests;
 pub(super) mod time;

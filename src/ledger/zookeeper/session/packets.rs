@@ -106,8 +106,8 @@ impl PacketLimit {
     /// Uses a session of its own, because a refusal ends the connection.
     async fn accepts_at(&self, server: &String, bytes: usize) -> bool {
         let connecting = connect(&self.settings, slice::from_ref(server), self.tls.as_deref());
-        let Ok(Ok((library, _))) = timeout(PATIENCE, connecting).await else { return true };
-        let client = Client::new(library, self.settings.ensemble.acls(), self.metrics.clone());
+        let Ok(Ok(connected)) = timeout(PATIENCE, connecting).await else { return true };
+        let client = Client::new(connected.library, connected.acls, self.metrics.clone());
         let accepts = accepts(&client, bytes).await;
         client.close();
         accepts

@@ -4,7 +4,7 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use tokio::{
     sync::watch,
-    time::{Instant, sleep, timeout, timeout_at},
+    time::{Instant, sleep, timeout_at},
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use zookeeper_client::{CreateMode, SessionState};
@@ -12,7 +12,8 @@ use zookeeper_client::{CreateMode, SessionState};
 use super::{
     Opened, Session,
     client::Client,
-    connect::{connect, ensure_lease},
+    connect::{Connected, connect, ensure_lease},
+    end::end,
     error::OpenError,
     group::MAX_STEPS,
     heartbeats::{beat, lapsed},
@@ -20,11 +21,12 @@ use super::{
     id::prepare_guarded,
     lease::Terms,
     packets::PacketLimit,
+    rotation::{Rotation, Turn},
     time::ServerTime,
     timeouts::ShortestTimeout,
 };
 use crate::{
-    domain::KeyId,
+    domain::{KeyId, Secret},
     ledger::zookeeper::{
         agreement::{agree, ensure_open, renewal},
         paths::Layout,
@@ -49,6 +51,7 @@ pub(crate) struct SessionPool {
     pub(crate) time: Arc<ServerTime>,
     pub(crate) history: History,
     shortest_timeout: ShortestTimeout,
+    rotation: Rotation,
     pub(crate) packets: PacketLimit,
     closing: CancellationToken,
     tasks: TaskTracker,
@@ -57,13 +60,6 @@ pub(crate) struct SessionPool {
 
 /// Enough to fill two transactions: some begin while others end.
 const MANY_ATTEMPTS: usize = 2 * MAX_STEPS;
-
-/// How long the attempts of a lost session may take to abort their calls, to answer their clients
-/// and to take their places in the queues again.
-const ABORT_GRACE: Duration = Duration::from_secs(5);
-
-/// How long the library may take to end a session.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 // === impl SessionPool ===
 
@@ -84,6 +80,7 @@ impl SessionPool {
             trouble: watch::Sender::new(None),
             time,
             shortest_timeout: ShortestTimeout::default(),
+            rotation: Rotation::default(),
             closing: CancellationToken::new(),
             tasks: TaskTracker::new(),
             metrics,
@@ -106,7 +103,7 @@ impl SessionPool {
         self.tasks.close();
     }
 
-    /// Returns a session whose lease runs. Prefers connected ones.
+    /// Returns a session whose lease runs. Prefers connected ones that do not retire.
     ///
     /// Up to a number of attempts all use the first session, so that more steps share a transaction.
     /// Above that, each key has a session that it belongs to.
@@ -117,7 +114,9 @@ impl SessionPool {
             let slots = (0..self.slots.len()).map(|n| (first + n) % self.slots.len());
             slots.filter_map(|slot| self.of(slot)).filter(|session| session.is_leased())
         };
-        usable().find(|session| session.is_connected()).or_else(|| usable().next())
+        let connected = || usable().filter(|session| session.is_connected());
+        let lasting = connected().find(|session| !self.rotation.is_retiring(session));
+        lasting.or_else(|| connected().next()).or_else(|| usable().next())
     }
 
     /// Waits for a [`usable`](Self::usable) session.
@@ -195,14 +194,14 @@ impl SessionPool {
     }
 
     async fn keep(self: Arc<Self>, slot: usize) {
-        let mut failures = 0;
+        let (mut failures, mut turn) = (0, None);
         while !self.closing.is_cancelled() {
             let opened = tokio::select! {
                 opened = self.open(slot) => opened,
                 () = self.closing.cancelled() => return,
             };
             match opened {
-                Ok(session) => {
+                Ok((session, password)) => {
                     failures = 0;
                     self.trouble.send_replace(None);
                     self.publish(slot, Some(Arc::clone(&session)));
@@ -216,7 +215,8 @@ impl SessionPool {
                         timeout = ?session.terms.timeout,
                         "session opened"
                     );
-                    self.serve(&session).await;
+                    drop(turn.take());
+                    turn = self.serve(&session, password).await;
                     // Its locks must not vanish before the attempts of the lost session have taken
                     // their places in the queues again, with another session. So the next one
                     // opens first.
@@ -240,10 +240,11 @@ impl SessionPool {
         }
     }
 
-    async fn open(&self, slot: usize) -> Result<Arc<Session>, OpenError> {
+    /// Also returns the SASL password that the session has logged in with.
+    async fn open(&self, slot: usize) -> Result<(Arc<Session>, Option<Secret>), OpenError> {
         let settings = &self.settings;
         let requested_at = settings.clock.boot();
-        let (library, terms) =
+        let Connected { library, terms, acls, password } =
             connect(settings, &settings.ensemble.servers, self.tls.as_deref()).await?;
         // The session may move to the server that gives the shortest timeout.
         let shortest = self.shortest_timeout.get().unwrap_or(terms.timeout);
@@ -256,7 +257,7 @@ impl SessionPool {
                 "the servers gave another session timeout than ledger.zookeeper.session_timeout"
             );
         }
-        let client = Client::new(library, settings.ensemble.acls(), self.metrics.clone());
+        let client = Client::new(library, acls, self.metrics.clone());
         prepare_guarded(&client, &self.layout, &settings.key_rules.id).await?;
         let fence = self.history.admit(&client, settings).await?;
         let rules = settings.key_rules.get();
@@ -315,11 +316,13 @@ impl SessionPool {
         });
         // Saves the first request a read. If this fails, that request reads the root itself.
         drop(session.root.get(&session.client, &self.layout, &settings.key_rules).await);
-        Ok(Arc::new(session))
+        Ok((Arc::new(session), password))
     }
 
-    /// Keeps the session alive until it is lost or the pool closes, then aborts its attempts.
-    async fn serve(&self, session: &Arc<Session>) {
+    /// Keeps the session alive until it is lost, retires or the pool closes. Then aborts its attempts.
+    async fn serve(&self, session: &Arc<Session>, password: Option<Secret>) -> Option<Turn<'_>> {
+        let retired = self.rotation.retire(session, password, &self.settings, self.tls.as_deref());
+        let mut turn = None;
         let metrics = SessionMetrics::new(session.slot);
         metrics.state(ensemble::SessionState::Connected);
         let loss = tokio::select! {
@@ -328,6 +331,10 @@ impl SessionPool {
             () = session.lost.cancelled() => Some(SessionLoss::Expired),
             () = lapsed(session, &metrics) => Some(SessionLoss::Lease),
             () = self.closing.cancelled() => None,
+            taken = retired => {
+                turn = Some(taken);
+                None
+            }
         };
         // Before the session ends: once it has ended, others can take its locks.
         session.lost.cancel();
@@ -344,6 +351,7 @@ impl SessionPool {
                 "session lost"
             );
         }
+        turn
     }
 
     /// Resolves when the servers have ended the session.
@@ -369,19 +377,6 @@ impl SessionPool {
     fn publish(&self, slot: usize, session: Option<Arc<Session>>) {
         self.slots[slot].send_replace(session);
         self.changed.send_modify(|changes| *changes += 1);
-    }
-}
-
-/// Ends a session once no attempt needs it, or after a while.
-async fn end(session: Arc<Session>, closing: CancellationToken) {
-    let idle = async {
-        drop(timeout(ABORT_GRACE, session.idle()).await);
-    };
-    if closing.run_until_cancelled(idle).await.is_none() {
-        drop(timeout(CLOSE_TIMEOUT, session.idle()).await);
-    }
-    if let Some(mut watcher) = session.client.close() {
-        drop(timeout(CLOSE_TIMEOUT, watcher.changed()).await);
     }
 }
 

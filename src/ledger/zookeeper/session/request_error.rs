@@ -118,7 +118,8 @@ impl RequestError {
         let (remedy, is_final) = match error {
             Error::NoAuth => (
                 "present the credentials that its nodes were made with in ledger.zookeeper.auth, \
-                 or change its access lists",
+                 or change its access lists; all gateways need the same user, certificate subject \
+                 or Kerberos principal (kerberos.removeHostFromPrincipal drops its host part)",
                 true,
             ),
             Error::InvalidAcl => ("no credentials of ledger.zookeeper.auth can own nodes", true),

@@ -87,7 +87,7 @@ impl ShortestTimeout {
 async fn ask(settings: &Settings, tls: Option<&Tls>, server: &String) -> Option<Duration> {
     let only = slice::from_ref(server);
     match timeout(PATIENCE, connect(settings, only, tls)).await {
-        Ok(Ok((_library, terms))) => Some(terms.timeout),
+        Ok(Ok(connected)) => Some(connected.terms.timeout),
         Ok(Err(OpenError::NoLease { negotiated, .. })) => Some(negotiated),
         Ok(Err(_)) | Err(_) => None,
     }

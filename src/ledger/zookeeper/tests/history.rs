@@ -15,7 +15,7 @@ async fn a_nested_root_needs_rights_on_its_nearest_parent_only() {
     let top = new_root();
     let neighbour = open(&format!("{top}/apps/neighbour")).await;
     let settings = &neighbour.core.settings;
-    let (library, _) = connect(settings, &settings.ensemble.servers, None).await.unwrap();
+    let library = connect(settings, &settings.ensemble.servers, None).await.unwrap().library;
     library.set_acl(&top, &[Acl::new(Permission::READ, AuthId::anyone())], None).await.unwrap();
 
     open(&format!("{top}/apps/payments/ledger")).await.health().unwrap();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
-use zookeeper_client::{Acls, MultiWriteError, SessionState};
+use zookeeper_client::{Acl, Acls, MultiWriteError, SessionState};
 
 use super::{Ops, Reply};
 use crate::ledger::zookeeper::session::{
@@ -20,7 +20,7 @@ pub(in super::super) trait Transactor: Send + Sync + 'static {
 /// The servers of a session.
 pub(in super::super) struct Servers {
     pub(in super::super) library: zookeeper_client::Client,
-    pub(in super::super) acls: Acls<'static>,
+    pub(in super::super) acls: Arc<[Acl]>,
     /// Drops a transaction in flight, and with it the use of `library`.
     pub(in super::super) closed: CancellationToken,
     pub(in super::super) fence: Arc<Fence>,
@@ -51,7 +51,7 @@ impl Transactor for Servers {
             let mut writer = self.library.new_multi_writer();
             let fence = self.fence.ops();
             for (index, op) in steps.iter().flat_map(|ops| ops.iter()).chain(&fence).enumerate() {
-                let added = op.add_to(&mut writer, self.acls);
+                let added = op.add_to(&mut writer, Acls::new(&self.acls));
                 added.map_err(|source| MultiWriteError::OperationFailed { index, source })?;
             }
             let turn = self.order.lock().await;
