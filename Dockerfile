@@ -1,10 +1,10 @@
-# The image of the gateway. It contains the binary, the C library and the public CAs, and runs as a
-# non-root user.
+# The image of the gateway. It contains the binary, the C library, MIT's Kerberos libraries and the
+# public CAs, and runs as a non-root user.
 #
 #   docker build -t oncegate .
 #   docker run --read-only --stop-timeout 60 -v "$PWD/oncegate.yaml:/etc/oncegate/oncegate.yaml:ro" oncegate
 #
-# You can replace both base images. BUILDER needs cargo, a C compiler, a shell and ca-certificates.
+# You can replace both base images. BUILDER is a Debian with cargo, a C compiler and ca-certificates.
 # RUNTIME needs libgcc, and a C library that is not older than the builder's. A distroless `cc` image
 # is the best choice.
 #
@@ -15,6 +15,20 @@ ARG RUNTIME=debian:bookworm-slim
 
 FROM ${BUILDER} AS build
 ARG RUSTFLAGS=
+# Only the files of the Kerberos libraries go into the image, so RUNTIME needs no package manager.
+# Vulnerability scanners find their versions in status.d.
+# hadolint ignore=DL3008
+RUN apt-get update \
+    && apt-get install -y --no-install-recommends libclang-dev libkrb5-dev pkgconf \
+    && rm -rf /var/lib/apt/lists/* \
+    && mkdir -p /kerberos/usr/lib /kerberos/var/lib/dpkg/status.d \
+    && for file in gssapi_krb5.so.2 krb5.so.3 k5crypto.so.3 krb5support.so.0 com_err.so.2 keyutils.so.1; do \
+        cp -L "$(cc -print-file-name="lib$file")" /kerberos/usr/lib || exit; \
+    done \
+    && for package in libgssapi-krb5-2 libkrb5-3 libk5crypto3 libkrb5support0 libcom-err2 libkeyutils1; do \
+        dpkg --status "$package" >"/kerberos/var/lib/dpkg/status.d/$package" \
+        && cp -L --parents "/usr/share/doc/$package/copyright" /kerberos || exit; \
+    done
 WORKDIR /build
 # Builds only the dependencies, so that Docker can reuse this layer until Cargo.toml or Cargo.lock
 # changes. Cargo needs the benches because the manifest names them.
@@ -22,11 +36,11 @@ WORKDIR /build
 COPY Cargo.toml Cargo.lock oncegate.profdat[a] ./
 COPY benches benches
 RUN mkdir src && touch src/lib.rs && echo 'fn main() {}' >src/main.rs \
-    && cargo build --release --locked
+    && cargo build --release --locked --features kerberos
 # `touch`, because Cargo compares times, and the files can be older than the build above.
 COPY config config
 COPY src src
-RUN touch src/lib.rs src/main.rs && cargo build --release --locked \
+RUN touch src/lib.rs src/main.rs && cargo build --release --locked --features kerberos \
     && mkdir /data
 
 FROM ${RUNTIME}
@@ -34,6 +48,7 @@ LABEL org.opencontainers.image.title="oncegate" \
       org.opencontainers.image.description="An HTTP reverse proxy that makes retries safe" \
       org.opencontainers.image.licenses="Apache-2.0 OR MIT"
 COPY LICENSE-APACHE LICENSE-MIT /usr/share/doc/oncegate/
+COPY --from=build /kerberos/ /
 COPY --from=build /build/target/release/oncegate /usr/bin/oncegate
 # For servers whose `tls` names no `ca`. The gateway reads every file in this folder, so the name
 # differs from that of a bundle which RUNTIME may have.

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
-# Builds the program as it is released, and prints its path.
+# Builds the program as it is released, with Kerberos, and prints its path.
 #
 # The compiler arranges the program by a profile, which says how often each part runs under load. This makes
 # it up to 30 % faster. If there is no oncegate.profdata, the script first builds a program that counts, and
 # runs the benchmarks with it. That takes 15 minutes on two processors. A profile is only useful for the
 # compiler that made it, and for similar code.
 #
-# Needs llvm-profdata: run `rustup component add llvm-tools`. As root on Debian, the script installs it.
+# Needs libkrb5-dev, libclang-dev and llvm-profdata (`rustup component add llvm-tools`). As root on Debian, the
+# script installs them.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -14,10 +15,12 @@ target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 profile=$PWD/oncegate.profdata
 counting=$target/counting
 
+tests/packages.sh libkrb5-dev=krb5-config libclang-dev=/usr/share/doc/libclang-dev pkgconf=pkg-config
+
 # Writes the counts of the benchmarks to $counting/profile.
 measure() {
   RUSTFLAGS=-Cprofile-generate=$counting/profile \
-    cargo build --release --locked --target-dir "$counting"
+    cargo build --release --locked --features kerberos --target-dir "$counting"
   # Macros and build scripts have counted, too.
   rm -rf "$counting/profile"
   unset PROFILE CONNECTIONS THREADS KEYS IN_FLIGHT WARM DATA
@@ -36,5 +39,5 @@ if [[ ! -e $profile ]]; then
   measure >&2
   "$merge" merge --sparse --output "$profile" "$counting/profile"
 fi
-RUSTFLAGS=-Cprofile-use=$profile cargo build --release --locked >&2
+RUSTFLAGS=-Cprofile-use=$profile cargo build --release --locked --features kerberos >&2
 echo "$target/release/oncegate"

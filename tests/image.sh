@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the container image, and runs it as Kubernetes would. Needs root on Debian. Takes some
-# minutes.
+# minutes. No other test builds the feature `kerberos`, so this one also runs kerberos.sh.
 #
 # It downloads no images. It makes both base images from Debian packages, and mounts this machine's
 # Rust toolchain and cargo's downloads. To be faster, it builds without optimisation.
@@ -29,7 +29,7 @@ trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 
 ((EUID == 0)) || fail "run this as root, on Debian"
-tests/packages.sh buildah podman runc mmdebstrap curl iproute2=ip
+tests/packages.sh buildah podman runc mmdebstrap curl iproute2=ip binutils=objdump
 
 storage() { printf '[storage]\ndriver = "%s"\ngraphroot = "%s"\nrunroot = "%s"\n' "$1" "$work/root" "$work/run"; }
 
@@ -75,7 +75,7 @@ base() {
   rm -r -- "${work:?}/$1"
 }
 
-base builder essential gcc,libc6-dev,ca-certificates \
+base builder apt gcc,libc6-dev,ca-certificates \
   PATH=/usr/local/toolchain/bin:/usr/sbin:/usr/bin:/sbin:/bin \
   CARGO_HOME=/usr/local/cargo CARGO_NET_OFFLINE=true \
   CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_OPT_LEVEL=0 \
@@ -215,3 +215,14 @@ code=$(podman inspect --format '{{.State.ExitCode}}' gateway)
 [[ $code == 0 ]] || fail "SIGTERM ended it with $code: $(podman logs gateway 2>&1)"
 podman logs gateway 2>&1 | grep -qF 'gateway stopped' || fail "it was killed: $(podman logs gateway 2>&1)"
 ok "SIGTERM stops it with exit code 0"
+
+# --- Kerberos ---
+
+podman cp gateway:/usr/bin/oncegate "$work/oncegate"
+package=$(COMPRESSION=none packaging/deb.sh "$work/oncegate" "$work" 2>"$work/deb.log") ||
+  fail "$(cat "$work/deb.log")"
+[[ $(dpkg-deb --field "$package" Depends) == *libgssapi-krb5-2* ]] ||
+  fail "a package of this program does not depend on the GSSAPI library"
+ok "a package of this program depends on the GSSAPI library"
+
+tests/kerberos.sh "$work/oncegate" localhost/oncegate
