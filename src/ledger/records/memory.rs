@@ -109,7 +109,8 @@ impl Memory {
         let seen = &commits[..commits.len().min(self.visible.load(Ordering::SeqCst))];
         let rows = seen.iter().flat_map(|commit| &commit.records);
         let rows = rows.filter(|record| record.key == key && record.expires_at > now);
-        match rows.max_by_key(|record| record.expires_at) {
+        // Of equal rows, the first counts.
+        match rows.rev().max_by_key(|record| record.expires_at) {
             Some(record) => Ok(Some(Bytes::from(record.value.clone()))),
             None if mark.is_none_or(|mark| seen.iter().any(|commit| commit.mark == mark)) => {
                 Ok(None)
@@ -181,6 +182,26 @@ impl RecordStore for Memory {
     fn body(&self, id: AttemptId) -> BoxFuture<'_, Result<Option<Bytes>, StoreError>> {
         Box::pin(async move {
             Ok(self.bodies.lock().unwrap_or_else(PoisonError::into_inner).get(&id).cloned())
+        })
+    }
+
+    fn erase<'a>(
+        &'a self,
+        tombstone: &'a Copied,
+        bodies: &'a [AttemptId],
+    ) -> BoxFuture<'a, Result<bool, StoreError>> {
+        Box::pin(async move {
+            self.written()?;
+            let mut commits = self.lock();
+            for row in commits.iter_mut().flat_map(|commit| &mut commit.records) {
+                if row.key == tombstone.key && row.expires_at <= tombstone.expires_at {
+                    row.value.clone_from(&tombstone.value);
+                }
+            }
+            commits.push(Commit { mark: Uuid::new_v4(), records: vec![tombstone.clone()] });
+            let mut stored = self.bodies.lock().unwrap_or_else(PoisonError::into_inner);
+            stored.retain(|id, _| !bodies.contains(id));
+            Ok(true)
         })
     }
 

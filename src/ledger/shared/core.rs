@@ -2,7 +2,10 @@
 
 use std::{
     collections::HashSet,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
@@ -16,7 +19,6 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
     connection::Connection,
-    erasures::Erasures,
     history::History,
     lane::{Lane, View},
     rows::SessionId,
@@ -33,7 +35,8 @@ pub(super) struct Core {
     pub(super) settings: Settings,
     pub(super) lanes: Vec<Lane>,
     pub(super) history: History,
-    pub(super) erasures: Erasures,
+    /// Grows whenever a response that was read earlier may have been erased.
+    erasures: AtomicU64,
     pub(super) time: Time,
     pub(super) waiters: Waiters,
     seen: Mutex<Seen>,
@@ -90,7 +93,7 @@ impl Core {
         Arc::new(Self {
             lanes: (0..settings.options.sessions).map(|_| Lane::new()).collect(),
             history: History::default(),
-            erasures: Erasures::default(),
+            erasures: AtomicU64::new(0),
             time: Time::new(settings.clock.clone()),
             waiters: Waiters::default(),
             seen: Mutex::default(),
@@ -183,6 +186,14 @@ impl Core {
     /// Makes every session send a batch now, so that it notices a new head.
     pub(super) fn wake_sessions(&self) {
         self.lanes.iter().for_each(Lane::wake);
+    }
+
+    pub(super) fn count_erasure(&self) {
+        self.erasures.fetch_add(1, Ordering::SeqCst);
+    }
+
+    pub(super) fn erasures(&self) -> u64 {
+        self.erasures.load(Ordering::SeqCst)
     }
 
     /// Logs each trouble once, and its end.

@@ -11,7 +11,6 @@ mod core;
 mod decide;
 pub(crate) mod drivers;
 mod erase;
-mod erasures;
 mod examine;
 mod follow;
 mod held;
@@ -184,7 +183,7 @@ impl Ledger for Shared {
     }
 
     fn generation(&self) -> u64 {
-        self.core.history.token_base().wrapping_add(self.core.erasures.count())
+        self.core.history.token_base().wrapping_add(self.core.erasures())
     }
 
     fn change_rules(&self, rules: Arc<dyn KeyRules>) -> BoxFuture<'_, Result<(), BoxError>> {

@@ -1,14 +1,16 @@
-//! Looks at the store each second: ends silent sessions, holds roll calls and compares clocks.
+//! Looks at the store each second: ends silent sessions, holds roll calls, compares clocks and notices
+//! erasures.
 
 use std::{sync::Arc, time::Duration};
 
+use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     connection::{Connection, Contact},
     core::Core,
     roster::{Roster, can_end},
-    rows::{Head, SessionId},
+    rows::{ERASED, Head, SessionId},
     store::Status,
     time::Reading,
     trouble::Trouble,
@@ -23,6 +25,8 @@ struct Patrol {
     last: Option<(String, bool)>,
     /// When that began.
     since: BootInstant,
+    /// The value of the row that announces erasures.
+    erased: Option<Bytes>,
 }
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -32,7 +36,8 @@ const SHORT_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) async fn run(core: Arc<Core>) {
     let (connection, since) = (core.connect(), core.settings.clock.boot());
-    let mut patrol = Patrol { core, connection, roster: Roster::default(), last: None, since };
+    let mut patrol =
+        Patrol { core, connection, roster: Roster::default(), last: None, since, erased: None };
     loop {
         let core = Arc::clone(&patrol.core);
         let contacts = core.lanes.iter().filter_map(|lane| lane.contact.borrow().clone());
@@ -82,6 +87,11 @@ impl Patrol {
         if self.roster.0.get(session).is_none_or(|member| member.row.server != contact.server) {
             core.wake_sessions();
             return Err(Trouble::NoSession);
+        }
+        let erased = self.connection.read(&[ERASED]).await?.pop().flatten().map(|row| row.value);
+        if self.erased != erased {
+            self.erased = erased;
+            core.count_erasure();
         }
         let (now, current) = (clock.boot(), Some((contact.server.clone(), contact.is_verified())));
         if self.last != current {

@@ -34,9 +34,6 @@ pub(super) struct Head {
     pub(super) token_base: u64,
     /// Grows with each write of the rules.
     pub(super) generation: u64,
-    /// Grows when a response is erased. Gateways then empty their replay caches.
-    #[serde(default)]
-    pub(super) erasures: u64,
     /// When and why an operator last accepted a loss.
     pub(super) accepted_loss: Option<String>,
 }
@@ -76,6 +73,8 @@ pub(super) const HEAD: Bytes = Bytes::from_static(b"h");
 pub(super) const RULES: Bytes = Bytes::from_static(b"r");
 /// Takes the place of a session during an import.
 pub(super) const IMPORTER: Bytes = Bytes::from_static(b"i");
+/// Gets a random value whenever a response is erased.
+pub(super) const ERASED: Bytes = Bytes::from_static(b"e");
 
 /// The first bytes of the other names.
 pub(super) const KEYS: u8 = b'k';
@@ -172,7 +171,6 @@ impl Head {
             lineage,
             token_base: 0,
             generation: 0,
-            erasures: 0,
             accepted_loss: None,
         }
     }

@@ -84,7 +84,9 @@ async fn look_with(core: &Core, session: &Session) {
     });
     let is_settled = caught_up.await.is_ok();
     core.erasures.raise();
-    if is_settled && seen.settled.replace(root.pzxid).is_some() {
+    // Also after the first look, because the last erasure can be recent.
+    if is_settled {
+        seen.settled = Some(root.pzxid);
         seen.lags_until = core.records.as_ref().map(|it| Instant::now() + it.pace.overlap);
     }
 }

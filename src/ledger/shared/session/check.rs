@@ -55,7 +55,6 @@ impl Runner {
             }
         }
         self.core.history.raise(token_base);
-        self.core.erasures.see(contact.head.erasures);
         let trusted = self.trust(contact).await;
         if trusted.is_err() {
             self.lane().revoke();

@@ -9,7 +9,7 @@ use crate::{
 
 #[test]
 fn a_head_and_a_session_are_written_as_they_were() {
-    let head = r#"{"format":1,"id":"6c1b0a36-5f0e-4a55-9d0e-0d8f1f6f2a11","created_at":5,"phase":{"open":{"source":null}},"stopped":null,"server":"a","lineage":"b","token_base":7,"generation":2,"erasures":4,"accepted_loss":null}"#;
+    let head = r#"{"format":1,"id":"6c1b0a36-5f0e-4a55-9d0e-0d8f1f6f2a11","created_at":5,"phase":{"open":{"source":null}},"stopped":null,"server":"a","lineage":"b","token_base":7,"generation":2,"accepted_loss":null}"#;
     assert_eq!(Head::decode(head.as_bytes()).unwrap().encode(), head);
 
     let session = r#"{"gateway":"g","wants":18446744073709551615,"counter":3,"server":"a","timeout_ms":12000,"clock":5,"is_ended":false}"#;

@@ -18,7 +18,10 @@ use crate::{
             entry::unavailable,
             erasures,
             paths::KeyPaths,
-            records,
+            records::{
+                self,
+                moved::{MovedError, MovedNode},
+            },
             session::{
                 Session,
                 client::{Op, Operation},
@@ -29,6 +32,7 @@ use crate::{
 
 pub(super) async fn erase(core: &Core, key: KeyId) -> Result<Entry, EraseError> {
     let (session, paths) = (fresh_session(core, &key).await?, core.layout.key(&key));
+    ensure_no_other_store(core, &session).await?;
     let erased = match take_lock(core, &session, &paths).await {
         Err(DecideError::Absent) => erase_moved(core, &session, key).await?,
         Err(DecideError::InProgress) => return Err(EraseError::NotCompleted),
@@ -46,7 +50,26 @@ pub(super) async fn erase(core: &Core, key: KeyId) -> Result<Entry, EraseError> 
     };
     let announced = erasures::announce(core, &session).await;
     announced.map_err(|error| EraseError::NotAnnounced(error.explained()))?;
+    // The first gateway with a store may have started meanwhile.
+    ensure_no_other_store(core, &session).await?;
     Ok(Entry::completed(key, &erased))
+}
+
+/// Fails if other gateways copy responses to a record store that this one doesn't know.
+async fn ensure_no_other_store(core: &Core, session: &Session) -> Result<(), EraseError> {
+    if core.records.is_some() {
+        return Ok(());
+    }
+    match MovedNode::read(&session.client, &core.layout).await {
+        Ok(node) if node.moved.store.is_some() => Err(EraseError::Unsupported(
+            "the ledger has a record store, which this gateway lacks; erase the response through a \
+             gateway with `ledger.records`",
+        )),
+        Ok(_) | Err(MovedError::Missing) => Ok(()),
+        Err(error @ (MovedError::Unreadable(_) | MovedError::Request(_))) => {
+            Err(DecideError::NotStored { reason: error.to_string() }.into())
+        }
+    }
 }
 
 /// Erases the response in the record store. Returns the tombstone, and what stores it in ZooKeeper.
