@@ -7,7 +7,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use super::{
     attempt::begin::new_keys::NewKeys,
     contention::Contention,
-    erasures::Erasures,
+    erasures::known::Erasures,
     hints::order::UnknownSince,
     paths::Layout,
     records::Records,

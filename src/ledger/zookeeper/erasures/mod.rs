@@ -3,39 +3,16 @@
 //! The signal is a child of the root that one transaction creates and deletes. That leaves no node, but
 //! changes the root's `pzxid`.
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
-    time::Duration,
-};
+pub(super) mod known;
 
-use tokio::{
-    sync::Mutex,
-    time::{Instant, sleep, timeout},
-};
+use std::{sync::Arc, time::Duration};
+
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     core::Core,
     session::{Session, client::Op, request_error::RequestError},
 };
-
-/// What this gateway knows of erasures.
-#[derive(Debug, Default)]
-pub(super) struct Erasures {
-    /// Grows whenever a response that was read earlier may have been erased.
-    count: AtomicU64,
-    seen: Mutex<Seen>,
-}
-
-#[derive(Debug, Default)]
-struct Seen {
-    /// The `pzxid` that the servers of all sessions have reached.
-    settled: Option<i64>,
-    /// Until then, a standby of the record store may still return an erased response.
-    lags_until: Option<Instant>,
-}
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
@@ -88,17 +65,5 @@ async fn look_with(core: &Core, session: &Session) {
     if is_settled {
         seen.settled = Some(root.pzxid);
         seen.lags_until = core.records.as_ref().map(|it| Instant::now() + it.pace.overlap);
-    }
-}
-
-// === impl Erasures ===
-
-impl Erasures {
-    pub(super) fn count(&self) -> u64 {
-        self.count.load(Ordering::SeqCst)
-    }
-
-    fn raise(&self) {
-        self.count.fetch_add(1, Ordering::SeqCst);
     }
 }
