@@ -5,7 +5,7 @@ use std::fmt::Display;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 
-use crate::ledger::{DecideError, LedgerError, ListError};
+use crate::ledger::{DecideError, EraseError, LedgerError, ListError};
 
 /// An error with a code for scripts to match on.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,6 +33,8 @@ pub(super) enum Code {
     ForceRefused,
     CallOpen,
     CannotAsk,
+    KeyNotCompleted,
+    CannotErase,
     RequestTooLarge,
     UnsupportedMediaType,
     LedgerUnavailable,
@@ -116,6 +118,18 @@ impl From<DecideError> for Problem {
     }
 }
 
+impl From<EraseError> for Problem {
+    fn from(error: EraseError) -> Self {
+        let code = match error {
+            EraseError::NotCompleted => Code::KeyNotCompleted,
+            EraseError::Unsupported(_) => Code::CannotErase,
+            EraseError::NotAnnounced(_) => Code::DecisionNotStored,
+            EraseError::Decide(error) => return error.into(),
+        };
+        Self::new(code, error)
+    }
+}
+
 // === impl Code ===
 
 impl Code {
@@ -138,6 +152,8 @@ impl Code {
             Self::ForceRefused => "force-refused",
             Self::CallOpen => "call-open",
             Self::CannotAsk => "cannot-ask",
+            Self::KeyNotCompleted => "key-not-completed",
+            Self::CannotErase => "cannot-erase",
             Self::RequestTooLarge => "request-too-large",
             Self::UnsupportedMediaType => "unsupported-media-type",
             Self::LedgerUnavailable => "ledger-unavailable",
@@ -164,7 +180,9 @@ impl Code {
             | Self::KeyNotHeld
             | Self::ForceRefused
             | Self::CallOpen
-            | Self::CannotAsk => StatusCode::CONFLICT,
+            | Self::CannotAsk
+            | Self::KeyNotCompleted
+            | Self::CannotErase => StatusCode::CONFLICT,
             Self::RequestTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
             Self::UnsupportedMediaType => StatusCode::UNSUPPORTED_MEDIA_TYPE,
             Self::LedgerUnavailable

@@ -4,6 +4,7 @@ mod ask;
 mod body;
 mod decide;
 mod ensemble;
+mod erase;
 mod events;
 mod guard;
 mod in_flight;
@@ -84,6 +85,7 @@ pub(super) fn router(
         .route("/api/v1/keys/{id}/ask", post(ask::ask))
         .route("/api/v1/keys/{id}/resolve", post(decide::resolve))
         .route("/api/v1/keys/{id}/release", post(decide::release))
+        .route("/api/v1/keys/{id}/erase", post(erase::erase))
         .route("/api/v1/report", get(report::show))
         .route("/api/v1/ensemble", get(ensemble::show))
         .route("/api/v1/config", get(config))

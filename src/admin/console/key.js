@@ -199,7 +199,7 @@ function details(key, path) {
   return element("dl.details", {}, rows.filter(([, value]) => value).map(row));
 }
 
-const answer = ({ status, body_bytes: bytes, replayable }) =>
+const answer = ({ status, body_bytes: bytes, replayable, erased }) =>
   replayable
     ? `${status}, with a body of ${several(bytes, "byte")}`
-    : `${status}. The body was too large to store.`;
+    : `${status}. ${erased ? "An operator has erased it." : "The body was too large to store."}`;

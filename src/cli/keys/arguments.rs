@@ -119,6 +119,28 @@ pub(crate) enum Keys {
         #[command(flatten)]
         decision: Decision,
     },
+    /// Remove the stored response of a key. The key stays used, so its retries get 409 and don't run.
+    ///
+    /// Shows the key and asks first at a terminal. It is safe to run again.
+    Erase(Erasure),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct Erasure {
+    #[command(flatten)]
+    pub(super) api: ApiArguments,
+    /// The key id, or its first digits.
+    #[arg(value_parser = key_id)]
+    pub(super) id: String,
+    /// The reason, for the audit log.
+    #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
+    pub(super) reason: String,
+    /// Your name, for the audit log. By default the name of the user.
+    #[arg(long, value_name = "NAME")]
+    pub(super) actor: Option<String>,
+    /// Don't ask.
+    #[arg(long)]
+    pub(super) yes: bool,
 }
 
 /// The answer that retries get.

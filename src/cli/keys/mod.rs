@@ -4,6 +4,7 @@ mod arguments;
 mod batch;
 mod bulk;
 mod decide;
+mod erase;
 mod file;
 mod filter;
 mod input;
@@ -75,6 +76,7 @@ pub(super) async fn run(command: &Keys, confirm: Confirm<'_>) -> Result<Output, 
             let key = client(api)?.post("/keys/lookup", &wanted).await?;
             Ok(Output::key(api, &key))
         }
+        Keys::Erase(erasure) => erase::erase(erasure, confirm).await,
         Keys::Path { config, name, json } => path(config, name, *json),
         Keys::Rebind { config, yes, forget_previous: true } => {
             rebind::forget_previous(config, *yes, confirm).await

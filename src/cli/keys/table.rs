@@ -123,8 +123,13 @@ pub(super) fn key(key: &Value) -> String {
     line("fingerprint", &key["request"]["fingerprint"]);
     let response = &key["response"];
     line("answer", &response["status"]);
-    if response["replayable"] == false {
+    if response["erased"] == true {
+        line("", &"an operator has erased it".into());
+    } else if response["replayable"] == false {
         line("", &"its body was too large to keep".into());
+    }
+    if response["encrypted"] == true {
+        line("", &"it is stored encrypted".into());
     }
     if let Some(bytes) = response["body_bytes"].as_u64() {
         line("body", &format!("{bytes} bytes").into());
@@ -146,6 +151,10 @@ pub(super) fn advice(key: &Value) -> &'static str {
 pub(super) fn decided(key: &Value) -> String {
     let (id, state) = (word(&key["id"]), word(&key["state"]));
     match &*state {
+        "completed" if key["response"]["erased"] == true => format!(
+            "the response of {id} is erased: retries get 409 until {}\n",
+            word(&key["expires_at"]),
+        ),
         "completed" => format!(
             "{id} is completed: retries get {} until {}\n",
             word(&key["response"]["status"]),

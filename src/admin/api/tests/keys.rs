@@ -239,6 +239,11 @@ async fn the_openapi_document_has_every_path_and_matches_the_answers() {
     validates("Events", &harness.get(&format!("{}/events", key(1))).await.body);
     validates("Resolve", &why);
     validates("Key", &harness.post(&format!("{}/resolve", key(1)), &why).await.body);
+    let why = json!({ "reason": "r" });
+    validates("Erase", &why);
+    validates("Key", &harness.post(&format!("{}/erase", key(1)), &why).await.body);
+    validates("Problem", &harness.post(&format!("{}/erase", key(2)), &why).await.body);
+    validates("Events", &harness.get(&format!("{}/events", key(1))).await.body);
     let why = json!({ "reason": "r", "fencing_token": hold.token().get() });
     hold.abandon(crate::domain::Cause::Interrupted).await.unwrap();
     validates("Release", &why);

@@ -1,0 +1,28 @@
+//! Erases the response of a completed key.
+
+use axum::extract::{Request, State};
+use serde::Deserialize;
+
+use super::{Answered, Api, answer, body, keys::PathKey, view, visitor::Visitor};
+use crate::telemetry::Act;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Erase {
+    reason: String,
+    actor: Option<String>,
+}
+
+pub(super) async fn erase(
+    State(api): State<Api>,
+    PathKey(key): PathKey,
+    visitor: Visitor,
+    request: Request,
+) -> Answered {
+    let Erase { reason, actor } = body::read(request.into_body()).await?;
+    let erased = async move {
+        let entry = api.operator.erase(key).await?;
+        Ok(answer(view::entry(&entry, &*api.directory)))
+    };
+    visitor.audit(Act::Erase, key, reason, actor)?.carry_out(erased).await
+}
