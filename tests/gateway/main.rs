@@ -18,6 +18,7 @@ mod console;
 mod cors;
 mod crash;
 mod drain;
+mod encryption;
 mod fingerprint;
 mod forward;
 mod framing;

@@ -26,6 +26,7 @@ mod store_certificates;
 mod support;
 
 mod chaos;
+mod encryption;
 mod failures;
 mod features;
 mod layer;

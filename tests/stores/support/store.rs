@@ -10,7 +10,7 @@ use super::{
 };
 use crate::certificates::Signed;
 
-/// A `ledger.kind`. Only the fault test uses ZooKeeper.
+/// A `ledger.kind`. Most tests of ZooKeeper have a folder of their own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Postgres,
@@ -26,7 +26,7 @@ pub(crate) struct Store {
     size: u16,
     environment: Vec<(String, String)>,
     ports: Ports,
-    _folder: TempDir,
+    folder: TempDir,
 }
 
 /// Each store has ten ports. The shared Redis and etcd have the first twenty.
@@ -83,7 +83,7 @@ impl Store {
         let prefix = kind.script().1;
         let environment = settings.map(|(name, value)| (format!("{prefix}_{name}"), value)).into();
         // If the start fails, dropping this stops the servers that did start.
-        let store = Self { kind, size, environment, ports, _folder: folder };
+        let store = Self { kind, size, environment, ports, folder };
         store.run("start").await;
         if kind == Kind::Postgres {
             // The gateways' role is no superuser.
@@ -91,6 +91,11 @@ impl Store {
             store.control(&["sql", "1", &format!("CREATE ROLE oncegate LOGIN; {database}")]).await;
         }
         store
+    }
+
+    /// Has all files of the servers.
+    pub(crate) fn folder(&self) -> &std::path::Path {
+        self.folder.path()
     }
 
     pub(crate) fn servers(&self) -> Vec<SocketAddr> {

@@ -185,6 +185,34 @@ async fn keys_move_through_all_stores() {
 }
 
 #[tokio::test]
+async fn encrypted_responses_move_without_their_secret() {
+    const SECRET: &str = "answer_secrets: b2xkIHNlY3JldCBvZiB0aGlydHktdHdvIGJ5dGVzISE=";
+    let (upstream, book) = (upstream(), Book::default());
+    let config = config(&upstream).top(SECRET);
+    let (mut source, gateway) = Site::serving(Kind::Embedded, &config).await;
+    book.pay(&gateway, "paid", 2).await;
+    book.pay(&gateway, "large", 1).await;
+    stop(gateway).await;
+    source.home.change(SECRET, "#");
+
+    for kind in [Kind::Records, Kind::Postgres] {
+        let (target, id) = Site::importing(kind, &config).await;
+        target.home.change(SECRET, "#");
+        let export = source.export(&id).await;
+        for first in book.0.borrow().values().flatten() {
+            for part in [&first.body[..16], first.header("x-receipt").unwrap().as_bytes()] {
+                assert!(!export.windows(part.len()).any(|window| window == part));
+            }
+        }
+        target.import(&export).await.succeeded();
+        source = target;
+    }
+
+    source.home.change("\n#", &format!("\n{SECRET}"));
+    book.check(&source.start().await, &upstream).await;
+}
+
+#[tokio::test]
 async fn large_bodies_of_a_record_store_move_or_are_dropped_on_request() {
     let (upstream, book) = (upstream(), Book::default());
     let usual = config(&upstream);

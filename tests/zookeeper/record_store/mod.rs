@@ -1,5 +1,6 @@
 //! Answers leave the ensemble for PostgreSQL while payments go on.
 
+mod erase;
 mod failover;
 mod killed;
 mod paused;
