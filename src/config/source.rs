@@ -199,7 +199,9 @@ fn secret_value(chars: &[char], at: usize) -> Option<Range<usize>> {
     let value = skip_quotes(chars, colon + 1);
     // The URL of a database has a password, and a broken one can have it anywhere.
     let is_database = key.to_lowercase().ends_with("url") && !begins_with(&chars[value..], "http");
-    if !is_database && !looks_secret(&key) {
+    // A header with any name can be a credential. A list in brackets has only names.
+    let has_headers = key == "headers" && chars.get(value).is_none_or(|c| "{&*#".contains(*c));
+    if !is_database && !has_headers && !looks_secret(&key) {
         return None;
     }
     if chars[value..].starts_with(&['$', '{']) {
@@ -274,7 +276,9 @@ mod tests {
         assert_eq!(shown("url: host=a password=b"), ["url: ****** **********"]);
         assert_eq!(shown("postgres: postgres://me:p/w@a"), ["postgres: postgres://********"]);
         assert_eq!(shown("Authorization: Bearer ab"), ["Authorization: ****** **"]);
-        assert_eq!(shown("headers: { X-Api-Key: ab }"), ["headers: { X-Api-Key: ** *"]);
+        assert_eq!(shown("header: { X-Api-Key: ab }"), ["header: { X-Api-Key: ** *"]);
+        assert_eq!(shown("headers: { X-Team: ab }"), ["headers: * ******* ** *"]);
+        assert_eq!(shown("headers:\n  X-Team: ab\na: b"), ["headers:", "  ******* **", "a: b"]);
     }
 
     #[test]
@@ -296,7 +300,9 @@ mod tests {
 
     #[test]
     fn references_and_other_fields_are_shown() {
-        for text in ["token: ${TOKEN}", "max_length: 5", "a: http://host/x", "- name: x"] {
+        for text in
+            ["token: ${TOKEN}", "headers: [A]", "max_length: 5", "a: http://host/x", "- name: x"]
+        {
             assert_eq!(shown(text), [text]);
         }
         assert_eq!(shown("token: ${TOKEN:-ab}"), ["token: ${TOKEN:-**}"]);

@@ -86,6 +86,8 @@ fn each_warning_in_the_documentation_is_printed_with_its_name() {
     let is_elsewhere = |name: &str| {
         name.starts_with("certificate-")
             || name.starts_with("verifier-")
+            // See `src/config/otel/tests.rs`.
+            || name == "tracing-without-tls"
             || matches!(
                 name,
                 "admin-without-tls" | "base-path-twice" | "key-logged" | "key-redirect"

@@ -152,6 +152,13 @@ fn the_effective_configuration_hides_the_headers() {
 }
 
 #[test]
+fn a_message_that_quotes_the_file_hides_the_headers() {
+    let warnings = setup("otlp_endpoint: 'http://c', headers: { X-Team: hunter2 }").warnings;
+    let text = config::render_warnings(&warnings);
+    assert!(text.contains("headers: *") && !text.contains("hunter2"), "{text}");
+}
+
+#[test]
 fn a_program_with_a_config_gets_an_error_instead_of_plain_http() {
     let parse = |tracing| config::parse("x.yaml", file(tracing).as_bytes(), &BTreeMap::new());
     let public = parse("otlp_endpoint: 'http://c:1'").unwrap().config.tracing.unwrap();
