@@ -245,6 +245,8 @@ test("the page waits for a gateway that restarts, and then goes on", async () =>
   const { gateway } = await start();
   const page = await open(gateway, { expected: RESTARTS });
   await page.getByRole("heading", { name: "No money at risk" }).waitFor();
+  // The page notices a restart only if it knows the first start.
+  await page.getByText("Running for").waitFor();
 
   await gateway.kill();
   await page.getByText("The gateway does not answer").waitFor();

@@ -50,7 +50,7 @@ test("a viewer sees keys and who decided, and only a decider gets the buttons", 
     access: `operators: { support: { token: ${VIEWER} }, on-call: { token: ${DECIDER}, role: decider } }`,
   });
   const viewer = await signIn(gateway, VIEWER);
-  await viewer.locator("#facts").getByText("support viewer").waitFor();
+  await viewer.locator("#facts").getByText("support (viewer)").waitFor();
   assert.equal(await viewer.getByRole("checkbox").count(), 0);
   assert.equal(await viewer.getByRole("button", { name: DECISIONS }).count(), 0);
   assert.deepEqual(await findings(viewer), []);
@@ -59,7 +59,7 @@ test("a viewer sees keys and who decided, and only a decider gets the buttons", 
   assert.equal(await viewer.getByRole("button", { name: DECISIONS }).count(), 0);
 
   const decider = await signIn(gateway, DECIDER);
-  await decider.locator("#facts").getByText("on-call decider").waitFor();
+  await decider.locator("#facts").getByText("on-call (decider)").waitFor();
   await resolve(decider, "order-1");
 
   for (const page of [decider, viewer]) await page.getByText("on-call stored the answer").waitFor();
@@ -83,7 +83,7 @@ test("behind an SSO proxy the page asks for no token, and says when the session 
     return [...text, sign(null, text.join("."), privateKey).toString("base64url")].join(".");
   };
   const proxy = await serve((incoming, response) => {
-    if (!groups) return response.writeHead(302, { Location: `http://${jwks}/login` }).end();
+    if (!groups) return response.writeHead(302, { Location: "/login" }).end();
     const url = `http://${gateway.admin}${incoming.url.replace("/oncegate", "")}`;
     const headers = { ...incoming.headers, authorization: `Bearer ${jwt()}` };
     const forwarded = request(url, { method: incoming.method, headers }, (answer) =>
@@ -93,7 +93,7 @@ test("behind an SSO proxy the page asks for no token, and says when the session 
   });
 
   const page = await open({ admin: proxy }, { path: "/oncegate/" });
-  await page.locator("#facts").getByText("sso:ann viewer").waitFor();
+  await page.locator("#facts").getByText("sso:ann (viewer)").waitFor();
   await page.getByRole("heading", { name: "2 payments may have run" }).waitFor();
   assert.equal(await page.getByRole("button", { name: DECISIONS }).count(), 0);
 

@@ -38,7 +38,7 @@ export function decision(key, action, end) {
   );
   // The form takes the focus, so it must be on the page first.
   if (action) queueMicrotask(() => choose(action));
-  const note = element("p.note.for-viewer", {}, "You are a viewer. A decider must settle this key.");
+  const note = element("p.note.for-viewer", {}, "You are a viewer. Only a decider can decide.");
   return [element("h3", {}, "Did the payment run?"), evidence(key, end), note, choices, form];
 }
 

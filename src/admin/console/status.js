@@ -87,7 +87,7 @@ function showLine() {
       fact("Leases", element("span.leases", {}, ledger.sessions.map(lease))),
     fact("Running for", span(uptime)),
     operator &&
-      fact("Signed in as", element("b", {}, operator), element("span.note", {}, ` ${role}`)),
+      fact("Signed in as", element("b", {}, operator), element("span.note", {}, ` (${role})`)),
   );
 }
 
