@@ -29,8 +29,17 @@ pub(super) struct Source {
 const SECRET_KEYS: [&str; 6] = ["token", "key_secret", "secret", "credentials", "password", "auth"];
 
 /// Values of keys that contain one of these are masked, too. The last ones are in names of headers.
-const SECRET_WORDS: [&str; 8] =
-    ["secret", "token", "password", "credential", "authorization", "cookie", "api-key", "api_key"];
+const SECRET_WORDS: [&str; 9] = [
+    "operators",
+    "secret",
+    "token",
+    "password",
+    "credential",
+    "authorization",
+    "cookie",
+    "api-key",
+    "api_key",
+];
 
 /// What follows one of these is masked, under any key.
 const DATABASE_SCHEMES: [&str; 4] = ["postgres://", "postgresql://", "redis://", "rediss://"];

@@ -1,10 +1,13 @@
 //! Named operators: what each role may do, who is named for a decision, and how tokens change.
 
+use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 
 use crate::{
     keys::{command, keys_as, left_unknown, start},
-    support::{Answer, Config, Gateway, Home, Request, Upstream, answer, ask, get, post},
+    support::{
+        Answer, Config, Gateway, Home, Request, Upstream, answer, ask, eventually, get, post,
+    },
 };
 
 const VIEWER: &str = "token-of-the-support";
@@ -72,7 +75,12 @@ async fn a_viewer_finds_a_key_but_decides_nothing_and_each_try_is_audited() {
 
 #[tokio::test]
 async fn the_ledger_names_who_resolved_a_key_and_no_client_learns_it() {
-    let (upstream, gateway, home) = start(with_operators).await;
+    names_who_resolved("").await;
+    names_who_resolved(&format!("answer_secrets: ['{}']", BASE64_STANDARD.encode([7; 32]))).await;
+}
+
+async fn names_who_resolved(top: &str) {
+    let (upstream, gateway, home) = start(|config| with_operators(config).top(top)).await;
     let id = left_unknown(&gateway, "k").await;
     let forged =
         json!({ "reason": "r", "status": 201, "headers": [["oncegate-decided-by.x", "1"]] });
@@ -172,10 +180,12 @@ async fn refused_logins_are_counted_in_few_lines_without_their_tokens() {
         let events = gateway.events().into_iter();
         events.filter(|event| event["message"] == "login refused").collect::<Vec<_>>()
     };
-    while lines().len() < 2 {
+    eventually("a second line", async || {
         assert_eq!(who_is(&gateway, "a-mistyped-token").await, "401 unauthorized");
         refused += 1;
-    }
+        lines().len() > 1
+    })
+    .await;
     let lines = lines();
     assert!(lines.len() as u64 <= started.elapsed().as_secs() + 1, "{lines:?}");
     assert!(lines[1]["skipped"].as_u64().unwrap() < refused, "{lines:?}");
@@ -206,7 +216,8 @@ async fn check_explains_mistakes_in_operators_and_roles() {
     for (admin, error) in [
         ("operators: {}", "admin.operators: has 0 operators"),
         ("operators: { a: { token: '' } }", "admin.operators.a.token: "),
-        ("operators: { a: { role: decider } }", "`token`"),
+        ("operators: { a: { role: decider } }", "admin.operators.a.token: is missing"),
+        ("operators: { a: s3cret }", "admin.operators.a: is a single value"),
         ("operators: { a: { token: s3cret, role: boss } }", "admin.operators.a.role: "),
         ("operators: { 'sso:a': { token: s3cret } }", "is not a valid name"),
         ("token: s3cret, operators: { a: { token: s3cret } }", "is the same as `admin.token`"),
