@@ -88,6 +88,8 @@ fn each_warning_in_the_documentation_is_printed_with_its_name() {
             || name.starts_with("verifier-")
             // See `src/config/otel/tests.rs`.
             || name == "tracing-without-tls"
+            // See `tests/gateway/encryption.rs`.
+            || name == "fingerprints-guessable"
             || matches!(
                 name,
                 "admin-without-tls" | "base-path-twice" | "key-logged" | "key-redirect"
