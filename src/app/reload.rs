@@ -22,6 +22,8 @@ use crate::{
 /// The parts of a running gateway that a reload replaces.
 pub(super) struct Running {
     pub(super) config: Setup,
+    /// For the settings that no reload changes.
+    pub(super) started_with: Setup,
     pub(super) shared: Shared,
     pub(super) descriptors: Descriptors,
     pub(super) upstreams: Vec<Arc<Upstream>>,
@@ -107,8 +109,8 @@ impl Running {
             tracing::warn!(%warning, "configuration");
         }
         let unchanged = [
-            ("log", self.config.log == config.log),
-            ("tracing", spans::is_reloadable(&self.config, &config)),
+            ("log", self.started_with.log == config.log),
+            ("tracing", spans::is_reloadable(&self.started_with, &config)),
         ];
         for (field, _) in unchanged.iter().filter(|(_, unchanged)| !unchanged) {
             tracing::warn!(field, "change takes effect after a restart");

@@ -120,6 +120,7 @@ pub(crate) async fn serve(
     started(addresses);
 
     let mut running = Running {
+        started_with: config.clone(),
         config,
         shared,
         descriptors,
@@ -211,13 +212,16 @@ async fn until_stopped(
 ) -> bool {
     loop {
         tokio::select! {
-            request = signals.next() => match request {
-                Request::Reload => running.reload(file).await,
-                Request::Replace if running.keeps_keys(file).await => successor.start(),
-                Request::Replace => {}
-                Request::Stop => return false,
-            },
-            () = successor.is_ready() => if successor.confirm().await { return true },
+                    request = signals.next() => match request {
+                        Request::Reload => {
+        running.reload(file).await;
+        successor.repeat_reload();
         }
+                        Request::Replace if running.keeps_keys(file).await => successor.start(),
+                        Request::Replace => {}
+                        Request::Stop => return false,
+                    },
+                    () = successor.is_ready() => if successor.confirm().await { return true },
+                }
     }
 }

@@ -37,9 +37,10 @@ pub(super) async fn unless_stopped<T>(
     }
 }
 
-/// Waits for the next signal to stop.
+/// Waits for the next signal to stop. A SIGHUP stays pending, because the files may have changed since
+/// the start has read them.
 pub(super) async fn stop_requested(signals: &mut Signals) {
-    while signals.next().await != Request::Stop {}
+    while signals.next_of(false).await != Request::Stop {}
 }
 
 // === impl Signals ===
@@ -57,11 +58,15 @@ impl Signals {
 
     /// Cancel safe: no signal is lost.
     pub(super) async fn next(&mut self) -> Request {
+        self.next_of(true).await
+    }
+
+    async fn next_of(&mut self, can_reload: bool) -> Request {
         tokio::select! {
             _ = self.terminate.recv() => Request::Stop,
             _ = self.interrupt.recv() => Request::Stop,
             _ = self.quit.recv() => Request::Stop,
-            _ = self.hang_up.recv() => Request::Reload,
+            _ = self.hang_up.recv(), if can_reload => Request::Reload,
             _ = self.user.recv() => Request::Replace,
         }
     }
@@ -76,12 +81,15 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_signal_to_stop_interrupts_the_start() {
+    async fn a_signal_to_stop_interrupts_the_start_and_a_reload_waits_for_its_end() {
         let mut signals = Signals::new().unwrap();
         assert_eq!(unless_stopped(&mut signals, async { 1 }).await, Some(1));
+        kill_process(getpid(), Signal::HUP).unwrap();
         for signal in [Signal::TERM, Signal::INT] {
             kill_process(getpid(), signal).unwrap();
             assert_eq!(unless_stopped(&mut signals, pending::<()>()).await, None);
         }
+        let next = tokio::time::timeout(std::time::Duration::from_mins(1), signals.next());
+        assert_eq!(next.await, Ok(Request::Reload));
     }
 }

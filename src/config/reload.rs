@@ -20,7 +20,16 @@ impl Model {
         ];
         let changed = fields.iter().filter(|(_, changed)| *changed);
         let changed = changed.map(|(field, _)| format!("`{field}` has changed; restart to apply"));
-        changed.chain(self.ledger_conflict(new)).chain(self.key_conflicts(new)).collect()
+        let changed = changed.chain(self.access_conflict(new)).chain(self.ledger_conflict(new));
+        changed.chain(self.key_conflicts(new)).collect()
+    }
+
+    /// Whoever removes the last operator wants less access, not more.
+    fn access_conflict(&self, new: &Self) -> Option<String> {
+        const OPEN: &str = "`admin` has no `token`, `operators` or `sso` anymore, so everybody who \
+                            reaches its address could decide; restart to apply";
+        let is_open = |it: &Self| it.admin.token.is_none() && it.operators.is_empty();
+        (is_open(new) && !is_open(self)).then(|| OPEN.to_owned())
     }
 
     /// Advises a restart only if the keys survive it.

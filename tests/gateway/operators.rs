@@ -157,6 +157,11 @@ async fn a_reload_changes_tokens_and_roles_and_a_broken_one_changes_nothing() {
         assert_eq!(who_is(&gateway, "the-first-token-on-call").await, "on-call decider");
     }
 
+    home.write(&Config::to(upstream.address));
+    assert!(!reload().await);
+    assert_eq!(ask(gateway.admin, &local).await.status, 401);
+
+    home.write(&Config::to(upstream.address).admin(&operators));
     home.save("on-call.token", "the-second-token-on-call\n");
     home.change("first-admin-token", "second-admin-token");
     home.change("decider", "viewer");
@@ -215,6 +220,7 @@ async fn check_explains_mistakes_in_operators_and_roles() {
     };
     for (admin, error) in [
         ("operators: {}", "admin.operators: has 0 operators"),
+        ("operators: { a: s3cret }", "admin.operators.a: "),
         ("operators: { a: { token: '' } }", "admin.operators.a.token: "),
         ("operators: { a: { role: decider } }", "admin.operators.a.token: is missing"),
         ("operators: { a: s3cret }", "admin.operators.a: is a single value"),

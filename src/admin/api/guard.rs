@@ -74,7 +74,8 @@ impl Guard {
             None => format!("{operator} has no role; its claims match none in `admin.sso`"),
         };
         let problem = Problem::new(Code::ForbiddenRole, detail);
-        if is_view {
+        // Any page can make a browser send a form with the cookie of an SSO proxy.
+        if is_view || head.headers.contains_key(header::ORIGIN) && !is_json(&head.headers) {
             self.refusals.log(&problem, Some(&operator), peer);
         } else {
             forbidden(head, &operator, peer).log(problem.code.as_str());

@@ -8,7 +8,7 @@ use std::{
     process::{Child, Command},
 };
 
-use rustix::process::getpid;
+use rustix::process::{Pid, Signal, getpid, kill_process};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::UnixStream,
@@ -37,6 +37,8 @@ struct Started {
     process: Child,
     /// Closes when the process ends.
     stream: UnixStream,
+    /// Whether it may have read its files before a reload.
+    is_outdated: bool,
 }
 
 // === impl Successor ===
@@ -67,6 +69,13 @@ impl Successor {
         }
     }
 
+    /// Makes a process that is starting repeat a reload, once it has taken over.
+    pub(in crate::app) fn repeat_reload(&mut self) {
+        if let Some(started) = &mut self.started {
+            started.is_outdated = true;
+        }
+    }
+
     /// Resolves when the new process can take over. If it ends instead, this one keeps running.
     ///
     /// Cancel safe.
@@ -86,6 +95,9 @@ impl Successor {
         // Before the new process has anything to say to systemd.
         notify(&format!("MAINPID={}", started.process.id()));
         if started.stream.write_all(b"!").await.is_ok() {
+            if started.is_outdated {
+                kill_process(Pid::from_child(&started.process), Signal::HUP).ok();
+            }
             return true;
         }
         notify(&format!("MAINPID={}", getpid()));
@@ -109,7 +121,7 @@ fn start(sockets: &Sockets, ledger: &str) -> io::Result<Started> {
         .stdin(OwnedFd::from(theirs))
         .spawn()?;
     sockets.send(&ours)?;
-    Ok(Started { process, stream })
+    Ok(Started { process, stream, is_outdated: false })
 }
 
 // === impl Started ===

@@ -59,7 +59,7 @@ enum Job {
 /// Bytes of lines that wait to be written; further lines are dropped.
 pub(in crate::telemetry) const MAX_QUEUED: usize = 16 << 20;
 
-/// Room that only audit lines use, so that a flood of requests cannot drop them.
+/// Room that only decisions use, so that a flood of requests cannot drop them.
 const MAX_QUEUED_AUDIT: usize = 1 << 20;
 
 /// Lines that are written with one system call.
@@ -111,8 +111,10 @@ impl<'a> MakeWriter<'a> for Writer {
     }
 
     fn make_writer_for(&'a self, event: &Metadata<'_>) -> Line<'a> {
-        let is_audit = event.target() == audit::TARGET;
-        let lines = if is_audit { &self.audit_lines } else { &self.lines };
+        // A forbidden request has no reason, and a viewer can send a flood of those.
+        let is_decision =
+            event.target() == audit::TARGET && event.fields().field("reason").is_some();
+        let lines = if is_decision { &self.audit_lines } else { &self.lines };
         Line { lines, dropped: &self.dropped }
     }
 }
