@@ -63,6 +63,12 @@ impl Collector {
     }
 
     async fn send(&self, mut request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
+        // The library adds the headers of the OTEL variables, also those that the gateway has refused.
+        let agent = request.headers_mut().remove(header::USER_AGENT);
+        let headers = request.headers_mut();
+        headers.clear();
+        headers.extend(agent.map(|agent| (header::USER_AGENT, agent)));
+        headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/x-protobuf"));
         if self.compresses {
             let body = request.body().clone();
             *request.body_mut() = spawn_blocking(move || gzip(&body)).await??.into();
