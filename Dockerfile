@@ -4,7 +4,8 @@
 #   docker build -t oncegate .
 #   docker run --read-only --stop-timeout 60 -v "$PWD/oncegate.yaml:/etc/oncegate/oncegate.yaml:ro" oncegate
 #
-# You can replace both base images. BUILDER is a Debian with cargo, a C compiler and ca-certificates.
+# You can replace both base images. BUILDER needs cargo, a C compiler, a shell and ca-certificates,
+# and apt for Kerberos.
 # RUNTIME needs libgcc, and a C library that is not older than the builder's. A distroless `cc` image
 # is the best choice.
 #
@@ -18,7 +19,9 @@ ARG RUSTFLAGS=
 # Only the files of the Kerberos libraries go into the image, so RUNTIME needs no package manager.
 # Vulnerability scanners find their versions in status.d.
 # hadolint ignore=DL3008
-RUN apt-get update \
+RUN mkdir /kerberos && touch /features && { command -v apt-get || exit 0; } \
+    && echo kerberos >/features \
+    && apt-get update \
     && apt-get install -y --no-install-recommends libclang-dev libkrb5-dev pkgconf \
     && rm -rf /var/lib/apt/lists/* \
     && mkdir -p /kerberos/usr/lib /kerberos/var/lib/dpkg/status.d \
@@ -36,11 +39,11 @@ WORKDIR /build
 COPY Cargo.toml Cargo.lock oncegate.profdat[a] ./
 COPY benches benches
 RUN mkdir src && touch src/lib.rs && echo 'fn main() {}' >src/main.rs \
-    && cargo build --release --locked --features kerberos
+    && cargo build --release --locked --features "$(cat /features)"
 # `touch`, because Cargo compares times, and the files can be older than the build above.
 COPY config config
 COPY src src
-RUN touch src/lib.rs src/main.rs && cargo build --release --locked --features kerberos \
+RUN touch src/lib.rs src/main.rs && cargo build --release --locked --features "$(cat /features)" \
     && mkdir /data
 
 FROM ${RUNTIME}
