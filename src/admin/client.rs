@@ -83,7 +83,7 @@ impl ApiClient {
         }
         let target = format!("/api/v1{target}");
         let (status, body) =
-            exchange(&self.url, self.tls.clone(), &target, request, body, LIMITS).await?;
+            exchange((&self.url, self.tls.clone()), &target, request, body, LIMITS).await?;
         let Ok(answer) = serde_json::from_slice::<Value>(&body) else {
             return Err(ApiError::Foreign { status });
         };

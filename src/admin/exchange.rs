@@ -37,8 +37,7 @@ pub(super) struct Limits {
 ///
 /// Not cancel safe: the gateway may have received a request that changes something.
 pub(super) async fn exchange(
-    url: &str,
-    tls: Option<Arc<ClientConfig>>,
+    (url, tls): (&str, Option<Arc<ClientConfig>>),
     target: &str,
     request: Builder,
     body: Bytes,

@@ -33,7 +33,7 @@ pub(crate) async fn check_health(
     tls: Option<Arc<ClientConfig>>,
 ) -> Result<(), HealthError> {
     let request = Request::get("/");
-    let (status, body) = exchange(url, tls, "/readyz", request, Bytes::new(), LIMITS).await?;
+    let (status, body) = exchange((url, tls), "/readyz", request, Bytes::new(), LIMITS).await?;
     if status.is_success() {
         return Ok(());
     }

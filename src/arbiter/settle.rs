@@ -29,16 +29,16 @@ impl Arbiter {
             }
             Execution::Answered { stored, disposition: Disposition::Release, live } => {
                 let ended = free(call, hold).await;
-                return self.pass_on(call, ended, stored, live, can_settle);
+                return self.pass_on(call, ended, (stored, live), can_settle);
             }
             Execution::Answered { stored, disposition: Disposition::Unknown, live } => {
                 let cause = Cause::Status(stored.status.as_u16());
                 let ended = leave_unknown(call, hold, cause).await;
-                return self.pass_on(call, ended, stored, live, can_settle);
+                return self.pass_on(call, ended, (stored, live), can_settle);
             }
             Execution::InUse { response, live } => {
                 let ended = leave_unknown(call, hold, Cause::InUse).await;
-                return self.pass_on(call, ended, response, live, can_settle);
+                return self.pass_on(call, ended, (response, live), can_settle);
             }
             Execution::NotSent => release(call, hold, NotSent::UpstreamUnreachable).await,
             Execution::Lapsed => release(call, hold, NotSent::SessionLost).await,
@@ -105,8 +105,7 @@ impl Arbiter {
         &self,
         call: &Call,
         ended: Result<Ended, EndError>,
-        response: StoredResponse,
-        live: L,
+        (response, live): (StoredResponse, L),
         can_settle: bool,
     ) -> Verdict<L> {
         let disposition = match ended {

@@ -208,11 +208,9 @@ fn secret_value(chars: &[char], at: usize) -> Option<Range<usize>> {
     let value = skip_quotes(chars, colon + 1);
     // The URL of a database has a password, and a broken one can have it anywhere.
     let is_database = key.to_lowercase().ends_with("url") && !begins_with(&chars[value..], "http");
-    // A header with any name can be a credential. A list in brackets has only names. And a token can
-    // be written right behind the name of its operator.
-    let has_named = matches!(&*key, "headers" | "operators")
-        && chars.get(value).is_none_or(|c| "{&*#".contains(*c));
-    if !is_database && !has_named && !looks_secret(&key) {
+    // A header with any name can be a credential. A list in brackets has only names.
+    let has_headers = key == "headers" && chars.get(value).is_none_or(|c| "{&*#".contains(*c));
+    if !is_database && !has_headers && !looks_secret(&key) {
         return None;
     }
     if chars[value..].starts_with(&['$', '{']) {

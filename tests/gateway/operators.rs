@@ -180,7 +180,7 @@ async fn a_reload_changes_tokens_and_roles_and_a_broken_one_changes_nothing() {
 #[tokio::test]
 async fn refused_logins_are_counted_in_few_lines_without_their_tokens() {
     let (_upstream, gateway, _home) = start(with_operators).await;
-    let (started, mut refused) = (std::time::Instant::now(), 0);
+    let (started, mut refused) = (tokio::time::Instant::now(), 0);
     let lines = || {
         let events = gateway.events().into_iter();
         events.filter(|event| event["message"] == "login refused").collect::<Vec<_>>()

@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// Adds the JWT of a session, as a proxy does after its login page.
-const NGINX: &str = r#"
+const NGINX: &str = r"
 daemon off; user root; error_log stderr; pid pid;
 events {}
 http {
@@ -25,7 +25,7 @@ http {
             proxy_pass http://ADMIN/;
         }
     }
-}"#;
+}";
 
 const SSO: &str =
     "sso: { verifier: staff, viewer: { groups: support }, decider: { groups: payments } }";

@@ -206,10 +206,10 @@ impl<'a> Value<'a> {
             }
             Self::Completed(record) => record.into_domain(whole, None, None).map(Stored::Completed),
             Self::CompletedWithReason(record, reason) => {
-                record.into_domain(whole, Some(reason), None).map(Stored::Completed)
+                record.into_domain(whole, Some(&reason), None).map(Stored::Completed)
             }
             Self::CompletedApart(record, reason, place) => {
-                record.into_domain(whole, reason, Some(place)).map(Stored::Completed)
+                record.into_domain(whole, reason.as_ref(), Some(place)).map(Stored::Completed)
             }
             Self::Sealed(record, envelope, place) => {
                 let mut record = record.into_domain(whole, None, place)?;
@@ -252,11 +252,10 @@ impl Record<'_> {
     fn into_domain(
         self,
         whole: &Bytes,
-        reason: Option<Raw<'_>>,
+        reason: Option<&Raw<'_>>,
         place: Option<Place>,
     ) -> Result<domain::Record, DecodeError> {
-        let (reason, headers) =
-            (reason.as_ref().map(phrase).transpose()?, head::headers(self.headers)?);
+        let (reason, headers) = (reason.map(phrase).transpose()?, head::headers(self.headers)?);
         let status = StatusCode::from_u16(self.status)
             .map_err(|_invalid| DecodeError::Corrupt("the status"))?;
         let body = match (place, self.body) {

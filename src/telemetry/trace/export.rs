@@ -118,7 +118,7 @@ pub(crate) fn start_export(
         .build();
     let closing = CancellationToken::new();
     let sending =
-        tokio::spawn(send_all(queue, exporter, collector, timeout, closing.clone(), dropped));
+        tokio::spawn(send_all(queue, (exporter, collector), timeout, closing.clone(), dropped));
     // The tracer keeps its provider.
     Ok((Tracer::new(provider.tracer(env!("CARGO_PKG_NAME"))), Exporter { closing, sending }))
 }
@@ -200,8 +200,7 @@ fn size(span: &SpanData) -> usize {
 
 async fn send_all(
     mut queue: Receiver<SpanData>,
-    exporter: impl SpanExporter,
-    collector: Collector,
+    (exporter, collector): (impl SpanExporter, Collector),
     patience: Duration,
     closing: CancellationToken,
     dropped: SpansDropped,
