@@ -16,7 +16,7 @@ imagePullSecrets: []
 
 # The gateway's configuration file. docs/configuration.md lists all settings. Your maps are merged
 # with these, your lists replace them, and `null` removes a value. Don't write secrets here: write
-# ${NAME}, and set NAME in `secretEnvironment`.
+# ${file:PATH} for a file of `secretFiles`, or ${NAME} for a variable of `secretEnvironment`.
 config:
   listen:
     address: 0.0.0.0:8080
@@ -25,6 +25,7 @@ config:
     # token. Only the paths below /api/ do.
     address: 0.0.0.0:9090
     token: ${ONCEGATE_ADMIN_TOKEN}
+    # For `operators`, `sso` and `tls`, see README.md.
   ledger:
     kind: zookeeper
     # After the first start, set this to `ledger_id` from the log. Then no gateway starts with an
@@ -42,7 +43,9 @@ config:
           credentials: ${ZK_AUTH}
     # Moves answers to PostgreSQL after a minute: see docs/record-store.md.
     # records:
-    #   postgres: { hosts: [postgres:5432], password: "${PG_PASSWORD}" }
+    #   postgres: { hosts: [postgres:5432], password: "${file:secrets/postgres}" }
+  # Encrypts the stored responses.
+  # answer_secrets: ["${file:secrets/answers-1}"]
   upstreams:
     # If you choose another name, also write `payments: null`.
     payments:
@@ -78,13 +81,18 @@ initLedger: false
 # Lets pods start while their ledger waits for an import. Set it only during a move: see README.md.
 movingLedger: false
 
-# Environment variables for `config`. Each comes from a key of an existing Secret.
+# Environment variables that are no secrets, like OTEL_SERVICE_NAME or KRB5_CONFIG.
+env: {}
+
+# Environment variables from the keys of existing Secrets. Only new pods see a change.
 secretEnvironment:
   ONCEGATE_ADMIN_TOKEN: { secret: oncegate, key: admin-token }
   ZK_AUTH: { secret: oncegate, key: zookeeper-auth }
 
-# Files for `config`, such as certificates. Each folder contains the keys of an existing Secret.
+# Secrets and certificates for `config`. Each folder contains the keys of an existing Secret.
+# Running pods can read a change. A relative ${file:PATH} starts at /etc/oncegate.
 secretFiles: []
+#  - { secret: oncegate, path: /etc/oncegate/secrets }
 #  - { secret: oncegate-tls, path: /etc/oncegate/tls }
 
 service:
@@ -141,6 +149,9 @@ serviceMonitor:
   interval: 30s
   # The labels by which your Prometheus selects monitors.
   labels: {}
+  # How Prometheus verifies `config.admin.tls`. `serverName` defaults to that of the admin Service.
+  tlsConfig: {}
+  #  ca: { secret: { name: oncegate-admin-tls, key: ca.crt } }
 prometheusRule:
   enabled: false
   labels: {}

@@ -2,8 +2,8 @@
 
     validate.py RENDERED CONFIG ENVIRONMENT
 
-Writes the gateway's configuration to CONFIG, and the names of the pod's environment variables to
-ENVIRONMENT.
+Writes the gateway's configuration to CONFIG, and the names of the pod's secret environment variables
+to ENVIRONMENT.
 """
 
 import sys
@@ -71,7 +71,8 @@ chosen += [(name(it), it["spec"]["podSelector"]["matchLabels"]) for it in kinds.
 chosen += [(it["topologyKey"], it["labelSelector"]["matchLabels"]) for it in pod["topologySpreadConstraints"]]
 for who, selector in chosen:
     expect(is_part(selector, labels), f"{who}: selects no pod of the deployment")
-named = [container[probe]["httpGet"]["port"] for probe in ("startupProbe", "readinessProbe", "livenessProbe")]
+probes = [container[probe]["httpGet"] for probe in ("startupProbe", "readinessProbe", "livenessProbe")]
+named = [probe["port"] for probe in probes]
 named += [port["targetPort"] for it in kinds["Service"] for port in it["spec"]["ports"]]
 for it in kinds.get("NetworkPolicy", []):
     named += [port["port"] for rule in it["spec"]["ingress"] for port in rule["ports"]]
@@ -104,6 +105,11 @@ for claim in kinds.get("PersistentVolumeClaim", []):
     mounted = volumes["data"]["persistentVolumeClaim"]["claimName"]
     expect(claim["metadata"]["name"] == mounted, f"{name(claim)}: is not mounted")
 
+# Everything that calls the admin port must speak its protocol.
+scheme = "https" if "tls" in yaml.safe_load(configured["data"]["oncegate.yaml"])["admin"] else "http"
+for caller in probes + [it for monitor in kinds.get("ServiceMonitor", []) for it in monitor["spec"]["endpoints"]]:
+    expect(caller.get("scheme", "http").lower() == scheme, f"{caller['path']}: is not called with {scheme}")
+
 # The chart must not change the alert rules and the dashboard.
 rules, dashboard = CHART / "rules/oncegate.yaml", CHART / "dashboards/oncegate.json"
 for rule in kinds.get("PrometheusRule", []):
@@ -118,5 +124,5 @@ for text in wrong:
 if wrong:
     sys.exit(1)
 Path(sys.argv[2]).write_text(configured["data"]["oncegate.yaml"])
-Path(sys.argv[3]).write_text("".join(f"{it['name']}\n" for it in container["env"]))
+Path(sys.argv[3]).write_text("".join(f"{it['name']}\n" for it in container.get("env", []) if "valueFrom" in it))
 print(f"{len(documents)} manifests are valid in Kubernetes {' and '.join(VERSIONS)}")

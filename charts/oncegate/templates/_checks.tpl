@@ -47,15 +47,23 @@
   {{- $wrong = append $wrong "config.admin.address: the port is that of config.listen.address; write another" -}}
 {{- end -}}
 
+{{- with $config.admin.tls -}}
+  {{- if and .client_ca (ne (.client_certificate | default "required") "optional") -}}
+    {{- $wrong = append $wrong "config.admin.tls.client_certificate: the health checks of Kubernetes have no certificate; write `optional`" -}}
+  {{- end -}}
+{{- end -}}
+
+{{- $mounted := list -}}
+{{- range .Values.secretFiles -}}
+  {{- $mounted = append $mounted (clean .path) -}}
+{{- end -}}
+
 {{- /* A pod gets ready without its keys, so a rollout would not stop at this mistake. */ -}}
 {{- range $name, $verifier := $config.verifiers -}}
   {{- $jwks := (($verifier).jwt).jwks | default "" -}}
   {{- $found := regexMatch "^$|://|\\$\\{" $jwks -}}
   {{- $file := isAbs $jwks | ternary $jwks (printf "/etc/oncegate/%s" $jwks) -}}
-  {{- range $.Values.secretFiles -}}
-    {{- $found = or $found (eq (clean .path) (dir $file)) -}}
-  {{- end -}}
-  {{- if not $found -}}
+  {{- if not (or $found (has (dir $file) $mounted)) -}}
     {{- $wrong = append $wrong (printf "config.verifiers.%s.jwt.jwks: nothing mounts `%s`; write a URL, or add its folder to secretFiles" $name $jwks) -}}
   {{- end -}}
 {{- end -}}
@@ -66,6 +74,18 @@
   {{- if ne (toString $secret) "none" -}}
     {{- $_ := set $secrets (printf "config.%s" $field) $secret -}}
   {{- end -}}
+{{- end -}}
+{{- $answers := $config.answer_secrets | default list -}}
+{{- range $index, $secret := kindIs "slice" $answers | ternary $answers (list $answers) -}}
+  {{- if ne (toString $secret) "none" -}}
+    {{- $_ := set $secrets (printf "config.answer_secrets[%d]" $index) $secret -}}
+  {{- end -}}
+{{- end -}}
+{{- range $name, $value := ($config.tracing).headers -}}
+  {{- $_ := set $secrets (printf "config.tracing.headers.%s" $name) $value -}}
+{{- end -}}
+{{- range $name, $operator := $config.admin.operators -}}
+  {{- $_ := set $secrets (printf "config.admin.operators.%s.token" $name) ($operator).token -}}
 {{- end -}}
 {{- range $name, $verifier := $config.verifiers -}}
   {{- $_ := set $secrets (printf "config.verifiers.%s.introspection.client_secret" $name) (($verifier).introspection).client_secret -}}
@@ -85,8 +105,18 @@
   {{- end -}}
 {{- end -}}
 {{- range $field, $secret := $secrets -}}
-  {{- if and $secret (not (regexMatch "\\$\\{[A-Za-z_][A-Za-z0-9_]*\\}" $secret)) -}}
-    {{- $wrong = append $wrong (printf "%s: don't write a secret into a ConfigMap; write ${NAME}, and name its Secret in secretEnvironment.NAME" $field) -}}
+  {{- $written := toString $secret -}}
+  {{- /* The values of `env` are as public as the ConfigMap. */ -}}
+  {{- range $name, $_ := $.Values.env -}}
+    {{- $written = replace (printf "${%s}" $name) "" $written -}}
+  {{- end -}}
+  {{- if and $secret (not (regexMatch "\\$\\{([A-Za-z_][A-Za-z0-9_]*|file:[^-}][^}]*)\\}" $written)) -}}
+    {{- $wrong = append $wrong (printf "%s: don't write a secret into a ConfigMap; write ${file:PATH} for a file of secretFiles, or ${NAME} for a variable of secretEnvironment" $field) -}}
+  {{- end -}}
+{{- end -}}
+{{- range $name, $_ := .Values.env -}}
+  {{- if hasKey ($.Values.secretEnvironment | default dict) $name -}}
+    {{- $wrong = append $wrong (printf "env.%s: is also in secretEnvironment; keep one of them" $name) -}}
   {{- end -}}
 {{- end -}}
 
@@ -94,8 +124,16 @@
 {{- $text := include "oncegate.config" . | replace "$${" "" -}}
 {{- range $reference := regexFindAll "\\$\\{[A-Za-z0-9_]+\\}" $text -1 | uniq -}}
   {{- $name := $reference | trimPrefix "${" | trimSuffix "}" -}}
-  {{- if not (or (eq $name "HOSTNAME") (hasKey $.Values.secretEnvironment $name)) -}}
+  {{- if not (or (eq $name "HOSTNAME") (hasKey $.Values.secretEnvironment $name) (hasKey ($.Values.env | default dict) $name)) -}}
     {{- $wrong = append $wrong (printf "config: nothing sets `%s`; name its Secret in secretEnvironment.%s" $reference $name) -}}
+  {{- end -}}
+{{- end -}}
+{{- /* Other folders can come from elsewhere, like the injector of a vault. */ -}}
+{{- range $reference := regexFindAll "\\$\\{file:[^-}][^}]*\\}" $text -1 | uniq -}}
+  {{- $path := $reference | trimPrefix "${file:" | trimSuffix "}" -}}
+  {{- $file := isAbs $path | ternary $path (printf "/etc/oncegate/%s" $path) | clean -}}
+  {{- if and (hasPrefix "/etc/oncegate/" $file) (not (has (dir $file) $mounted)) -}}
+    {{- $wrong = append $wrong (printf "config: nothing mounts `%s`; put it into a folder of secretFiles" $file) -}}
   {{- end -}}
 {{- end -}}
 

@@ -14,9 +14,17 @@
 {{- regexFind "[0-9]+$" . -}}
 {{- end }}
 
-{{/* What clients speak. It is also the name of the port. Probes use the admin port, without TLS. */}}
+{{/* What clients speak. It is also the name of the port. */}}
 {{- define "oncegate.scheme" -}}
 {{- if .Values.config.listen.tls }}https{{ else }}http{{ end -}}
+{{- end }}
+
+{{/* The port of a probe, and its scheme. Kubernetes verifies no certificate. */}}
+{{- define "oncegate.probed" -}}
+port: admin
+{{- if .Values.config.admin.tls }}
+scheme: HTTPS
+{{- end }}
 {{- end }}
 
 {{/* Whole seconds of a duration like `1.5s` or `2m30s`, rounded up. `addf` and `mulf` are decimal. */}}

@@ -5,6 +5,11 @@
 {{- .Values.fullnameOverride | default $full | trunc 50 | trimSuffix "-" -}}
 {{- end }}
 
+{{/* The name that the certificate of the admin port usually has. */}}
+{{- define "oncegate.adminHost" -}}
+{{- include "oncegate.fullname" . }}-admin.{{ .Release.Namespace }}.svc
+{{- end }}
+
 {{- define "oncegate.selector" -}}
 app.kubernetes.io/name: {{ .Values.nameOverride | default .Chart.Name }}
 app.kubernetes.io/instance: {{ .Release.Name }}

@@ -74,9 +74,13 @@ spec:
           image: {{ include "oncegate.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [serve, {{ if .Values.initLedger }}--init, {{ end }}--config, /etc/oncegate/oncegate.yaml]
-          {{- with .Values.secretEnvironment }}
+          {{- if or .Values.env .Values.secretEnvironment }}
           env:
-            {{- range $name, $source := . }}
+            {{- range $name, $value := .Values.env }}
+            - name: {{ $name }}
+              value: {{ quote $value }}
+            {{- end }}
+            {{- range $name, $source := .Values.secretEnvironment }}
             - name: {{ $name }}
               valueFrom:
                 secretKeyRef:
@@ -97,7 +101,7 @@ spec:
           startupProbe:
             httpGet:
               path: /readyz{{ if .Values.movingLedger }}?exclude=ledger{{ end }}
-              port: admin
+              {{- include "oncegate.probed" . | nindent 14 }}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 150
@@ -106,14 +110,14 @@ spec:
           readinessProbe:
             httpGet:
               path: /readyz?exclude=ledger
-              port: admin
+              {{- include "oncegate.probed" . | nindent 14 }}
             periodSeconds: 5
             timeoutSeconds: 2
             failureThreshold: 2
           livenessProbe:
             httpGet:
               path: /livez
-              port: admin
+              {{- include "oncegate.probed" . | nindent 14 }}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 3

@@ -18,6 +18,13 @@ spec:
   endpoints:
     - port: admin
       path: /metrics
+      {{- if .Values.config.admin.tls }}
+      scheme: https
+      # Prometheus connects to the address of each pod, which no certificate has.
+      tlsConfig:
+        {{- $default := dict "serverName" (include "oncegate.adminHost" .) }}
+        {{- merge dict (.Values.serviceMonitor.tlsConfig | default dict) $default | toYaml | nindent 8 }}
+      {{- end }}
       # Otherwise the operator's label `endpoint` replaces the gateway's.
       honorLabels: true
       interval: {{ .Values.serviceMonitor.interval }}
