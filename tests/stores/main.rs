@@ -34,3 +34,4 @@ mod loss;
 mod names;
 mod operators;
 mod refusals;
+mod rotation;

@@ -249,16 +249,16 @@ impl Gateway {
 
     /// Sends SIGHUP. Returns the log line that says whether the reload was applied.
     pub(crate) async fn reload(&self) -> Value {
-        let results = || {
-            let is_result =
-                |text: &str| text == "configuration reloaded" || text.starts_with("reload refused");
-            let events = self.events().into_iter();
-            events.filter(|it| it["message"].as_str().is_some_and(is_result)).collect::<Vec<_>>()
+        let before = self.log.lines.lock().unwrap().len();
+        let result = || {
+            let is_result = |line: &&String| {
+                line.contains("configuration reloaded") || line.contains("reload refused")
+            };
+            self.log.lines.lock().unwrap()[before..].iter().find(is_result).cloned()
         };
-        let before = results().len();
         self.signal(Signal::HUP);
-        eventually("the end of a reload", async || results().len() > before).await;
-        results().swap_remove(before)
+        eventually("the end of a reload", async || result().is_some()).await;
+        serde_json::from_str(&result().unwrap()).unwrap()
     }
 
     /// Kills the process with SIGKILL and waits for its end.
