@@ -7,7 +7,8 @@ listen:
   trusted_proxies: [10.0.0.0/8]
 
 admin:
-  # Prometheus reaches loopback through a sidecar. Any other address needs a token.
+  # Prometheus reaches loopback through a sidecar. Any other address needs tokens or SSO, and should
+  # have TLS: see docs/operators.md.
   address: 127.0.0.1:9090
 
 # Names this gateway in records and logs. In Kubernetes, HOSTNAME is the name of the pod.
@@ -32,6 +33,8 @@ ledger:
     tick_time: 2s
     sessions: 2
     # Without credentials, anybody who can reach the servers can read and change stored answers.
+    # Prefer `credentials: "${file:private/zookeeper}"`. docs/zookeeper.md also explains logins with
+    # SASL, Kerberos and client certificates.
     auth: [{ scheme: digest, credentials: "${ZK_AUTH:-oncegate:change-me}" }]
     # For an encrypted connection, write the servers' secureClientPort into `servers`. `certificate`
     # and `private_key` are only for servers that ask for a client certificate.
@@ -45,6 +48,7 @@ ledger:
       hosts: [pg1:5432, pg2:5432]
       database: oncegate
       user: oncegate
+      # With "${file:private/postgres}", a reload applies a new password.
       password: "${PG_PASSWORD:-change-me-please}"
       # Without `tls`, others on the network can read the stored answers. The authority signs the
       # certificates of the servers.
@@ -56,6 +60,12 @@ ledger:
     # If PostgreSQL accepts no writes, ZooKeeper keeps up to this many answers: about 1.9 GB if each has
     # 2 KB.
     max_waiting: 500000
+
+# Without these, whoever reads the ledger or a backup can read the stored answers and guess keys.
+# docs/security.md lists what else to set. For a ledger that has keys, follow docs/encryption.md and
+# docs/switch.md.
+# answer_secrets: ["${file:private/answers-1}"]
+# key_secret: ${file:private/key-secret}
 
 limits:
   max_in_flight: 2000

@@ -15,7 +15,8 @@ listen:
   max_connections: 10000
 
 admin:
-  # Prometheus reaches loopback through a sidecar. Any other address needs a token.
+  # Prometheus reaches loopback through a sidecar. Any other address needs tokens or SSO, and should
+  # have TLS: see docs/operators.md.
   address: 127.0.0.1:9090
 
 # Names this gateway in records and logs. In Kubernetes, HOSTNAME is the name of the pod.
@@ -32,6 +33,12 @@ ledger:
     path: ${ONCEGATE_DATA:-/var/lib/oncegate}/oncegate.redb
     # Writes each answer to disk before the client gets it.
     durability: fsync
+
+# Without these, whoever reads the ledger or a backup can read the stored answers and guess keys.
+# docs/security.md lists what else to set. For a ledger that has keys, follow docs/encryption.md and
+# docs/switch.md.
+# answer_secrets: ["${file:private/answers-1}"]
+# key_secret: ${file:private/key-secret}
 
 limits:
   max_in_flight: 2000

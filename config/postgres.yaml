@@ -18,13 +18,20 @@ ledger:
   # wrong ledger, where retries would run again.
   # id: 6f1c2a9e-4b7d-4e0a-9c35-d81f0b62a7e4
   postgres:
-    # The URL contains the password, so take it from the environment.
+    # The URL contains the password, so keep it out of this file. With ${file:private/database-url},
+    # a reload applies a new password.
     url: ${DATABASE_URL:-postgres://oncegate@localhost:5432/oncegate}
     # If a private CA has signed the server's certificate:
     # tls: { ca: /etc/oncegate/postgres/ca.crt }
     # When a gateway dies, its keys stay in progress for this long. A longer timeout survives longer
     # pauses and failovers.
     session_timeout: 12s
+
+# Without these, whoever reads the ledger or a backup can read the stored answers and guess keys.
+# docs/security.md lists what else to set. For a ledger that has keys, follow docs/encryption.md and
+# docs/switch.md.
+# answer_secrets: ["${file:private/answers-1}"]
+# key_secret: ${file:private/key-secret}
 
 upstreams:
   payments:

@@ -6,7 +6,8 @@ listen:
   trusted_proxies: [10.0.0.0/8]
 
 admin:
-  # Prometheus reaches loopback through a sidecar. Any other address needs a token.
+  # Prometheus reaches loopback through a sidecar. Any other address needs tokens or SSO, and should
+  # have TLS: see docs/operators.md.
   address: 127.0.0.1:9090
 
 # Names this gateway in records and logs. In Kubernetes, HOSTNAME is the name of the pod.
@@ -31,6 +32,8 @@ ledger:
     tick_time: 2s
     sessions: 2
     # Without credentials, anybody who can reach the servers can read and change stored answers.
+    # Prefer `credentials: "${file:private/zookeeper}"`. docs/zookeeper.md also explains logins with
+    # SASL, Kerberos and client certificates.
     auth: [{ scheme: digest, credentials: "${ZK_AUTH:-oncegate:change-me}" }]
     # For an encrypted connection, write the servers' secureClientPort into `servers`. `certificate`
     # and `private_key` are only for servers that ask for a client certificate.
@@ -38,6 +41,12 @@ ledger:
     #   ca: /etc/oncegate/zookeeper/ca.crt
     #   certificate: /etc/oncegate/zookeeper/tls.crt
     #   private_key: /etc/oncegate/zookeeper/tls.key
+
+# Without these, whoever reads the ledger or a backup can read the stored answers and guess keys.
+# docs/security.md lists what else to set. For a ledger that has keys, follow docs/encryption.md and
+# docs/switch.md.
+# answer_secrets: ["${file:private/answers-1}"]
+# key_secret: ${file:private/key-secret}
 
 limits:
   max_in_flight: 2000
