@@ -210,18 +210,28 @@ async fn until_stopped(
     running: &mut Running,
     file: Option<&Path>,
 ) -> bool {
+    // Whether the successor may have read its files before a reload.
+    let mut is_outdated = false;
     loop {
         tokio::select! {
                     request = signals.next() => match request {
                         Request::Reload => {
         running.reload(file).await;
-        successor.repeat_reload();
+        is_outdated = successor.is_starting();
         }
                         Request::Replace if running.keeps_keys(file).await => successor.start(),
                         Request::Replace => {}
                         Request::Stop => return false,
                     },
-                    () = successor.is_ready() => if successor.confirm().await { return true },
+                    () = successor.is_ready() => {
+                signals.successor = successor.confirm().await;
+                if is_outdated {
+                    signals.pass_reload_on();
+                }
+                if signals.successor.is_some() {
+                    return true;
+                }
+            }
                 }
     }
 }

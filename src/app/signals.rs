@@ -2,6 +2,7 @@
 
 use std::io;
 
+use rustix::process::{self, Pid};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// A request from the operator or the service manager.
@@ -23,6 +24,8 @@ pub(super) struct Signals {
     quit: Signal,
     hang_up: Signal,
     user: Signal,
+    /// The process that has taken over. It is a child that nobody waits for, so its id stays its own.
+    pub(super) successor: Option<Pid>,
 }
 
 /// The result of `start`, or `None` if a signal to stop comes first.
@@ -37,10 +40,16 @@ pub(super) async fn unless_stopped<T>(
     }
 }
 
-/// Waits for the next signal to stop. A SIGHUP stays pending, because the files may have changed since
-/// the start has read them.
+/// Waits for the next signal to stop. A SIGHUP goes to the successor. Without one, it stays pending,
+/// because the files may have changed since the start has read them.
 pub(super) async fn stop_requested(signals: &mut Signals) {
-    while signals.next_of(false).await != Request::Stop {}
+    loop {
+        match signals.next_of(signals.successor.is_some()).await {
+            Request::Stop => return,
+            Request::Reload => signals.pass_reload_on(),
+            Request::Replace => {}
+        }
+    }
 }
 
 // === impl Signals ===
@@ -53,12 +62,21 @@ impl Signals {
             quit: signal(SignalKind::quit())?,
             hang_up: signal(SignalKind::hangup())?,
             user: signal(SignalKind::user_defined2())?,
+            successor: None,
         })
     }
 
     /// Cancel safe: no signal is lost.
     pub(super) async fn next(&mut self) -> Request {
         self.next_of(true).await
+    }
+
+    /// Otherwise a token that was just revoked would go on working there.
+    pub(super) fn pass_reload_on(&self) {
+        if let Some(successor) = self.successor {
+            tracing::info!("passing the reload on to the process that has taken over");
+            process::kill_process(successor, process::Signal::HUP).ok();
+        }
     }
 
     async fn next_of(&mut self, can_reload: bool) -> Request {

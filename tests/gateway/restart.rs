@@ -12,9 +12,10 @@ use std::{
 use rustix::process::Signal;
 use tokio::task::JoinSet;
 
+use crate::operators::who_is;
 use crate::support::{
-    Answer, Client, Config, Gateway, Home, Received, Request, Step, Upstream, answer, get,
-    poll_interval, post, soon,
+    Answer, Client, Config, Gateway, Home, Received, Request, Step, Upstream, answer, eventually,
+    get, poll_interval, post, soon,
 };
 
 /// Holds the answers to the key `slow` and to `/slow`, and answers all others.
@@ -145,6 +146,23 @@ async fn a_key_waits_for_the_old_process_longer_than_for_another_request() {
     assert_eq!(waiting.answer().await.status, 201);
     assert_eq!((upstream.executions("slow"), upstream.executions("k")), (1, 1));
     assert_eq!(gateway.ask_admin("/readyz").await.status, 200);
+}
+
+#[tokio::test]
+async fn a_reload_of_the_old_process_reaches_the_new_one() {
+    let upstream = upstream();
+    let config = Config::to(upstream.address).durable().admin("token: the-revoked-token");
+    let (gateway, home) = Gateway::start(&config).await;
+    let _download = gateway.send(&get("/slow")).await;
+    upstream.received(1).await;
+    let _replacement = gateway.replace().await;
+    gateway.logged("a new process has taken over, finishing requests in flight").await;
+
+    home.change("the-revoked-token", "the-token-from-now-on");
+
+    assert_eq!(gateway.reload().await["message"], "configuration reloaded");
+    let is_known = async || who_is(&gateway, "the-token-from-now-on").await == "admin decider";
+    eventually("the new token", is_known).await;
 }
 
 /// A download or a WebSocket can last for hours.

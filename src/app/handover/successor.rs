@@ -8,7 +8,7 @@ use std::{
     process::{Child, Command},
 };
 
-use rustix::process::{Pid, Signal, getpid, kill_process};
+use rustix::process::{Pid, getpid};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::UnixStream,
@@ -37,8 +37,6 @@ struct Started {
     process: Child,
     /// Closes when the process ends.
     stream: UnixStream,
-    /// Whether it may have read its files before a reload.
-    is_outdated: bool,
 }
 
 // === impl Successor ===
@@ -69,11 +67,8 @@ impl Successor {
         }
     }
 
-    /// Makes a process that is starting repeat a reload, once it has taken over.
-    pub(in crate::app) fn repeat_reload(&mut self) {
-        if let Some(started) = &mut self.started {
-            started.is_outdated = true;
-        }
+    pub(in crate::app) fn is_starting(&self) -> bool {
+        self.started.is_some()
     }
 
     /// Resolves when the new process can take over. If it ends instead, this one keeps running.
@@ -89,20 +84,17 @@ impl Successor {
         pending::<()>().await;
     }
 
-    /// Lets the new process take over. Returns whether it has.
-    pub(in crate::app) async fn confirm(&mut self) -> bool {
-        let Some(mut started) = self.started.take() else { return false };
+    /// Lets the new process take over. Returns its id if it has.
+    pub(in crate::app) async fn confirm(&mut self) -> Option<Pid> {
+        let mut started = self.started.take()?;
         // Before the new process has anything to say to systemd.
         notify(&format!("MAINPID={}", started.process.id()));
         if started.stream.write_all(b"!").await.is_ok() {
-            if started.is_outdated {
-                kill_process(Pid::from_child(&started.process), Signal::HUP).ok();
-            }
-            return true;
+            return Some(Pid::from_child(&started.process));
         }
         notify(&format!("MAINPID={}", getpid()));
         started.log_end();
-        false
+        None
     }
 }
 
@@ -121,7 +113,7 @@ fn start(sockets: &Sockets, ledger: &str) -> io::Result<Started> {
         .stdin(OwnedFd::from(theirs))
         .spawn()?;
     sockets.send(&ours)?;
-    Ok(Started { process, stream, is_outdated: false })
+    Ok(Started { process, stream })
 }
 
 // === impl Started ===
