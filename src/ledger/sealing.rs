@@ -39,6 +39,12 @@ struct SealingOperator {
 impl Sealing {
     pub(crate) fn set(&self, secrets: &AnswerSecrets) {
         let mut current = self.0.secrets.write().unwrap_or_else(PoisonError::into_inner);
+        if !secrets.follows(&current) {
+            tracing::error!(
+                "`answer_secrets` lacks the secret that has encrypted until now, so retries of its \
+                 keys get 503; add it again in second place, and reload"
+            );
+        }
         self.0.removals.fetch_add(u64::from(!secrets.covers(&current)), Ordering::SeqCst);
         current.clone_from(secrets);
     }

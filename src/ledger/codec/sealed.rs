@@ -105,6 +105,15 @@ impl AnswerSecrets {
         other.secrets.iter().all(|secret| self.secrets.contains(secret))
     }
 
+    /// Whether these decrypt what `other` encrypts.
+    pub(crate) fn follows(&self, other: &Self) -> bool {
+        other.encrypting().is_none_or(|secret| self.secrets.contains(secret))
+    }
+
+    fn encrypting(&self) -> Option<&AnswerSecret> {
+        self.secrets.first().filter(|_| self.is_sealing)
+    }
+
     /// Encrypts the response of the attempt with this `token`. `None` if it is stored in clear text.
     pub(crate) fn seal(
         &self,
@@ -112,7 +121,7 @@ impl AnswerSecrets {
         token: FencingToken,
         response: &StoredResponse,
     ) -> Option<StoredResponse> {
-        let secret = self.secrets.first().filter(|_| self.is_sealing)?;
+        let secret = self.encrypting()?;
         let mut salt = [0; SALT_LENGTH];
         rand::fill(&mut salt).expect("the library ends the process if it has no randomness");
         let cipher = Cipher::new(secret, &salt, (key, token, response.status));
