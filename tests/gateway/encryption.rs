@@ -80,6 +80,7 @@ async fn a_key_whose_secret_is_missing_is_refused_until_the_secret_is_back() {
     let first = gateway.ask(&post("k")).await;
 
     reload(&gateway, &home, OLD, NEW).await;
+    assert!(gateway.log_text().contains("lacks the secret that has encrypted until now"));
     for _ in 0..2 {
         let retry = gateway.ask(&post("k")).await;
         assert_eq!((retry.status, retry.code()), (503, "record-unreadable".into()));
@@ -126,6 +127,7 @@ async fn an_erased_response_is_replayed_no_more_and_its_key_never_runs_again() {
         (&shown["expires_at"], &shown["response"]["erased"]),
         (&key["expires_at"], &true.into())
     );
+    assert_eq!(shown["erased_by"], "admin");
     assert_eq!(gateway.ask(&post("k").body("other")).await.status, 422);
     let refused = erase(&gateway, &look_up(&gateway, "unknown").await).await;
     assert!(refused.code == 1 && refused.error.contains("has no response"), "{}", refused.error);

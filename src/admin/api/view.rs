@@ -35,6 +35,7 @@ struct View {
     probe: Option<Value>,
     /// The operator who stored the answer, or took the lock from its holder.
     decided_by: Option<String>,
+    erased_by: Option<String>,
     waiters: usize,
     request: Value,
     response: Option<Value>,
@@ -100,6 +101,7 @@ fn view(entry: &Entry, directory: &dyn Directory) -> View {
         cause: entry.cause.map(Cause::code),
         probe: entry.probed.map(probe),
         decided_by: decided_by(entry),
+        erased_by: erased_by(entry),
         waiters: directory.waiters(&entry.key),
         request: request(entry, directory),
         response: entry.answer.as_ref().map(response),
@@ -128,6 +130,15 @@ fn decided_by(entry: &Entry) -> Option<String> {
             let is_this = audit.action == action && audit.attempt == Some(entry.token);
             audit.operator.as_deref().filter(|_| is_this).map(str::to_owned)
         })
+    })
+}
+
+/// Only the memory of the gateway that has erased the response knows.
+fn erased_by(entry: &Entry) -> Option<String> {
+    entry.answer.as_ref().filter(|answer| answer.headers.contains(&StoredResponse::ERASED))?;
+    noted(&entry.key).1.into_iter().rev().find_map(|noted| {
+        let Noted::Decided(_, audit) = noted else { return None };
+        audit.operator.as_deref().filter(|_| audit.action == Act::Erase).map(str::to_owned)
     })
 }
 

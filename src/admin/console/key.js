@@ -189,6 +189,7 @@ function details(key, path) {
     ["Stored answer", response && answer(response)],
     ["Its headers", response?.headers.length > 0 && response.headers.join(", ")],
     ["Decided by", key.decided_by],
+    ["Erased by", key.erased_by],
     ["Retries waiting", key.waiters > 0 && key.waiters],
     ["Expires", expires && day(expires)],
     ["In ZooKeeper", path && copied(path)],

@@ -97,6 +97,7 @@ pub(super) fn key(key: &Value) -> String {
     line("state", &key["state"]);
     line("since", &key["since"]);
     line("decided by", &key["decided_by"]);
+    line("erased by", &key["erased_by"]);
     line("expires", &key["expires_at"]);
     line("cause", &key["cause"]);
     if let Some(detail) = key["probe"]["detail"].as_str() {
