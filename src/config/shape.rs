@@ -169,9 +169,9 @@ impl Shape {
             Self::Number(measure, _) => measure.form().to_owned(),
             Self::Flag => "write `true` or `false`".to_owned(),
             Self::Text(text) => text.form.to_owned(),
-            Self::Password => "write one line of text, preferably from `${NAME}`".to_owned(),
+            Self::Password => "write one line of text, preferably from `${file:PATH}`".to_owned(),
             Self::Secret => {
-                "write visible ASCII characters, preferably 16 or more and from `${NAME}`"
+                "write visible ASCII characters, preferably 16 or more and from `${file:PATH}`"
                     .to_owned()
             }
             Self::OneOf(words) => format!("write {}", one_of(words, "or")),

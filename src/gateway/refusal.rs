@@ -51,7 +51,7 @@ impl From<Refusal> for Problem {
             Refusal::RecordUnreadable => (
                 Code::RecordUnreadable,
                 KnownOutcome::Unknown,
-                "There is a record of this key that this version of the gateway cannot read.",
+                "There is a record of this key that this gateway cannot read.",
             ),
             Refusal::SessionLostWaiting => (
                 Code::SessionLost,

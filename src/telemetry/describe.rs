@@ -90,7 +90,7 @@ pub(super) const ALL: &[Description] = &[
         "Log lines that were dropped because the reader of the log was too slow.",
     ),
     counter(names::SPANS_DROPPED, "Dropped spans, by reason."),
-    counter(names::RECORDS_UNREADABLE, "Reads of records that this version cannot read."),
+    counter(names::RECORDS_UNREADABLE, "Reads of records that this gateway cannot read."),
     gauge(
         names::SWEEP_STOPPED,
         Unit::Count,

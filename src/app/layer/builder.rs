@@ -98,8 +98,8 @@ impl Builder {
 
     /// Sets any other setting by its name in `docs/configuration.md`.
     ///
-    /// These apply: `ledger`, `limits`, `key_secret`, `gateway_id`, `drain_timeout`, `allow`, and a
-    /// route's `errors` and `idempotency`.
+    /// These apply: `ledger`, `limits`, `key_secret`, `answer_secrets`, `gateway_id`, `drain_timeout`,
+    /// `allow`, and a route's `errors` and `idempotency`.
     ///
     /// ```
     /// let builder = oncegate::IdempotencyLayer::builder("payments")

@@ -179,7 +179,8 @@ impl From<ApiError> for Failed {
     fn from(error: ApiError) -> Self {
         match &error {
             ApiError::Refused { code, .. } if code == "unauthorized" => {
-                Self::Refused(format!("{error}; set ONCEGATE_ADMIN_TOKEN"))
+                let verb = if input::token().is_some() { "correct" } else { "set" };
+                Self::Refused(format!("{error}; {verb} ONCEGATE_ADMIN_TOKEN"))
             }
             // The API refused the request as invalid, so the command line was wrong.
             ApiError::Refused { status, detail, .. } if status.as_u16() == 400 => {

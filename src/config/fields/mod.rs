@@ -274,7 +274,7 @@ const ZOOKEEPER_AUTH: &[Field] = &[
     Field::mandatory(
         "scheme",
         Shape::OneOf(&["digest", "sasl", "kerberos", "x509"]),
-        "How the gateway logs in. `sasl` is DIGEST-MD5, and `x509` uses `tls.certificate`.",
+        "How the gateway logs in. `digest` and `sasl` (DIGEST-MD5) use `credentials`, `kerberos` uses a ticket, and `x509` uses `tls.certificate`.",
     ),
     Field::optional("credentials", Shape::Secret, "`user:password`, for `digest` and `sasl`."),
 ];

@@ -35,7 +35,7 @@ fn secret(item: &Value<'_>) -> Option<[u8; AnswerSecrets::LENGTH]> {
     let secret = bytes.as_slice().try_into().ok();
     if secret.is_none() {
         let (length, wanted) = (bytes.len(), AnswerSecrets::LENGTH);
-        item.error(&format!("has {length} bytes instead of {wanted}"), REMEDY);
+        item.error(&format!("is base64 for {length} bytes instead of {wanted}"), REMEDY);
     }
     secret
 }

@@ -11,6 +11,7 @@ use crate::config::{diagnostic::Diagnostics, source::Source, tree};
 const ACCEPTED: &[&str] = &[
     "admin-without-token.yaml",
     "allowed.yaml",
+    "answer-secrets.yaml",
     "bodies-that-never-fit.yaml",
     "caller-without-room.yaml",
     "certificate-scope.yaml",

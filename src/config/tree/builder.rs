@@ -172,6 +172,9 @@ fn stray_character(text: &str, line: usize) -> Option<Broken> {
             (indentation, "a tab cannot indent in YAML", "indent with spaces")
         } else if content.starts_with("```") {
             (indentation, "a code fence of Markdown is not YAML", "delete this line")
+        } else if let Some((before, _)) = text.split_once("[${") {
+            let wrong = "a reference in brackets is not YAML";
+            (before.chars().count() + 1, wrong, "put it in quotes, like `[\"${NAME}\"]`")
         } else {
             let at = text.split(['#', '"', '\'']).next()?.chars().position(|c| c == '\u{a0}')?;
             (at, "a no-break space is not a space in YAML", "type a plain space")
