@@ -50,6 +50,7 @@ const ACCEPTED: &[&str] = &[
     "warnings.yaml",
     "zookeeper-answers.yaml",
     "zookeeper-lease.yaml",
+    "zookeeper-logins.yaml",
     "zookeeper-tls-names.yaml",
     "zookeeper-tls-without-key.yaml",
     "zookeeper-tls.yaml",
