@@ -1,4 +1,4 @@
-//! The memory that the replay cache takes, counted by the allocator.
+//! The memory that the replay cache takes, counted by the allocator, and what it forgets.
 
 use super::*;
 use crate::{
@@ -81,4 +81,17 @@ fn a_full_cache_uses_its_whole_limit_and_not_more() {
             );
         }
     }
+}
+
+#[test]
+fn a_record_whose_read_began_before_an_erasure_is_not_replayed_after_it() {
+    let (cache, key) = (ReplayCache::new(1 << 20, Clock::system()), KeyId::from_bytes([1; 32]));
+    let record = Arc::new(executed(1, 1));
+    cache.insert(key, &record, Duration::from_hours(1), 0);
+    assert!(cache.get(&key, 0).is_some());
+    assert!(cache.get(&key, 1).is_none());
+
+    cache.insert(key, &record, Duration::from_hours(1), 0);
+
+    assert!(cache.get(&key, 1).is_none());
 }
