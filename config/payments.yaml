@@ -34,7 +34,7 @@ ledger:
     # Writes each answer to disk before the client gets it.
     durability: fsync
 
-# Without these, whoever reads the ledger or a backup can read the stored answers and guess keys.
+# Without these, anyone with the ledger or a backup can read stored responses and guess keys.
 # docs/security.md lists what else to set. For a ledger that has keys, follow docs/encryption.md and
 # docs/switch.md.
 # answer_secrets: ["${file:private/answers-1}"]

@@ -1,4 +1,4 @@
-//! Finds the operator and the role that the credentials of a request stand for.
+//! Maps the credentials of a request to an operator and a role.
 
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ pub(crate) struct Sso {
     pub(crate) verifier: NamedVerifier,
     /// The claim that names the operator.
     pub(crate) name: String,
-    /// Never empty. Without it, nobody has this role.
+    /// Never empty. `None` if this role is not in use.
     pub(crate) viewer: Option<Require>,
     pub(crate) decider: Option<Require>,
 }

@@ -139,7 +139,8 @@ impl Arbiter {
         self.0.cache.replays(key)
     }
 
-    /// The bytes of memory that the replay cache takes.
+    /// The bytes of memory that the replay cache takes. It first drops what an erasure has outdated, so
+    /// that an idle gateway does too.
     pub fn cached_bytes(&self) -> u64 {
         self.0.cache.follow(self.generation());
         self.0.cache.weight()

@@ -128,8 +128,8 @@ impl Warnings<'_> {
 
     fn fingerprints(&mut self, config: &Model) {
         if config.answer_secrets.is_sealing() && config.key_secret.is_none() {
-            let text = "without `key_secret`, whoever reads the ledger can test guesses about \
-                        requests; set it, with `previous_key_secret: none` if the ledger has keys";
+            let text = "without `key_secret`, anyone who can read the ledger can test guesses \
+                        about requests; set it, with `previous_key_secret: none` if the ledger has keys";
             self.warn(Name::FingerprintsGuessable, &["answer_secrets"], text);
         }
     }

@@ -39,7 +39,7 @@ names! {
     CertificateHost         "certificate-host"        "The certificate for clients doesn't name the host of a route."
     CertificateCrl          "certificate-crl"         "A certificate revocation list can't be used."
     DrainTimeout            "drain-timeout"           "A shutdown can abort running requests."
-    FingerprintsGuessable   "fingerprints-guessable"  "Responses are encrypted, but whoever reads the ledger can test guesses about requests."
+    FingerprintsGuessable   "fingerprints-guessable"  "Responses are encrypted, but anyone who can read the ledger can test guesses about requests."
     KeyLogged               "key-logged"              "A key in `X-Request-Id` is logged despite `log.keys: hashed`."
     KeyRedirect             "key-redirect"            "A redirect can drop an optional key from the query, so that each retry runs."
     LedgerAuth              "ledger-auth"             "Others can read and change the keys in Redis or etcd."
