@@ -19,6 +19,8 @@ use crate::{
     telemetry::unknown_keys,
 };
 
+const TARGET: &str = "oncegate::app::ledger";
+
 /// Between two reminders that the file of the ledger is not free.
 const REMINDER_INTERVAL: Duration = Duration::from_mins(1);
 
@@ -100,14 +102,22 @@ pub(super) async fn open(
 /// Resolves once the file is open. The old process should release it within the `usual` time.
 async fn report_delay(embedded: &Awaited, usual: Duration) {
     let Err(error) = embedded.health() else { return };
-    tracing::info!(reason = %error, "requests with keys wait until the ledger file is free");
+    tracing::info!(
+        target: TARGET,
+        reason = %error,
+        "requests with keys wait until the ledger file is free"
+    );
     let (started, mut pause) = (Instant::now(), usual.max(REMINDER_INTERVAL));
     while timeout(pause, embedded.opened()).await.is_err() {
         let Err(error) = embedded.health() else { return };
-        tracing::error!(reason = %error, "requests with keys are refused, because the ledger file is not free");
+        tracing::error!(
+            target: TARGET,
+            reason = %error,
+            "requests with keys are refused, because the ledger file is not free"
+        );
         pause = REMINDER_INTERVAL;
     }
-    tracing::info!(waited = ?started.elapsed(), "ledger file is open");
+    tracing::info!(target: TARGET, waited = ?started.elapsed(), "ledger file is open");
 }
 
 /// Logs how many keys are unknown since earlier gateways have stopped.

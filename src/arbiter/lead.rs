@@ -25,6 +25,8 @@ use crate::{
     telemetry::{Happened, Phase, Transition, trace::Step},
 };
 
+const TARGET: &str = "oncegate::arbiter::lead";
+
 /// The result of a call to the upstream.
 enum CallResult<L, F> {
     Ended(Verdict<L>),
@@ -209,6 +211,7 @@ impl Arbiter {
             }
             // The client has its refusal.
             Err(error) => tracing::error!(
+                target: TARGET,
                 route = &*call.origin.route,
                 request_id = &*call.origin.request_id,
                 key_id = %call.key,

@@ -9,6 +9,8 @@ use crate::{
     telemetry::{Happened, KeyEvent, LockEvent, SessionId, Transition},
 };
 
+const TARGET: &str = "oncegate::arbiter::report";
+
 /// The number and the token of an attempt.
 pub(super) type AttemptNumbers = (u32, FencingToken);
 
@@ -53,6 +55,7 @@ impl Call {
     /// Logs why an attempt could not begin, and returns the refusal of the request.
     pub(super) fn begin_failed(&self, error: &LedgerError) -> Refusal {
         tracing::warn!(
+            target: TARGET,
             route = &*self.origin.route,
             request_id = &*self.origin.request_id,
             key_id = %self.key,

@@ -12,6 +12,8 @@ use crate::{
     telemetry::{AnswerDropped, Happened},
 };
 
+const TARGET: &str = "oncegate::arbiter::settle";
+
 // === impl Arbiter ===
 
 impl Arbiter {
@@ -180,6 +182,7 @@ async fn leave_unknown(call: &Call, hold: Hold, cause: Cause) -> Result<Ended, E
     let ended = hold.abandon(cause).await;
     call.remember(Happened::Unknown(cause), Some((attempt, token)));
     tracing::warn!(
+        target: TARGET,
         route = &*call.origin.route,
         request_id = &*call.origin.request_id,
         key_id = %call.key,
@@ -194,6 +197,7 @@ async fn leave_unknown(call: &Call, hold: Hold, cause: Cause) -> Result<Ended, E
 
 fn end_failed(call: &Call, error: &EndError, can_settle: bool) -> Refusal {
     tracing::error!(
+        target: TARGET,
         route = &*call.origin.route,
         request_id = &*call.origin.request_id,
         key_id = %call.key,

@@ -7,6 +7,8 @@ use std::sync::{
 
 use crate::telemetry;
 
+const TARGET: &str = "oncegate::gateway::guarantee";
+
 /// One such setting of one route. Clones share their state, and a reload starts with a new one. Only
 /// the names are compared.
 #[derive(Clone, Debug)]
@@ -37,6 +39,7 @@ impl Guarantee {
         if !is_suspended.swap(true, Ordering::SeqCst) {
             telemetry::setting_suspended(route, setting, true);
             tracing::error!(
+                target: TARGET,
                 route = &**route,
                 setting,
                 reason,

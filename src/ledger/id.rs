@@ -6,6 +6,8 @@ use uuid::Uuid;
 
 use super::finding::Finding;
 
+const TARGET: &str = "oncegate::ledger::id";
+
 /// The id that a ledger must have, and the one that it has. Clones share the latter.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct IdGuard {
@@ -55,7 +57,7 @@ impl IdGuard {
     /// Logs the id, once.
     pub(super) fn set_opened(&self, id: Uuid) {
         if self.opened.lock().unwrap_or_else(PoisonError::into_inner).replace(id) != Some(id) {
-            tracing::info!(ledger_id = %id, "ledger identified");
+            tracing::info!(target: TARGET, ledger_id = %id, "ledger identified");
         }
     }
 

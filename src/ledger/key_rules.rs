@@ -18,6 +18,8 @@ use crate::{
     telemetry::ensemble,
 };
 
+const TARGET: &str = "oncegate::ledger::key_rules";
+
 /// The rules by which this gateway gives requests their keys.
 pub trait KeyRules: fmt::Debug + Send + Sync {
     /// Returns the rules as stored in a ledger without keys.
@@ -128,10 +130,14 @@ pub(crate) fn disagreement(conflicts: &str) -> String {
 pub(super) fn report_conflicts(conflicts: &[String]) {
     ensemble::rule_conflicts(conflicts.len());
     if conflicts.is_empty() {
-        tracing::info!("the routes agree with the ledger again");
+        tracing::info!(target: TARGET, "the routes agree with the ledger again");
     } else {
         let conflicts = conflicts.join(", ");
-        tracing::error!(conflicts, "refusing requests that the ledger protects under other routes");
+        tracing::error!(
+            target: TARGET,
+            conflicts,
+            "refusing requests that the ledger protects under other routes"
+        );
     }
 }
 

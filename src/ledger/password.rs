@@ -4,6 +4,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::domain::Secret;
 
+const TARGET: &str = "oncegate::ledger::password";
+
 /// Clones share the password. Only the newest one is compared.
 ///
 /// It remembers the passwords before the newest. So gateways can get a new one before the server
@@ -90,6 +92,7 @@ impl Attempts {
         self.left.pop();
         if !std::mem::replace(&mut password.state().has_warned, true) {
             tracing::warn!(
+                target: TARGET,
                 server,
                 "server refuses the new password, trying earlier ones; a restart would forget them"
             );

@@ -17,6 +17,8 @@ use crate::{
     telemetry,
 };
 
+const TARGET: &str = "oncegate::ledger::sealing";
+
 /// A reload changes the secrets of all clones.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Sealing(Arc<Shared>);
@@ -41,6 +43,7 @@ impl Sealing {
         let mut current = self.0.secrets.write().unwrap_or_else(PoisonError::into_inner);
         if !secrets.follows(&current) {
             tracing::error!(
+                target: TARGET,
                 "`answer_secrets` lacks the secret that has encrypted until now, so retries of its \
                  keys get 503; add it again in second place, and reload"
             );

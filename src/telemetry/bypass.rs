@@ -12,6 +12,8 @@ use super::{
     sampler::LogSampler,
 };
 
+const TARGET: &str = "oncegate::telemetry::bypass";
+
 /// A request that ran unprotected because it named another host than `keyed_route`.
 #[derive(Clone, Copy, Debug)]
 pub struct Bypass<'a> {
@@ -52,6 +54,7 @@ impl BypassMetrics {
         self.requests.increment(1);
         let Some(requests) = self.log.count(Instant::now()) else { return };
         tracing::warn!(
+            target: TARGET,
             route = bypass.route,
             keyed_route = bypass.keyed_route,
             host = &*cut(bypass.host, MAX_HOST),
@@ -81,6 +84,7 @@ impl IgnoredKeys {
         self.requests.increment(1);
         let Some(requests) = self.log.count(now) else { return };
         tracing::warn!(
+            target: TARGET,
             route,
             method = request.method().as_str(),
             path = &*cut(request.uri().path(), MAX_PATH),

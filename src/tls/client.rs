@@ -9,6 +9,8 @@ use rustls::{
 
 use super::{files::Contents, mistake::Mistake};
 
+const TARGET: &str = "oncegate::tls::client";
+
 /// The oldest version of TLS to accept.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Version {
@@ -31,7 +33,7 @@ pub(super) struct Checks {
 pub fn client_config(contents: &Contents, min_version: Version) -> Result<ClientConfig, Mistake> {
     let Checks { verifier, ignored, .. } = verifier(contents)?;
     if let Some(error) = ignored {
-        tracing::warn!(%error, "ignoring a certificate revocation list");
+        tracing::warn!(target: TARGET, %error, "ignoring a certificate revocation list");
     }
     let config = ClientConfig::builder_with_protocol_versions(min_version.supported())
         .with_webpki_verifier(verifier);

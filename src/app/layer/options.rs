@@ -6,6 +6,8 @@ use serde_json::{Value, json};
 
 use crate::{config::Setup, domain::ClaimValues, telemetry::Chain};
 
+const TARGET: &str = "oncegate::app::layer::options";
+
 /// Why a layer could not start or stop. The message says what to change.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
@@ -79,7 +81,7 @@ impl Options {
             ]
             .contains(&section(setting))
             {
-                tracing::warn!(setting, warning = warning.text(), "configuration");
+                tracing::warn!(target: TARGET, setting, warning = warning.text(), "configuration");
             }
         }
         setup.config.verifiers.clear();

@@ -18,6 +18,8 @@ use crate::{
     ledger::{KeyState, Takeover},
 };
 
+const TARGET: &str = "oncegate::gateway::idempotency::redirect";
+
 /// A request that follows a stored redirect.
 struct Hop {
     /// 1 follows the first redirect.
@@ -43,6 +45,7 @@ pub(super) async fn next_hop(
         && sources.is_lost_in(next.query.as_deref().unwrap_or_default())
     {
         tracing::warn!(
+            target: TARGET,
             route = &*route.settings.route,
             "a redirect drops the key from the query, so the next request can't be protected"
         );

@@ -20,6 +20,8 @@ use crate::{
     gateway::{headers, proxy::Delivery},
 };
 
+const TARGET: &str = "oncegate::gateway::idempotency::send";
+
 /// How often an attempt is sent again.
 const MAX_RESENDS: usize = 2;
 
@@ -84,6 +86,7 @@ where
         }
         route.metrics.resent(1);
         tracing::info!(
+            target: TARGET,
             route = &*settings.route,
             key_id = %key,
             attempt = attempt.number,

@@ -19,6 +19,8 @@ use crate::{
     telemetry::{Chain, possible_duplicates},
 };
 
+const TARGET: &str = "oncegate::gateway::watch::tally";
+
 /// The counts of all routes of a gateway. Clones share them.
 #[derive(Clone)]
 pub struct Tally(Arc<Inner>);
@@ -100,6 +102,7 @@ impl Tally {
         self.count(&Counts::possible_duplicates_of(route), |counts| counts.requests += 1);
         if earlier.may_log {
             tracing::warn!(
+                target: TARGET,
                 route,
                 key_id = %run.id,
                 earlier_key_id = %earlier.id,
@@ -135,7 +138,11 @@ impl Tally {
                     }
                 }
                 Err(error) => {
-                    tracing::debug!(error = %Chain(&error), "could not store counts of watched routes");
+                    tracing::debug!(
+                        target: TARGET,
+                        error = %Chain(&error),
+                        "could not store counts of watched routes"
+                    );
                     self.0.changed.notify_one();
                 }
             }

@@ -11,6 +11,8 @@ use crate::ledger::{
     Finding, KeyRules, key_rules::KEYS_WITHOUT_RULES, stored_rules::switch_at_once,
 };
 
+const TARGET: &str = "oncegate::ledger::embedded::agreement";
+
 /// Why the rules of a gateway were not stored.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RulesError {
@@ -31,7 +33,7 @@ pub(super) fn agree(
     let totals = store.totals();
     let keys = totals.completed + totals.unknown;
     if keys > 0 && store.rules()?.is_empty() {
-        tracing::warn!(keys, "{KEYS_WITHOUT_RULES}");
+        tracing::warn!(target: TARGET, keys, "{KEYS_WITHOUT_RULES}");
     }
     let Some(text) = renewal(store, rules, time)? else { return Ok(store.rules()?) };
     overrule(store, text.clone(), mark)?;

@@ -29,6 +29,8 @@ use crate::{
     },
 };
 
+const TARGET: &str = "oncegate::ledger::embedded::core";
+
 pub(super) struct Core {
     pub(super) store: Box<dyn Store>,
     pub(super) table: Arc<Table>,
@@ -172,9 +174,9 @@ impl Core {
         let checked = self.store.ensure_in_place();
         match (&checked, self.is_displaced.swap(checked.is_err(), Ordering::Relaxed)) {
             (Err(reason), false) => {
-                tracing::error!(%reason, "ledger file is gone, refusing new keys");
+                tracing::error!(target: TARGET, %reason, "ledger file is gone, refusing new keys");
             }
-            (Ok(()), true) => tracing::info!("ledger file is back"),
+            (Ok(()), true) => tracing::info!(target: TARGET, "ledger file is back"),
             (Err(_), true) | (Ok(()), false) => {}
         }
         checked
@@ -200,13 +202,17 @@ impl Core {
     pub(super) fn fail(&self, reason: &StoreError) {
         let before = self.trouble.send_replace(Some(reason.to_string()));
         if before.is_none() {
-            tracing::error!(%reason, "ledger file failed, retrying until it can be reopened");
+            tracing::error!(
+                target: TARGET,
+                %reason,
+                "ledger file failed, retrying until it can be reopened"
+            );
         }
     }
 
     pub(super) fn recover(&self) {
         if self.trouble.send_if_modified(|trouble| trouble.take().is_some()) {
-            tracing::info!("ledger file works again");
+            tracing::info!(target: TARGET, "ledger file works again");
         }
     }
 

@@ -14,6 +14,8 @@ use super::{
 };
 use crate::{domain::Timestamp, ledger::CurrentRules, telemetry};
 
+const TARGET: &str = "oncegate::ledger::embedded::sweep";
+
 #[derive(Debug)]
 pub(super) struct Sweeper {
     settings: Sweep,
@@ -61,11 +63,15 @@ impl Sweeper {
             if stopped {
                 let drift = time.drift();
                 tracing::warn!(
+                    target: TARGET,
                     ?drift,
                     "wall clock differs too much from the ledger's time, sweep paused"
                 );
             } else {
-                tracing::warn!("wall clock agrees with the ledger's time again, sweep resumed");
+                tracing::warn!(
+                    target: TARGET,
+                    "wall clock agrees with the ledger's time again, sweep resumed"
+                );
             }
             telemetry::sweep_stopped(stopped);
         }

@@ -26,6 +26,8 @@ use crate::{
     tls::{NameCheck, store_config},
 };
 
+const TARGET: &str = "oncegate::ledger::postgres::connect";
+
 /// Which address to use if a host name has several.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::ledger) enum Address {
@@ -166,7 +168,12 @@ impl Task {
         let task = tokio::spawn(async move {
             tokio::select! {
                 ended = served => if let Err(error) = ended {
-                    tracing::debug!(fault = %error, ?purpose, "connection to PostgreSQL ended");
+                    tracing::debug!(
+                        target: TARGET,
+                        fault = %error,
+                        ?purpose,
+                        "connection to PostgreSQL ended"
+                    );
                 },
                 () = abandoned => {}
             }

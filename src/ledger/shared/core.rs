@@ -32,6 +32,8 @@ use super::{
 };
 use crate::{domain::KeyId, ledger::LedgerError};
 
+const TARGET: &str = "oncegate::ledger::shared::core";
+
 #[derive(Debug)]
 pub(super) struct Core {
     pub(super) settings: Settings,
@@ -214,12 +216,16 @@ impl Core {
         }
         seen.logged.clone_from(&text);
         match (trouble, text) {
-            (Some(Trouble::RollCall), Some(reason)) => tracing::info!(reason, "roll call"),
+            (Some(Trouble::RollCall), Some(reason)) => tracing::info!(
+                target: TARGET,
+                reason,
+                "roll call"
+            ),
             (Some(trouble), Some(reason)) if trouble.is_brief() => {
-                tracing::warn!(reason, "ledger is unavailable");
+                tracing::warn!(target: TARGET, reason, "ledger is unavailable");
             }
-            (_, Some(reason)) => tracing::error!(reason, "ledger is unavailable"),
-            (_, None) => tracing::info!("ledger is available"),
+            (_, Some(reason)) => tracing::error!(target: TARGET, reason, "ledger is unavailable"),
+            (_, None) => tracing::info!(target: TARGET, "ledger is available"),
         }
     }
 }

@@ -13,6 +13,8 @@ use super::{
 };
 use crate::ledger::{KeyRules, key_rules::report_conflicts};
 
+const TARGET: &str = "oncegate::ledger::shared::follow";
+
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// A gateway stores its rules again this often. So the ledger remembers a route as long as any gateway
@@ -64,7 +66,11 @@ pub(super) async fn run(core: Arc<Core>) {
         {
             match switch(&core, &view, rules.clone(), &mut awaited).await {
                 Ok(is_wanted) => settled = (!is_wanted).then_some(view),
-                Err(trouble) => tracing::warn!(fault = %trouble, "switch of key ids interrupted"),
+                Err(trouble) => tracing::warn!(
+                    target: TARGET,
+                    fault = %trouble,
+                    "switch of key ids interrupted"
+                ),
             }
         }
         let conflicts = rules.open_conflicts();
@@ -96,11 +102,15 @@ async fn switch(
     let sessions = others.join(", ");
     if others.is_empty() {
         if rules::write(&mut side, &view.contact, text).await? && is_last {
-            tracing::info!("key ids switched");
+            tracing::info!(target: TARGET, "key ids switched");
         }
         core.wake_sessions();
     } else if sessions != *awaited {
-        tracing::warn!(sessions, "switch of key ids waits for gateways to be reloaded or upgraded");
+        tracing::warn!(
+            target: TARGET,
+            sessions,
+            "switch of key ids waits for gateways to be reloaded or upgraded"
+        );
     }
     *awaited = sessions;
     Ok(true)

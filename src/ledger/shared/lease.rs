@@ -14,6 +14,8 @@ use crate::{
     telemetry,
 };
 
+const TARGET: &str = "oncegate::ledger::shared::lease";
+
 /// Once it has lapsed, it never runs again. The session then gets another.
 #[derive(Debug)]
 pub(super) struct SessionLease {
@@ -45,7 +47,10 @@ impl SessionLease {
             }
             if !watched.lost.is_cancelled() {
                 telemetry::shared::lease_lapsed();
-                tracing::warn!("the lease of a session has lapsed, so its calls are aborted");
+                tracing::warn!(
+                    target: TARGET,
+                    "the lease of a session has lapsed, so its calls are aborted"
+                );
                 watched.revoke();
             }
         }));

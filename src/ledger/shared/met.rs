@@ -16,6 +16,8 @@ use super::{
 };
 use crate::domain::Timestamp;
 
+const TARGET: &str = "oncegate::ledger::shared::met";
+
 /// The sessions that had a row when this gateway joined, and those that it has seen since.
 #[derive(Debug, Default)]
 pub(super) struct Met(Mutex<Known>);
@@ -62,9 +64,10 @@ impl Met {
         let Some(last) = others.max_by_key(|row| row.clock) else { return };
         let (last_write, gateway) = (last.clock.to_rfc3339(), &last.gateway);
         if last.is_ended {
-            tracing::info!(last_write, gateway, "no other gateway uses the ledger");
+            tracing::info!(target: TARGET, last_write, gateway, "no other gateway uses the ledger");
         } else {
             tracing::warn!(
+                target: TARGET,
                 last_write,
                 gateway,
                 "the ledger has only dead sessions; if gateways served after its last write, the store was restored"

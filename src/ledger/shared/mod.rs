@@ -76,6 +76,8 @@ use crate::{
     telemetry,
 };
 
+const TARGET: &str = "oncegate::ledger::shared";
+
 /// An open ledger. See the [module docs](self).
 ///
 /// Dropping it stops it at once. Only [`close`](Ledger::close) stores its ends and ends its sessions.
@@ -235,6 +237,7 @@ impl Ledger for Shared {
             let until = until.max(Instant::now() + LAST_BATCH);
             if timeout_at(until, self.sessions.wait()).await.is_err() {
                 tracing::error!(
+                    target: TARGET,
                     "could not end the sessions, because the store is away; after a failover, the other \
                      gateways can need `oncegate ledger accept-loss`"
                 );

@@ -18,6 +18,8 @@ use super::{
 };
 use crate::{domain::BootInstant, telemetry::shared as metrics};
 
+const TARGET: &str = "oncegate::ledger::shared::patrol";
+
 struct Patrol {
     core: Arc<Core>,
     connection: Connection,
@@ -54,7 +56,7 @@ pub(super) async fn run(core: Arc<Core>) {
         let contacts: Vec<_> =
             contacts.filter(|(_, contact)| !core.history.has_left(&contact.server)).collect();
         let is_settled = patrol.round(&contacts).await.unwrap_or_else(|trouble| {
-            tracing::debug!(fault = %trouble, "could not look at the sessions");
+            tracing::debug!(target: TARGET, fault = %trouble, "could not look at the sessions");
             patrol.last = None;
             let mut seen = core.seen();
             seen.live.clear();
@@ -149,6 +151,7 @@ impl Patrol {
         for (gateway, from) in last_seen(skipped) {
             metrics::gateway_skipped();
             tracing::warn!(
+                target: TARGET,
                 gateway,
                 from = from.to_rfc3339(),
                 to,
@@ -175,7 +178,7 @@ impl Patrol {
         });
         let known = seen.status.as_ref().and_then(|(old, _)| old.risk.as_ref());
         if let Some(reason) = status.0.risk.as_ref().filter(|risk| Some(*risk) != known) {
-            tracing::warn!(reason, "the store can lose keys");
+            tracing::warn!(target: TARGET, reason, "the store can lose keys");
         }
         (seen.status, seen.is_sweeper) = (Some(status), is_sweeper);
         seen.live = self.roster.0.keys().copied().collect();

@@ -7,6 +7,8 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::{core::Core, rows, store::MAX_PAGE, trouble::Trouble, waiters::Awaited};
 use crate::domain::KeyId;
 
+const TARGET: &str = "oncegate::ledger::shared::poll";
+
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
 const MAX_PAUSE: Duration = Duration::from_millis(100);
 
@@ -26,7 +28,11 @@ pub(super) async fn run(core: Arc<Core>) {
         pause = (!awaited.is_empty()).then(|| MAX_PAUSE.min(2 * last));
         for page in awaited.chunks(MAX_PAGE) {
             if let Err(trouble) = poll(&core, page).await {
-                tracing::debug!(fault = %trouble, "could not read the awaited keys");
+                tracing::debug!(
+                    target: TARGET,
+                    fault = %trouble,
+                    "could not read the awaited keys"
+                );
                 break;
             }
         }

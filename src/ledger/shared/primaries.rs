@@ -7,6 +7,8 @@ use tokio::time::sleep;
 use super::{choice::Primary, core::Core, store::Status, survey::Survey, trouble::Trouble};
 use crate::telemetry::shared as metrics;
 
+const TARGET: &str = "oncegate::ledger::shared::primaries";
+
 /// Between two surveys.
 const INTERVAL: Duration = Duration::from_secs(3);
 
@@ -27,7 +29,11 @@ pub(super) async fn run(core: Arc<Core>) {
         {
             let lineage = chosen.status.lineage.clone();
             if core.history.arrive(&contact.server, lineage, contact.head.token_base) {
-                tracing::warn!(server = chosen.name(), "moving to the new primary of a failover");
+                tracing::warn!(
+                    target: TARGET,
+                    server = chosen.name(),
+                    "moving to the new primary of a failover"
+                );
                 core.wake_sessions();
             }
         }
@@ -86,12 +92,13 @@ async fn renew<'a>(core: &Core, last: &'a mut Option<Survey>) -> &'a Survey {
         if let Some(servers) = several {
             let chosen = survey.chosen().map(Primary::name);
             tracing::error!(
+                target: TARGET,
                 servers,
                 chosen,
                 "several servers take writes; stop the old primary of the failover"
             );
         } else {
-            tracing::info!("no second server takes writes anymore");
+            tracing::info!(target: TARGET, "no second server takes writes anymore");
         }
     }
     last.insert(survey)

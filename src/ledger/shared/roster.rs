@@ -12,6 +12,8 @@ use super::{
 };
 use crate::domain::{BootInstant, Timestamp};
 
+const TARGET: &str = "oncegate::ledger::shared::roster";
+
 /// The live sessions at the last scan, by name.
 #[derive(Debug, Default)]
 pub(super) struct Roster(pub(super) BTreeMap<SessionId, Member>);
@@ -106,7 +108,12 @@ impl Roster {
         let over = self.0.iter().filter(|(_, member)| is_over(member)).take(MAX_CHANGES);
         let changes: Vec<_> = over
             .map(|(id, member)| {
-                tracing::info!(session_id = %id, gateway = member.row.gateway, "ending a silent session");
+                tracing::info!(
+                    target: TARGET,
+                    session_id = %id,
+                    gateway = member.row.gateway,
+                    "ending a silent session"
+                );
                 let ended = SessionRow { is_ended: true, ..member.row.clone() };
                 let expect = Expect::Version { version: member.version, rank: 0 };
                 Change { name: id.name(), expect, put: Some(ended.encode(now)) }

@@ -18,6 +18,8 @@ use super::{
     trouble::Trouble,
 };
 
+const TARGET: &str = "oncegate::ledger::shared::survey";
+
 /// The servers that took writes at one time.
 #[derive(Debug)]
 pub(super) struct Survey {
@@ -184,7 +186,12 @@ impl Survey {
             let fenced = Head { stopped, replaced_by: Some(new.clone()), ..contact.head.clone() };
             // The next survey tries again.
             if let Ok(Some(_)) = connection.write_head(contact, &fenced).await {
-                tracing::warn!(old, new, "stopped the ledger on the old primary of a failover");
+                tracing::warn!(
+                    target: TARGET,
+                    old,
+                    new,
+                    "stopped the ledger on the old primary of a failover"
+                );
             }
         }
     }

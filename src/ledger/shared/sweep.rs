@@ -21,6 +21,8 @@ use crate::{
     telemetry,
 };
 
+const TARGET: &str = "oncegate::ledger::shared::sweep";
+
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Between two scans of all intents.
@@ -54,7 +56,7 @@ pub(super) async fn run(core: Arc<Core>) {
             swept = intents(&core, &view).await;
         }
         if let Err(error) = swept.and(expired(&core, &view).await) {
-            tracing::warn!(fault = %error, "sweep interrupted");
+            tracing::warn!(target: TARGET, fault = %error, "sweep interrupted");
         }
     }
 }

@@ -18,6 +18,8 @@ use crate::ledger::{
     Inventory, KeyRules, key_rules::KEYS_WITHOUT_RULES, stored_rules::Amendment, transfer::marked,
 };
 
+const TARGET: &str = "oncegate::ledger::zookeeper::agreement";
+
 /// The largest rules. With the rest of their request, they fit into the default `jute.maxbuffer`.
 pub(crate) const MAX_RULES_BYTES: usize = 1_048_000;
 
@@ -60,7 +62,7 @@ pub(super) async fn agree(
             }
         }
         if keys > 0 {
-            tracing::warn!(keys, "{KEYS_WITHOUT_RULES}");
+            tracing::warn!(target: TARGET, keys, "{KEYS_WITHOUT_RULES}");
         }
         rules.follow(&text, time.last_expiry());
         return Ok(());

@@ -16,6 +16,8 @@ use super::{
 };
 use crate::ledger::{KeyRules, stored_rules::SWITCH_STEPS};
 
+const TARGET: &str = "oncegate::ledger::zookeeper::switch";
+
 /// This gateway's part in a switch.
 #[derive(Debug, Default)]
 pub(super) struct Switch {
@@ -44,7 +46,7 @@ impl Switch {
             Ok(())
         };
         if let Err(error) = advanced.await {
-            tracing::warn!(fault = %error, "switch of key ids interrupted");
+            tracing::warn!(target: TARGET, fault = %error, "switch of key ids interrupted");
         }
     }
 
@@ -92,6 +94,7 @@ impl Switch {
                 if awaited != self.awaited {
                     let sessions = awaited.join(", ");
                     tracing::warn!(
+                        target: TARGET,
                         sessions,
                         "switch of key ids waits for gateways to be reloaded or upgraded"
                     );
@@ -101,7 +104,7 @@ impl Switch {
             }
             client.replace(path, &text, root.stat.version).await?;
             if rules.switch(&text, now).is_none() {
-                tracing::info!("key ids switched");
+                tracing::info!(target: TARGET, "key ids switched");
             }
         }
         Ok(())

@@ -36,6 +36,8 @@ use crate::{
     telemetry::Chain,
 };
 
+const TARGET: &str = "oncegate::ledger::embedded::awaited";
+
 /// An [`Embedded`] ledger whose file may open later.
 #[derive(Debug)]
 pub struct Awaited {
@@ -123,7 +125,11 @@ impl Awaited {
                 Err(error) => {
                     let reason = Chain(&error).to_string();
                     if self.trouble.borrow().as_ref() != Some(&reason) {
-                        tracing::error!(%reason, "ledger file can't be opened, retrying");
+                        tracing::error!(
+                            target: TARGET,
+                            %reason,
+                            "ledger file can't be opened, retrying"
+                        );
                         self.trouble.send_replace(Some(reason));
                     }
                     let pause = if is_moving(&error) { MOVE_INTERVAL } else { RETRY_INTERVAL };

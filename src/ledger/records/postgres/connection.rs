@@ -20,6 +20,8 @@ use crate::ledger::{
     records::StoreError,
 };
 
+const TARGET: &str = "oncegate::ledger::records::postgres::connection";
+
 /// An open connection. Requests are pipelined, so one carries many at a time.
 pub(super) struct Connection {
     pub(super) client: Client,
@@ -148,7 +150,11 @@ impl Lane {
                     }
                 }),
                 Err(error) => {
-                    tracing::warn!(%error, "could not renew a connection to the record store");
+                    tracing::warn!(
+                        target: TARGET,
+                        %error,
+                        "could not renew a connection to the record store"
+                    );
                 }
             }
             *since = Instant::now();

@@ -48,6 +48,8 @@ use crate::{
     tls::NameCheck,
 };
 
+const TARGET: &str = "oncegate::ledger::records::postgres";
+
 /// See the [module docs](self).
 pub struct Postgres {
     settings: Arc<Access>,
@@ -376,7 +378,11 @@ impl RecordStore for Postgres {
                 let dropped = client.query_typed_one(DROP_DAY, &[before]).await?;
                 let dropped: Option<String> = dropped.try_get(0)?;
                 let Some(partition) = dropped else { return Ok(()) };
-                tracing::info!(partition, "expired records deleted from the record store");
+                tracing::info!(
+                    target: TARGET,
+                    partition,
+                    "expired records deleted from the record store"
+                );
             }
         }))
     }

@@ -18,6 +18,8 @@ use crate::{
     telemetry,
 };
 
+const TARGET: &str = "oncegate::ledger::shared::session::check";
+
 // === impl Runner ===
 
 impl Runner {
@@ -70,7 +72,11 @@ impl Runner {
             match verdict {
                 Verdict::Whole | Verdict::Lost => {}
                 Verdict::Ended => {
-                    tracing::warn!(slot = self.slot, "session ended by another gateway");
+                    tracing::warn!(
+                        target: TARGET,
+                        slot = self.slot,
+                        "session ended by another gateway"
+                    );
                     self.lane().revoke();
                     self.trusted = self.trusted.as_deref().cloned().map(Arc::new);
                 }

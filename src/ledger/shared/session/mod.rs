@@ -29,6 +29,8 @@ use crate::{
     telemetry::shared::{self as metrics, BatchResult},
 };
 
+const TARGET: &str = "oncegate::ledger::shared::session";
+
 struct Runner {
     core: Arc<Core>,
     slot: usize,
@@ -208,7 +210,7 @@ impl Runner {
         let session = self.witness.session();
         self.core.seen().live.insert(session);
         metrics::session_opened();
-        tracing::info!(slot = self.slot, session_id = %session, "session opened");
+        tracing::info!(target: TARGET, slot = self.slot, session_id = %session, "session opened");
     }
 
     /// The last outcome is that of the session's row.
@@ -366,7 +368,12 @@ impl Runner {
                 Err(Trouble::Stopped(_)) if !has_stopped => has_stopped = true,
                 Ok(true) | Err(Trouble::Stopped(_) | Trouble::Move(_)) => break,
                 Err(trouble) => {
-                    tracing::error!(slot = self.slot, fault = %trouble, "could not end a session");
+                    tracing::error!(
+                        target: TARGET,
+                        slot = self.slot,
+                        fault = %trouble,
+                        "could not end a session"
+                    );
                     break;
                 }
             }

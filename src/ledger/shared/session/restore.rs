@@ -23,6 +23,8 @@ use crate::{
     telemetry::shared as metrics,
 };
 
+const TARGET: &str = "oncegate::ledger::shared::session::restore";
+
 /// A key that is not written back yet.
 struct Lost {
     key: KeyId,
@@ -169,6 +171,7 @@ impl Runner {
         if keys > 0 {
             metrics::restored(keys, gap.to.since(gap.from));
             tracing::warn!(
+                target: TARGET,
                 slot = self.slot,
                 keys,
                 from,
@@ -232,7 +235,11 @@ impl Runner {
             match outcome {
                 Outcome::Done(_) if is_conflict => {
                     metrics::conflict();
-                    tracing::error!(key_id = %next.key, "a key may have run twice around a failover; check it in the API");
+                    tracing::error!(
+                        target: TARGET,
+                        key_id = %next.key,
+                        "a key may have run twice around a failover; check it in the API"
+                    );
                 }
                 Outcome::Done(_) => {}
                 Outcome::Found(found) => lost.push_front(Lost { found, is_read: true, ..next }),

@@ -37,6 +37,8 @@ use crate::{
     telemetry::ensemble,
 };
 
+const TARGET: &str = "oncegate::ledger::zookeeper::attempt::held";
+
 #[derive(Debug)]
 pub(super) struct HeldKey {
     pub(super) core: Arc<Core>,
@@ -121,7 +123,7 @@ impl HeldKey {
                 // A waiter came, so the key's node must stay.
                 Err(RequestError::Refused { index: 2, .. }) => with_container = false,
                 Err(RequestError::InDoubt(error)) => {
-                    tracing::debug!(fault = %error, "end of an attempt in doubt");
+                    tracing::debug!(target: TARGET, fault = %error, "end of an attempt in doubt");
                     lost_replies += 1;
                     // After this, the servers have applied or dropped the transaction, and the next
                     // try shows which.
@@ -132,12 +134,13 @@ impl HeldKey {
                 // The session was lost while the transaction waited for the one before.
                 Err(RequestError::NotSent(_)) if !self.lock.guard.is_leased() => {}
                 Err(error @ (RequestError::Refused { .. } | RequestError::NotSent(_))) => {
-                    tracing::debug!(fault = %error, "end of an attempt failed");
+                    tracing::debug!(target: TARGET, fault = %error, "end of an attempt failed");
                     if Instant::now() >= patience
                         && let Some(refused) = refused.take()
                     {
                         let reason = error.explained();
                         tracing::error!(
+                            target: TARGET,
                             fault = reason,
                             "the ensemble refuses to store the end of an attempt"
                         );
@@ -262,7 +265,11 @@ impl Held for HeldKey {
                 && can_move
                 && !self.lock.session().is_leased()
             {
-                tracing::debug!(fault = %error, "storing the answer with another session");
+                tracing::debug!(
+                    target: TARGET,
+                    fault = %error,
+                    "storing the answer with another session"
+                );
                 let (core, key) = (Arc::clone(&self.core), self.key);
                 let ended = self.store_elsewhere((**record).clone()).await;
                 core.hint_after(key, false, &ended).await;

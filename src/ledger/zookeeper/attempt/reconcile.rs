@@ -13,6 +13,8 @@ use crate::ledger::zookeeper::{
     },
 };
 
+const TARGET: &str = "oncegate::ledger::zookeeper::attempt::reconcile";
+
 const INTERVAL: Duration = Duration::from_secs(30);
 
 pub(crate) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
@@ -25,7 +27,11 @@ pub(crate) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
             }
             for session in core.sessions.all() {
                 if let Err(error) = reconcile(&core, &session).await {
-                    tracing::debug!(fault = %error, "could not compare the nodes of a session");
+                    tracing::debug!(
+                        target: TARGET,
+                        fault = %error,
+                        "could not compare the nodes of a session"
+                    );
                 }
             }
         }
@@ -48,7 +54,7 @@ pub(crate) async fn reconcile(core: &Core, session: &Session) -> Result<(), Requ
             found.insert(prefix);
             continue;
         }
-        tracing::warn!(path, "deleting a stray lock node");
+        tracing::warn!(target: TARGET, path, "deleting a stray lock node");
         match session.client.delete(path).await {
             Ok(()) | Err(RequestError::Refused { error: ServerError::NoNode, .. }) => {}
             Err(error) => return Err(error),

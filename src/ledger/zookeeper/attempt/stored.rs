@@ -22,6 +22,8 @@ use crate::{
     telemetry,
 };
 
+const TARGET: &str = "oncegate::ledger::zookeeper::attempt::stored";
+
 /// A readable record.
 #[derive(Clone, Debug)]
 pub(crate) struct Found {
@@ -43,7 +45,12 @@ impl Found {
         let time = core.time();
         let Node { data, stat } = node;
         let mut stored = core.codec.decode(key, &Bytes::from(data)).map_err(|error| {
-            tracing::error!(%error, zxid = stat.mzxid, "record is unreadable, its key is refused");
+            tracing::error!(
+                target: TARGET,
+                %error,
+                zxid = stat.mzxid,
+                "record is unreadable, its key is refused"
+            );
             telemetry::record_unreadable();
             LedgerError::RecordUnreadable { reason: error.to_string() }
         })?;

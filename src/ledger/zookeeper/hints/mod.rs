@@ -29,6 +29,8 @@ use crate::{
     },
 };
 
+const TARGET: &str = "oncegate::ledger::zookeeper::hints";
+
 /// Keys that are read at once.
 const BATCH: usize = 64;
 
@@ -78,7 +80,7 @@ impl Core {
         if let Some(session) = self.sessions.usable_until(&key, until).await
             && let Err(error) = create(self, &session, key, b"").await
         {
-            tracing::debug!(fault = %error, key_id = %key, "could not add a hint");
+            tracing::debug!(target: TARGET, fault = %error, key_id = %key, "could not add a hint");
         }
     }
 }

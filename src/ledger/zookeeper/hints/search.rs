@@ -23,6 +23,8 @@ use crate::{
     telemetry::unknown_keys,
 };
 
+const TARGET: &str = "oncegate::ledger::zookeeper::hints::search";
+
 /// How often to check whether this gateway is elected, and whether another one has vanished.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -59,7 +61,11 @@ async fn run(core: &Core) {
                 }
                 known = Some(gateways);
             }
-            Err(error) => tracing::warn!(fault = %error, "search for unknown keys interrupted"),
+            Err(error) => tracing::warn!(
+                target: TARGET,
+                fault = %error,
+                "search for unknown keys interrupted"
+            ),
         }
     }
 }

@@ -17,6 +17,8 @@ use crate::{
     },
 };
 
+const TARGET: &str = "oncegate::ledger::zookeeper::operator::force";
+
 /// Deletes the lowest node in the key's queue, once it is older than any call and any session can
 /// be. The key is unknown then, and not free.
 ///
@@ -53,7 +55,12 @@ pub(super) async fn force(
     match session.client.delete(&path).await {
         Ok(()) | Err(RequestError::Refused { error: ServerError::NoNode, .. }) => {
             let owner = format_args!("{:#x}", stat.ephemeral_owner);
-            tracing::warn!(znode_path = path, session_id = owner, "lock deleted by force");
+            tracing::warn!(
+                target: TARGET,
+                znode_path = path,
+                session_id = owner,
+                "lock deleted by force"
+            );
             Ok(())
         }
         Err(RequestError::InDoubt(error)) => {

@@ -11,6 +11,8 @@ use crate::{
     telemetry,
 };
 
+const TARGET: &str = "oncegate::ledger::zookeeper::records::body";
+
 /// Smaller bodies are stored in ZooKeeper first, like the rest of the answer.
 const MAX_INLINE: usize = 64 * 1024;
 
@@ -37,7 +39,15 @@ pub(in crate::ledger::zookeeper) async fn put(
         body.len() > MAX_INLINE && records.is_shared() && (records.pace.moves || is_too_large)
     });
     let stored = put_apart(store?, key, record).await;
-    stored.inspect_err(|error| tracing::warn!(%error, "could not store a large body")).ok()?;
+    stored
+        .inspect_err(|error| {
+            tracing::warn!(
+                target: TARGET,
+                %error,
+                "could not store a large body"
+            )
+        })
+        .ok()?;
     Some(body)
 }
 

@@ -26,6 +26,8 @@ use crate::{
     telemetry,
 };
 
+const TARGET: &str = "oncegate::ledger::zookeeper::records::leave";
+
 /// What the elected gateway remembers from one departure to the next.
 #[derive(Debug, Default)]
 pub(super) struct Departures {
@@ -131,6 +133,7 @@ impl Departures {
             let [has_copies, has_named] = records.store.has(marks).await?;
             if named.is_some() && !has_named {
                 tracing::error!(
+                    target: TARGET,
                     "the record store has lost records that had left ZooKeeper; no more records \
                      leave, and keys that ZooKeeper doesn't know get 503"
                 );
@@ -167,6 +170,7 @@ impl Departures {
             let heartbeat = session.client.get(&format!("{gateways}/{name}")).await?;
             if heartbeat.is_some_and(|node| node.data != store.to_string().as_bytes()) {
                 tracing::warn!(
+                    target: TARGET,
                     gateway = name,
                     "completed records stay in ZooKeeper, because this gateway doesn't use the \
                      record store"

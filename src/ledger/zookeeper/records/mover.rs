@@ -36,6 +36,8 @@ use crate::{
     telemetry,
 };
 
+const TARGET: &str = "oncegate::ledger::zookeeper::records::mover";
+
 /// What the elected gateway knows of the keys in ZooKeeper.
 #[derive(Debug, Default)]
 pub(crate) struct Mover {
@@ -106,7 +108,11 @@ async fn run(core: &Core) {
         }
         let mover = mover.get_or_insert_with(Mover::default);
         if let Err(error) = mover.round(core, records, &session).await {
-            tracing::warn!(fault = %error, "completed records stay in ZooKeeper for now");
+            tracing::warn!(
+                target: TARGET,
+                fault = %error,
+                "completed records stay in ZooKeeper for now"
+            );
         }
     }
 }
@@ -135,7 +141,11 @@ impl Mover {
             let node = records.refresh(session).await?;
             let last_expiry = core.time().last_expiry();
             if let Err(error) = records.store.drop_before(last_expiry, node.moved.mark).await {
-                tracing::warn!(%error, "expired records stay in the record store for another hour");
+                tracing::warn!(
+                    target: TARGET,
+                    %error,
+                    "expired records stay in the record store for another hour"
+                );
             }
         }
         result

@@ -10,6 +10,8 @@ use super::{
 };
 use crate::telemetry::ensemble::SessionMetrics;
 
+const TARGET: &str = "oncegate::ledger::zookeeper::session::heartbeats";
+
 /// How often to check the lease. Timers alone do not count the time of a suspended machine.
 const LEASE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -33,7 +35,12 @@ pub(super) async fn beat(session: &Arc<Session>) {
             // Its node is gone, and so is the session.
             Err(RequestError::Refused { error: ServerError::NoNode, .. }) => return,
             Err(error) => {
-                tracing::debug!(slot = session.slot, fault = %error, "heartbeat failed");
+                tracing::debug!(
+                    target: TARGET,
+                    slot = session.slot,
+                    fault = %error,
+                    "heartbeat failed"
+                );
                 sleep(HEARTBEAT_RETRY).await;
             }
         }

@@ -25,6 +25,8 @@ use crate::{
     telemetry,
 };
 
+const TARGET: &str = "oncegate::ledger::zookeeper::session::history";
+
 /// The content of the node `history`, as JSON. The node is empty until the first loss or move.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -191,7 +193,10 @@ impl History {
                 if !head.write(client, layout).await? {
                     continue;
                 }
-                tracing::error!("ledger stopped, because ZooKeeper has lost acknowledged writes");
+                tracing::error!(
+                    target: TARGET,
+                    "ledger stopped, because ZooKeeper has lost acknowledged writes"
+                );
             }
             telemetry::ledger_stopped(head.stopped.is_some());
             if let Some(reason) = head.trouble() {
@@ -220,7 +225,7 @@ impl History {
             witness.record(&stat);
         }
         if let Err(error) = self.prune(client, time).await {
-            tracing::debug!(fault = %error, "could not delete idle witnesses");
+            tracing::debug!(target: TARGET, fault = %error, "could not delete idle witnesses");
         }
         Ok(())
     }
@@ -263,7 +268,11 @@ impl History {
         }
         if witness.newest().is_some() {
             let accepted = head.accepted_loss.as_deref();
-            tracing::warn!(accepted, "loss of data accepted, retries of lost keys run again");
+            tracing::warn!(
+                target: TARGET,
+                accepted,
+                "loss of data accepted, retries of lost keys run again"
+            );
         }
         *witness = new_witness(&self.layout, head.generation);
         self.generation.store(head.generation, Ordering::SeqCst);

@@ -25,6 +25,8 @@ use crate::{
     telemetry::ensemble::OperationMetrics,
 };
 
+const TARGET: &str = "oncegate::ledger::zookeeper::session::packets";
+
 /// The largest request, as far as known.
 pub(crate) struct PacketLimit {
     max: AtomicUsize,
@@ -85,6 +87,7 @@ impl PacketLimit {
         }
         self.max.store(*accepted, Ordering::Relaxed);
         tracing::error!(
+            target: TARGET,
             max_bytes = *accepted,
             "ZooKeeper refuses larger answers, so retries of their requests get 409 \
              not-replayable; set jute.maxbuffer of all servers to its default, 1 MiB, and restart \

@@ -38,6 +38,8 @@ use crate::{
     telemetry::ensemble::{self, OperationMetrics, SessionLoss, SessionMetrics},
 };
 
+const TARGET: &str = "oncegate::ledger::zookeeper::session::pool";
+
 /// The sessions of this gateway, one in each slot.
 pub(crate) struct SessionPool {
     settings: Settings,
@@ -210,6 +212,7 @@ impl SessionPool {
                     }
                     self.shortest_timeout.ask_again();
                     tracing::info!(
+                        target: TARGET,
                         slot,
                         session_id = format_args!("{:#x}", session.id),
                         timeout = ?session.terms.timeout,
@@ -228,7 +231,12 @@ impl SessionPool {
                     }
                 }
                 Err(error) => {
-                    tracing::warn!(slot, error = &error as &dyn std::error::Error, "no session");
+                    tracing::warn!(
+                        target: TARGET,
+                        slot,
+                        error = &error as &dyn std::error::Error,
+                        "no session"
+                    );
                     self.trouble.send_replace(Some(Arc::new(error)));
                     failures += 1;
                 }
@@ -252,6 +260,7 @@ impl SessionPool {
         let id = library.session_id().0;
         if terms.timeout != settings.ensemble.session_timeout {
             tracing::warn!(
+                target: TARGET,
                 asked = ?settings.ensemble.session_timeout,
                 negotiated = ?terms.timeout,
                 "the servers gave another session timeout than ledger.zookeeper.session_timeout"
@@ -344,6 +353,7 @@ impl SessionPool {
         if let Some(loss) = loss {
             ensemble::session_lost(loss);
             tracing::error!(
+                target: TARGET,
                 slot = session.slot,
                 session_id = format_args!("{:#x}", session.id),
                 reason = loss.label(),
@@ -362,11 +372,11 @@ impl SessionPool {
                 SessionState::Expired | SessionState::Closed => return SessionLoss::Expired,
                 SessionState::AuthFailed => return SessionLoss::Auth,
                 SessionState::Disconnected => {
-                    tracing::warn!(slot = session.slot, "session suspended");
+                    tracing::warn!(target: TARGET, slot = session.slot, "session suspended");
                     metrics.state(ensemble::SessionState::Suspended);
                 }
                 SessionState::SyncConnected | SessionState::ConnectedReadOnly => {
-                    tracing::info!(slot = session.slot, "session connected");
+                    tracing::info!(target: TARGET, slot = session.slot, "session connected");
                     metrics.state(ensemble::SessionState::Connected);
                     self.shortest_timeout.ask_again();
                 }

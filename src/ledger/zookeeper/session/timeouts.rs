@@ -17,6 +17,8 @@ use tokio::{
 use super::{Session, connect::connect, error::OpenError};
 use crate::ledger::zookeeper::{settings::Settings, tls::Tls};
 
+const TARGET: &str = "oncegate::ledger::zookeeper::session::timeouts";
+
 /// The shortest session timeout that a server gives, as far as known.
 #[derive(Debug, Default)]
 pub(super) struct ShortestTimeout {
@@ -68,6 +70,7 @@ impl ShortestTimeout {
             for session in sessions() {
                 if session.limit_timeout(shortest) {
                     tracing::warn!(
+                        target: TARGET,
                         slot = session.slot,
                         server,
                         timeout = ?shortest,

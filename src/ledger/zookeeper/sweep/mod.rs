@@ -16,6 +16,8 @@ use super::{
 };
 use crate::telemetry;
 
+const TARGET: &str = "oncegate::ledger::zookeeper::sweep";
+
 /// How often to check whether this gateway is elected. The first pass comes after the first check.
 const ELECTION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -80,7 +82,7 @@ async fn run(core: &Arc<Core>) {
         if let Some(session) = &elected {
             if Instant::now() >= next {
                 if let Err(error) = pass(core, session).await {
-                    tracing::warn!(fault = %error, "sweep interrupted");
+                    tracing::warn!(target: TARGET, fault = %error, "sweep interrupted");
                 }
                 next = Instant::now() + core.settings.sweep.interval;
             }
@@ -101,7 +103,11 @@ pub(super) async fn elected(core: &Core) -> Option<Arc<Session>> {
     match is_elected(core, &session, &node).await {
         Ok(is_elected) => is_elected.then_some(session),
         Err(error) => {
-            tracing::debug!(fault = %error, "could not read the election of the sweeper");
+            tracing::debug!(
+                target: TARGET,
+                fault = %error,
+                "could not read the election of the sweeper"
+            );
             None
         }
     }
@@ -138,7 +144,7 @@ pub(super) async fn pass(core: &Arc<Core>, session: &Arc<Session>) -> Result<Pas
             unknown: seen.unknown,
             bytes: seen.bytes,
         });
-        tracing::info!(?seen, "swept");
+        tracing::info!(target: TARGET, ?seen, "swept");
     }
     Ok(seen)
 }
@@ -156,6 +162,7 @@ async fn walk(
         if drift > MAX_DRIFT {
             telemetry::sweep_stopped(true);
             tracing::error!(
+                target: TARGET,
                 ?drift,
                 "clock differs too much from the ZooKeeper servers', sweep paused"
             );

@@ -35,6 +35,8 @@ use super::{
 };
 use crate::domain::{KeyId, Timestamp};
 
+const TARGET: &str = "oncegate::ledger::embedded::store::file";
+
 pub(in crate::ledger::embedded) struct FileStore {
     opener: Opener,
     pub(in crate::ledger::embedded) created_at: Timestamp,
@@ -310,6 +312,7 @@ impl Store for FileStore {
         {
             // Everything is durable already, and the next start repairs the file.
             tracing::warn!(
+                target: TARGET,
                 error = &error as &dyn std::error::Error,
                 "ledger file was not closed cleanly"
             );

@@ -30,6 +30,8 @@ use crate::{
     ledger::transfer::Refusal,
 };
 
+const TARGET: &str = "oncegate::ledger::embedded::store::file::open";
+
 /// Enough for the inner pages of about ten million keys. The kernel caches the rest.
 const CACHE: usize = 64 << 20;
 
@@ -181,6 +183,7 @@ impl Opener {
         if purpose == Purpose::Start {
             builder.set_repair_callback(|repair| {
                 tracing::info!(
+                    target: TARGET,
                     progress = repair.progress(),
                     "repairing the ledger file after a crash"
                 );
@@ -268,6 +271,7 @@ impl FileStore {
                 FileKind::Blank => {
                     guard.check(None).map_err(wrong)?;
                     tracing::warn!(
+                        target: TARGET,
                         path = %opener.absolute.display(),
                         "created a new ledger, because the file was missing or empty; retries of \
                          earlier requests run again"
