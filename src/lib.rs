@@ -105,6 +105,7 @@ pub mod telemetry;
 pub mod domain;
 
 mod client;
+mod settings;
 mod text;
 
 #[cfg(fuzzing)]

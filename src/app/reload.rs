@@ -12,7 +12,7 @@ use super::{
     spans,
 };
 use crate::{
-    config::{Agreement, ProcessEnvironment, Setup, render_errors},
+    config::{Agreement, Setup, render_errors},
     gateway::{
         Disputes, Gateway, Guarantee,
         idempotency::{Protection, Shared},
@@ -21,6 +21,7 @@ use crate::{
     },
     ledger::{CurrentRules, Ledger, backend::Mismatch},
     server::Drain,
+    settings::ProcessEnvironment,
     telemetry::{self, ReloadResult},
 };
 

@@ -7,8 +7,9 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::error::RunError;
 use crate::{
-    config::{Otlp, ProcessEnvironment, Setup},
+    config::{Otlp, Setup},
     gateway::proxy::Tls,
+    settings::ProcessEnvironment,
     telemetry::trace::{self, Collector, Exporter, Https, Tracer},
     tls::{Mistake, Reloaded, client_config},
 };

@@ -24,9 +24,10 @@ use super::{
 };
 use crate::{
     admin, app,
-    config::{self, ProcessEnvironment, Setup},
+    config::{self, Setup},
     demo,
     ledger::{Severity, backend::Backend, records, shared::drivers::postgres, transfer::MoveError},
+    settings::ProcessEnvironment,
     telemetry::Chain,
 };
 

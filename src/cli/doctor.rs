@@ -3,8 +3,8 @@
 use std::{collections::BTreeSet, path::Path};
 
 use crate::{
-    config::Warning,
     ledger::{Finding, Severity},
+    settings::Warning,
 };
 
 /// One line for each finding: the grade, the subject and the details.

@@ -8,10 +8,11 @@ use crate::{
         Addresses, IfMissing, Inherited, ProbeError, RunError, backend, examine, id_of_key,
         probe_key, serve,
     },
-    config::{Agreement, Config, Setup, Warning},
+    config::{Agreement, Config, Setup},
     domain::KeyId,
     gateway::probe::Judgement,
     ledger::{Finding, backend::RebindError, zookeeper::RecordsError},
+    settings::Warning,
 };
 
 /// The configuration to run, and where it came from.

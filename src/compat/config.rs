@@ -9,11 +9,12 @@ use super::ledger::Ledger;
 use crate::{
     admin::Operators,
     config::{
-        Admin, Agreement, Bypass, CollectorUrl, ConfigError, Environment, Limits, Listen, Log,
-        Model, RouteModel, Setup, Tracing, TracingModel, UpstreamModel, Warning,
+        Admin, Agreement, Bypass, CollectorUrl, Limits, Listen, Log, Model, RouteModel, Setup,
+        Tracing, TracingModel, UpstreamModel,
     },
     domain::Secret,
     gateway::{ErrorFormat, Match, idempotency, proxy},
+    settings::{ConfigError, Environment, Warning},
 };
 
 /// The whole file. `Debug` doesn't show its secrets.

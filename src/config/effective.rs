@@ -11,7 +11,6 @@ use serde_json::{Map, Value, json};
 use super::{
     fields::MAX_ATTEMPTS,
     model::{LedgerKindModel, LedgerModel, ListenTls, Model, RouteModel, UpstreamModel},
-    units::Measure,
 };
 use crate::{
     arbiter::{Disposition, Responses},
@@ -22,6 +21,7 @@ use crate::{
         proxy::{self, Balance, KeyedConnections},
     },
     ledger::{Takeover, embedded::Durability, records, zookeeper::Auth},
+    settings::Measure,
     telemetry::{KeyNaming, log},
     tls::{self, ClientCertificates},
 };

@@ -2,14 +2,14 @@
 
 use serde_json::Value;
 
-use super::{
-    diagnostic::Diagnostics,
-    effective::HIDDEN,
-    shape::{Field, Shape},
-    tree::{Entry, Kind, Node},
-    units::Measure,
+use super::effective::HIDDEN;
+use crate::{
+    domain::Secret,
+    settings::{
+        Diagnostics, Field, Measure, Shape,
+        tree::{Entry, Kind, Node},
+    },
 };
-use crate::domain::Secret;
 
 /// An extra setting in effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -151,7 +151,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::config::{check::Checker, environment::References, source::Source, tree};
+    use crate::settings::{Checker, References, source::Source, tree};
 
     const SIGNER: &[Field] = &[
         Field::mandatory("secrets", Shape::List(&Shape::Secret), ""),

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use super::{Environment, first_verifier::FirstVerifier, path_pattern, setup::Setup};
+use super::{first_verifier::FirstVerifier, path_pattern, setup::Setup};
+use crate::settings::Environment;
 
 /// What a first configuration needs to know.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use std::env::VarError;
 
-use super::environment::Environment;
+use crate::settings::Environment;
 
 #[derive(Clone, Debug)]
 pub(crate) struct FirstVerifier {

@@ -1,16 +1,12 @@
 //! Reads the configuration file, and explains each error with its line.
 
 mod agreement;
-mod check;
-mod diagnostic;
 mod effective;
-mod environment;
 mod extra;
 mod fields;
 mod first;
 mod first_verifier;
 mod first_webhook;
-mod meant;
 mod model;
 pub(crate) mod openapi;
 mod otel;
@@ -19,22 +15,14 @@ mod reader;
 mod reload;
 mod report;
 mod schema;
-mod secret_file;
-mod secrets;
 mod setup;
-mod shape;
-pub(crate) mod source;
-mod stray;
-pub(crate) mod tree;
-mod units;
+#[cfg(test)]
+mod tests;
 mod warnings;
 mod webhook_defaults;
-mod words;
 
 pub use self::{
     agreement::Agreement,
-    diagnostic::{ConfigError, Warning},
-    environment::{Environment, ProcessEnvironment},
     first::FirstConfig,
     model::{Admin, Bypass, Limits, Listen, ListenTls, Log, Tracing},
     report::{Report, check, render_errors, render_warnings},
@@ -54,3 +42,4 @@ pub use crate::compat::{
     config::{Config, Loaded, Route, load, parse},
     ledger::{Ledger, LedgerKind},
 };
+pub use crate::settings::{ConfigError, Environment, ProcessEnvironment, Warning};

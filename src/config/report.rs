@@ -2,9 +2,8 @@
 
 use std::{fmt::Display, path::Path};
 
-use super::{
-    ConfigError, Environment, Warning, diagnostic::MAX_DIAGNOSTICS, setup::Setup, words::visible,
-};
+use super::setup::Setup;
+use crate::settings::{ConfigError, Environment, MAX_DIAGNOSTICS, Warning, visible};
 
 /// What `oncegate check` prints, and whether the gateway would start.
 #[derive(Clone, Debug, PartialEq, Eq)]

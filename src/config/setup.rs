@@ -5,21 +5,21 @@ use std::{collections::BTreeSet, io, ops::Deref, path::Path};
 use serde_json::Value;
 
 use super::{
-    check::Checker,
-    diagnostic::{ConfigError, Diagnostics, Warning},
     effective::HIDDEN,
-    environment::{Environment, References},
     extra::{self, ExtraValue},
     fields,
     model::Model,
-    reader, secrets,
-    shape::Shape,
-    source::{Place, Source, Span},
-    stray,
-    tree::{self, Kind, Node},
-    warnings,
+    reader, warnings,
 };
-use crate::text;
+use crate::{
+    settings::{
+        Checker, ConfigError, Diagnostics, Environment, References, Shape, Warning, secrets,
+        source::{Place, Source, Span},
+        stray,
+        tree::{self, Kind, Node},
+    },
+    text,
+};
 
 /// A valid file.
 #[derive(Clone, Debug)]

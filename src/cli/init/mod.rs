@@ -24,9 +24,12 @@ use self::{
     question::{Ask, Question},
 };
 use super::openapi::OpenApi;
-use crate::config::{
-    self, Environment, FirstConfig, FirstVerifier, Setup, WithClientSecret,
-    openapi::{Api, Callers},
+use crate::{
+    config::{
+        self, FirstConfig, FirstVerifier, Setup, WithClientSecret,
+        openapi::{Api, Callers},
+    },
+    settings::Environment,
 };
 
 #[derive(Args, Debug)]

@@ -28,8 +28,9 @@ pub(super) use self::{
 use crate::{
     admin::{ApiClient, ApiError, KeyName},
     app,
-    config::{self, ProcessEnvironment, Setup},
+    config::{self, Setup},
     domain::KeyId,
+    settings::ProcessEnvironment,
     telemetry::Chain,
 };
 

@@ -4,8 +4,6 @@ mod paths;
 mod route;
 pub(super) mod shared;
 mod switch;
-#[cfg(test)]
-mod tests;
 
 use std::{
     array,

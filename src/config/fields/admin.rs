@@ -4,7 +4,7 @@ use super::{
     ADDRESS, NAME, tls,
     verifiers::{CLAIM, CLAIMS},
 };
-use crate::config::shape::{Field, Shape};
+use crate::settings::{Field, Shape};
 
 pub(super) const ADMIN: &[Field] = &[
     Field::mandatory("address", ADDRESS, "The IP address and port. Don't make it public."),

@@ -16,53 +16,23 @@ mod verifiers;
 pub(super) mod webhook;
 
 pub(super) use self::route::{MAX_ATTEMPTS, RETRY_ATTEMPTS};
-use super::{
-    shape::{Field, Shape, Text},
-    units::Measure,
+use crate::settings::{
+    Field, Measure, Shape, Text,
+    forms::{
+        COUNT, DAY, GIB, HEADER, HEADER_NAME, HEADERS, HOUR, KIB, MIB, NAME, PATH, POINTER, SECOND,
+        TIMEOUT,
+    },
 };
-
-pub(super) const SECOND: u64 = 1_000;
-const MINUTE: u64 = 60 * SECOND;
-const HOUR: u64 = 60 * MINUTE;
-const DAY: u64 = 24 * HOUR;
-const KIB: u64 = 1 << 10;
-const MIB: u64 = 1 << 20;
-const GIB: u64 = 1 << 30;
-
-/// A time to wait.
-const TIMEOUT: Shape = Shape::Number(Measure::Duration, 1..=HOUR);
-
-const COUNT: Shape = Shape::Number(Measure::Count, 1..=1_000_000);
 
 const ADDRESS: Shape = Shape::Text(Text {
     pattern: r"\S*:[0-9]{1,5}",
     form: "write an IP address and a port, like `127.0.0.1:8080` or `[::]:8080`",
 });
 
-pub(super) const NAME: Text = Text {
-    pattern: "[A-Za-z0-9][A-Za-z0-9._-]{0,127}",
-    form: "write up to 128 letters, digits, dots, underscores and dashes, a letter or digit first",
-};
-
 pub(super) const ORIGIN: Text = Text {
     pattern: r"\*|[A-Za-z0-9+.-]+://[^/?#@* ]+/?",
     form: "write an origin like `https://shop.example`, in ASCII and without a path or a pattern",
 };
-
-const PATH: Shape = Shape::Text(Text { pattern: ".+", form: "write the path of a file" });
-
-/// A token (RFC 9110 section 5.6.2).
-const HEADER_NAME: &str = "[A-Za-z0-9!#$%&'*+.^_`|~-]+";
-
-const HEADER: Shape = Shape::Text(Text {
-    pattern: HEADER_NAME,
-    form: "write the name of a header, like `X-Api-Key`",
-});
-
-const HEADERS: Shape = Shape::List(&HEADER);
-
-/// A JSON pointer (RFC 6901) to a part of a document. An empty one would be the whole document.
-const POINTER: &str = "(/([^~]|~[01])*)+";
 
 /// The whole file.
 pub(super) const FILE: &[Field] = &[

@@ -1,10 +1,7 @@
 //! Describes how a route asks its upstream about unknown outcomes.
 
 use super::{DAY, HEADER_NAME, HOUR, POINTER, SECOND};
-use crate::config::{
-    shape::{Field, Shape, Text},
-    units::Measure,
-};
+use crate::settings::{Field, Measure, Shape, Text};
 
 pub(super) const PROBE: &[Field] = &[
     Field::mandatory(

@@ -1,10 +1,7 @@
 //! Describes the fields of `ledger.records`.
 
 use super::{COUNT, HOUR, TIMEOUT, stores, tls};
-use crate::config::{
-    shape::{Field, Shape},
-    units::Measure,
-};
+use crate::settings::{Field, Measure, Shape};
 
 pub(super) const RECORDS: &[Field] = &[
     Field::mandatory("postgres", Shape::Section(POSTGRES), "The PostgreSQL servers."),

@@ -1,10 +1,7 @@
 //! Describes the fields of a rule for responses.
 
 use super::{HEADER_NAME, POINTER};
-use crate::config::{
-    shape::{Field, Shape, Text},
-    units::Measure,
-};
+use crate::settings::{Field, Measure, Shape, Text};
 
 /// Everything is read as text. The other shapes let editors accept values without quotes.
 const VALUE: Shape = Shape::AnyOf(&[

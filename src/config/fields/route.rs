@@ -5,11 +5,8 @@ use super::{
     response_rule::RESPONSE_RULE,
 };
 use crate::{
-    config::{
-        shape::{Field, Shape, Text},
-        units::Measure,
-    },
     domain::IdempotencyKey,
+    settings::{Field, Measure, Shape, Text},
 };
 
 pub(super) const ROUTE: &[Field] = &[

@@ -2,11 +2,8 @@
 
 use super::{GIB, HOUR, MIB, SECOND, tls};
 use crate::{
-    config::{
-        shape::{Field, Shape, Text},
-        units::Measure,
-    },
     ledger::shared::MIN_SESSION_TIMEOUT,
+    settings::{Field, Measure, Shape, Text},
 };
 
 /// The role in PostgreSQL, unless the file names one.

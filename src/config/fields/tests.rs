@@ -7,7 +7,10 @@ use std::{collections::BTreeMap, fmt::Write, fs, path::Path};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::config::{Setup, shape::Presence, warnings::Name, words::one_of};
+use crate::{
+    config::{Setup, warnings::Name},
+    settings::{Presence, one_of},
+};
 
 const HEAD: &str = "\
 # All settings

@@ -1,7 +1,7 @@
 //! Describes the fields about certificates.
 
 use super::{GATEWAY_CERTIFICATE, PATH, PRIVATE_KEY, TLS_MIN_VERSION};
-use crate::config::shape::{Field, Shape, Text};
+use crate::settings::{Field, Shape, Text};
 
 pub(super) const LISTEN: &[Field] = &[
     Field::mandatory(

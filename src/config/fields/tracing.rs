@@ -1,7 +1,7 @@
 //! Describes the fields of `tracing`.
 
 use super::{HEADER_NAME, upstream};
-use crate::config::shape::{Field, Shape, Text};
+use crate::settings::{Field, Shape, Text};
 
 pub(super) const TRACING: &[Field] = &[
     Field::optional(

@@ -1,10 +1,7 @@
 //! Describes the fields of an upstream.
 
 use super::{GATEWAY_CERTIFICATE, HEADER, PATH, PRIVATE_KEY, TIMEOUT, TLS_MIN_VERSION};
-use crate::config::{
-    shape::{Field, Shape, Text},
-    units::Measure,
-};
+use crate::settings::{Field, Measure, Shape, Text};
 
 pub(super) const UPSTREAM: &[Field] = &[
     Field::mandatory(

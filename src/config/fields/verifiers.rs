@@ -1,7 +1,7 @@
 //! Describes the fields of a verifier.
 
 use super::{HEADER, TIMEOUT, upstream::TLS, webhook::WEBHOOK};
-use crate::config::shape::{Field, Shape, Text};
+use crate::settings::{Field, Shape, Text};
 
 pub(super) const VERIFIER: &[Field] = &[
     Field::optional(

@@ -1,7 +1,7 @@
 //! Describes the fields of a verifier for webhooks.
 
 use super::HEADER;
-use crate::config::shape::{Field, Shape, Text};
+use crate::settings::{Field, Shape, Text};
 
 pub(crate) const SENDERS: [&str; 6] =
     ["standard", "stripe", "github", "shopify", "hmac", "unverified"];

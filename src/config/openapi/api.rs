@@ -18,7 +18,7 @@ use super::{
     servers::Servers,
 };
 use crate::{
-    config::words::{cite, visible},
+    settings::{cite, visible},
     text,
 };
 

@@ -7,10 +7,10 @@ use crate::{
     config::{
         model::{Model, RouteModel},
         report::Report,
-        words::visible,
     },
     domain::{Code, KeySources},
     gateway::idempotency::Protection,
+    settings::visible,
 };
 
 /// The route of a request, or why the gateway refuses it.

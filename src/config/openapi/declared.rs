@@ -10,7 +10,7 @@ use super::{
     part::Part,
     schemas::Schemas,
 };
-use crate::{config::words::cite, domain::IdempotencyKey};
+use crate::{domain::IdempotencyKey, settings::cite};
 
 const JSON: &str = "application/json";
 const FORM: &str = "application/x-www-form-urlencoded";

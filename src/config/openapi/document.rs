@@ -5,7 +5,7 @@ use std::{cell::Cell, collections::HashMap};
 use percent_encoding::percent_decode_str;
 
 use super::part::Part;
-use crate::config::words::cite;
+use crate::settings::cite;
 
 /// The longest chain of references.
 pub(super) const MAX_CHAIN: usize = 64;

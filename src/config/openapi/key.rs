@@ -4,7 +4,7 @@ use std::{cell::RefCell, collections::BTreeSet, fmt};
 
 use sha2::{Digest, Sha256};
 
-use crate::config::words::cite;
+use crate::settings::cite;
 
 /// In the form of [`plain`], the most telling first. `X-Request-Id` is missing, because it usually
 /// changes with each retry.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{callers::is_account, operation::Operation};
-use crate::{config::words::cite, gateway::idempotency::Protection};
+use crate::{gateway::idempotency::Protection, settings::cite};
 
 /// How many operations a line names.
 const MAX_NAMED: usize = 3;

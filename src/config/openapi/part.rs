@@ -5,9 +5,9 @@ use std::{fmt, iter};
 use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
 use crate::{
-    config::{
+    settings::{
+        cite,
         tree::{self, Broken, Kind, Node, join_surrogates},
-        words::cite,
     },
     text,
 };

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{document::Document, part::Part};
-use crate::config::words::cite;
+use crate::settings::cite;
 
 /// How many URLs the variables of one server can stand for.
 const MAX_URLS: usize = 256;

@@ -11,9 +11,10 @@ use std::{env::VarError, net::IpAddr, path::PathBuf, time::Duration};
 use http::{HeaderMap, HeaderName, HeaderValue, Uri, uri::Scheme};
 use percent_encoding::percent_decode_str;
 
-use super::{environment::Environment, model::TracingModel};
+use super::model::TracingModel;
 use crate::{
     gateway::proxy::Tls,
+    settings::Environment,
     telemetry::trace::{Export, Sampling, TRACES_PATH},
     tls::{Files, IdentityFiles, Side, Version},
 };
@@ -255,7 +256,7 @@ impl Variables<'_> {
         let found = meanings.iter().find(|(word, _)| word.eq_ignore_ascii_case(&text));
         if found.is_none() {
             let words: Vec<_> = meanings.iter().map(|(word, _)| *word).collect();
-            self.ignore(&name, &format!("write {}", super::words::one_of(&words, "or")));
+            self.ignore(&name, &format!("write {}", crate::settings::one_of(&words, "or")));
         }
         found.map(|(_, meaning)| *meaning)
     }

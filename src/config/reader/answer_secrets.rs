@@ -2,8 +2,7 @@
 
 use base64::{Engine, prelude::BASE64_STANDARD_NO_PAD};
 
-use super::value::Value;
-use crate::ledger::codec::AnswerSecrets;
+use crate::{ledger::codec::AnswerSecrets, settings::Value};
 
 const MAX_SECRETS: usize = 8;
 

@@ -2,11 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::value::Value;
-use crate::config::{
-    diagnostic::MAX_DIAGNOSTICS,
-    model::{Model, identity_changes},
-    words::one_of,
+use crate::{
+    config::model::{Model, identity_changes},
+    settings::{MAX_DIAGNOSTICS, Value, one_of},
 };
 
 /// Routes that a message names at most.

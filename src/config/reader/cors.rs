@@ -2,8 +2,7 @@
 
 use std::net::Ipv6Addr;
 
-use super::value::Value;
-use crate::{config::fields::ORIGIN, gateway::Cors};
+use crate::{config::fields::ORIGIN, gateway::Cors, settings::Value};
 
 /// The most origins of one route.
 const MAX_ORIGINS: usize = 1000;

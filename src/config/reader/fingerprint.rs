@@ -2,8 +2,11 @@
 
 use http::HeaderName;
 
-use super::{headers::read_end_to_end, value::Value};
-use crate::domain::{BodyMode, Recipe};
+use super::headers::read_end_to_end;
+use crate::{
+    domain::{BodyMode, Recipe},
+    settings::Value,
+};
 
 /// Each record stores the ignored parameters and fields, so their number and names are limited.
 const MAX_FIELDS: usize = 32;

@@ -2,8 +2,7 @@
 
 use http::HeaderName;
 
-use super::value::Value;
-use crate::{config::model::Model, gateway::headers::REQUEST_ID};
+use crate::{config::model::Model, gateway::headers::REQUEST_ID, settings::Value};
 
 /// These belong to one connection and are removed first (RFC 9110 section 7.6.1).
 const HOP_BY_HOP: [&str; 9] = [

@@ -9,9 +9,7 @@ use super::{
     headers::{read_dropped, read_for_keys, read_own},
     key, policy, probe, receipts, references,
     responses::{read_echoed, read_rules},
-    scope,
-    value::Value,
-    verifiers, webhook,
+    scope, verifiers, webhook,
 };
 use crate::{
     config::model::{Model, UpstreamModel},
@@ -19,6 +17,7 @@ use crate::{
         ErrorFormat, Guarantee, Matcher, NamedVerifier,
         idempotency::{OpensGate, Protection},
     },
+    settings::Value,
 };
 
 /// What the rules of a route take from the route itself.

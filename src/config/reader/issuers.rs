@@ -3,9 +3,10 @@
 use http::{Uri, header::AUTHORIZATION};
 use uuid::{Uuid, fmt::Hyphenated};
 
-use super::{headers::read_identity, upstreams::read_host, value::Value};
+use super::{headers::read_identity, upstreams::read_host};
 use crate::{
     domain::Secret,
+    settings::Value,
     verifier::{Jwks, Jwt, Kind, MAX_KEYS_TRIED, MIN_SECRET_BYTES, Signer, discovery_url},
 };
 

@@ -1,7 +1,10 @@
 //! Reads which keys a route accepts, and where they are.
 
-use super::{probe, value::Value};
-use crate::domain::{KeyFormat, KeyPart, KeyRules, KeySource, KeySources, ScopePart};
+use super::probe;
+use crate::{
+    domain::{KeyFormat, KeyPart, KeyRules, KeySource, KeySources, ScopePart},
+    settings::Value,
+};
 
 /// `rules` has the section `key`.
 pub(super) fn read(rules: &Value<'_>) -> Option<KeyRules> {

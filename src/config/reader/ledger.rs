@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use uuid::{Uuid, fmt::Hyphenated};
 
-use super::{records, stores, value::Value, zookeeper};
+use super::{records, stores, zookeeper};
 use crate::{
     config::{
         agreement::Agreement,
@@ -13,6 +13,7 @@ use crate::{
     },
     gateway::idempotency::Protection,
     ledger::{KeyRules, embedded::Durability, shared, zookeeper::MAX_RULES_BYTES},
+    settings::Value,
     tls::NameCheck,
 };
 

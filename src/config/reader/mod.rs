@@ -20,11 +20,10 @@ mod references;
 mod responses;
 mod routes;
 mod scope;
-mod stores;
+pub(super) mod stores;
 mod tls;
 mod tracing;
 mod upstreams;
-mod value;
 mod verifiers;
 mod webhook;
 mod zookeeper;
@@ -33,17 +32,12 @@ use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
 
-use self::value::Value;
-use super::{
-    diagnostic::Diagnostics,
-    model::{Admin, LedgerModel, Limits, Listen, Log, Model, RouteModel},
-    tree::Node,
-    units::Measure,
-};
+use super::model::{Admin, LedgerModel, Limits, Listen, Log, Model, RouteModel};
 use crate::{
     arbiter::StoredLimits,
     gateway::headers::TrustedProxies,
     server,
+    settings::{Diagnostics, Measure, Value, tree::Node},
     telemetry::{KeyNaming, log},
 };
 

@@ -3,12 +3,12 @@
 use super::{
     scope::check_claim_name,
     upstreams::read_name,
-    value::Value,
     verifiers::{find, read_require},
 };
 use crate::{
     admin::{ADMIN, Account, Operators, Role, Sso},
     gateway::NamedVerifier,
+    settings::Value,
     verifier::{Jwt, Kind, Require},
 };
 

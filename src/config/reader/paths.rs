@@ -2,10 +2,9 @@
 
 use std::{collections::HashSet, sync::Arc};
 
-use super::value::Value;
 use crate::{
-    config::{diagnostic::Diagnostics, tree::Node},
     gateway::{PathMistake, PathPattern},
+    settings::{Diagnostics, Value, tree::Node},
 };
 
 pub(super) fn read(matching: &Value<'_>) -> Option<Arc<[PathPattern]>> {

@@ -2,16 +2,15 @@
 
 use std::sync::Arc;
 
-use super::value::Value;
 use crate::{
     arbiter::{Disposition, Policy, Responses},
     config::{
         fields::{MAX_ATTEMPTS, RETRY_ATTEMPTS},
         model::UpstreamModel,
-        units::Measure,
     },
     domain::{Retention, StatusRange},
     ledger::Takeover,
+    settings::{Measure, Value},
 };
 
 pub(super) const DISPOSITIONS: [(&str, Disposition); 3] = [

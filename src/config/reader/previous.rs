@@ -2,10 +2,11 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use super::{scope, value::Value};
+use super::scope;
 use crate::{
     config::model::Model,
     gateway::idempotency::{PreviousRules, Protection},
+    settings::Value,
 };
 
 /// Gives each route whose ids change the rules of its previous ids.

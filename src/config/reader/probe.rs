@@ -4,14 +4,15 @@ use std::{sync::Arc, time::Duration};
 
 use http::{HeaderName, HeaderValue, StatusCode};
 
-use super::{headers::end_to_end, value::Value};
+use super::headers::end_to_end;
 use crate::{
-    config::{model::UpstreamModel, units::Measure},
+    config::model::UpstreamModel,
     domain::{CallerRule, ReferenceRules, is_json_pointer},
     gateway::{
         Matcher,
         probe::{Answer, Options, Release, Rule, Target, Template},
     },
+    settings::{Measure, Value},
 };
 
 /// `probe` is a part of the `rules` of the route. `matching` is `None` if it has errors.

@@ -2,10 +2,11 @@
 
 use http::StatusCode;
 
-use super::{policy::DISPOSITIONS, value::Value};
+use super::policy::DISPOSITIONS;
 use crate::{
     arbiter::Disposition,
     domain::{Receipt, StatusRange},
+    settings::Value,
 };
 
 /// `rules` is the `idempotency` of a route.

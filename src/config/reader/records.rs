@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use super::{stores::read_login, value::Value};
+use super::stores::read_login;
 use crate::{
     ledger::{
         postgres::Login,
         records::{INTERVAL, Pace, PostgresSettings, Settings},
         zookeeper::Ensemble,
     },
+    settings::Value,
     tls::NameCheck,
 };
 

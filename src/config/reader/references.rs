@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use http::HeaderName;
 
-use super::{headers::end_to_end, value::Value};
+use super::headers::end_to_end;
 use crate::{
     domain::{CallerRule, ReferenceRules, ReferenceSource},
     gateway::NamedVerifier,
+    settings::Value,
     verifier::Kind,
 };
 

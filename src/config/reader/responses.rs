@@ -5,12 +5,12 @@ use http::HeaderName;
 use super::{
     headers::{end_to_end, read_own},
     policy::DISPOSITIONS,
-    value::Value,
 };
 use crate::{
     arbiter::Disposition,
     domain::{NextHop, StatusRange, is_json_pointer},
     gateway::idempotency::ResponseRule,
+    settings::Value,
 };
 
 /// Each response is compared with the rules one by one.

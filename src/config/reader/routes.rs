@@ -9,14 +9,11 @@ use super::{
     idempotency::{self, RouteParts},
     paths,
     upstreams::read_host,
-    value::Value,
 };
 use crate::{
-    config::{
-        model::{RouteModel, UpstreamModel},
-        words::{meant, one_of},
-    },
+    config::model::{RouteModel, UpstreamModel},
     gateway::{ErrorFormat, Matcher, NamedVerifier},
+    settings::{Value, meant, one_of},
 };
 
 /// The most routes that protect requests. The size of the file limits the others.

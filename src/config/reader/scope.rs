@@ -2,9 +2,10 @@
 
 use http::HeaderName;
 
-use super::{headers::read_identity, value::Value};
-use crate::domain::{
-    CallerRule, CertificateName, ClaimValues, Identity, ScopePart, is_json_pointer,
+use super::headers::read_identity;
+use crate::{
+    domain::{CallerRule, CertificateName, ClaimValues, Identity, ScopePart, is_json_pointer},
+    settings::Value,
 };
 
 /// Claims that change when a token is renewed, and headers that change with each response.

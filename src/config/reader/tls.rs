@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
-use super::value::Value;
 use crate::{
     config::model::ListenTls,
+    settings::Value,
     tls::{
         ClientCertificates, Contents, Files, IdentityFiles, Mistake, NameCheck, ServerRules, Side,
         Version, server_config,

@@ -2,13 +2,13 @@
 
 use http::HeaderMap;
 
-use super::{
-    upstreams::{Scheme, read_client_tls, read_endpoint},
-    value::Value,
-};
-use crate::config::{
-    model::{CollectorUrl, TracingModel},
-    otel::{self, MAX_HEADER},
+use super::upstreams::{Scheme, read_client_tls, read_endpoint};
+use crate::{
+    config::{
+        model::{CollectorUrl, TracingModel},
+        otel::{self, MAX_HEADER},
+    },
+    settings::Value,
 };
 
 const FORM: &str = "write one like `http://collector:4318` or `https://otlp.example.com/otlp`";

@@ -4,15 +4,12 @@ use std::{net::IpAddr, time::Duration};
 
 use http::uri::PathAndQuery;
 
-use super::{
-    headers::read_of_balancer,
-    tls,
-    value::{NAME_FORM, Value, is_name},
-};
+use super::{headers::read_of_balancer, tls};
 use crate::{
     config::model::UpstreamModel,
     domain::StatusRange,
     gateway::proxy::{Balance, Endpoint, HealthCheck, KeyedConnections, Rewrite, Settings, Tls},
+    settings::{NAME_FORM, Value, is_name},
     tls::{Contents, Side, Version, client_config},
 };
 

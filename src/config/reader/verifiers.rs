@@ -6,13 +6,12 @@ use super::{
     issuers::{self, filled, read_audiences, read_url},
     scope::check_claim_name,
     upstreams::{read_client_tls, read_name},
-    value::Value,
     webhook,
 };
 use crate::{
-    config::words::{meant, one_of},
     domain::CallerRule,
     gateway::{NamedVerifier, proxy},
+    settings::{Value, meant, one_of},
     verifier::{ForwardAuth, Introspection, Jwt, Kind, Require, Settings, Tls, check_jwks_file},
 };
 

@@ -1,9 +1,10 @@
 //! Reads a verifier for webhooks, and refuses settings of its routes that lose or repeat events.
 
-use super::{headers::read_end_to_end, value::Value};
+use super::headers::read_end_to_end;
 use crate::{
     config::webhook_defaults,
     domain::{CallerRule, ScopePart, Secret},
+    settings::Value,
     verifier::{
         Kind,
         webhook::{Encoding, Scheme, Webhook},

@@ -2,10 +2,11 @@
 
 use std::collections::HashSet;
 
-use super::{tls, value::Value};
+use super::tls;
 use crate::{
     domain::Secret,
     ledger::zookeeper::{Auth, Ensemble, can_be_certified, lease},
+    settings::Value,
     tls::{Side, Version, client_config},
 };
 

@@ -2,12 +2,11 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{
-    fields::FILE,
-    shape::{ALTERNATIVES, FLAGS, Field, IGNORED_PREFIX, Presence, Shape, has_alternatives},
+use super::fields::FILE;
+use crate::settings::{
+    ALTERNATIVES, FLAGS, Field, IGNORED_PREFIX, Measure, Presence, Shape, has_alternatives,
     source::{Place, Span},
     tree::{Kind, Node, Scalar},
-    units::Measure,
 };
 
 /// The JSON Schema of the file. Some rules can't be written as a schema; `oncegate check` finds those

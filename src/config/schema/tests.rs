@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fs, path::Path};
 use jsonschema::Validator;
 
 use super::*;
-use crate::config::{diagnostic::Diagnostics, source::Source, tree};
+use crate::settings::{Diagnostics, source::Source, tree};
 
 /// Invalid files of `tests/config` that the schema accepts.
 const ACCEPTED: &[&str] = &[

@@ -1,14 +1,10 @@
 //! The warnings that the file allows with `allow`.
 
-use super::{
-    super::{
-        diagnostic::Warning,
-        source::{Source, Span},
-        tree::{Kind, Node},
-        words::{meant, quote},
-    },
-    find,
-    name::Name,
+use super::{find, name::Name};
+use crate::settings::{
+    Warning, meant, quote,
+    source::{Source, Span},
+    tree::{Kind, Node},
 };
 
 /// The names in the file's `allow`, and which of them had an effect.

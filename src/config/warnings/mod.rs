@@ -17,11 +17,8 @@ use std::{collections::HashSet, path::Path, time::Duration};
 use self::allowed::Allowed;
 pub(super) use self::name::Name;
 use super::{
-    diagnostic::{MAX_DIAGNOSTICS, WHOLE_FILE, Warning},
     model::{LedgerKindModel, Model},
     otel::{GRPC_PORT, is_local},
-    source::{Source, Span},
-    tree::{Entry, Kind, Node},
 };
 use crate::{
     domain::Secret,
@@ -29,6 +26,11 @@ use crate::{
     ledger::{
         embedded::Durability,
         zookeeper::{Ensemble, lease},
+    },
+    settings::{
+        MAX_DIAGNOSTICS, WHOLE_FILE, Warning,
+        source::{Source, Span},
+        tree::{Entry, Kind, Node},
     },
 };
 

@@ -1,16 +1,16 @@
 //! Gives the routes of webhooks their own defaults, before the check adds the usual ones.
 
-#[cfg(test)]
-mod tests;
-
 use std::collections::HashMap;
 
-use super::{
-    environment::References,
-    source::Span,
-    tree::{Entry, Kind, Node},
+use crate::{
+    domain::ScopePart,
+    settings::{
+        References,
+        source::Span,
+        tree::{Entry, Kind, Node},
+    },
+    verifier::webhook::Scheme,
 };
-use crate::{domain::ScopePart, verifier::webhook::Scheme};
 
 /// Senders redeliver for days and then give up, and wait only a few seconds for each response.
 const COMMON: [(&[&str], &str); 4] = [

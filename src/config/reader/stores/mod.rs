@@ -1,9 +1,6 @@
 //! Reads the settings of PostgreSQL, Redis and etcd.
 
-#[cfg(test)]
-mod tests;
-
-use super::{tls, value::Value, zookeeper::read_server};
+use super::{tls, zookeeper::read_server};
 use crate::{
     config::{
         fields::stores::{DEFAULT_ROLE, ETCD_PREFIX, REDIS_PREFIX, WRITE_BACK_KINDS},
@@ -18,6 +15,7 @@ use crate::{
         },
         zookeeper::can_be_certified,
     },
+    settings::Value,
     tls::{Contents, Files, Mistake, NameCheck, Side, Version, client_config},
 };
 

@@ -5,29 +5,29 @@ use std::ops::RangeInclusive;
 use super::{units::Measure, words::one_of};
 
 /// At the top of the file, keys that begin with this are ignored. They are a place for anchors.
-pub(super) const IGNORED_PREFIX: &str = "x-";
+pub(crate) const IGNORED_PREFIX: &str = "x-";
 
 /// The spellings of a flag in YAML 1.2.
-pub(super) const FLAGS: [&str; 6] = ["true", "True", "TRUE", "false", "False", "FALSE"];
+pub(crate) const FLAGS: [&str; 6] = ["true", "True", "TRUE", "false", "False", "FALSE"];
 
 /// A field of a section.
 #[derive(Debug)]
-pub(super) struct Field {
-    pub(super) key: &'static str,
-    pub(super) presence: Presence,
-    pub(super) shape: Shape,
+pub(crate) struct Field {
+    pub(crate) key: &'static str,
+    pub(crate) presence: Presence,
+    pub(crate) shape: Shape,
     /// The description for `docs/configuration.md` and for editors.
-    pub(super) about: &'static str,
+    pub(crate) about: &'static str,
     /// Whether the public `Config` has no field for it.
-    pub(super) is_extra: bool,
+    pub(crate) is_extra: bool,
     /// The field beside which this one is not mandatory and has no default.
-    pub(super) stand_in: Option<&'static str>,
+    pub(crate) stand_in: Option<&'static str>,
     /// The values of the section's `kind` with which it has its default. Empty for all.
-    pub(super) kinds: &'static [&'static str],
+    pub(crate) kinds: &'static [&'static str],
 }
 
 #[derive(Debug)]
-pub(super) enum Presence {
+pub(crate) enum Presence {
     Mandatory,
     Optional,
     /// The default, as it would appear in the file.
@@ -36,7 +36,7 @@ pub(super) enum Presence {
 
 /// The type of a value.
 #[derive(Debug)]
-pub(super) enum Shape {
+pub(crate) enum Shape {
     Number(Measure, RangeInclusive<u64>),
     Flag,
     Text(Text),
@@ -63,33 +63,33 @@ pub(super) enum Shape {
 
 /// The form of a text, for messages and for the schema.
 #[derive(Debug)]
-pub(super) struct Text {
+pub(crate) struct Text {
     /// A regular expression that matches the whole text.
-    pub(super) pattern: &'static str,
+    pub(crate) pattern: &'static str,
     /// What to write, for messages.
-    pub(super) form: &'static str,
+    pub(crate) form: &'static str,
 }
 
 /// A section that knows these fields needs exactly one of them.
-pub(super) const ALTERNATIVES: [&str; 2] = ["path", "path_prefix"];
+pub(crate) const ALTERNATIVES: [&str; 2] = ["path", "path_prefix"];
 
-pub(super) fn has_alternatives(fields: &[Field]) -> bool {
+pub(crate) fn has_alternatives(fields: &[Field]) -> bool {
     ALTERNATIVES.iter().all(|key| fields.iter().any(|field| field.key == *key))
 }
 
 // === impl Field ===
 
 impl Field {
-    pub(super) const fn mandatory(key: &'static str, shape: Shape, about: &'static str) -> Self {
+    pub(crate) const fn mandatory(key: &'static str, shape: Shape, about: &'static str) -> Self {
         Self { presence: Presence::Mandatory, ..Self::optional(key, shape, about) }
     }
 
-    pub(super) const fn optional(key: &'static str, shape: Shape, about: &'static str) -> Self {
+    pub(crate) const fn optional(key: &'static str, shape: Shape, about: &'static str) -> Self {
         let presence = Presence::Optional;
         Self { key, presence, shape, about, is_extra: false, stand_in: None, kinds: &[] }
     }
 
-    pub(super) const fn default(
+    pub(crate) const fn default(
         key: &'static str,
         default: &'static str,
         shape: Shape,
@@ -98,12 +98,12 @@ impl Field {
         Self { presence: Presence::Default(default), ..Self::optional(key, shape, about) }
     }
 
-    pub(super) const fn not_built(key: &'static str, what: &'static str) -> Self {
+    pub(crate) const fn not_built(key: &'static str, what: &'static str) -> Self {
         Self::optional(key, Shape::NotBuilt(what), what)
     }
 
     /// Marks a setting that the public `Config` has no field for. Every new one is.
-    pub(super) const fn extra(self) -> Self {
+    pub(crate) const fn extra(self) -> Self {
         Self { is_extra: true, ..self }
     }
 
@@ -112,17 +112,17 @@ impl Field {
     }
 
     /// Beside the field `other`, the reader decides whether this one is needed.
-    pub(super) const fn unless(self, other: &'static str) -> Self {
+    pub(crate) const fn unless(self, other: &'static str) -> Self {
         Self { stand_in: Some(other), ..self }
     }
 
     /// With another `kind`, the field has no default, and the reader refuses it.
-    pub(super) const fn only_for(self, kinds: &'static [&'static str]) -> Self {
+    pub(crate) const fn only_for(self, kinds: &'static [&'static str]) -> Self {
         Self { kinds, ..self }
     }
 
     /// Whether the field is not supported yet.
-    pub(super) const fn is_planned(&self) -> bool {
+    pub(crate) const fn is_planned(&self) -> bool {
         matches!(self.shape, Shape::NotBuilt(_))
     }
 }
@@ -165,7 +165,7 @@ impl Shape {
     }
 
     /// What to write, for messages.
-    pub(super) fn form(&self) -> String {
+    pub(crate) fn form(&self) -> String {
         match self {
             Self::Number(measure, _) => measure.form().to_owned(),
             Self::Flag => "write `true` or `false`".to_owned(),

@@ -4,10 +4,17 @@ use std::{collections::BTreeMap, time::Duration};
 
 use serde_json::json;
 
-use super::*;
 use crate::{
-    config::{self, LedgerKindModel, Setup},
+    config::{self, LedgerKindModel, Setup, model::Store},
     domain::Secret,
+    ledger::{
+        Password,
+        shared::{
+            AfterRestart, Options,
+            drivers::{etcd, redis},
+        },
+    },
+    tls::NameCheck,
 };
 
 const URL: &str = "postgres://shop:pa55word@localhost:6432/payments";

@@ -37,7 +37,7 @@ const PARTS: u128 = 1_000_000_000;
 
 /// A kind of number with units.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Measure {
+pub(crate) enum Measure {
     Duration,
     Size,
     /// Without units.
@@ -65,7 +65,7 @@ impl Measure {
     }
 
     /// What to write, for messages.
-    pub(super) const fn form(self) -> &'static str {
+    pub(crate) const fn form(self) -> &'static str {
         match self {
             Self::Duration => {
                 "write a whole number with ms, s, m, h or d, like `250ms`, `12s` or `24h`"
@@ -76,7 +76,7 @@ impl Measure {
     }
 
     /// A regular expression for all forms.
-    pub(super) const fn pattern(self) -> &'static str {
+    pub(crate) const fn pattern(self) -> &'static str {
         match self {
             Self::Duration => r"([0-9]+(\.[0-9]{1,9})? ?(ms|s|m|h|d|w))+",
             Self::Size => r"[0-9]+(\.[0-9]{1,9})? ?([kKMGT]?B|[KMGT]iB?)",
@@ -88,7 +88,7 @@ impl Measure {
     ///
     /// The error has two parts: what is wrong, and what to write. It doesn't contain the value, which may
     /// come from the environment.
-    pub(super) fn read(
+    pub(crate) fn read(
         self,
         value: &str,
         bounds: &RangeInclusive<u64>,
@@ -135,7 +135,7 @@ impl Measure {
     }
 
     /// Writes an amount in the largest unit that divides it; zero in the smallest one.
-    pub(super) fn show(self, amount: u64) -> String {
+    pub(crate) fn show(self, amount: u64) -> String {
         let is_exact = |(_, factor): &&Unit| amount.is_multiple_of(*factor) && amount >= *factor;
         let unit = self.units().iter().rev().find(is_exact).or(self.units().first());
         let (name, factor) = unit.copied().unwrap_or(("", 1));

@@ -6,7 +6,7 @@ use super::{
     Broken, Entry, Kind, Limits, Node, Scalar,
     anchors::{Anchors, merge},
 };
-use crate::config::source::{Place, Span};
+use crate::settings::source::{Place, Span};
 
 /// Builds nodes from events.
 pub(super) struct Builder<'input> {

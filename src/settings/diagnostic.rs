@@ -34,7 +34,7 @@ struct Diagnostic {
 
 /// Collects the errors of a file while it is read.
 #[derive(Debug)]
-pub(super) struct Diagnostics<'a> {
+pub(crate) struct Diagnostics<'a> {
     source: &'a Source,
     /// At most [`MAX_DIAGNOSTICS`].
     errors: RefCell<Vec<ConfigError>>,
@@ -43,10 +43,10 @@ pub(super) struct Diagnostics<'a> {
 }
 
 /// How many errors or warnings are reported at most, because each one takes time to format.
-pub(super) const MAX_DIAGNOSTICS: usize = 200;
+pub(crate) const MAX_DIAGNOSTICS: usize = 200;
 
 /// Replaces the name of the field in a diagnostic about the whole file.
-pub(super) const WHOLE_FILE: &str = "file";
+pub(crate) const WHOLE_FILE: &str = "file";
 
 // === impl ConfigError ===
 
@@ -66,7 +66,7 @@ impl ConfigError {
         self.0.place.map(|place| (place.line, place.column))
     }
 
-    pub(super) fn unreadable(file: &str, error: &std::io::Error) -> Self {
+    pub(crate) fn unreadable(file: &str, error: &std::io::Error) -> Self {
         let wrong = format!("cannot be read: {error}");
         let right = "name an existing file that this user can read";
         Self::of_file(file, &wrong, right)
@@ -107,11 +107,11 @@ impl Warning {
         Some(self.0.text.strip_suffix(']')?.rsplit_once(" [")?.1)
     }
 
-    pub(super) fn new(source: &Source, span: Span, field: &str, text: &str) -> Self {
+    pub(crate) fn new(source: &Source, span: Span, field: &str, text: &str) -> Self {
         Self(Diagnostic::new(source, span, field, text))
     }
 
-    pub(super) fn place(&self) -> Option<Place> {
+    pub(crate) fn place(&self) -> Option<Place> {
         self.0.place
     }
 }
@@ -149,11 +149,11 @@ impl Diagnostic {
 // === impl Diagnostics ===
 
 impl<'a> Diagnostics<'a> {
-    pub(super) fn new(source: &'a Source) -> Self {
+    pub(crate) fn new(source: &'a Source) -> Self {
         Self { source, errors: RefCell::default(), more: Cell::default() }
     }
 
-    pub(super) fn error(&self, span: Span, field: &str, wrong: &str, right: &str) {
+    pub(crate) fn error(&self, span: Span, field: &str, wrong: &str, right: &str) {
         let field = if field.is_empty() { WHOLE_FILE } else { field };
         let mut errors = self.errors.borrow_mut();
         if errors.len() >= MAX_DIAGNOSTICS {
@@ -169,7 +169,7 @@ impl<'a> Diagnostics<'a> {
     }
 
     /// The errors in the order of the file. If there were too many, the last one says so.
-    pub(super) fn into_errors(self) -> Vec<ConfigError> {
+    pub(crate) fn into_errors(self) -> Vec<ConfigError> {
         let mut errors = self.errors.into_inner();
         errors.sort_by_key(|error| error.0.place);
         if let Some(span) = self.more.get() {

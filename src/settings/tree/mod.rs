@@ -5,7 +5,7 @@ mod builder;
 mod escapes;
 
 use self::builder::Builder;
-pub(super) use self::escapes::join_surrogates;
+pub(crate) use self::escapes::join_surrogates;
 use super::{diagnostic::Diagnostics, source::Span};
 
 /// A value of the file.
@@ -76,7 +76,7 @@ pub(crate) fn read(text: &str, limits: Limits) -> Result<Node, Broken> {
 }
 
 /// Reads a configuration, or reports why it can't.
-pub(super) fn parse(text: &str, diagnostics: &Diagnostics<'_>) -> Option<Node> {
+pub(crate) fn parse(text: &str, diagnostics: &Diagnostics<'_>) -> Option<Node> {
     let report = |Broken { span, wrong, right }| diagnostics.error(span, "", &wrong, right);
     read(text, CONFIGURATION).map_err(report).ok()
 }
@@ -97,7 +97,7 @@ impl Limits {
 
 impl Node {
     /// A node for a default. `span` is the place of the section that lacks the field.
-    pub(super) fn assumed(text: &str, span: Span) -> Self {
+    pub(crate) fn assumed(text: &str, span: Span) -> Self {
         match read(text, CONFIGURATION) {
             Ok(node) => Self { span, kind: node.kind },
             Err(_) => Self { span, kind: Kind::Invalid },

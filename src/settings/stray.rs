@@ -15,14 +15,14 @@ const EVERYTHING: Span =
     Span { start: Place { line: 1, column: 1 }, end: Place { line: usize::MAX, column: 1 } };
 
 /// All of a text that names none of the `fields`. It is another file, maybe that of a secret.
-pub(super) fn in_text(text: &str, fields: &[Field]) -> Vec<Span> {
+pub(crate) fn in_text(text: &str, fields: &[Field]) -> Vec<Span> {
     let mut words = text.split(|c: char| !c.is_alphanumeric() && c != '_');
     let is_known = words.any(|word| fields.iter().any(|field| field.key == word));
     if is_known || text.starts_with(IGNORED_PREFIX) { Vec::new() } else { vec![EVERYTHING] }
 }
 
 /// The values of unknown fields.
-pub(super) fn in_tree(tree: &Node, fields: &'static [Field]) -> Vec<Span> {
+pub(crate) fn in_tree(tree: &Node, fields: &'static [Field]) -> Vec<Span> {
     let mut found = Vec::new();
     match tree.kind {
         Kind::Scalar(_) => found.push(EVERYTHING),

@@ -7,12 +7,12 @@ use super::secrets;
 const MAX_QUOTED: usize = 60;
 
 /// A value of the configuration in backticks, with its secrets masked.
-pub(super) fn quote(written: &str) -> String {
+pub(crate) fn quote(written: &str) -> String {
     cite(&if has_user(written) { written.to_owned() } else { secrets::mask_value(written) })
 }
 
 /// A text in backticks. Long ones are cut, and URLs with a password are not shown.
-pub(super) fn cite(written: &str) -> String {
+pub(crate) fn cite(written: &str) -> String {
     if has_user(written) {
         return "the value".to_owned();
     }
@@ -29,7 +29,7 @@ fn has_user(url: &str) -> bool {
 
 /// The text as a terminal can show it. Characters that a terminal obeys or hides are escaped, like
 /// `\u{202e}`, which reverses what follows.
-pub(super) fn visible(text: &str) -> String {
+pub(crate) fn visible(text: &str) -> String {
     text.chars().flat_map(visible_character).collect()
 }
 
@@ -43,7 +43,7 @@ pub(super) fn visible_character(c: char) -> Vec<char> {
 }
 
 /// `a`, `b` or `c`.
-pub(super) fn one_of(words: &[&str], conjunction: &str) -> String {
+pub(crate) fn one_of(words: &[&str], conjunction: &str) -> String {
     let quoted: Vec<String> = words.iter().map(|word| format!("`{word}`")).collect();
     match quoted.split_last() {
         Some((last, rest)) if !rest.is_empty() => {

@@ -22,7 +22,7 @@ pub trait Environment {
 pub struct ProcessEnvironment;
 
 /// The sources of the references of one configuration.
-pub(super) struct References<'a> {
+pub(crate) struct References<'a> {
     environment: &'a dyn Environment,
     folder: &'a Path,
     /// Each file is read once, so that all settings get the same value while it is being replaced.
@@ -85,17 +85,17 @@ impl ReferenceError {
 
 impl<'a> References<'a> {
     /// Relative paths begin at `folder`.
-    pub(super) fn new(environment: &'a dyn Environment, folder: &'a Path) -> Self {
+    pub(crate) fn new(environment: &'a dyn Environment, folder: &'a Path) -> Self {
         Self { environment, folder, files: RefCell::default() }
     }
 
-    pub(super) fn variable(&self, name: &str) -> Option<String> {
+    pub(crate) fn variable(&self, name: &str) -> Option<String> {
         self.environment.variable(name).ok()
     }
 
     /// Replaces every reference in `written`. As in a shell, the default also replaces an empty
     /// value. References inside the values are left alone.
-    pub(super) fn substitute(&self, written: &str) -> Result<String, ReferenceError> {
+    pub(crate) fn substitute(&self, written: &str) -> Result<String, ReferenceError> {
         replace(written, |reference| match path_in(reference) {
             Some(path) => self.file(path),
             None => variable(reference, self.environment),

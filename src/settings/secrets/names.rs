@@ -1,6 +1,6 @@
 //! Recognizes the names of secrets.
 
-use crate::config::meant::meant;
+use crate::settings::meant::meant;
 
 /// Values of these keys are masked, and those of keys that contain or resemble one of them.
 const SECRET_KEYS: [&str; 6] = ["token", "key_secret", "secret", "credentials", "password", "auth"];
@@ -24,7 +24,7 @@ const PARAMETERS: [&str; 4] = ["key", "apikey", "code", "sig"];
 const VARIABLE_ENDS: [&str; 4] = ["token", "secret", "password", "key"];
 
 /// Whether a key is the key of a secret, or a misspelled one.
-pub(in crate::config) fn is_secret_key(key: &str) -> bool {
+pub(crate) fn is_secret_key(key: &str) -> bool {
     let key = key.trim_start_matches('-').to_lowercase();
     meant(&key, &SECRET_KEYS).is_some()
         || key.split(['_', '-']).any(|part| SECRET_KEYS.contains(&part))

@@ -17,7 +17,7 @@ const PREFIXES: [&str; 6] = ["whsec_", "sk_live_", "sk_test_", "rk_live_", "rk_t
 const MIN_RANDOM: usize = 16;
 
 /// Replaces each character of a secret with a star, so that columns stay the same.
-pub(in crate::config) fn mask_lines(text: &str) -> Vec<String> {
+pub(crate) fn mask_lines(text: &str) -> Vec<String> {
     let mut anchors = HashSet::new();
     let mut lines = mask_with(text, &anchors);
     // A secret that is an alias is written elsewhere, below a key of any name.
@@ -35,12 +35,12 @@ pub(in crate::config) fn mask_lines(text: &str) -> Vec<String> {
 }
 
 /// The same for a single value or key, like `secrets:VALUE`.
-pub(in crate::config) fn mask_value(written: &str) -> String {
+pub(crate) fn mask_value(written: &str) -> String {
     mask(written, false, &HashSet::new()).0
 }
 
 /// Masks the characters whose positions are hidden.
-pub(in crate::config) fn stars(line: &str, is_hidden: impl Fn(usize) -> bool) -> String {
+pub(crate) fn stars(line: &str, is_hidden: impl Fn(usize) -> bool) -> String {
     let masked = |(at, c): (usize, char)| if is_hidden(at) && !c.is_whitespace() { '*' } else { c };
     line.chars().enumerate().map(masked).collect()
 }

@@ -20,7 +20,7 @@ pub(crate) struct Span {
 
 /// The lines of a file, with secrets masked.
 #[derive(Debug)]
-pub(super) struct Source {
+pub(crate) struct Source {
     file: String,
     lines: Vec<String>,
 }
@@ -31,7 +31,7 @@ const MAX_EXCERPT: usize = 120;
 // === impl Span ===
 
 impl Span {
-    pub(super) fn at(place: Place) -> Self {
+    pub(crate) fn at(place: Place) -> Self {
         Self { start: place, end: place }
     }
 }
@@ -40,12 +40,12 @@ impl Span {
 
 impl Source {
     /// The lines of `text` must end with line feeds only.
-    pub(super) fn new(file: &str, text: &str) -> Self {
+    pub(crate) fn new(file: &str, text: &str) -> Self {
         Self { file: file.to_owned(), lines: secrets::mask_lines(text) }
     }
 
     /// Also masks the characters in `spans`.
-    pub(super) fn hiding(mut self, mut spans: Vec<Span>) -> Self {
+    pub(crate) fn hiding(mut self, mut spans: Vec<Span>) -> Self {
         // An alias repeats the places of its anchor.
         spans.sort_by_key(|span| (span.start, span.end));
         spans.dedup();

@@ -4,9 +4,11 @@ use std::{collections::BTreeMap, time::Duration};
 
 use http::Request;
 
-use super::{Agreement, shared::SharedRules};
 use crate::{
-    config,
+    config::{
+        self,
+        agreement::{Agreement, shared::SharedRules},
+    },
     domain::Timestamp,
     ledger::{KeyRules, Side},
 };

@@ -4,7 +4,7 @@
 const MAX_COMPARED: usize = 60;
 
 /// The known word that was probably meant by `written`.
-pub(super) fn meant<'a>(written: &str, known: &[&'a str]) -> Option<&'a str> {
+pub(crate) fn meant<'a>(written: &str, known: &[&'a str]) -> Option<&'a str> {
     let written: String = written.to_lowercase().chars().take(MAX_COMPARED).collect();
     let length = written.chars().count();
     let allowed = (length / 3).clamp(1, 3);

@@ -1,7 +1,7 @@
 //! Rewrites the escapes with which JSON writers spell an emoji. The YAML parser refuses them.
 
 /// Replaces each pair like `\ud83d\ude00` with its character. `mends` also replaces half a pair.
-pub(in crate::config) fn join_surrogates(mut rest: &str, mends: bool) -> String {
+pub(crate) fn join_surrogates(mut rest: &str, mends: bool) -> String {
     const LENGTH: usize = r"\u0000".len();
     let surrogate = |text: &str| {
         let unit = u16::from_str_radix(text.strip_prefix(r"\u")?.get(..4)?, 16).ok()?;

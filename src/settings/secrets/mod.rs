@@ -3,19 +3,18 @@
 //! A file with an error can have a secret anywhere, so the table of fields is not enough.
 
 mod names;
-#[cfg(test)]
-mod tests;
 mod text;
 
+pub(crate) use self::text::mask_lines;
 pub(super) use self::{
     names::is_secret_key,
-    text::{mask_lines, mask_value, stars},
+    text::{mask_value, stars},
 };
 use super::environment;
 
 /// Whether the effective configuration must hide a setting that is no secret by its type. `written` has
 /// the references that `value` replaces.
-pub(super) fn is_hidden(written: &str, value: &str) -> bool {
+pub(crate) fn is_hidden(written: &str, value: &str) -> bool {
     let query = value.split_once('?').map(|(_, query)| query);
     let has_reference_in_query = || {
         let written = written.split_once('?').map_or(written, |(_, query)| query);

@@ -5,56 +5,56 @@ use std::time::Duration;
 use http::HeaderName;
 
 use crate::{
-    config::{
+    domain::{Secret, is_json_pointer},
+    settings::{
         diagnostic::Diagnostics,
         source::Span,
         tree::{Entry, Kind, Node, Scalar},
         units::Measure,
         words::quote,
     },
-    domain::{Secret, is_json_pointer},
 };
 
 /// A value from the file, or a default. Invalid values, which were already reported, read as `None`.
 #[derive(Clone, Debug)]
-pub(super) struct Value<'a> {
+pub(crate) struct Value<'a> {
     node: &'a Node,
-    pub(super) span: Span,
-    pub(super) path: String,
+    pub(crate) span: Span,
+    pub(crate) path: String,
     diagnostics: &'a Diagnostics<'a>,
 }
 
 // === impl Value ===
 
 impl<'a> Value<'a> {
-    pub(super) fn root(node: &'a Node, diagnostics: &'a Diagnostics<'a>) -> Self {
+    pub(crate) fn root(node: &'a Node, diagnostics: &'a Diagnostics<'a>) -> Self {
         Self { node, span: node.span, path: String::new(), diagnostics }
     }
 
-    pub(super) fn error(&self, wrong: &str, right: &str) {
+    pub(crate) fn error(&self, wrong: &str, right: &str) {
         self.diagnostics.error(self.span, &self.path, wrong, right);
     }
 
     /// Reports an error whose text starts with the value.
-    pub(super) fn is_not<T>(&self, wrong: &str, right: &str) -> Option<T> {
+    pub(crate) fn is_not<T>(&self, wrong: &str, right: &str) -> Option<T> {
         self.error(&format!("{} {wrong}", self.shown()), right);
         None
     }
 
     /// The value as messages can show it, without anything from the environment.
-    pub(super) fn shown(&self) -> String {
+    pub(crate) fn shown(&self) -> String {
         match &self.node.kind {
             Kind::Scalar(scalar) => quote(&scalar.written),
             Kind::Sequence(_) | Kind::Mapping(_) | Kind::Invalid => "the value".to_owned(),
         }
     }
 
-    pub(super) fn get(&self, key: &str) -> Option<Value<'a>> {
+    pub(crate) fn get(&self, key: &str) -> Option<Value<'a>> {
         let Kind::Mapping(entries) = &self.node.kind else { return None };
         entries.iter().find(|entry| entry.key == key).map(|entry| self.child(entry))
     }
 
-    pub(super) fn entries(&self) -> Vec<(&'a str, Value<'a>)> {
+    pub(crate) fn entries(&self) -> Vec<(&'a str, Value<'a>)> {
         let Kind::Mapping(entries) = &self.node.kind else { return Vec::new() };
         entries.iter().map(|entry| (entry.key.as_str(), self.child(entry))).collect()
     }
@@ -66,14 +66,14 @@ impl<'a> Value<'a> {
     }
 
     /// The value with the place of its key, for errors about the key.
-    pub(super) fn named(&self, key: &str) -> Option<Value<'a>> {
+    pub(crate) fn named(&self, key: &str) -> Option<Value<'a>> {
         let Kind::Mapping(entries) = &self.node.kind else { return None };
         let entry = entries.iter().find(|entry| entry.key == key)?;
         let value = self.get(key)?;
         Some(Self { span: entry.key_span, ..value })
     }
 
-    pub(super) fn items(&self) -> Vec<Value<'a>> {
+    pub(crate) fn items(&self) -> Vec<Value<'a>> {
         let Kind::Sequence(items) = &self.node.kind else { return Vec::new() };
         let items = items.iter().enumerate().map(|(index, node)| Self {
             node,
@@ -84,61 +84,61 @@ impl<'a> Value<'a> {
         items.collect()
     }
 
-    pub(super) fn is_list(&self) -> bool {
+    pub(crate) fn is_list(&self) -> bool {
         matches!(self.node.kind, Kind::Sequence(_))
     }
 
-    pub(super) fn is_section(&self) -> bool {
+    pub(crate) fn is_section(&self) -> bool {
         matches!(self.node.kind, Kind::Mapping(_))
     }
 
     /// The value itself. It may come from the environment, so messages must not contain it.
-    pub(super) fn text(&self) -> Option<&'a str> {
+    pub(crate) fn text(&self) -> Option<&'a str> {
         match &self.node.kind {
             Kind::Scalar(Scalar { value, .. }) => Some(value),
             Kind::Sequence(_) | Kind::Mapping(_) | Kind::Invalid => None,
         }
     }
 
-    pub(super) fn number(&self, measure: Measure) -> Option<u64> {
+    pub(crate) fn number(&self, measure: Measure) -> Option<u64> {
         // The bounds were already checked.
         measure.read(self.text()?, &(0..=u64::MAX)).ok()
     }
 
-    pub(super) fn duration(&self, key: &str) -> Option<Duration> {
+    pub(crate) fn duration(&self, key: &str) -> Option<Duration> {
         self.get(key)?.number(Measure::Duration).map(Duration::from_millis)
     }
 
-    pub(super) fn size(&self, key: &str) -> Option<u64> {
+    pub(crate) fn size(&self, key: &str) -> Option<u64> {
         self.get(key)?.number(Measure::Size)
     }
 
-    pub(super) fn count(&self, key: &str) -> Option<usize> {
+    pub(crate) fn count(&self, key: &str) -> Option<usize> {
         usize::try_from(self.get(key)?.number(Measure::Count)?).ok()
     }
 
-    pub(super) fn flag(&self, key: &str) -> Option<bool> {
+    pub(crate) fn flag(&self, key: &str) -> Option<bool> {
         self.get(key)?.text()?.parse().ok()
     }
 
     /// The meaning of the word at `key`.
-    pub(super) fn word<T: Copy>(&self, key: &str, meanings: &[(&str, T)]) -> Option<T> {
+    pub(crate) fn word<T: Copy>(&self, key: &str, meanings: &[(&str, T)]) -> Option<T> {
         let word = self.get(key)?.text()?;
         meanings.iter().find_map(|(name, meaning)| (*name == word).then_some(*meaning))
     }
 
     /// An optional secret.
-    pub(super) fn secret(&self, key: &str) -> Option<Secret> {
+    pub(crate) fn secret(&self, key: &str) -> Option<Secret> {
         let value = self.get(key)?;
         value.text().map(|text| Secret::new(text.as_bytes()))
     }
 
-    pub(super) fn header(&self) -> Option<HeaderName> {
+    pub(crate) fn header(&self) -> Option<HeaderName> {
         self.header_in(self.text()?)
     }
 
     /// Reads `text`, a part of this value, as the name of a header.
-    pub(super) fn header_in(&self, text: &str) -> Option<HeaderName> {
+    pub(crate) fn header_in(&self, text: &str) -> Option<HeaderName> {
         // RFC 9110 section 5.6.2 allows `$` in names, but no header has one. It's a reference without
         // braces.
         if text.starts_with('$') {
@@ -152,7 +152,7 @@ impl<'a> Value<'a> {
     }
 
     /// Reads a JSON pointer (RFC 6901) to a part of a document.
-    pub(super) fn pointer(&self, example: &str) -> Option<&'a str> {
+    pub(crate) fn pointer(&self, example: &str) -> Option<&'a str> {
         let text = self.text()?;
         if text.starts_with('/') && is_json_pointer(text) {
             Some(text)
@@ -162,7 +162,7 @@ impl<'a> Value<'a> {
     }
 
     /// Reads all items of a list, and reports duplicates.
-    pub(super) fn each<T: PartialEq>(
+    pub(crate) fn each<T: PartialEq>(
         &self,
         read: impl Fn(&Value<'a>) -> Option<T>,
     ) -> Option<Vec<T>> {
@@ -182,16 +182,16 @@ impl<'a> Value<'a> {
     }
 
     /// Reads the name of a route, an upstream or a namespace.
-    pub(super) fn name(&self) -> Option<String> {
+    pub(crate) fn name(&self) -> Option<String> {
         let text = self.text()?;
         if is_name(text) { Some(text.to_owned()) } else { self.is_not("is not a name", NAME_FORM) }
     }
 }
 
-pub(super) const NAME_FORM: &str = crate::config::fields::NAME.form;
+pub(crate) const NAME_FORM: &str = super::forms::NAME.form;
 
 /// Names appear in metrics, logs and paths, so only a few characters are allowed.
-pub(super) fn is_name(text: &str) -> bool {
+pub(crate) fn is_name(text: &str) -> bool {
     let is_inner = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
     (1..=128).contains(&text.len())
         && text.bytes().all(is_inner)

@@ -20,9 +20,9 @@ use super::{
 const SWITCHES: [&str; 9] = ["all", "any", "none", "true", "false", "yes", "no", "on", "off"];
 
 #[derive(Clone, Copy)]
-pub(super) struct Checker<'a> {
-    pub(super) diagnostics: &'a Diagnostics<'a>,
-    pub(super) references: &'a References<'a>,
+pub(crate) struct Checker<'a> {
+    pub(crate) diagnostics: &'a Diagnostics<'a>,
+    pub(crate) references: &'a References<'a>,
 }
 
 /// The field that an error is about, and the place to point at.
@@ -44,7 +44,7 @@ fn rules_out(entry: &Entry, field: &Field) -> bool {
 
 impl Checker<'_> {
     /// Checks `node`, the value of the field `path`. Errors about the whole value point at `span`.
-    pub(super) fn check(self, node: &mut Node, span: Span, path: &str, shape: &Shape) {
+    pub(crate) fn check(self, node: &mut Node, span: Span, path: &str, shape: &Shape) {
         if let Shape::NotBuilt(what) = shape {
             let wrong = format!("{what} is not supported yet");
             return self.reject(node, At { span, path }, &wrong, "leave this field out");

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::mask_lines as shown;
-use crate::config::{Setup, render_errors};
+use crate::{
+    config::{Setup, render_errors},
+    settings::mask_lines as shown,
+};
 
 const FILE: &str = "\
 listen: { address: '127.0.0.1:8080' }

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use super::{Broken, Entry, Kind, Limits, Node};
-use crate::config::{source::Span, units::Measure};
+use crate::settings::{source::Span, units::Measure};
 
 /// About the memory of a value without its text.
 const VALUE_BYTES: usize = 128;

@@ -1,0 +1,6 @@
+//! Tests that need a whole file for the settings of other parts.
+
+mod agreement;
+mod secrets;
+mod stores;
+mod webhooks;

@@ -1,0 +1,40 @@
+//! The forms of values that several sections have.
+
+use super::{
+    shape::{Shape, Text},
+    units::Measure,
+};
+
+pub(crate) const SECOND: u64 = 1_000;
+pub(crate) const MINUTE: u64 = 60 * SECOND;
+pub(crate) const HOUR: u64 = 60 * MINUTE;
+pub(crate) const DAY: u64 = 24 * HOUR;
+pub(crate) const KIB: u64 = 1 << 10;
+pub(crate) const MIB: u64 = 1 << 20;
+pub(crate) const GIB: u64 = 1 << 30;
+
+/// A time to wait.
+pub(crate) const TIMEOUT: Shape = Shape::Number(Measure::Duration, 1..=HOUR);
+
+pub(crate) const COUNT: Shape = Shape::Number(Measure::Count, 1..=1_000_000);
+
+pub(crate) const NAME: Text = Text {
+    pattern: "[A-Za-z0-9][A-Za-z0-9._-]{0,127}",
+    form: "write up to 128 letters, digits, dots, underscores and dashes, a letter or digit first",
+};
+
+pub(crate) const PATH: Shape =
+    Shape::Text(Text { pattern: ".+", form: "write the path of a file" });
+
+/// A token (RFC 9110 section 5.6.2).
+pub(crate) const HEADER_NAME: &str = "[A-Za-z0-9!#$%&'*+.^_`|~-]+";
+
+pub(crate) const HEADER: Shape = Shape::Text(Text {
+    pattern: HEADER_NAME,
+    form: "write the name of a header, like `X-Api-Key`",
+});
+
+pub(crate) const HEADERS: Shape = Shape::List(&HEADER);
+
+/// A JSON pointer (RFC 6901) to a part of a document. An empty one would be the whole document.
+pub(crate) const POINTER: &str = "(/([^~]|~[01])*)+";
