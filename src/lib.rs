@@ -105,6 +105,7 @@ pub mod telemetry;
 pub mod domain;
 
 mod client;
+mod error;
 mod settings;
 mod text;
 
@@ -118,11 +119,9 @@ pub use axum::body::Body as RequestBody;
 #[doc(inline)]
 pub use self::{
     app::layer::{Builder, Error, Idempotency, IdempotencyLayer},
+    error::BoxError,
     gateway::{
         ResponseBody,
         idempotency::{Claims, ResponseFuture},
     },
 };
-
-/// An error from a library or a lower layer that no caller needs to match on.
-pub type BoxError = Box<dyn std::error::Error + Send + Sync>;

@@ -5,21 +5,19 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::level_filters::LevelFilter;
-use uuid::Uuid;
 
 use super::descriptors::{Descriptors, MAX_ADMIN_CONNECTIONS};
 use crate::{
     admin::Access,
-    arbiter::{self, Arbiter, Quota},
-    config::{Agreement, ListenTls, Model},
-    domain::{Clock, Code},
+    arbiter::{Arbiter, Quota},
+    config::{ListenTls, Model},
+    domain::Code,
     gateway::{
         Disputes, Gateway, NamedVerifier, Route, Tally,
-        idempotency::{FairSemaphore, Protection, Shared},
+        idempotency::{Protection, Shared},
         problem::{KnownOutcome, Problem},
         proxy::Upstream,
     },
-    ledger::{CurrentRules, Ledger},
     server,
     telemetry::{log, trace::Tracer},
     tls::{self, Reloaded},
@@ -38,26 +36,8 @@ const LINGER: Duration = Duration::from_secs(2);
 /// How long clients can read their answers after a drain timed out and their requests were aborted.
 const ABORT_GRACE: Duration = Duration::from_secs(1);
 
-/// The configured id with a random suffix, so that each start has its own.
-pub(super) fn gateway_id(config: &Model) -> Arc<str> {
-    let suffix = Uuid::new_v4().simple().to_string();
-    Arc::from(format!("{}-{}", config.gateway_id, &suffix[..8]))
-}
-
 pub(super) fn log(config: &Model) -> log::Settings {
     log::Settings { format: config.log.format, level: LevelFilter::from_level(config.log.level) }
-}
-
-pub(super) fn arbiter(config: &Model, ledger: Arc<dyn Ledger>, rules: &CurrentRules) -> Arbiter {
-    Arbiter::sealing(ledger, rules.sealing.clone(), arbiter_limits(config), Clock::system())
-}
-
-pub(super) fn arbiter_limits(config: &Model) -> arbiter::Limits {
-    arbiter::Limits {
-        max_waiters_per_key: config.limits.max_waiters_per_key,
-        replay_cache: config.limits.replay_cache,
-        stored: config.limits.stored,
-    }
 }
 
 /// The public listener.
@@ -140,30 +120,13 @@ pub(super) fn shared(
     descriptors: Descriptors,
 ) -> Shared {
     let max_in_flight = descriptors.max_in_flight(config.limits.max_in_flight);
-    let shared = layer_state(config, arbiter, tally.gateway(), max_in_flight);
-    Shared { tracer, tally: Some(tally.clone()), ..shared }
-}
-
-/// What the layer needs without a gateway around it.
-pub(super) fn layer_state(
-    config: &Model,
-    arbiter: Arbiter,
-    gateway: Arc<str>,
-    max_in_flight: u64,
-) -> Shared {
-    let limits = &config.limits;
     Shared {
-        arbiter,
-        in_flight: Quota::new(max_in_flight, limits.max_in_flight_per_scope),
-        buffered: Quota::new(limits.buffered_bodies, limits.buffered_bodies_per_scope),
-        hashing: FairSemaphore::default(),
+        in_flight: Quota::new(max_in_flight, config.limits.max_in_flight_per_scope),
         body_timeout: config.listen.body_timeout,
-        gateway,
-        secret: config.key_secret.clone().map(Arc::new),
         key_naming: config.log.keys,
-        inquiry: None,
-        tracer: Tracer::default(),
-        tally: None,
+        tracer,
+        tally: Some(tally.clone()),
+        ..config.plan().shared(arbiter, tally.gateway())
     }
 }
 
@@ -195,7 +158,7 @@ pub(super) fn gateway(
     upstreams: &[Arc<Upstream>],
     disputes: &Disputes,
 ) -> Gateway {
-    let bases = Agreement::new(config).bases();
+    let bases = config.agreement().bases();
     let bypassed = config.bypassed(|_| usize::MAX);
     let routes = config.routes.iter().zip(bypassed).enumerate().map(|(index, (route, keyed))| {
         let (matching, upstream) = (route.matching.clone(), &upstreams[route.upstream]);

@@ -14,7 +14,6 @@ use super::{
 };
 use crate::{
     arbiter::{Arbiter, Quota},
-    config::Model,
     gateway::Tally,
     ledger::Ledger,
 };
@@ -28,15 +27,7 @@ pub(super) struct Unfinished {
     pub(super) ledger: Arc<dyn Ledger>,
     /// Each request with a key has a share of it, from its body to its answer.
     pub(super) buffered: Quota,
-    pub(super) limits: Limits,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Limits {
-    /// For the requests in flight.
-    pub(super) drain: Duration,
-    /// For closing the ledger.
-    pub(super) close: Duration,
+    pub(super) limits: crate::config::common::Deadlines,
 }
 
 /// Waits for requests until the deadline, or until a signal to stop.
@@ -51,24 +42,9 @@ struct Drain<'a> {
     is_replaced: bool,
 }
 
-/// A shared ledger waits for `ledger.timeout` itself. After that, it may take this long to end
-/// its sessions, which releases their locks.
-const SESSIONS_CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
-
 /// After this time without a request with a key, no more will come: idle connections are closed, and
 /// the others end with their request.
 const QUIET: Duration = Duration::from_secs(2);
-
-// === impl Limits ===
-
-impl Limits {
-    pub(super) fn of(config: &Model) -> Self {
-        Self {
-            drain: config.drain_delay + config.drain_timeout,
-            close: config.ledger.timeout + SESSIONS_CLOSE_TIMEOUT,
-        }
-    }
-}
 
 // === impl Unfinished ===
 

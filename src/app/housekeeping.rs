@@ -6,8 +6,8 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use crate::{
     arbiter::{Arbiter, Quota},
-    ledger::{Ledger, embedded::Awaited},
-    telemetry::{self, Metrics, SAMPLE_INTERVAL, Stored},
+    ledger::backend::Local,
+    telemetry::{self, Metrics, SAMPLE_INTERVAL},
 };
 
 /// Sources of the gauges that are sampled every second.
@@ -17,7 +17,7 @@ pub(super) struct Housekeeping {
     pub(super) arbiter: Arbiter,
     pub(super) buffered: Quota,
     /// `None` with a shared ledger, where the sweeper counts the records.
-    pub(super) embedded: Option<Arc<Awaited>>,
+    pub(super) embedded: Option<Arc<dyn Local>>,
 }
 
 const PERIOD: Duration = Duration::from_secs(1);
@@ -46,13 +46,8 @@ impl Housekeeping {
             let Some(embedded) = &self.embedded else { continue };
             // Logs a deleted file, even while no request arrives.
             drop(embedded.health());
-            let stats = embedded.stats();
-            telemetry::record_stored(&Stored {
-                in_progress: stats.in_progress,
-                completed: stats.completed,
-                unknown: stats.unknown,
-                bytes: stats.bytes,
-            });
+            let stats = embedded.stored();
+            telemetry::record_stored(&stats);
             telemetry::keys_unknown(stats.unknown);
         }
     }

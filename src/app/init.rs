@@ -7,7 +7,6 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::ledger;
 use crate::{
     config::Setup,
     gateway::Disputes,
@@ -34,13 +33,13 @@ pub(super) async fn open(
     if if_missing == IfMissing::Create {
         create(config).await;
     }
-    ledger::open(config, gateway, if_in_use).await
+    config.plan().open(gateway, if_in_use).await
 }
 
 /// Creates a missing ledger. Waits for the first attempt, at most for `ledger.timeout`. If the store is
 /// down, a task goes on trying until it has succeeded once.
 async fn create(config: &Setup) {
-    let backend = ledger::backend(config);
+    let backend = config.plan().backend();
     if config.ledger_id.is_none() {
         tracing::warn!(
             "with --init, a wiped store looks like a new one, and its keys run again; after the first \

@@ -1,4 +1,4 @@
-//! Starts, reloads and stops the gateway. Only this room opens a ledger.
+//! Starts, reloads and stops the gateway.
 
 mod build;
 mod descriptors;
@@ -10,7 +10,6 @@ mod handover;
 mod housekeeping;
 mod init;
 pub(crate) mod layer;
-mod ledger;
 mod listen;
 mod probe;
 mod reload;
@@ -22,8 +21,7 @@ mod workers;
 use std::net::SocketAddr;
 
 pub(crate) use self::{
-    directory::id_of_key, doctor::examine, init::IfMissing, ledger::backend, probe::probe_key,
-    run::serve,
+    directory::id_of_key, doctor::examine, init::IfMissing, probe::probe_key, run::serve,
 };
 pub use self::{error::RunError, handover::Inherited, probe::ProbeError};
 pub use crate::compat::app::{

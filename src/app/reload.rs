@@ -4,15 +4,9 @@ use std::{fmt, path::Path, sync::Arc};
 
 use tokio::sync::watch;
 
-use super::{
-    build,
-    descriptors::Descriptors,
-    ledger::{backend, rules_of, unknown_retention},
-    probe::keyed_routes,
-    spans,
-};
+use super::{build, descriptors::Descriptors, probe::keyed_routes, spans};
 use crate::{
-    config::{Agreement, Setup, render_errors},
+    config::{Setup, render_errors},
     gateway::{
         Disputes, Gateway, Guarantee,
         idempotency::{Protection, Shared},
@@ -69,11 +63,11 @@ impl Running {
         };
         let mut conflicts = self.config.key_conflicts(&new);
         if conflicts.is_empty()
-            && let Err(error) = self.ledger.accepts(Arc::new(Agreement::new(&new))).await
+            && let Err(error) = self.ledger.accepts(Arc::new(new.agreement())).await
         {
             conflicts.push(error.to_string());
         }
-        let (old, new) = (backend(&self.config), backend(&new));
+        let (old, new) = (self.config.plan().backend(), new.plan().backend());
         conflicts.extend(new.rules().id.check_open(&self.rules.id).err().map(|it| it.to_string()));
         // The new process itself refuses another kind.
         if old.kind() == new.kind() {
@@ -96,9 +90,9 @@ impl Running {
     }
 
     async fn apply(&mut self, mut config: Setup) -> ReloadResult {
-        let (old, new) = (Agreement::new(&self.config), Agreement::new(&config));
+        let (old, new) = (self.config.agreement(), config.agreement());
         let mut conflicts = self.config.needs_restart(&config);
-        let backend = backend(&config);
+        let backend = config.plan().backend();
         if backend.is_shared() && !conflicts.is_empty() && old.only_moves_requests(&new) {
             // This may be a rollback, which the ledger decides.
             let of_keys = self.config.key_conflicts(&config);
@@ -115,7 +109,7 @@ impl Running {
             Err(mistake) => return refuse(&[mistake]),
         };
         if old != new {
-            let (rules, disputes) = rules_of(&config, &*backend);
+            let (rules, disputes) = config.plan().key_rules(&*backend);
             if let Err(error) = self.ledger.change_rules(rules).await {
                 return refuse(&[error]);
             }
@@ -135,9 +129,9 @@ impl Running {
         let max_in_flight = self.descriptors.max_in_flight(limits.max_in_flight);
         self.shared.in_flight.resize(max_in_flight, limits.max_in_flight_per_scope);
         self.shared.buffered.resize(limits.buffered_bodies, limits.buffered_bodies_per_scope);
-        self.shared.arbiter.resize(build::arbiter_limits(&config));
+        self.shared.arbiter.resize(limits.of_arbiter());
         self.drain.send_replace(build::drain(&config));
-        self.rules.set_retention(unknown_retention(&config));
+        self.rules.set_retention(config.plan().unknown_retention());
         config.config.ledger.hand_passwords_to(&self.config.ledger);
         self.rules.sealing.set(&config.answer_secrets);
         self.upstreams = upstreams;

@@ -9,11 +9,10 @@ use super::{
     Addresses, RunError, build,
     descriptors::Descriptors,
     directory::Directory,
-    drain::{Limits, Unfinished},
+    drain::Unfinished,
     handover::{Inherited, Predecessor, Sockets, Successor, notify, take_over, unless_ended},
     housekeeping::Housekeeping,
     init::{self, IfMissing},
-    ledger,
     listen::{Listeners, cannot_listen, processors},
     probe::start_prober,
     reload::Running,
@@ -27,8 +26,8 @@ use crate::{
     domain::Clock,
     gateway::Tally,
     ledger::{
+        backend::Handover,
         backend::{IfInUse, Opened},
-        embedded::Handover,
     },
     server::{self, Bound},
     telemetry,
@@ -67,7 +66,7 @@ pub(crate) async fn serve(
     }
     let following = certificates.into_iter().map(|tls| tls.follow(CancellationToken::new()));
     background.extend(following.map(tokio::spawn));
-    let gateway_id = build::gateway_id(&config);
+    let gateway_id = config.plan().new_gateway_id();
     let (tracer, exporter) = spans::start(&config, &gateway_id)?;
     if predecessor.is_none() {
         // Not later, because a ledger can take long, and systemd would give up.
@@ -82,7 +81,7 @@ pub(crate) async fn serve(
     let (Opened { ledger, operator, watch, local, rules }, disputes) = opened?;
     let tally = Tally::start(watch, &gateway_id, Clock::system());
     let readiness = Readiness::new(Arc::clone(&ledger));
-    let arbiter = build::arbiter(&config, Arc::clone(&ledger), &rules);
+    let arbiter = config.plan().arbiter(Arc::clone(&ledger), &rules);
     let in_effect = watch::Sender::new(Arc::new(config.clone()));
     exporter.as_ref().inspect(|exporter| exporter.follow(in_effect.subscribe()));
     let shared = build::shared(&config, arbiter.clone(), &tally, tracer, descriptors);
@@ -138,7 +137,7 @@ pub(crate) async fn serve(
     // Closes the sockets here, and ends a new process that has not taken over.
     drop(successor);
     refuse_more(is_replaced, &listener, &readiness);
-    let (limits, buffered) = (Limits::of(&running.config), running.shared.buffered.clone());
+    let (limits, buffered) = (running.config.plan().deadlines(), running.shared.buffered.clone());
     let unfinished = Unfinished { workers, arbiter, tally, ledger, buffered, limits };
     unfinished.finish(&mut signals, is_replaced).await;
     if let Some(exporter) = exporter {
@@ -170,7 +169,7 @@ fn answer_operators(
 
 /// While one process replaces another, both have requests. So they must share their keys.
 fn place_of_keys(config: &Setup, predecessor: Option<&Predecessor>) -> Result<String, RunError> {
-    let now = ledger::backend(config).place();
+    let now = config.plan().backend().place();
     match predecessor {
         Some(Predecessor { ledger: former, .. }) if *former != now => {
             Err(RunError::OtherLedger { former: former.clone(), now })

@@ -232,7 +232,7 @@ pub(super) fn ledger(command: &Ledger) -> Exit {
 fn unseal(file: &Path, UnsealTarget { target, without_target }: &UnsealTarget) -> Exit {
     match (target.as_deref().map(|file| Setup::load(file, &ProcessEnvironment)), without_target) {
         (Some(Ok(target)), _) => {
-            change(file, async |source| moving::unseal(source, &*app::backend(&target)).await)
+            change(file, async |source| moving::unseal(source, &*target.plan().backend()).await)
         }
         (Some(Err(errors)), _) => {
             say(io::stderr(), config::render_errors(&errors));
@@ -261,11 +261,13 @@ pub(super) fn records(command: &arguments::Records) -> Exit {
             Exit::Usage
         }
         arguments::Records::Leave { config } => change(config, async |backend| {
-            backend.leave_records().await.map(|()| "gateways without `ledger.records` can start\n")
+            crate::ledger::zookeeper::leave_records(backend)
+                .await
+                .map(|()| "gateways without `ledger.records` can start\n")
         }),
         arguments::Records::AcceptLoss { config, reason } => change(config, async |backend| {
             let text = "the gateways accept new keys again; retries of lost requests run again\n";
-            backend.accept_record_loss(reason).await.map(|()| text)
+            crate::ledger::zookeeper::accept_record_loss(backend, reason).await.map(|()| text)
         }),
     }
 }
@@ -277,7 +279,7 @@ fn change<T: Display, E: Error + 'static>(
 ) -> Exit {
     match Setup::load(file, &ProcessEnvironment) {
         Ok(config) => with_runtime(async {
-            say(io::stdout(), change(&*app::backend(&config)).await?);
+            say(io::stdout(), change(&*config.plan().backend()).await?);
             Ok::<_, E>(())
         }),
         Err(errors) => {

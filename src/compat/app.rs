@@ -5,13 +5,16 @@ use std::{io, path::PathBuf};
 use crate::{
     admin::{KeyName, NameError},
     app::{
-        Addresses, IfMissing, Inherited, ProbeError, RunError, backend, examine, id_of_key,
-        probe_key, serve,
+        Addresses, IfMissing, Inherited, ProbeError, RunError, examine, id_of_key, probe_key, serve,
     },
-    config::{Agreement, Config, Setup},
+    config::{Config, Setup},
     domain::KeyId,
     gateway::probe::Judgement,
-    ledger::{Finding, backend::RebindError, zookeeper::RecordsError},
+    ledger::{
+        Finding,
+        backend::RebindError,
+        zookeeper::{self, RecordsError},
+    },
     settings::Warning,
 };
 
@@ -45,17 +48,17 @@ pub async fn doctor(config: &Config) -> io::Result<Vec<Finding>> {
 /// Lets gateways with `config` use its ledger, although its keys have other rules. No gateway may be
 /// running.
 pub async fn rebind(config: &Config) -> Result<(), RebindError> {
-    backend(&config.clone().into()).rebind(&Agreement::of(config)).await
+    config.model().plan().backend().rebind(&config.model().agreement()).await
 }
 
 /// Lets gateways without the record store start again.
 pub async fn leave_records(config: &Config) -> Result<(), RecordsError> {
-    backend(&config.clone().into()).leave_records().await
+    zookeeper::leave_records(&*config.model().plan().backend()).await
 }
 
 /// Continues without the responses that the record store has lost.
 pub async fn accept_loss(config: &Config, reason: &str) -> Result<(), RecordsError> {
-    backend(&config.clone().into()).accept_record_loss(reason).await
+    zookeeper::accept_record_loss(&*config.model().plan().backend(), reason).await
 }
 
 /// Computes the id of a key as the gateway does for a request.

@@ -9,8 +9,8 @@ use super::ledger::Ledger;
 use crate::{
     admin::Operators,
     config::{
-        Admin, Agreement, Bypass, CollectorUrl, Limits, Listen, Log, Model, RouteModel, Setup,
-        Tracing, TracingModel, UpstreamModel,
+        Admin, Bypass, CollectorUrl, Limits, Listen, Log, Model, RouteModel, Setup, Tracing,
+        TracingModel, UpstreamModel,
     },
     domain::Secret,
     gateway::{ErrorFormat, Match, idempotency, proxy},
@@ -236,13 +236,5 @@ impl From<RouteModel> for Route {
             watched: route.watched.map(Into::into),
             allows_unprotected: route.allows_unprotected,
         }
-    }
-}
-
-// === impl Agreement ===
-
-impl Agreement {
-    pub fn of(config: &Config) -> Self {
-        Self::new(&config.model())
     }
 }

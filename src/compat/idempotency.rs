@@ -1,4 +1,4 @@
-//! Protects and probes a route by its [`Settings`].
+//! Protects a route by its [`Settings`].
 
 use std::{sync::Arc, time::Duration};
 
@@ -6,12 +6,11 @@ use http::{HeaderName, Method};
 
 use crate::{
     arbiter::Policy,
-    domain::{CallerRule, KeyRules, KeySource, KeySources, Recipe, ScopeRule, ScopeSource, Secret},
+    domain::{CallerRule, KeyRules, KeySource, KeySources, Recipe, ScopeRule, ScopeSource},
     gateway::{
         ErrorFormat,
         idempotency::{IdempotencyLayer, OpensGate, Protection, Shared},
-        probe::{self, Judgement, KnownKey, Prober},
-        proxy::Upstream,
+        probe,
     },
 };
 
@@ -59,17 +58,6 @@ pub struct Settings {
     pub opens_gate: OpensGate,
 }
 
-/// Asks the upstream about a key, and judges the answer. Decides nothing. `None` if the route has no
-/// rule.
-pub async fn try_rule(
-    settings: &Settings,
-    upstream: &Arc<Upstream>,
-    key: &KnownKey<'_>,
-    secret: Option<&Secret>,
-) -> Option<Judgement> {
-    probe::examine_rule(&settings.protection(), upstream, (key, None), secret).await
-}
-
 // === impl Settings ===
 
 impl Settings {
@@ -82,7 +70,7 @@ impl Settings {
         self.protection().max_buffered()
     }
 
-    fn protection(&self) -> Protection {
+    pub(crate) fn protection(&self) -> Protection {
         self.clone().into()
     }
 }
@@ -172,21 +160,5 @@ fn scope_rule(rule: &CallerRule) -> ScopeRule {
 impl IdempotencyLayer {
     pub fn new(shared: Shared, settings: Settings) -> Self {
         Self::protecting(shared, settings.into())
-    }
-}
-
-// === impl Prober ===
-
-impl Prober {
-    /// Replaces the routes, each with its upstream.
-    pub fn set_routes<'a>(
-        &self,
-        routes: impl IntoIterator<Item = (&'a Settings, &'a Arc<Upstream>)>,
-    ) {
-        let routes: Vec<_> = routes
-            .into_iter()
-            .map(|(settings, upstream)| (settings.protection(), upstream))
-            .collect();
-        self.set_matched_routes(routes.iter().map(|(rules, upstream)| (None, rules, *upstream)));
     }
 }

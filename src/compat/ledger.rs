@@ -32,9 +32,11 @@ impl Ledger {
     pub(super) fn of(ledger: LedgerModel) -> Option<Self> {
         let kind = match ledger.kind {
             LedgerKindModel::Embedded(durability) => LedgerKind::Embedded(durability),
-            LedgerKindModel::ZooKeeper(ensemble, mut records) => {
+            LedgerKindModel::ZooKeeper(configured) => {
+                let zookeeper::Configured { ensemble, mut records, records_password, .. } =
+                    configured;
                 if let Some(records) = &mut records {
-                    records.postgres.password = ledger.records_password.map(|it| it.newest());
+                    records.postgres.password = records_password.map(|it| it.newest());
                 }
                 LedgerKind::ZooKeeper(ensemble, records)
             }
@@ -49,9 +51,9 @@ impl From<Ledger> for LedgerModel {
         let kind = match ledger.kind {
             LedgerKind::Embedded(durability) => LedgerKindModel::Embedded(durability),
             LedgerKind::ZooKeeper(ensemble, records) => {
-                LedgerKindModel::ZooKeeper(ensemble, records)
+                LedgerKindModel::ZooKeeper(zookeeper::Configured::new(ensemble, records))
             }
         };
-        Self::new(ledger.timeout, kind)
+        Self { timeout: ledger.timeout, kind }
     }
 }

@@ -2,8 +2,10 @@
 //!
 //! Their old modules re-export them. Nothing else in the crate uses them.
 
+pub(crate) mod agreement;
 pub(crate) mod app;
 pub(crate) mod config;
 pub(crate) mod idempotency;
 pub(crate) mod ledger;
+pub(crate) mod probe;
 pub(crate) mod route;

@@ -9,21 +9,25 @@ use http::{HeaderName, Method};
 use serde_json::{Map, Value, json};
 
 use super::{
-    fields::MAX_ATTEMPTS,
-    model::{LedgerKindModel, LedgerModel, ListenTls, Model, RouteModel, UpstreamModel},
+    common::{LedgerKindModel, LedgerModel},
+    model::{ListenTls, Model, RouteModel, UpstreamModel},
 };
 use crate::{
-    arbiter::{Disposition, Responses},
-    domain::{BodyMode, KeyFormat, Recipe, Retention, Secret},
+    arbiter::Responses,
+    domain::{BodyMode, Recipe, Retention, Secret},
     gateway::{
-        ErrorFormat, idempotency,
+        idempotency,
         probe::Rule,
-        proxy::{self, Balance, KeyedConnections},
+        proxy::{self},
     },
-    ledger::{Takeover, embedded::Durability, records, zookeeper::Auth},
-    settings::Measure,
-    telemetry::{KeyNaming, log},
-    tls::{self, ClientCertificates},
+    ledger::{
+        Takeover,
+        embedded::Durability,
+        records,
+        zookeeper::{self, Auth},
+    },
+    settings::{Measure, Words},
+    tls::{self},
 };
 
 /// Replaces each secret.
@@ -75,15 +79,9 @@ impl Model {
                 json!({ "otlp_endpoint": tracing.endpoint.as_ref().map(ToString::to_string) })
             }),
             "log": {
-                "format": match self.log.format {
-                    log::Format::Json => "json",
-                    log::Format::Text => "text",
-                },
+                "format": self.log.format.word(),
                 "level": self.log.level.to_string().to_lowercase(),
-                "keys": match self.log.keys {
-                    KeyNaming::Plain => "plain",
-                    KeyNaming::Hashed => "hashed",
-                },
+                "keys": self.log.keys.word(),
             },
         }))
     }
@@ -101,11 +99,7 @@ impl Model {
                 "methods": route.matching.methods.as_ref().map(methods),
             },
             "upstream": &*self.upstream_of(route).name,
-            "errors": match route.errors {
-                ErrorFormat::Problem => "problem",
-                ErrorFormat::Stripe => "stripe",
-                ErrorFormat::Acp => "acp",
-            },
+            "errors": route.errors.word(),
             "idempotency": match (&route.idempotency, &route.watched) {
                 (Some(settings), _) => rules(settings, "protect"),
                 (None, Some(settings)) => rules(settings, "watch"),
@@ -124,7 +118,8 @@ fn ledger(ledger: &LedgerModel) -> Value {
         LedgerKindModel::Embedded(Durability::Memory) => {
             ("embedded", json!({ "durability": "memory" }), None)
         }
-        LedgerKindModel::ZooKeeper(ensemble, store) => {
+        LedgerKindModel::ZooKeeper(configured) => {
+            let ensemble = &configured.ensemble;
             let section = json!({
                 "servers": ensemble.servers,
                 "root": ensemble.root,
@@ -134,19 +129,17 @@ fn ledger(ledger: &LedgerModel) -> Value {
                 "auth": schemes(&ensemble.auth),
                 "tls": ensemble.tls.as_ref().map(tls),
             });
-            ("zookeeper", section, store.as_deref().map(|it| records(it, ledger)))
+            ("zookeeper", section, records(configured))
         }
         // Its section is derived from the field table.
-        LedgerKindModel::Shared(store, _) => (store.driver().kind(), Value::Null, None),
+        LedgerKindModel::Shared(store) => (store.driver().kind(), Value::Null, None),
     };
     json!({ "kind": kind, "timeout": duration(ledger.timeout), kind: section, "records": store })
 }
 
-fn records(
-    records::Settings { postgres, pace }: &records::Settings,
-    ledger: &LedgerModel,
-) -> Value {
-    json!({
+fn records(ledger: &zookeeper::Configured) -> Option<Value> {
+    let records::Settings { postgres, pace } = ledger.records.as_deref()?;
+    Some(json!({
         "postgres": {
             "hosts": postgres.hosts,
             "database": postgres.database,
@@ -159,7 +152,7 @@ fn records(
         "overlap": duration(pace.overlap),
         "max_waiting": pace.max_waiting,
         "move": pace.moves,
-    })
+    }))
 }
 
 fn upstream(upstream: &UpstreamModel) -> Value {
@@ -167,19 +160,13 @@ fn upstream(upstream: &UpstreamModel) -> Value {
     let scheme = if upstream.tls.is_some() { "https" } else { "http" };
     json!({
         "endpoints": upstream.endpoints.iter().map(|it| format!("{scheme}://{it}{base}")).collect::<Vec<_>>(),
-        "balance": match upstream.balance {
-            Balance::LeastRequests => "least_requests",
-            Balance::RoundRobin => "round_robin",
-        },
+        "balance": upstream.balance.word(),
         "tls": upstream.tls.as_ref().map(upstream_tls),
         "connect_timeout": duration(upstream.connect_timeout),
         "request_timeout": duration(upstream.request_timeout),
         "idle_timeout": duration(upstream.idle_timeout),
         "stream_timeout": duration(upstream.stream_timeout),
-        "keyed_connections": match upstream.keyed_connections {
-            KeyedConnections::Reuse => "reuse",
-            KeyedConnections::Fresh => "fresh",
-        },
+        "keyed_connections": upstream.keyed_connections.word(),
         "not_sent_header": upstream.not_sent_header.as_ref().map(HeaderName::as_str),
         "health": upstream.health.as_ref().map(|check| json!({
             "path": check.path.as_str(),
@@ -203,10 +190,7 @@ fn listen_tls(settings: &ListenTls) -> Value {
     section["min_version"] = json!(settings.rules.min_version.as_str());
     section["client_ca"] = section["ca"].take();
     if settings.files.ca.is_some() {
-        section["client_certificate"] = json!(match settings.rules.client_certificate {
-            ClientCertificates::Required => "required",
-            ClientCertificates::Optional => "optional",
-        });
+        section["client_certificate"] = json!(settings.rules.client_certificate.word());
     }
     section
 }
@@ -227,10 +211,7 @@ fn rules(rules: &idempotency::Protection, mode: &str) -> Value {
                 if from.is_joined() { json!(from.names()) } else { json!(from.to_text()) }
             }),
             "max_length": rules.key.max_length,
-            "format": match rules.key.format {
-                KeyFormat::Any => "any",
-                KeyFormat::Uuid => "uuid",
-            },
+            "format": rules.key.format.word(),
         },
         "fingerprint": fingerprint(&rules.recipe),
         "in_progress": match rules.wait {
@@ -239,7 +220,7 @@ fn rules(rules: &idempotency::Protection, mode: &str) -> Value {
         },
         "unknown_outcome": match policy.takeover {
             Takeover::Never => json!("reject"),
-            Takeover::UpTo(attempts) => json!({ "retry": { "attempts": attempts.min(MAX_ATTEMPTS) } }),
+            Takeover::UpTo(attempts) => json!({ "retry": { "attempts": attempts.min(idempotency::section::policy::MAX_ATTEMPTS) } }),
         },
         "on_session_loss": if policy.settles_within.is_some() { "settle" } else { "abort" },
         "retention": retention(policy.retention),
@@ -298,14 +279,9 @@ fn retention(retention: Retention) -> Value {
 }
 
 fn responses(responses: &Responses) -> Value {
-    let word = |disposition: &Disposition| match disposition {
-        Disposition::Store => "store",
-        Disposition::Release => "release",
-        Disposition::Unknown => "unknown",
-    };
     let exact = responses.statuses.iter().map(|(status, it)| (status.as_str().to_owned(), it));
     let classes = responses.classes.iter().map(|(class, it)| (format!("{class}xx"), it));
-    exact.chain(classes).map(|(name, it)| (name, json!(word(it)))).collect::<Map<_, _>>().into()
+    exact.chain(classes).map(|(name, it)| (name, json!(it.word()))).collect::<Map<_, _>>().into()
 }
 
 fn hidden(secret: Option<&Secret>) -> Option<&'static str> {

@@ -1,6 +1,7 @@
 //! Reads the configuration file, and explains each error with its line.
 
-mod agreement;
+pub(crate) mod agreement;
+pub(crate) mod common;
 mod effective;
 mod extra;
 mod fields;
@@ -19,26 +20,24 @@ mod setup;
 #[cfg(test)]
 mod tests;
 mod warnings;
-mod webhook_defaults;
 
 pub use self::{
-    agreement::Agreement,
+    common::Limits,
     first::FirstConfig,
-    model::{Admin, Bypass, Limits, Listen, ListenTls, Log, Tracing},
+    model::{Admin, Bypass, Listen, ListenTls, Log, Tracing},
     report::{Report, check, render_errors, render_warnings},
     schema::schema,
 };
 pub(crate) use self::{
-    agreement::shared::SharedRules,
+    common::{LedgerKindModel, LedgerModel},
     fields::webhook::SENDERS,
     first_verifier::{FirstVerifier, WithClientSecret},
-    model::{
-        CollectorUrl, LedgerKindModel, LedgerModel, Model, RouteModel, TracingModel, UpstreamModel,
-    },
+    model::{CollectorUrl, Model, RouteModel, TracingModel, UpstreamModel},
     otel::Otlp,
     setup::Setup,
 };
 pub use crate::compat::{
+    agreement::Agreement,
     config::{Config, Loaded, Route, load, parse},
     ledger::{Ledger, LedgerKind},
 };

@@ -1,9 +1,6 @@
 //! Finds changes that need a restart.
 
-use super::{
-    agreement::Agreement,
-    model::{LedgerKindModel, Model, Store},
-};
+use super::{common::LedgerKindModel, model::Model};
 
 // === impl Model ===
 
@@ -40,12 +37,12 @@ impl Model {
         }
         let other_servers = match (&self.ledger.kind, &new.ledger.kind) {
             (LedgerKindModel::Embedded(old), LedgerKindModel::Embedded(new)) if old == new => None,
-            (LedgerKindModel::ZooKeeper(old, _), LedgerKindModel::ZooKeeper(new, _))
-                if old.root == new.root =>
+            (LedgerKindModel::ZooKeeper(old), LedgerKindModel::ZooKeeper(new))
+                if old.ensemble.root == new.ensemble.root =>
             {
-                (old.servers != new.servers).then_some("ensemble")
+                (old.ensemble.servers != new.ensemble.servers).then_some("ensemble")
             }
-            (LedgerKindModel::Shared(old, _), LedgerKindModel::Shared(new, _))
+            (LedgerKindModel::Shared(old), LedgerKindModel::Shared(new))
                 if place(old) == place(new) =>
             {
                 (old.driver().servers() != new.driver().servers()).then_some("cluster")
@@ -59,7 +56,7 @@ impl Model {
 
     /// The rules in `new` by which retries would run as new requests, and what to do about that.
     pub(crate) fn key_conflicts(&self, new: &Self) -> Vec<String> {
-        let (old, new) = (Agreement::new(self), Agreement::new(new));
+        let (old, new) = (self.agreement(), new.agreement());
         // Only the ledger knows which of two values is active, so it decides.
         if old.has_previous() || new.has_previous() {
             return Vec::new();
@@ -73,7 +70,7 @@ impl Model {
     }
 }
 
-fn place(store: &Store) -> (&'static str, String) {
+fn place(store: &crate::ledger::shared::Configured) -> (&'static str, String) {
     let driver = store.driver();
     (driver.kind(), driver.place())
 }

@@ -96,7 +96,7 @@ impl Setup {
         let refusals = Diagnostics::new(&source);
         // Before the check, which adds the defaults.
         extra::refuse(&tree, fields::FILE, &refusals);
-        super::webhook_defaults::add(&mut tree, references);
+        crate::gateway::idempotency::section::webhook_defaults::add(&mut tree, references);
         let span = tree.span;
         Checker { diagnostics: &diagnostics, references }.check(
             &mut tree,

@@ -14,8 +14,10 @@ use self::certificate::Certificate;
 use crate::{
     BoxError,
     app::{self, Inherited, RunError},
+    config::LedgerKindModel,
     config::{Model, Setup},
     gateway::proxy::Endpoint,
+    ledger::embedded::Durability,
 };
 
 /// The addresses of the demo. Port 0 picks a free port.
@@ -111,7 +113,7 @@ fn configuration(settings: Settings, api: SocketAddr) -> Model {
     config.listen.address = settings.listen;
     config.admin.address = settings.admin;
     // The demo leaves no file behind, and its log doesn't hide the tour.
-    config.ledger.use_memory();
+    config.ledger.kind = LedgerKindModel::Embedded(Durability::Memory);
     // Its own traffic has failures that need no warning.
     config.log.level = if settings.traffic { tracing::Level::ERROR } else { tracing::Level::WARN };
     // Fits any usual limit of open files, so that the log has no warning about it.
@@ -127,7 +129,6 @@ fn configuration(settings: Settings, api: SocketAddr) -> Model {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{config::LedgerKindModel, ledger::embedded::Durability};
 
     #[test]
     fn an_error_about_an_address_names_its_flag() {

@@ -26,6 +26,7 @@ mod routes;
 mod served_route;
 mod stack;
 mod timeout;
+mod unkeyed;
 mod watch;
 
 pub use self::{

@@ -1,18 +1,23 @@
 //! Runs a verifier of the configuration, and turns its refusals into errors.
 
 use std::{
+    any::Any,
     fmt,
     sync::{Arc, OnceLock},
 };
 
 use http::{HeaderName, request::Parts};
 
-use super::problem::{KnownOutcome, Problem};
+use super::{
+    idempotency::{Proof, Verify},
+    problem::{KnownOutcome, Problem},
+};
 use crate::{
     domain::{ClaimValues, Clock, ErrorCode},
+    ledger::BoxFuture,
     telemetry::Verifications,
     tls::Mistake,
-    verifier::{Claims, Kind, Refusal, Settings, Verifier, webhook::Webhook},
+    verifier::{Claims, Kind, Refusal, Settings, Verifier},
 };
 
 /// Clones share one running verifier. Reading a file starts none, and only the settings are compared.
@@ -40,19 +45,6 @@ impl NamedVerifier {
         &self.0.settings
     }
 
-    pub(crate) fn issuer(&self) -> Option<&str> {
-        if let Kind::Jwt(jwt) = &self.0.settings.kind { Some(&jwt.issuers[0]) } else { None }
-    }
-
-    /// The header with the token, if that is not `Authorization`.
-    pub(crate) fn token_header(&self) -> Option<&HeaderName> {
-        if let Kind::Jwt(jwt) = &self.0.settings.kind { jwt.header.as_ref() } else { None }
-    }
-
-    pub(crate) fn webhook(&self) -> Option<&Arc<Webhook>> {
-        if let Kind::Webhook(webhook) = &self.0.settings.kind { Some(webhook) } else { None }
-    }
-
     /// Continues an equal one of the `former` verifiers, because its keys outlast an outage. One
     /// with a file starts anew, so that a key that was removed stops working at once.
     pub(crate) fn start(&self, former: &[Self]) -> Result<(), Mistake> {
@@ -75,7 +67,7 @@ impl NamedVerifier {
         Ok(self.0.running.get_or_init(|| Arc::new(started)))
     }
 
-    pub(super) fn metrics(&self) -> &Verifications {
+    fn metrics(&self) -> &Verifications {
         self.0.metrics.get_or_init(|| Verifications::new(self.name()))
     }
 
@@ -104,7 +96,7 @@ impl NamedVerifier {
     }
 
     /// Checks the credentials of a request, and returns the claims with these `names`. Cancel safe.
-    pub(super) async fn claims(
+    async fn verified_claims(
         &self,
         head: &Parts,
         key_header: &HeaderName,
@@ -144,6 +136,35 @@ impl NamedVerifier {
     }
 }
 
+impl Verify for NamedVerifier {
+    fn name(&self) -> &str {
+        self.name()
+    }
+
+    fn proof(&self) -> Proof<'_> {
+        self.0.settings.kind.proof()
+    }
+
+    fn claims<'a>(
+        &'a self,
+        head: &'a Parts,
+        key_header: &'a HeaderName,
+        names: &'a [&'a str],
+    ) -> BoxFuture<'a, Result<ClaimValues, Problem>> {
+        Box::pin(self.verified_claims(head, key_header, names))
+    }
+
+    fn count_signature(&self, is_valid: bool) {
+        let metrics = self.metrics();
+        let counter = if is_valid { &metrics.accepted } else { &metrics.invalid };
+        counter.increment(1);
+    }
+
+    fn equals(&self, other: &dyn Any) -> bool {
+        other.downcast_ref() == Some(self)
+    }
+}
+
 impl PartialEq for NamedVerifier {
     fn eq(&self, other: &Self) -> bool {
         self.settings() == other.settings()
@@ -155,5 +176,20 @@ impl Eq for NamedVerifier {}
 impl fmt::Debug for NamedVerifier {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.settings().fmt(f)
+    }
+}
+
+// === impl Kind ===
+
+impl Kind {
+    pub(crate) fn proof(&self) -> Proof<'_> {
+        match self {
+            Self::Jwt(jwt) => {
+                Proof::Token { issuer: Some(&jwt.issuers[0]), header: jwt.header.as_ref() }
+            }
+            Self::Introspection(_) => Proof::Token { issuer: None, header: None },
+            Self::ForwardAuth(_) => Proof::Forwarded,
+            Self::Webhook(webhook) => Proof::Signature(webhook),
+        }
     }
 }

@@ -1,10 +1,6 @@
-//! Turns the arbiter's refusals and the errors of upstreams into problems.
+//! Turns the arbiter's refusals into problems.
 
-use super::{
-    problem::{KnownOutcome, Problem},
-    proxy::UpstreamError,
-    timeout::BodyTimeout,
-};
+use super::problem::{KnownOutcome, Problem};
 use crate::{
     arbiter::{NotSent, Refusal, Unanswered},
     domain::{Code, Part, Record},
@@ -131,29 +127,6 @@ fn not_sent(reason: NotSent, may_have_run: bool) -> Problem {
     } else {
         Problem::new(code, KnownOutcome::NotSent, detail)
     }
-}
-
-/// The problem of a request without a key whose call failed.
-pub(super) fn unkeyed(error: UpstreamError) -> Problem {
-    let (code, detail) = match error {
-        UpstreamError::NotSent(_) | UpstreamError::Lapsed => {
-            (Code::UpstreamUnreachable, "No connection to the upstream could be used.")
-        }
-        UpstreamError::Interrupted(_) => {
-            (Code::UpstreamInterrupted, "The connection broke or the answer was not whole.")
-        }
-        UpstreamError::TimedOut => (Code::UpstreamTimeout, "The upstream did not answer in time."),
-        UpstreamError::RequestBody(cause) if is_too_slow(&*cause) => {
-            (Code::RequestTimeout, "The body paused for too long.")
-        }
-        UpstreamError::RequestBody(_) => (Code::BadRequest, "The body broke off or is malformed."),
-    };
-    Problem::new(code, KnownOutcome::NotSent, detail).without_key()
-}
-
-/// Looks through the whole chain: the client that sent the body wraps its error.
-fn is_too_slow(error: &(dyn std::error::Error + 'static)) -> bool {
-    error.is::<BodyTimeout>() || error.source().is_some_and(is_too_slow)
 }
 
 // === impl Problem ===

@@ -25,9 +25,9 @@ use super::{
     observe::{Observation, ObservedBody},
     problem::{IDEMPOTENCY_KEY, KnownOutcome, Problem, refuse},
     proxy::{Forward, RequestBody, UpstreamBody},
-    refusal::unkeyed,
     routes::Routes,
     timeout::TimeoutBody,
+    unkeyed::unkeyed,
 };
 use crate::{
     BoxError,

@@ -97,6 +97,9 @@ pub(crate) struct Inventory {
     pub(crate) unknown: u64,
 }
 
+/// The largest rules. With the rest of their request, they fit into ZooKeeper's default `jute.maxbuffer`.
+pub(crate) const MAX_RULES_BYTES: usize = 1_048_000;
+
 pub(super) const RULES_SUBJECT: &str = "key rules";
 
 /// The warning about a ledger that only versions without stored rules have used.

@@ -16,6 +16,7 @@ mod password;
 pub(crate) mod postgres;
 pub mod records;
 mod sealing;
+pub(crate) mod section;
 pub(crate) mod shared;
 mod status;
 mod stored_rules;
@@ -38,7 +39,7 @@ use std::{
 use tokio::time::{Instant, timeout};
 
 pub(crate) use self::amendment::Amendment;
-pub(crate) use self::key_rules::{Inventory, disagreement, safe_way};
+pub(crate) use self::key_rules::{Inventory, MAX_RULES_BYTES, disagreement, safe_way};
 pub(crate) use self::lifecycle::expiry::UnknownRetention;
 pub(crate) use self::operator::EraseError;
 pub(crate) use self::password::{Attempts, Password};

@@ -31,7 +31,7 @@ pub(crate) struct References<'a> {
 
 /// Why a reference could not be replaced. No variant contains the value of a variable or a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum ReferenceError {
+pub(crate) enum ReferenceError {
     Unset(String),
     NotUnicode(String),
     Malformed,

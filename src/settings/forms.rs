@@ -4,6 +4,7 @@ use super::{
     shape::{Shape, Text},
     units::Measure,
 };
+use crate::{domain::KeyFormat, telemetry::KeyNaming, words};
 
 pub(crate) const SECOND: u64 = 1_000;
 pub(crate) const MINUTE: u64 = 60 * SECOND;
@@ -38,3 +39,6 @@ pub(crate) const HEADERS: Shape = Shape::List(&HEADER);
 
 /// A JSON pointer (RFC 6901) to a part of a document. An empty one would be the whole document.
 pub(crate) const POINTER: &str = "(/([^~]|~[01])*)+";
+
+words!(KeyFormat { Any = "any", Uuid = "uuid" });
+words!(KeyNaming { Plain = "plain", Hashed = "hashed" });

@@ -1,5 +1,6 @@
 //! The tools with which each part declares, reads and checks its settings.
 
+pub(crate) mod certificates;
 mod check;
 mod diagnostic;
 mod environment;
@@ -7,23 +8,26 @@ pub(crate) mod forms;
 mod meant;
 mod secret_file;
 pub(crate) mod secrets;
+mod section;
 mod shape;
 pub(crate) mod source;
 pub(crate) mod stray;
 pub(crate) mod tree;
 mod units;
 mod value;
+mod warnings;
 mod words;
 
 pub(crate) use self::{
     check::Checker,
-    diagnostic::{Diagnostics, MAX_DIAGNOSTICS, WHOLE_FILE},
+    diagnostic::{Diagnostics, MAX_DIAGNOSTICS},
     environment::References,
     meant::meant,
-    secrets::mask_lines,
+    section::{Plain, Words},
     shape::{ALTERNATIVES, FLAGS, Field, IGNORED_PREFIX, Presence, Shape, Text, has_alternatives},
     units::Measure,
     value::{NAME_FORM, Value, is_name},
+    warnings::{Name, Warnings, is_local},
     words::{cite, one_of, quote, visible},
 };
 pub use self::{

@@ -12,7 +12,7 @@ use crate::text;
 
 /// Why a file has no usable value. No variant contains a part of the file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum FileError {
+pub(crate) enum FileError {
     #[error("does not exist")]
     Missing,
     #[error("cannot be read: {0}")]

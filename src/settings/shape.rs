@@ -12,7 +12,7 @@ pub(crate) const FLAGS: [&str; 6] = ["true", "True", "TRUE", "false", "False", "
 
 /// A field of a section.
 #[derive(Debug)]
-pub(crate) struct Field {
+pub struct Field {
     pub(crate) key: &'static str,
     pub(crate) presence: Presence,
     pub(crate) shape: Shape,

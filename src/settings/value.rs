@@ -17,7 +17,7 @@ use crate::{
 
 /// A value from the file, or a default. Invalid values, which were already reported, read as `None`.
 #[derive(Clone, Debug)]
-pub(crate) struct Value<'a> {
+pub struct Value<'a> {
     node: &'a Node,
     pub(crate) span: Span,
     pub(crate) path: String,
@@ -52,6 +52,24 @@ impl<'a> Value<'a> {
     pub(crate) fn get(&self, key: &str) -> Option<Value<'a>> {
         let Kind::Mapping(entries) = &self.node.kind else { return None };
         entries.iter().find(|entry| entry.key == key).map(|entry| self.child(entry))
+    }
+
+    /// Reads the field `key`. Returns `Some(None)` if the section lacks it.
+    pub(crate) fn optional<T>(
+        &self,
+        key: &str,
+        read: impl FnOnce(&Value<'a>) -> Option<T>,
+    ) -> Option<Option<T>> {
+        self.get(key).map_or(Some(None), |field| read(&field).map(Some))
+    }
+
+    /// Reads the items of the list at `key` like [`each`](Self::each). The section may lack it.
+    pub(crate) fn list<T: PartialEq>(
+        &self,
+        key: &str,
+        read: impl Fn(&Value<'a>) -> Option<T>,
+    ) -> Option<Vec<T>> {
+        self.get(key).map_or(Some(Vec::new()), |list| list.each(read))
     }
 
     pub(crate) fn entries(&self) -> Vec<(&'a str, Value<'a>)> {

@@ -8,6 +8,7 @@ mod direct;
 mod expiry;
 mod explain;
 mod files;
+mod host;
 mod mistake;
 mod names;
 mod pem;
@@ -24,6 +25,7 @@ use std::time::Duration;
 
 pub(crate) use self::{
     client::ignored_revocations,
+    host::server_name,
     names::client_certificate,
     store::{NameCheck, store_config},
 };
@@ -32,6 +34,7 @@ pub use self::{
     expiry::earliest as earliest_expiry,
     explain::{Advice, Trouble, explain, rustls_error},
     files::{Contents, Files, IdentityFiles, Side},
+    host::can_be_certified,
     mistake::Mistake,
     reload::Reloaded,
     server::{Acceptance, ClientCertificates, HTTP2, ServerRules, server_config},

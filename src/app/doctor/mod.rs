@@ -8,10 +8,7 @@ use std::io;
 use tokio_util::sync::CancellationToken;
 
 use self::{upstreams::upstreams, verifiers::verifiers};
-use super::{
-    ledger::backend,
-    signals::{Signals, stop_requested},
-};
+use super::signals::{Signals, stop_requested};
 use crate::{config::Setup, ledger::Finding};
 
 /// Examines each part. A signal to stop ends it early, with the findings so far.
@@ -27,7 +24,7 @@ pub(crate) async fn examine(config: &Setup) -> io::Result<Vec<Finding>> {
         stop_requested(&mut signals).await;
         stopped.cancel();
     });
-    let backend = backend(config);
+    let backend = config.plan().backend();
     let (mut findings, upstreams, verifiers) =
         tokio::join!(backend.examine(&stop), upstreams(config, &stop), verifiers(config, &stop));
     findings.extend(upstreams);

@@ -8,7 +8,6 @@ use super::{
     options::{Error, Options},
     service::IdempotencyLayer,
 };
-use crate::{app::ledger::backend, config::Agreement};
 
 /// Builds an [`IdempotencyLayer`]. It needs a [`scope`](Self::scope) and a ledger. All other settings
 /// have the defaults of the configuration file.
@@ -137,8 +136,7 @@ impl Builder {
     ///
     /// A setting is invalid, the store is unavailable or refuses, or it lacks the ledger with that id.
     pub async fn init(&self) -> Result<(), Error> {
-        let setup = self.options.read(&self.name)?;
-        let backend = backend(&setup);
+        let backend = self.options.read(&self.name)?.plan().backend();
         // `build` creates a ledger in a file or in memory.
         if !backend.is_shared() {
             return Ok(());
@@ -164,8 +162,9 @@ impl Builder {
     ///
     /// A setting is invalid, or the ledger is unavailable or in use.
     pub async fn rebind(&self) -> Result<(), Error> {
-        let setup = self.options.read(&self.name)?;
-        backend(&setup).rebind(&Agreement::new(&setup)).await.map_err(|error| Error::of(&error))
+        let settings = self.options.read(&self.name)?;
+        let plan = settings.plan();
+        plan.backend().rebind(&plan.agreement()).await.map_err(|error| Error::of(&error))
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod builder;
 mod options;
+mod section;
 mod service;
 
 pub use self::{

@@ -1,10 +1,16 @@
-//! Reads the options of a layer like a configuration file, so that both have the same defaults and checks.
+//! Collects the options of a layer, and reads them with the same defaults and checks as a gateway's.
 
-use std::{collections::BTreeMap, fmt};
+use std::{collections::BTreeMap, fmt, path::Path};
 
 use serde_json::{Value, json};
 
-use crate::{config::Setup, domain::ClaimValues, telemetry::Chain};
+use super::section::{LayerSettings, read};
+use crate::{
+    domain::ClaimValues,
+    gateway::idempotency::{Program, Verify},
+    settings::{Checker, Diagnostics, References, Shape, Warnings, source::Source, tree::Node},
+    telemetry::Chain,
+};
 
 const TARGET: &str = "oncegate::app::layer::options";
 
@@ -17,21 +23,24 @@ pub struct Error(pub(super) String);
 #[derive(Clone, Default)]
 pub(super) struct Options(Vec<(String, Value)>);
 
-/// The settings of the file that apply to a layer, and those of its route.
-const OF_FILE: [&str; 8] = [
-    "allow",
-    "answer_secrets",
-    "drain_timeout",
-    "gateway_id",
-    "key_secret",
-    "ledger",
-    "limits",
-    "previous_key_secret",
+/// The values of `idempotency` that need a gateway. `None` for all values of a field.
+const OF_GATEWAY: [(&str, Option<&str>, &str); 5] = [
+    (
+        "verifier",
+        None,
+        "idempotency.verifier: needs the gateway; insert `Claims` into each request",
+    ),
+    (
+        "expect_continue",
+        None,
+        "idempotency.expect_continue: needs the gateway's connections; leave it out",
+    ),
+    ("probe", None, NO_UPSTREAM),
+    ("mode", Some("watch"), NO_UPSTREAM),
+    ("on_session_loss", Some("settle"), NO_UPSTREAM),
 ];
-const OF_ROUTE: [&str; 2] = ["errors", "idempotency"];
 
-/// The name under which the program verifies claims. It is a part of stored keys.
-const VERIFIER: &str = "layer";
+const NO_UPSTREAM: &str = "`probe`, `mode: watch` and `on_session_loss: settle` need the gateway";
 
 /// More than any setting has.
 const MAX_DEPTH: usize = 8;
@@ -51,80 +60,45 @@ impl Options {
         self.0.push((setting.to_owned(), value));
     }
 
-    /// The first route of the result is the layer's. Logs the warnings.
-    pub(super) fn read(&self, name: &str) -> Result<Setup, Error> {
-        let mut file = self.file(name)?;
-        allow_claims(&mut file)?;
-        if !file["routes"][0]["idempotency"]["expect_continue"].is_null() {
-            let text = "idempotency.expect_continue: needs the gateway's connections; leave it out";
-            return Err(Error(text.to_owned()));
+    /// Logs the warnings.
+    pub(super) fn read(&self, name: &str) -> Result<LayerSettings, Error> {
+        let mut values = self.values()?;
+        values["name"] = name.into();
+        allow_claims(&mut values["idempotency"]);
+        let (source, environment) = (Source::new("", ""), BTreeMap::new());
+        let diagnostics = Diagnostics::new(&source);
+        let references = &References::new(&environment, Path::new(""));
+        let mut tree = Node::literal(&values);
+        let span = tree.span;
+        let checker = Checker { diagnostics: &diagnostics, references };
+        checker.check(&mut tree, span, "", &Shape::Section(LayerSettings::FIELDS));
+        let (settings, errors) = (read(&tree, &diagnostics), diagnostics.into_errors());
+        let Some(settings) = settings.filter(|_| errors.is_empty()) else {
+            let lines = errors.iter().map(|it| format!("{}: {}", it.field(), it.text()));
+            return Err(Error(lines.collect::<Vec<_>>().join("\n")));
+        };
+        let mut warnings = Warnings::new(&tree, &source);
+        settings.warn(&mut warnings);
+        // A program can share its `allow` with a gateway.
+        for warning in warnings.finish().iter().filter(|it| !it.field().starts_with("allow")) {
+            let (setting, warning) = (warning.field(), warning.text());
+            tracing::warn!(target: TARGET, setting, warning, "configuration");
         }
-        if file["ledger"].is_null() {
-            let text = "choose a ledger: call `file`, `postgres`, `redis`, `etcd`, `zookeeper` or `memory`";
-            return Err(Error(text.to_owned()));
-        }
-        // Values are literal, not references to the environment.
-        let text = file.to_string().replace("${", "$${");
-        let mut setup = Setup::parse("", text.as_bytes(), &BTreeMap::new()).map_err(|errors| {
-            let lines = errors.iter().map(|it| format!("{}: {}", setting(it.field()), it.text()));
-            Error(lines.collect::<Vec<_>>().join("\n"))
-        })?;
-        for warning in &setup.warnings {
-            let setting = setting(warning.field());
-            if [
-                "answer_secrets",
-                "key_secret",
-                "previous_key_secret",
-                "ledger",
-                "limits",
-                "idempotency",
-            ]
-            .contains(&section(setting))
-            {
-                tracing::warn!(target: TARGET, setting, warning = warning.text(), "configuration");
-            }
-        }
-        setup.config.verifiers.clear();
-        if let Some(protection) = &mut setup.config.routes[0].idempotency {
-            protection.verifier = None;
-        }
-        Ok(setup)
+        Ok(settings)
     }
 
-    /// Nothing listens on its addresses or connects to its upstream. With the second route, the ledger
-    /// notices when a method loses its protection.
-    fn file(&self, name: &str) -> Result<Value, Error> {
-        let mut file = json!({
-            "listen": { "address": "127.0.0.1:0" },
-            "admin": { "address": "127.0.0.1:0" },
-            "gateway_id": "layer",
-            "upstreams": { "service": { "endpoints": ["http://service.invalid"] } },
-            "routes": [
-                {
-                    "name": name,
-                    "match": { "path_prefix": "/", "methods": ["POST", "PATCH"] },
-                    "upstream": "service",
-                    "idempotency": {},
-                },
-                {
-                    "name": "other-methods",
-                    "match": { "path_prefix": "/" },
-                    "upstream": "service",
-                    "unprotected": "allowed",
-                },
-            ],
-        });
+    fn values(&self) -> Result<Value, Error> {
+        let mut values = json!({ "idempotency": {} });
         for (at, (setting, value)) in self.0.iter().enumerate() {
             let below = format!("{setting}.");
             if let Some((lost, _)) = self.0[..at].iter().find(|it| it.0.starts_with(&below)) {
                 return Err(Error(format!("{setting}: would discard {lost}; set that afterwards")));
             }
-            let mut place = match section(setting) {
-                "methods" => &mut file["routes"][0]["match"],
-                section if OF_ROUTE.contains(&section) => &mut file["routes"][0],
-                section if OF_FILE.contains(&section) => &mut file,
-                _ => return Err(Error(format!("{setting}: is not a setting of the layer"))),
-            };
+            let section = setting.split('.').next().unwrap_or_default();
+            if section == "name" || LayerSettings::FIELDS.iter().all(|field| field.key != section) {
+                return Err(Error(format!("{setting}: is not a setting of the layer")));
+            }
+            let mut place = &mut values;
             for key in setting.splitn(MAX_DEPTH, '.') {
                 if !place.is_object() {
                     *place = json!({});
@@ -133,7 +107,17 @@ impl Options {
             }
             place.clone_from(value);
         }
-        Ok(file)
+        for (key, word, text) in OF_GATEWAY {
+            let value = &values["idempotency"][key];
+            if word.map_or(!value.is_null(), |word| value == word) {
+                return Err(Error(text.to_owned()));
+            }
+        }
+        if values["ledger"].is_null() {
+            let text = "choose a ledger: call `file`, `postgres`, `redis`, `etcd`, `zookeeper` or `memory`";
+            return Err(Error(text.to_owned()));
+        }
+        Ok(values)
     }
 }
 
@@ -144,26 +128,11 @@ impl fmt::Debug for Options {
     }
 }
 
-/// In a file, claims need a verifier. This one stands for the program, and is removed after reading.
-fn allow_claims(file: &mut Value) -> Result<(), Error> {
-    let rules = &mut file["routes"][0]["idempotency"];
-    if !rules["verifier"].is_null() {
-        let text = "idempotency.verifier: needs the gateway; insert `Claims` into each request";
-        return Err(Error(text.to_owned()));
-    }
-    let has_claim = |scope: &str| rules[scope].to_string().contains(ClaimValues::PREFIX);
+/// Claims need a verifier, which is the program itself.
+fn allow_claims(rules: &mut Value) {
+    let has_claim =
+        |scope| rules.get(scope).is_some_and(|it| it.to_string().contains(ClaimValues::PREFIX));
     if has_claim("scope") || has_claim("previous_scope") {
-        rules["verifier"] = VERIFIER.into();
-        file["verifiers"][VERIFIER]["jwt"] =
-            json!({ "issuer": VERIFIER, "audience": VERIFIER, "jwks": "http://service.invalid" });
+        rules["verifier"] = Program.name().into();
     }
-    Ok(())
-}
-
-fn setting(field: &str) -> &str {
-    field.trim_start_matches("routes[0].").trim_start_matches("match.")
-}
-
-fn section(setting: &str) -> &str {
-    setting.split('.').next().unwrap_or_default()
 }

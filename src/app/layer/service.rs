@@ -12,15 +12,14 @@ use http_body::Body;
 use tokio::time::{Instant, timeout_at};
 use tower::{Layer, Service};
 
-use super::options::Error;
+use super::{options::Error, section::LayerSettings};
 use crate::{
     BoxError,
-    app::{build, drain::Limits, ledger},
     arbiter::Arbiter,
-    config::{Agreement, Setup},
+    config::common::Deadlines,
     gateway::{
         Disputes, ResponseBody,
-        idempotency::{self, OpensGate, ResponseFuture},
+        idempotency::{self, Protection, ResponseFuture},
     },
     ledger::{
         CurrentRules, Ledger,
@@ -39,7 +38,7 @@ pub struct IdempotencyLayer {
     arbiter: Arbiter,
     ledger: Arc<dyn Ledger>,
     rules: CurrentRules,
-    limits: Limits,
+    limits: Deadlines,
 }
 
 /// A service inside an [`IdempotencyLayer`]. It accepts any body, and passes on a [`RequestBody`].
@@ -53,33 +52,27 @@ pub struct Idempotency<S> {
 
 impl IdempotencyLayer {
     /// If this is cancelled, the ledger closes in the background.
-    pub(super) async fn open(setup: &Setup) -> Result<Self, Error> {
-        let mut settings = match &setup.routes[0].idempotency {
-            Some(it) if it.probe.is_none() && it.policy.settles_within.is_none() => it.clone(),
-            Some(_) | None => {
-                let text = "`probe`, `mode: watch` and `on_session_loss: settle` need the gateway";
-                return Err(Error(text.to_owned()));
-            }
-        };
-        settings.opens_gate = OpensGate::Layer;
-        settings.basis = Agreement::new(setup).bases().into_iter().flatten().next();
-        let id = build::gateway_id(setup);
-        let opened = ledger::open(setup, &id, IfInUse::Fail).await;
+    pub(super) async fn open(settings: &LayerSettings) -> Result<Self, Error> {
+        let plan = settings.plan();
+        let basis = plan.agreement().bases().into_iter().flatten().next();
+        let protection = Protection { basis, ..settings.protection().clone() };
+        let id = plan.new_gateway_id();
+        let opened = plan.open(&id, IfInUse::Fail).await;
         let (Opened { ledger, rules, .. }, disputes) = opened.map_err(|error| {
             // A program with a layer has no file to pass to the command.
             let Error(text) = Error::of(&error);
             Error(text.replace("oncegate keys rebind --config FILE", "Builder::rebind"))
         })?;
-        let arbiter = build::arbiter(setup, Arc::clone(&ledger), &rules);
-        let shared = build::layer_state(setup, arbiter.clone(), id, setup.limits.max_in_flight);
-        let layer = idempotency::IdempotencyLayer::protecting(shared, settings);
+        let arbiter = plan.arbiter(Arc::clone(&ledger), &rules);
+        let shared = plan.shared(arbiter.clone(), id);
+        let layer = idempotency::IdempotencyLayer::protecting(shared, protection);
         Ok(Self {
             layer,
             disputes: Arc::new(disputes),
             arbiter,
             ledger,
             rules,
-            limits: Limits::of(setup),
+            limits: plan.deadlines(),
         })
     }
 

@@ -126,7 +126,7 @@ fn path(file: &Path, name: &Name, as_json: bool) -> Result<Output, Failed> {
     let id = app::id_of_key(&config, &name).map_err(|error| usage(&error.to_string()))?;
     let previous = config.previous().and_then(|config| app::id_of_key(&config, &name).ok());
     let previous = previous.filter(|previous| *previous != id);
-    let backend = app::backend(&config);
+    let backend = config.plan().backend();
     if as_json {
         let place = |id: KeyId| json!({ "id": id.to_string(), "znode": backend.locate(&id) });
         let mut places = place(id);

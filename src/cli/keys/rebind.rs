@@ -8,8 +8,7 @@ use std::{
 
 use super::{Confirm, Failed, Output, load};
 use crate::{
-    app,
-    config::Agreement,
+    config::agreement::Agreement,
     domain::Timestamp,
     ledger::{Inventory, KeyRules, backend::Backend},
     telemetry::Chain,
@@ -20,7 +19,7 @@ const ISSUER_MOVED: &str = "warning: an `issuer` has changed. Its callers get th
 
 pub(super) async fn rebind(file: &Path, yes: bool, confirm: Confirm<'_>) -> Result<Output, Failed> {
     let config = load(file)?;
-    let (backend, new) = (app::backend(&config), Agreement::new(&config));
+    let (backend, new) = (config.plan().backend(), config.agreement());
     let refused = |error| Failed::Refused(Chain(&error).to_string());
     let inventory = backend.inventory().await.map_err(refused)?;
     let warning = warning(&*backend, &new, &inventory);
@@ -49,7 +48,7 @@ pub(super) async fn forget_previous(
     const QUESTION: &str = "warning: keys under the previous ids lose their protection, on all routes. \
         Settle the unknown ones first, and wait until their clients have the answer.\n\
         Forget the previous values?";
-    let backend = app::backend(&load(file)?);
+    let backend = load(file)?.plan().backend();
     if !yes && confirm(QUESTION) != Some(true) {
         return Err(Failed::Refused(
             "nothing was changed; confirm at a terminal, or add --yes".to_owned(),

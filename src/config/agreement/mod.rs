@@ -1,8 +1,9 @@
 //! What decides which key a request has. Gateways that share a ledger must agree on it.
 
+pub(crate) mod index;
 mod paths;
 mod route;
-pub(super) mod shared;
+pub(crate) mod shared;
 mod switch;
 
 use std::{
@@ -16,12 +17,12 @@ use std::{
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use self::index::MatchIndex;
 use self::route::{Keys, RouteRules, methods, names};
 use self::switch::{ActiveIds, Switch};
-use super::model::{MatchIndex, Model};
 use crate::{
-    domain::{KeyId, KeySources, Timestamp},
-    gateway::Matcher,
+    domain::{CallerRule, KeyId, KeySources, Secret, Timestamp},
+    gateway::{Matcher, idempotency::Protection},
     ledger::{Basis, Finding, Generation, KeyRules},
 };
 
@@ -36,7 +37,7 @@ const ENVELOPE: [&[u8]; 2] = [b"{\"with_switches\":", b"}"];
 ///
 /// The ledger stores them, so that a gateway with other ones can't start.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Agreement {
+pub(crate) struct Agreement {
     /// It changes with `key_secret`, and does not reveal it.
     sample: String,
     routes: Vec<RouteRules>,
@@ -52,6 +53,16 @@ pub struct Agreement {
     /// The same routes with the previous values of the file.
     #[serde(skip)]
     previous: Option<Box<Self>>,
+}
+
+/// What the key rules take from a route.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RouteView<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) matching: &'a Matcher,
+    pub(crate) protection: Option<&'a Protection>,
+    /// The protection that the route only simulates.
+    pub(crate) watched: Option<&'a Protection>,
 }
 
 /// A route that protected requests, until it was removed or changed.
@@ -79,42 +90,52 @@ struct Conflict<'a> {
 // === impl Agreement ===
 
 impl Agreement {
-    pub(crate) fn new(config: &Model) -> Self {
-        let sample = KeyId::sample(config.key_secret.as_ref()).to_string();
-        let shown = config.to_masked_json();
-        let routes = config.routes.iter().zip(shown["routes"].as_array().into_iter().flatten());
-        let routes = routes.map(|(route, shown)| {
-            let shown = &shown["idempotency"];
-            RouteRules {
-                name: route.name.clone(),
-                host: route.matching.host.clone(),
-                paths: paths::Paths(route.matching.paths.clone()),
-                methods: route.matching.methods.as_deref().map(names),
-                keys: route.idempotency.as_ref().map(|rules| Keys {
-                    methods: names(route.keyed_methods()),
-                    header: rules.header.to_string(),
-                    key_from: rules.key_from.as_ref().map(KeySources::to_text),
-                    scope: route::scope_of(&rules.scope, rules.verifier.as_ref()),
-                    scope_missing: shown["scope_missing"].clone(),
-                    namespace: rules.namespace.to_string(),
-                    kept: rules.policy.retention.longest(),
-                }),
-                watches: route.watched.is_some(),
-            }
+    pub(crate) fn new(secret: Option<&Secret>, routes: &[RouteView<'_>]) -> Self {
+        let mut rules = routes.iter().flat_map(|it| it.protection.into_iter().chain(it.watched));
+        // All routes with previous rules have the same secret.
+        let previous = rules.find_map(|it| it.previous.as_ref()).map(|previous| {
+            Self::with_scopes(previous.secret.as_deref(), routes, |rules| {
+                rules.previous.as_ref().map_or(&rules.scope, |it| &it.scope)
+            })
+        });
+        let current = Self::with_scopes(secret, routes, |rules| &rules.scope);
+        Self { previous: previous.map(Box::new), ..current }
+    }
+
+    fn with_scopes(
+        secret: Option<&Secret>,
+        routes: &[RouteView<'_>],
+        scope: fn(&Protection) -> &CallerRule,
+    ) -> Self {
+        let routes = routes.iter().map(|route| RouteRules {
+            name: route.name.to_owned(),
+            host: route.matching.host.clone(),
+            paths: paths::Paths(route.matching.paths.clone()),
+            methods: route.matching.methods.as_deref().map(names),
+            keys: route.protection.map(|rules| Keys {
+                methods: names(&rules.methods),
+                header: rules.header.to_string(),
+                key_from: rules.key_from.as_ref().map(KeySources::to_text),
+                scope: route::scope_of(scope(rules), rules.verifier.as_ref()),
+                scope_missing: if scope(rules).anonymous { "anonymous" } else { "reject" }.into(),
+                namespace: rules.namespace.to_string(),
+                kept: rules.policy.retention.longest(),
+            }),
+            watches: route.watched.is_some(),
         });
         Self {
-            sample,
+            sample: KeyId::sample(secret).to_string(),
             routes: routes.collect(),
             former: Vec::new(),
             history: Vec::new(),
             switches: None,
-            previous: config.previous().map(|it| Box::new(Self::new(&it))),
+            previous: None,
         }
     }
 
     /// The rules of `new` by which a retry would run as a new request, a sentence each. Empty if a
     /// gateway with `new` can take over from one with these rules.
-    pub fn conflicts(&self, new: &Self) -> Vec<String> {
+    pub(crate) fn conflicts(&self, new: &Self) -> Vec<String> {
         let mut conflicts = Vec::new();
         if self.sample != new.sample {
             conflicts.push("`key_secret` has changed".to_owned());

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::paths::Paths;
 use crate::{
     domain::CallerRule,
-    gateway::{Matcher, NamedVerifier},
+    gateway::{Matcher, idempotency::RouteVerifier},
     verifier::webhook::Scheme,
 };
 
@@ -63,7 +63,7 @@ fn default_retention() -> Option<Duration> {
 
 /// A scope as it is stored. Verifier and issuer are among its parts, because earlier releases drop
 /// fields that they don't know.
-pub(super) fn scope_of(rule: &CallerRule, verifier: Option<&NamedVerifier>) -> Value {
+pub(super) fn scope_of(rule: &CallerRule, verifier: Option<&RouteVerifier>) -> Value {
     if rule.is_none() {
         return "none".into();
     }
@@ -71,11 +71,11 @@ pub(super) fn scope_of(rule: &CallerRule, verifier: Option<&NamedVerifier>) -> V
     if let Some(name) = rule.verifier() {
         let at = if rule.claims().next().is_some() { parts.len() } else { 0 };
         parts.insert(at, format!("{VERIFIER}{name}"));
-        let webhook = verifier.and_then(NamedVerifier::webhook);
+        let webhook = verifier.and_then(RouteVerifier::webhook);
         parts.extend(
             webhook.filter(|it| it.scheme == Scheme::Unverified).map(|_| UNVERIFIED.into()),
         );
-        parts.extend(verifier.and_then(NamedVerifier::issuer).map(|it| format!("{ISSUER}{it}")));
+        parts.extend(verifier.and_then(RouteVerifier::issuer).map(|it| format!("{ISSUER}{it}")));
     }
     parts.into()
 }

@@ -15,7 +15,6 @@ use super::{
     switch::ActiveIds,
 };
 use crate::{
-    config::model::Model,
     domain::Timestamp,
     gateway::{Dispute, Disputes, KeyPlace, Matcher},
     ledger::{Basis, Finding, Generation, KeyRules},
@@ -36,9 +35,9 @@ pub(crate) struct SharedRules {
 // === impl SharedRules ===
 
 impl SharedRules {
-    pub(crate) fn of(config: &Model) -> Self {
-        let disputes = Disputes::new(config.routes.len());
-        Self { own: Agreement::new(config), disputes, conflicts: Mutex::default() }
+    pub(crate) fn of(own: Agreement) -> Self {
+        let disputes = Disputes::new(own.routes.len());
+        Self { own, disputes, conflicts: Mutex::default() }
     }
 
     /// The requests that each route must refuse. They change with the stored rules.

@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::{
-    config::{Setup, warnings::Name},
+    config::Setup,
+    settings::Name,
     settings::{Presence, one_of},
 };
 

@@ -1,7 +1,10 @@
 //! Describes the fields of `tracing`.
 
-use super::{HEADER_NAME, upstream};
-use crate::settings::{Field, Shape, Text};
+use super::HEADER_NAME;
+use crate::{
+    gateway::proxy,
+    settings::{Field, Shape, Text},
+};
 
 pub(super) const TRACING: &[Field] = &[
     Field::optional(
@@ -23,7 +26,7 @@ pub(super) const TRACING: &[Field] = &[
     .extra(),
     Field::optional(
         "tls",
-        Shape::Section(upstream::TLS),
+        Shape::Section(proxy::TLS),
         "The certificates for an `https` endpoint. Without it, the gateway trusts the CAs of the system.",
     )
     .extra(),

@@ -1,7 +1,10 @@
 //! Describes the fields of a verifier.
 
-use super::{HEADER, TIMEOUT, upstream::TLS, webhook::WEBHOOK};
-use crate::settings::{Field, Shape, Text};
+use super::{HEADER, TIMEOUT, webhook::WEBHOOK};
+use crate::{
+    gateway::proxy::TLS,
+    settings::{Field, Shape, Text},
+};
 
 pub(super) const VERIFIER: &[Field] = &[
     Field::optional(

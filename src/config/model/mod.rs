@@ -2,8 +2,7 @@
 
 mod bypass;
 mod finder;
-mod index;
-mod ledger;
+mod log;
 mod route;
 #[cfg(test)]
 mod tests;
@@ -14,21 +13,21 @@ use std::{net::SocketAddr, time::Duration};
 
 use uuid::Uuid;
 
-pub use self::bypass::Bypass;
-pub(crate) use self::ledger::{LedgerKindModel, LedgerModel, Store};
+pub(super) use self::bypass::identity_changes;
 pub(crate) use self::route::RouteModel;
 pub(crate) use self::tracing::{CollectorUrl, TracingModel};
 pub(crate) use self::upstream::UpstreamModel;
-pub(super) use self::{bypass::identity_changes, index::MatchIndex};
+pub use self::{bypass::Bypass, log::Log};
+use super::{
+    agreement::{Agreement, index::MatchIndex},
+    common::{LedgerModel, Limits, Plan},
+};
 use crate::{
     admin::Operators,
-    arbiter::StoredLimits,
     domain::Secret,
     gateway::{NamedVerifier, headers::TrustedProxies, idempotency::PreviousRules, proxy},
     ledger::codec::AnswerSecrets,
-    server,
-    telemetry::{KeyNaming, log},
-    tls,
+    server, tls,
 };
 
 /// The whole file. `Debug` doesn't show its secrets.
@@ -100,29 +99,6 @@ pub struct Admin {
     pub token: Option<Secret>,
 }
 
-/// Limits for the whole process. None is zero.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Limits {
-    pub max_in_flight: u64,
-    pub max_in_flight_per_scope: u64,
-    pub max_waiters_per_key: usize,
-    /// Bytes of memory for the bodies of requests and answers.
-    pub buffered_bodies: u64,
-    /// The part of `buffered_bodies` that one caller can take.
-    pub buffered_bodies_per_scope: u64,
-    /// Bytes of memory for stored answers.
-    pub replay_cache: u64,
-    /// Limits on the answers in the ledger.
-    pub stored: StoredLimits,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Log {
-    pub format: log::Format,
-    pub level: ::tracing::Level,
-    pub keys: KeyNaming,
-}
-
 // === impl Model ===
 
 impl Model {
@@ -144,6 +120,24 @@ impl Model {
             }
         }
         Some(config)
+    }
+
+    /// The settings that a gateway has in common with a layer.
+    pub(crate) fn plan(&self) -> Plan<'_> {
+        Plan {
+            gateway_id: &self.gateway_id,
+            ledger: &self.ledger,
+            ledger_id: self.ledger_id,
+            limits: &self.limits,
+            key_secret: self.key_secret.as_ref(),
+            answer_secrets: &self.answer_secrets,
+            routes: self.routes.iter().map(RouteModel::view).collect(),
+            drain: self.drain_delay + self.drain_timeout,
+        }
+    }
+
+    pub(crate) fn agreement(&self) -> Agreement {
+        self.plan().agreement()
     }
 
     /// The upstream of `route`.

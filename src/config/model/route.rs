@@ -2,7 +2,10 @@
 
 use http::Method;
 
-use crate::gateway::{Cors, ErrorFormat, Matcher, idempotency};
+use crate::{
+    config::agreement::RouteView,
+    gateway::{Cors, ErrorFormat, Matcher, idempotency},
+};
 
 /// A route of the file. The first one that matches a request takes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +27,11 @@ pub(crate) struct RouteModel {
 // === impl RouteModel ===
 
 impl RouteModel {
+    pub(super) fn view(&self) -> RouteView<'_> {
+        let (protection, watched) = (self.idempotency.as_ref(), self.watched.as_ref());
+        RouteView { name: &self.name, matching: &self.matching, protection, watched }
+    }
+
     /// Whether requests with this method are keyed, if the route matches them.
     pub(crate) fn is_keyed(&self, method: &Method) -> bool {
         self.keyed_methods().contains(method)

@@ -7,7 +7,7 @@ use proptest::{collection::vec, prelude::*, sample::select};
 
 use super::Model;
 use crate::{
-    config::{self, Agreement, Setup},
+    config::{self, Setup},
     gateway::{
         Matcher,
         pattern::tests::{PATHS, pattern, seeded},
@@ -119,7 +119,7 @@ proptest! {
             let both = first(&old, host, &operation).zip(first(&new, host, &operation));
             both.is_some_and(|((_, old), (_, new))| old.is_some() && old != new)
         }));
-        let conflicts = Agreement::new(&old).conflicts(&Agreement::new(&new));
+        let conflicts = old.agreement().conflicts(&new.agreement());
         prop_assert_eq!(!conflicts.is_empty(), runs_again, "{:?}", conflicts);
     }
 }

@@ -3,7 +3,10 @@
 use std::ops::Deref;
 
 use crate::{
-    gateway::proxy::{Rewrite, Settings, Upstream},
+    gateway::{
+        idempotency::section::UpstreamFacts,
+        proxy::{Rewrite, Settings, Upstream},
+    },
     tls,
 };
 
@@ -19,6 +22,11 @@ pub(crate) struct UpstreamModel {
 impl UpstreamModel {
     pub(crate) fn build(&self) -> Result<Upstream, tls::Mistake> {
         Upstream::rewriting(self.settings.clone(), self.rewrite.clone())
+    }
+
+    pub(crate) fn facts(&self) -> UpstreamFacts<'_> {
+        let (request_timeout, names_endpoint) = (self.request_timeout, self.rewrite.names_endpoint);
+        UpstreamFacts { name: &self.name, request_timeout, names_endpoint }
     }
 
     pub(crate) fn describes(&self, built: &Upstream) -> bool {

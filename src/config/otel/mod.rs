@@ -6,7 +6,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::{env::VarError, net::IpAddr, path::PathBuf, time::Duration};
+use std::{env::VarError, path::PathBuf, time::Duration};
 
 use http::{HeaderMap, HeaderName, HeaderValue, Uri, uri::Scheme};
 use percent_encoding::percent_decode_str;
@@ -15,6 +15,7 @@ use super::model::TracingModel;
 use crate::{
     gateway::proxy::Tls,
     settings::Environment,
+    settings::is_local,
     telemetry::trace::{Export, Sampling, TRACES_PATH},
     tls::{Files, IdentityFiles, Side, Version},
 };
@@ -64,12 +65,6 @@ pub(super) fn header_value(text: &str) -> Option<HeaderValue> {
     let mut value = HeaderValue::from_str(text).ok().filter(|it| it.len() <= MAX_HEADER)?;
     value.set_sensitive(true);
     Some(value)
-}
-
-/// Whether `host`, without a port, is this machine.
-pub(super) fn is_local(host: &str) -> bool {
-    let address = host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>();
-    host == "localhost" || address.is_ok_and(|address| address.is_loopback())
 }
 
 // === impl TracingModel ===

@@ -3,9 +3,10 @@
 use http::{Uri, header::AUTHORIZATION};
 use uuid::{Uuid, fmt::Hyphenated};
 
-use super::{headers::read_identity, upstreams::read_host};
+use super::upstreams::read_host;
 use crate::{
     domain::Secret,
+    gateway::idempotency::section::headers::read_identity,
     settings::Value,
     verifier::{Jwks, Jwt, Kind, MAX_KEYS_TRIED, MIN_SECRET_BYTES, Signer, discovery_url},
 };

@@ -1,44 +1,33 @@
 //! Turns a checked tree into the [`Model`], and checks rules that involve several fields.
 
-mod answer_secrets;
 mod bypass;
 mod cors;
-mod fingerprint;
 mod headers;
-mod idempotency;
 mod issuers;
-mod key;
-mod ledger;
 mod operators;
 pub(super) mod paths;
-mod policy;
-mod previous;
-mod probe;
-mod receipts;
-mod records;
-mod references;
-mod responses;
 mod routes;
-mod scope;
-pub(super) mod stores;
-mod tls;
+pub(super) mod tls;
 mod tracing;
 mod upstreams;
 mod verifiers;
 mod webhook;
-mod zookeeper;
 
 use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
 
-use super::model::{Admin, LedgerModel, Limits, Listen, Log, Model, RouteModel};
+use super::{
+    common::{LedgerModel, Limits, read_answer_secrets, read_previous},
+    model::{Admin, Listen, Log, Model},
+};
 use crate::{
-    arbiter::StoredLimits,
-    gateway::headers::TrustedProxies,
+    gateway::{
+        headers::TrustedProxies,
+        idempotency::{Protection, RouteVerifier, section::route::refuse_certificates},
+    },
     server,
-    settings::{Diagnostics, Measure, Value, tree::Node},
-    telemetry::{KeyNaming, log},
+    settings::{Diagnostics, Value, tree::Node},
 };
 
 /// Returns `None` if the file has errors.
@@ -52,8 +41,8 @@ pub(super) fn read(tree: &Node, diagnostics: &Diagnostics<'_>) -> Option<Model> 
         one_address_each(&listen, admin, public, private);
     }
     let gateway_id = file.get("gateway_id").and_then(|id| id.name());
-    let ledger = file.get("ledger").and_then(|section| ledger::read(&section));
-    let ledger_id = file.get("ledger").and_then(|section| ledger::read_id(&section));
+    let ledger = file.get("ledger").and_then(|section| LedgerModel::read(&section));
+    let ledger_id = file.get("ledger").and_then(|section| LedgerModel::read_id(&section));
     let upstreams = file.get("upstreams").map(|upstreams| upstreams::read(&upstreams));
     let names = file.get("upstreams").map(|upstreams| upstreams.entries());
     let names: Option<Vec<&str>> =
@@ -65,12 +54,16 @@ pub(super) fn read(tree: &Node, diagnostics: &Diagnostics<'_>) -> Option<Model> 
     let settings = upstreams.as_ref().and_then(Option::as_deref);
     let routes = routes.and_then(|routes| {
         let lease = ledger.as_ref().map(LedgerModel::longest_lease).unwrap_or_default();
+        let verifiers: Option<Vec<_>> =
+            verifiers.as_ref().map(|all| all.iter().cloned().map(RouteVerifier::new).collect());
         routes::read(&routes, &names.unwrap_or_default(), settings, verifiers.as_deref(), lease)
     });
-    let limits = file.get("limits");
-    let limits = limits.and_then(|limits| read_limits(&limits, routes.as_deref()?));
-    let answer_secrets = answer_secrets::read(&file);
-    let log = file.get("log").and_then(|log| read_log(&log));
+    let limits = file.get("limits").and_then(|limits| {
+        let protected = routes.iter().flatten().filter_map(|route| route.idempotency.as_ref());
+        Limits::read(&limits, protected.map(Protection::max_buffered).max().unwrap_or_default())
+    });
+    let answer_secrets = read_answer_secrets(&file);
+    let log = file.get("log").and_then(|log| Log::read(&log));
     let tracing = file.get("tracing").map(|section| tracing::read(&section));
     let mut config = Model {
         listen: listeners.0?,
@@ -97,25 +90,43 @@ pub(super) fn read(tree: &Node, diagnostics: &Diagnostics<'_>) -> Option<Model> 
             None => None,
         },
     };
-    previous::read(&file, &mut config);
-    room_for_a_body(&file, &config);
-    ledger::check_routes(&file, &config);
-    bypass::refuse(&file, &config);
-    idempotency::certificates_for_scopes(&file, &config);
-    headers::not_sent_and_identity(&file, &config);
+    let routes = file.get("routes")?;
+    let sections = config.routes.iter_mut().zip(routes.items()).filter_map(|(route, field)| {
+        let is_protected = route.idempotency.is_some();
+        let rules = route.idempotency.as_mut().or(route.watched.as_mut())?;
+        Some((rules, field.get("idempotency")?, is_protected))
+    });
+    read_previous(&file, config.key_secret.as_ref(), sections);
+    check_routes(&file, &routes, &config);
     Some(config)
+}
+
+/// Checks the routes against the rest of the file.
+fn check_routes(file: &Value<'_>, routes: &Value<'_>, config: &Model) {
+    let protected = config.routes.iter().zip(routes.items());
+    let protected: Vec<_> = protected
+        .filter_map(|(route, field)| route.idempotency.as_ref().zip(field.get("idempotency")))
+        .collect();
+    config.plan().check(routes, protected.iter().map(|(_, section)| section.clone()));
+    bypass::refuse(file, config);
+    if config.listen.tls.as_ref().is_none_or(|tls| tls.files.ca.is_none()) {
+        for (rules, section) in &protected {
+            let wrong = "needs certificates of clients, but `listen.tls.client_ca` is missing";
+            refuse_certificates(
+                rules,
+                section,
+                wrong,
+                "write the authorities that sign them there",
+            );
+        }
+    }
+    headers::not_sent_and_identity(file, config);
 }
 
 fn read_listen(listen: &Value<'_>) -> Option<Listen> {
     let address = listen.get("address").and_then(|address| read_address(&address));
-    let networks = match listen.get("trusted_proxies") {
-        Some(proxies) => proxies.each(read_network),
-        None => Some(Vec::new()),
-    };
-    let headers = match listen.get("proxy_headers") {
-        Some(headers) => headers.each(headers::read_of_proxies),
-        None => Some(Vec::new()),
-    };
+    let networks = listen.list("trusted_proxies", read_network);
+    let headers = listen.list("proxy_headers", headers::read_of_proxies);
     let proxy_protocol = listen.flag("proxy_protocol");
     if proxy_protocol == Some(true) && networks.as_ref().is_some_and(Vec::is_empty) {
         listen.get("proxy_protocol")?.error(
@@ -207,62 +218,6 @@ fn one_address_each(listen: &Value<'_>, admin: &Value<'_>, public: &Listen, priv
             address.error(
                 &format!("{} is already used by `listen.address` in line {first}", address.shown()),
                 "write another port",
-            );
-        }
-    }
-}
-
-fn read_limits(limits: &Value<'_>, routes: &[RouteModel]) -> Option<Limits> {
-    let buffered_bodies = limits.size("buffered_bodies")?;
-    let needed = routes.iter().filter_map(|route| Some(route.idempotency.as_ref()?.max_buffered()));
-    let share = (buffered_bodies / 4).max(needed.max().unwrap_or_default());
-    let stored_bytes = limits.size("stored_bytes");
-    let stored_per_scope =
-        limits.size("stored_bytes_per_scope").or_else(|| Some(stored_bytes? / 10));
-    Some(Limits {
-        max_in_flight: limits.get("max_in_flight")?.number(Measure::Count)?,
-        max_in_flight_per_scope: limits.get("max_in_flight_per_scope")?.number(Measure::Count)?,
-        max_waiters_per_key: limits.count("max_waiters_per_key")?,
-        buffered_bodies,
-        buffered_bodies_per_scope: limits.size("buffered_bodies_per_scope").unwrap_or(share),
-        replay_cache: limits.size("replay_cache")?,
-        stored: StoredLimits { total: stored_bytes, per_scope: stored_per_scope },
-    })
-}
-
-fn read_log(fields: &Value<'_>) -> Option<Log> {
-    use ::tracing::Level;
-    let levels = [
-        ("error", Level::ERROR),
-        ("warn", Level::WARN),
-        ("info", Level::INFO),
-        ("debug", Level::DEBUG),
-        ("trace", Level::TRACE),
-    ];
-    Some(Log {
-        format: fields
-            .word("format", &[("json", log::Format::Json), ("text", log::Format::Text)])?,
-        level: fields.word("level", &levels)?,
-        keys: fields.word("keys", &[("plain", KeyNaming::Plain), ("hashed", KeyNaming::Hashed)])?,
-    })
-}
-
-/// Refuses limits that are too small for one request: clients would retry it for ever.
-fn room_for_a_body(file: &Value<'_>, config: &Model) {
-    let fields = file.get("routes").map(|routes| routes.items()).unwrap_or_default();
-    for (route, field) in config.routes.iter().zip(fields) {
-        let Some(rules) = &route.idempotency else { continue };
-        let limits = [
-            ("buffered_bodies", config.limits.buffered_bodies),
-            ("buffered_bodies_per_scope", config.limits.buffered_bodies_per_scope),
-        ];
-        let exceeded = limits.into_iter().find(|(_, limit)| rules.max_buffered() > *limit);
-        if let (Some((limit, _)), Some(rules)) = (exceeded, field.get("idempotency")) {
-            rules.error(
-                &format!(
-                    "`max_request_body` and `max_stored_body` together are over `limits.{limit}`"
-                ),
-                "make them smaller, or raise the limit",
             );
         }
     }

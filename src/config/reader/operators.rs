@@ -1,13 +1,10 @@
 //! Reads who may use the admin API: `admin.operators` and `admin.sso`.
 
-use super::{
-    scope::check_claim_name,
-    upstreams::read_name,
-    verifiers::{find, read_require},
-};
+use super::{upstreams::read_name, verifiers::read_require};
 use crate::{
     admin::{ADMIN, Account, Operators, Role, Sso},
     gateway::NamedVerifier,
+    gateway::idempotency::section::{scope::check_claim_name, verifier::find},
     settings::Value,
     verifier::{Jwt, Kind, Require},
 };
@@ -64,7 +61,7 @@ fn read_accounts(admin: &Value<'_>, operators: &Value<'_>) -> Option<Vec<Account
 
 fn read_sso(sso: &Value<'_>, verifiers: &[NamedVerifier]) -> Option<Sso> {
     let field = sso.get("verifier")?;
-    let verifier = find(&field, verifiers)?;
+    let verifier = find(&field, verifiers, NamedVerifier::name)?;
     let kind = &verifier.settings().kind;
     match kind {
         Kind::Jwt(Jwt { audiences, .. }) if !audiences.is_empty() => {}

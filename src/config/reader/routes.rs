@@ -2,17 +2,16 @@
 
 use std::{collections::HashMap, time::Duration};
 
-use http::Method;
-
-use super::{
-    cors,
-    idempotency::{self, RouteParts},
-    paths,
-    upstreams::read_host,
-};
+use super::{cors, paths, upstreams::read_host};
 use crate::{
     config::model::{RouteModel, UpstreamModel},
-    gateway::{ErrorFormat, Matcher, NamedVerifier},
+    gateway::{
+        Matcher,
+        idempotency::{
+            RouteVerifier,
+            section::{RouteParts, protection, route::read_method},
+        },
+    },
     settings::{Value, meant, one_of},
 };
 
@@ -25,7 +24,7 @@ pub(super) fn read(
     routes: &Value<'_>,
     names: &[&str],
     upstreams: Option<&[UpstreamModel]>,
-    verifiers: Option<&[NamedVerifier]>,
+    verifiers: Option<&[RouteVerifier]>,
     longest_lease: Duration,
 ) -> Option<Vec<RouteModel>> {
     let items = routes.items();
@@ -67,18 +66,13 @@ fn read_route(
     route: &Value<'_>,
     names: &[&str],
     upstreams: Option<&[UpstreamModel]>,
-    verifiers: Option<&[NamedVerifier]>,
+    verifiers: Option<&[RouteVerifier]>,
     longest_lease: Duration,
 ) -> Option<RouteModel> {
     let name = route.get("name").and_then(|name| name.name());
     let matching = route.get("match").and_then(|matching| read_match(&matching));
     let upstream = route.get("upstream").and_then(|name| read_upstream(&name, names));
-    let formats = [
-        ("problem", ErrorFormat::Problem),
-        ("stripe", ErrorFormat::Stripe),
-        ("acp", ErrorFormat::Acp),
-    ];
-    let errors = route.word("errors", &formats);
+    let errors = route.choice("errors");
     let cors = cors::read(route);
     // Also finds the errors of a route without a valid name.
     let parts = RouteParts {
@@ -87,12 +81,9 @@ fn read_route(
         name: name.as_deref().unwrap_or_default(),
         matching: matching.as_ref(),
         errors: errors.unwrap_or_default(),
-        upstream: upstream.and_then(|upstream| upstreams?.get(upstream)),
+        upstream: upstream.and_then(|upstream| upstreams?.get(upstream)).map(UpstreamModel::facts),
     };
-    let idempotency = match route.get("idempotency") {
-        Some(rules) => idempotency::read(&rules, &parts).map(Some),
-        None => Some(None),
-    };
+    let idempotency = route.optional("idempotency", |rules| protection::read(rules, &parts));
     let (idempotency, watched) =
         if watches(route) { (None, idempotency?) } else { (idempotency?, None) };
     Some(RouteModel {
@@ -148,29 +139,5 @@ fn read_host_match(value: &Value<'_>) -> Option<String> {
             value.is_not("has a port", "write the host name without a port")
         }
         None => value.is_not("is not a host name", "write one like `api.example.com`"),
-    }
-}
-
-fn read_method(value: &Value<'_>) -> Option<Method> {
-    const KNOWN: [Method; 8] = [
-        Method::GET,
-        Method::HEAD,
-        Method::POST,
-        Method::PUT,
-        Method::PATCH,
-        Method::DELETE,
-        Method::OPTIONS,
-        Method::TRACE,
-    ];
-    let text = value.text()?;
-    if text.eq_ignore_ascii_case("CONNECT") {
-        return value.is_not("is not supported", "leave it out");
-    }
-    let known = KNOWN.iter().find(|known| known.as_str().eq_ignore_ascii_case(text));
-    // Methods are case-sensitive, so an extension stays as it is written.
-    match (Method::from_bytes(text.as_bytes()), known) {
-        (_, Some(known)) => Some(known.clone()),
-        (Ok(method), None) => Some(method),
-        (Err(_), None) => value.is_not("is not a method", "write one like `POST`"),
     }
 }

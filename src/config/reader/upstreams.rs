@@ -8,16 +8,10 @@ use super::{headers::read_of_balancer, tls};
 use crate::{
     config::model::UpstreamModel,
     domain::StatusRange,
-    gateway::proxy::{Balance, Endpoint, HealthCheck, KeyedConnections, Rewrite, Settings, Tls},
-    settings::{NAME_FORM, Value, is_name},
+    gateway::proxy::{Checked, Endpoint, HealthCheck, Rewrite, Settings, Tls},
+    settings::{NAME_FORM, Value, certificates, is_name},
     tls::{Contents, Side, Version, client_config},
 };
-
-/// The most bytes of an answer's status line and headers together.
-const MAX_ANSWER_HEAD: usize = 256 * 1024;
-
-/// Idle connections to keep for each endpoint.
-const MAX_IDLE: usize = 512;
 
 /// For an answer to a health check, unless the checks follow each other faster.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(2);
@@ -57,36 +51,18 @@ pub(super) fn read_name<'a>(upstreams: &Value<'_>, name: &'a str) -> Option<&'a 
 }
 
 fn read_upstream(name: &str, upstream: &Value<'_>) -> Option<UpstreamModel> {
-    let balances =
-        [("least_requests", Balance::LeastRequests), ("round_robin", Balance::RoundRobin)];
-    let endpoints = upstream.get("endpoints")?;
-    let read = endpoints.each(|it| read_endpoint(it, FORM));
-    let tls = read_tls(upstream, &endpoints, read.as_deref().unwrap_or_default());
-    let connections = [("reuse", KeyedConnections::Reuse), ("fresh", KeyedConnections::Fresh)];
-    let health = match upstream.get("health") {
-        Some(section) => read_health(&section).map(Some),
-        None => Some(None),
-    };
-    let not_sent_header = match upstream.get("not_sent_header") {
-        Some(header) => read_of_balancer(&header).map(Some),
-        None => Some(None),
-    };
+    let read = upstream.get("endpoints")?.each(|it| read_endpoint(it, FORM));
+    let tls = read_tls(upstream, &upstream.get("endpoints")?, read.as_deref().unwrap_or_default());
+    let health = upstream.optional("health", read_health);
+    let not_sent_header = upstream.optional("not_sent_header", read_of_balancer);
     let rewrite = read_rewrite(upstream, read.as_deref().unwrap_or_default());
-    let settings = Settings {
-        name: name.into(),
+    let checked = Checked {
         endpoints: read?.into_iter().map(|(_, endpoint, _)| endpoint).collect(),
         tls: tls?,
-        balance: upstream.word("balance", &balances)?,
-        connect_timeout: upstream.duration("connect_timeout")?,
-        request_timeout: upstream.duration("request_timeout")?,
-        idle_timeout: upstream.duration("idle_timeout")?,
-        stream_timeout: upstream.duration("stream_timeout")?,
-        max_answer_head: MAX_ANSWER_HEAD,
-        max_idle: MAX_IDLE,
-        keyed_connections: upstream.word("keyed_connections", &connections)?,
         not_sent_header: not_sent_header?,
         health: health?,
     };
+    let settings = Settings::read(upstream, name, checked)?;
     Some(UpstreamModel { settings, rewrite: rewrite? })
 }
 
@@ -152,12 +128,12 @@ fn read_tls(upstream: &Value<'_>, field: &Value<'_>, endpoints: &[Url]) -> Optio
 pub(super) fn read_client_tls(upstream: &Value<'_>) -> Option<Tls> {
     let section = upstream.get("tls");
     let min_version = match &section {
-        Some(section) => tls::min_version(section)?,
+        Some(section) => certificates::min_version(section)?,
         None => Version::default(),
     };
     let build = |contents: &Contents| client_config(contents, min_version);
     let files = match &section {
-        Some(section) => tls::read(section, Side::Client, build)?,
+        Some(section) => certificates::read(section, Side::Client, build)?,
         None => tls::read_system(upstream, build)?,
     };
     let server_name = section.and_then(|section| section.get("server_name"));

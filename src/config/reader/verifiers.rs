@@ -1,17 +1,19 @@
-//! Reads the verifiers, and which of them a route uses.
+//! Reads the verifiers.
 
-use http::{HeaderName, Uri, uri::Scheme};
+use http::{Uri, uri::Scheme};
 
 use super::{
     issuers::{self, filled, read_audiences, read_url},
-    scope::check_claim_name,
     upstreams::{read_client_tls, read_name},
     webhook,
 };
 use crate::{
-    domain::CallerRule,
-    gateway::{NamedVerifier, proxy},
-    settings::{Value, meant, one_of},
+    gateway::{
+        NamedVerifier,
+        idempotency::section::{scope::check_claim_name, verifier::check_claims},
+        proxy,
+    },
+    settings::{Value, one_of},
     verifier::{ForwardAuth, Introspection, Jwt, Kind, Require, Settings, Tls, check_jwks_file},
 };
 
@@ -39,62 +41,6 @@ pub(super) fn read(file: &Value<'_>) -> Option<Vec<NamedVerifier>> {
         entries.iter().map(|(name, it)| read_verifier(read_name(&verifiers, name)?, it)).collect();
     // A value that is not a section was already reported.
     if verifiers.is_section() { read.into_iter().collect() } else { None }
-}
-
-/// The verifier in the `rules` of a route. The other arguments are `None` if they have errors.
-#[expect(clippy::option_option, reason = "the outer one means that there are errors")]
-pub(super) fn of_route(
-    rules: &Value<'_>,
-    verifiers: Option<&[NamedVerifier]>,
-    scope: Option<&CallerRule>,
-) -> Option<Option<NamedVerifier>> {
-    let Some(name) = rules.get("verifier") else { return Some(None) };
-    let verifier = find(&name, verifiers?)?;
-    if let Some(webhook) = verifier.webhook() {
-        webhook::check_route(rules, webhook);
-    } else if rules.get("scope").is_none() {
-        return name.is_not("needs a `scope`", "add one like `scope: [\"claim:sub\"]`");
-    }
-    if let (Some(scope), Some(field)) = (scope, rules.get("scope")) {
-        check_claims(&field, scope.claims(), &verifier.settings().kind)?;
-    }
-    Some(Some(verifier.clone()))
-}
-
-pub(super) fn find<'a>(
-    name: &Value<'_>,
-    verifiers: &'a [NamedVerifier],
-) -> Option<&'a NamedVerifier> {
-    let text = name.text()?;
-    verifiers.iter().find(|it| it.name() == text).or_else(|| {
-        let names: Vec<_> = verifiers.iter().map(NamedVerifier::name).collect();
-        let right = match meant(text, &names) {
-            Some(meant) => format!("did you mean `{meant}`?"),
-            None if names.is_empty() => "add it to a section `verifiers`".to_owned(),
-            None => format!("the verifiers are {}", one_of(&names, "and")),
-        };
-        name.is_not("is not a verifier", &right)
-    })
-}
-
-/// Refuses claims that this kind can never have.
-fn check_claims<'a>(
-    field: &Value<'_>,
-    mut names: impl Iterator<Item = &'a str>,
-    kind: &Kind,
-) -> Option<()> {
-    if matches!(kind, Kind::Webhook(_)) && names.next().is_some() {
-        field.error("a webhook has no claims", "leave it out");
-        return None;
-    }
-    if matches!(kind, Kind::ForwardAuth(_)) && names.any(|it| it.parse::<HeaderName>().is_err()) {
-        field.error(
-            "has a claim that is not a header name",
-            "with `forward_auth`, name a header of the service's response, like `X-Account-Id`",
-        );
-        return None;
-    }
-    Some(())
 }
 
 fn read_verifier(name: &str, verifier: &Value<'_>) -> Option<NamedVerifier> {
@@ -144,7 +90,7 @@ fn read_verifier(name: &str, verifier: &Value<'_>) -> Option<NamedVerifier> {
 
 pub(super) fn read_require(require: &Value<'_>, kind: &Kind) -> Option<Require> {
     let entries = require.entries();
-    check_claims(require, entries.iter().map(|(name, _)| *name), kind)?;
+    check_claims(require, entries.iter().map(|(name, _)| *name), kind.proof())?;
     let read = entries.iter().map(|(name, value)| {
         check_claim_name(&require.named(name)?, name)?;
         Some(((*name).to_owned(), filled(value)?))

@@ -17,7 +17,7 @@ const PAY: &str = "name: pay, match: { path_prefix: /pay }, idempotency: { scope
 const REST: &str = "name: rest, match: { path_prefix: / }";
 
 fn rules(routes: &[&str]) -> SharedRules {
-    SharedRules::of(&model(routes))
+    SharedRules::of(model(routes).agreement())
 }
 
 fn model(routes: &[&str]) -> config::Model {
@@ -130,7 +130,7 @@ fn only_a_single_prefix_is_stored_in_the_field_that_older_versions_need() {
 const BOTH: &str = "scope: [B], previous_scope: none";
 
 fn scoped(fields: &str) -> Agreement {
-    Agreement::new(&model(&[&PAY.replace("scope: none", fields)]))
+    model(&[&PAY.replace("scope: none", fields)]).agreement()
 }
 
 fn accepts(stored: &mut Vec<u8>, fields: &str, day: u64) -> bool {

@@ -1,6 +1,7 @@
 //! Tests that need a whole file for the settings of other parts.
 
 mod agreement;
+mod keys;
 mod secrets;
 mod stores;
 mod webhooks;

@@ -5,12 +5,12 @@ use std::{collections::BTreeMap, time::Duration};
 use serde_json::json;
 
 use crate::{
-    config::{self, LedgerKindModel, Setup, model::Store},
+    config::{self, LedgerKindModel, Setup},
     domain::Secret,
     ledger::{
         Password,
         shared::{
-            AfterRestart, Options,
+            AfterRestart, Database, Options,
             drivers::{etcd, redis},
         },
     },
@@ -44,11 +44,11 @@ fn section(kind: &str, fields: &str) -> Setup {
     load(&format!("kind: {kind}, {kind}: {{ {fields} }}"))
 }
 
-fn store(kind: &str, fields: &str) -> (Store, Options) {
-    let LedgerKindModel::Shared(store, options) = section(kind, fields).config.ledger.kind else {
+fn store(kind: &str, fields: &str) -> (Database, Options) {
+    let LedgerKindModel::Shared(shared) = section(kind, fields).config.ledger.kind else {
         panic!("{kind} is not a shared ledger");
     };
-    (store, options)
+    (shared.database, shared.options)
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn each_setting_reaches_its_driver() {
         durability: redis::Durability::Unchecked,
     };
     let fields = format!("{login}, prefix: 'shop:keys', min_replicas: 1, durability: unchecked");
-    assert_eq!(store("redis", &fields), (Store::Redis(redis), options));
+    assert_eq!(store("redis", &fields), (Database::Redis(redis), options));
 
     let prefix = "/shop/keys".to_owned();
     let etcd = etcd::Settings {
@@ -102,7 +102,7 @@ fn each_setting_reaches_its_driver() {
     };
     let fields = format!("{login}, prefix: /shop/keys, quota: 8GiB, after_restart: trust");
     let options = Options { after_restart: AfterRestart::Trust, write_back: 0, ..options };
-    assert_eq!(store("etcd", &fields), (Store::Etcd(etcd), options));
+    assert_eq!(store("etcd", &fields), (Database::Etcd(etcd), options));
 }
 
 #[test]
@@ -242,7 +242,8 @@ fn a_url_of_redis_says_the_same_as_its_fields() {
     let setup = section("redis", "url: 'redis://me:pa55word@cache/3', prefix: '{pay}:keys'");
     assert_eq!(setup.effective()["ledger"]["redis"]["url"], "<hidden>");
     assert!(!format!("{setup:?}").contains("pa55word"));
-    assert_eq!(store("redis", "url: 'redis://cache/3'").0.driver().place(), "3/oncegate");
+    let in_database = section("redis", "url: 'redis://cache/3'");
+    assert_eq!(in_database.plan().backend().place(), "redis 3/oncegate");
 }
 
 #[test]
@@ -270,7 +271,7 @@ fn only_ledgers_whose_failovers_lose_writes_have_write_back() {
         let text = file(&format!("kind: redis, write_back: {size}, redis: {{ hosts: a:1 }}"));
         let setup = Setup::parse("x.yaml", text.as_bytes(), &environment()).unwrap();
         assert!(
-            matches!(setup.ledger.kind, LedgerKindModel::Shared(_, it) if it.write_back == bytes)
+            matches!(&setup.ledger.kind, LedgerKindModel::Shared(it) if it.options.write_back == bytes)
         );
     }
     assert!(

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, path::Path};
 
 use serde_json::json;
 
-use crate::config::{Agreement, FirstConfig, SENDERS, Setup, render_errors, render_warnings};
+use crate::config::{FirstConfig, SENDERS, Setup, render_errors, render_warnings};
 
 /// `line` joins the route's `idempotency`.
 fn file(sender: &str, line: &str) -> String {
@@ -90,7 +90,7 @@ fn half_a_protection_gets_a_warning() {
 
 #[test]
 fn only_changes_that_give_an_event_another_key_are_conflicts() {
-    let (old, rules) = (file("github", ""), |text: &str| Agreement::new(&load(text).unwrap()));
+    let (old, rules) = (file("github", ""), |text: &str| load(text).unwrap().agreement());
     for (new, conflicts) in [
         (old.replace("${WEBHOOK_SECRET}", "new"), 0),
         (old.replace("sender: github", "sender: shopify"), 1),

@@ -1,85 +1,27 @@
-//! Warns about verifiers, and about scopes that don't fit them.
+//! Warns about verifiers.
 
 use std::net::IpAddr;
 
-use http::{Uri, header::AUTHORIZATION};
+use http::Uri;
 
-use super::{Name, Warnings};
 use crate::{
     config::model::Model,
-    domain::{CallerRule, Identity, ScopePart},
-    verifier::Kind,
+    settings::{Name, Warnings},
 };
 
-/// These describe a token, and not whose it is.
-const COMMON_CLAIMS: [&str; 9] =
-    ["iss", "aud", "typ", "ver", "token_type", "token_use", "scope", "scp", "active"];
-
-// === impl Warnings ===
-
-impl Warnings<'_> {
-    pub(super) fn verifiers(&mut self, config: &Model) {
-        let mut used: Vec<_> = config.operators.sso.iter().map(|sso| sso.verifier.name()).collect();
-        for (index, route) in config.routes.iter().enumerate() {
-            if let Some(rules) = route.idempotency.as_ref().or(route.watched.as_ref())
-                && let Some(verifier) = &rules.verifier
-            {
-                used.push(verifier.name());
-                self.verified_scope(&index.to_string(), &rules.scope, &verifier.settings().kind);
-            }
+pub(super) fn verifiers(warnings: &mut Warnings<'_>, config: &Model) {
+    let mut used: Vec<_> = config.operators.sso.iter().map(|sso| sso.verifier.name()).collect();
+    let rules = config.routes.iter().flat_map(|it| it.idempotency.iter().chain(&it.watched));
+    used.extend(rules.filter_map(|rules| Some(rules.verifier.as_ref()?.name())));
+    for verifier in &config.verifiers {
+        let path = ["verifiers", verifier.name()];
+        if !used.contains(&verifier.name()) {
+            let text = "it checks no request; name it in `idempotency.verifier`, or remove it";
+            warnings.warn(Name::VerifierUnused, &path, text);
         }
-        for verifier in &config.verifiers {
-            let path = ["verifiers", verifier.name()];
-            if !used.contains(&verifier.name()) {
-                let text = "it checks no request; name it in `idempotency.verifier`, or remove it";
-                self.warn(Name::VerifierUnused, &path, text);
-            }
-            if verifier.settings().kind.url().is_some_and(is_exposed) {
-                let text = "others on the network can pose as any caller; write an `https` URL";
-                self.warn(Name::VerifierWithoutTls, &path, text);
-            }
-        }
-    }
-
-    fn verified_scope(&mut self, index: &str, scope: &CallerRule, kind: &Kind) {
-        let path = ["routes", index, "idempotency", "scope"];
-        if let Kind::Jwt(jwt) = kind
-            && scope.headers().any(|it| Some(it) == jwt.header.as_ref())
-        {
-            let text = "a retry with a renewed token runs again; write a claim like `claim:sub` \
-                        instead of the token's header";
-            self.warn(Name::ScopeAuthorization, &path, text);
-        } else if matches!(kind, Kind::Jwt(_) | Kind::Introspection(_)) {
-            self.proven_scope(&path, scope);
-        }
-    }
-
-    /// Warns unless each caller has a part that it can't choose, and that others don't have.
-    fn proven_scope(&mut self, path: &[&str], scope: &CallerRule) {
-        let is_common = |claim: &str| {
-            let first = claim.strip_prefix('/').and_then(|steps| steps.split('/').next());
-            COMMON_CLAIMS.contains(&first.unwrap_or(claim))
-        };
-        let is_proof = |part: &ScopePart| match &part.identity {
-            // It has its own warning.
-            Identity::Header(name) => name == AUTHORIZATION,
-            proven @ (Identity::Claim(_) | Identity::Certificate(_)) => {
-                !part.is_optional && !proven.claim().is_some_and(is_common)
-            }
-        };
-        if scope.parts().iter().any(is_proof) {
-            return;
-        }
-        if scope.headers().next().is_some() {
-            let text = "the verifier doesn't check these headers, so any valid token can name \
-                        another caller; add a claim like `claim:sub`";
-            self.warn(Name::ScopeForgeable, path, text);
-        } else if let Some(claim) = scope.claims().find(|claim| is_common(claim)) {
-            let text = format!(
-                "many callers have the same `{claim}`, so they share their keys and get each \
-                 other's responses; add a claim like `claim:sub`"
-            );
-            self.warn(Name::ScopeNone, path, &text);
+        if verifier.settings().kind.url().is_some_and(is_exposed) {
+            let text = "others on the network can pose as any caller; write an `https` URL";
+            warnings.warn(Name::VerifierWithoutTls, &path, text);
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use http::{Extensions, HeaderMap, request::Parts};
 
-use super::{Protection, claims::Claims};
+use super::Protection;
 use crate::{
     domain::{Caller, CallerRule, ClaimValues, Code, Connection, ScopeMissing, Unidentified},
     gateway::problem::{KnownOutcome, Problem},
@@ -13,10 +13,7 @@ pub(in crate::gateway) async fn claims_of(
     head: &Parts,
     settings: &Protection,
 ) -> Result<ClaimValues, Problem> {
-    let Some(verifier) = &settings.verifier else {
-        // Only a program around the library's layer can insert these.
-        return Ok(head.extensions.get::<Claims>().map(|it| it.0.clone()).unwrap_or_default());
-    };
+    let Some(verifier) = &settings.verifier else { return Ok(ClaimValues::default()) };
     // It has no claims, and its check needs the body.
     if verifier.webhook().is_some() {
         return Ok(ClaimValues::default());
@@ -25,8 +22,7 @@ pub(in crate::gateway) async fn claims_of(
     let previous = previous.filter(|name| settings.scope.claims().all(|own| own != *name));
     let references = settings.references.iter().flat_map(|rules| rules.claims());
     let names: Vec<_> = settings.scope.claims().chain(previous).chain(references).collect();
-    // Boxed, so that the futures of all other routes stay small.
-    Box::pin(verifier.claims(head, &settings.header, &names)).await
+    verifier.claims(head, &settings.header, &names).await
 }
 
 pub(in crate::gateway) fn caller_of<'a>(

@@ -1,8 +1,11 @@
 //! Lets a program's own authentication name the caller.
 
-use std::fmt::Display;
+use std::{any::Any, fmt::Display, future::ready};
 
-use crate::domain::ClaimValues;
+use http::{HeaderName, request::Parts};
+
+use super::verifier::{Proof, Verify};
+use crate::{domain::ClaimValues, gateway::problem::Problem, ledger::BoxFuture};
 
 /// A request extension that says who the caller is, for a [scope](crate::Builder::scope) like
 /// `claim:account`.
@@ -16,7 +19,11 @@ use crate::domain::ClaimValues;
 /// ```
 #[derive(Clone, Debug, Default)]
 #[must_use]
-pub struct Claims(pub(super) ClaimValues);
+pub struct Claims(ClaimValues);
+
+/// The program around the layer. It has checked the caller, and inserted [`Claims`].
+#[derive(Debug)]
+pub(crate) struct Program;
 
 // === impl Claims ===
 
@@ -32,5 +39,34 @@ impl Claims {
     pub fn with(mut self, name: &str, value: impl Display) -> Self {
         self.0.add(name, Some(&value.to_string()));
         self
+    }
+}
+
+// === impl Program ===
+
+impl Verify for Program {
+    /// Stored keys depend on this name.
+    fn name(&self) -> &'static str {
+        "layer"
+    }
+
+    fn proof(&self) -> Proof<'_> {
+        Proof::Token { issuer: None, header: None }
+    }
+
+    fn claims<'a>(
+        &'a self,
+        head: &'a Parts,
+        _key_header: &'a HeaderName,
+        _names: &'a [&'a str],
+    ) -> BoxFuture<'a, Result<ClaimValues, Problem>> {
+        let claims = head.extensions.get::<Claims>().map(|claims| claims.0.clone());
+        Box::pin(ready(Ok(claims.unwrap_or_default())))
+    }
+
+    fn count_signature(&self, _is_valid: bool) {}
+
+    fn equals(&self, other: &dyn Any) -> bool {
+        other.is::<Self>()
     }
 }

@@ -123,15 +123,16 @@ mod receipts;
 mod receive;
 mod redirect;
 mod response_rules;
+pub(crate) mod section;
 mod send;
 mod service;
 mod settings;
 mod signature;
 #[cfg(test)]
 mod tests;
+mod verifier;
 
 pub(crate) use self::response_rules::ResponseRule;
-pub(crate) use self::settings::{PreviousRules, Protection};
 pub(super) use self::{
     admit::subject,
     caller::{caller_of, claims_of},
@@ -144,7 +145,13 @@ pub use self::{
     claims::Claims,
     fair_semaphore::FairSemaphore,
     layer::IdempotencyLayer,
+    section::protection::OpensGate,
     service::{Idempotency, ResponseFuture},
-    settings::{OpensGate, Shared},
+    settings::Shared,
+};
+pub(crate) use self::{
+    claims::Program,
+    section::protection::{PreviousRules, Protection},
+    verifier::{Proof, RouteVerifier, Verify},
 };
 pub use crate::compat::idempotency::Settings;

@@ -2,21 +2,19 @@
 
 use std::{sync::Arc, time::Duration};
 
-use http::{HeaderMap, HeaderName, Method, StatusCode, header::RETRY_AFTER};
+use http::{HeaderMap, HeaderName, StatusCode, header::RETRY_AFTER};
 use uuid::Uuid;
 
 use super::{
     FairSemaphore,
-    response_rules::{ResponseHead, ResponseRule},
+    response_rules::ResponseHead,
+    section::protection::{OpensGate, Protection, USUAL_METHODS},
 };
 use crate::{
     arbiter::{self, Arbiter, Inquiry, Policy, Quota, Responses, StoredLimits},
-    domain::{
-        BodyMode, CallerRule, Clock, KeyFormat, KeyRules, KeySources, Recipe, ReferenceRules,
-        Retention, Secret,
-    },
-    gateway::{ErrorFormat, Guarantee, NamedVerifier, Tally, probe, problem::IDEMPOTENCY_KEY},
-    ledger::{Basis, Ledger, Takeover},
+    domain::{BodyMode, CallerRule, Clock, KeyFormat, KeyRules, Recipe, Retention, Secret},
+    gateway::{ErrorFormat, Guarantee, Tally, probe, problem::IDEMPOTENCY_KEY},
+    ledger::{Ledger, Takeover},
     telemetry::{KeyNaming, trace::Tracer},
     verifier::webhook::{Scheme, Webhook},
 };
@@ -48,89 +46,11 @@ pub struct Shared {
     pub tally: Option<Tally>,
 }
 
-/// One route's settings. [`Protection::new`] has the defaults of the configuration file.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Protection {
-    /// The route's name, for logs, metrics and records.
-    pub(crate) route: Arc<str>,
-    /// Keys of different namespaces are different keys.
-    pub(crate) namespace: Arc<str>,
-    /// Identifies the caller. There is no default: without a scope, one caller could get another
-    /// caller's answer.
-    pub(crate) scope: CallerRule,
-    /// Checks each protected request before its key is looked up.
-    pub(crate) verifier: Option<NamedVerifier>,
-    /// Methods whose requests are keyed. Others pass through.
-    pub(crate) methods: Vec<Method>,
-    /// The request header that carries the key.
-    pub(crate) header: HeaderName,
-    /// Where else requests have the key. They need no header then.
-    pub(crate) key_from: Option<KeySources>,
-    /// Whether a request without a key is refused. Otherwise it passes through.
-    pub(crate) required: bool,
-    pub(crate) key: KeyRules,
-    pub(crate) recipe: Arc<Recipe>,
-    pub(crate) policy: Arc<Policy>,
-    /// How long a request waits while another one with its key is running. `None` refuses it at
-    /// once.
-    pub(crate) wait: Option<Duration>,
-    /// The most bytes of a request's body. A larger request is refused.
-    pub(crate) max_request_body: u64,
-    /// The most bytes of a stored body. Of a larger answer, only the fact is stored.
-    pub(crate) max_stored_body: u64,
-    /// Whether the ledger stores the method, the path and the key of each request until it is answered.
-    pub(crate) store_key: bool,
-    /// How to ask the upstream about unknown outcomes. Needs `store_key` and `forward_key`.
-    pub(crate) probe: Option<Arc<probe::Rule>>,
-    pub(crate) probe_options: probe::Options,
-    /// Set if the API can't act without the body, which then waits for `100 Continue`.
-    pub(crate) expect_continue: Option<Guarantee>,
-    /// Set if the API records each request under its receipt, so that retries can be sent.
-    pub(crate) receipts: Option<Guarantee>,
-    /// Stored with each intent.
-    pub(crate) references: Option<Arc<ReferenceRules>>,
-    /// Whether the wrapped service gets the key header.
-    pub(crate) forward_key: bool,
-    /// Set to `true` on replayed answers.
-    pub(crate) replay_header: HeaderName,
-    /// Response headers to leave out of stored answers, besides those that are never stored.
-    pub(crate) drop_headers: Vec<HeaderName>,
-    /// Request headers that a replay repeats.
-    pub(crate) echo_headers: Vec<HeaderName>,
-    /// They come before the policy's `responses`. The first that fits counts.
-    pub(crate) response_rules: Vec<ResponseRule>,
-    /// The format of the layer's own errors.
-    pub(crate) errors: ErrorFormat,
-    /// Replaces the format's status for a key that is used for another request.
-    pub(crate) reused_status: Option<StatusCode>,
-    pub(crate) opens_gate: OpensGate,
-    /// Set while the scope or `key_secret` changes.
-    pub(crate) previous: Option<PreviousRules>,
-    /// Lets the ledger refuse ids by outdated rules. Set when the route is built.
-    pub(crate) basis: Option<Arc<Basis>>,
-}
-
-/// What made a route's key ids before a change.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct PreviousRules {
-    pub(crate) scope: CallerRule,
-    pub(crate) secret: Option<Arc<Secret>>,
-}
-
-/// Who opens the gate, after which an attempt may have run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OpensGate {
-    /// The layer does, before it calls the wrapped service. Right for any service.
-    Layer,
-    /// The wrapped service does, through the [`Gate`](crate::ledger::Gate) in the request's
-    /// extensions. It can open the gate right before it writes the first byte, so that a failure
-    /// before that frees the key.
-    Service,
-}
-
 // === impl Shared ===
 
 impl Shared {
+    pub(crate) const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+
     /// Uses `ledger` and the default limits of the configuration file.
     pub fn new(ledger: Arc<dyn Ledger>) -> Self {
         let limits = arbiter::Limits {
@@ -143,7 +63,7 @@ impl Shared {
             in_flight: Quota::new(10_000, 1_000),
             buffered: Quota::new(512 * MIB, 128 * MIB),
             hashing: FairSemaphore::default(),
-            body_timeout: Duration::from_secs(30),
+            body_timeout: Self::BODY_TIMEOUT,
             gateway: Uuid::new_v4().to_string().into(),
             secret: None,
             key_naming: KeyNaming::default(),
@@ -166,7 +86,7 @@ impl Protection {
             route: Arc::from(route),
             namespace: Arc::from(route),
             scope: scope.into(),
-            methods: vec![Method::POST, Method::PATCH],
+            methods: USUAL_METHODS.into(),
             header: IDEMPOTENCY_KEY,
             verifier: None,
             key_from: None,

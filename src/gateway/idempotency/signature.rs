@@ -34,9 +34,7 @@ pub(in crate::gateway) async fn check_signature(
         None
     };
     let result = result.unwrap_or_else(|| webhook.verify(headers, body, now));
-    let metrics = verifier.metrics();
-    let counter = if result.is_ok() { &metrics.accepted } else { &metrics.invalid };
-    counter.increment(1);
+    verifier.count_signature(result.is_ok());
     result.map_err(|error| {
         let detail = format!("This delivery can't be verified: {error}.");
         Problem::new(ErrorCode::SignatureInvalid, KnownOutcome::NotSent, detail)

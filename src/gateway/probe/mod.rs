@@ -48,7 +48,7 @@ pub(crate) use self::{
     rule::Options,
 };
 use super::{idempotency::Protection, proxy::Upstream, route::Matcher};
-pub use crate::compat::idempotency::try_rule;
+pub use crate::compat::probe::try_rule;
 use crate::{
     arbiter::{Inquired, Inquiry},
     domain::{Clock, KeyId, ProbeResult, Secret, Timestamp},

@@ -6,14 +6,13 @@
 use std::{
     collections::VecDeque,
     fmt,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
 use http::HeaderValue;
 use quick_cache::sync::Cache;
 
-use super::lock;
 use crate::{
     domain::{Cause, KeyId, Scope, Sighting, Timestamp},
     gateway::{path, pattern::PathPattern},
@@ -109,7 +108,7 @@ impl Release {
     pub(in crate::gateway) fn add(&self, kind: &Kind, control: Control) {
         let controls = self.controls.get_or_insert_with(kind, || Ok::<_, ()>(Arc::default()));
         let Ok(controls) = controls else { return };
-        let mut controls = lock(&controls);
+        let mut controls = controls.lock().unwrap_or_else(PoisonError::into_inner);
         let mut newest = controls.iter().rev().map(|it| it.begun_at);
         if let (Some(last), Some(before)) = (newest.next(), newest.next()) {
             if control.begun_at < last {
@@ -128,7 +127,7 @@ impl Release {
     /// The oldest and the newest control that began at `since` or later.
     pub(super) fn controls(&self, kind: &Kind, since: Timestamp) -> Vec<Control> {
         let Some(controls) = self.controls.get(kind) else { return Vec::new() };
-        let controls = lock(&controls);
+        let controls = controls.lock().unwrap_or_else(PoisonError::into_inner);
         let mut later = controls.iter().filter(|it| it.begun_at >= since).cloned();
         [later.next(), later.next_back()].into_iter().flatten().collect()
     }

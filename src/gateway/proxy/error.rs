@@ -23,6 +23,10 @@ pub enum UpstreamError {
     RequestBody(#[source] BoxError),
 }
 
+/// Marks an answer that proves that the request reached no server, or that its body did not.
+#[derive(Clone, Copy, Debug)]
+pub struct NotSentByBalancer;
+
 // === impl UpstreamError ===
 
 impl UpstreamError {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, header::EXPECT};
 
-use super::{body::RequestBody, exchange::Exchange, not_sent::NotSentByBalancer};
+use super::{body::RequestBody, error::NotSentByBalancer, exchange::Exchange};
 use crate::{domain::Receipt, gateway::guarantee::Guarantee};
 
 const CONTINUE: HeaderValue = HeaderValue::from_static("100-continue");

@@ -21,6 +21,7 @@ mod link;
 mod not_sent;
 mod pool;
 mod rewrite;
+mod settings;
 mod socket;
 #[cfg(test)]
 mod tests;
@@ -30,57 +31,27 @@ mod wire;
 use std::{
     fmt,
     net::{IpAddr, SocketAddr},
-    sync::Arc,
     time::Duration,
 };
 
-use http::{HeaderName, uri::PathAndQuery};
+use http::uri::PathAndQuery;
 
 use self::connect::Connector;
 pub(super) use self::delivery::Delivery;
-pub(crate) use self::rewrite::Rewrite;
 pub use self::{
     answer::UpstreamBody,
     body::RequestBody,
     endpoints::look_up,
-    error::UpstreamError,
+    error::{NotSentByBalancer, UpstreamError},
     examine::{Examined, ServerTls, examine},
     forward::{Forward, Upstream},
-    not_sent::NotSentByBalancer,
+    settings::Settings,
+};
+pub(crate) use self::{
+    rewrite::Rewrite,
+    settings::{Checked, TLS},
 };
 use crate::{BoxError, domain::StatusRange, tls};
-
-/// How to reach one upstream.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Settings {
-    /// The upstream's name in the configuration.
-    pub name: Arc<str>,
-    /// At least one. A request tries each of their addresses at most once.
-    pub endpoints: Vec<Endpoint>,
-    pub balance: Balance,
-    /// For endpoints that speak HTTPS.
-    pub tls: Option<Tls>,
-    /// For connecting to each address, including the TLS handshake. A request also waits this long
-    /// for the first lookup of a name.
-    pub connect_timeout: Duration,
-    /// Keyed requests: from connecting to the last byte of the answer. Others: until the head of
-    /// the answer; the time starts again whenever a part of the request's body was sent.
-    pub request_timeout: Duration,
-    /// A connection that was idle for longer is not used again.
-    pub idle_timeout: Duration,
-    /// Requests without a key: between two pieces of the answer's body, or on an upgraded
-    /// connection.
-    pub stream_timeout: Duration,
-    /// Bytes of an answer's status line and header lines. There may also be no more than 256 lines.
-    pub max_answer_head: usize,
-    /// Idle connections to keep per address for keyed requests, and the same number for others.
-    pub max_idle: usize,
-    pub keyed_connections: KeyedConnections,
-    /// A load balancer in between adds this header to a 503 if it had no server for the request.
-    pub not_sent_header: Option<HeaderName>,
-    /// Without it, addresses are only judged by the calls of clients.
-    pub health: Option<HealthCheck>,
-}
 
 /// A GET request that asks an address for its health.
 #[derive(Clone, Debug, PartialEq, Eq)]

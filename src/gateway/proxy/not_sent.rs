@@ -4,9 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use http::{HeaderMap, HeaderName, StatusCode, response::Parts};
 
-/// Marks an answer that proves that the request reached no server, or that its body did not.
-#[derive(Clone, Copy, Debug)]
-pub struct NotSentByBalancer;
+use super::error::NotSentByBalancer;
 
 /// The header that a load balancer adds if it had no server for a request.
 #[derive(Debug)]

@@ -7,6 +7,7 @@
 
 mod agreement;
 mod awaited;
+mod backend;
 mod begin;
 mod core;
 mod damaged;
@@ -21,6 +22,7 @@ mod operation;
 mod operator;
 mod queue;
 mod retention;
+mod section;
 mod settings;
 mod snapshot;
 mod store;
@@ -54,7 +56,12 @@ pub use self::{
     settings::{Durability, Settings, Sweep},
     store::file::OpenError,
 };
-pub(crate) use self::{awaited::Handover, examine::examine_id, moving::init, store::FORMAT};
+pub(crate) use self::{
+    examine::examine_id,
+    moving::init,
+    section::{FIELDS, read},
+    store::FORMAT,
+};
 use super::{
     Begin, Begun, BoxFuture, Candidates, Inventory, KeyRules, Ledger, LedgerError, Side,
     codec::Codec,

@@ -5,6 +5,7 @@
 //! renews its lease, blocks its late batches and reveals lost writes. `docs/protocol.md` has the rules.
 
 mod admin;
+mod backend;
 mod begin;
 mod choice;
 mod connection;
@@ -31,6 +32,7 @@ mod primaries;
 mod roster;
 mod rows;
 mod rules;
+mod section;
 mod session;
 mod settings;
 mod store;
@@ -63,8 +65,8 @@ use self::{
     trouble::Trouble,
 };
 pub(crate) use self::{
-    settings::{AfterRestart, MAX_STORED_BODY, MIN_SESSION_TIMEOUT, Options, ROLL_CALL, Settings},
-    store::Driver,
+    section::{Configured, WRITE_BACK, refuse_write_back},
+    settings::Settings,
 };
 use crate::{
     BoxError,

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     domain::jitter,
-    ledger::{KeyRules, zookeeper::MAX_RULES_BYTES},
+    ledger::{KeyRules, MAX_RULES_BYTES},
 };
 
 /// Remembers the digest of what a gateway's rules announce.

@@ -3,7 +3,16 @@
 use std::{sync::Arc, time::Duration};
 
 use super::store::Driver;
-use crate::{domain::Clock, ledger::CurrentRules};
+use crate::{
+    domain::Clock,
+    ledger::CurrentRules,
+    section,
+    settings::{
+        Field, Measure, Shape, Words,
+        forms::{HOUR, SECOND},
+    },
+    words,
+};
 
 /// Everything that opens a ledger.
 #[derive(Clone, Debug)]
@@ -22,16 +31,20 @@ pub(crate) struct Settings {
     pub(crate) roll_call: Duration,
 }
 
-/// The settings that the sections of all three stores have.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Options {
-    /// At least one.
-    pub(crate) sessions: usize,
-    /// At least [`MIN_SESSION_TIMEOUT`].
-    pub(crate) session_timeout: Duration,
-    pub(crate) after_restart: AfterRestart,
-    /// The bytes for changes that a failover could lose. With 0, any loss stops the ledger.
-    pub(crate) write_back: usize,
+section! {
+    fn read(section, write_back: usize);
+
+    /// The settings that the sections of all three stores have.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub(crate) struct Options {
+        /// At least one.
+        pub(crate) sessions: usize = SESSIONS,
+        /// At least [`MIN_SESSION_TIMEOUT`].
+        pub(crate) session_timeout: Duration = SESSION_TIMEOUT,
+        pub(crate) after_restart: AfterRestart = AFTER_RESTART,
+        /// The bytes for changes that a failover could lose. With 0, any loss stops the ledger.
+        pub(crate) write_back: usize => Some(write_back),
+    }
 }
 
 /// Whether a gateway that stays silent after a failover blocks the others.
@@ -42,6 +55,29 @@ pub(crate) enum AfterRestart {
     /// It does not, because failovers lose nothing, or the operator takes that risk.
     Trust,
 }
+
+words!(AfterRestart { Verify = "verify", Trust = "trust" });
+
+pub(super) const SESSIONS: Field = Field::default(
+    "sessions",
+    "2",
+    Shape::Number(Measure::Count, 1..=16),
+    "The number of sessions. Each has one transaction in flight, with up to 64 keys.",
+);
+
+pub(super) const SESSION_TIMEOUT: Field = Field::default(
+    "session_timeout",
+    "12s",
+    Shape::Number(Measure::Duration, MIN_SESSION_TIMEOUT.as_secs() * SECOND..=HOUR),
+    "When a gateway dies, its keys stay in progress for this long. A gateway that can't reach the store for a second less gives up its running requests.",
+);
+
+pub(super) const AFTER_RESTART: Field = Field::default(
+    "after_restart",
+    "verify",
+    Shape::OneOf(AfterRestart::WORDS),
+    "What happens if a gateway dies around a failover. With `verify`, protected requests get 503 until you run `oncegate ledger accept-loss`, because its writes may be lost. With `trust`, the others continue. `oncegate doctor` says which value fits.",
+);
 
 pub(crate) const ROLL_CALL: Duration = Duration::from_secs(3);
 

@@ -15,13 +15,11 @@ use super::{
     settings::Settings,
 };
 use crate::ledger::{
-    Inventory, KeyRules, key_rules::KEYS_WITHOUT_RULES, stored_rules::Amendment, transfer::marked,
+    Inventory, KeyRules, MAX_RULES_BYTES, key_rules::KEYS_WITHOUT_RULES, stored_rules::Amendment,
+    transfer::marked,
 };
 
 const TARGET: &str = "oncegate::ledger::zookeeper::agreement";
-
-/// The largest rules. With the rest of their request, they fit into the default `jute.maxbuffer`.
-pub(crate) const MAX_RULES_BYTES: usize = 1_048_000;
 
 /// The stored rules, and what must replace them.
 pub(super) struct Renewal {

@@ -8,6 +8,7 @@
 
 mod agreement;
 mod attempt;
+mod backend;
 mod contention;
 mod core;
 mod entry;
@@ -21,6 +22,7 @@ mod operator;
 mod paths;
 mod pause;
 mod records;
+mod section;
 mod session;
 mod settings;
 mod sweep;
@@ -34,14 +36,14 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::timeout;
 
-pub(crate) use self::agreement::{MAX_RULES_BYTES, amend_rules, inventory};
+pub(crate) use self::agreement::{amend_rules, inventory};
 pub use self::{
     agreement::{RebindError, identity, rebind},
     examine::examine,
     records::admin::{RecordsError, accept_loss, leave_store},
     session::error::OpenError,
     settings::{Auth, Ensemble, Settings, Sweep},
-    tls::{TlsRefusal, can_be_certified},
+    tls::TlsRefusal,
 };
 use self::{
     attempt::{begin, reconcile},
@@ -51,7 +53,13 @@ use self::{
     session::lease::Terms,
     tls::Tls,
 };
-pub(crate) use self::{loss::accept_ledger_loss, moving::init};
+pub(crate) use self::{
+    backend::{accept_record_loss, leave_records},
+    loss::accept_ledger_loss,
+    moving::init,
+    section::{Configured, records::RECORDS},
+};
+pub use crate::tls::can_be_certified;
 use crate::{
     BoxError,
     domain::{KeyId, Record},

@@ -4,9 +4,14 @@ mod anchors;
 mod builder;
 mod escapes;
 
+use serde_json::Value;
+
 use self::builder::Builder;
 pub(crate) use self::escapes::join_surrogates;
-use super::{diagnostic::Diagnostics, source::Span};
+use super::{
+    diagnostic::Diagnostics,
+    source::{Place, Span},
+};
 
 /// A value of the file.
 #[derive(Clone, Debug)]
@@ -102,6 +107,26 @@ impl Node {
             Ok(node) => Self { span, kind: node.kind },
             Err(_) => Self { span, kind: Kind::Invalid },
         }
+    }
+
+    /// A node for a value that a program has set. It has no place, and `${` in it is plain text.
+    pub(crate) fn literal(value: &Value) -> Self {
+        let span = Span::at(Place { line: 1, column: 1 });
+        let scalar = |written: String, is_plain| {
+            Kind::Scalar(Scalar { value: written.clone(), written, is_plain })
+        };
+        let entry = |(key, value): (&String, _)| Entry {
+            key: key.clone(),
+            key_span: span,
+            value: Self::literal(value),
+        };
+        let kind = match value {
+            Value::String(text) => scalar(text.replace("${", "$${"), false),
+            Value::Null | Value::Bool(_) | Value::Number(_) => scalar(value.to_string(), true),
+            Value::Array(items) => Kind::Sequence(items.iter().map(Self::literal).collect()),
+            Value::Object(members) => Kind::Mapping(members.iter().map(entry).collect()),
+        };
+        Self { span, kind }
     }
 
     /// Whether the value is empty or a word for null.

@@ -7,11 +7,12 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use http::HeaderMap;
 use metrics::Counter;
-use opentelemetry::{Context, KeyValue, Value, trace::TracerProvider};
+use opentelemetry::{Context, KeyValue, Value, global::BoxedTracer, trace::TracerProvider};
 use opentelemetry_otlp::{Protocol, WithExportConfig, WithHttpConfig};
 use opentelemetry_sdk::{
     Resource,
     error::OTelSdkResult,
+    propagation::TraceContextPropagator,
     trace::{Sampler, SdkTracerProvider, Span, SpanData, SpanExporter, SpanProcessor},
 };
 use tokio::{
@@ -120,7 +121,11 @@ pub(crate) fn start_export(
     let sending =
         tokio::spawn(send_all(queue, (exporter, collector), timeout, closing.clone(), dropped));
     // The tracer keeps its provider.
-    Ok((Tracer::new(provider.tracer(env!("CARGO_PKG_NAME"))), Exporter { closing, sending }))
+    let tracer = BoxedTracer::new(Box::new(provider.tracer(env!("CARGO_PKG_NAME"))));
+    Ok((
+        Tracer::new(tracer, Box::new(TraceContextPropagator::new())),
+        Exporter { closing, sending },
+    ))
 }
 
 /// Queues each span when it ends.

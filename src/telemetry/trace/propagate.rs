@@ -7,7 +7,6 @@ use opentelemetry::{
     Context,
     propagation::{Extractor, Injector, TextMapPropagator},
 };
-use opentelemetry_sdk::propagation::TraceContextPropagator;
 
 const TRACEPARENT: &str = "traceparent";
 const TRACESTATE: &str = "tracestate";
@@ -27,19 +26,23 @@ struct Received<'a> {
 struct Headers<'a>(&'a mut HeaderMap);
 
 /// The caller's span. The context is empty unless there is exactly one, well-formed `traceparent`.
-pub(super) fn extract(headers: &HeaderMap) -> Context {
+pub(super) fn extract(propagator: &dyn TextMapPropagator, headers: &HeaderMap) -> Context {
     let mut lines = headers.get_all(TRACEPARENT).iter();
     let (Some(line), None) = (lines.next(), lines.next()) else { return Context::new() };
     let Some(traceparent) = line.to_str().ok().filter(|line| is_well_formed(line)) else {
         return Context::new();
     };
     let received = Received { traceparent, tracestate: tracestate(headers) };
-    TraceContextPropagator::new().extract_with_context(&Context::new(), &received)
+    propagator.extract_with_context(&Context::new(), &received)
 }
 
 /// Replaces the caller's span in `headers` by the one of `context`.
-pub(super) fn inject(context: &Context, headers: &mut HeaderMap) {
-    TraceContextPropagator::new().inject_context(context, &mut Headers(headers));
+pub(super) fn inject(
+    propagator: &dyn TextMapPropagator,
+    context: &Context,
+    headers: &mut HeaderMap,
+) {
+    propagator.inject_context(context, &mut Headers(headers));
 }
 
 /// Stricter than the library, which accepts shortened ids (W3C Trace Context section 3.2).
@@ -110,6 +113,8 @@ impl Injector for Headers<'_> {
 
 #[cfg(test)]
 mod tests {
+    use opentelemetry_sdk::propagation::TraceContextPropagator;
+
     use super::*;
 
     const PARENT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
@@ -125,9 +130,14 @@ mod tests {
         headers
     }
 
+    fn pass_on(received: &HeaderMap, out: &mut HeaderMap) {
+        let propagator = TraceContextPropagator::new();
+        inject(&propagator, &extract(&propagator, received), out);
+    }
+
     fn passed_on(lines: &[(&'static str, &'static str)]) -> HeaderMap {
         let mut out = headers(&[("traceparent", "of-the-caller"), ("tracestate", "of=the-caller")]);
-        inject(&extract(&headers(lines)), &mut out);
+        pass_on(&headers(lines), &mut out);
         out
     }
 
@@ -149,7 +159,7 @@ mod tests {
         received.insert("tracestate", state.parse().unwrap());
         let mut out = HeaderMap::new();
 
-        inject(&extract(&received), &mut out);
+        pass_on(&received, &mut out);
 
         // The library keeps 32 entries: here that many fit.
         let wanted = format!("{at_limit},{}", others[..31].join(","));

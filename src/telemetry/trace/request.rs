@@ -5,15 +5,16 @@ use std::{fmt, sync::Arc};
 use http::{HeaderMap, Method, StatusCode};
 use opentelemetry::{
     KeyValue,
+    global::BoxedTracer,
+    propagation::TextMapPropagator,
     trace::{
         SpanContext, SpanId, SpanKind, Status, TraceContextExt, TraceFlags, TraceId, TraceState,
     },
 };
-use opentelemetry_sdk::trace::SdkTracer;
 
 use super::{
     names, propagate,
-    span::{RequestSpan, Span, Step},
+    span::{RequestSpan, Source, Span, Step},
 };
 use crate::{
     domain::{FencingToken, TracePoint},
@@ -22,7 +23,7 @@ use crate::{
 
 /// Begins traces; the default one is switched off.
 #[derive(Clone, Default)]
-pub struct Tracer(Option<SdkTracer>);
+pub struct Tracer(Option<Arc<Source>>);
 
 /// A request's place in its trace. Empty where tracing is off.
 #[derive(Clone, Default)]
@@ -44,17 +45,21 @@ pub struct Ended<'a> {
 // === impl Tracer ===
 
 impl Tracer {
-    pub(super) fn new(tracer: SdkTracer) -> Self {
-        Self(Some(tracer))
+    pub(super) fn new(
+        tracer: BoxedTracer,
+        propagator: Box<dyn TextMapPropagator + Send + Sync>,
+    ) -> Self {
+        Self(Some(Arc::new(Source { tracer, propagator })))
     }
 
     /// Begins the span of a request, in the trace that its `headers` name or in a new one. A trace
     /// that its caller does not record is not recorded here either.
     pub fn request(&self, headers: &HeaderMap, method: &Method) -> Trace {
-        let Some(tracer) = &self.0 else { return Trace(None) };
+        let Some(source) = &self.0 else { return Trace(None) };
         // The route is not known yet, and a path must not be in the name.
         let name = known(method).unwrap_or("HTTP").into();
-        Trace(Some(Arc::new(RequestSpan::start(tracer, name, &propagate::extract(headers)))))
+        let parent = propagate::extract(&*source.propagator, headers);
+        Trace(Some(Arc::new(RequestSpan::start(source, name, &parent))))
     }
 }
 

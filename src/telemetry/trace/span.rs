@@ -9,16 +9,23 @@ use std::{
 use http::{HeaderMap, StatusCode};
 use opentelemetry::{
     Context, KeyValue,
+    global::BoxedTracer,
+    propagation::TextMapPropagator,
     trace::{SpanKind, Status, TraceContextExt, Tracer},
 };
-use opentelemetry_sdk::trace::SdkTracer;
 
 use super::{names, propagate};
 use crate::domain::FencingToken;
 
+/// Makes spans, and reads and writes their headers.
+pub(super) struct Source {
+    pub(super) tracer: BoxedTracer,
+    pub(super) propagator: Box<dyn TextMapPropagator + Send + Sync>,
+}
+
 /// The span of a whole request.
 pub(super) struct RequestSpan {
-    tracer: SdkTracer,
+    source: Arc<Source>,
     pub(super) context: Context,
     attempt: OnceLock<Attempt>,
 }
@@ -53,11 +60,12 @@ pub enum Step {
 
 impl RequestSpan {
     /// Begins a span below the one in `parent`, or a new trace if there is none.
-    pub(super) fn start(tracer: &SdkTracer, name: Cow<'static, str>, parent: &Context) -> Self {
+    pub(super) fn start(source: &Arc<Source>, name: Cow<'static, str>, parent: &Context) -> Self {
+        let tracer = &source.tracer;
         let builder = tracer.span_builder(name).with_kind(SpanKind::Server);
         let span = builder.start_with_context(tracer, parent);
         let context = Context::new().with_span(span);
-        Self { tracer: tracer.clone(), context, attempt: OnceLock::new() }
+        Self { source: Arc::clone(source), context, attempt: OnceLock::new() }
     }
 
     /// Sets the attempt of this span and of each step that ends later. The first call counts.
@@ -85,8 +93,8 @@ impl Span {
     pub(super) const OFF: Self = Self(None);
 
     pub(super) fn start(request: &Arc<RequestSpan>, kind: SpanKind, name: &'static str) -> Self {
-        let builder = request.tracer.span_builder(name).with_kind(kind);
-        let span = builder.start_with_context(&request.tracer, &request.context);
+        let builder = request.source.tracer.span_builder(name).with_kind(kind);
+        let span = builder.start_with_context(&request.source.tracer, &request.context);
         let context = Context::new().with_span(span);
         Self(Some(StepSpan { request: Arc::clone(request), context }))
     }
@@ -94,7 +102,7 @@ impl Span {
     /// Writes this span into `headers`, so that their receiver continues the trace below it.
     pub fn propagate(&self, headers: &mut HeaderMap) {
         if let Some(step) = &self.0 {
-            propagate::inject(&step.context, headers);
+            propagate::inject(&*step.request.source.propagator, &step.context, headers);
         }
     }
 

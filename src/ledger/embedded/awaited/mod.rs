@@ -31,7 +31,8 @@ use crate::{
     BoxError,
     domain::{KeyId, Record},
     ledger::{
-        Begin, Begun, BoxFuture, Candidates, KeyRules, Ledger, LedgerError, Side, transfer::Refusal,
+        Begin, Begun, BoxFuture, Candidates, KeyRules, Ledger, LedgerError, Side,
+        backend::Handover, transfer::Refusal,
     },
     telemetry::Chain,
 };
@@ -48,15 +49,6 @@ pub struct Awaited {
     closing: CancellationToken,
     /// When the process that this one replaces should have released the file.
     free_by: Option<Instant>,
-}
-
-/// What is known about a running gateway that will release its file.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Handover {
-    /// The format of the file, which can't be read while it is in use.
-    pub(crate) format: u32,
-    /// How long the gateway may take.
-    pub(crate) timeout: Duration,
 }
 
 /// Between two attempts to open a file that is free, but can't be opened.

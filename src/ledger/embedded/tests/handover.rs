@@ -7,10 +7,11 @@ use tokio::time::Instant;
 
 use super::harness::START;
 use crate::domain::Clock;
+use crate::ledger::backend::Handover;
 use crate::ledger::{
     Ledger,
     embedded::{
-        Awaited, Embedded, FORMAT, Handover, OpenError, Settings, open_store,
+        Awaited, Embedded, FORMAT, OpenError, Settings, open_store,
         store::{Store, file::Opener},
     },
     suite::operator::left_unknown,

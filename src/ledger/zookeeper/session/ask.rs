@@ -12,7 +12,7 @@ use tokio_rustls::TlsConnector;
 
 use crate::ledger::{
     Server,
-    zookeeper::tls::{CLOSE_TIMEOUT, Tls, server_name},
+    zookeeper::tls::{CLOSE_TIMEOUT, Tls},
 };
 
 /// How long one server may take to answer.
@@ -89,7 +89,7 @@ pub(crate) async fn word(
     let answer = async {
         let stream = TcpStream::connect(address).await?;
         let Some(tls) = tls else { return exchange(stream, word).await };
-        let name = server_name(address).ok_or(io::ErrorKind::InvalidInput)?;
+        let name = crate::tls::server_name(address).ok_or(io::ErrorKind::InvalidInput)?;
         exchange(TlsConnector::from(tls).connect(name, stream).await?, word).await
     };
     timeout(ANSWER_TIMEOUT, answer).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))

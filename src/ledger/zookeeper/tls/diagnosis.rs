@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use rustls::{ClientConfig, ClientConnection, pki_types::ServerName};
+use rustls::{ClientConfig, ClientConnection};
 
 use crate::tls::{Advice, Trouble, explain, rustls_error};
 
@@ -40,7 +40,7 @@ pub(super) fn diagnose(servers: &[String], config: &Arc<ClientConfig>) -> Option
 
 fn handshake(server: &str, config: Arc<ClientConfig>) -> Result<(), Option<Trouble>> {
     let advice = advice(config.client_auth_cert_resolver.has_certs());
-    let name = server_name(server).ok_or(None)?;
+    let name = crate::tls::server_name(server).ok_or(None)?;
     let mut tcp = connect(server).map_err(|_unreachable| None)?;
     if closes_at_once(&tcp) {
         return Err(None);
@@ -87,13 +87,6 @@ fn closes_at_once(tcp: &TcpStream) -> bool {
         Err(error) => error.kind() == io::ErrorKind::ConnectionReset,
     };
     closed || tcp.set_read_timeout(Some(IO_TIMEOUT)).is_err()
-}
-
-/// The name that must be in a server's certificate.
-pub(in crate::ledger::zookeeper) fn server_name(server: &str) -> Option<ServerName<'static>> {
-    let (host, _port) = server.rsplit_once(':')?;
-    let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
-    ServerName::try_from(host.to_owned()).ok()
 }
 
 fn advice(has_identity: bool) -> Advice {

@@ -8,8 +8,8 @@ use rustls::ClientConfig;
 use tokio_util::sync::CancellationToken;
 use zookeeper_client::{TlsCa, TlsCerts, TlsDynamicCerts, TlsIdentity, TlsOptions};
 
+pub(super) use self::diagnosis::CLOSE_TIMEOUT;
 pub use self::diagnosis::TlsRefusal;
-pub(super) use self::diagnosis::{CLOSE_TIMEOUT, server_name};
 use crate::{
     domain::Timestamp,
     tls::{Contents, Files, Mistake, Reloaded, Version, client_config},
@@ -21,11 +21,6 @@ pub(super) struct Tls {
     certs: TlsDynamicCerts,
     /// For asking servers about themselves, and for finding out why the library does not connect.
     config: Arc<Reloaded<ClientConfig>>,
-}
-
-/// Whether the host of this `host:port` can be the name in a certificate.
-pub fn can_be_certified(server: &str) -> bool {
-    server_name(server).is_some()
 }
 
 // === impl Tls ===

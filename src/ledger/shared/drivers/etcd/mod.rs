@@ -6,32 +6,17 @@ mod layout;
 mod link;
 mod messages;
 mod pager;
+mod section;
 #[cfg(test)]
 mod tests;
 
 use self::connection::Connection;
-use crate::{
-    ledger::{
-        BoxFuture, Finding, Password,
-        shared::store::{Driver, Store},
-    },
-    tls,
+pub(crate) use self::section::Settings;
+pub(in crate::ledger::shared) use self::section::read;
+use crate::ledger::{
+    BoxFuture, Finding,
+    shared::store::{Driver, Store},
 };
-
-/// How to reach the members.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Settings {
-    /// Each as `host:port`. Never empty.
-    pub(crate) hosts: Vec<String>,
-    /// The start of the ledger's keys in etcd, like `/oncegate`.
-    pub(crate) prefix: String,
-    pub(crate) user: Option<String>,
-    pub(crate) password: Option<Password>,
-    pub(crate) tls: Option<tls::Files>,
-    pub(crate) name_check: tls::NameCheck,
-    /// The `--quota-backend-bytes` of the members.
-    pub(crate) quota: u64,
-}
 
 /// The part of the quota that new keys may fill. The rest is for responses and deletes.
 const NEW_KEYS_PERCENT: u64 = 80;

@@ -3,23 +3,18 @@
 mod connection;
 mod examine;
 mod schema;
+mod section;
 mod statements;
 #[cfg(test)]
 pub(in crate::ledger) mod tests;
 
 use self::connection::Connection;
-pub(crate) use self::schema::SCHEMA;
+pub(crate) use self::{schema::SCHEMA, section::Settings};
 use crate::ledger::{
     BoxFuture, Finding,
     postgres::{Failure, Login},
     shared::store::{Driver, Status, Store, StoreError},
 };
-
-/// How to reach the servers.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Settings {
-    pub(crate) login: Login,
-}
 
 impl Driver for Settings {
     fn kind(&self) -> &'static str {

@@ -4,44 +4,18 @@ mod connection;
 mod examine;
 mod info;
 mod link;
+mod section;
 #[cfg(test)]
 mod tests;
 mod url;
 
 use self::connection::Connection;
-pub(crate) use self::url::Url;
-use crate::{
-    ledger::{
-        BoxFuture, Finding, Password,
-        shared::store::{Driver, Status, Store, StoreError},
-    },
-    tls,
+pub(in crate::ledger::shared) use self::section::read;
+pub(crate) use self::section::{Durability, Settings};
+use crate::ledger::{
+    BoxFuture, Finding,
+    shared::store::{Driver, Status, Store, StoreError},
 };
-
-/// How to reach the servers.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Settings {
-    /// Each as `host:port`. Never empty.
-    pub(crate) hosts: Vec<String>,
-    /// The start of the names of the ledger's keys in Redis.
-    pub(crate) prefix: String,
-    pub(crate) database: u16,
-    pub(crate) user: Option<String>,
-    pub(crate) password: Option<Password>,
-    pub(crate) tls: Option<tls::Files>,
-    pub(crate) name_check: tls::NameCheck,
-    /// How many replicas must have a batch before it counts as stored.
-    pub(crate) min_replicas: usize,
-    pub(crate) durability: Durability,
-}
-
-/// What the gateway requires of the server's settings.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Durability {
-    /// It syncs each write to its disk, and evicts nothing.
-    Fsync,
-    Unchecked,
-}
 
 // === impl Settings ===
 
