@@ -33,11 +33,12 @@ RUN mkdir /kerberos && touch /features && { command -v apt-get || exit 0; } \
         && cp -L --parents "/usr/share/doc/$package/copyright" /kerberos || exit; \
     done
 WORKDIR /build
-# Builds only the dependencies, so that Docker can reuse this layer until Cargo.toml or Cargo.lock
+# Builds only the dependencies and our libraries, so that Docker can reuse this layer until one of them
 # changes. Cargo needs the benches because the manifest names them.
 # The pattern lets the profile be missing.
 COPY Cargo.toml Cargo.lock oncegate.profdat[a] ./
 COPY benches benches
+COPY crates crates
 RUN mkdir src && touch src/lib.rs && echo 'fn main() {}' >src/main.rs \
     && cargo build --release --locked --features "$(cat /features)"
 # `touch`, because Cargo compares times, and the files can be older than the build above.

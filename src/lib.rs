@@ -68,60 +68,37 @@
 //! settle such keys, but with [`Builder::receipts`] the next retry does. The layer logs through `tracing`.
 
 #[doc(hidden)]
-pub mod cli;
-
-mod compat;
-#[doc(hidden)]
-pub mod demo;
-
-#[doc(hidden)]
-pub mod app;
-
-#[doc(hidden)]
-pub mod config;
-
-#[doc(hidden)]
 pub mod admin;
 #[doc(hidden)]
-pub mod server;
-
+pub mod app;
+#[cfg(test)]
+#[path = "../tests/certificates.rs"]
+mod certificates;
+#[doc(hidden)]
+pub mod cli;
+mod client;
+mod compat;
+#[doc(hidden)]
+pub mod config;
+#[doc(hidden)]
+pub mod demo;
 #[doc(hidden)]
 pub mod gateway;
-
 #[doc(hidden)]
-pub mod arbiter;
-mod verifier;
-
-#[doc(hidden)]
-pub mod ledger;
-
-#[doc(hidden)]
-pub mod tls;
-
+pub mod server;
 #[doc(hidden)]
 pub mod telemetry;
-
-#[doc(hidden)]
-pub mod domain;
-
-mod client;
-mod error;
-mod settings;
-mod text;
-
-#[cfg(fuzzing)]
-pub use self::ledger::{codec::fuzz::check_record, transfer::fuzz::check_export};
-
-/// The body that the wrapped service receives.
-#[doc(no_inline)]
-pub use axum::body::Body as RequestBody;
+mod verifier;
 
 #[doc(inline)]
-pub use self::{
-    app::layer::{Builder, Error, Idempotency, IdempotencyLayer},
-    error::BoxError,
-    gateway::{
-        ResponseBody,
-        idempotency::{Claims, ResponseFuture},
-    },
+pub use oncegate_core::BoxError;
+#[cfg(fuzzing)]
+pub use oncegate_ledger::{codec::fuzz::check_record, transfer::fuzz::check_export};
+#[doc(inline)]
+pub use oncegate_tower::{
+    Builder, Claims, Error, Idempotency, IdempotencyLayer, RequestBody, ResponseBody,
+    ResponseFuture,
 };
+
+#[doc(hidden)]
+pub use self::compat::moved::{arbiter, domain, ledger, tls};

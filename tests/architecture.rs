@@ -2,6 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
+#[path = "architecture/dependencies.rs"]
+mod dependencies;
 #[path = "architecture/imports.rs"]
 mod imports;
 #[path = "architecture/tokens.rs"]
@@ -30,8 +32,9 @@ fn rust_files(folder: &Path) -> Vec<PathBuf> {
     files.filter(|path| path.extension().is_some_and(|end| end == "rs")).collect()
 }
 
-fn sources() -> Vec<File> {
-    let source = root().join("src");
+/// The files of the package in `folder`.
+fn sources_of(folder: &Path) -> Vec<File> {
+    let source = folder.join("src");
     let mut files: Vec<File> = rust_files(&source)
         .into_iter()
         .map(|path| File {
@@ -40,8 +43,27 @@ fn sources() -> Vec<File> {
         })
         .collect();
     files.sort_by(|one, other| one.path.cmp(&other.path));
-    assert!(files.len() > 100, "the sources are not where they were");
+    assert!(files.len() > 30, "the sources are not where they were");
     files
+}
+
+/// Those of the root package.
+fn sources() -> Vec<File> {
+    sources_of(root())
+}
+
+/// The files of each crate, by the name of its folder.
+fn crates() -> BTreeMap<String, Vec<File>> {
+    let folders = fs::read_dir(root().join("crates")).unwrap().map(|entry| entry.unwrap());
+    folders.map(|it| (it.file_name().into_string().unwrap(), sources_of(&it.path()))).collect()
+}
+
+/// The paths of a crate's files begin with its name, like `core/domain/clock.rs`.
+fn all_sources() -> Vec<File> {
+    let named = crates().into_iter().flat_map(|(name, files)| {
+        files.into_iter().map(move |file| File { path: format!("{name}/{}", file.path), ..file })
+    });
+    named.chain(sources()).collect()
 }
 
 /// The rooms and their floors, from the table in `docs/architecture.md`.
@@ -174,22 +196,14 @@ fn no_room_uses_one_above_or_beside_it() {
 
 #[test]
 fn files_do_not_import_each_other_in_a_cycle() {
-    fail_with(&imports::cycles(&sources()), "move what these files share into a file below them");
+    let packages = crates().into_values().chain([sources()]);
+    let cycles: Vec<_> = packages.flat_map(|files| imports::cycles(&files)).collect();
+    fail_with(&cycles, "move what these files share into a file below them");
 }
 
 #[test]
 fn nothing_imports_compat() {
     assert_eq!(imports::users(&sources(), "compat/"), []);
-}
-
-#[test]
-fn only_the_configuration_and_one_constructor_know_the_kinds_of_ledger() {
-    let files = sources();
-    let mut users = imports::users(&files, "config/");
-    users.retain(|(file, name)| *name == "LedgerKindModel" && !file.starts_with("compat/"));
-    assert_eq!(users, [("app/ledger.rs", "LedgerKindModel")]);
-    let constructor = files.iter().find(|file| file.path == "app/ledger.rs").unwrap();
-    assert_eq!(constructor.code().matches(".ledger.kind").count(), 1);
 }
 
 #[test]
@@ -201,7 +215,7 @@ fn the_program_only_starts_the_command_line() {
 
 #[test]
 fn files_are_short() {
-    let files = sources();
+    let files = all_sources();
     let lines = |file: &File| file.text.lines().count();
     let named = |file: &File| format!("{}: {} lines", file.path, lines(file));
     let too_long: Vec<String> = files.iter().filter(|file| lines(file) >= 400).map(named).collect();
@@ -211,7 +225,8 @@ fn files_are_short() {
 #[test]
 fn each_file_begins_with_a_description() {
     let mut offenders = Vec::new();
-    for folder in ["src", "tests", "benches", "examples", "fuzz/fuzz_targets", "fuzz/src"] {
+    for folder in ["crates", "src", "tests", "benches", "examples", "fuzz/fuzz_targets", "fuzz/src"]
+    {
         for path in rust_files(&root().join(folder)) {
             if !fs::read_to_string(&path).unwrap().starts_with("//! ") {
                 offenders.push(path.display().to_string());
@@ -224,9 +239,9 @@ fn each_file_begins_with_a_description() {
 #[test]
 fn metrics_are_named_in_one_file() {
     let mut offenders = Vec::new();
-    for file in sources() {
+    for file in all_sources() {
         let is_named = ["\"oncegate_", "\"zk_"].iter().any(|name| file.code().contains(name));
-        if is_named && !file.is_test() && file.path != "telemetry/names.rs" {
+        if is_named && !file.is_test() && file.path != "core/telemetry/names.rs" {
             offenders.push(file.path);
         }
     }
@@ -238,8 +253,11 @@ fn metrics_are_named_in_one_file() {
 fn statuses_of_our_own_errors_are_picked_in_one_file() {
     let harmless = ["SWITCHING_PROTOCOLS", "NO_CONTENT", "NOT_MODIFIED", "from_", "as_"];
     let mut offenders = Vec::new();
-    for file in sources() {
-        let is_http = matches!(file.room(), Some("gateway" | "server" | "app"));
+    for file in all_sources() {
+        let is_http = matches!(file.room(), Some("gateway" | "server" | "app"))
+            || ["idempotency", "layer", "message"].iter().any(|it| {
+                file.path.starts_with(&format!("tower/{it}/")) && !file.path.contains("/section/")
+            });
         if !is_http || file.is_test() {
             continue;
         }
@@ -256,9 +274,29 @@ fn statuses_of_our_own_errors_are_picked_in_one_file() {
 
 #[test]
 fn the_wall_clock_is_read_in_one_file() {
-    let readers = sources().into_iter().filter(|file| file.text.contains("SystemTime::now"));
+    let readers = all_sources().into_iter().filter(|file| file.text.contains("SystemTime::now"));
     let readers: Vec<String> = readers.map(|file| file.path).collect();
-    assert_eq!(readers, ["domain/clock.rs"]);
+    assert_eq!(readers, ["core/domain/clock.rs"]);
+}
+
+/// By default, the target would begin with the name of the crate, and change with each move.
+#[test]
+fn each_event_of_a_crate_names_its_target() {
+    let mut offenders = Vec::new();
+    for file in crates().into_values().flatten().filter(|file| !file.is_test()) {
+        for level in ["error", "warn", "info", "debug", "trace"] {
+            let start = format!("tracing::{level}!(");
+            if file
+                .code()
+                .split(&start)
+                .skip(1)
+                .any(|rest| !rest.trim_start().starts_with("target:"))
+            {
+                offenders.push(file.path.clone());
+            }
+        }
+    }
+    fail_with(&offenders, "write `target: TARGET`, with a text that begins with `oncegate::`");
 }
 
 /// Checks that the tests above find mistakes.

@@ -5,7 +5,7 @@
 #![no_main]
 
 #[expect(dead_code, reason = "the gateway uses more of it")]
-#[path = "../../src/gateway/pattern/template.rs"]
+#[path = "../../crates/tower/src/routing/pattern/template.rs"]
 mod template;
 
 use libfuzzer_sys::fuzz_target;

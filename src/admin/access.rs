@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use http::{HeaderMap, header::AUTHORIZATION, request::Parts};
+use oncegate_core::domain::Secret;
 use sha2::{Digest, Sha256};
 
 use super::problem::{Code, Problem};
 use crate::{
-    domain::Secret,
     gateway::NamedVerifier,
     verifier::{Refusal, Require},
 };

@@ -4,11 +4,11 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{HeaderValue, Request, StatusCode, header};
+use oncegate_core::domain::Secret;
 use rustls::ClientConfig;
 use serde_json::Value;
 
 use super::exchange::{AskError, Limits, exchange};
-use crate::domain::Secret;
 
 /// Sends requests to one gateway's API.
 #[derive(Clone, Debug)]

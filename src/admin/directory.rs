@@ -3,12 +3,11 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use http::HeaderMap;
-
-use crate::{
-    arbiter::Inquired,
-    domain::{CertificateNames, KeyError, KeyId, ScopeMissing, StoredKey, Timestamp, Unidentified},
-    ledger::{BoxFuture, Entry},
+use oncegate_core::domain::{
+    CertificateNames, KeyError, KeyId, ScopeMissing, StoredKey, Timestamp, Unidentified,
 };
+use oncegate_ledger::{BoxFuture, Entry};
+use oncegate_tower::arbiter::Inquired;
 
 /// Answers questions about the configuration in effect, also after a reload.
 pub trait Directory: fmt::Debug + Send + Sync + 'static {

@@ -4,10 +4,11 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{StatusCode, Uri, request::Builder};
+use oncegate_core::BoxError;
 use rustls::ClientConfig;
 use tokio::time::timeout;
 
-use crate::{BoxError, client};
+use crate::client;
 
 /// Why an exchange failed.
 #[derive(Debug, thiserror::Error)]

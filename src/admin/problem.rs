@@ -4,8 +4,7 @@ use std::fmt::Display;
 
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
-
-use crate::ledger::{DecideError, EraseError, LedgerError, ListError};
+use oncegate_ledger::{DecideError, EraseError, LedgerError, ListError};
 
 /// An error with a code for scripts to match on.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use crate::ledger::{Ledger, LedgerError};
+use oncegate_ledger::{Ledger, LedgerError};
 
 /// The state behind `GET /readyz`. Clones share it.
 #[derive(Clone, Debug)]

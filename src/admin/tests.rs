@@ -6,6 +6,13 @@ use axum::body::Body;
 use http::{Request, Response, StatusCode};
 use http_body_util::BodyExt;
 use metrics_exporter_prometheus::PrometheusBuilder;
+use oncegate_core::{
+    BoxError,
+    domain::{KeyId, Secret, StoredKey},
+};
+use oncegate_embedded::{Embedded, Settings};
+use oncegate_ledger::{Begin, Begun, BoxFuture, KeyRules, Ledger, LedgerError};
+use oncegate_tower::arbiter::Inquired;
 use tokio::net::TcpListener;
 use tower::{ServiceExt, make::Shared, service_fn};
 
@@ -14,16 +21,7 @@ use super::{
     RouteSummary, Starting, health_check,
     routes::{self, router},
 };
-use crate::{
-    BoxError,
-    arbiter::Inquired,
-    domain::{KeyId, Secret, StoredKey},
-    ledger::{
-        Begin, Begun, BoxFuture, KeyRules, Ledger, LedgerError,
-        embedded::{Embedded, Settings},
-    },
-    telemetry::{Metrics, log::DroppedLines},
-};
+use crate::telemetry::{Metrics, log::DroppedLines};
 
 const SOON: Duration = Duration::from_secs(20);
 

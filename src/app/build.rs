@@ -2,6 +2,18 @@
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
+use oncegate_core::{
+    domain::Code,
+    telemetry::trace::Tracer,
+    tls::{self, Reloaded},
+};
+use oncegate_tower::{
+    arbiter::{Arbiter, Quota},
+    idempotency::{Protection, Shared},
+    message::problem::{KnownOutcome, Problem},
+    routing::Disputes,
+    watch::Tally,
+};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::level_filters::LevelFilter;
@@ -9,18 +21,10 @@ use tracing::level_filters::LevelFilter;
 use super::descriptors::{Descriptors, MAX_ADMIN_CONNECTIONS};
 use crate::{
     admin::Access,
-    arbiter::{Arbiter, Quota},
     config::{ListenTls, Model},
-    domain::Code,
-    gateway::{
-        Disputes, Gateway, NamedVerifier, Route, Tally,
-        idempotency::{Protection, Shared},
-        problem::{KnownOutcome, Problem},
-        proxy::Upstream,
-    },
+    gateway::{Gateway, NamedVerifier, Route, proxy::Upstream},
     server,
-    telemetry::{log, trace::Tracer},
-    tls::{self, Reloaded},
+    telemetry::log,
 };
 
 /// For idle client connections, as in nginx.

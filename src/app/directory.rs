@@ -3,18 +3,21 @@
 use std::{sync::Arc, time::Duration};
 
 use http::{HeaderMap, HeaderValue};
+use oncegate_core::domain::{
+    Caller, Cause, ClaimValues, Clock, IdempotencyKey, KeyError, KeyId, KeyRules, KeySources,
+    References, StoredKey, Timestamp,
+};
+use oncegate_ledger::{BoxFuture, Entry, KeyState};
+use oncegate_tower::{
+    arbiter::{Arbiter, Inquired, Replays},
+    idempotency::Protection,
+};
 use tokio::sync::watch;
 
 use crate::{
     admin::{self, KeyName, NameError, RouteSummary},
-    arbiter::{Arbiter, Inquired, Replays},
     config::{Model, RouteModel, Setup},
-    domain::{
-        Caller, Cause, ClaimValues, Clock, IdempotencyKey, KeyError, KeyId, KeyRules, KeySources,
-        References, StoredKey, Timestamp,
-    },
-    gateway::{idempotency::Protection, probe::Prober},
-    ledger::{BoxFuture, Entry, KeyState},
+    gateway::probe::Prober,
 };
 
 /// Always uses the latest configuration.

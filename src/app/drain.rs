@@ -2,6 +2,11 @@
 
 use std::{sync::Arc, time::Duration};
 
+use oncegate_ledger::Ledger;
+use oncegate_tower::{
+    arbiter::{Arbiter, Quota},
+    watch::Tally,
+};
 use tokio::{
     select,
     time::{Instant, sleep, sleep_until},
@@ -11,11 +16,6 @@ use tokio_util::sync::CancellationToken;
 use super::{
     signals::{Signals, stop_requested},
     workers::Workers,
-};
-use crate::{
-    arbiter::{Arbiter, Quota},
-    gateway::Tally,
-    ledger::Ledger,
 };
 
 /// What must be finished before the process ends.
@@ -27,7 +27,7 @@ pub(super) struct Unfinished {
     pub(super) ledger: Arc<dyn Ledger>,
     /// Each request with a key has a share of it, from its body to its answer.
     pub(super) buffered: Quota,
-    pub(super) limits: crate::config::common::Deadlines,
+    pub(super) limits: oncegate_tower::common::Deadlines,
 }
 
 /// Waits for requests until the deadline, or until a signal to stop.

@@ -2,7 +2,10 @@
 
 use std::{io, net::SocketAddr};
 
-use crate::{BoxError, ledger::backend::OpenError, telemetry, tls};
+use oncegate_core::{BoxError, tls};
+use oncegate_ledger::backend::OpenError;
+
+use crate::telemetry;
 
 /// Why the gateway could not start.
 #[derive(Debug, thiserror::Error)]

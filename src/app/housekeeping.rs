@@ -2,13 +2,11 @@
 
 use std::{sync::Arc, time::Duration};
 
+use oncegate_ledger::backend::Local;
+use oncegate_tower::arbiter::{Arbiter, Quota};
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::{
-    arbiter::{Arbiter, Quota},
-    ledger::backend::Local,
-    telemetry::{self, Metrics, SAMPLE_INTERVAL},
-};
+use crate::telemetry::{self, Metrics, SAMPLE_INTERVAL};
 
 /// Sources of the gauges that are sampled every second.
 #[derive(Clone, Debug)]

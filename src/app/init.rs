@@ -2,17 +2,15 @@
 
 use std::{sync::Arc, time::Duration};
 
+use oncegate_core::telemetry::Chain;
+use oncegate_ledger::backend::{IfInUse, OpenError, Opened};
+use oncegate_tower::routing::Disputes;
 use tokio::{
     sync::oneshot,
     time::{sleep, timeout},
 };
 
-use crate::{
-    config::Setup,
-    gateway::Disputes,
-    ledger::backend::{IfInUse, OpenError, Opened},
-    telemetry::Chain,
-};
+use crate::config::Setup;
 
 /// What a start does if there is no ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,11 +8,12 @@ use std::{
     thread,
 };
 
+use oncegate_core::tls::{Acceptance, Reloaded};
+
 use super::{RunError, build, descriptors::Descriptors, handover::Sockets};
 use crate::{
     config::Model,
     server::{self, Bound, Server},
-    tls::{Acceptance, Reloaded},
 };
 
 /// The addresses of a gateway, bound.

@@ -9,7 +9,6 @@ mod error;
 mod handover;
 mod housekeeping;
 mod init;
-pub(crate) mod layer;
 mod listen;
 mod probe;
 mod reload;

@@ -3,20 +3,21 @@
 use std::sync::Arc;
 
 use http::{HeaderName, HeaderValue};
+use oncegate_core::{domain::Clock, tls};
+use oncegate_ledger::Operator;
+use oncegate_tower::{
+    idempotency::{Protection, Shared},
+    routing::Matcher,
+};
 
 use super::id_of_key;
 use crate::{
     admin::{KeyName, NameError},
     config::Model,
-    domain::Clock,
     gateway::{
-        Matcher,
-        idempotency::{Protection, Shared},
         probe::{self, Judgement, KnownKey, Prober},
         proxy::Upstream,
     },
-    ledger::Operator,
-    tls,
 };
 
 /// Why a rule could not be tried.

@@ -2,21 +2,21 @@
 
 use std::{fmt, path::Path, sync::Arc};
 
+use oncegate_core::{settings::ProcessEnvironment, telemetry::ReloadResult};
+use oncegate_ledger::{CurrentRules, Ledger, backend::Mismatch};
+use oncegate_tower::{
+    call::Guarantee,
+    idempotency::{Protection, Shared},
+    routing::Disputes,
+};
 use tokio::sync::watch;
 
 use super::{build, descriptors::Descriptors, probe::keyed_routes, spans};
 use crate::{
     config::{Setup, render_errors},
-    gateway::{
-        Disputes, Gateway, Guarantee,
-        idempotency::{Protection, Shared},
-        probe::Prober,
-        proxy::Upstream,
-    },
-    ledger::{CurrentRules, Ledger, backend::Mismatch},
+    gateway::{Gateway, probe::Prober, proxy::Upstream},
     server::Drain,
-    settings::ProcessEnvironment,
-    telemetry::{self, ReloadResult},
+    telemetry,
 };
 
 /// The parts of a running gateway that a reload replaces.

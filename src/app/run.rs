@@ -2,6 +2,9 @@
 
 use std::{future::pending, path::Path, sync::Arc};
 
+use oncegate_core::domain::Clock;
+use oncegate_ledger::backend::{Handover, IfInUse, Opened};
+use oncegate_tower::watch::Tally;
 use tokio::{sync::watch, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
 
@@ -23,12 +26,6 @@ use super::{
 use crate::{
     admin::{Api, Readiness, Starting},
     config::{Model, Setup},
-    domain::Clock,
-    gateway::Tally,
-    ledger::{
-        backend::Handover,
-        backend::{IfInUse, Opened},
-    },
     server::{self, Bound},
     telemetry,
 };

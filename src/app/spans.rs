@@ -2,6 +2,11 @@
 
 use std::sync::Arc;
 
+use oncegate_core::{
+    settings::ProcessEnvironment,
+    telemetry::trace::Tracer,
+    tls::{Mistake, Reloaded, client_config},
+};
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -9,9 +14,7 @@ use super::error::RunError;
 use crate::{
     config::{Otlp, Setup},
     gateway::proxy::Tls,
-    settings::ProcessEnvironment,
-    telemetry::trace::{self, Collector, Exporter, Https, Tracer},
-    tls::{Mistake, Reloaded, client_config},
+    telemetry::trace::{self, Collector, Exporter, Https},
 };
 
 /// Keeps spans sent. Call [`flush`](Self::flush) at the end.

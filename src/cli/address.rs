@@ -3,9 +3,8 @@
 use std::{path::PathBuf, sync::Arc};
 
 use clap::Args;
+use oncegate_core::tls::{Files, IdentityFiles, Mistake, Side, Version, client_config};
 use rustls::ClientConfig;
-
-use crate::tls::{Files, IdentityFiles, Mistake, Side, Version, client_config};
 
 #[derive(Args, Debug)]
 pub(crate) struct AdminAddress {

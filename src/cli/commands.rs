@@ -7,6 +7,10 @@ use std::{
     path::Path,
 };
 
+use oncegate_core::{settings::ProcessEnvironment, telemetry::Chain};
+use oncegate_ledger::{Severity, backend::Backend, transfer::MoveError};
+use oncegate_shared::drivers::postgres;
+use oncegate_zookeeper::record_store as records;
 use tokio::runtime::Runtime;
 
 use super::{
@@ -26,9 +30,6 @@ use crate::{
     admin, app,
     config::{self, Setup},
     demo,
-    ledger::{Severity, backend::Backend, records, shared::drivers::postgres, transfer::MoveError},
-    settings::ProcessEnvironment,
-    telemetry::Chain,
 };
 
 pub(super) fn serve(file: &Path, init: bool) -> Exit {
@@ -261,13 +262,13 @@ pub(super) fn records(command: &arguments::Records) -> Exit {
             Exit::Usage
         }
         arguments::Records::Leave { config } => change(config, async |backend| {
-            crate::ledger::zookeeper::leave_records(backend)
+            oncegate_zookeeper::leave_records(backend)
                 .await
                 .map(|()| "gateways without `ledger.records` can start\n")
         }),
         arguments::Records::AcceptLoss { config, reason } => change(config, async |backend| {
             let text = "the gateways accept new keys again; retries of lost requests run again\n";
-            crate::ledger::zookeeper::accept_record_loss(backend, reason).await.map(|()| text)
+            oncegate_zookeeper::accept_record_loss(backend, reason).await.map(|()| text)
         }),
     }
 }

@@ -2,10 +2,8 @@
 
 use std::{collections::BTreeSet, path::Path};
 
-use crate::{
-    ledger::{Finding, Severity},
-    settings::Warning,
-};
+use oncegate_core::settings::Warning;
+use oncegate_ledger::{Finding, Severity};
 
 /// One line for each finding: the grade, the subject and the details.
 pub(super) fn table(findings: &[Finding]) -> String {

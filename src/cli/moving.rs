@@ -3,17 +3,13 @@
 use std::io::{BufWriter, stdin, stdout};
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use oncegate_core::{domain::Clock, telemetry::Chain};
+use oncegate_ledger::{
+    backend::Backend,
+    transfer::{self, LargeBodies, MoveError, Phase, Refusal, Tally},
+};
 use rustix::fs::{FileType, fstat};
 use uuid::Uuid;
-
-use crate::{
-    domain::Clock,
-    ledger::{
-        backend::Backend,
-        transfer::{self, LargeBodies, MoveError, Phase, Refusal, Tally},
-    },
-    telemetry::Chain,
-};
 
 /// Why a step failed, and what that leaves behind.
 #[derive(Debug, thiserror::Error)]

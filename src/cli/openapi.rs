@@ -3,11 +3,9 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum, builder::NonEmptyStringValueParser};
+use oncegate_tower::routing::pattern::PathPattern;
 
-use crate::{
-    config::openapi::{Api, OpenApiError, Options},
-    gateway::PathPattern,
-};
+use crate::config::openapi::{Api, OpenApiError, Options};
 
 #[derive(Args, Debug)]
 pub(super) struct OpenApi {

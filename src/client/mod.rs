@@ -18,10 +18,9 @@ use hyper_util::{
     client::legacy::{Client, connect::HttpConnector},
     rt::TokioExecutor,
 };
+use oncegate_core::BoxError;
 use rustls::{ClientConfig, RootCertStore, crypto::aws_lc_rs};
 use tokio::{sync::OnceCell, task::spawn_blocking};
-
-use crate::BoxError;
 
 /// Read for the first `https` request. Plain HTTP also works on a system without CAs.
 static SYSTEM_ROOTS: OnceCell<Arc<RootCertStore>> = OnceCell::const_new();

@@ -10,10 +10,10 @@ use hyper_util::{
     client::legacy::{Client, connect::HttpConnector},
     rt::{TokioExecutor, TokioTimer},
 };
+use oncegate_core::BoxError;
 use rustls::{ClientConfig, RootCertStore, pki_types::ServerName};
 
 use super::root_cause;
-use crate::BoxError;
 
 #[derive(Debug)]
 pub(crate) struct Pool {

@@ -2,14 +2,12 @@
 
 use std::sync::Arc;
 
+use oncegate_core::domain::Timestamp;
+use oncegate_ledger::{Basis, Finding, Generation, KeyRules};
+use oncegate_tower::agreement;
 use serde::{Deserialize, Serialize};
 
 use super::config::Config;
-use crate::{
-    config::agreement,
-    domain::Timestamp,
-    ledger::{Basis, Finding, Generation, KeyRules},
-};
 
 /// The parts of a configuration that turn a request into a key. With other ones, a retry would run as
 /// a new request.

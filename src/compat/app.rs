@@ -2,20 +2,17 @@
 
 use std::{io, path::PathBuf};
 
+use oncegate_core::{domain::KeyId, settings::Warning};
+use oncegate_ledger::{Finding, backend::RebindError};
+use oncegate_zookeeper::{self as zookeeper, RecordsError};
+
 use crate::{
     admin::{KeyName, NameError},
     app::{
         Addresses, IfMissing, Inherited, ProbeError, RunError, examine, id_of_key, probe_key, serve,
     },
     config::{Config, Setup},
-    domain::KeyId,
     gateway::probe::Judgement,
-    ledger::{
-        Finding,
-        backend::RebindError,
-        zookeeper::{self, RecordsError},
-    },
-    settings::Warning,
 };
 
 /// The configuration to run, and where it came from.

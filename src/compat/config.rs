@@ -3,18 +3,21 @@
 use std::{path::Path, time::Duration};
 
 use http::Method;
+use oncegate_core::{
+    domain::Secret,
+    settings::{ConfigError, Environment, Warning},
+};
+use oncegate_tower::{common::Limits, idempotency, message::ErrorFormat};
 use serde_json::Value;
 
 use super::ledger::Ledger;
 use crate::{
     admin::Operators,
     config::{
-        Admin, Bypass, CollectorUrl, Limits, Listen, Log, Model, RouteModel, Setup, Tracing,
-        TracingModel, UpstreamModel,
+        Admin, Bypass, CollectorUrl, Listen, Log, Model, RouteModel, Setup, Tracing, TracingModel,
+        UpstreamModel,
     },
-    domain::Secret,
-    gateway::{ErrorFormat, Match, idempotency, proxy},
-    settings::{ConfigError, Environment, Warning},
+    gateway::{Match, proxy},
 };
 
 /// The whole file. `Debug` doesn't show its secrets.
@@ -174,7 +177,7 @@ impl From<Config> for Model {
             drain_delay: config.drain_delay,
             drain_timeout: config.drain_timeout,
             log: config.log,
-            answer_secrets: crate::ledger::codec::AnswerSecrets::default(),
+            answer_secrets: oncegate_ledger::codec::AnswerSecrets::default(),
             tracing: config.tracing.map(Into::into),
             admin_tls: None,
             operators: Operators::default(),

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use crate::{
-    config::{LedgerKindModel, LedgerModel},
-    ledger::{embedded::Durability, records, zookeeper},
-};
+use oncegate_embedded::Durability;
+use oncegate_tower::common::{LedgerKindModel, LedgerModel};
+use oncegate_zookeeper::{self as zookeeper, record_store as records};
 
 /// Where keys and answers are stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,7 +15,7 @@ pub struct Ledger {
 }
 
 /// The kind of the ledger, with its settings. For PostgreSQL, Redis and etcd, use the
-/// [`Builder`](crate::Builder) of a layer or `oncegate serve`.
+/// [`Builder`](oncegate_tower::layer::Builder) of a layer or `oncegate serve`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LedgerKind {
     /// For one gateway process.

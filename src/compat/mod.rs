@@ -5,7 +5,7 @@
 pub(crate) mod agreement;
 pub(crate) mod app;
 pub(crate) mod config;
-pub(crate) mod idempotency;
 pub(crate) mod ledger;
+pub(crate) mod moved;
 pub(crate) mod probe;
 pub(crate) mod route;

@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use super::idempotency::Settings;
-use crate::{
-    domain::Secret,
-    gateway::{
-        probe::{self, Judgement, KnownKey, Prober},
-        proxy::Upstream,
-    },
+use oncegate_core::domain::Secret;
+use oncegate_tower::idempotency::Settings;
+
+use crate::gateway::{
+    probe::{self, Judgement, KnownKey, Prober},
+    proxy::Upstream,
 };
 
 /// Asks the upstream about a key, and judges the answer. Decides nothing. `None` if the route has no

@@ -3,12 +3,14 @@
 use std::sync::Arc;
 
 use http::Method;
-
-use crate::gateway::{
-    ErrorFormat, Matcher, PathPattern, Route, Tally,
+use oncegate_tower::{
     idempotency::{Settings, Shared},
-    proxy::Upstream,
+    message::ErrorFormat,
+    routing::{Matcher, pattern::PathPattern},
+    watch::Tally,
 };
+
+use crate::gateway::{Route, proxy::Upstream};
 
 /// The conditions of a route. All of them must hold.
 #[derive(Clone, Debug, PartialEq, Eq)]

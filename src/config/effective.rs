@@ -6,29 +6,24 @@
 use std::time::Duration;
 
 use http::{HeaderName, Method};
+use oncegate_core::{
+    domain::{BodyMode, Recipe, Retention, Secret},
+    settings::{Measure, Words},
+    tls,
+};
+use oncegate_embedded::Durability;
+use oncegate_ledger::Takeover;
+use oncegate_tower::{
+    arbiter::Responses,
+    common::{LedgerKindModel, LedgerModel},
+    idempotency,
+    probe::Rule,
+};
+use oncegate_zookeeper::{self as zookeeper, Auth, record_store as records};
 use serde_json::{Map, Value, json};
 
-use super::{
-    common::{LedgerKindModel, LedgerModel},
-    model::{ListenTls, Model, RouteModel, UpstreamModel},
-};
-use crate::{
-    arbiter::Responses,
-    domain::{BodyMode, Recipe, Retention, Secret},
-    gateway::{
-        idempotency,
-        probe::Rule,
-        proxy::{self},
-    },
-    ledger::{
-        Takeover,
-        embedded::Durability,
-        records,
-        zookeeper::{self, Auth},
-    },
-    settings::{Measure, Words},
-    tls::{self},
-};
+use super::model::{ListenTls, Model, RouteModel, UpstreamModel};
+use crate::gateway::proxy;
 
 /// Replaces each secret.
 pub(super) const HIDDEN: &str = "<hidden>";

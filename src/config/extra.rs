@@ -1,15 +1,15 @@
 //! Finds the [extra](Field::extra) settings of a file by the field table, to show and compare them.
 
-use serde_json::Value;
-
-use super::effective::HIDDEN;
-use crate::{
+use oncegate_core::{
     domain::Secret,
     settings::{
         Diagnostics, Field, Measure, Shape,
         tree::{Entry, Kind, Node},
     },
 };
+use serde_json::Value;
+
+use super::effective::HIDDEN;
 
 /// An extra setting in effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -148,10 +148,10 @@ impl ExtraValue {
 mod tests {
     use std::{collections::BTreeMap, path::Path};
 
+    use oncegate_core::settings::{Checker, References, source::Source, tree};
     use serde_json::json;
 
     use super::*;
-    use crate::settings::{Checker, References, source::Source, tree};
 
     const SIGNER: &[Field] = &[
         Field::mandatory("secrets", Shape::List(&Shape::Secret), ""),

@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
+use oncegate_core::settings::Environment;
+
 use super::{first_verifier::FirstVerifier, path_pattern, setup::Setup};
-use crate::settings::Environment;
 
 /// What a first configuration needs to know.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use std::env::VarError;
 
-use crate::settings::Environment;
+use oncegate_core::settings::Environment;
 
 #[derive(Clone, Debug)]
 pub(crate) struct FirstVerifier {

@@ -1,7 +1,5 @@
 //! Reads the configuration file, and explains each error with its line.
 
-pub(crate) mod agreement;
-pub(crate) mod common;
 mod effective;
 mod extra;
 mod fields;
@@ -21,24 +19,23 @@ mod setup;
 mod tests;
 mod warnings;
 
-pub use self::{
-    common::Limits,
-    first::FirstConfig,
-    model::{Admin, Bypass, Listen, ListenTls, Log, Tracing},
-    report::{Report, check, render_errors, render_warnings},
-    schema::schema,
-};
 pub(crate) use self::{
-    common::{LedgerKindModel, LedgerModel},
     fields::webhook::SENDERS,
     first_verifier::{FirstVerifier, WithClientSecret},
     model::{CollectorUrl, Model, RouteModel, TracingModel, UpstreamModel},
     otel::Otlp,
     setup::Setup,
 };
+pub use self::{
+    first::FirstConfig,
+    model::{Admin, Bypass, Listen, ListenTls, Log, Tracing},
+    report::{Report, check, render_errors, render_warnings},
+    schema::schema,
+};
 pub use crate::compat::{
     agreement::Agreement,
     config::{Config, Loaded, Route, load, parse},
     ledger::{Ledger, LedgerKind},
 };
-pub use crate::settings::{ConfigError, Environment, ProcessEnvironment, Warning};
+pub use oncegate_core::settings::{ConfigError, Environment, ProcessEnvironment, Warning};
+pub use oncegate_tower::common::Limits;

@@ -1,6 +1,8 @@
 //! Finds changes that need a restart.
 
-use super::{common::LedgerKindModel, model::Model};
+use oncegate_tower::common::LedgerKindModel;
+
+use super::model::Model;
 
 // === impl Model ===
 
@@ -65,12 +67,12 @@ impl Model {
         let remedy = "stop all gateways and run `oncegate keys rebind --config FILE`";
         conflicts
             .iter()
-            .map(|it| format!("{it}; to change that, {}{remedy}", crate::ledger::safe_way(it)))
+            .map(|it| format!("{it}; to change that, {}{remedy}", oncegate_ledger::safe_way(it)))
             .collect()
     }
 }
 
-fn place(store: &crate::ledger::shared::Configured) -> (&'static str, String) {
+fn place(store: &oncegate_shared::Configured) -> (&'static str, String) {
     let driver = store.driver();
     (driver.kind(), driver.place())
 }

@@ -2,8 +2,9 @@
 
 use std::{fmt::Display, path::Path};
 
+use oncegate_core::settings::{ConfigError, Environment, MAX_DIAGNOSTICS, Warning, visible};
+
 use super::setup::Setup;
-use crate::settings::{ConfigError, Environment, MAX_DIAGNOSTICS, Warning, visible};
 
 /// What `oncegate check` prints, and whether the gateway would start.
 #[derive(Clone, Debug, PartialEq, Eq)]

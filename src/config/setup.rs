@@ -2,6 +2,15 @@
 
 use std::{collections::BTreeSet, io, ops::Deref, path::Path};
 
+use oncegate_core::{
+    settings::{
+        Checker, ConfigError, Diagnostics, Environment, References, Shape, Warning, secrets,
+        source::{Place, Source, Span},
+        stray,
+        tree::{self, Kind, Node},
+    },
+    text,
+};
 use serde_json::Value;
 
 use super::{
@@ -10,15 +19,6 @@ use super::{
     fields,
     model::Model,
     reader, warnings,
-};
-use crate::{
-    settings::{
-        Checker, ConfigError, Diagnostics, Environment, References, Shape, Warning, secrets,
-        source::{Place, Source, Span},
-        stray,
-        tree::{self, Kind, Node},
-    },
-    text,
 };
 
 /// A valid file.
@@ -96,7 +96,7 @@ impl Setup {
         let refusals = Diagnostics::new(&source);
         // Before the check, which adds the defaults.
         extra::refuse(&tree, fields::FILE, &refusals);
-        crate::gateway::idempotency::section::webhook_defaults::add(&mut tree, references);
+        oncegate_tower::idempotency::section::webhook_defaults::add(&mut tree, references);
         let span = tree.span;
         Checker { diagnostics: &diagnostics, references }.check(
             &mut tree,

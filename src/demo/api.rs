@@ -30,11 +30,10 @@ use axum::{
 use bytes::Bytes;
 use http::{HeaderMap, StatusCode, header};
 use http_body::{Body, Frame};
+use oncegate_core::domain::{Clock, without_bom};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::{net::TcpListener, time::sleep};
-
-use crate::domain::{Clock, without_bom};
 
 /// How long `slow` takes.
 const SLOW: Duration = Duration::from_secs(3);

@@ -8,13 +8,13 @@ use std::{
     path::PathBuf,
 };
 
-use uuid::Uuid;
-
-use crate::{
+use oncegate_core::{
     BoxError,
-    config::ListenTls,
     tls::{ClientCertificates, Files, IdentityFiles, ServerRules, Side, Version},
 };
+use uuid::Uuid;
+
+use crate::config::ListenTls;
 
 /// A certificate and its key, in a folder that only this user can read.
 #[derive(Debug)]

@@ -8,16 +8,16 @@ mod transfers;
 
 use std::{io, net::SocketAddr};
 
+use oncegate_core::BoxError;
+use oncegate_embedded::Durability;
+use oncegate_tower::common::LedgerKindModel;
 use tokio::net::TcpListener;
 
 use self::certificate::Certificate;
 use crate::{
-    BoxError,
     app::{self, Inherited, RunError},
-    config::LedgerKindModel,
     config::{Model, Setup},
     gateway::proxy::Endpoint,
-    ledger::embedded::Durability,
 };
 
 /// The addresses of the demo. Port 0 picks a free port.

@@ -4,9 +4,10 @@ use std::{net::SocketAddr, time::Duration};
 
 use bytes::Bytes;
 use http::{Method, Request};
+use oncegate_core::BoxError;
 use tokio::time::{sleep, timeout};
 
-use crate::{BoxError, client};
+use crate::client;
 
 /// What happens to an order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

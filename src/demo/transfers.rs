@@ -16,10 +16,10 @@ use axum::{
 };
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, StatusCode};
+use oncegate_core::domain::Receipt;
 use serde_json::{Value, json};
 
 use super::api::{Order, cut, json};
-use crate::domain::Receipt;
 
 #[derive(Default)]
 struct Database {

@@ -12,9 +12,10 @@ use http::{
         ACCESS_CONTROL_REQUEST_METHOD, HOST, ORIGIN, RETRY_AFTER, VARY,
     },
 };
-
-use super::headers::{IDEMPOTENCY_ERROR_SOURCE, IDEMPOTENCY_EXPIRES, REQUEST_ID, SHOULD_RETRY};
-use crate::telemetry::Outcome;
+use oncegate_core::telemetry::Outcome;
+use oncegate_tower::message::headers::{
+    IDEMPOTENCY_ERROR_SOURCE, IDEMPOTENCY_EXPIRES, REQUEST_ID, SHOULD_RETRY,
+};
 
 /// The origins that may read the responses of one route.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,10 +6,9 @@ use std::{
 };
 
 use http::{HeaderMap, Request, Version};
+use oncegate_core::domain::Connection;
+use oncegate_tower::message::headers;
 use tower::Service;
-
-use super::headers;
-use crate::domain::Connection;
 
 /// Adds `X-Forwarded-*`, `Via` and `Client-Cert` to requests with a [`ClientConnection`] in their extensions.
 ///

@@ -4,9 +4,8 @@ use http::{
     HeaderMap, HeaderValue, Method, Request, Uri, Version,
     header::{COOKIE, HOST},
 };
-
-use super::problem::{KnownOutcome, Problem};
-use crate::domain::Code;
+use oncegate_core::domain::Code;
+use oncegate_tower::message::problem::{KnownOutcome, Problem};
 
 /// The most header lines of a request. hyper has the same limit for HTTP/1.1.
 const MAX_LINES: usize = 100;

@@ -1,27 +1,13 @@
 //! Receives HTTP requests, forwards them to upstreams, and answers them.
 
-mod body;
-mod buffer;
-mod content;
 mod cors;
-mod dispute;
-mod document;
 mod forwarded_headers;
-mod guarantee;
-pub mod headers;
 mod http2;
-pub mod idempotency;
 mod lenient;
 mod named_verifier;
 mod observe;
-mod path;
-pub(crate) mod pattern;
 pub mod probe;
-pub mod problem;
 pub mod proxy;
-mod refusal;
-mod request_id;
-mod route;
 mod routes;
 mod served_route;
 mod stack;
@@ -29,25 +15,18 @@ mod timeout;
 mod unkeyed;
 mod watch;
 
+pub(crate) use self::{cors::Cors, named_verifier::NamedVerifier, routes::Router};
 pub use self::{
-    body::ResponseBody,
-    document::ErrorFormat,
-    idempotency::{Idempotency, IdempotencyLayer},
     observe::ObservedBody,
-    request_id::RequestId,
     served_route::Route,
     stack::{Gateway, GatewayBody},
+};
+pub use crate::compat::{
+    moved::{headers, idempotency, problem},
+    route::Match,
+};
+pub use oncegate_tower::{
+    idempotency::{Idempotency, IdempotencyLayer},
+    message::{ErrorFormat, RequestId, ResponseBody},
     watch::Tally,
 };
-pub(crate) use self::{
-    cors::Cors,
-    dispute::{Dispute, Disputes, KeyPlace},
-    guarantee::Guarantee,
-    named_verifier::NamedVerifier,
-    route::Matcher,
-};
-pub(crate) use self::{
-    pattern::{PathMistake, PathPattern, PathTree},
-    routes::Router,
-};
-pub use crate::compat::route::Match;

@@ -7,18 +7,18 @@ use std::{
 };
 
 use http::{HeaderName, request::Parts};
-
-use super::{
-    idempotency::{Proof, Verify},
-    problem::{KnownOutcome, Problem},
-};
-use crate::{
+use oncegate_core::{
     domain::{ClaimValues, Clock, ErrorCode},
-    ledger::BoxFuture,
     telemetry::Verifications,
     tls::Mistake,
-    verifier::{Claims, Kind, Refusal, Settings, Verifier},
 };
+use oncegate_ledger::BoxFuture;
+use oncegate_tower::{
+    idempotency::{Proof, Verify},
+    message::problem::{KnownOutcome, Problem},
+};
+
+use crate::verifier::{Claims, Kind, Refusal, Settings, Verifier};
 
 /// Clones share one running verifier. Reading a file starts none, and only the settings are compared.
 #[derive(Clone)]

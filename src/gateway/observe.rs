@@ -8,17 +8,15 @@ use std::{
 
 use http::{Method, StatusCode};
 use http_body::{Body, Frame, SizeHint};
-use tokio::time::Instant;
-
-use super::RequestId;
-use crate::{
-    arbiter::Share,
+use oncegate_core::{
     domain::ErrorCode,
     telemetry::{
         Access, KeyedAccess, Outcome, RouteMetrics,
         trace::{Ended, Trace},
     },
 };
+use oncegate_tower::{arbiter::Share, message::RequestId};
+use tokio::time::Instant;
 
 /// Collects what is known about a request. Dropping it counts and logs the request.
 #[derive(Debug)]

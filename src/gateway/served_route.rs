@@ -3,23 +3,28 @@
 use std::sync::Arc;
 
 use http::{HeaderName, Request};
+use oncegate_core::{
+    domain::Code,
+    telemetry::{BypassMetrics, IgnoredKeys, Outcome, RouteMetrics},
+};
+use oncegate_tower::{
+    idempotency::{Idempotency, IdempotencyLayer, Protection, Shared},
+    message::{
+        ErrorFormat,
+        problem::{KnownOutcome, Problem},
+    },
+    routing::{Matcher, RouteDisputes},
+    watch::Tally,
+};
 use tower::Layer;
 
 use super::{
-    ErrorFormat, Matcher,
     cors::Cors,
-    dispute::RouteDisputes,
     forwarded_headers::ForwardedHeaders,
-    idempotency::{Idempotency, IdempotencyLayer, Protection, Shared},
     lenient::has_parent_segment,
     observe::Observed,
-    problem::{KnownOutcome, Problem},
     proxy::{Forward, Upstream},
-    watch::{Tally, Watched},
-};
-use crate::{
-    domain::Code,
-    telemetry::{BypassMetrics, IgnoredKeys, Outcome, RouteMetrics},
+    watch::Watched,
 };
 
 /// A route that is ready to serve requests.

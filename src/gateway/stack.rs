@@ -13,27 +13,32 @@ use std::{
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, Method, Request, Response};
 use http_body::Body;
+use oncegate_core::{
+    BoxError,
+    domain::{Code, Connection, Peer},
+    telemetry::{Access, KeyedAccess, Outcome, RouteMetrics},
+};
+use oncegate_tower::{
+    arbiter::Share,
+    idempotency::{Idempotency, Shared},
+    message::{
+        RequestId, ResponseBody,
+        headers::{self, TrustedProxies},
+        problem::{IDEMPOTENCY_KEY, KnownOutcome, Problem, refuse},
+    },
+};
 use tokio::time::Instant;
 use tower::Service;
 
 use super::{
-    RequestId, ResponseBody, Route, cors,
+    Route, cors,
     forwarded_headers::{ClientConnection, ForwardedHeaders},
-    headers::{self, TrustedProxies},
     http2,
-    idempotency::{Idempotency, Shared},
     observe::{Observation, ObservedBody},
-    problem::{IDEMPOTENCY_KEY, KnownOutcome, Problem, refuse},
     proxy::{Forward, RequestBody, UpstreamBody},
     routes::Routes,
     timeout::TimeoutBody,
     unkeyed::unkeyed,
-};
-use crate::{
-    BoxError,
-    arbiter::Share,
-    domain::{Code, Connection, Peer},
-    telemetry::{Access, KeyedAccess, Outcome, RouteMetrics},
 };
 
 /// The body of an answer of the [`Gateway`].

@@ -7,9 +7,8 @@ use std::{
 };
 
 use http_body::{Body, Frame, SizeHint};
+use oncegate_core::BoxError;
 use tokio::time::{Sleep, sleep};
-
-use crate::BoxError;
 
 /// Fails if the client sends nothing of the body for `timeout`.
 #[derive(Debug)]

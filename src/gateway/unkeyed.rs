@@ -1,11 +1,12 @@
 //! Turns the errors of upstreams into problems, for requests without a key.
 
-use super::{
-    problem::{KnownOutcome, Problem},
-    proxy::UpstreamError,
-    timeout::BodyTimeout,
+use oncegate_core::domain::Code;
+use oncegate_tower::{
+    call::UpstreamError,
+    message::problem::{KnownOutcome, Problem},
 };
-use crate::domain::Code;
+
+use super::timeout::BodyTimeout;
 
 /// The problem of a request without a key whose call failed.
 pub(super) fn unkeyed(error: UpstreamError) -> Problem {

@@ -8,9 +8,9 @@ use std::{
 use bytes::Bytes;
 use http_body::{Body, Frame, SizeHint};
 use hyper::body::Incoming;
+use oncegate_core::BoxError;
 
 use super::http1::Progress;
-use crate::BoxError;
 
 /// The body of a client's request. It fails if it breaks off.
 #[derive(Debug)]

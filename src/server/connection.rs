@@ -3,6 +3,10 @@
 use std::{io, sync::atomic::AtomicBool, time::Duration};
 
 use hyper::server::conn::http1::Builder;
+use oncegate_core::{
+    domain::{Connection, Peer},
+    telemetry::RouteMetrics,
+};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
     net::TcpStream,
@@ -11,10 +15,6 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{Limits, Settings};
-use crate::{
-    domain::{Connection, Peer},
-    telemetry::RouteMetrics,
-};
 
 /// The stream of bytes below HTTP: a socket, or TLS on a socket.
 pub(super) trait Transport: AsyncRead + AsyncWrite + Unpin + Send + 'static {

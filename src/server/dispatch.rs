@@ -5,6 +5,7 @@ use std::{convert::Infallible, sync::Arc};
 use bytes::Bytes;
 use http::{Request, Response};
 use http_body::Body;
+use oncegate_core::BoxError;
 use tokio::sync::watch;
 use tower::Service;
 
@@ -13,7 +14,6 @@ use super::{
     connection::{Client, Common, Protocol, Transport},
     first_bytes, http1, http2,
 };
-use crate::BoxError;
 
 /// Serves the requests of a connection until it is closed, by either side.
 ///

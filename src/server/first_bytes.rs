@@ -7,11 +7,11 @@ use std::{
 };
 
 use bytes::{Bytes, BytesMut};
+use oncegate_core::domain::Peer;
 use tokio::{io::AsyncReadExt, time::timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::connection::{Protocol, Transport};
-use crate::domain::Peer;
 
 /// What every client of HTTP/2 sends first (RFC 9113 section 3.4).
 pub(super) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";

@@ -13,6 +13,7 @@ use std::{
 use bytes::Bytes;
 use http::{Request, Response};
 use http_body::Body;
+use oncegate_core::{BoxError, domain::Peer};
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use tokio::{
     net::{TcpListener, TcpStream},
@@ -24,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 use tower::Service;
 
 use super::{ClientBody, Drain, Settings, accept::Acceptor, connection::Common, dispatch};
-use crate::{BoxError, domain::Peer, telemetry};
+use crate::telemetry;
 
 /// A bound address. It refuses connections until [`listen`](Self::listen).
 #[derive(Debug)]

@@ -20,17 +20,17 @@ mod tests;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use oncegate_core::{
+    domain::jitter,
+    tls::{Acceptance, Reloaded},
+};
+use oncegate_tower::message::headers::TrustedProxies;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 pub use self::{
     body::ClientBody,
     listener::{Bound, Drained, Server},
-};
-use crate::{
-    domain::jitter,
-    gateway::headers::TrustedProxies,
-    tls::{Acceptance, Reloaded},
 };
 
 /// How to listen, and the limits of connections.

@@ -4,10 +4,11 @@
 
 use std::{fmt::Write, fs};
 
+use oncegate_core::{
+    domain::{BootInstant, Clock, Timestamp},
+    telemetry::names,
+};
 use rustix::time::{ClockId, clock_gettime};
-
-use super::names;
-use crate::domain::{BootInstant, Clock, Timestamp};
 
 /// Metrics of this process. Create it at startup: its creation counts as the start time.
 #[derive(Clone, Copy, Debug)]

@@ -5,12 +5,12 @@ use std::{collections::BTreeMap, time::Duration};
 use metrics_exporter_prometheus::{
     Matcher, PrometheusBuilder, PrometheusHandle, PrometheusRecorder,
 };
-
-use super::{
-    RecentCalls, Sample, describe, health, key_events, log::DroppedLines, metrics, names,
-    process::Process, samples::Samples,
+use oncegate_core::{
+    domain::{Clock, Timestamp},
+    telemetry::{describe, health, key_events, metrics, names},
 };
-use crate::domain::{Clock, Timestamp};
+
+use super::{RecentCalls, Sample, log::DroppedLines, process::Process, samples::Samples};
 
 /// Renders the text of `/metrics`, and keeps samples of it. Clones share them.
 #[derive(Clone, Debug)]

@@ -7,13 +7,13 @@ use base64::{
     prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD},
 };
 use http::{HeaderName, HeaderValue, header, request::Parts};
+use oncegate_core::domain::{Connection, Json, Timestamp};
 use sha2::{Digest, Sha256};
 
 use super::{
     Refusal,
     claims::{listed, present},
 };
-use crate::domain::{Connection, Json, Timestamp};
 
 /// The SHA-256 of the certificate that a token is bound to (RFC 8705), if any.
 pub(super) struct Binding(Option<Vec<u8>>);

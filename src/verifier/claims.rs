@@ -3,8 +3,7 @@
 use std::fmt;
 
 use http::HeaderMap;
-
-use crate::domain::Json;
+use oncegate_core::domain::Json;
 
 /// Verified statements about a caller. They never reach a log.
 pub(crate) enum Claims {

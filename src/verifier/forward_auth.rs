@@ -4,6 +4,7 @@ use bytes::Bytes;
 use http::{
     HeaderName, HeaderValue, Request, StatusCode, Uri, header, request::Parts, uri::PathAndQuery,
 };
+use oncegate_core::domain::{Connection, spelling::is_same_variable};
 
 use super::{
     Refusal, bearer,
@@ -11,7 +12,6 @@ use super::{
     service::{Outage, Service},
     settings::ForwardAuth,
 };
-use crate::domain::{Connection, spelling::is_same_variable};
 
 pub(super) struct Forwarder {
     url: Uri,

@@ -2,6 +2,7 @@
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use http::{HeaderValue, Method, Request, StatusCode, header, request::Parts};
+use oncegate_core::domain::Json;
 
 use super::{
     Refusal,
@@ -10,7 +11,6 @@ use super::{
     service::{Outage, Service},
     settings::Introspection,
 };
-use crate::domain::Json;
 
 pub(super) struct Introspector {
     settings: Introspection,

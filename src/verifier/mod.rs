@@ -7,11 +7,11 @@ mod introspection;
 mod jwt;
 mod service;
 mod settings;
-pub(crate) mod webhook;
 
 use std::{fmt, sync::Arc};
 
 use http::{HeaderName, HeaderValue, request::Parts};
+use oncegate_core::{domain::Clock, tls::Mistake};
 
 pub(crate) use self::{
     claims::{Claims, Require},
@@ -19,7 +19,6 @@ pub(crate) use self::{
     settings::{ForwardAuth, Introspection, Jwks, Jwt, Kind, Settings, Signer, Tls},
 };
 use self::{forward_auth::Forwarder, introspection::Introspector, jwt::Tokens, service::Service};
-use crate::{domain::Clock, tls::Mistake};
 
 /// Keep it across a reload if its settings stay, because it has the keys that outlast an outage.
 pub(crate) struct Verifier {

@@ -10,18 +10,18 @@ use std::{
 use bytes::Bytes;
 use http::{HeaderValue, Request, Response, StatusCode, Uri, header, uri::Scheme};
 use http_body_util::LengthLimitError;
+use oncegate_core::{
+    BoxError,
+    domain::{BootInstant, Clock, Timestamp},
+    text,
+    tls::{Files, Mistake, Reloaded, Side, client_config},
+};
 use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{sync::Semaphore, task::spawn_blocking, time::timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{Refusal, settings::Settings};
-use crate::{
-    BoxError,
-    client::pool::Pool,
-    domain::{BootInstant, Clock, Timestamp},
-    text,
-    tls::{Files, Mistake, Reloaded, Side, client_config},
-};
+use crate::client::pool::Pool;
 
 pub(super) struct Service {
     name: Arc<str>,

@@ -7,9 +7,10 @@ use std::{
 };
 
 use http::{HeaderName, Uri};
+use oncegate_core::{domain::Secret, tls};
+use oncegate_tower::webhook::Webhook;
 
-use super::{claims::Require, webhook::Webhook};
-use crate::{domain::Secret, tls};
+use super::claims::Require;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Settings {

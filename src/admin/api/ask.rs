@@ -1,19 +1,16 @@
 //! Asks the upstream about an unknown key now, instead of when its turn comes.
 
 use axum::extract::{Request, State};
+use oncegate_core::{domain::KeyId, telemetry::Act};
+use oncegate_ledger::{DecideError, KeyState};
+use oncegate_tower::arbiter::Inquired;
 use serde::Deserialize;
 
 use super::{
     super::problem::{Code, Problem},
     Answered, Api, body,
     keys::{PathKey, shown},
-    visitor::Visitor,
-};
-use crate::{
-    arbiter::Inquired,
-    domain::KeyId,
-    ledger::{DecideError, KeyState},
-    telemetry::Act,
+    visitor::{Visitor, carry_out},
 };
 
 #[derive(Deserialize)]
@@ -34,7 +31,7 @@ pub(super) async fn ask(
 ) -> Answered {
     let Ask { reason, actor } = body::read(request.into_body()).await?;
     let reason = reason.unwrap_or_else(|| DEFAULT_REASON.to_owned());
-    visitor.audit(Act::Ask, key, reason, actor)?.carry_out(ask_upstream(api, key)).await
+    carry_out(visitor.audit(Act::Ask, key, reason, actor)?, ask_upstream(api, key)).await
 }
 
 async fn ask_upstream(api: Api, key: KeyId) -> Answered {

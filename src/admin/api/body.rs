@@ -5,11 +5,11 @@ use std::time::Duration;
 use axum::body::Body;
 use bytes::Bytes;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
+use oncegate_core::domain::without_bom;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
 use super::super::problem::{Code, Problem};
-use crate::domain::without_bom;
 
 /// Bytes: enough for the largest answer that a ledger stores, in base64, and its headers.
 const MAX_BODY: usize = 1 << 20;

@@ -2,13 +2,11 @@
 
 use std::time::Duration;
 
+use oncegate_core::telemetry::{Census, record_census};
+use oncegate_ledger::{KeyState, ListError, Query};
 use tokio::time::{Instant, sleep};
 
 use super::Api;
-use crate::{
-    ledger::{KeyState, ListError, Query},
-    telemetry::{Census, record_census},
-};
 
 const PAGE: usize = 1000;
 

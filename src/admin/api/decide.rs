@@ -4,6 +4,12 @@ use axum::extract::{Request, State};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header::WARNING};
+use oncegate_core::{
+    domain::{DecidedBy, FencingToken, KeyId, StoredBody, StoredResponse},
+    telemetry::{Act, Audit},
+};
+use oncegate_ledger::{Amendment, DecideError, Entry, EraseError};
+use oncegate_tower::message::headers::storable;
 use serde::Deserialize;
 
 use super::{
@@ -11,13 +17,7 @@ use super::{
     Answered, Api, answer, body,
     keys::PathKey,
     view,
-    visitor::Visitor,
-};
-use crate::{
-    domain::{DecidedBy, FencingToken, KeyId, StoredBody, StoredResponse},
-    gateway::headers::storable,
-    ledger::{Amendment, DecideError, Entry, EraseError},
-    telemetry::{Act, Audit},
+    visitor::{Visitor, carry_out},
 };
 
 #[derive(Deserialize)]
@@ -141,14 +141,14 @@ where
         // Nothing has changed if the client disconnects here.
         LookedAt::Current => match api.operator.show(key).await {
             Ok(entry) => entry.map(|entry| entry.token),
-            Err(error) => return decision.carry_out(std::future::ready(Err(error.into()))).await,
+            Err(error) => return carry_out(decision, std::future::ready(Err(error.into()))).await,
         },
     };
     let is_implied = matches!(looked_at, LookedAt::Current) && attempt.is_some();
     if is_implied {
         tracing::warn!(key_id = %key, "decision has no fencing_token, using the current attempt");
     }
-    let mut response = Audit { attempt, ..decision }.carry_out(work(api, attempt)).await?;
+    let mut response = carry_out(Audit { attempt, ..decision }, work(api, attempt)).await?;
     if is_implied {
         response.headers_mut().insert(WARNING, NO_TOKEN);
     }

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use axum::{extract::State, response::Response};
+use oncegate_ledger::{LedgerStatus, Server, SessionView};
 use serde::Serialize;
 
 use super::{Api, answer};
-use crate::ledger::{LedgerStatus, Server, SessionView};
 
 /// The members, in the order in which a person reads them.
 #[derive(Serialize)]

@@ -1,10 +1,15 @@
 //! Erases the response of a completed key.
 
 use axum::extract::{Request, State};
+use oncegate_core::telemetry::Act;
 use serde::Deserialize;
 
-use super::{Answered, Api, answer, body, keys::PathKey, view, visitor::Visitor};
-use crate::telemetry::Act;
+use super::{
+    Answered, Api, answer, body,
+    keys::PathKey,
+    view,
+    visitor::{Visitor, carry_out},
+};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -24,5 +29,5 @@ pub(super) async fn erase(
         let entry = api.operator.erase(key).await?;
         Ok(answer(view::entry(&entry, &*api.directory)))
     };
-    visitor.audit(Act::Erase, key, reason, actor)?.carry_out(erased).await
+    carry_out(visitor.audit(Act::Erase, key, reason, actor)?, erased).await
 }

@@ -3,15 +3,15 @@
 use std::{borrow::Cow, mem::discriminant, sync::Arc};
 
 use axum::extract::State;
+use oncegate_core::{
+    domain::{DecidedBy, FencingToken, Timestamp},
+    telemetry::{Act, Audit, Happened, KeyEvent, Noted, noted},
+};
+use oncegate_ledger::Entry;
 use serde::Serialize;
 use serde_json::json;
 
 use super::{Answered, Api, answer, keys::PathKey};
-use crate::{
-    domain::{DecidedBy, FencingToken, Timestamp},
-    ledger::Entry,
-    telemetry::{Act, Audit, Happened, KeyEvent, Noted, noted},
-};
 
 /// The members, in the order in which a person reads them.
 #[derive(Serialize)]

@@ -8,6 +8,10 @@ use axum::{
     middleware::Next,
 };
 use http::{HeaderMap, HeaderName, HeaderValue, Method, header, request::Parts, uri::Authority};
+use oncegate_core::{
+    domain::{Connection, KeyId, Peer},
+    telemetry::Forbidden,
+};
 
 use super::{
     super::{
@@ -17,10 +21,6 @@ use super::{
     Answered,
     refusals::Refusals,
     visitor::Visitor,
-};
-use crate::{
-    domain::{Connection, KeyId, Peer},
-    telemetry::Forbidden,
 };
 
 pub(super) struct Guard {

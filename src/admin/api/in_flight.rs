@@ -3,10 +3,10 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use axum::extract::State;
+use oncegate_ledger::{KeyState, LedgerError};
 use tokio::task::JoinSet;
 
 use super::{Answered, Api, answer, view};
-use crate::ledger::{KeyState, LedgerError};
 
 /// Each key costs a read of the ledger.
 const MAX_SHOWN: usize = 50;

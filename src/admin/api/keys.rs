@@ -7,6 +7,13 @@ use axum::{
     response::Response,
 };
 use http::{HeaderMap, HeaderName, HeaderValue, request::Parts};
+use oncegate_core::{
+    domain::{
+        CertificateName, CertificateNames, ClaimValues, KeyId, NextHop, StatusRange, Timestamp,
+    },
+    telemetry::{Act, Noted, noted},
+};
+use oncegate_ledger::{DecideError, Entry, KeyState, Query};
 use serde::Deserialize;
 
 use super::{
@@ -15,13 +22,6 @@ use super::{
         problem::{Code, Problem},
     },
     Answered, Api, answer, body, view,
-};
-use crate::{
-    domain::{
-        CertificateName, CertificateNames, ClaimValues, KeyId, NextHop, StatusRange, Timestamp,
-    },
-    ledger::{DecideError, Entry, KeyState, Query},
-    telemetry::{Act, Noted, noted},
 };
 
 const DEFAULT_PAGE: usize = 100;

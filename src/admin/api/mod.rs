@@ -30,6 +30,8 @@ use axum::{
     routing::{get, post},
 };
 use http::{HeaderValue, header};
+use oncegate_core::domain::Secret;
+use oncegate_ledger::Operator;
 
 pub(crate) use self::decide::MAX_ANSWER_BODY;
 use self::guard::Guard;
@@ -38,7 +40,7 @@ use super::{
     access::{Access, CurrentAccess, Operators},
     problem::Problem,
 };
-use crate::{domain::Secret, ledger::Operator, telemetry::Metrics};
+use crate::telemetry::Metrics;
 
 /// What the API needs.
 #[derive(Clone, Debug)]

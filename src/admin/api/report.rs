@@ -1,10 +1,10 @@
 //! Adds up what watched routes have counted, and the possible duplicates of all routes.
 
 use axum::extract::{RawQuery, State};
+use oncegate_ledger::Counts;
 use serde_json::json;
 
 use super::{super::problem::Problem, Answered, Api, answer};
-use crate::ledger::Counts;
 
 const DEFAULT_DAYS: u32 = 7;
 const MAX_DAYS: u32 = 90;

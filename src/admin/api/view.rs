@@ -2,15 +2,15 @@
 
 use std::{borrow::Cow, collections::BTreeMap, fmt::Write, time::Duration};
 
+use oncegate_core::{
+    domain::{BodyMode, Cause, Clock, DecidedBy, KeyId, Probed, StoredResponse, Timestamp},
+    telemetry::{Act, Noted, noted},
+};
+use oncegate_ledger::{Answer, Entry, KeyState, Page};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::{
-    admin::Directory,
-    domain::{BodyMode, Cause, Clock, DecidedBy, KeyId, Probed, StoredResponse, Timestamp},
-    ledger::{Answer, Entry, KeyState, Page},
-    telemetry::{Act, Noted, noted},
-};
+use crate::admin::Directory;
 
 /// The members, in the order in which a person reads them.
 #[derive(Serialize)]

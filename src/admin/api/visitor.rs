@@ -4,6 +4,10 @@ use std::{net::SocketAddr, sync::Arc};
 
 use axum::extract::FromRequestParts;
 use http::request::Parts;
+use oncegate_core::{
+    domain::KeyId,
+    telemetry::{Act, Audit},
+};
 
 use super::{
     super::{
@@ -11,10 +15,6 @@ use super::{
         problem::{Code, Problem},
     },
     Answered,
-};
-use crate::{
-    domain::KeyId,
-    telemetry::{Act, Audit},
 };
 
 /// The sender of a request that the guard has let in.
@@ -68,23 +68,19 @@ impl<S: Sync> FromRequestParts<S> for Visitor {
     }
 }
 
-// === impl Audit ===
-
-impl Audit {
-    /// Runs `work` and logs its result, both in a task of their own: a client that disconnects must
-    /// not leave a decision without its audit event.
-    pub(super) async fn carry_out(
-        self,
-        work: impl Future<Output = Answered> + Send + 'static,
-    ) -> Answered {
-        let task = tokio::spawn(async move {
-            let answered = work.await;
-            self.log(answered.as_ref().err().map_or("done", |problem| problem.code.as_str()));
-            answered
-        });
-        task.await.unwrap_or_else(|_panicked| {
-            let detail = "the decision may or may not be stored: look at the key";
-            Err(Problem::new(Code::Internal, detail))
-        })
-    }
+/// Runs `work` and logs its result, both in a task of their own: a client that disconnects must
+/// not leave a decision without its audit event.
+pub(super) async fn carry_out(
+    audit: Audit,
+    work: impl Future<Output = Answered> + Send + 'static,
+) -> Answered {
+    let task = tokio::spawn(async move {
+        let answered = work.await;
+        audit.log(answered.as_ref().err().map_or("done", |problem| problem.code.as_str()));
+        answered
+    });
+    task.await.unwrap_or_else(|_panicked| {
+        let detail = "the decision may or may not be stored: look at the key";
+        Err(Problem::new(Code::Internal, detail))
+    })
 }

@@ -5,11 +5,12 @@ mod verifiers;
 
 use std::io;
 
+use oncegate_ledger::Finding;
 use tokio_util::sync::CancellationToken;
 
 use self::{upstreams::upstreams, verifiers::verifiers};
 use super::signals::{Signals, stop_requested};
-use crate::{config::Setup, ledger::Finding};
+use crate::config::Setup;
 
 /// Examines each part. A signal to stop ends it early, with the findings so far.
 ///

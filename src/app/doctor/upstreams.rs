@@ -2,18 +2,20 @@
 
 use std::net::SocketAddr;
 
+use oncegate_core::{
+    domain::{Clock, Timestamp},
+    telemetry::Chain,
+    tls::EXPIRES_SOON,
+};
+use oncegate_ledger::{Finding, Severity};
 use tokio::{task::JoinSet, time::timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     config::Model,
-    domain::{Clock, Timestamp},
     gateway::proxy::{
         Endpoint, KeyedConnections, ServerTls, Settings, check_health, examine, look_up,
     },
-    ledger::{Finding, Severity},
-    telemetry::Chain,
-    tls::EXPIRES_SOON,
 };
 
 /// The place of an upstream in the file, and of one of its endpoints.

@@ -1,13 +1,10 @@
 //! Tries each verifier.
 
+use oncegate_ledger::{Finding, Severity};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use crate::{
-    config::Model,
-    gateway::NamedVerifier,
-    ledger::{Finding, Severity},
-};
+use crate::{config::Model, gateway::NamedVerifier};
 
 /// One finding for each verifier, in the order of the file.
 pub(super) async fn verifiers(config: &Model, stop: &CancellationToken) -> Vec<Finding> {

@@ -8,6 +8,7 @@ use std::{
     process::{Child, Command},
 };
 
+use oncegate_embedded as embedded;
 use rustix::process::{Pid, getpid};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -20,7 +21,6 @@ use super::{
     predecessor::{FILE_FORMAT, LEDGER, PREDECESSOR},
     sockets::Sockets,
 };
-use crate::ledger::embedded;
 
 /// The next process of this gateway, once it is started. Dropping it ends a process that has not taken
 /// over.

@@ -16,6 +16,7 @@ use std::{
 };
 
 use clap::Args;
+use oncegate_core::settings::Environment;
 
 pub(super) use self::error::InitError;
 use self::{
@@ -24,12 +25,9 @@ use self::{
     question::{Ask, Question},
 };
 use super::openapi::OpenApi;
-use crate::{
-    config::{
-        self, FirstConfig, FirstVerifier, Setup, WithClientSecret,
-        openapi::{Api, Callers},
-    },
-    settings::Environment,
+use crate::config::{
+    self, FirstConfig, FirstVerifier, Setup, WithClientSecret,
+    openapi::{Api, Callers},
 };
 
 #[derive(Args, Debug)]

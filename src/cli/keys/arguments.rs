@@ -4,12 +4,10 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum, builder::NonEmptyStringValueParser};
 use http::{HeaderName, HeaderValue};
+use oncegate_core::domain::{KeyId, NotKeyId};
 
 use super::filter::Filter;
-use crate::{
-    cli::address::AdminAddress,
-    domain::{KeyId, NotKeyId},
-};
+use crate::cli::address::AdminAddress;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Keys {

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use oncegate_core::{domain::FencingToken, telemetry::Chain};
 use serde_json::{Value, json};
 use tokio::{sync::Semaphore, task::JoinSet};
 
@@ -11,11 +12,7 @@ use super::{
     decide::{ask, is_absent},
     table::SHOWN,
 };
-use crate::{
-    admin::{ApiClient, ApiError},
-    domain::FencingToken,
-    telemetry::Chain,
-};
+use crate::admin::{ApiClient, ApiError};
 
 /// A decision that is ready to be sent.
 pub(super) struct Prepared {

@@ -2,6 +2,8 @@
 
 use std::{collections::HashSet, path::Path};
 
+use oncegate_core::domain::{FencingToken, Timestamp};
+use oncegate_ledger::DecideError;
 use serde_json::{Value, json};
 
 use super::{
@@ -15,11 +17,7 @@ use super::{
     input, list,
     table::{self, SHOWN},
 };
-use crate::{
-    admin::{ApiClient, ApiError},
-    domain::{FencingToken, Timestamp},
-    ledger::DecideError,
-};
+use crate::admin::{ApiClient, ApiError};
 
 const MAY_STILL_RUN: &str = "may_still_run_seconds";
 

@@ -2,6 +2,7 @@
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use http::StatusCode;
+use oncegate_ledger::DecideError;
 use serde_json::{Value, json};
 
 use super::{
@@ -9,7 +10,7 @@ use super::{
     arguments::{Answer, ApiArguments, Decision},
     client, file, input, table, usage,
 };
-use crate::{admin::ApiError, ledger::DecideError};
+use crate::admin::ApiError;
 
 const NOT_ASKED: &str = "warning: there is no terminal, so the command did not ask; add --yes\n";
 

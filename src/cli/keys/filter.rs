@@ -1,8 +1,7 @@
 //! Chooses keys by their route, cause, status and time.
 
 use clap::Args;
-
-use crate::domain::{Clock, StatusRange, Timestamp};
+use oncegate_core::domain::{Clock, StatusRange, Timestamp};
 
 /// Which keys to list.
 #[derive(Args, Debug)]

@@ -3,13 +3,13 @@
 use std::{io, path::Path, time::UNIX_EPOCH};
 
 use http::{HeaderMap, HeaderName, HeaderValue};
-use serde_json::{Map, Value};
-
-use super::{Failed, arguments::header, usage};
-use crate::{
+use oncegate_core::{
     domain::{CertificateName, CertificateNames, ClaimValues, Secret, Timestamp},
     text,
 };
+use serde_json::{Map, Value};
+
+use super::{Failed, arguments::header, usage};
 
 /// Bytes of a file. The API accepts less.
 const MAX_FILE: u64 = 1 << 20;

@@ -15,6 +15,7 @@ mod table;
 
 use std::path::Path;
 
+use oncegate_core::{domain::KeyId, settings::ProcessEnvironment, telemetry::Chain};
 use serde_json::{Value, json};
 
 use self::{
@@ -29,9 +30,6 @@ use crate::{
     admin::{ApiClient, ApiError, KeyName},
     app,
     config::{self, Setup},
-    domain::KeyId,
-    settings::ProcessEnvironment,
-    telemetry::Chain,
 };
 
 /// The output of a command.

@@ -6,13 +6,11 @@ use std::{
     sync::atomic::{AtomicBool, Ordering},
 };
 
+use oncegate_core::{domain::Timestamp, telemetry::Chain};
+use oncegate_ledger::{Inventory, KeyRules, backend::Backend};
+use oncegate_tower::agreement::Agreement;
+
 use super::{Confirm, Failed, Output, load};
-use crate::{
-    config::agreement::Agreement,
-    domain::Timestamp,
-    ledger::{Inventory, KeyRules, backend::Backend},
-    telemetry::Chain,
-};
 
 const ISSUER_MOVED: &str = "warning: an `issuer` has changed. Its callers get the responses that are \
     stored for the same claims, so go on only if the same issuer has moved.\n";

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Response, StatusCode};
+use oncegate_core::{domain::Receipt, telemetry::Chain};
+use oncegate_ledger::Finding;
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep, timeout},
@@ -11,7 +13,7 @@ use tokio::{
 use uuid::Uuid;
 
 use super::Plan;
-use crate::{client, domain::Receipt, ledger::Finding, telemetry::Chain};
+use crate::client;
 
 const AT_ONCE: usize = 10;
 

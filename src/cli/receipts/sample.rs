@@ -2,8 +2,7 @@
 
 use bytes::Bytes;
 use http::{Method, Request, Uri, header};
-
-use crate::domain::Receipt;
+use oncegate_core::domain::Receipt;
 
 /// Becomes another text for each receipt, for APIs that refuse an order twice.
 const UNIQUE: &str = "{unique}";

@@ -1,10 +1,11 @@
 //! Describes the fields of the admin address.
 
+use oncegate_core::settings::{Field, Shape, forms::NAME};
+
 use super::{
-    ADDRESS, NAME, tls,
+    ADDRESS, tls,
     verifiers::{CLAIM, CLAIMS},
 };
-use crate::settings::{Field, Shape};
 
 pub(super) const ADMIN: &[Field] = &[
     Field::mandatory("address", ADDRESS, "The IP address and port. Don't make it public."),

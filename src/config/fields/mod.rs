@@ -10,14 +10,14 @@ mod tracing;
 mod verifiers;
 pub(super) mod webhook;
 
-use super::{common, model::Log};
-use crate::{
-    gateway::proxy,
-    settings::{
-        Field, Measure, Shape, Text,
-        forms::{COUNT, DAY, HEADER, HEADER_NAME, HEADERS, HOUR, KIB, MIB, NAME, SECOND, TIMEOUT},
-    },
+use oncegate_core::settings::{
+    Field, Measure, Shape, Text,
+    forms::{COUNT, DAY, HEADERS, HOUR, KIB, MIB, SECOND, TIMEOUT},
 };
+use oncegate_tower::common;
+
+use super::model::Log;
+use crate::gateway::proxy;
 
 const ADDRESS: Shape = Shape::Text(Text {
     pattern: r"\S*:[0-9]{1,5}",

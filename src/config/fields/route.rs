@@ -1,10 +1,9 @@
 //! Describes the fields of a route.
 
-use super::{NAME, ORIGIN};
-use crate::{
-    gateway::idempotency::{Protection, section::route},
-    settings::{Field, Shape, Text},
-};
+use oncegate_core::settings::{Field, Shape, Text, forms::NAME};
+use oncegate_tower::idempotency::{Protection, section::route};
+
+use super::ORIGIN;
 
 pub(super) const ROUTE: &[Field] = &[
     Field::mandatory("name", Shape::Text(NAME), "The name in metrics, logs and records."),

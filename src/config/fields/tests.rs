@@ -4,14 +4,11 @@
 
 use std::{collections::BTreeMap, fmt::Write, fs, path::Path};
 
+use oncegate_core::settings::{Name, Presence, one_of};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::{
-    config::Setup,
-    settings::Name,
-    settings::{Presence, one_of},
-};
+use crate::config::Setup;
 
 const HEAD: &str = "\
 # All settings

@@ -1,6 +1,6 @@
 //! Describes the fields about certificates.
 
-use crate::{
+use oncegate_core::{
     settings::{
         Field, Shape, Words,
         certificates::{PRIVATE_KEY, TLS_MIN_VERSION},

@@ -1,10 +1,8 @@
 //! Describes the fields of `tracing`.
 
-use super::HEADER_NAME;
-use crate::{
-    gateway::proxy,
-    settings::{Field, Shape, Text},
-};
+use oncegate_core::settings::{Field, Shape, Text, forms::HEADER_NAME};
+
+use crate::gateway::proxy;
 
 pub(super) const TRACING: &[Field] = &[
     Field::optional(

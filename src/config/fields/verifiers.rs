@@ -1,10 +1,12 @@
 //! Describes the fields of a verifier.
 
-use super::{HEADER, TIMEOUT, webhook::WEBHOOK};
-use crate::{
-    gateway::proxy::TLS,
-    settings::{Field, Shape, Text},
+use oncegate_core::settings::{
+    Field, Shape, Text,
+    forms::{HEADER, TIMEOUT},
 };
+
+use super::webhook::WEBHOOK;
+use crate::gateway::proxy::TLS;
 
 pub(super) const VERIFIER: &[Field] = &[
     Field::optional(

@@ -1,7 +1,6 @@
 //! Describes the fields of a verifier for webhooks.
 
-use super::HEADER;
-use crate::settings::{Field, Shape, Text};
+use oncegate_core::settings::{Field, Shape, Text, forms::HEADER};
 
 pub(crate) const SENDERS: [&str; 6] =
     ["standard", "stripe", "github", "shopify", "hmac", "unverified"];

@@ -10,12 +10,15 @@ use std::{
 };
 
 use http::Method;
-
-use super::{MatchIndex, Model, RouteModel};
-use crate::{
-    domain::KeySources,
-    gateway::{Matcher, PathPattern, idempotency::Protection, proxy::Endpoint},
+use oncegate_core::domain::KeySources;
+use oncegate_tower::{
+    agreement::index::MatchIndex,
+    idempotency::Protection,
+    routing::{Matcher, pattern::PathPattern},
 };
+
+use super::{Model, RouteModel};
+use crate::gateway::proxy::Endpoint;
 
 /// Requests that `keyed` should protect and `route` takes. Both are indices of routes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,13 +1,14 @@
 //! The section `log`.
 
-use tracing::Level;
-
-use crate::{
+use oncegate_core::{
     section,
     settings::{Field, Shape, Words},
-    telemetry::{KeyNaming, log::Format},
+    telemetry::KeyNaming,
     words,
 };
+use tracing::Level;
+
+use crate::telemetry::log::Format;
 
 section! {
     fn read(log);

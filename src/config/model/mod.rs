@@ -11,23 +11,27 @@ mod upstream;
 
 use std::{net::SocketAddr, time::Duration};
 
+use oncegate_core::{domain::Secret, tls};
+use oncegate_ledger::codec::AnswerSecrets;
+use oncegate_tower::{
+    agreement::{Agreement, index::MatchIndex},
+    common::{LedgerModel, Limits, Plan},
+    idempotency::PreviousRules,
+    message::headers::TrustedProxies,
+};
 use uuid::Uuid;
 
 pub(super) use self::bypass::identity_changes;
-pub(crate) use self::route::RouteModel;
-pub(crate) use self::tracing::{CollectorUrl, TracingModel};
-pub(crate) use self::upstream::UpstreamModel;
 pub use self::{bypass::Bypass, log::Log};
-use super::{
-    agreement::{Agreement, index::MatchIndex},
-    common::{LedgerModel, Limits, Plan},
+pub(crate) use self::{
+    route::RouteModel,
+    tracing::{CollectorUrl, TracingModel},
+    upstream::UpstreamModel,
 };
 use crate::{
     admin::Operators,
-    domain::Secret,
-    gateway::{NamedVerifier, headers::TrustedProxies, idempotency::PreviousRules, proxy},
-    ledger::codec::AnswerSecrets,
-    server, tls,
+    gateway::{NamedVerifier, proxy},
+    server,
 };
 
 /// The whole file. `Debug` doesn't show its secrets.

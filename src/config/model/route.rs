@@ -1,11 +1,9 @@
 //! The routes of the file.
 
 use http::Method;
+use oncegate_tower::{agreement::RouteView, idempotency, message::ErrorFormat, routing::Matcher};
 
-use crate::{
-    config::agreement::RouteView,
-    gateway::{Cors, ErrorFormat, Matcher, idempotency},
-};
+use crate::gateway::Cors;
 
 /// A route of the file. The first one that matches a request takes it.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,18 +1,17 @@
 //! What the router and the checks conclude about routes is what trying every request shows.
 
+#[path = "../../../crates/tower/src/routing/pattern/samples.rs"]
+mod samples;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use http::Method;
+use oncegate_tower::routing::{Matcher, pattern::PathPattern};
 use proptest::{collection::vec, prelude::*, sample::select};
 
+use self::samples::{PATHS, pattern, seeded};
 use super::Model;
-use crate::{
-    config::{self, Setup},
-    gateway::{
-        Matcher,
-        pattern::tests::{PATHS, pattern, seeded},
-    },
-};
+use crate::config::{self, Setup};
 
 const HOSTS: [&str; 3] = ["one", "two", "other"];
 const METHODS: [Method; 2] = [Method::POST, Method::PATCH];

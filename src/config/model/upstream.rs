@@ -2,13 +2,10 @@
 
 use std::ops::Deref;
 
-use crate::{
-    gateway::{
-        idempotency::section::UpstreamFacts,
-        proxy::{Rewrite, Settings, Upstream},
-    },
-    tls,
-};
+use oncegate_core::tls;
+use oncegate_tower::idempotency::section::UpstreamFacts;
+
+use crate::gateway::proxy::{Rewrite, Settings, Upstream};
 
 /// How to reach an upstream, and what to send it.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,6 +6,10 @@ use std::{
 };
 
 use http::{Method, Uri};
+use oncegate_core::{
+    settings::{cite, visible},
+    text,
+};
 
 use super::{
     OpenApiError,
@@ -16,10 +20,6 @@ use super::{
     operation::Operation,
     part::Part,
     servers::Servers,
-};
-use crate::{
-    settings::{cite, visible},
-    text,
 };
 
 const MAX_FILE_BYTES: u64 = 32 << 20;

@@ -2,15 +2,16 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use super::{api::Api, key::Key, notes, operation::Operation};
-use crate::{
-    config::{
-        model::{Model, RouteModel},
-        report::Report,
-    },
+use oncegate_core::{
     domain::{Code, KeySources},
-    gateway::idempotency::Protection,
     settings::visible,
+};
+use oncegate_tower::idempotency::Protection;
+
+use super::{api::Api, key::Key, notes, operation::Operation};
+use crate::config::{
+    model::{Model, RouteModel},
+    report::Report,
 };
 
 /// The route of a request, or why the gateway refuses it.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use http::HeaderName;
+use oncegate_core::{domain::IdempotencyKey, settings::cite};
 
 use super::{
     document::Document,
@@ -10,7 +11,6 @@ use super::{
     part::Part,
     schemas::Schemas,
 };
-use crate::{domain::IdempotencyKey, settings::cite};
 
 const JSON: &str = "application/json";
 const FORM: &str = "application/x-www-form-urlencoded";

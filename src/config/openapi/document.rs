@@ -2,10 +2,10 @@
 
 use std::{cell::Cell, collections::HashMap};
 
+use oncegate_core::settings::cite;
 use percent_encoding::percent_decode_str;
 
 use super::part::Part;
-use crate::settings::cite;
 
 /// The longest chain of references.
 pub(super) const MAX_CHAIN: usize = 64;

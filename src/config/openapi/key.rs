@@ -2,9 +2,8 @@
 
 use std::{cell::RefCell, collections::BTreeSet, fmt};
 
+use oncegate_core::settings::cite;
 use sha2::{Digest, Sha256};
-
-use crate::settings::cite;
 
 /// In the form of [`plain`], the most telling first. `X-Request-Id` is missing, because it usually
 /// changes with each retry.

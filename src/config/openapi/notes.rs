@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use oncegate_core::settings::cite;
+use oncegate_tower::idempotency::Protection;
+
 use super::{callers::is_account, operation::Operation};
-use crate::{gateway::idempotency::Protection, settings::cite};
 
 /// How many operations a line names.
 const MAX_NAMED: usize = 3;

@@ -3,10 +3,10 @@
 use std::fmt;
 
 use http::Method;
+use oncegate_tower::routing::pattern::{PathMistake, PathPattern};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
 use super::declared::Declared;
-use crate::gateway::{PathMistake, PathPattern};
 
 /// Clients escape these, and all that is not ASCII.
 const ESCAPED: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`');

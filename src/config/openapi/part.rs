@@ -2,15 +2,14 @@
 
 use std::{fmt, iter};
 
-use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
-
-use crate::{
+use oncegate_core::{
     settings::{
         cite,
         tree::{self, Broken, Kind, Node, join_surrogates},
     },
     text,
 };
+use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
 /// The depth is that of the JSON parser.
 const YAML_LIMITS: tree::Limits = tree::Limits { depth: 128, copied: 64 << 20, is_lenient: true };

@@ -7,19 +7,17 @@ use std::{
 };
 
 use http::Uri;
+use oncegate_tower::routing::pattern::{PathPattern, PathTree};
 
 use super::{
     OpenApiError,
     api::Api,
     key::{DEFAULT_HEADER, Key},
 };
-use crate::{
-    config::{
-        first::{self, FirstConfig, literal},
-        first_verifier::FirstVerifier,
-        setup::MAX_FILE,
-    },
-    gateway::{PathPattern, PathTree},
+use crate::config::{
+    first::{self, FirstConfig, literal},
+    first_verifier::FirstVerifier,
+    setup::MAX_FILE,
 };
 
 /// How many pairs of paths can match the same request.

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use oncegate_core::settings::cite;
+
 use super::{document::Document, part::Part};
-use crate::settings::cite;
 
 /// How many URLs the variables of one server can stand for.
 const MAX_URLS: usize = 256;

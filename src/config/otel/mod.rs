@@ -9,15 +9,16 @@ mod tests;
 use std::{env::VarError, path::PathBuf, time::Duration};
 
 use http::{HeaderMap, HeaderName, HeaderValue, Uri, uri::Scheme};
+use oncegate_core::{
+    settings::{Environment, is_local},
+    tls::{Files, IdentityFiles, Side, Version},
+};
 use percent_encoding::percent_decode_str;
 
 use super::model::TracingModel;
 use crate::{
     gateway::proxy::Tls,
-    settings::Environment,
-    settings::is_local,
     telemetry::trace::{Export, Sampling, TRACES_PATH},
-    tls::{Files, IdentityFiles, Side, Version},
 };
 
 /// How spans are sent, by the file and the variables together.
@@ -251,7 +252,7 @@ impl Variables<'_> {
         let found = meanings.iter().find(|(word, _)| word.eq_ignore_ascii_case(&text));
         if found.is_none() {
             let words: Vec<_> = meanings.iter().map(|(word, _)| *word).collect();
-            self.ignore(&name, &format!("write {}", crate::settings::one_of(&words, "or")));
+            self.ignore(&name, &format!("write {}", oncegate_core::settings::one_of(&words, "or")));
         }
         found.map(|(_, meaning)| *meaning)
     }

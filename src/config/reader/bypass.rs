@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{
-    config::model::{Model, identity_changes},
-    settings::{MAX_DIAGNOSTICS, Value, one_of},
-};
+use oncegate_core::settings::{MAX_DIAGNOSTICS, Value, one_of};
+
+use crate::config::model::{Model, identity_changes};
 
 /// Routes that a message names at most.
 const MAX_NAMED: usize = 3;

@@ -2,7 +2,9 @@
 
 use std::net::Ipv6Addr;
 
-use crate::{config::fields::ORIGIN, gateway::Cors, settings::Value};
+use oncegate_core::settings::Value;
+
+use crate::{config::fields::ORIGIN, gateway::Cors};
 
 /// The most origins of one route.
 const MAX_ORIGINS: usize = 1000;

@@ -1,12 +1,10 @@
 //! Checks the headers that proxies and load balancers add.
 
 use http::HeaderName;
+use oncegate_core::settings::Value;
+use oncegate_tower::idempotency::section::headers::{read_end_to_end, read_own};
 
-use crate::{
-    config::model::Model,
-    gateway::idempotency::section::headers::{read_end_to_end, read_own},
-    settings::Value,
-};
+use crate::config::model::Model;
 
 /// Reads the name of a header that proxies add to requests.
 pub(super) fn read_of_proxies(value: &Value<'_>) -> Option<HeaderName> {

@@ -1,15 +1,12 @@
 //! Reads who issues tokens, for whom, and where the keys for their signatures are.
 
 use http::{Uri, header::AUTHORIZATION};
+use oncegate_core::{domain::Secret, settings::Value};
+use oncegate_tower::idempotency::section::headers::read_identity;
 use uuid::{Uuid, fmt::Hyphenated};
 
 use super::upstreams::read_host;
-use crate::{
-    domain::Secret,
-    gateway::idempotency::section::headers::read_identity,
-    settings::Value,
-    verifier::{Jwks, Jwt, Kind, MAX_KEYS_TRIED, MIN_SECRET_BYTES, Signer, discovery_url},
-};
+use crate::verifier::{Jwks, Jwt, Kind, MAX_KEYS_TRIED, MIN_SECRET_BYTES, Signer, discovery_url};
 
 const ANY_AUDIENCE: &str = "none";
 

@@ -16,19 +16,15 @@ mod webhook;
 use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
-
-use super::{
+use oncegate_core::settings::{Diagnostics, Value, tree::Node};
+use oncegate_tower::{
     common::{LedgerModel, Limits, read_answer_secrets, read_previous},
-    model::{Admin, Listen, Log, Model},
+    idempotency::{Protection, RouteVerifier, section::route::refuse_certificates},
+    message::headers::TrustedProxies,
 };
-use crate::{
-    gateway::{
-        headers::TrustedProxies,
-        idempotency::{Protection, RouteVerifier, section::route::refuse_certificates},
-    },
-    server,
-    settings::{Diagnostics, Value, tree::Node},
-};
+
+use super::model::{Admin, Listen, Log, Model};
+use crate::server;
 
 /// Returns `None` if the file has errors.
 pub(super) fn read(tree: &Node, diagnostics: &Diagnostics<'_>) -> Option<Model> {

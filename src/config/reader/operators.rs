@@ -1,11 +1,12 @@
 //! Reads who may use the admin API: `admin.operators` and `admin.sso`.
 
+use oncegate_core::settings::Value;
+use oncegate_tower::idempotency::section::{scope::check_claim_name, verifier::find};
+
 use super::{upstreams::read_name, verifiers::read_require};
 use crate::{
     admin::{ADMIN, Account, Operators, Role, Sso},
     gateway::NamedVerifier,
-    gateway::idempotency::section::{scope::check_claim_name, verifier::find},
-    settings::Value,
     verifier::{Jwt, Kind, Require},
 };
 

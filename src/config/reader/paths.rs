@@ -2,10 +2,8 @@
 
 use std::{collections::HashSet, sync::Arc};
 
-use crate::{
-    gateway::{PathMistake, PathPattern},
-    settings::{Diagnostics, Value, tree::Node},
-};
+use oncegate_core::settings::{Diagnostics, Value, tree::Node};
+use oncegate_tower::routing::pattern::{PathMistake, PathPattern};
 
 pub(super) fn read(matching: &Value<'_>) -> Option<Arc<[PathPattern]>> {
     match (matching.get("path"), matching.get("path_prefix")) {

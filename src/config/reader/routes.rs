@@ -2,18 +2,17 @@
 
 use std::{collections::HashMap, time::Duration};
 
-use super::{cors, paths, upstreams::read_host};
-use crate::{
-    config::model::{RouteModel, UpstreamModel},
-    gateway::{
-        Matcher,
-        idempotency::{
-            RouteVerifier,
-            section::{RouteParts, protection, route::read_method},
-        },
+use oncegate_core::settings::{Value, meant, one_of};
+use oncegate_tower::{
+    idempotency::{
+        RouteVerifier,
+        section::{RouteParts, protection, route::read_method},
     },
-    settings::{Value, meant, one_of},
+    routing::Matcher,
 };
+
+use super::{cors, paths, upstreams::read_host};
+use crate::config::model::{RouteModel, UpstreamModel};
 
 /// The most routes that protect requests. The size of the file limits the others.
 const MAX_PROTECTED: usize = 5000;

@@ -1,13 +1,14 @@
 //! Reads the paths of certificates and keys, and checks their files.
 
-use crate::{
-    config::model::ListenTls,
+use oncegate_core::{
     settings::{
         Value,
         certificates::{check, min_version, read},
     },
     tls::{ClientCertificates, Contents, Files, Mistake, ServerRules, Side, server_config},
 };
+
+use crate::config::model::ListenTls;
 
 /// Reads `listen.tls` or `admin.tls`.
 pub(super) fn read_listen(tls: &Value<'_>, http2: bool) -> Option<ListenTls> {

@@ -1,14 +1,12 @@
 //! Reads where spans go.
 
 use http::HeaderMap;
+use oncegate_core::settings::Value;
 
 use super::upstreams::{Scheme, read_client_tls, read_endpoint};
-use crate::{
-    config::{
-        model::{CollectorUrl, TracingModel},
-        otel::{self, MAX_HEADER},
-    },
-    settings::Value,
+use crate::config::{
+    model::{CollectorUrl, TracingModel},
+    otel::{self, MAX_HEADER},
 };
 
 const FORM: &str = "write one like `http://collector:4318` or `https://otlp.example.com/otlp`";

@@ -3,14 +3,16 @@
 use std::{net::IpAddr, time::Duration};
 
 use http::uri::PathAndQuery;
+use oncegate_core::{
+    domain::StatusRange,
+    settings::{NAME_FORM, Value, certificates, is_name},
+    tls::{Contents, Side, Version, client_config},
+};
 
 use super::{headers::read_of_balancer, tls};
 use crate::{
     config::model::UpstreamModel,
-    domain::StatusRange,
     gateway::proxy::{Checked, Endpoint, HealthCheck, Rewrite, Settings, Tls},
-    settings::{NAME_FORM, Value, certificates, is_name},
-    tls::{Contents, Side, Version, client_config},
 };
 
 /// For an answer to a health check, unless the checks follow each other faster.

@@ -1,6 +1,8 @@
 //! Reads the verifiers.
 
 use http::{Uri, uri::Scheme};
+use oncegate_core::settings::{Value, one_of};
+use oncegate_tower::idempotency::section::{scope::check_claim_name, verifier::check_claims};
 
 use super::{
     issuers::{self, filled, read_audiences, read_url},
@@ -8,12 +10,7 @@ use super::{
     webhook,
 };
 use crate::{
-    gateway::{
-        NamedVerifier,
-        idempotency::section::{scope::check_claim_name, verifier::check_claims},
-        proxy,
-    },
-    settings::{Value, one_of},
+    gateway::{NamedVerifier, proxy},
     verifier::{ForwardAuth, Introspection, Jwt, Kind, Require, Settings, Tls, check_jwks_file},
 };
 

@@ -1,14 +1,12 @@
 //! Reads a verifier for webhooks.
 
-use crate::{
-    domain::Secret,
-    gateway::idempotency::section::headers::read_end_to_end,
-    settings::Value,
-    verifier::{
-        Kind,
-        webhook::{Encoding, Scheme, Webhook},
-    },
+use oncegate_core::{domain::Secret, settings::Value};
+use oncegate_tower::{
+    idempotency::section::headers::read_end_to_end,
+    webhook::{Encoding, Scheme, Webhook},
 };
+
+use crate::verifier::Kind;
 
 pub(super) fn read(webhook: &Value<'_>) -> Option<Kind> {
     let scheme = read_scheme(webhook)?;

@@ -1,13 +1,13 @@
 //! Writes the description of the file as a JSON Schema (draft 2020-12), for editors.
 
-use serde_json::{Map, Value, json};
-
-use super::fields::FILE;
-use crate::settings::{
+use oncegate_core::settings::{
     ALTERNATIVES, FLAGS, Field, IGNORED_PREFIX, Measure, Presence, Shape, has_alternatives,
     source::{Place, Span},
     tree::{Kind, Node, Scalar},
 };
+use serde_json::{Map, Value, json};
+
+use super::fields::FILE;
 
 /// The JSON Schema of the file. Some rules can't be written as a schema; `oncegate check` finds those
 /// errors, too.

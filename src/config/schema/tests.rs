@@ -3,9 +3,9 @@
 use std::{collections::BTreeMap, fs, path::Path};
 
 use jsonschema::Validator;
+use oncegate_core::settings::{Diagnostics, source::Source, tree};
 
 use super::*;
-use crate::settings::{Diagnostics, source::Source, tree};
 
 /// Invalid files of `tests/config` that the schema accepts.
 const ACCEPTED: &[&str] = &[

@@ -3,15 +3,11 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use http::Request;
+use oncegate_core::domain::Timestamp;
+use oncegate_ledger::{KeyRules, Side};
+use oncegate_tower::agreement::{Agreement, shared::SharedRules};
 
-use crate::{
-    config::{
-        self,
-        agreement::{Agreement, shared::SharedRules},
-    },
-    domain::Timestamp,
-    ledger::{KeyRules, Side},
-};
+use crate::config;
 
 const PAY: &str = "name: pay, match: { path_prefix: /pay }, idempotency: { scope: none }";
 const REST: &str = "name: rest, match: { path_prefix: / }";

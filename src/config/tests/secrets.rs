@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::{
-    config::{Setup, render_errors},
-    settings::mask_lines as shown,
-};
+use oncegate_core::settings::secrets::mask_lines as shown;
+
+use crate::config::{Setup, render_errors};
 
 const FILE: &str = "\
 listen: { address: '127.0.0.1:8080' }

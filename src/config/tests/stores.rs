@@ -2,20 +2,16 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use oncegate_core::{domain::Secret, tls::NameCheck};
+use oncegate_ledger::Password;
+use oncegate_shared::{
+    AfterRestart, Database, Options,
+    drivers::{etcd, redis},
+};
+use oncegate_tower::common::LedgerKindModel;
 use serde_json::json;
 
-use crate::{
-    config::{self, LedgerKindModel, Setup},
-    domain::Secret,
-    ledger::{
-        Password,
-        shared::{
-            AfterRestart, Database, Options,
-            drivers::{etcd, redis},
-        },
-    },
-    tls::NameCheck,
-};
+use crate::config::{self, Setup};
 
 const URL: &str = "postgres://shop:pa55word@localhost:6432/payments";
 

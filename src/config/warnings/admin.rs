@@ -1,9 +1,8 @@
 //! Warns about the credentials of operators.
 
-use crate::{
-    config::model::Model,
-    settings::{Name, Warnings},
-};
+use oncegate_core::settings::{Name, Warnings};
+
+use crate::config::model::Model;
 
 pub(super) fn admin(warnings: &mut Warnings<'_>, config: &Model) {
     warnings.secret(&["admin", "token"], config.admin.token.as_ref());

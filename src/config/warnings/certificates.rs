@@ -1,10 +1,11 @@
 //! Warns about certificates that expire soon, and about hosts that they don't name.
 
-use crate::{
-    config::model::Model,
+use oncegate_core::{
     settings::{Name, Warnings},
     tls::Files,
 };
+
+use crate::config::model::Model;
 
 pub(super) fn certificates(warnings: &mut Warnings<'_>, config: &Model) {
     let listen = config.listen.tls.as_ref().map(|tls| &tls.files);

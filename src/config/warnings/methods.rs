@@ -1,8 +1,7 @@
 //! Warns about methods that no client sends. A route with them protects nothing.
 
 use http::Method;
-
-use crate::settings::{Name, Warnings};
+use oncegate_core::settings::{Name, Warnings};
 
 pub(super) fn methods(warnings: &mut Warnings<'_>, route: &str, methods: &[Method]) {
     for (index, method) in methods.iter().map(Method::as_str).enumerate() {

@@ -8,11 +8,11 @@ mod verifiers;
 
 use std::{collections::HashSet, time::Duration};
 
+use oncegate_core::settings::{Name, Warning, Warnings, is_local, source::Source, tree::Node};
+use oncegate_tower::message::headers::TrustedProxies;
+
 use super::{model::Model, otel::GRPC_PORT};
-use crate::{
-    gateway::{headers::TrustedProxies, proxy::KeyedConnections},
-    settings::{Name, Warning, Warnings, is_local, source::Source, tree::Node},
-};
+use crate::gateway::proxy::KeyedConnections;
 
 /// Callers usually give up earlier.
 const LONG_REQUEST: Duration = Duration::from_mins(10);

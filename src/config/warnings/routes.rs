@@ -2,18 +2,17 @@
 
 use std::collections::HashMap;
 
+use oncegate_core::settings::{Name, Warnings};
+use oncegate_tower::{
+    agreement::index::MatchIndex,
+    idempotency::{Protection, section::warnings::RouteWarnings},
+    routing::pattern::PathPattern,
+};
+
 use super::methods::methods;
-use crate::{
-    config::{
-        agreement::index::MatchIndex,
-        model::{Model, RouteModel},
-        path_pattern,
-    },
-    gateway::{
-        PathPattern,
-        idempotency::{Protection, section::warnings::RouteWarnings},
-    },
-    settings::{Name, Warnings},
+use crate::config::{
+    model::{Model, RouteModel},
+    path_pattern,
 };
 
 /// What the warnings about one route need to know about the others.

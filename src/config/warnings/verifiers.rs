@@ -3,11 +3,9 @@
 use std::net::IpAddr;
 
 use http::Uri;
+use oncegate_core::settings::{Name, Warnings};
 
-use crate::{
-    config::model::Model,
-    settings::{Name, Warnings},
-};
+use crate::config::model::Model;
 
 pub(super) fn verifiers(warnings: &mut Warnings<'_>, config: &Model) {
     let mut used: Vec<_> = config.operators.sso.iter().map(|sso| sso.verifier.name()).collect();

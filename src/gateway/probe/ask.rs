@@ -4,19 +4,19 @@ use std::time::Duration;
 
 use http::{HeaderMap, HeaderValue, Request, header};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
+use oncegate_core::{
+    BoxError,
+    domain::{CallerRule, Clock},
+};
+use oncegate_tower::probe::Rule;
 use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::{
     pace::{Account, Pace},
     reply::{MAX_BODY, Reply},
-    rule::Rule,
 };
-use crate::{
-    BoxError,
-    domain::{CallerRule, Clock},
-    gateway::proxy::{RequestBody, Upstream},
-};
+use crate::gateway::proxy::{RequestBody, Upstream};
 
 /// For the whole answer. The next question can wait.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);

@@ -8,15 +8,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::StatusCode;
+use oncegate_core::domain::{Json, ProbeResult, Timestamp};
+use oncegate_tower::{message::Unreadable, probe::Rule};
 
 use super::{
     reply::{Reply, operations},
-    rule::Rule,
     value,
-};
-use crate::{
-    domain::{Json, ProbeResult, Timestamp},
-    gateway::content::Unreadable,
 };
 
 /// What an operation must match.

@@ -12,11 +12,9 @@ mod ask;
 mod judge;
 mod pace;
 mod question;
-mod release;
 mod reply;
 mod route;
 mod routes;
-mod rule;
 mod schedule;
 #[cfg(test)]
 mod tests;
@@ -30,30 +28,26 @@ use std::{
 };
 
 use http::{HeaderMap, HeaderValue};
+use oncegate_core::domain::{Clock, KeyId, ProbeResult, Secret, Timestamp};
+use oncegate_ledger::{BoxFuture, Entry, Operator};
+use oncegate_tower::{
+    arbiter::{Inquired, Inquiry},
+    idempotency::Protection,
+    probe::Missing,
+    routing::Matcher,
+};
 use tokio::{runtime::Handle, sync::watch};
 
-pub(super) use self::release::Control;
-pub use self::{
-    judge::{Condition, Judgement},
-    rule::{Answer, Rule, Target, Template},
-};
+pub use self::judge::{Condition, Judgement};
 use self::{
     pace::{Background, Pace},
     question::{Question, ended},
     route::ProbedRoute,
     routes::Routes,
 };
-pub(crate) use self::{
-    release::{Missing, Release},
-    rule::Options,
-};
-use super::{idempotency::Protection, proxy::Upstream, route::Matcher};
+use super::proxy::Upstream;
 pub use crate::compat::probe::try_rule;
-use crate::{
-    arbiter::{Inquired, Inquiry},
-    domain::{Clock, KeyId, ProbeResult, Secret, Timestamp},
-    ledger::{BoxFuture, Entry, Operator},
-};
+pub use oncegate_tower::probe::{Answer, Rule, Target, Template};
 
 /// Asks about unknown keys, for retries that wait and in the background. Clones share all state.
 #[derive(Clone)]

@@ -10,13 +10,12 @@ use std::{
 };
 
 use http::{HeaderMap, StatusCode, header::RETRY_AFTER};
+use oncegate_core::domain::{Scope, Timestamp};
+use oncegate_tower::probe::DEFAULT_RATE;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit},
     time::{Instant, sleep, sleep_until},
 };
-
-use super::rule::DEFAULT_RATE;
-use crate::domain::{Scope, Timestamp};
 
 /// The pace for one upstream.
 #[derive(Debug)]

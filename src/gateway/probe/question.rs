@@ -1,6 +1,11 @@
 //! One question about an unknown key, and the decision that follows from its answer.
 
 use http::{HeaderMap, HeaderValue, header};
+use oncegate_core::{
+    domain::{KeyId, ProbeResult, Probed, Sighting, StoredBody, StoredResponse},
+    telemetry::{Action, Decision, Happened, KeyEvent, Probe},
+};
+use oncegate_ledger::{Amendment, DecideError, Entry, EraseError, KeyState};
 use tokio::sync::watch;
 
 use super::{
@@ -10,11 +15,6 @@ use super::{
     pace::Background,
     route::{Examined, ProbedRoute},
     schedule::MAX_PAUSE,
-};
-use crate::{
-    domain::{KeyId, ProbeResult, Probed, Sighting, StoredBody, StoredResponse},
-    ledger::{Amendment, DecideError, Entry, EraseError, KeyState},
-    telemetry::{Action, Decision, Happened, KeyEvent, Probe},
 };
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");

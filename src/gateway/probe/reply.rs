@@ -2,11 +2,10 @@
 
 use bytes::Bytes;
 use http::{HeaderMap, StatusCode};
-
-use super::rule::Rule;
-use crate::{
-    domain::{Json, ProbeResult},
-    gateway::content::{self, Unreadable},
+use oncegate_core::domain::{Json, ProbeResult};
+use oncegate_tower::{
+    message::{Unreadable, content},
+    probe::Rule,
 };
 
 /// Bytes of an answer, before and after decoding: what every ledger can store. An operation is far

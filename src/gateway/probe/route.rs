@@ -6,6 +6,19 @@ use std::{
 };
 
 use http::{HeaderMap, HeaderValue};
+use oncegate_core::{
+    BoxError,
+    domain::{
+        Caller, CallerRule, CertificateNames, ClaimValues, IdempotencyKey, Identity, KeyId,
+        KeyRules, ProbeResult, References, Scope, Secret, Timestamp,
+    },
+    telemetry::Chain,
+};
+use oncegate_ledger::Entry;
+use oncegate_tower::{
+    idempotency::Protection,
+    probe::{Kind, Missing, Release, Rule},
+};
 use tokio::time::Instant;
 
 use super::{
@@ -13,20 +26,9 @@ use super::{
     ask::Asker,
     judge::{Condition, Judgement, Wanted, judge, shows_operation},
     pace::Pace,
-    release::{Kind, Missing, Release},
     reply::Reply,
-    rule::Rule,
 };
-use crate::{
-    BoxError,
-    domain::{
-        Caller, CallerRule, CertificateNames, ClaimValues, IdempotencyKey, Identity, KeyId,
-        KeyRules, ProbeResult, References, Scope, Secret, Timestamp,
-    },
-    gateway::{idempotency::Protection, proxy::Upstream},
-    ledger::Entry,
-    telemetry::Chain,
-};
+use crate::gateway::proxy::Upstream;
 
 /// A route whose unknown outcomes can be looked up at its upstream.
 #[derive(Debug)]

@@ -3,13 +3,15 @@
 use std::{collections::HashMap, sync::Arc};
 
 use http::HeaderMap;
+use oncegate_core::domain::Secret;
+use oncegate_ledger::Entry;
+use oncegate_tower::{
+    idempotency::Protection,
+    routing::{Matcher, path},
+};
 
 use super::{pace::Pace, route::ProbedRoute};
-use crate::{
-    domain::Secret,
-    gateway::{idempotency::Protection, path, proxy::Upstream, route::Matcher},
-    ledger::Entry,
-};
+use crate::gateway::proxy::Upstream;
 
 /// The protected routes, in the order in which requests try them.
 #[derive(Default)]

@@ -3,16 +3,14 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use foldhash::HashSet;
+use oncegate_core::domain::{KeyId, jitter};
+use oncegate_ledger::KeyState;
 use tokio::{
     sync::Semaphore,
     time::{Instant, sleep},
 };
 
 use super::{Asked, Prober, lock};
-use crate::{
-    domain::{KeyId, jitter},
-    ledger::KeyState,
-};
 
 /// How often to look for new unknown keys. Longer if that takes long.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);

@@ -1,8 +1,7 @@
 //! Reads the time of an operation.
 
+use oncegate_core::domain::{Json, Timestamp};
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};
-
-use crate::domain::{Json, Timestamp};
 
 /// Seconds or milliseconds since 1970, or a time by RFC 3339. Its offset can also be `+0100` or `+01`.
 pub(super) fn time(value: &Json) -> Option<Timestamp> {

@@ -10,9 +10,10 @@ use std::{
 use bytes::Bytes;
 use http_body::{Body, Frame, SizeHint};
 use hyper::body::Incoming;
+use oncegate_tower::call::UpstreamError;
 use tokio::time::Instant;
 
-use super::{endpoints::InFlight, error::UpstreamError, link::Link};
+use super::{endpoints::InFlight, link::Link};
 
 /// The body of an upstream's answer.
 ///

@@ -10,9 +10,9 @@ use std::{
 use bytes::Bytes;
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::{BodyExt, combinators::UnsyncBoxBody};
+use oncegate_core::BoxError;
 
 use super::exchange::Exchange;
-use crate::BoxError;
 
 /// A stream of at most this size is buffered if it has arrived already, so that head and body are
 /// sent in one write.

@@ -4,17 +4,18 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use http::{Request, Response};
 use hyper::body::Incoming;
+use oncegate_core::domain::Receipt;
+use oncegate_ledger::Gate;
+use oncegate_tower::call::Delivery;
 use tokio::time::Instant;
 
 use super::{
     body::RequestBody,
-    delivery::Delivery,
     exchange::Stage,
     expect,
     link::{Failure, Link},
     upgrade::ClientUpgrade,
 };
-use crate::{domain::Receipt, ledger::Gate};
 
 pub(super) struct Call {
     /// `None` while a connection has it.

@@ -2,12 +2,12 @@
 
 use std::{fmt, io, net::SocketAddr, sync::Arc, time::Duration};
 
+use oncegate_core::tls::{Mistake, Reloaded, client_config, explain};
 use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{net::TcpStream, time::timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{Endpoint, Settings, Tls, wire::Wire};
-use crate::tls::{Mistake, Reloaded, client_config, explain};
 
 /// Opens the connections of one upstream.
 #[derive(Debug)]

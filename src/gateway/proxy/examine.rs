@@ -10,15 +10,15 @@ use std::{
 };
 
 use http_body::Body;
-use rustls::pki_types::CertificateDer;
-use tokio::time::{Instant, timeout};
-
-use super::{Endpoint, Settings, connect::Connector, endpoints::health_request, link::Link};
-use crate::{
+use oncegate_core::{
     BoxError,
     domain::{CertificateName, Timestamp},
     tls::{client_certificate, earliest_expiry, rustls_error},
 };
+use rustls::pki_types::CertificateDer;
+use tokio::time::{Instant, timeout};
+
+use super::{Endpoint, Settings, connect::Connector, endpoints::health_request, link::Link};
 
 /// What a connection to an address has shown.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-use crate::ledger::Gate;
+use oncegate_ledger::Gate;
 
 /// How many bytes of a request's body may wait in memory until the upstream accepts them.
 const MAX_UNSENT: u64 = 32 * 1024;

@@ -6,9 +6,10 @@
 use std::sync::Arc;
 
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, header::EXPECT};
+use oncegate_core::domain::Receipt;
+use oncegate_tower::call::{Guarantee, NotSentByBalancer};
 
-use super::{body::RequestBody, error::NotSentByBalancer, exchange::Exchange};
-use crate::{domain::Receipt, gateway::guarantee::Guarantee};
+use super::{body::RequestBody, exchange::Exchange};
 
 const CONTINUE: HeaderValue = HeaderValue::from_static("100-continue");
 

@@ -10,6 +10,15 @@ use std::{
 
 use http::{Request, Response, StatusCode, Version, header::UPGRADE};
 use hyper::{body::Incoming, upgrade::OnUpgrade};
+use oncegate_core::{
+    telemetry::{Chain, ConnectionEvent, UpstreamMetrics, trace::Trace},
+    tls,
+};
+use oncegate_ledger::Gate;
+use oncegate_tower::{
+    call::{Delivery, UpstreamError},
+    message::headers::has_any,
+};
 use tokio::time::{Instant, timeout_at};
 use tower::Service;
 
@@ -19,9 +28,7 @@ use super::{
     body::RequestBody,
     call::Call,
     connect::{ConnectError, Connector},
-    delivery::Delivery,
     endpoints::{Address, Endpoints, InFlight, is_silence},
-    error::UpstreamError,
     exchange::Stage,
     framing::{close_after_unexpected_body, prepare, settle_framing},
     link::{Failure, Link},
@@ -29,12 +36,6 @@ use super::{
     pool::Pool,
     rewrite::Rewrite,
     upgrade::{self, ClientUpgrade},
-};
-use crate::{
-    gateway::headers::has_any,
-    ledger::Gate,
-    telemetry::{Chain, ConnectionEvent, UpstreamMetrics, trace::Trace},
-    tls,
 };
 
 /// Interchangeable servers and the connections to them.

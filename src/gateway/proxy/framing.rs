@@ -5,9 +5,9 @@ use http::{
     header::{CONNECTION, CONTENT_LENGTH, EXPECT, HOST, TRANSFER_ENCODING, UPGRADE},
 };
 use http_body::Body as _;
+use oncegate_tower::message::headers::{has_any, host_from_target};
 
 use super::body::RequestBody;
-use crate::gateway::headers::{has_any, host_from_target};
 
 /// Makes this request the last one on its connection if the upstream may leave its body unread.
 ///

@@ -20,18 +20,19 @@ use hyper::{
         http1::{Builder, Connection, SendRequest},
     },
 };
+use oncegate_core::BoxError;
+use oncegate_ledger::Gate;
+use oncegate_tower::call::UpstreamError;
 use tokio::{task::unconstrained, time::Instant};
 
 use super::{
     Settings,
     body::RequestBody,
     deadline::Deadline,
-    error::UpstreamError,
     exchange::{Exchange, Stage},
     expect::UNASKED,
     wire::{Certificates, Wire},
 };
-use crate::{BoxError, ledger::Gate};
 
 /// A connection that can be used for one request after another.
 pub(super) struct Link {

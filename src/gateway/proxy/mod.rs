@@ -9,9 +9,7 @@ mod body;
 mod call;
 mod connect;
 mod deadline;
-mod delivery;
 mod endpoints;
-mod error;
 mod examine;
 mod exchange;
 mod expect;
@@ -35,14 +33,13 @@ use std::{
 };
 
 use http::uri::PathAndQuery;
+use oncegate_core::{BoxError, domain::StatusRange, tls};
 
 use self::connect::Connector;
-pub(super) use self::delivery::Delivery;
 pub use self::{
     answer::UpstreamBody,
     body::RequestBody,
     endpoints::look_up,
-    error::{NotSentByBalancer, UpstreamError},
     examine::{Examined, ServerTls, examine},
     forward::{Forward, Upstream},
     settings::Settings,
@@ -51,7 +48,7 @@ pub(crate) use self::{
     rewrite::Rewrite,
     settings::{Checked, TLS},
 };
-use crate::{BoxError, domain::StatusRange, tls};
+pub use oncegate_tower::call::{NotSentByBalancer, UpstreamError};
 
 /// A GET request that asks an address for its health.
 #[derive(Clone, Debug, PartialEq, Eq)]

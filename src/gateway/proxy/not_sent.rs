@@ -3,8 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use http::{HeaderMap, HeaderName, StatusCode, response::Parts};
-
-use super::error::NotSentByBalancer;
+use oncegate_tower::call::NotSentByBalancer;
 
 /// The header that a load balancer adds if it had no server for a request.
 #[derive(Debug)]

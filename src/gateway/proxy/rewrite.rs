@@ -5,9 +5,9 @@ use http::{
     header::{CONTENT_LOCATION, HOST, LOCATION},
     uri::InvalidUri,
 };
+use oncegate_tower::message::headers::strip_forwarded;
 
 use super::{Endpoint, Settings};
-use crate::gateway::headers::strip_forwarded;
 
 /// How a request changes on its way to an upstream. The default changes nothing.
 ///

@@ -3,9 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use http::HeaderName;
-
-use super::{Balance, Endpoint, HealthCheck, KeyedConnections, Tls};
-use crate::{
+use oncegate_core::{
     section,
     settings::{
         Field, Measure, Shape, Text, Words,
@@ -14,6 +12,8 @@ use crate::{
     },
     words,
 };
+
+use super::{Balance, Endpoint, HealthCheck, KeyedConnections, Tls};
 
 /// The fields with checks of their own.
 #[derive(Debug)]

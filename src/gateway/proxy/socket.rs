@@ -9,6 +9,7 @@ use std::{
     task::{Context, Poll},
 };
 
+use oncegate_ledger::Lapsed;
 use rustix::{
     io::Errno,
     net::{RecvFlags, recv},
@@ -20,7 +21,6 @@ use tokio::{
 };
 
 use super::exchange::{Exchange, Stage, closed, surplus};
-use crate::ledger::Lapsed;
 
 /// The lowest layer of a connection, below TLS.
 ///
@@ -191,13 +191,13 @@ impl Drop for Socket {
 
 #[cfg(test)]
 mod tests {
+    use oncegate_ledger::Gate;
     use tokio::{
         io::{AsyncReadExt, AsyncWriteExt},
         net::TcpListener,
     };
 
     use super::*;
-    use crate::ledger::Gate;
 
     #[tokio::test]
     async fn a_call_without_a_key_is_not_reset_after_a_keyed_one() {

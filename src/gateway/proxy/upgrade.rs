@@ -6,13 +6,13 @@ use bytes::Bytes;
 use http::Request;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
+use oncegate_core::domain::UpgradeGuard;
 use tokio::{
     io::{AsyncWriteExt, copy_bidirectional},
     time::sleep,
 };
 
 use super::{endpoints::InFlight, exchange::Exchange, wire::Wire};
-use crate::domain::UpgradeGuard;
 
 /// The client's side of a connection that may switch to another protocol.
 pub(super) struct ClientUpgrade {

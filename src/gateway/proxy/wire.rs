@@ -9,6 +9,7 @@ use std::{
 
 use hyper::rt::{Read, ReadBufCursor, Write};
 use hyper_util::rt::TokioIo;
+use oncegate_core::tls::rustls_error;
 use rustix::net::RecvFlags;
 use rustls::{
     AlertDescription, ClientConfig, ProtocolVersion,
@@ -25,7 +26,6 @@ use super::{
     exchange::{Exchange, Stage, closed, surplus},
     socket::Socket,
 };
-use crate::tls::rustls_error;
 
 /// The most bytes of an answer that are read at once.
 ///

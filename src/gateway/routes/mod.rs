@@ -5,15 +5,15 @@ mod router;
 mod spellings;
 
 use http::{Request, Version, header};
+use oncegate_core::{domain::Code, telemetry::Bypass};
+use oncegate_tower::{
+    message::{RequestId, problem::Problem},
+    routing::{Target, is_valid_host},
+};
 
 pub(crate) use self::router::Router;
 use self::router::refusal;
-use super::{
-    RequestId, Route,
-    problem::Problem,
-    route::{Target, is_valid_host},
-};
-use crate::{domain::Code, telemetry::Bypass};
+use super::Route;
 
 /// The routes of a gateway. The first one that matches a request takes it.
 #[derive(Debug)]

@@ -1,8 +1,7 @@
 //! Finds the methods that a request names beside its own. Rails, Laravel, Express and others obey them.
 
 use http::{Method, Request};
-
-use crate::domain::spelling::is_same_variable;
+use oncegate_core::domain::spelling::is_same_variable;
 
 const HEADERS: [&str; 3] = ["x-http-method-override", "x-http-method", "x-method-override"];
 

@@ -3,18 +3,14 @@
 use std::collections::HashMap;
 
 use http::{Method, Request};
+use oncegate_core::domain::Code;
+use oncegate_tower::{
+    message::problem::{KnownOutcome, Problem},
+    routing::{Matcher, Target, path, pattern::PathTree},
+};
 
 use super::spellings::{Spelling, Spellings};
-use crate::{
-    domain::Code,
-    gateway::{
-        lenient::{LenientPath, is_plain},
-        path,
-        pattern::PathTree,
-        problem::{KnownOutcome, Problem},
-        route::{Matcher, Target},
-    },
-};
+use crate::gateway::lenient::{LenientPath, is_plain};
 
 /// The conditions of a list of routes. It names a route by its position.
 #[derive(Debug, Default)]

@@ -2,10 +2,9 @@
 
 use std::mem;
 
-use crate::gateway::{
-    lenient::{LenientPath, LenientSegment},
-    pattern::{PathPattern, PathTree, Segment},
-};
+use oncegate_tower::routing::pattern::{PathPattern, PathTree, Segment};
+
+use crate::gateway::lenient::{LenientPath, LenientSegment};
 
 /// The paths of protected routes, as lenient servers read them.
 #[derive(Debug, Default)]

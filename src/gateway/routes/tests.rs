@@ -3,18 +3,17 @@
 use std::{sync::Arc, time::Duration};
 
 use http::HeaderName;
+use oncegate_core::domain::ScopeRule;
+use oncegate_embedded::{self as embedded, Embedded};
+use oncegate_tower::{
+    idempotency::{Protection, Shared},
+    message::ErrorFormat,
+    routing::{Matcher, pattern::PathPattern},
+};
 use proptest::prelude::*;
 
 use super::*;
-use crate::{
-    domain::ScopeRule,
-    gateway::{
-        ErrorFormat, Matcher, PathPattern,
-        idempotency::{Protection, Shared},
-        proxy::{self, Balance, KeyedConnections, Upstream},
-    },
-    ledger::embedded::{self, Embedded},
-};
+use crate::gateway::proxy::{self, Balance, KeyedConnections, Upstream};
 
 /// `bulk` is plain, `charges` keyed, and `rest` plain, in this order.
 fn routes() -> Routes {

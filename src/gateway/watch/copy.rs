@@ -8,16 +8,13 @@ use std::{
 
 use bytes::Bytes;
 use http_body::{Body, Frame, SizeHint};
-
-use crate::{
-    BoxError,
+use oncegate_core::BoxError;
+use oncegate_tower::{
     arbiter::Quota,
-    gateway::{
-        body::{Passed, Tap},
-        buffer::BodyBuffer,
-        proxy::RequestBody,
-    },
+    message::{BodyBuffer, Passed, Tap},
 };
+
+use crate::gateway::proxy::RequestBody;
 
 /// What was copied of a body. Clones share it.
 #[derive(Clone, Debug)]

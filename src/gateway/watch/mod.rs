@@ -4,37 +4,33 @@
 //! nothing waits for the ledger, and no failure of the ledger reaches a client.
 
 mod copy;
-mod recent;
 mod response;
-mod tally;
 
 use std::{net::IpAddr, sync::Arc};
 
 use http::{HeaderMap, HeaderName, Request, Response, StatusCode, request::Parts};
 use http_body::Body;
-use tracing::field::display;
-
-pub(super) use self::recent::RunDigest;
-pub use self::tally::Tally;
-use self::{copy::BodyCopy, response::PendingResponse};
-use super::{
-    RequestId,
-    body::Tap,
-    buffer::Overflow,
+use oncegate_core::{
+    domain::{
+        ClaimValues, Connection, IdempotencyKey, KeyId, NextHop, Origin, Part, Scope, Subject,
+    },
+    telemetry::Chain,
+};
+use oncegate_ledger::WatchedRequest;
+use oncegate_tower::{
+    arbiter::Disposition,
+    call::{NotSentByBalancer, UpstreamError},
     idempotency::{
         Meaning, Protection, Shared, caller_of, check_signature, claims_of, fingerprint, in_header,
         in_request, subject,
     },
-    proxy::{NotSentByBalancer, RequestBody, UpstreamError},
+    message::{Overflow, RequestId, Tap},
+    watch::Tally,
 };
-use crate::{
-    arbiter::Disposition,
-    domain::{
-        ClaimValues, Connection, IdempotencyKey, KeyId, NextHop, Origin, Part, Scope, Subject,
-    },
-    ledger::WatchedRequest,
-    telemetry::Chain,
-};
+use tracing::field::display;
+
+use self::{copy::BodyCopy, response::PendingResponse};
+use super::proxy::RequestBody;
 
 /// A route with `mode: watch`.
 #[derive(Debug)]

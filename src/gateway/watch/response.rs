@@ -1,12 +1,9 @@
 //! Lets a comparison wait for the body of a response, if `response_rules` look into it.
 
 use http::{HeaderMap, StatusCode};
+use oncegate_tower::message::{Overflow, Passed, Tap};
 
 use super::{Comparison, copy::BodyCopy};
-use crate::gateway::{
-    body::{Passed, Tap},
-    buffer::Overflow,
-};
 
 /// Ends the comparison when dropped. If the client has not read the whole body, rules can't read it.
 pub(super) struct PendingResponse {

@@ -5,6 +5,8 @@ mod tls;
 
 use std::{io, sync::Arc};
 
+use oncegate_core::domain::Peer;
+use oncegate_tower::message::headers::TrustedProxies;
 use tokio::{
     net::TcpStream,
     sync::Semaphore,
@@ -18,7 +20,6 @@ use super::{
     Settings,
     connection::{Client, Common, Protocol, Transport},
 };
-use crate::{domain::Peer, gateway::headers::TrustedProxies};
 
 /// A socket, with or without TLS on it.
 pub(super) type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;

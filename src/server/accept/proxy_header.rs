@@ -83,7 +83,7 @@ fn parse(header: &[u8]) -> io::Result<Sender> {
     }
 }
 
-fn invalid(error: impl Into<crate::BoxError>) -> io::Error {
+fn invalid(error: impl Into<oncegate_core::BoxError>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, error)
 }
 

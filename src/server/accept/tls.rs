@@ -2,6 +2,11 @@
 
 use std::{io, sync::Arc};
 
+use oncegate_core::{
+    domain::{ClientCertificate, Code},
+    telemetry::{Handshake, Outcome},
+    tls::{Acceptance, HTTP2, client_certificate, rustls_error},
+};
 use rustls::ServerConnection;
 use tokio::{
     io::AsyncWriteExt,
@@ -12,10 +17,8 @@ use tokio_rustls::{LazyConfigAcceptor, server::TlsStream};
 
 use super::{Acceptor, Closed};
 use crate::{
-    domain::{ClientCertificate, Code},
     server::connection::{Common, Protocol, close},
-    telemetry::{self, Handshake, Outcome},
-    tls::{Acceptance, HTTP2, client_certificate, rustls_error},
+    telemetry,
 };
 
 /// The most encrypted bytes that wait in memory until the client takes them.

@@ -17,6 +17,7 @@ use bytes::Bytes;
 use http::{Request, Response};
 use http_body::Body;
 use hyper_util::rt::TokioIo;
+use oncegate_core::BoxError;
 use tokio::{
     sync::watch,
     time::{Instant, sleep_until},
@@ -33,7 +34,6 @@ use super::{
     ClientBody,
     connection::{Client, Common, Transport, close},
 };
-use crate::BoxError;
 
 /// Why hyper no longer serves a connection.
 #[derive(Debug)]

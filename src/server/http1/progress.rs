@@ -9,7 +9,7 @@ use std::{
     task::Poll,
 };
 
-use crate::domain::UpgradeWatch;
+use oncegate_core::domain::UpgradeWatch;
 
 /// Shared by the parts of a connection: its wire, its service, and the body of its answer.
 ///

@@ -10,15 +10,13 @@ use std::{
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use http_body::{Body, Frame, SizeHint};
 use hyper::{body::Incoming, service::service_fn, upgrade::OnUpgrade};
+use oncegate_core::domain::UpgradeGuard;
 use pin_project_lite::pin_project;
 use tokio::{sync::watch, task::yield_now};
 use tower::{Service, ServiceExt};
 
 use super::progress::Progress;
-use crate::{
-    domain::UpgradeGuard,
-    server::{ClientBody, connection::Client, services::Current},
-};
+use crate::server::{ClientBody, connection::Client, services::Current};
 
 pin_project! {
     /// A response body that marks the end of the answer when it is dropped.

@@ -7,14 +7,11 @@ use std::{
 };
 
 use bytes::{Buf, Bytes};
+use oncegate_core::{domain::Code, telemetry::Outcome};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 
 use super::progress::{Phase, Progress};
-use crate::{
-    domain::Code,
-    server::{StaticResponses, connection::Transport},
-    telemetry::Outcome,
-};
+use crate::server::{StaticResponses, connection::Transport};
 
 /// The most bytes that are read at once.
 ///

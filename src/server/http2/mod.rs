@@ -23,6 +23,7 @@ use http::{Request, Response};
 use http_body::Body;
 use hyper::server::conn::http2::Builder;
 use hyper_util::rt::TokioIo;
+use oncegate_core::BoxError;
 use tokio::{
     sync::watch,
     time::{Instant, sleep},
@@ -39,7 +40,6 @@ use super::{
     ClientBody, Limits,
     connection::{Client, Common, Transport, close},
 };
-use crate::BoxError;
 
 /// The most requests of one connection that run at once.
 const MAX_RUNNING: u32 = 100;

@@ -11,16 +11,14 @@ use bytes::Bytes;
 use http::{Method, Request, Response};
 use http_body::Body;
 use hyper::{body::Incoming, service::service_fn};
+use oncegate_core::domain::RequestPermit;
+use oncegate_tower::message::headers::REQUEST_ID;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio_util::either::Either;
 use tower::{Service, ServiceExt};
 
 use super::{MAX_RUNNING, answer::Answer};
-use crate::{
-    domain::RequestPermit,
-    gateway::headers::REQUEST_ID,
-    server::{ClientBody, connection::Client, services::Current},
-};
+use crate::server::{ClientBody, connection::Client, services::Current};
 
 /// Room for the fields that the gateway adds to a request. `h2` leaves none, and a map that grows
 /// field by field moves its contents each time.

@@ -2,13 +2,13 @@
 
 use std::io;
 
+use oncegate_core::domain::Peer;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     time::timeout,
 };
 
 use super::support::{Echo, SOON, for_one_connection, read_to_end, read_until, settings, start};
-use crate::domain::Peer;
 
 #[tokio::test]
 async fn a_connection_serves_one_request_after_another() {

@@ -15,6 +15,7 @@ use http::{Request, Response, StatusCode};
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::{BodyExt, Collected};
 use hyper_util::rt::TokioIo;
+use oncegate_core::{BoxError, domain::Peer};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWriteExt, DuplexStream, duplex},
     net::TcpStream,
@@ -25,14 +26,10 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use tower::Service;
 
-use crate::{
-    BoxError,
-    domain::Peer,
-    server::{
-        ClientBody, Drain, Drained, Limits, Server, Settings, StaticResponses,
-        connection::{Client as Connected, Common, Transport},
-        dispatch::serve,
-    },
+use crate::server::{
+    ClientBody, Drain, Drained, Limits, Server, Settings, StaticResponses,
+    connection::{Client as Connected, Common, Transport},
+    dispatch::serve,
 };
 
 /// How long a test waits for what must happen. Only a failing test waits this long.

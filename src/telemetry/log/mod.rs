@@ -5,11 +5,11 @@ pub(super) mod writer;
 
 use std::io::{self, IsTerminal};
 
+use oncegate_core::telemetry::audit;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::{filter::Targets, fmt::MakeWriter, layer::SubscriberExt};
 
 pub use self::writer::{DroppedLines, Guard};
-use super::audit;
 
 /// How and how much to log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,13 +3,12 @@
 
 use std::{error::Error, fmt};
 
+use oncegate_core::telemetry::Chain;
 use tracing::field::{Field, Visit};
 use tracing_subscriber::{
     field::RecordFields,
     fmt::{FormatFields, format::Writer},
 };
-
-use crate::telemetry::Chain;
 
 #[derive(Debug)]
 pub(super) struct TextFields;

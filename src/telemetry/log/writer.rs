@@ -13,13 +13,11 @@ use std::{
     time::Duration,
 };
 
+use oncegate_core::telemetry::audit;
 use tracing::Metadata;
 use tracing_subscriber::fmt::MakeWriter;
 
-use crate::telemetry::{
-    audit,
-    queue::{Receiver, Sender, queue},
-};
+use crate::telemetry::queue::{Receiver, Sender, queue};
 
 /// Queues lines for the thread that writes them.
 #[derive(Debug)]

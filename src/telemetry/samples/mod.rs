@@ -13,12 +13,13 @@ use std::{
     time::Duration,
 };
 
+use oncegate_core::domain::{BootInstant, Clock, Timestamp};
+
 pub use self::histogram::Latency;
 use self::{
     histogram::Histogram,
     totals::{Calls, Totals},
 };
-use crate::domain::{BootInstant, Clock, Timestamp};
 
 /// What happened since the previous sample.
 #[derive(Clone, Debug, PartialEq)]

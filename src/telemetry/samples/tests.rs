@@ -2,11 +2,10 @@
 
 use http::StatusCode;
 use metrics_exporter_prometheus::PrometheusRecorder;
+use oncegate_core::telemetry::{IgnoredKeys, Outcome, Phase, RouteMetrics, UpstreamMetrics};
 
 use super::*;
-use crate::telemetry::{
-    IgnoredKeys, Outcome, Phase, RouteMetrics, UpstreamMetrics, recorder::recorder,
-};
+use crate::telemetry::recorder::recorder;
 
 struct Sampled {
     recorder: PrometheusRecorder,

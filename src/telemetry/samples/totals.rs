@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use oncegate_core::telemetry::names;
+
 use super::histogram::Histogram;
-use crate::telemetry::names;
 
 /// Sums over all routes since the start of the process, except for the two gauges.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

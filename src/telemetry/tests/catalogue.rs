@@ -2,6 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use oncegate_core::telemetry::{
+    Census, IgnoredKeys, Verifications, describe, ledger_created, metrics, record_census,
+    setting_suspended, shared,
+};
+
 use super::*;
 
 const DOCS: &str = include_str!("../../../docs/metrics.md");
@@ -112,7 +117,7 @@ fn the_documentation_lists_every_metric_with_its_kind_and_labels() {
 
 #[test]
 fn every_name_is_documented() {
-    let source = include_str!("../names.rs");
+    let source = include_str!("../../../crates/core/src/telemetry/names.rs");
     let names = source.lines().filter_map(|line| line.strip_suffix("\";")?.split_once(" = \""));
     let names: BTreeSet<_> = names.map(|(_, name)| name.to_owned()).collect();
     assert_eq!(names, documented().into_keys().collect());

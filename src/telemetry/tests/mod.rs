@@ -9,13 +9,16 @@ use std::{
 };
 
 use http::{Method, StatusCode};
+use oncegate_core::{
+    domain::{FencingToken, IdempotencyKey, KeyFormat, KeyId, KeyRules, Timestamp},
+    telemetry::capture,
+};
 use tracing::level_filters::LevelFilter;
 
 use super::{
     log::{Format, Settings},
     *,
 };
-use crate::domain::{FencingToken, IdempotencyKey, KeyFormat, KeyId, KeyRules, Timestamp};
 
 /// Sends each write to the test.
 struct Lines(mpsc::Sender<Vec<u8>>);

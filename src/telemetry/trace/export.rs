@@ -7,6 +7,7 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use http::HeaderMap;
 use metrics::Counter;
+use oncegate_core::telemetry::{SpansDropped, spans_dropped, trace::Tracer};
 use opentelemetry::{Context, KeyValue, Value, global::BoxedTracer, trace::TracerProvider};
 use opentelemetry_otlp::{Protocol, WithExportConfig, WithHttpConfig};
 use opentelemetry_sdk::{
@@ -21,11 +22,8 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{Tracer, collector::Collector};
-use crate::telemetry::{
-    metrics::{SpansDropped, spans_dropped},
-    queue::{Queued, Receiver, Sender, queue},
-};
+use super::collector::Collector;
+use crate::telemetry::queue::{Queued, Receiver, Sender, queue};
 
 /// Where spans go.
 #[derive(Clone, Debug)]
@@ -83,7 +81,7 @@ const EXPORT_TIMEOUT: Duration = Duration::from_secs(5);
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Starts sending, in a task of the current runtime.
-pub fn start(settings: &Settings) -> Result<(Tracer, Exporter), crate::BoxError> {
+pub fn start(settings: &Settings) -> Result<(Tracer, Exporter), oncegate_core::BoxError> {
     let export = Export::to(format!("http://{}{TRACES_PATH}", settings.collector));
     start_export(export, Collector::new(HeaderMap::new(), None, false), &settings.gateway)
 }
@@ -93,7 +91,7 @@ pub(crate) fn start_export(
     Export { url, timeout, attributes, sampling }: Export,
     collector: Collector,
     gateway: &str,
-) -> Result<(Tracer, Exporter), crate::BoxError> {
+) -> Result<(Tracer, Exporter), oncegate_core::BoxError> {
     let mut exporter = opentelemetry_otlp::SpanExporter::builder()
         .with_http()
         .with_http_client(collector.clone())
@@ -221,7 +219,7 @@ async fn send_all(
             batch.into_iter().map(|queued| (queued.item, queued.room)).unzip();
         let spans = batch.len() as u64;
         let sent = match timeout(patience, exporter.export(batch)).await {
-            Ok(sent) => sent.map_err(crate::BoxError::from),
+            Ok(sent) => sent.map_err(oncegate_core::BoxError::from),
             Err(elapsed) => Err(elapsed.into()),
         };
         let failure = collector.take_failure();

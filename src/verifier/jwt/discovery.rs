@@ -1,12 +1,10 @@
 //! Finds the URL of an issuer's keys by OpenID Connect Discovery 1.0.
 
 use http::{Uri, uri::Scheme};
+use oncegate_core::text;
 use serde_json::Value;
 
-use crate::{
-    text,
-    verifier::service::{Outage, Service},
-};
+use crate::verifier::service::{Outage, Service};
 
 /// Where the configuration of `issuer` is.
 pub(crate) fn discovery_url(issuer: &str) -> String {

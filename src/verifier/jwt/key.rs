@@ -3,12 +3,9 @@
 use aws_lc_rs::signature::{ECDSA_P521_SHA512_FIXED, UnparsedPublicKey};
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use jsonwebtoken::{DecodingKey, crypto};
+use oncegate_core::{domain::Json, text};
 
-use crate::{
-    domain::Json,
-    text,
-    verifier::claims::{listed, present},
-};
+use crate::verifier::claims::{listed, present};
 
 /// A key with the only algorithm that it is used for (RFC 8725 section 3.1).
 pub(super) struct Key {

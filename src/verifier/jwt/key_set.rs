@@ -11,20 +11,18 @@ use std::{
     time::Duration,
 };
 
+use oncegate_core::domain::{BootInstant, Clock};
 use tokio::{sync::watch, time::timeout};
 
 use super::{
     discovery,
     key::{self, Key},
 };
-use crate::{
-    domain::{BootInstant, Clock},
-    verifier::{
-        Refusal,
-        bearer::invalid,
-        service::{Outage, Service, read_file},
-        settings::Jwks,
-    },
+use crate::verifier::{
+    Refusal,
+    bearer::invalid,
+    service::{Outage, Service, read_file},
+    settings::Jwks,
 };
 
 pub(super) struct KeySet {

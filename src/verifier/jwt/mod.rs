@@ -12,6 +12,7 @@ mod token;
 use std::sync::Arc;
 
 use http::request::Parts;
+use oncegate_core::domain::{Clock, Secret};
 use tokio_util::task::AbortOnDropHandle;
 
 pub(crate) use self::{
@@ -29,7 +30,6 @@ use super::{
     service::Service,
     settings::{Jwt, Signer},
 };
-use crate::domain::{Clock, Secret};
 
 pub(super) struct Tokens {
     rules: Jwt,

@@ -1,8 +1,7 @@
 //! Checks the signatures of an issuer that shares a secret with the gateway (RFC 7518 section 3.2).
 
 use jsonwebtoken::{DecodingKey, crypto};
-
-use crate::domain::{Json, Secret};
+use oncegate_core::domain::{Json, Secret};
 
 /// One token is enough to guess a shorter secret offline.
 pub(crate) const MIN_SECRET_BYTES: usize = 32;

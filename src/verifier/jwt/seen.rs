@@ -3,15 +3,13 @@
 use std::{hash::BuildHasher, sync::Arc};
 
 use foldhash::quality::RandomState;
+use oncegate_core::domain::Json;
 use quick_cache::{Weighter, sync::Cache};
 
 use super::key_set::Published;
-use crate::{
-    domain::Json,
-    verifier::{
-        bearer::{Binding, Lifetime},
-        claims::Claims,
-    },
+use crate::verifier::{
+    bearer::{Binding, Lifetime},
+    claims::Claims,
 };
 
 pub(super) struct Seen {

@@ -5,6 +5,7 @@ use std::{fs, sync::Arc, time::Duration};
 use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
 use http::Request;
+use oncegate_core::domain::{Clock, Json, Timestamp};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 use tokio::time::sleep;
@@ -14,12 +15,8 @@ use super::{
     seen::{self, Verified},
     token::Unverified,
 };
-use crate::{
-    domain::{Clock, Json, Timestamp},
-    verifier::{
-        Claims, Jwks, Jwt, Kind, Method, Refusal, Require, Settings, Signer, Verifier,
-        bearer::Binding,
-    },
+use crate::verifier::{
+    Claims, Jwks, Jwt, Kind, Method, Refusal, Require, Settings, Signer, Verifier, bearer::Binding,
 };
 
 const DAY: u64 = 24 * 3600;

@@ -1,16 +1,14 @@
 //! Reads a JWT, and applies the rules that need no key.
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
+use oncegate_core::domain::Json;
 
 use super::{key, secret};
-use crate::{
-    domain::Json,
-    verifier::{
-        Refusal,
-        bearer::{Lifetime, check_purpose, ensure, invalid},
-        claims::present,
-        settings::{Jwt, Signer},
-    },
+use crate::verifier::{
+    Refusal,
+    bearer::{Lifetime, check_purpose, ensure, invalid},
+    claims::present,
+    settings::{Jwt, Signer},
 };
 
 /// A token whose signature is still to be checked.

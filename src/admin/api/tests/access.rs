@@ -1,16 +1,14 @@
 //! Who may use the API.
 
 use http::{Method, Request};
+use oncegate_core::domain::Secret;
 use serde_json::{Value, json};
 
 use super::{
     super::OPEN_API,
     support::{Answer, Harness, TOKEN, id, local},
 };
-use crate::{
-    admin::{Account, Role},
-    domain::Secret,
-};
+use crate::admin::{Account, Role};
 
 /// Each operation that the API describes.
 fn operations() -> Vec<(String, Method)> {

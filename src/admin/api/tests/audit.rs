@@ -44,7 +44,7 @@ async fn a_decision_is_audited_whenever_its_client_disconnects() {
             .flatten_event(true)
             .with_writer(move || writer.clone())
             .finish();
-        let _logging = crate::telemetry::capture::start(&subscriber.into());
+        let _logging = oncegate_core::telemetry::capture::start(&subscriber.into());
         let harness = Harness::slow(Duration::from_millis(2));
         let token = harness.left_unknown(1).await;
         let target = format!("/api/v1/keys/{}/release", id(1));

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
+use oncegate_core::{
+    domain::{Cause, KeyId, ProbeResult},
+    telemetry::{Happened, KeyEvent},
+};
+use oncegate_ledger::Takeover;
 use serde_json::{Value, json};
 
 use super::support::{Harness, id};
-use crate::{
-    domain::{Cause, KeyId, ProbeResult},
-    ledger::Takeover,
-    telemetry::{Happened, KeyEvent},
-};
 
 /// The names of the events, and how often each happened.
 async fn events(harness: &Harness, key: u8) -> Vec<(String, u64)> {

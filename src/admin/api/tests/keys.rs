@@ -2,15 +2,13 @@
 
 use axum::body::Body;
 use http::Method;
+use oncegate_core::domain::StoredBody;
+use oncegate_ledger::{Begun, Takeover};
 use serde_json::{Value, json};
 
 use super::{
     super::OPEN_API,
     support::{Harness, id, local},
-};
-use crate::{
-    domain::StoredBody,
-    ledger::{Begun, Takeover},
 };
 
 #[tokio::test]
@@ -128,7 +126,7 @@ async fn a_decision_must_name_the_attempt_that_the_key_holds() {
     let first = harness.left_unknown(1).await;
     let hold = harness.executing(1, Takeover::UpTo(2)).await;
     let second = hold.token().get();
-    hold.abandon(crate::domain::Cause::TimedOut).await.unwrap();
+    hold.abandon(oncegate_core::domain::Cause::TimedOut).await.unwrap();
     let decide = async |action: &str, mut decision: Value, token: Option<u64>| {
         decision["fencing_token"] = json!(token);
         harness.post(&format!("/api/v1/keys/{}/{action}", id(1)), &decision).await
@@ -246,7 +244,7 @@ async fn the_openapi_document_has_every_path_and_matches_the_answers() {
     validates("Problem", &harness.post(&format!("{}/erase", key(2)), &why).await.body);
     validates("Events", &harness.get(&format!("{}/events", key(1))).await.body);
     let why = json!({ "reason": "r", "fencing_token": hold.token().get() });
-    hold.abandon(crate::domain::Cause::Interrupted).await.unwrap();
+    hold.abandon(oncegate_core::domain::Cause::Interrupted).await.unwrap();
     validates("Release", &why);
     validates("Absent", &harness.post(&format!("{}/release", key(2)), &why).await.body);
 }

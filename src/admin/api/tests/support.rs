@@ -10,21 +10,19 @@ use bytes::Bytes;
 use http::{HeaderMap, Method, Request, header, request::Builder};
 use http_body_util::BodyExt;
 use metrics_exporter_prometheus::PrometheusBuilder;
+use oncegate_core::domain::{
+    BodyMode, Cause, ClientRequest, Clock, Fingerprint, KeyId, Origin, Peer, Recipe, Retention,
+    ScopeMissing, Secret, StoredKey, Subject, Timestamp,
+};
+use oncegate_embedded::{Embedded, Settings};
+use oncegate_ledger::{Begin, Begun, BoxFuture, Hold, Ledger, Takeover};
+use oncegate_tower::arbiter::Inquired;
 use serde_json::Value;
 use tower::ServiceExt;
 
 use super::super::{Api, router};
 use crate::{
     admin::{Access, Directory, KeyName, NameError, Operators, Readiness, RouteSummary},
-    arbiter::Inquired,
-    domain::{
-        BodyMode, Cause, ClientRequest, Clock, Fingerprint, KeyId, Origin, Peer, Recipe, Retention,
-        ScopeMissing, Secret, StoredKey, Subject, Timestamp,
-    },
-    ledger::{
-        Begin, Begun, BoxFuture, Hold, Ledger, Takeover,
-        embedded::{Embedded, Settings},
-    },
     telemetry::{Metrics, log::DroppedLines},
 };
 

@@ -1,12 +1,10 @@
 //! Checks the values that a file gives for one key.
 
 use csv::{Reader, ReaderBuilder, StringRecord, Trim};
+use oncegate_core::domain::{FencingToken, KeyId};
 use serde::de::IgnoredAny;
 
-use crate::{
-    admin::MAX_ANSWER_BODY,
-    domain::{FencingToken, KeyId},
-};
+use crate::admin::MAX_ANSWER_BODY;
 
 /// What a file must have for each key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

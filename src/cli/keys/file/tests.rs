@@ -1,9 +1,9 @@
 //! Files with many keys, as people and spreadsheets write them.
 
+use oncegate_core::domain::FencingToken;
 use serde_json::json;
 
 use super::{Expected, Row, parse, write_csv};
-use crate::domain::FencingToken;
 
 fn row(status: Option<u16>, body: &str) -> Row {
     Row { id: "abcd".into(), token: Some(FencingToken::new(7)), status, body: body.into() }

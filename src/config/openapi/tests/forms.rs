@@ -1,7 +1,8 @@
 //! The forms in which real files describe an operation.
 
+use oncegate_core::text::encodings;
+
 use super::*;
-use crate::text::encodings;
 
 const KEYED: &str = "{ parameters: [{ name: Idempotency-Key, in: header, required: true }] }";
 const BY_HEADER: &str = "post-header.idempotency-key";

@@ -3,6 +3,20 @@
 use std::{sync::Arc, time::Duration};
 
 use http::{HeaderMap, HeaderName, HeaderValue};
+use oncegate_core::domain::{
+    AttemptId, BodyMode, ClientRequest, Clock, FencingToken, Fingerprint, IdempotencyKey, Intent,
+    KeyId, Origin, Probed, Recipe, Record, Retention, Scope, ScopeRule, ScopeSource, StoredKey,
+    StoredResponse, Timestamp,
+};
+use oncegate_ledger::{
+    BoxFuture, Counts, DecideError, Entry, LedgerError, LedgerStatus, ListError, Operator, Page,
+    Query,
+};
+use oncegate_tower::{
+    arbiter::{Inquired, Inquiry},
+    idempotency::Protection,
+    probe::{Rule, Template},
+};
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufStream},
     net::{TcpListener, TcpStream},
@@ -12,22 +26,9 @@ use tokio::{
 };
 
 use super::rule;
-use crate::{
-    arbiter::{Inquired, Inquiry},
-    domain::{
-        AttemptId, BodyMode, ClientRequest, Clock, FencingToken, Fingerprint, IdempotencyKey,
-        Intent, KeyId, Origin, Probed, Recipe, Record, Retention, Scope, ScopeRule, ScopeSource,
-        StoredKey, StoredResponse, Timestamp,
-    },
-    gateway::{
-        idempotency::Protection,
-        probe::{Prober, Rule, Template},
-        proxy::{self, Balance, Endpoint, KeyedConnections, Upstream},
-    },
-    ledger::{
-        BoxFuture, Counts, DecideError, Entry, LedgerError, LedgerStatus, ListError, Operator,
-        Page, Query,
-    },
+use crate::gateway::{
+    probe::Prober,
+    proxy::{self, Balance, Endpoint, KeyedConnections, Upstream},
 };
 
 /// More than the questions that may be asked at once.

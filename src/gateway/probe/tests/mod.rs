@@ -5,15 +5,15 @@ mod decisions;
 use std::time::Duration;
 
 use http::{HeaderValue, StatusCode};
+use oncegate_core::domain::{ProbeResult, Timestamp};
+use oncegate_tower::probe::{Answer, Rule, Target};
 use proptest::{prelude::*, sample::select};
 use serde_json::{Value, json};
 
 use super::{
     judge::{Judgement, Wanted, judge},
     reply::Reply,
-    rule::{Answer, Rule, Target},
 };
-use crate::domain::{ProbeResult, Timestamp};
 
 /// 2027-01-15T08:00:00Z, in seconds.
 const BEGUN: u64 = 1_800_000_000;

@@ -6,18 +6,14 @@ use http::{
     HeaderValue, Request,
     header::{CONNECTION, HOST, USER_AGENT},
 };
+use oncegate_core::{BoxError, domain::jitter, telemetry::Chain};
 use tokio::time::{Instant, MissedTickBehavior, interval_at, timeout_at};
 
 use super::{Address, health::Checks};
-use crate::{
-    BoxError,
-    domain::jitter,
-    gateway::proxy::{
-        Endpoint, HealthCheck, RequestBody,
-        connect::Connector,
-        link::{Failure, Link},
-    },
-    telemetry::Chain,
+use crate::gateway::proxy::{
+    Endpoint, HealthCheck, RequestBody,
+    connect::Connector,
+    link::{Failure, Link},
 };
 
 /// In bytes, for the status line and the headers of an answer.

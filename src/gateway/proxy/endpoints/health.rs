@@ -7,9 +7,10 @@ use std::{
     time::Duration,
 };
 
+use oncegate_tower::call::UpstreamError;
 use tokio::time::Instant;
 
-use crate::gateway::proxy::{error::UpstreamError, link::Failure};
+use crate::gateway::proxy::link::Failure;
 
 /// How long an address comes last after it refused a connection. An address that is down always
 /// has the fewest requests in flight, so without this every request would try it first.

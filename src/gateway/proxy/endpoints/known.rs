@@ -5,13 +5,14 @@ use std::{
     sync::{Arc, Weak},
 };
 
+use oncegate_core::telemetry::report_health;
 use tokio::{sync::watch, time::Instant};
 use tokio_util::sync::CancellationToken;
 
 use super::{Address, check, health::MAX_UNANSWERED};
 use crate::{
     gateway::proxy::{Endpoint, Settings, connect::Connector},
-    telemetry::{self, report_health},
+    telemetry,
 };
 
 /// Shared by the requests, which choose an address, and the tasks that look up names.

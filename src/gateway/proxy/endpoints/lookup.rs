@@ -7,10 +7,11 @@ use std::{
     time::Duration,
 };
 
+use oncegate_core::telemetry::Chain;
 use tokio::{net::lookup_host, time::sleep};
 
 use super::known::KnownAddresses;
-use crate::{gateway::proxy::Endpoint, telemetry::Chain};
+use crate::gateway::proxy::Endpoint;
 
 const INTERVAL: Duration = Duration::from_secs(10);
 

@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use oncegate_tower::call::UpstreamError;
 use tokio::time::{Instant, advance, timeout};
 
 use super::{
@@ -15,7 +16,7 @@ use super::{
     lookup::{repeat, with_route},
 };
 use crate::gateway::proxy::{
-    Balance, Endpoint, KeyedConnections, Settings, UpstreamError, connect::Connector, link::Failure,
+    Balance, Endpoint, KeyedConnections, Settings, connect::Connector, link::Failure,
 };
 
 fn settings(hosts: &[&str]) -> Settings {

@@ -1,7 +1,9 @@
 //! Which endpoint a request goes to.
 
+use oncegate_tower::call::UpstreamError;
+
 use super::support::*;
-use crate::gateway::proxy::{Balance, Upstream, UpstreamError};
+use crate::gateway::proxy::{Balance, Upstream};
 
 #[tokio::test]
 async fn endpoints_take_turns() {

@@ -3,13 +3,12 @@
 use std::{sync::Arc, time::Duration};
 
 use http_body_util::BodyExt;
+use oncegate_ledger::Gate;
+use oncegate_tower::call::UpstreamError;
 use tokio::{sync::oneshot, time::timeout};
 
 use super::support::*;
-use crate::{
-    gateway::proxy::{Upstream, UpstreamError},
-    ledger::Gate,
-};
+use crate::gateway::proxy::Upstream;
 
 /// The error of a keyed request to an upstream that answers with `answer` and closes.
 async fn error_of(answer: &'static [u8]) -> UpstreamError {

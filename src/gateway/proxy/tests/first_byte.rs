@@ -16,6 +16,8 @@ use std::{
 use bytes::Bytes;
 use http_body::SizeHint;
 use hyper::rt::Write as _;
+use oncegate_core::tls::{Files, Side, Version, client_config};
+use oncegate_ledger::Gate;
 use rustix::net::sockopt::set_socket_linger;
 use rustls::{
     ServerConfig, ServerConnection,
@@ -25,15 +27,10 @@ use tokio::sync::watch;
 
 use super::support::*;
 use crate::{
+    certificates::{Authority, Signed},
     gateway::proxy::{
         exchange::{Exchange, Stage},
         wire::Wire,
-    },
-    ledger::Gate,
-    tls::{
-        Files, Side, Version,
-        certificates::{Authority, Signed},
-        client_config,
     },
 };
 

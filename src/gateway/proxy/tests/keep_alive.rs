@@ -4,6 +4,7 @@ use std::{cell::Cell, future::pending, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http_body::SizeHint;
+use oncegate_tower::call::UpstreamError;
 use rustix::net::sockopt::set_socket_linger;
 use tokio::{
     runtime,
@@ -13,7 +14,7 @@ use tokio::{
 use tokio_test::{assert_pending, task};
 
 use super::support::*;
-use crate::gateway::proxy::{RequestBody, Upstream, UpstreamError};
+use crate::gateway::proxy::{RequestBody, Upstream};
 
 /// Answers one request on each connection, closes it, and notifies the test when the gateway's side
 /// has learned that.

@@ -6,10 +6,10 @@ use std::{
     time::Duration,
 };
 
+use oncegate_tower::call::UpstreamError;
 use tokio::time::Instant;
 
 use super::support::*;
-use crate::gateway::proxy::UpstreamError;
 
 /// Spins, because timers are too coarse for this.
 async fn pause(micros: u64) {

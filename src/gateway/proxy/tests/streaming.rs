@@ -14,13 +14,12 @@ use bytes::Bytes;
 use http::Request;
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::BodyExt;
+use oncegate_core::BoxError;
+use oncegate_tower::call::UpstreamError;
 use tokio::{io::AsyncWriteExt, sync::oneshot, time::timeout};
 
 use super::support::*;
-use crate::{
-    BoxError,
-    gateway::proxy::{RequestBody, Upstream, UpstreamError},
-};
+use crate::gateway::proxy::{RequestBody, Upstream};
 
 const PIECE: usize = 64 * 1024;
 

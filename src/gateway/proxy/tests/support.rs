@@ -15,6 +15,9 @@ use bytes::Bytes;
 use http::{Method, Request, Response};
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::BodyExt;
+use oncegate_core::BoxError;
+use oncegate_ledger::{Gate, Lease};
+use oncegate_tower::call::UpstreamError;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
@@ -22,13 +25,8 @@ use tokio::{
     time::timeout,
 };
 
-use crate::{
-    BoxError,
-    gateway::proxy::{
-        Balance, Endpoint, KeyedConnections, RequestBody, Settings, Upstream, UpstreamBody,
-        UpstreamError,
-    },
-    ledger::{Gate, Lease},
+use crate::gateway::proxy::{
+    Balance, Endpoint, KeyedConnections, RequestBody, Settings, Upstream, UpstreamBody,
 };
 
 /// Fails the test if `future` hangs.

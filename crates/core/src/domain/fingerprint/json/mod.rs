@@ -1,0 +1,207 @@
+//! Writes canonical JSON (RFC 8785) in the same pass that reads the text.
+
+mod lexer;
+mod member;
+mod number;
+mod pointer;
+#[cfg(test)]
+mod tests;
+mod tree;
+
+use std::{borrow::Cow, cmp::Ordering, ops::Range};
+
+use self::lexer::Lexer;
+pub(in crate::domain) use self::member::{Document, Found};
+pub use self::{
+    member::{MemberError, text_member},
+    pointer::is_json_pointer,
+    tree::Json,
+};
+
+/// Bounds the recursion. Deeper texts are compared byte for byte.
+const MAX_DEPTH: usize = 128;
+
+/// Skips the byte order mark that some programs write before JSON (RFC 8259 section 8.1).
+pub fn without_bom(json: &[u8]) -> &[u8] {
+    json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json)
+}
+
+/// Returns the canonical form of `body`, without the values at the pointers in `ignore`.
+///
+/// Returns `None` if the body is not JSON, is nested deeper than [`MAX_DEPTH`], contains a lone
+/// surrogate, or has a name twice in one object, because parsers disagree about which one to use.
+/// Numbers that a double cannot hold keep their digits, see [`number`].
+///
+/// It doesn't build a [`Json`], which would take many times the memory of the text.
+pub(super) fn canonical(body: &[u8], ignore: &[String]) -> Option<Vec<u8>> {
+    let text = str::from_utf8(body).ok()?;
+    let ignored: Vec<&str> = ignore.iter().map(String::as_str).collect();
+    let mut walk = Walk { text: Lexer { rest: text }, canonical: Vec::with_capacity(text.len()) };
+    walk.text.skip_space();
+    walk.value(&ignored, MAX_DEPTH)?;
+    walk.text.skip_space();
+    if !walk.text.rest.is_empty() {
+        return None;
+    }
+    if ignored.contains(&"") {
+        walk.canonical.clear();
+    }
+    Some(walk.canonical)
+}
+
+/// The text that is left to read, and what has been written.
+struct Walk<'a> {
+    text: Lexer<'a>,
+    canonical: Vec<u8>,
+}
+
+/// A member of an object that is being read.
+struct Member<'a> {
+    name: Cow<'a, str>,
+    /// Its name and value in the canonical text. Empty if it is ignored.
+    text: Range<usize>,
+}
+
+// === impl Walk ===
+
+impl<'a> Walk<'a> {
+    /// Reads one value and writes it. The pointers in `ignored` are relative to it. It may contain
+    /// `depth` more levels.
+    fn value(&mut self, ignored: &[&str], depth: usize) -> Option<()> {
+        match self.text.rest.as_bytes().first()? {
+            b'{' => self.object(ignored, depth.checked_sub(1)?),
+            b'[' => self.array(ignored, depth.checked_sub(1)?),
+            b'"' => {
+                let text = self.text.string()?;
+                self.write_string(&text)
+            }
+            b'n' => self.literal("null"),
+            b't' => self.literal("true"),
+            b'f' => self.literal("false"),
+            _ => {
+                number::write(self.text.number()?, &mut self.canonical);
+                Some(())
+            }
+        }
+    }
+
+    fn array(&mut self, ignored: &[&str], depth: usize) -> Option<()> {
+        self.text.take("[")?;
+        let start = self.canonical.len();
+        self.canonical.push(b'[');
+        self.text.skip_space();
+        if self.text.take("]").is_none() {
+            for index in 0.. {
+                let end = self.canonical.len();
+                if end > start + 1 {
+                    self.canonical.push(b',');
+                }
+                let below = pointer::below_index(ignored, index);
+                self.text.skip_space();
+                self.value(&below, depth)?;
+                if below.contains(&"") {
+                    self.canonical.truncate(end);
+                }
+                if !self.text.another("]")? {
+                    break;
+                }
+            }
+        }
+        self.canonical.push(b']');
+        Some(())
+    }
+
+    fn object(&mut self, ignored: &[&str], depth: usize) -> Option<()> {
+        self.text.take("{")?;
+        let start = self.canonical.len();
+        self.canonical.push(b'{');
+        self.text.skip_space();
+        let mut members = Vec::new();
+        if self.text.take("}").is_none() {
+            loop {
+                members.push(self.member(ignored, depth, start)?);
+                if !self.text.another("}")? {
+                    break;
+                }
+            }
+        }
+        self.sort(members, start)?;
+        self.canonical.push(b'}');
+        Some(())
+    }
+
+    /// Reads a member of the object whose canonical text begins at `start`.
+    fn member(&mut self, ignored: &[&str], depth: usize, start: usize) -> Option<Member<'a>> {
+        let end = self.canonical.len();
+        if end > start + 1 {
+            self.canonical.push(b',');
+        }
+        let begin = self.canonical.len();
+        self.text.skip_space();
+        let name = self.text.string()?;
+        self.write_string(&name)?;
+        self.text.skip_space();
+        self.text.take(":")?;
+        self.canonical.push(b':');
+        self.text.skip_space();
+        let below = pointer::below_name(ignored, &name);
+        self.value(&below, depth)?;
+        if below.contains(&"") {
+            self.canonical.truncate(end);
+            return Some(Member { name, text: 0..0 });
+        }
+        Some(Member { name, text: begin - start..self.canonical.len() - start })
+    }
+
+    /// Brings the members of the object that begins at `start` into the order of their names'
+    /// UTF-16 code units (RFC 8785 section 3.2.3).
+    fn sort(&mut self, mut members: Vec<Member<'a>>, start: usize) -> Option<()> {
+        if members.is_sorted_by(|a, b| order(&a.name, &b.name).is_lt()) {
+            return Some(());
+        }
+        members.sort_unstable_by(|a, b| order(&a.name, &b.name));
+        if members.windows(2).any(|two| two[0].name == two[1].name) {
+            return None;
+        }
+        let unsorted = self.canonical.split_off(start);
+        self.canonical.push(b'{');
+        for member in members.iter().filter(|member| !member.text.is_empty()) {
+            if self.canonical.len() > start + 1 {
+                self.canonical.push(b',');
+            }
+            self.canonical.extend_from_slice(&unsorted[member.text.clone()]);
+        }
+        Some(())
+    }
+
+    /// Writes a string as RFC 8785 section 3.2.2.2 escapes it, which is how `serde_json` does.
+    #[expect(clippy::ptr_arg, reason = "a borrowed text had no escapes")]
+    fn write_string(&mut self, text: &Cow<'_, str>) -> Option<()> {
+        match text {
+            // It came without escapes, so it needs none.
+            Cow::Borrowed(text) => {
+                self.canonical.push(b'"');
+                self.canonical.extend_from_slice(text.as_bytes());
+                self.canonical.push(b'"');
+                Some(())
+            }
+            Cow::Owned(text) => serde_json::to_writer(&mut self.canonical, text).ok(),
+        }
+    }
+
+    fn literal(&mut self, literal: &str) -> Option<()> {
+        self.text.take(literal)?;
+        self.canonical.extend_from_slice(literal.as_bytes());
+        Some(())
+    }
+}
+
+/// By UTF-16 code units. Up to U+D7FF, where surrogates begin, that is the order of the bytes.
+fn order(a: &str, b: &str) -> Ordering {
+    let differing = a.bytes().zip(b.bytes()).find(|(a, b)| a != b);
+    match differing {
+        Some((a, b)) if a < 0xee && b < 0xee => a.cmp(&b),
+        Some(_) => a.encode_utf16().cmp(b.encode_utf16()),
+        None => a.len().cmp(&b.len()),
+    }
+}

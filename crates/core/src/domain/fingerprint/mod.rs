@@ -1,0 +1,145 @@
+//! The digest that shows whether a request with a known key is a retry or a different request.
+
+mod body;
+mod form;
+mod json;
+mod multipart;
+mod outline;
+mod recipe;
+#[cfg(test)]
+mod tests;
+
+use std::{fmt, sync::Arc};
+
+use bytes::Bytes;
+use http::{HeaderMap, Method};
+
+pub(super) use self::{
+    form::decoded as form_decoded,
+    json::{Document, Found},
+};
+pub use self::{
+    json::{Json, MemberError, is_json_pointer, text_member, without_bom},
+    outline::{Outline, Part},
+    recipe::{BodyMode, Recipe},
+};
+use super::{Secret, digest::Digest};
+
+/// A digest with the recipe that made it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Fingerprint {
+    pub recipe: Arc<Recipe>,
+    pub digest: [u8; 32],
+    /// Only for logs and error messages. Old records have none.
+    pub outline: Option<Outline>,
+}
+
+/// The parts of a request that can be compared, as the client sent them, without hop-by-hop
+/// headers.
+#[derive(Clone)]
+pub struct Subject {
+    pub method: Method,
+    /// In lower case, as the route matched it. Empty if the request has none.
+    pub authority: Box<str>,
+    pub path: Box<str>,
+    /// `None` without a question mark. An empty query is a different request.
+    pub query: Option<Box<str>>,
+    pub headers: HeaderMap,
+    pub body: Bytes,
+    /// If set, requests are hashed with HMAC-SHA-256 instead of SHA-256.
+    pub secret: Option<Arc<Secret>>,
+}
+
+const LABEL: &str = "oncegate fingerprint";
+
+// === impl Fingerprint ===
+
+impl Fingerprint {
+    /// Whether `subject`, which has this fingerprint, is a retry of the request that `stored` was
+    /// computed from.
+    ///
+    /// Returns the same as [`Subject::matches`], but hashes the request again only if the stored
+    /// recipe is a different one.
+    pub fn is_retry_of(&self, stored: &Self, subject: &Subject) -> bool {
+        if self.recipe == stored.recipe
+            && Recipe::is_known(stored.recipe.version)
+            && (self.digest == stored.digest || !stored.recipe.finds_bom(&subject.body))
+        {
+            self.digest == stored.digest
+        } else {
+            subject.matches(stored)
+        }
+    }
+
+    /// The first part of `subject`, a different request, that differs from the one that `self` was
+    /// computed from.
+    pub fn difference(&self, subject: &Subject) -> Option<Part> {
+        let outline = self.outline.filter(|_| Recipe::is_known(self.recipe.version))?;
+        Some(outline.difference(&subject.outline(&self.recipe)))
+    }
+}
+
+// === impl Subject ===
+
+impl Subject {
+    /// Computes the fingerprint by `recipe`, whose version must be known.
+    ///
+    /// Comparing raw bodies takes no memory, unless fields are ignored. The other modes need memory
+    /// in proportion to the body.
+    pub fn fingerprint(&self, recipe: &Arc<Recipe>) -> Fingerprint {
+        let mut digest = self.head(recipe, |_, _| {});
+        body::count(&mut digest, &self.headers, &self.body, recipe);
+        Fingerprint { recipe: Arc::clone(recipe), digest: digest.finish(), outline: None }
+    }
+
+    /// Takes several hashes, so a replay must not need it.
+    pub fn outline(&self, recipe: &Recipe) -> Outline {
+        let mut outline = Outline::default();
+        self.head(recipe, |part, digest| outline.end(part, digest));
+        outline
+    }
+
+    /// Hashes everything before the body. Calls `ended` after each part.
+    fn head(&self, recipe: &Recipe, mut ended: impl FnMut(Part, &Digest)) -> Digest {
+        let mut digest = Digest::new(self.secret.as_deref(), LABEL);
+        digest.tag(recipe.version);
+        digest.bytes(self.method.as_str().as_bytes());
+        ended(Part::Method, &digest);
+        digest.option(recipe.authority.then_some(self.authority.as_bytes()));
+        ended(Part::Host, &digest);
+        digest.bytes(self.path.as_bytes());
+        ended(Part::Path, &digest);
+        let query = self.query.as_deref().map(str::as_bytes);
+        match query.and_then(|query| form::without(query, &recipe.ignored_in(Recipe::QUERY))) {
+            // A retry may add the first parameter, and with it the question mark.
+            Some(kept) => digest.option((!kept.is_empty()).then_some(&kept[..])),
+            None => digest.option(query),
+        }
+        ended(Part::Query, &digest);
+        digest.number(recipe.headers.len());
+        for name in &recipe.headers {
+            digest.lines(&self.headers, name);
+        }
+        ended(Part::Headers, &digest);
+        digest
+    }
+
+    /// Whether this request is a retry of the one that `stored` was computed from, by the *stored*
+    /// recipe. If the version of that is unknown, no request matches.
+    pub fn matches(&self, stored: &Fingerprint) -> bool {
+        let recipe = &stored.recipe;
+        let is_equal = |request: &Self| request.fingerprint(recipe).digest == stored.digest;
+        // The first request may have been the same JSON without a byte order mark.
+        let unmarked =
+            || Self { body: self.body.slice_ref(without_bom(&self.body)), ..self.clone() };
+        Recipe::is_known(recipe.version)
+            && (is_equal(self) || recipe.finds_bom(&self.body) && is_equal(&unmarked()))
+    }
+}
+
+impl fmt::Debug for Subject {
+    /// Hides headers, query and body, which can contain secrets.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Subject").field("method", &self.method).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,139 @@
+//! What is stored before a request is forwarded.
+
+use std::{borrow::Cow, fmt, sync::Arc, time::Duration};
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    Annex, AttemptId, ClientRequest, FencingToken, Fingerprint, Origin, Record, StoredResponse,
+    Timestamp,
+};
+
+/// How long a key is remembered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Retention {
+    /// After the answer is stored.
+    pub completed: Duration,
+    /// After the attempt has ended. `None` keeps the key until an operator decides.
+    pub unknown: Option<Duration>,
+}
+
+/// Says that an attempt is about to run. It is durable before the first byte goes upstream.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Intent {
+    pub attempt_id: AttemptId,
+    /// 1 is the first.
+    pub attempt: u32,
+    pub token: FencingToken,
+    /// Whether an *earlier* attempt may have reached the upstream. An attempt that sent nothing
+    /// must not free such a key.
+    pub may_have_run: bool,
+    pub fingerprint: Fingerprint,
+    pub retention: Retention,
+    /// Set if the call may go on without its lock. It has ended this long after the intent was
+    /// written.
+    pub settles_within: Option<Duration>,
+    pub origin: Origin,
+    /// `None` unless the route stores it.
+    pub request: Option<Arc<ClientRequest>>,
+    pub begun_at: Timestamp,
+    /// Why the outcome is unknown. `None` while an attempt holds the key, and if its holder
+    /// vanished.
+    pub cause: Option<Cause>,
+}
+
+/// Why the outcome of an attempt is unknown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Cause {
+    /// The connection broke, or the answer was cut off, too long or not HTTP.
+    Interrupted,
+    TimedOut,
+    /// The upstream answered with a status that does not say whether it ran.
+    Status(u16),
+    /// The session with the ledger, and with it the lock, was lost while the upstream worked.
+    SessionLost,
+    /// The gateway stopped, or dropped the task that executed.
+    Stopped,
+    /// The gateway that held the key was killed or cut off.
+    HolderGone,
+    /// The upstream answered that an earlier copy of the request still runs.
+    InUse,
+}
+
+// === impl Retention ===
+
+impl Retention {
+    /// The longest that a key is remembered: an operator can decide about an unknown one at the last
+    /// moment. `None` if it waits for that.
+    pub fn longest(&self) -> Option<Duration> {
+        self.unknown.map(|unknown| unknown.saturating_add(self.completed))
+    }
+}
+
+// === impl Intent ===
+
+impl Intent {
+    pub fn annex(&self) -> Annex {
+        ClientRequest::annex(self.request.as_deref())
+    }
+
+    pub fn with_annex(self, annex: &Annex) -> Self {
+        Self { request: ClientRequest::with_annex(self.request.as_deref(), annex), ..self }
+    }
+
+    /// Turns the attempt into a record with its answer, which expires `retention.completed` after
+    /// `now`. A redirect is kept longer, for its next hop.
+    pub fn complete(self, mut response: StoredResponse, now: Timestamp) -> Record {
+        // A 500 can follow a commit, so an operator may still have to find the payment.
+        if response.status.is_server_error() {
+            response.keep_references(self.annex().references);
+        }
+        let retention = response.retention(self.retention.completed);
+        Record {
+            attempt_id: self.attempt_id,
+            attempt: self.attempt,
+            token: self.token,
+            fingerprint: self.fingerprint,
+            origin: self.origin,
+            response,
+            completed_at: now,
+            expires_at: now.after(retention),
+        }
+    }
+}
+
+// === impl Cause ===
+
+impl Cause {
+    /// Its name in the API and on the command line, like `timed-out`.
+    pub fn code(self) -> Cow<'static, str> {
+        Cow::Borrowed(match self {
+            Self::Interrupted => "interrupted",
+            Self::TimedOut => "timed-out",
+            Self::Status(status) => return format!("status-{status}").into(),
+            Self::SessionLost => "session-lost",
+            Self::Stopped => "stopped",
+            Self::HolderGone => "holder-gone",
+            Self::InUse => "in-use",
+        })
+    }
+
+    /// A 2xx that wasn't stored had no echo, so its server keeps no receipts.
+    pub const fn voids_receipt(self) -> bool {
+        matches!(self, Self::Status(200..=299))
+    }
+}
+
+impl fmt::Display for Cause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Interrupted => f.write_str("the upstream's answer was interrupted"),
+            Self::TimedOut => f.write_str("the upstream timed out"),
+            Self::Status(status) => write!(f, "the upstream answered {status}"),
+            Self::SessionLost => f.write_str("the session was lost while the upstream worked"),
+            Self::Stopped => f.write_str("the gateway stopped while the upstream worked"),
+            Self::HolderGone => f.write_str("the gateway that held the key vanished"),
+            Self::InUse => f.write_str("the upstream answered that the key is in use"),
+        }
+    }
+}

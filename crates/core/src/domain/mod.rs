@@ -1,0 +1,71 @@
+//! The terms that the whole crate uses: key, scope, fingerprint, intent, record, clock.
+
+mod annex;
+mod attempt;
+mod certificate;
+mod client_request;
+mod clock;
+mod code;
+mod decided_by;
+mod digest;
+mod fingerprint;
+mod intent;
+mod jitter;
+mod key;
+mod key_id;
+mod key_source;
+mod peer;
+mod probed;
+mod receipt;
+mod record;
+mod redirect;
+mod references;
+mod request_permit;
+mod response;
+mod scope;
+mod secret;
+pub mod spelling;
+mod status;
+mod stored_key;
+mod token;
+mod trace;
+mod upgrade;
+
+#[cfg(any(test, feature = "testing"))]
+pub use self::clock::ClockControl;
+pub use self::{
+    annex::{Annex, Sighting},
+    attempt::{AttemptId, Origin},
+    certificate::{CertificateName, CertificateNames, ClientCertificate},
+    client_request::ClientRequest,
+    clock::{BootInstant, Clock, Timestamp},
+    code::{Code, ErrorCode},
+    decided_by::DecidedBy,
+    fingerprint::{
+        BodyMode, Fingerprint, Json, MemberError, Outline, Part, Recipe, Subject, is_json_pointer,
+        text_member, without_bom,
+    },
+    intent::{Cause, Intent, Retention},
+    jitter::jitter,
+    key::{IdempotencyKey, KeyError, KeyFormat, KeyRules},
+    key_id::{KeyId, NotKeyId},
+    key_source::{KeyCarrier, KeyPart, KeySource, KeySources, SourceError},
+    peer::{Connection, Peer},
+    probed::{ProbeResult, Probed},
+    receipt::{Receipt, ReceiptWindow},
+    record::Record,
+    redirect::NextHop,
+    references::{ReferenceRules, ReferenceSource, References},
+    request_permit::RequestPermit,
+    response::{BodyPlace, StoredBody, StoredResponse},
+    scope::{
+        Caller, CallerRule, ClaimValues, Identity, Scope, ScopeMissing, ScopePart, ScopeRule,
+        ScopeSource, Unidentified,
+    },
+    secret::Secret,
+    status::{StatusRange, is_turned_away},
+    stored_key::StoredKey,
+    token::FencingToken,
+    trace::TracePoint,
+    upgrade::{UpgradeGuard, UpgradeWatch},
+};

@@ -1,0 +1,133 @@
+//! Identifies the caller that a key belongs to.
+
+use std::fmt;
+
+use http::{HeaderMap, HeaderName, HeaderValue};
+
+pub use self::{
+    claims::{ClaimValues, Unidentified},
+    rule::{CallerRule, Identity, ScopePart},
+};
+use super::certificate::{CertificateName, CertificateNames};
+
+mod claims;
+mod rule;
+#[cfg(test)]
+mod tests;
+
+/// How a route identifies its callers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ScopeRule {
+    pub source: ScopeSource,
+    /// Whether requests that lack a part of the source share a scope of their own. If not, they are
+    /// refused.
+    pub anonymous: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ScopeSource {
+    /// All lines of each of these headers, byte for byte. At least one header.
+    Headers(Vec<HeaderName>),
+    /// The name of each of these kinds in the client's certificate, and all lines of these headers.
+    /// At least one kind; there may be no header.
+    Certificate(Vec<CertificateName>, Vec<HeaderName>),
+    /// All clients are one caller.
+    None,
+}
+
+/// The hash of a caller's identity. The headers' values are never stored.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Scope([u8; 32]);
+
+/// What a request says about its caller.
+#[derive(Clone, Copy, Debug)]
+pub struct Caller<'a> {
+    pub headers: &'a HeaderMap,
+    /// `None` without a certificate.
+    pub certificate: Option<&'a CertificateNames>,
+}
+
+/// Why a request doesn't identify its caller.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ScopeMissing {
+    #[error("the header {0} is missing")]
+    Header(HeaderName),
+    #[error("the client sent no certificate")]
+    Certificate,
+    #[error("the client's certificate has no {0}")]
+    Name(CertificateName),
+    /// Taking the first one could turn a renewed certificate into another caller.
+    #[error("the client's certificate has more than one {0}")]
+    SeveralNames(CertificateName),
+}
+
+// === impl ScopeRule ===
+
+impl ScopeRule {
+    /// Identifies callers by all of these headers. Requests that lack one are refused.
+    ///
+    /// # Panics
+    ///
+    /// If `names` is empty, because all callers would then be one.
+    pub fn headers(names: impl IntoIterator<Item = HeaderName>) -> Self {
+        let names = Vec::from_iter(names);
+        assert!(!names.is_empty(), "a scope needs a header");
+        Self { source: ScopeSource::Headers(names), anonymous: false }
+    }
+}
+
+// === impl ScopeSource ===
+
+impl ScopeSource {
+    /// The names of its parts, as in the configuration.
+    pub fn names(&self) -> Vec<String> {
+        CallerRule::from(&ScopeRule { source: self.clone(), anonymous: false }).names()
+    }
+}
+
+// === impl Scope ===
+
+impl Scope {
+    /// Reads the caller's identity from the parts that `rule` names.
+    ///
+    /// A header with only empty lines counts as missing. Otherwise all clients that send it empty
+    /// would be one caller.
+    pub fn read<'a>(caller: impl Into<Caller<'a>>, rule: &ScopeRule) -> Result<Self, ScopeMissing> {
+        Ok(CallerRule::from(rule).identify(caller.into(), &ClaimValues::default())?)
+    }
+
+    pub const fn as_bytes(&self) -> &[u8; 32] {
+        &self.0
+    }
+}
+
+impl fmt::Debug for Scope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Scope(<hidden>)")
+    }
+}
+
+// === impl Caller ===
+
+impl<'a> Caller<'a> {
+    /// The only name of this kind.
+    fn name(self, kind: CertificateName) -> Result<&'a str, ScopeMissing> {
+        let mut names = self.certificate.ok_or(ScopeMissing::Certificate)?.of(kind);
+        match (names.next(), names.next()) {
+            (Some(name), None) => Ok(name),
+            (None, _) => Err(ScopeMissing::Name(kind)),
+            (Some(_), Some(_)) => Err(ScopeMissing::SeveralNames(kind)),
+        }
+    }
+}
+
+impl<'a> From<&'a HeaderMap> for Caller<'a> {
+    /// Without a certificate.
+    fn from(headers: &'a HeaderMap) -> Self {
+        Self { headers, certificate: None }
+    }
+}
+
+fn is_missing(headers: &HeaderMap, name: &HeaderName) -> bool {
+    headers.get_all(name).iter().all(HeaderValue::is_empty)
+}

@@ -1,0 +1,280 @@
+//! Computes the scope of a request from a list of parts.
+
+use std::fmt;
+
+use http::HeaderName;
+
+use super::{
+    Caller, Scope, ScopeMissing, ScopeRule, ScopeSource,
+    claims::{ClaimValues, Unidentified},
+    is_missing,
+};
+use crate::domain::{certificate::CertificateName, digest::Digest};
+
+/// How a route identifies its callers. Without parts and verifier, all clients are one caller.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CallerRule {
+    /// Sorted by their tags, the highest first.
+    parts: Vec<ScopePart>,
+    /// Whether requests that name no caller share a scope of their own. If not, they are refused.
+    pub anonymous: bool,
+    /// The name of the verifier, if it is a part of the caller. Two verifiers can use the same claims.
+    verifier: Option<Box<str>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ScopePart {
+    pub identity: Identity,
+    /// Whether its absence counts as a value of its own.
+    pub is_optional: bool,
+}
+
+/// Something in a request that says who calls.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Identity {
+    /// A verified claim, written like `claim:sub`.
+    Claim(Box<str>),
+    /// The only name of this kind in the client's certificate.
+    Certificate(CertificateName),
+    /// All lines of this header, byte for byte.
+    Header(HeaderName),
+}
+
+// Key ids depend on the label and the tags, so they never change.
+const LABEL: &str = "oncegate scope 1";
+const EVERYBODY: u8 = 0;
+const ANONYMOUS: u8 = 1;
+const HEADERS: u8 = 2;
+const CERTIFICATE: u8 = 3;
+const CLAIMS: u8 = 4;
+
+// === impl CallerRule ===
+
+impl CallerRule {
+    /// The order matters only among parts of one kind.
+    pub fn new(mut parts: Vec<ScopePart>, anonymous: bool) -> Self {
+        parts.sort_by_key(|part| std::cmp::Reverse(part.identity.tag()));
+        Self { parts, anonymous, verifier: None }
+    }
+
+    /// Makes the name of a verifier a part of each caller. Without other parts, it is the caller.
+    #[must_use]
+    pub fn verified_by(self, verifier: &str) -> Self {
+        Self { verifier: Some(verifier.into()), ..self }
+    }
+
+    pub fn verifier(&self) -> Option<&str> {
+        self.verifier.as_deref()
+    }
+
+    /// The names of its claims.
+    pub fn claims(&self) -> impl Iterator<Item = &str> {
+        self.parts.iter().filter_map(|part| part.identity.claim())
+    }
+
+    pub fn parts(&self) -> &[ScopePart] {
+        &self.parts
+    }
+
+    /// Whether all clients are one caller.
+    pub fn is_none(&self) -> bool {
+        self.parts.is_empty() && self.verifier.is_none()
+    }
+
+    /// The parts, as in the configuration.
+    pub fn names(&self) -> Vec<String> {
+        self.parts.iter().map(ToString::to_string).collect()
+    }
+
+    pub fn headers(&self) -> impl Iterator<Item = &HeaderName> {
+        self.parts.iter().filter_map(|part| part.identity.header())
+    }
+
+    pub fn certificate_names(&self) -> impl Iterator<Item = CertificateName> {
+        self.parts.iter().filter_map(|part| match part.identity {
+            Identity::Certificate(kind) => Some(kind),
+            Identity::Claim(_) | Identity::Header(_) => None,
+        })
+    }
+
+    /// Whether `caller` is identified although it lacks this optional header.
+    pub fn is_left_out(&self, name: &HeaderName, caller: Caller<'_>) -> bool {
+        self.parts.iter().any(|part| part.is_optional && part.identity.header() == Some(name))
+            && is_missing(caller.headers, name)
+            && self.check(caller, &ClaimValues::default()).is_ok()
+    }
+
+    /// A header with only empty lines counts as missing. Otherwise all clients that send it empty
+    /// would be one caller.
+    pub fn identify(
+        &self,
+        caller: Caller<'_>,
+        claims: &ClaimValues,
+    ) -> Result<Scope, Unidentified> {
+        if self.is_none() {
+            return Ok(Scope::of_tag(EVERYBODY));
+        }
+        if let Err(missing) = self.check(caller, claims) {
+            let is_anonymous = self.anonymous && missing.is_absence();
+            return if is_anonymous { Ok(Scope::anonymous()) } else { Err(missing) };
+        }
+        let mut digest = Digest::new(None, LABEL);
+        let (of_claims, others) = self.parts.split_at(self.claims().count());
+        if self.verifier.is_some() || !of_claims.is_empty() {
+            digest.tag(CLAIMS);
+            digest.bytes(self.verifier().unwrap_or_default().as_bytes());
+            digest.number(of_claims.len());
+            for part in of_claims {
+                part.identity.count(caller, claims, &mut digest);
+            }
+        }
+        for kind in others.chunk_by(|one, next| one.identity.tag() == next.identity.tag()) {
+            digest.tag(kind[0].identity.tag());
+            digest.number(kind.len());
+            for part in kind {
+                part.identity.count(caller, claims, &mut digest);
+            }
+        }
+        // The encoding always ends with the headers.
+        if self.headers().next().is_none() {
+            digest.tag(HEADERS);
+            digest.number(0);
+        }
+        Ok(Scope(digest.finish()))
+    }
+
+    /// A caller needs each part that isn't optional, and at least one part.
+    fn check(&self, caller: Caller<'_>, claims: &ClaimValues) -> Result<(), Unidentified> {
+        let (mut has_any, mut first_absent) = (false, None);
+        for part in &self.parts {
+            match part.identity.check(caller, claims) {
+                Ok(()) => has_any = true,
+                Err(missing) if part.is_optional && missing.is_absence() => {
+                    first_absent.get_or_insert(missing);
+                }
+                Err(missing) => return Err(missing),
+            }
+        }
+        first_absent.filter(|_| !has_any).map_or(Ok(()), Err)
+    }
+}
+
+impl From<&ScopeRule> for CallerRule {
+    fn from(rule: &ScopeRule) -> Self {
+        let (kinds, headers) = match &rule.source {
+            ScopeSource::Headers(headers) => (&[][..], &headers[..]),
+            ScopeSource::Certificate(kinds, headers) => (&kinds[..], &headers[..]),
+            ScopeSource::None => (&[][..], &[][..]),
+        };
+        let kinds = kinds.iter().copied().map(Identity::Certificate);
+        let all = kinds.chain(headers.iter().cloned().map(Identity::Header));
+        let parts = all.map(|identity| ScopePart { identity, is_optional: false });
+        Self::new(parts.collect(), rule.anonymous)
+    }
+}
+
+impl From<ScopeRule> for CallerRule {
+    fn from(rule: ScopeRule) -> Self {
+        Self::from(&rule)
+    }
+}
+
+// === impl Scope ===
+
+impl Scope {
+    /// The scope of all requests that name no caller.
+    pub fn anonymous() -> Self {
+        Self::of_tag(ANONYMOUS)
+    }
+
+    fn of_tag(tag: u8) -> Self {
+        let mut digest = Digest::new(None, LABEL);
+        digest.tag(tag);
+        Self(digest.finish())
+    }
+}
+
+// === impl ScopePart ===
+
+impl ScopePart {
+    pub const OPTIONAL: &str = "optional:";
+}
+
+impl fmt::Display for ScopePart {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let prefix = if self.is_optional { Self::OPTIONAL } else { "" };
+        write!(f, "{prefix}{}", self.identity.as_str())
+    }
+}
+
+// === impl Identity ===
+
+impl Identity {
+    pub fn as_str(&self) -> &str {
+        match self {
+            Self::Claim(text) => text,
+            Self::Certificate(kind) => kind.as_str(),
+            Self::Header(name) => name.as_str(),
+        }
+    }
+
+    /// The name of a claim.
+    pub fn claim(&self) -> Option<&str> {
+        match self {
+            Self::Claim(text) => Some(claim_name(text)),
+            Self::Certificate(_) | Self::Header(_) => None,
+        }
+    }
+
+    fn header(&self) -> Option<&HeaderName> {
+        match self {
+            Self::Header(name) => Some(name),
+            Self::Claim(_) | Self::Certificate(_) => None,
+        }
+    }
+
+    const fn tag(&self) -> u8 {
+        match self {
+            Self::Claim(_) => CLAIMS,
+            Self::Certificate(_) => CERTIFICATE,
+            Self::Header(_) => HEADERS,
+        }
+    }
+
+    fn check(&self, caller: Caller<'_>, claims: &ClaimValues) -> Result<(), Unidentified> {
+        match self {
+            Self::Claim(text) => claims.get(claim_name(text)).map(drop),
+            Self::Certificate(kind) => caller.name(*kind).map(drop).map_err(Unidentified::Part),
+            Self::Header(name) if is_missing(caller.headers, name) => {
+                Err(Unidentified::Part(ScopeMissing::Header(name.clone())))
+            }
+            Self::Header(_) => Ok(()),
+        }
+    }
+
+    /// A part that is present begins with its name, so an empty name stands for an absent one.
+    fn count(&self, caller: Caller<'_>, claims: &ClaimValues, digest: &mut Digest) {
+        match self {
+            Self::Claim(text) => match claims.get(claim_name(text)) {
+                Ok(value) => {
+                    digest.bytes(text.as_bytes());
+                    digest.bytes(value.as_bytes());
+                }
+                Err(_absent) => digest.bytes(b""),
+            },
+            Self::Certificate(kind) => match caller.name(*kind) {
+                Ok(name) => {
+                    digest.bytes(kind.as_str().as_bytes());
+                    digest.bytes(name.as_bytes());
+                }
+                Err(_absent) => digest.bytes(b""),
+            },
+            Self::Header(name) if is_missing(caller.headers, name) => digest.bytes(b""),
+            Self::Header(name) => digest.lines(caller.headers, name),
+        }
+    }
+}
+
+fn claim_name(text: &str) -> &str {
+    text.strip_prefix(ClaimValues::PREFIX).unwrap_or(text)
+}

@@ -1,0 +1,14 @@
+//! The terms, certificates, metrics and tools for settings that all crates of oncegate use.
+//!
+//! This crate is internal, and can change with each release. Use `oncegate` or `oncegate-tower`.
+
+#![expect(missing_debug_implementations, reason = "some internal types hold keys or passwords")]
+
+pub mod domain;
+mod error;
+pub mod settings;
+pub mod telemetry;
+pub mod text;
+pub mod tls;
+
+pub use self::error::BoxError;

@@ -1,0 +1,153 @@
+//! The file as a tree, with the place of each node.
+
+mod anchors;
+mod builder;
+mod escapes;
+
+use serde_json::Value;
+
+use self::builder::Builder;
+pub use self::escapes::join_surrogates;
+use super::{
+    diagnostic::Diagnostics,
+    source::{Place, Span},
+};
+
+/// A value of the file.
+#[derive(Clone, Debug)]
+pub struct Node {
+    pub span: Span,
+    pub kind: Kind,
+}
+
+#[derive(Clone, Debug)]
+pub enum Kind {
+    Scalar(Scalar),
+    Sequence(Vec<Node>),
+    /// In file order. Keys can repeat.
+    Mapping(Vec<Entry>),
+    /// An error was reported here already.
+    Invalid,
+}
+
+#[derive(Clone, Debug)]
+pub struct Scalar {
+    /// Without quotes. Messages may only show this form.
+    pub written: String,
+    /// After the check: with references replaced. May contain secrets from the environment.
+    pub value: String,
+    pub is_plain: bool,
+}
+
+#[derive(Clone, Debug)]
+pub struct Entry {
+    pub key: String,
+    pub key_span: Span,
+    pub value: Node,
+}
+
+/// What a document may contain.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// Levels of nesting, with aliases expanded. It protects the stack.
+    pub depth: usize,
+    /// Bytes that anchors and aliases may copy in all.
+    pub copied: usize,
+    /// Ignores tags, and reads a template like `{{id}}` as text. Otherwise both are errors.
+    pub is_lenient: bool,
+}
+
+/// Enough for the most protected routes, each with 40 shared values.
+const CONFIGURATION: Limits = Limits { depth: 32, copied: 32 << 20, is_lenient: false };
+
+/// Why a text is not a tree. Only the first error is reported, because the parser can't recover.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Broken {
+    pub span: Span,
+    pub wrong: String,
+    pub right: &'static str,
+}
+
+/// Reads the one document of `text`, with aliases and merge keys expanded.
+pub fn read(text: &str, limits: Limits) -> Result<Node, Broken> {
+    Builder::new(text, limits).document().or_else(|broken| {
+        // Outside double quotes, an escape is plain text. So only a file that needs it is changed.
+        if broken.wrong.contains("Unicode character escape") {
+            Builder::new(&join_surrogates(text, limits.is_lenient), limits).document()
+        } else {
+            Err(broken)
+        }
+    })
+}
+
+/// Reads a configuration, or reports why it can't.
+pub fn parse(text: &str, diagnostics: &Diagnostics<'_>) -> Option<Node> {
+    let report = |Broken { span, wrong, right }| diagnostics.error(span, "", &wrong, right);
+    read(text, CONFIGURATION).map_err(report).ok()
+}
+
+// === impl Limits ===
+
+impl Limits {
+    fn allow_depth(self, depth: usize, span: Span) -> Result<(), Broken> {
+        if depth <= self.depth {
+            return Ok(());
+        }
+        let wrong = format!("nested more than {} levels deep", self.depth);
+        Err(Broken { span, wrong, right: "no field is nested that deep" })
+    }
+}
+
+// === impl Node ===
+
+impl Node {
+    /// A node for a default. `span` is the place of the section that lacks the field.
+    pub fn assumed(text: &str, span: Span) -> Self {
+        match read(text, CONFIGURATION) {
+            Ok(node) => Self { span, kind: node.kind },
+            Err(_) => Self { span, kind: Kind::Invalid },
+        }
+    }
+
+    /// A node for a value that a program has set. It has no place, and `${` in it is plain text.
+    pub fn literal(value: &Value) -> Self {
+        let span = Span::at(Place { line: 1, column: 1 });
+        let scalar = |written: String, is_plain| {
+            Kind::Scalar(Scalar { value: written.clone(), written, is_plain })
+        };
+        let entry = |(key, value): (&String, _)| Entry {
+            key: key.clone(),
+            key_span: span,
+            value: Self::literal(value),
+        };
+        let kind = match value {
+            Value::String(text) => scalar(text.replace("${", "$${"), false),
+            Value::Null | Value::Bool(_) | Value::Number(_) => scalar(value.to_string(), true),
+            Value::Array(items) => Kind::Sequence(items.iter().map(Self::literal).collect()),
+            Value::Object(members) => Kind::Mapping(members.iter().map(entry).collect()),
+        };
+        Self { span, kind }
+    }
+
+    /// Whether the value is empty or a word for null.
+    pub fn is_null(&self) -> bool {
+        match &self.kind {
+            Kind::Scalar(Scalar { written, is_plain, .. }) => {
+                *is_plain && matches!(written.as_str(), "" | "~" | "null" | "Null" | "NULL")
+            }
+            Kind::Sequence(_) | Kind::Mapping(_) | Kind::Invalid => false,
+        }
+    }
+}
+
+// === impl Entry ===
+
+impl Entry {
+    /// The place to point at: the value, or the key of a section or a list.
+    pub(crate) fn span(&self) -> Span {
+        match &self.value.kind {
+            Kind::Scalar(_) if !self.value.is_null() => self.value.span,
+            Kind::Scalar(_) | Kind::Sequence(_) | Kind::Mapping(_) | Kind::Invalid => self.key_span,
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! Collects warnings about valid settings that are usually an error.
+
+mod allowed;
+mod name;
+
+use self::allowed::Allowed;
+pub use self::name::Name;
+use super::{
+    diagnostic::{MAX_DIAGNOSTICS, WHOLE_FILE, Warning},
+    source::{Source, Span},
+    tree::{Entry, Kind, Node},
+};
+use crate::{
+    domain::{Clock, Secret},
+    tls::{EXPIRES_SOON, Files, ignored_revocations},
+};
+
+/// A shorter secret can be guessed from a digest that was made with it.
+const MIN_SECRET_LENGTH: usize = 16;
+
+/// Collects warnings and finds the places of their fields.
+#[derive(Debug)]
+pub struct Warnings<'a> {
+    tree: &'a Node,
+    source: &'a Source,
+    found: Vec<Warning>,
+    allowed: Allowed<'a>,
+}
+
+// === impl Warnings ===
+
+impl<'a> Warnings<'a> {
+    pub fn new(tree: &'a Node, source: &'a Source) -> Self {
+        Self { tree, source, found: Vec::new(), allowed: Allowed::of(tree) }
+    }
+
+    /// All warnings in the order of the file, with those about names in `allow` that had no effect.
+    pub fn finish(mut self) -> Vec<Warning> {
+        self.found.extend(self.allowed.unused(self.source));
+        self.found.sort_by_key(Warning::place);
+        self.found
+    }
+
+    /// Warns about the field at `path`, which has a step for each key and each index of a list.
+    pub fn warn(&mut self, name: Name, path: &[&str], text: &str) {
+        let mut field = String::new();
+        for (at, step) in path.iter().enumerate() {
+            let parts = match find(self.tree, &path[..at]) {
+                Some((Node { kind: Kind::Sequence(_), .. }, _)) => ["[", step, "]"],
+                Some(_) | None => [if at == 0 { "" } else { "." }, step, ""],
+            };
+            field.extend(parts);
+        }
+        self.add(name, place_of(self.tree, path), &field, text);
+    }
+
+    /// Whether the file has the field at `path`, or a default for it.
+    pub fn has(&self, path: &[&str]) -> bool {
+        find(self.tree, path).is_some()
+    }
+
+    /// Adds a warning, unless the file allows it.
+    fn add(&mut self, name: Name, span: Span, field: &str, text: &str) {
+        if self.allowed.takes(name) {
+            return;
+        }
+        if self.found.len() >= MAX_DIAGNOSTICS {
+            return self.skip();
+        }
+        let text = format!("{text} [{}]", name.as_str());
+        self.found.push(Warning::new(self.source, span, field, &text));
+    }
+
+    /// Adds one last warning when the limit is reached.
+    fn skip(&mut self) {
+        if self.found.len() == MAX_DIAGNOSTICS {
+            let text = format!(
+                "there are more than {MAX_DIAGNOSTICS} warnings; these are the first found"
+            );
+            self.found.push(Warning::new(self.source, self.tree.span, WHOLE_FILE, &text));
+        }
+    }
+
+    pub fn secret(&mut self, path: &[&str], secret: Option<&Secret>) {
+        if secret.is_some_and(|secret| secret.expose().len() < MIN_SECRET_LENGTH) {
+            self.warn(
+                Name::SecretShort,
+                path,
+                "a secret of less than 16 characters can be guessed; write a longer one",
+            );
+        }
+    }
+
+    /// Finds references without braces. They are plain text, even where a secret is expected.
+    pub fn bare_references(&mut self) {
+        self.references(self.tree, "");
+    }
+
+    fn references(&mut self, node: &Node, path: &str) {
+        match &node.kind {
+            Kind::Scalar(scalar) if holds_bare_reference(&scalar.written) => {
+                let text = "`$NAME` without braces is plain text; write `${NAME}` to take it from \
+                            the environment";
+                self.add(Name::PlainReference, node.span, path, text);
+            }
+            Kind::Scalar(_) | Kind::Invalid => {}
+            Kind::Sequence(items) => {
+                for (index, item) in items.iter().enumerate() {
+                    self.references(item, &format!("{path}[{index}]"));
+                }
+            }
+            Kind::Mapping(entries) => {
+                for Entry { key, value, .. } in entries {
+                    let dot = if path.is_empty() { "" } else { "." };
+                    self.references(value, &format!("{path}{dot}{key}"));
+                }
+            }
+        }
+    }
+
+    /// Warns about certificates that expire soon, and about revocation lists that can't be used.
+    pub fn certificates(&mut self, files: &Files) {
+        let now = Clock::system().wall();
+        let soon = now.after(EXPIRES_SOON);
+        // The reader has reported mistakes in the files.
+        let Ok(contents) = files.load() else { return };
+        if let Some(mistake) = ignored_revocations(&contents) {
+            let path: Vec<_> = files.section.split('.').chain([mistake.field]).collect();
+            let text = format!("this file {}; {}", mistake.wrong, mistake.right);
+            self.warn(Name::CertificateCrl, &path, &text);
+        }
+        for (field, expiry) in contents.expiries() {
+            if let Some(expiry) = expiry.filter(|expiry| *expiry < soon) {
+                let time = expiry.to_rfc3339();
+                let text = if expiry < now {
+                    format!("a certificate in this file expired at {time}; replace it")
+                } else {
+                    format!("a certificate in this file expires at {time}; replace it before that")
+                };
+                self.warn(Name::CertificateExpires, &field.split('.').collect::<Vec<_>>(), &text);
+            }
+        }
+    }
+}
+
+/// Whether the text has a shell reference such as `$NAME`. A `$` inside a word doesn't count: that
+/// is more likely a part of a random secret.
+fn holds_bare_reference(written: &str) -> bool {
+    written.match_indices('$').any(|(at, _)| {
+        let is_start = !written[..at].ends_with(|last: char| last.is_alphanumeric());
+        is_start && written[at + 1..].starts_with(|first: char| first.is_ascii_uppercase())
+    })
+}
+
+/// The node at `path`, and the place to point at.
+fn find<'a>(tree: &'a Node, path: &[&str]) -> Option<(&'a Node, Span)> {
+    path.iter().try_fold((tree, tree.span), |(node, _), step| match &node.kind {
+        Kind::Mapping(entries) => {
+            let entry = entries.iter().find(|entry| entry.key == *step)?;
+            Some((&entry.value, entry.span()))
+        }
+        Kind::Sequence(items) => {
+            let item = items.get(step.parse::<usize>().ok()?)?;
+            Some((item, item.span))
+        }
+        Kind::Scalar(_) | Kind::Invalid => None,
+    })
+}
+
+/// The place of the field at `path`, or of the innermost section around it that the file has.
+fn place_of(tree: &Node, path: &[&str]) -> Span {
+    let parts = (0..=path.len()).rev();
+    let found = parts.into_iter().find_map(|length| find(tree, &path[..length]));
+    found.map_or(tree.span, |(_, span)| span)
+}
+
+/// Whether `host`, without a port, is this machine.
+pub fn is_local(host: &str) -> bool {
+    let address = host.trim_start_matches('[').trim_end_matches(']').parse::<std::net::IpAddr>();
+    host == "localhost" || address.is_ok_and(|address| address.is_loopback())
+}

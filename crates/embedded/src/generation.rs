@@ -1,0 +1,71 @@
+//! Keeps the stored key rules in memory, for requests.
+//!
+//! A request checks them while it has the claim of its key, and keeps that until its intent is durable.
+//! So a request under later rules waits for the claim, and then finds the key.
+
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
+
+use oncegate_ledger::{KeyRules, stored_rules::StoredRules};
+
+use super::{
+    agreement::{RulesError, agree, overrule},
+    store::{Mark, Store, StoreError},
+    time::LedgerTime,
+};
+
+#[derive(Debug)]
+pub(super) struct CurrentGeneration {
+    rules: RwLock<Arc<StoredRules>>,
+    /// Held from the read of the rules until their replacement is durable and published.
+    writing: Mutex<()>,
+}
+
+// === impl CurrentGeneration ===
+
+impl CurrentGeneration {
+    pub(super) fn new(rules: StoredRules) -> Self {
+        Self { rules: RwLock::new(Arc::new(rules)), writing: Mutex::default() }
+    }
+
+    pub(super) fn get(&self) -> Arc<StoredRules> {
+        Arc::clone(&self.rules.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    pub(super) fn is(&self, rules: &Arc<StoredRules>) -> bool {
+        Arc::ptr_eq(&self.rules.read().unwrap_or_else(PoisonError::into_inner), rules)
+    }
+
+    /// Stores the rules of a reload. Blocks.
+    pub(super) fn change(
+        &self,
+        store: &dyn Store,
+        own: Arc<dyn KeyRules>,
+        time: &LedgerTime,
+        mark: Mark,
+    ) -> Result<(), RulesError> {
+        let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        let text = agree(store, &*own, time, mark)?;
+        self.publish(StoredRules::new(text, Some(own)));
+        Ok(())
+    }
+
+    /// Stores `text`, unless the rules have changed since they were `read`. Blocks.
+    pub(super) fn replace(
+        &self,
+        store: &dyn Store,
+        read: &Arc<StoredRules>,
+        text: Vec<u8>,
+        mark: Mark,
+    ) -> Result<(), StoreError> {
+        let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        if self.is(read) {
+            overrule(store, text.clone(), mark)?;
+            self.publish(StoredRules::new(text, read.own.clone()));
+        }
+        Ok(())
+    }
+
+    fn publish(&self, rules: StoredRules) {
+        *self.rules.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(rules);
+    }
+}

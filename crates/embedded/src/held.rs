@@ -1,0 +1,108 @@
+//! The ledger's side of a hold.
+
+use std::sync::Arc;
+
+use oncegate_core::domain::{Cause, Intent};
+use oncegate_ledger::{
+    BoxFuture, End, EndError, Ended, Gate, Held, Hold,
+    lifecycle::{end::Ending, expiry},
+};
+use tokio::{
+    sync::oneshot,
+    time::{Instant, timeout_at},
+};
+
+use super::{
+    core::Core,
+    operation::{HoldReceiver, Operation},
+    store::{Change, Kind, Place},
+    table::Claim,
+};
+
+#[derive(Debug)]
+pub(super) struct HeldKey {
+    pub(super) core: Arc<Core>,
+    pub(super) claim: Claim,
+    pub(super) intent: Intent,
+    /// Why the outcome of the attempt before this one is unknown.
+    pub(super) earlier_cause: Option<Cause>,
+}
+
+/// A key whose intent is on its way to the store, and the caller that waits for its hold.
+#[derive(Debug)]
+pub(super) struct Opening {
+    pub(super) held: HeldKey,
+    pub(super) owner: oneshot::Sender<Hold>,
+}
+
+// === impl HeldKey ===
+
+impl HeldKey {
+    fn change(self, end: End) -> (Change, Claim, Ended) {
+        let Self { core, claim, intent, earlier_cause } = self;
+        let (key, token, now) = (*claim.key(), intent.token, core.now());
+        let settle = |kind, expires_at, value| Change::Settle {
+            key,
+            place: Place { expires_at, token },
+            kind,
+            value,
+        };
+        match Ending::of(end, intent, earlier_cause, now) {
+            Ending::Complete(record) => {
+                let value = core.codec().encode_record(&key, &record);
+                let change = settle(Kind::Completed, record.expires_at, value);
+                (change, claim, Ended::Completed(record.into()))
+            }
+            Ending::Abandon(intent) => {
+                let value = core.codec().encode_intent(&key, &intent, Some(now));
+                let change = settle(Kind::Unknown, expiry::of_unknown(&intent, now), value);
+                (change, claim, Ended::Unknown)
+            }
+            Ending::Free => (Change::Free { key }, claim, Ended::Released),
+        }
+    }
+}
+
+impl Held for HeldKey {
+    fn end(self: Box<Self>, end: End) -> BoxFuture<'static, Result<Ended, EndError>> {
+        let core = Arc::clone(&self.core);
+        let deadline = Instant::now() + core.timeout;
+        let (change, claim, ended) = self.change(end);
+        let (operation, done) = Operation::end(change, claim, ended);
+        core.submit(operation);
+        Box::pin(async move {
+            match timeout_at(deadline, done).await {
+                Ok(Ok(ended)) => Ok(ended),
+                // Dropped unwritten: the ledger is closed, and another process may have the file.
+                Ok(Err(_dropped)) => Err(EndError::LockLost),
+                Err(_elapsed) => Err(EndError::NotStored { reason: core.trouble() }),
+            }
+        })
+    }
+
+    fn lost(&self) -> BoxFuture<'static, ()> {
+        // The lock is in this process, so nothing but the end of the ledger can take it away.
+        Box::pin(self.core.over().cancelled_owned())
+    }
+}
+
+// === impl Opening ===
+
+impl HoldReceiver for Opening {
+    fn is_gone(&self) -> bool {
+        self.owner.is_closed()
+    }
+
+    fn own(self: Box<Self>) {
+        let Self { held, owner } = *self;
+        // If the caller has left, this attempt never runs, and other requests need not match it.
+        if !owner.is_closed() {
+            held.claim.hold(held.intent.fingerprint.clone());
+        }
+        let intent = held.intent.clone();
+        let gate = Gate::new(Some(held.core.lease()));
+        // If the caller has left, the hold is dropped here or in the channel, which releases the
+        // key.
+        drop(owner.send(Hold::new(&intent, gate, Box::new(held))));
+    }
+}

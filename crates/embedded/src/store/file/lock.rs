@@ -1,0 +1,93 @@
+//! Keeps other processes away from the ledger's file, and notices if they change it anyway.
+
+use std::{
+    fs::{self, File, TryLockError},
+    io,
+    os::unix::fs::{FileExt, MetadataExt},
+    path::Path,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+/// A lock on the file. The storage engine's own lock would end whenever the file is reopened after
+/// an error, and a waiting process would take it, although attempts still run here.
+#[derive(Debug, Default)]
+pub(super) struct FileLock(Mutex<Option<File>>);
+
+/// The length and the header of a file. Every commit changes the header, so an older copy has another.
+#[derive(PartialEq, Eq)]
+pub(super) struct Seal {
+    length: u64,
+    header: [u8; HEADER_BYTES],
+}
+
+/// Covers the storage engine's header, which has the checksum of the last commit.
+const HEADER_BYTES: usize = 512;
+
+/// Fails unless another process has the file, and this one may write it afterwards.
+pub(crate) fn ensure_in_use(path: &Path) -> io::Result<()> {
+    match File::options().read(true).write(true).open(path)?.try_lock() {
+        Err(TryLockError::WouldBlock) => Ok(()),
+        Err(TryLockError::Error(error)) => Err(error),
+        Ok(()) => Err(io::Error::other("it is not the file that the running gateway uses")),
+    }
+}
+
+/// Blocks until no process has the file. Another one may take it right after.
+pub(crate) fn wait_until_free(path: &Path) -> io::Result<()> {
+    File::open(path)?.lock()
+}
+
+// === impl FileLock ===
+
+impl FileLock {
+    /// Locks `file`, or fails with `WouldBlock` if another process has it. A file that this lock has
+    /// already stays locked all the time.
+    pub(super) fn take(&self, file: &File) -> io::Result<()> {
+        let mut locked = self.locked();
+        if let Some(locked) = &*locked
+            && identity(locked)? == identity(file)?
+        {
+            return Ok(());
+        }
+        file.try_lock()?;
+        // The copy shares the lock, which ends when both are closed.
+        *locked = Some(file.try_clone()?);
+        Ok(())
+    }
+
+    /// Whether `path` no longer leads to the locked file.
+    pub(super) fn is_displaced(&self, path: &Path) -> bool {
+        let Some(Ok(locked)) = self.locked().as_ref().map(identity) else { return false };
+        match fs::metadata(path) {
+            Ok(found) => (found.dev(), found.ino()) != locked,
+            Err(error) => {
+                matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory)
+            }
+        }
+    }
+
+    /// `None` if no file is locked, or if it can't be read.
+    pub(super) fn seal(&self) -> Option<Seal> {
+        let locked = self.locked();
+        let file = locked.as_ref()?;
+        let mut seal = Seal { length: file.metadata().ok()?.len(), header: [0; HEADER_BYTES] };
+        if seal.length >= HEADER_BYTES as u64 {
+            file.read_exact_at(&mut seal.header, 0).ok()?;
+        }
+        Some(seal)
+    }
+
+    pub(super) fn release(&self) {
+        drop(self.locked().take());
+    }
+
+    fn locked(&self) -> MutexGuard<'_, Option<File>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The device and the inode.
+fn identity(file: &File) -> io::Result<(u64, u64)> {
+    let metadata = file.metadata()?;
+    Ok((metadata.dev(), metadata.ino()))
+}

@@ -1,0 +1,392 @@
+//! Stores values in a redb file, with one transaction and one fsync per batch.
+
+mod boxed;
+mod check;
+pub(crate) mod id;
+mod lock;
+mod moving;
+mod open;
+
+use std::{
+    collections::BTreeSet,
+    fmt,
+    ops::ControlFlow,
+    panic::{AssertUnwindSafe, catch_unwind},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError, RwLock,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use bytes::Bytes;
+use oncegate_core::domain::{KeyId, Timestamp};
+use redb::{Database, ReadOnlyTable, ReadableDatabase, ReadableTable, WriteTransaction};
+
+use self::lock::Seal;
+pub use self::open::OpenError;
+#[cfg(test)]
+pub(crate) use self::open::Purpose;
+pub(crate) use self::{
+    check::{Check, check, rules_of_keys},
+    lock::{ensure_in_use, wait_until_free},
+    open::Opener,
+};
+use super::{
+    Change, Expired, Found, Kind, MAX_BETWEEN, Mark, Place, Row, Store, StoreError, Totals, Walk,
+    layout::{FileKind, HELD, IDENTITY, INDEX, Identity, RULES, SETTLED, split_row},
+    settled::{Settled, UNKNOWN},
+};
+
+const TARGET: &str = "oncegate::ledger::embedded::store::file";
+
+pub(crate) struct FileStore {
+    opener: Opener,
+    pub(crate) created_at: Timestamp,
+    writer: Mutex<Writer>,
+    /// Whether the last check of the seal has failed.
+    is_overwritten: AtomicBool,
+    /// As of the last commit. `None` while the file is closed. Kept, because opening the tables costs
+    /// more than a read.
+    snapshot: RwLock<Option<Arc<Snapshot>>>,
+}
+
+struct Writer {
+    database: Option<Database>,
+    /// As of the last commit.
+    identity: Identity,
+    /// As of the last commit. `None` after a failed one, which may have changed the file.
+    seal: Option<Seal>,
+}
+
+struct Snapshot {
+    held: ReadOnlyTable<&'static [u8; 32], &'static [u8]>,
+    index: ReadOnlyTable<&'static [u8; 32], (u64, u64)>,
+    settled: ReadOnlyTable<(u64, u64), &'static [u8]>,
+    unknown: ReadOnlyTable<(u64, u64), &'static [u8]>,
+    totals: Totals,
+}
+
+// === impl FileStore ===
+
+impl FileStore {
+    /// The values that must never decrease, as of the last commit.
+    pub(crate) fn mark(&self) -> Mark {
+        self.writer().identity.mark()
+    }
+
+    /// The time of the last transaction before this process. `None` in a new file.
+    pub(crate) fn remembered(&self) -> Option<Timestamp> {
+        Some(self.mark().now).filter(|now| now.as_millis() > 0)
+    }
+
+    fn writer(&self) -> MutexGuard<'_, Writer> {
+        self.writer.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Fails if another program has written the file. Writing on would mix two ledgers.
+    fn ensure_sealed(&self, writer: &Writer) -> Result<(), StoreError> {
+        let seals = writer.seal.as_ref().zip(self.opener.lock.seal());
+        let is_broken = seals.is_some_and(|(left, found)| *left != found);
+        self.is_overwritten.store(is_broken, Ordering::SeqCst);
+        if is_broken { Err(StoreError::Replaced) } else { Ok(()) }
+    }
+
+    fn publish(&self, snapshot: Option<Snapshot>) {
+        let snapshot = snapshot.map(Arc::new);
+        *self.snapshot.write().unwrap_or_else(PoisonError::into_inner) = snapshot;
+    }
+
+    /// For long reads, which must not make the writer wait.
+    fn snapshot(&self) -> Option<Arc<Snapshot>> {
+        self.snapshot.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Runs `work` in one durable transaction, then lets `find` see the result.
+    fn transact<T>(
+        &self,
+        mark: Mark,
+        work: impl FnOnce(&WriteTransaction, &mut Totals) -> Result<T, redb::Error>,
+    ) -> Result<T, StoreError> {
+        let mut writer = self.writer();
+        self.ensure_sealed(&writer)?;
+        let Writer { database, identity, seal } = &mut *writer;
+        *seal = None;
+        let database = database.as_ref().ok_or(StoreError::Closed)?;
+        let mut next = identity.clone();
+        next.advance(mark);
+        let (done, snapshot) = catch_panic(|| {
+            let mut totals = next.totals();
+            let transaction = database.begin_write().map_err(redb::Error::from)?;
+            let done = work(&transaction, &mut totals)?;
+            next.set_totals(totals);
+            next.write(&transaction)?;
+            transaction.commit().map_err(redb::Error::from)?;
+            Ok((done, Snapshot::of(database, totals)?))
+        })?;
+        *identity = next;
+        *seal = self.opener.lock.seal();
+        self.publish(Some(snapshot));
+        Ok(done)
+    }
+}
+
+/// Turns panics into errors, because the engine can panic when it reads a damaged page.
+fn catch_panic<T>(work: impl FnOnce() -> Result<T, redb::Error>) -> Result<T, StoreError> {
+    match catch_unwind(AssertUnwindSafe(work)) {
+        Ok(done) => Ok(done?),
+        Err(_panic) => Err(StoreError::Panicked),
+    }
+}
+
+impl Store for FileStore {
+    fn find(&self, key: &KeyId) -> Result<Found, StoreError> {
+        let snapshot = self.snapshot.read().unwrap_or_else(PoisonError::into_inner);
+        let snapshot = snapshot.as_ref().ok_or(StoreError::Closed)?;
+        catch_panic(|| snapshot.find(key))
+    }
+
+    fn between(&self, first: &KeyId, last: &KeyId) -> Result<Vec<KeyId>, StoreError> {
+        let snapshot = self.snapshot().ok_or(StoreError::Closed)?;
+        catch_panic(|| {
+            let range = first.as_bytes()..=last.as_bytes();
+            let mut found = BTreeSet::new();
+            for row in snapshot.held.range::<&[u8; 32]>(range.clone())?.take(MAX_BETWEEN) {
+                found.insert(KeyId::from_bytes(*row?.0.value()));
+            }
+            for row in snapshot.index.range::<&[u8; 32]>(range)?.take(MAX_BETWEEN) {
+                found.insert(KeyId::from_bytes(*row?.0.value()));
+            }
+            Ok(found.into_iter().collect())
+        })
+    }
+
+    fn apply(
+        &self,
+        changes: &mut dyn Iterator<Item = &Change>,
+        mark: Mark,
+    ) -> Result<(), StoreError> {
+        self.transact(mark, |transaction, totals| {
+            let mut held = transaction.open_table(HELD)?;
+            let mut index = transaction.open_table(INDEX)?;
+            let mut settled = Settled::open(transaction)?;
+            for change in changes {
+                match change {
+                    Change::Begin { key, intent, replaces } => {
+                        let key = key.as_bytes();
+                        if let Some(place) = replaces {
+                            settled.remove(*place, totals)?;
+                            index.remove(key)?;
+                        }
+                        held.insert(key, &intent[..])?;
+                    }
+                    Change::Settle { key, place, kind, value } => {
+                        held.remove(key.as_bytes())?;
+                        index.insert(key.as_bytes(), place.to_row())?;
+                        let row = Row { place: *place, kind: *kind, key: *key, value };
+                        settled.insert(&row, totals)?;
+                    }
+                    Change::Free { key } => {
+                        held.remove(key.as_bytes())?;
+                    }
+                    Change::Decide { key, replaces, record } => {
+                        held.remove(key.as_bytes())?;
+                        if let Some(place) = replaces {
+                            settled.remove(*place, totals)?;
+                            index.remove(key.as_bytes())?;
+                        }
+                        if let Some((place, kind, value)) = record {
+                            index.insert(key.as_bytes(), place.to_row())?;
+                            let row = Row { place: *place, kind: *kind, key: *key, value };
+                            settled.insert(&row, totals)?;
+                        }
+                    }
+                    Change::Note { place, note } => settled.note(*place, note)?,
+                    Change::Rules { text } => {
+                        transaction.open_table(IDENTITY)?.insert(RULES, &text[..])?;
+                    }
+                }
+            }
+            Ok(())
+        })
+    }
+
+    fn sweep(&self, expired: &Expired, mark: Mark) -> Result<(), StoreError> {
+        self.transact(mark, |transaction, totals| {
+            let mut index = transaction.open_table(INDEX)?;
+            let Settled { mut rows, mut unknown } = Settled::open(transaction)?;
+            let range = expired.places(Place::to_row);
+            let is_kept = |place| expired.kept.contains(&Place::from_row(place));
+            for row in rows.extract_from_if::<(u64, u64), _>(range, |place, _| !is_kept(place))? {
+                let (place, row) = row?;
+                let Some((kind, key, value)) = split_row(row.value()) else { continue };
+                totals.subtract(kind, value.len());
+                if kind == Kind::Unknown {
+                    unknown.remove(place.value())?;
+                }
+                // The key may have been used again in the meantime.
+                if index.get(key)?.is_some_and(|at| at.value() == place.value()) {
+                    index.remove(key)?;
+                }
+            }
+            Ok(())
+        })
+    }
+
+    fn walk(
+        &self,
+        walk: Walk,
+        visit: &mut dyn FnMut(Row<'_>) -> ControlFlow<()>,
+    ) -> Result<bool, StoreError> {
+        let snapshot = self.snapshot().ok_or(StoreError::Closed)?;
+        catch_panic(|| snapshot.walk(walk, visit))
+    }
+
+    fn rules(&self) -> Result<Vec<u8>, StoreError> {
+        let writer = self.writer();
+        let database = writer.database.as_ref().ok_or(StoreError::Closed)?;
+        catch_panic(|| {
+            let table = database.begin_read()?.open_table(IDENTITY)?;
+            Ok(table.get(RULES)?.map(|text| text.value().to_vec()).unwrap_or_default())
+        })
+    }
+
+    fn note(&self, place: Place) -> Result<Bytes, StoreError> {
+        let snapshot = self.snapshot().ok_or(StoreError::Closed)?;
+        catch_panic(|| {
+            let note = snapshot.unknown.get(place.to_row())?;
+            Ok(note.map(|note| Bytes::copy_from_slice(note.value())).unwrap_or_default())
+        })
+    }
+
+    fn ensure_in_place(&self) -> Result<(), StoreError> {
+        if self.opener.is_displaced() {
+            return Err(StoreError::Replaced);
+        }
+        // A busy writer checks the seal itself.
+        match self.writer.try_lock() {
+            Ok(writer) => self.ensure_sealed(&writer),
+            Err(_) if self.is_overwritten.load(Ordering::SeqCst) => Err(StoreError::Replaced),
+            Err(_) => Ok(()),
+        }
+    }
+
+    fn reopen(&self) -> Result<(), StoreError> {
+        let mut writer = self.writer();
+        self.ensure_sealed(&writer)?;
+        writer.seal = None;
+        self.publish(None);
+        // Drops the old handle first, because it has the file's lock.
+        writer.database = None;
+        let database = catch_panic(|| Ok(self.opener.open_existing()?))?;
+        let (kinship, snapshot) = catch_panic(|| {
+            let kinship = Identity::read(&database.begin_read()?)?;
+            let snapshot = match &kinship {
+                FileKind::Ours(identity) => Some(Snapshot::of(&database, identity.totals())?),
+                FileKind::Blank | FileKind::Foreign | FileKind::Format(_) => None,
+            };
+            Ok((kinship, snapshot))
+        })?;
+        match kinship {
+            FileKind::Ours(identity) if identity.continues(&writer.identity) => {
+                writer.seal = self.opener.lock.seal();
+                writer.identity = identity;
+                writer.database = Some(database);
+                self.publish(snapshot);
+                Ok(())
+            }
+            FileKind::Ours(_) | FileKind::Blank | FileKind::Foreign | FileKind::Format(_) => {
+                Err(StoreError::Replaced)
+            }
+        }
+    }
+
+    fn close(&self) {
+        let mut writer = self.writer();
+        self.publish(None);
+        if self.ensure_sealed(&writer).is_err() {
+            #[expect(clippy::mem_forget, reason = "closing would damage the copy now in the file")]
+            std::mem::forget(writer.database.take());
+        }
+        if let Some(Ok(Err(error))) = writer
+            .database
+            .take()
+            .map(|database| catch_unwind(AssertUnwindSafe(|| database.close())))
+        {
+            // Everything is durable already, and the next start repairs the file.
+            tracing::warn!(
+                target: TARGET,
+                error = &error as &dyn std::error::Error,
+                "ledger file was not closed cleanly"
+            );
+        }
+        self.opener.release();
+    }
+
+    fn totals(&self) -> Totals {
+        // Does not ask the writer, because that is locked during a commit.
+        let snapshot = self.snapshot.read().unwrap_or_else(PoisonError::into_inner);
+        snapshot.as_ref().map_or_else(Totals::default, |snapshot| snapshot.totals)
+    }
+}
+
+impl fmt::Debug for FileStore {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("FileStore").field("opener", &self.opener).finish_non_exhaustive()
+    }
+}
+
+// === impl Snapshot ===
+
+impl Snapshot {
+    fn of(database: &Database, totals: Totals) -> Result<Self, redb::Error> {
+        let transaction = database.begin_read()?;
+        Ok(Self {
+            held: transaction.open_table(HELD)?,
+            index: transaction.open_table(INDEX)?,
+            settled: transaction.open_table(SETTLED)?,
+            unknown: transaction.open_table(UNKNOWN)?,
+            totals,
+        })
+    }
+
+    fn walk(
+        &self,
+        walk: Walk,
+        visit: &mut dyn FnMut(Row<'_>) -> ControlFlow<()>,
+    ) -> Result<bool, redb::Error> {
+        let mut see = |place, row: &[u8]| {
+            let Some((kind, key, value)) = split_row(row) else { return ControlFlow::Continue(()) };
+            let (place, key) = (Place::from_row(place), KeyId::from_bytes(*key));
+            visit(Row { place, kind, key, value })
+        };
+        let only_unknown = walk.kind == Some(Kind::Unknown);
+        let table = if only_unknown { &self.unknown } else { &self.settled };
+        let mut range = table.range::<(u64, u64)>(walk.places(Place::to_row))?;
+        while let Some(found) = walk.next(&mut range) {
+            let (place, mut row) = found?;
+            if only_unknown {
+                let Some(settled) = self.settled.get(place.value())? else { continue };
+                row = settled;
+            }
+            if see(place.value(), row.value()).is_break() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn find(&self, key: &KeyId) -> Result<Found, redb::Error> {
+        if let Some(intent) = self.held.get(key.as_bytes())? {
+            return Ok(Found::Held(Bytes::copy_from_slice(intent.value())));
+        }
+        let Some(place) = self.index.get(key.as_bytes())? else { return Ok(Found::Nothing) };
+        let row = self.settled.get(place.value())?;
+        // An index without its row is damage. An empty value makes the key unreadable, not absent.
+        let value = row.as_ref().and_then(|row| match split_row(row.value()) {
+            Some((_, owner, value)) if owner == key.as_bytes() => Some(value),
+            Some(_) | None => None,
+        });
+        let value = Bytes::copy_from_slice(value.unwrap_or_default());
+        Ok(Found::Settled(Place::from_row(place.value()), value))
+    }
+}

@@ -1,0 +1,392 @@
+//! Opens the ledger's file, and refuses files that are not a ledger.
+
+use std::{
+    fmt,
+    fs::{self, File, OpenOptions},
+    io,
+    os::unix::fs::OpenOptionsExt,
+    panic::{AssertUnwindSafe, catch_unwind},
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, RwLock},
+};
+
+use bytes::Bytes;
+use redb::{
+    Database, DatabaseError, ReadableDatabase, ReadableTable, StorageBackend, backends::FileBackend,
+};
+
+use oncegate_core::domain::{FencingToken, KeyId, Timestamp};
+use oncegate_ledger::{IdGuard, WrongLedger, transfer::Refusal};
+use rustix::fs::{Advice, fadvise};
+use uuid::Uuid;
+
+use super::{FileStore, Snapshot, Writer, boxed::Boxed, id::write_label, lock::FileLock};
+use crate::store::{
+    Kind, Mark, Place, Row, StoreError,
+    layout::{FORMAT, FileKind, HELD, INDEX, Identity, created_at},
+    settled::Settled,
+};
+
+const TARGET: &str = "oncegate::ledger::embedded::store::file::open";
+
+/// Enough for the inner pages of about ten million keys. The kernel caches the rest.
+const CACHE: usize = 64 << 20;
+
+/// Why the ledger's file could not be opened. Files that are not a ledger are not written to.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    #[error("{path} is in use by another process; stop the gateway that uses it, then try again")]
+    InUse { path: PathBuf },
+    #[error("{path} is not a ledger; move it away, or set ledger.embedded.path to another file")]
+    Foreign { path: PathBuf },
+    #[error(
+        "{path} has format {format}, and this oncegate knows {FORMAT}; start the version that \
+         wrote it"
+    )]
+    Version { path: PathBuf, format: u32 },
+    #[error(
+        "{path} is damaged: {reason}; restore it from a copy, or move it away to start without \
+         the keys in it: their retries would then execute again"
+    )]
+    Corrupt { path: PathBuf, reason: String },
+    /// Each of `conflicts` names a setting.
+    #[error(
+        "the payments in {path} got their keys by other rules: {conflicts}; go back to the earlier \
+         settings, or {}run `oncegate keys rebind --config FILE`: retries of earlier requests then \
+         execute again",
+        oncegate_ledger::safe_way(.conflicts)
+    )]
+    Keys { path: PathBuf, conflicts: String },
+    #[error("{path} cannot be opened{}", advice(.source))]
+    Io {
+        path: PathBuf,
+        #[source]
+        source: io::Error,
+    },
+    #[error("{path} cannot be prepared; check the disk that it is on")]
+    Store {
+        path: PathBuf,
+        #[source]
+        source: redb::Error,
+    },
+}
+
+/// Settles an intent whose holder is gone. Takes the time, the key and the value. Returns when it
+/// expires, and its new value. With `None` the value stays as it is.
+pub(crate) type SettleIntent<'a> =
+    &'a dyn Fn(Timestamp, &KeyId, &Bytes) -> (Timestamp, Option<Vec<u8>>);
+
+/// Opens the file at start, and again after errors.
+pub(crate) struct Opener {
+    path: PathBuf,
+    backend: Box<Backends>,
+    /// The same path, even if the process changes its working directory.
+    absolute: PathBuf,
+    pub(super) lock: Arc<FileLock>,
+}
+
+/// Creates a new backend each time.
+type Backends = dyn Fn(&Path, Purpose) -> io::Result<Box<dyn StorageBackend>> + Send + Sync;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// At start. A missing file is created.
+    Start,
+    /// After an error. A missing file is an error, because an empty ledger would forget every key.
+    Recovery,
+}
+
+fn advice(error: &io::Error) -> &'static str {
+    let has_own = error.get_ref().is_some_and(|it| it.is::<WrongLedger>() || it.is::<Refusal>());
+    if has_own { "" } else { "; check that its folder exists and is writable" }
+}
+
+// === impl OpenError ===
+
+impl OpenError {
+    /// The file was opened, but its first reads or writes failed.
+    pub(crate) fn unusable(path: PathBuf, error: StoreError) -> Self {
+        match error {
+            StoreError::Redb(source) => Self::Store { path, source },
+            StoreError::Closed | StoreError::Replaced | StoreError::Panicked => {
+                Self::Corrupt { path, reason: error.to_string() }
+            }
+        }
+    }
+}
+
+// === impl Opener ===
+
+impl Opener {
+    pub(crate) fn file(path: PathBuf) -> Self {
+        Self::locking(path, open_file)
+    }
+
+    /// For a file that another process has used. Never starts a new ledger in its place.
+    pub(crate) fn inherited(path: PathBuf) -> Self {
+        Self::locking(path, |path, purpose| {
+            let file = match purpose {
+                Purpose::Start => options().open(path)?,
+                Purpose::Recovery => open_file(path, purpose)?,
+            };
+            if file.metadata()?.len() == 0 {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+            Ok(file)
+        })
+    }
+
+    fn locking(path: PathBuf, open: fn(&Path, Purpose) -> io::Result<File>) -> Self {
+        let lock = Arc::<FileLock>::default();
+        let taken = Arc::clone(&lock);
+        let opener = Self::with_backend(path, move |path, purpose| {
+            let file = open(path, purpose)?;
+            taken.take(&file)?;
+            let backend = FileBackend::new(file).map_err(io::Error::other)?;
+            Ok(Box::new(backend))
+        });
+        Self { lock, ..opener }
+    }
+
+    pub(crate) fn with_backend(
+        path: PathBuf,
+        backend: impl Fn(&Path, Purpose) -> io::Result<Box<dyn StorageBackend>> + Send + Sync + 'static,
+    ) -> Self {
+        let absolute = std::path::absolute(&path).unwrap_or_else(|_| path.clone());
+        Self { path, absolute, backend: Box::new(backend), lock: Arc::default() }
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    pub(super) fn is_displaced(&self) -> bool {
+        self.lock.is_displaced(&self.absolute)
+    }
+
+    /// Lets other processes have the file. Call this after it is closed.
+    pub(super) fn release(&self) {
+        self.lock.release();
+    }
+
+    pub(super) fn open_existing(&self) -> Result<Database, DatabaseError> {
+        self.open(Purpose::Recovery)
+    }
+
+    fn open(&self, purpose: Purpose) -> Result<Database, DatabaseError> {
+        let backend = (self.backend)(&self.absolute, purpose)?;
+        let mut builder = Database::builder();
+        builder.set_cache_size(CACHE);
+        if purpose == Purpose::Start {
+            builder.set_repair_callback(|repair| {
+                tracing::info!(
+                    target: TARGET,
+                    progress = repair.progress(),
+                    "repairing the ledger file after a crash"
+                );
+            });
+        }
+        builder.create_with_backend(Boxed(backend))
+    }
+}
+
+fn open_file(path: &Path, purpose: Purpose) -> io::Result<File> {
+    match (options().open(path), purpose) {
+        (Err(error), Purpose::Start) if error.kind() == io::ErrorKind::NotFound => {
+            create(path)?;
+            options().open(path)
+        }
+        (Ok(file), Purpose::Recovery) => {
+            // After a failed fsync, the kernel treats pages that it could not write as clean, and
+            // the next fsync skips them. Dropping them from the cache lets the engine read what is
+            // really on the disk.
+            fadvise(&file, 0, None, Advice::DontNeed)?;
+            Ok(file)
+        }
+        (opened, Purpose::Start | Purpose::Recovery) => opened,
+    }
+}
+
+/// Creates an empty database beside `path` and renames it at the end, so that a crash in between
+/// leaves no file that the next start would refuse.
+fn create(path: &Path) -> io::Result<()> {
+    let draft = path.with_added_extension(format!("{}.new", Uuid::new_v4().simple()));
+    let backend = FileBackend::new(options().create_new(true).open(&draft)?);
+    let made = backend
+        .and_then(|backend| Database::builder().create_with_backend(backend)?.close())
+        .map_err(io::Error::other)
+        // Unlike a rename, a link never replaces the file of another process.
+        .and_then(|()| match fs::hard_link(&draft, path) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
+            linked => linked,
+        });
+    fs::remove_file(&draft)?;
+    made?;
+    // The file's name must survive a power cut, too.
+    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
+    File::open(folder.unwrap_or(Path::new(".")))?.sync_all()
+}
+
+fn options() -> OpenOptions {
+    let mut options = OpenOptions::new();
+    options.read(true).write(true).mode(0o600);
+    options
+}
+
+impl fmt::Debug for Opener {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.path.fmt(f)
+    }
+}
+
+// === impl FileStore ===
+
+impl FileStore {
+    /// Opens the file, or creates it if it is missing. Settles every intent in it with `settle`, at
+    /// the time of `start`, or at the time that the file remembers if that is later.
+    pub(crate) fn open(
+        opener: Opener,
+        guard: &IdGuard,
+        start: Mark,
+        settle: SettleIntent<'_>,
+    ) -> Result<Self, OpenError> {
+        let path = || opener.path.clone();
+        let wrong = |wrong| OpenError::Io { path: path(), source: io::Error::other(wrong) };
+        let length = fs::metadata(&opener.absolute).map(|file| file.len());
+        if let Ok(0) | Err(io::ErrorKind::NotFound) = length.map_err(|error| error.kind()) {
+            guard.check(None).map_err(wrong)?;
+        }
+        let outcome = catch_unwind(AssertUnwindSafe(|| {
+            let database = opener.open(Purpose::Start).map_err(|error| refusal(path(), error))?;
+            let found = Identity::read(&database.begin_read().map_err(redb::Error::from)?)?;
+            let identity = match found {
+                FileKind::Ours(identity) => identity,
+                FileKind::Format(format) => {
+                    return Err(OpenError::Version { path: path(), format }.into());
+                }
+                FileKind::Foreign => return Err(OpenError::Foreign { path: path() }.into()),
+                FileKind::Blank => {
+                    guard.check(None).map_err(wrong)?;
+                    tracing::warn!(
+                        target: TARGET,
+                        path = %opener.absolute.display(),
+                        "created a new ledger, because the file was missing or empty; retries of \
+                         earlier requests run again"
+                    );
+                    Identity::new()
+                }
+            };
+            guard.check(Some(identity.id)).map_err(wrong)?;
+            let (identity, created_at) = prepare(&database, identity, start, settle)?;
+            let snapshot = Snapshot::of(&database, identity.totals())?;
+            Ok((database, identity, created_at, snapshot))
+        }));
+        let (database, identity, created_at, snapshot) = match outcome {
+            Ok(Ok(parts)) => parts,
+            Ok(Err(Trouble::Open(error))) => return Err(error),
+            Ok(Err(Trouble::Store(source))) => {
+                return Err(OpenError::Store { path: path(), source });
+            }
+            Err(_panic) => {
+                let reason = "its pages contradict each other".to_owned();
+                return Err(OpenError::Corrupt { path: path(), reason });
+            }
+        };
+        guard.set_opened(identity.id);
+        write_label(&opener.absolute, identity.id);
+        let seal = opener.lock.seal();
+        Ok(Self {
+            opener,
+            created_at,
+            writer: Mutex::new(Writer { database: Some(database), identity, seal }),
+            is_overwritten: false.into(),
+            snapshot: RwLock::new(Some(Arc::new(snapshot))),
+        })
+    }
+}
+
+/// Creates the tables, and settles the intents of the last process. Also returns the creation time.
+fn prepare(
+    database: &Database,
+    mut identity: Identity,
+    start: Mark,
+    settle: SettleIntent<'_>,
+) -> Result<(Identity, Timestamp), redb::Error> {
+    // Leaves the time out, because a wall clock that is ahead must not be remembered.
+    identity.advance(Mark { now: Timestamp::from_millis(0), ..start });
+    let now = identity.mark().now.max(start.now);
+    let mut totals = identity.totals();
+    let transaction = database.begin_write()?;
+    {
+        let mut held = transaction.open_table(HELD)?;
+        let mut index = transaction.open_table(INDEX)?;
+        let mut settled = Settled::open(&transaction)?;
+        if !identity.is_indexed {
+            settled.index(totals.unknown)?;
+            identity.is_indexed = true;
+        }
+        let intents: Vec<(KeyId, Bytes)> = held
+            .iter()?
+            .map(|row| {
+                let (key, intent) = row?;
+                Ok((KeyId::from_bytes(*key.value()), Bytes::copy_from_slice(intent.value())))
+            })
+            .collect::<Result<_, redb::Error>>()?;
+        for (key, intent) in intents {
+            let place_token = FencingToken::new(identity.mark().token.get() + 1);
+            identity.advance(Mark { token: place_token, ..identity.mark() });
+            let (expires_at, value) = settle(now, &key, &intent);
+            let place = Place { expires_at, token: place_token };
+            let value = value.as_deref().unwrap_or(&intent);
+            held.remove(key.as_bytes())?;
+            index.insert(key.as_bytes(), place.to_row())?;
+            settled.insert(&Row { place, kind: Kind::Unknown, key, value }, &mut totals)?;
+        }
+    }
+    identity.set_totals(totals);
+    identity.write(&transaction)?;
+    let created_at = created_at(&transaction, now)?;
+    transaction.commit()?;
+    Ok((identity, created_at))
+}
+
+pub(super) enum Trouble {
+    Open(OpenError),
+    Store(redb::Error),
+}
+
+impl From<OpenError> for Trouble {
+    fn from(error: OpenError) -> Self {
+        Self::Open(error)
+    }
+}
+
+impl From<redb::Error> for Trouble {
+    fn from(error: redb::Error) -> Self {
+        Self::Store(error)
+    }
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "the engine's errors are open-ended")]
+pub(super) fn refusal(path: PathBuf, error: DatabaseError) -> OpenError {
+    match redb::Error::from(error) {
+        redb::Error::DatabaseAlreadyOpen | redb::Error::LockProtocolMismatch => {
+            OpenError::InUse { path }
+        }
+        redb::Error::UpgradeRequired(format) => {
+            OpenError::Version { path, format: u32::from(format) }
+        }
+        redb::Error::Corrupted(reason) => OpenError::Corrupt { path, reason },
+        redb::Error::Io(error) if error.kind() == io::ErrorKind::WouldBlock => {
+            OpenError::InUse { path }
+        }
+        redb::Error::Io(error) if error.kind() == io::ErrorKind::InvalidData => {
+            OpenError::Foreign { path }
+        }
+        redb::Error::Io(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
+            OpenError::Corrupt { path, reason: "it is truncated".to_owned() }
+        }
+        redb::Error::Io(source) => OpenError::Io { path, source },
+        source => OpenError::Store { path, source },
+    }
+}

@@ -1,0 +1,111 @@
+//! Deletes expired values, a few at a time, by the ledger's own time.
+
+use std::{
+    ops::ControlFlow,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use oncegate_core::{domain::Timestamp, telemetry};
+use oncegate_ledger::CurrentRules;
+
+use super::{
+    retention::is_row_expired,
+    settings::Sweep,
+    store::{Expired, Mark, Place, Store, StoreError, Walk},
+    time::LedgerTime,
+};
+
+const TARGET: &str = "oncegate::ledger::embedded::sweep";
+
+#[derive(Debug)]
+pub(super) struct Sweeper {
+    settings: Sweep,
+    state: Mutex<State>,
+}
+
+#[derive(Debug)]
+struct State {
+    next_at: Timestamp,
+    stopped: bool,
+    /// Where the last batch of this pass ended.
+    after: Option<Place>,
+}
+
+// === impl Sweeper ===
+
+impl Sweeper {
+    pub(super) fn new(settings: Sweep, now: Timestamp) -> Self {
+        let next_at = now.after(settings.interval);
+        Self { settings, state: Mutex::new(State { next_at, stopped: false, after: None }) }
+    }
+
+    pub(super) fn due_in(&self, now: Timestamp) -> Duration {
+        self.state().next_at.since(now)
+    }
+
+    /// Deletes one batch, if that is due.
+    pub(super) fn step(
+        &self,
+        store: &dyn Store,
+        time: &LedgerTime,
+        rules: &CurrentRules,
+        mark: impl FnOnce() -> Mark,
+    ) -> Result<(), StoreError> {
+        let now = time.now();
+        let mut state = self.state();
+        if now < state.next_at {
+            return Ok(());
+        }
+        state.next_at = now.after(self.settings.interval);
+        // If the clocks differ, one of them is wrong, and a value may seem expired that is not.
+        let stopped = time.has_drifted();
+        if stopped != state.stopped {
+            state.stopped = stopped;
+            if stopped {
+                let drift = time.drift();
+                tracing::warn!(
+                    target: TARGET,
+                    ?drift,
+                    "wall clock differs too much from the ledger's time, sweep paused"
+                );
+            } else {
+                tracing::warn!(
+                    target: TARGET,
+                    "wall clock agrees with the ledger's time again, sweep resumed"
+                );
+            }
+            telemetry::sweep_stopped(stopped);
+        }
+        let after = state.after.take();
+        if stopped {
+            return Ok(());
+        }
+        let (until, batch) = (time.certain_time(), self.settings.batch);
+        let (mut seen, mut last, mut kept) = (0, None, Vec::new());
+        store.walk(Walk { after, kind: None, is_rising: true }, &mut |row| {
+            if seen == batch || !row.place.is_expired(until) {
+                return ControlFlow::Break(());
+            }
+            (seen, last) = (seen + 1, Some(row.place));
+            if !is_row_expired(rules, &row, until) {
+                kept.push(row.place);
+            }
+            ControlFlow::Continue(())
+        })?;
+        if let Some(last) = last
+            && kept.len() < seen
+        {
+            store.sweep(&Expired { after, last, kept }, mark())?;
+        }
+        if seen == batch {
+            state.after = last;
+            state.next_at = now.after(self.settings.pause);
+        }
+        Ok(())
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,223 @@
+//! Encodes stored values: a version byte, then a compact encoding of our own structs.
+//!
+//! The version says what a reader must know. It is as low as the value allows, so that older builds
+//! can read all values but those with something new to them.
+
+#[cfg(any(test, fuzzing))]
+pub mod fuzz;
+mod head;
+mod note;
+mod raw;
+mod readable;
+mod request;
+mod sealed;
+#[cfg(test)]
+pub(super) mod tests;
+mod traced;
+mod wire;
+
+use bytes::Bytes;
+use oncegate_core::domain::{
+    BodyPlace, Fingerprint, Intent, KeyId, Origin, Outline, Record, Timestamp, TracePoint,
+};
+
+use self::readable::Summary;
+pub use self::{
+    note::{decode_note, encode_note},
+    sealed::AnswerSecrets,
+};
+
+/// Converts between the values of keys and their stored bytes.
+///
+/// Every intent, record and large body passes through here, together with the id of its key.
+#[derive(Clone, Debug, Default)]
+pub struct Codec {
+    has_summary: bool,
+}
+
+/// What is stored for a key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Stored {
+    Intent {
+        intent: Intent,
+        /// When the outcome became unknown. `None` while an attempt holds the key.
+        ended_at: Option<Timestamp>,
+    },
+    Completed(Record),
+}
+
+/// Why stored bytes cannot be read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DecodeError {
+    #[error("the value is empty")]
+    Empty,
+    #[error("this version does not know encoding {0}; a newer oncegate wrote it")]
+    Version(u8),
+    #[error("this version does not know fingerprints of version {0}; a newer oncegate wrote it")]
+    Recipe(u8),
+    #[error("the value is corrupt: {0}")]
+    Corrupt(&'static str),
+    #[error(
+        "its response was encrypted with a secret that `answer_secrets` lacks; add that secret"
+    )]
+    NoSecret,
+}
+
+/// The version of a plain value. Each of the following adds to it.
+const PLAIN: u8 = 1;
+
+/// A line of JSON comes first, with a summary for people or the outline of the request, or both. All
+/// builds skip it.
+const SUMMARY: u8 = 1;
+
+/// The trace comes next.
+const TRACE: u8 = 2;
+
+/// The compact value has a variant that versions 1 to 4 did not have.
+const EXTENDED: u8 = 4;
+
+/// The compact value has a variant that versions 1 to 8 did not have.
+const WITH_REQUEST: u8 = 8;
+
+/// The response is encrypted.
+const SEALED: u8 = 16;
+
+/// The value has an [`Annex`](oncegate_core::domain::Annex).
+const ANNEX: u8 = 32;
+
+/// Bytes that most values need at most.
+const USUAL_SIZE: usize = 512;
+
+/// The highest version that this build reads.
+const NEWEST: u8 = PLAIN + SUMMARY + TRACE + EXTENDED + WITH_REQUEST + SEALED + ANNEX;
+
+// === impl Codec ===
+
+impl Codec {
+    /// Returns a codec that begins each value with a line of JSON, for people with other tools.
+    pub fn with_summary(mut self) -> Self {
+        self.has_summary = true;
+        self
+    }
+
+    pub fn encode_intent(
+        &self,
+        _key: &KeyId,
+        intent: &Intent,
+        ended_at: Option<Timestamp>,
+    ) -> Vec<u8> {
+        let summary = self.has_summary.then(|| readable::of_intent(intent, ended_at));
+        let notes = (intent.fingerprint.outline, intent.origin.trace);
+        let has_annex = intent.request.as_ref().is_some_and(|request| request.has_annex());
+        encode(summary.as_ref(), &wire::Value::of_intent(intent, ended_at), notes, has_annex)
+    }
+
+    pub fn encode_record(&self, _key: &KeyId, record: &Record) -> Vec<u8> {
+        let summary = self.has_summary.then(|| readable::of_record(record));
+        let notes = (record.fingerprint.outline, record.origin.trace);
+        let envelope = sealed::envelope(&record.response);
+        let value = wire::Value::of_record(record, envelope.as_deref());
+        encode(summary.as_ref(), &value, notes, record.response.annex().is_some())
+    }
+}
+
+#[expect(clippy::unused_self, reason = "ledgers must not know which steps depend on the codec")]
+impl Codec {
+    /// Reads a value in any of the encodings. A stored body shares the memory of `bytes`.
+    pub fn decode(&self, _key: &KeyId, bytes: &Bytes) -> Result<Stored, DecodeError> {
+        Stored::decode(bytes)
+    }
+
+    /// Encodes a body that is stored apart from its record. Its bytes are stored as they are.
+    pub fn encode_body(&self, _key: &KeyId, _place: BodyPlace, body: Bytes) -> Bytes {
+        body
+    }
+
+    /// Reads a body that is stored apart, and checks it against the `place` in its record.
+    pub fn decode_body(
+        &self,
+        _key: &KeyId,
+        place: BodyPlace,
+        bytes: Bytes,
+    ) -> Result<Bytes, DecodeError> {
+        if bytes.len() != place.length {
+            return Err(DecodeError::Corrupt("its body has the wrong length"));
+        }
+        Ok(bytes)
+    }
+}
+
+// === impl Stored ===
+
+impl Stored {
+    pub fn into_fingerprint(self) -> Fingerprint {
+        match self {
+            Self::Intent { intent, .. } => intent.fingerprint,
+            Self::Completed(record) => record.fingerprint,
+        }
+    }
+
+    fn origin_mut(&mut self) -> &mut Origin {
+        match self {
+            Self::Intent { intent, .. } => &mut intent.origin,
+            Self::Completed(record) => &mut record.origin,
+        }
+    }
+
+    fn fingerprint_mut(&mut self) -> &mut Fingerprint {
+        match self {
+            Self::Intent { intent, .. } => &mut intent.fingerprint,
+            Self::Completed(record) => &mut record.fingerprint,
+        }
+    }
+
+    fn decode(bytes: &Bytes) -> Result<Self, DecodeError> {
+        let (&version, value) = bytes.split_first().ok_or(DecodeError::Empty)?;
+        let parts = match version {
+            PLAIN..=NEWEST => version - PLAIN,
+            _ => return Err(DecodeError::Version(version)),
+        };
+        let (outline, value) =
+            if parts & SUMMARY == 0 { (None, value) } else { readable::strip(value)? };
+        let (trace, value) = if parts & TRACE == 0 {
+            (None, value)
+        } else {
+            let (trace, value) = traced::strip(value)?;
+            (Some(trace), value)
+        };
+        let (value, rest) = postcard::take_from_bytes::<wire::Value<'_>>(value)
+            .map_err(|_malformed| DecodeError::Corrupt("it is truncated or malformed"))?;
+        if !rest.is_empty() {
+            return Err(DecodeError::Corrupt("bytes are left over"));
+        }
+        let mut stored = value.into_stored(bytes)?;
+        stored.origin_mut().trace = trace;
+        stored.fingerprint_mut().outline = outline;
+        Ok(stored)
+    }
+}
+
+fn encode(
+    summary: Option<&Summary<'_>>,
+    value: &wire::Value<'_>,
+    (outline, trace): (Option<Outline>, Option<TracePoint>),
+    has_annex: bool,
+) -> Vec<u8> {
+    let part = |is_there: bool, part: u8| if is_there { part } else { 0 };
+    let has_line = summary.is_some() || outline.is_some();
+    let version = PLAIN
+        + part(has_line, SUMMARY)
+        + part(trace.is_some(), TRACE)
+        + part(has_annex, ANNEX)
+        + value.extension();
+    let mut bytes = Vec::with_capacity(USUAL_SIZE);
+    bytes.push(version);
+    if has_line {
+        readable::add(summary, outline, &mut bytes);
+    }
+    if let Some(trace) = trace {
+        traced::add(trace, &mut bytes);
+    }
+    postcard::to_extend(value, bytes)
+        .expect("a vector grows as needed, and every sequence knows its length")
+}

@@ -1,0 +1,94 @@
+//! Adds a line of JSON before the compact value, for people who read a node with other tools.
+
+use base64::{Engine, prelude::BASE64_STANDARD};
+use oncegate_core::domain::{Intent, Outline, Record, Timestamp};
+use serde::Serialize;
+
+use super::DecodeError;
+
+/// Marks the end of the summary, because JSON has no raw line feed within a line.
+const END: u8 = b'\n';
+
+/// Surrounds the outline, which is the last member of the summary.
+const OUTLINE: (&[u8], &[u8]) = (b"\"outline\":\"", b"\"}");
+
+/// Characters of an outline. Its length is a multiple of 3, so it needs no padding.
+const OUTLINE_LENGTH: usize = Outline::LENGTH / 3 * 4;
+
+#[derive(Serialize)]
+pub(super) struct Summary<'a> {
+    state: &'static str,
+    attempt: u32,
+    attempt_id: String,
+    gateway: &'a str,
+    route: &'a str,
+    request_id: &'a str,
+    time: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cause: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    status: Option<u16>,
+}
+
+pub(super) fn of_intent(intent: &Intent, ended_at: Option<Timestamp>) -> Summary<'_> {
+    Summary {
+        state: if ended_at.is_some() { "unknown" } else { "intent" },
+        attempt: intent.attempt,
+        attempt_id: intent.attempt_id.to_string(),
+        gateway: &intent.origin.gateway,
+        route: &intent.origin.route,
+        request_id: &intent.origin.request_id,
+        time: ended_at.unwrap_or(intent.begun_at).to_string(),
+        cause: intent.cause.map(|cause| cause.to_string()),
+        status: None,
+    }
+}
+
+pub(super) fn of_record(record: &Record) -> Summary<'_> {
+    Summary {
+        state: "completed",
+        attempt: record.attempt,
+        attempt_id: record.attempt_id.to_string(),
+        gateway: &record.origin.gateway,
+        route: &record.origin.route,
+        request_id: &record.origin.request_id,
+        time: record.completed_at.to_string(),
+        cause: None,
+        status: Some(record.response.status.as_u16()),
+    }
+}
+
+pub(super) fn add(summary: Option<&Summary<'_>>, outline: Option<Outline>, bytes: &mut Vec<u8>) {
+    match summary {
+        Some(summary) => serde_json::to_writer(&mut *bytes, summary)
+            .expect("a vector takes all, and the keys are text"),
+        None => bytes.extend_from_slice(b"{}"),
+    }
+    if let Some(outline) = outline {
+        // The brace.
+        bytes.pop();
+        bytes.extend(summary.map(|_| b','));
+        bytes.extend_from_slice(OUTLINE.0);
+        bytes.extend_from_slice(BASE64_STANDARD.encode(outline.as_bytes()).as_bytes());
+        bytes.extend_from_slice(OUTLINE.1);
+    }
+    bytes.push(END);
+}
+
+/// The outline, and the value behind the line.
+pub(super) fn strip(value: &[u8]) -> Result<(Option<Outline>, &[u8]), DecodeError> {
+    let end = value.iter().position(|byte| *byte == END);
+    let (line, rest) = end
+        .and_then(|end| Some((&value[..end], value.get(end + 1..)?)))
+        .ok_or(DecodeError::Corrupt("its summary has no end"))?;
+    Ok((outline(line), rest))
+}
+
+/// Reads the end of the line without parsing the rest, because every read of a key does this.
+fn outline(line: &[u8]) -> Option<Outline> {
+    let (head, text) = line.strip_suffix(OUTLINE.1)?.split_last_chunk::<OUTLINE_LENGTH>()?;
+    let mut bytes = [0; Outline::LENGTH];
+    let is_whole = head.ends_with(OUTLINE.0)
+        && BASE64_STANDARD.decode_slice_unchecked(text, &mut bytes) == Ok(Outline::LENGTH);
+    is_whole.then_some(Outline::from_bytes(bytes))
+}

@@ -1,0 +1,88 @@
+//! Answers whether the upstream may have received a byte of an attempt.
+
+use std::{
+    fmt,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+/// Must be opened before the first byte of an attempt is sent.
+///
+/// Clones share their state. The [`Hold`](super::Hold) keeps one, so that it knows how to end the
+/// attempt when it is dropped. The code that writes to the upstream has another.
+#[derive(Clone)]
+pub struct Gate {
+    passed: Arc<AtomicBool>,
+    lease: Option<Arc<dyn Lease>>,
+}
+
+/// Guarantees an attempt's lock for a limited time.
+pub trait Lease: fmt::Debug + Send + Sync {
+    /// Whether the lock is ours at this moment. Must be cheap: the first write of each request asks.
+    fn is_running(&self) -> bool;
+}
+
+/// The lease has ended. The key may be another's, so nothing may be sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the lease on the key is over")]
+pub struct Lapsed;
+
+// === impl Gate ===
+
+impl Gate {
+    /// Creates a gate that opens only while `lease` runs. Without a lease it always opens.
+    pub fn new(lease: Option<Arc<dyn Lease>>) -> Self {
+        Self { passed: Arc::default(), lease }
+    }
+
+    /// Returns the gate for the next lock of the same attempt. Earlier clones keep their lease.
+    #[must_use]
+    pub fn with_lease(self, lease: Arc<dyn Lease>) -> Self {
+        Self { lease: Some(lease), ..self }
+    }
+
+    /// Returns a gate for another send under the same lease. This one stays as it is.
+    pub fn another(&self) -> Self {
+        Self::new(self.lease.clone())
+    }
+
+    /// Opens the gate. Must be called right before the first byte is written, because from then on
+    /// the attempt may have run.
+    pub fn open(&self) -> Result<(), Lapsed> {
+        // Marks the gate before asking the lease, so that it never misses a byte.
+        self.passed.store(true, Ordering::SeqCst);
+        if self.is_leased() {
+            return Ok(());
+        }
+        self.passed.store(false, Ordering::SeqCst);
+        Err(Lapsed)
+    }
+
+    /// Records that the attempt may have run although nothing opened the gate.
+    pub fn pass(&self) {
+        self.passed.store(true, Ordering::SeqCst);
+    }
+
+    /// Undoes `open`. Only for a caller that knows that no byte was written.
+    pub fn nothing_written(&self) {
+        self.passed.store(false, Ordering::SeqCst);
+    }
+
+    /// Whether the lock is ours at this moment.
+    pub fn is_leased(&self) -> bool {
+        self.lease.as_ref().is_none_or(|lease| lease.is_running())
+    }
+
+    /// Whether the upstream may have received a byte.
+    pub fn is_passed(&self) -> bool {
+        self.passed.load(Ordering::SeqCst)
+    }
+}
+
+impl fmt::Debug for Gate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Gate").field("passed", &self.passed).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,187 @@
+//! The right to run one attempt of a key, and how the attempt ends.
+
+use std::{fmt, sync::Arc};
+
+use oncegate_core::domain::{Cause, FencingToken, Fingerprint, Intent, Record, StoredResponse};
+
+use super::{BoxFuture, EndError, Gate};
+
+/// The right to run one attempt of a key, owned by the task that executes it.
+///
+/// The task may be dropped at any await point. Dropping the hold before its [`Gate`] is passed
+/// frees the key. After that, it leaves the key unknown.
+pub struct Hold {
+    token: FencingToken,
+    attempt: u32,
+    fingerprint: Fingerprint,
+    gate: Gate,
+    /// `None` once the attempt has ended.
+    held: Option<Box<dyn Held>>,
+}
+
+/// Where a lock is, for the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LockPlace {
+    pub path: Arc<str>,
+    pub session: i64,
+    /// Whether the node was created before it was known that it would get the lock. The observer was
+    /// notified then.
+    pub queued: bool,
+}
+
+/// Notified of what happens to a request's lock before it is acquired, from any task.
+pub trait Observer: fmt::Debug + Send + Sync {
+    /// A place in the queue was taken.
+    fn queued(&self, place: &LockPlace);
+
+    /// The node before it in the queue changed.
+    fn woken(&self, place: &LockPlace);
+}
+
+/// A ledger's side of a [`Hold`].
+///
+/// # Contract
+///
+/// - `end` takes effect when it is called. The ledger stores it in a task of its own, so dropping
+///   the future changes nothing.
+/// - The ledger repeats a failed `end` while the lock is ours.
+pub trait Held: Send + Sync {
+    fn end(self: Box<Self>, end: End) -> BoxFuture<'static, Result<Ended, EndError>>;
+
+    /// Resolves when the lock may be another's, and never while it is certainly ours.
+    fn lost(&self) -> BoxFuture<'static, ()>;
+
+    /// Takes the lock again for the same attempt, after it was lost. `gate` is the one that the
+    /// attempt passed. The new hold has it with the lease of the new lock.
+    ///
+    /// Fails with [`EndError::LockLost`] if the record is not the attempt's intent anymore, and for
+    /// ledgers that cannot take a lock again.
+    fn reacquire(self: Box<Self>, gate: Gate) -> BoxFuture<'static, Result<Hold, EndError>> {
+        drop(gate);
+        Box::pin(std::future::ready(Err(EndError::LockLost)))
+    }
+
+    /// `None` for ledgers whose locks exist only in this process.
+    fn place(&self) -> Option<LockPlace> {
+        None
+    }
+}
+
+/// How an attempt ends.
+#[derive(Debug)]
+pub enum End {
+    Commit(StoredResponse),
+    /// The attempt was certainly not executed. Frees the key, unless an earlier attempt may have
+    /// run.
+    Release,
+    Abandon(Cause),
+}
+
+/// What the key is after an attempt.
+#[derive(Clone, Debug)]
+pub enum Ended {
+    /// This is stored.
+    Completed(Arc<Record>),
+    /// An operator stated the outcome in the meantime. This is stored, and it is the only answer.
+    Decided(Arc<Record>),
+    Released,
+    Unknown,
+}
+
+// === impl Hold ===
+
+impl Hold {
+    /// `intent` is stored.
+    pub fn new(intent: &Intent, gate: Gate, held: Box<dyn Held>) -> Self {
+        Self {
+            token: intent.token,
+            attempt: intent.attempt,
+            fingerprint: intent.fingerprint.clone(),
+            gate,
+            held: Some(held),
+        }
+    }
+
+    pub fn token(&self) -> FencingToken {
+        self.token
+    }
+
+    /// The first attempt is number 1.
+    pub fn attempt(&self) -> u32 {
+        self.attempt
+    }
+
+    /// The key belongs to requests with this fingerprint. After a takeover, it is that of the first
+    /// attempt, by the recipe of that time.
+    pub fn fingerprint(&self) -> &Fingerprint {
+        &self.fingerprint
+    }
+
+    pub fn gate(&self) -> &Gate {
+        &self.gate
+    }
+
+    pub fn place(&self) -> Option<LockPlace> {
+        self.held.as_ref().and_then(|held| held.place())
+    }
+
+    /// Resolves when the attempt must be aborted, because the key may be another's.
+    pub fn lost(&self) -> BoxFuture<'static, ()> {
+        match &self.held {
+            Some(held) => held.lost(),
+            None => Box::pin(std::future::pending()),
+        }
+    }
+
+    /// Stores the answer and frees the lock in one step. Cancel safe: see [`Held`].
+    pub async fn commit(self, response: StoredResponse) -> Result<Ended, EndError> {
+        self.end(End::Commit(response)).await
+    }
+
+    /// Frees the key. Only for an attempt that was certainly not executed. Cancel safe.
+    pub async fn release(self) -> Result<Ended, EndError> {
+        self.end(End::Release).await
+    }
+
+    /// Leaves the key unknown. Cancel safe.
+    pub async fn abandon(self, cause: Cause) -> Result<Ended, EndError> {
+        self.end(End::Abandon(cause)).await
+    }
+
+    /// Takes the key again for the same attempt, after its lock was lost while its call goes on.
+    /// Returns another hold with the same token.
+    ///
+    /// Cancel safe: if this is dropped, the key becomes unknown.
+    pub async fn reacquire(mut self) -> Result<Self, EndError> {
+        match self.held.take() {
+            Some(held) => held.reacquire(self.gate.clone()).await,
+            None => Err(EndError::LockLost),
+        }
+    }
+
+    fn end(mut self, end: End) -> BoxFuture<'static, Result<Ended, EndError>> {
+        match self.held.take() {
+            Some(held) => held.end(end),
+            None => Box::pin(std::future::ready(Err(EndError::LockLost))),
+        }
+    }
+}
+
+impl Drop for Hold {
+    fn drop(&mut self) {
+        let Some(held) = self.held.take() else { return };
+        let end = if self.gate.is_passed() { End::Abandon(Cause::Stopped) } else { End::Release };
+        // The ledger stores the end in a task of its own.
+        drop(held.end(end));
+    }
+}
+
+impl fmt::Debug for Hold {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Hold")
+            .field("token", &self.token)
+            .field("attempt", &self.attempt)
+            .field("gate", &self.gate)
+            .finish_non_exhaustive()
+    }
+}

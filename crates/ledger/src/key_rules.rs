@@ -1,0 +1,209 @@
+//! Keeps gateways apart that would give the same request different keys, and so run it twice.
+//!
+//! A ledger contains the rules of the gateways that use it. One with conflicting rules can't use it.
+
+use std::{
+    fmt,
+    sync::{Arc, Mutex, PoisonError},
+};
+
+use oncegate_core::{
+    domain::{Intent, Timestamp},
+    telemetry::ensemble,
+};
+use uuid::Uuid;
+
+use super::{
+    Basis, Finding, Generation, Sealing, codec::Codec, id::IdGuard,
+    lifecycle::expiry::UnknownRetention,
+};
+
+const TARGET: &str = "oncegate::ledger::key_rules";
+
+/// The rules by which this gateway gives requests their keys.
+pub trait KeyRules: fmt::Debug + Send + Sync {
+    /// Returns the rules as stored in a ledger without keys.
+    fn text(&self) -> Vec<u8>;
+
+    /// Returns the text that replaces `stored`. It keeps old rules while keys made by them can exist.
+    ///
+    /// `past` has certainly passed, although a clock can be wrong. The retention of a new key would
+    /// count from `now`.
+    ///
+    /// # Errors
+    ///
+    /// Returns the reasons why this gateway can't take over, a sentence each.
+    fn replace(
+        &self,
+        stored: &[u8],
+        past: Timestamp,
+        now: Timestamp,
+    ) -> Result<Vec<u8>, Vec<String>>;
+
+    /// Receives the `stored` rules of a shared ledger that has accepted this gateway, and again when
+    /// they change.
+    fn follow(&self, _stored: &[u8], _past: Timestamp) {}
+
+    /// Returns why this gateway refuses some requests since the last [`follow`](Self::follow), a
+    /// sentence each.
+    fn open_conflicts(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Tells other gateways which ids these rules make, in at most 1 KiB. An empty announcement
+    /// blocks every switch.
+    #[doc(hidden)]
+    fn announcement(&self) -> Vec<u8> {
+        Vec::new()
+    }
+
+    /// Returns the text that takes `stored` one step towards the current ids, if one is left. The
+    /// ledger stores it only while all sessions announce the same as these rules.
+    ///
+    /// The first step must only make older builds refuse the text. The second changes the active ids.
+    #[doc(hidden)]
+    fn switch(&self, _stored: &[u8], _now: Timestamp) -> Option<Vec<u8>> {
+        None
+    }
+
+    /// Parses `stored` for requests of any configuration. With `None`, requests with one id use it,
+    /// and those with a previous one are refused.
+    #[doc(hidden)]
+    fn generation(&self, _stored: &[u8]) -> Option<Arc<dyn Generation>> {
+        None
+    }
+
+    /// Returns the text that keeps the inactive ids long enough for an attempt that begins under one
+    /// `now`. `None` if `stored` does, which must then stay so for a while.
+    #[doc(hidden)]
+    fn prolong(&self, _stored: &[u8], _basis: &Basis, _now: Timestamp) -> Option<Vec<u8>> {
+        None
+    }
+
+    /// Tells an operator how far a change of a scope or `key_secret` has come.
+    #[doc(hidden)]
+    fn switch_findings(&self, _stored: &[u8], _past: Timestamp) -> Vec<Finding> {
+        Vec::new()
+    }
+}
+
+/// What a ledger holds, for a decision about its rules.
+#[derive(Debug, Default)]
+pub struct Inventory {
+    /// Empty if none are stored.
+    pub rules: Vec<u8>,
+    /// Includes expired keys that are not deleted yet.
+    pub keys: u64,
+    pub unknown: u64,
+}
+
+/// The largest rules. With the rest of their request, they fit into ZooKeeper's default `jute.maxbuffer`.
+pub const MAX_RULES_BYTES: usize = 1_048_000;
+
+pub const RULES_SUBJECT: &str = "key rules";
+
+/// The warning about a ledger that only versions without stored rules have used.
+pub const KEYS_WITHOUT_RULES: &str = "the ledger has keys but no key rules, so this \
+    configuration can't be compared with the one that stored them; if `key_secret` or a route's \
+    `match`, `header`, `scope` or `namespace` has changed, their retries run again";
+
+/// The way past `conflicts` that loses no keys, if there is one. The last resort must follow.
+pub fn safe_way(conflicts: &str) -> String {
+    let is_named = |name: &&str| conflicts.contains(&format!("`{name}`"));
+    let Some(name) = ["scope", "key_secret"].into_iter().find(is_named) else {
+        return String::new();
+    };
+    if conflicts.contains("needs both values") {
+        format!("undo the change by swapping `{name}` and `previous_{name}`, or else ")
+    } else {
+        format!("write the old value into `previous_{name}`, or else ")
+    }
+}
+
+/// Why a gateway can't join a shared ledger. The safe remedies come first.
+pub fn disagreement(conflicts: &str) -> String {
+    format!(
+        "other gateways give requests other keys: {conflicts}; use their settings or your own ledger, \
+         or {}run `oncegate keys rebind --config FILE`: retries then run again",
+        safe_way(conflicts)
+    )
+}
+
+/// Reports a change of the conflicts that make this gateway refuse requests.
+pub fn report_conflicts(conflicts: &[String]) {
+    ensemble::rule_conflicts(conflicts.len());
+    if conflicts.is_empty() {
+        tracing::info!(target: TARGET, "the routes agree with the ledger again");
+    } else {
+        let conflicts = conflicts.join(", ");
+        tracing::error!(
+            target: TARGET,
+            conflicts,
+            "refusing requests that the ledger protects under other routes"
+        );
+    }
+}
+
+/// What `oncegate doctor` shows about the `text` that a gateway with `rules` would store.
+pub fn rule_findings(rules: &dyn KeyRules, text: &[u8], past: Timestamp) -> Vec<Finding> {
+    let mut findings = rules.switch_findings(text, past);
+    rules.follow(text, past);
+    let conflicts = rules.open_conflicts().join(", ");
+    findings.push(if conflicts.is_empty() {
+        Finding::ok(RULES_SUBJECT, "the routes agree with the ledger")
+    } else {
+        let remedy = "such requests get 503 if they have a key: add the route that protects them";
+        Finding::warn(RULES_SUBJECT, format!("{conflicts}; {remedy}"))
+    });
+    findings
+}
+
+/// The rules in effect, which a reload can change. `None` agrees with everybody.
+#[derive(Clone, Debug, Default)]
+pub struct CurrentRules {
+    keys: Arc<Mutex<Option<Arc<dyn KeyRules>>>>,
+    retention: Arc<Mutex<UnknownRetention>>,
+    codec: Codec,
+    pub id: IdGuard,
+    pub sealing: Sealing,
+    /// The SASL credentials for ZooKeeper, whose public settings can't share them with a reload.
+    pub password: Option<super::Password>,
+}
+
+// === impl CurrentRules ===
+
+impl CurrentRules {
+    pub fn new(rules: Arc<dyn KeyRules>) -> Self {
+        Self { keys: Arc::new(Mutex::new(Some(rules))), ..Self::default() }
+    }
+
+    /// With an `id`, these rules open no other ledger, and create none.
+    pub fn for_ledger(id: Option<Uuid>) -> Self {
+        let mut rules = Self::default();
+        rules.id.required = id;
+        rules
+    }
+
+    /// The codec of the ledger that gets these rules.
+    pub fn codec(&self) -> &Codec {
+        &self.codec
+    }
+
+    /// Applies to stored keys at once, in every ledger that has a clone of these rules.
+    pub fn set_retention(&self, retention: UnknownRetention) {
+        *self.retention.lock().unwrap_or_else(PoisonError::into_inner) = retention;
+    }
+
+    /// Raises the retention of a stored intent to the one in effect.
+    pub fn extend_retention(&self, intent: &mut Intent) {
+        self.retention.lock().unwrap_or_else(PoisonError::into_inner).extend(intent);
+    }
+
+    pub fn get(&self) -> Option<Arc<dyn KeyRules>> {
+        self.keys.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub fn set(&self, rules: Arc<dyn KeyRules>) {
+        *self.keys.lock().unwrap_or_else(PoisonError::into_inner) = Some(rules);
+    }
+}

@@ -1,0 +1,169 @@
+//! Decides whether a request runs, waits, gets a replay or is refused, and builds its intent.
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_core::domain::{
+    Annex, AttemptId, Cause, ClientRequest, FencingToken, Fingerprint, Intent, Record, StoredBody,
+    Timestamp,
+};
+
+use super::state::{State, Unknown};
+use crate::{Begin, Begun, KeyState, Takeover};
+
+/// What a key is for one request.
+#[derive(Debug)]
+pub enum KeyStatus {
+    /// The request does not run, and this is why.
+    Closed(Begun),
+    /// A live attempt of an equal request has the key.
+    Held,
+    /// The request may run once it has the lock, and its intent has replaced what is stored.
+    Open(Opening),
+}
+
+/// How an attempt begins.
+#[derive(Clone, Debug)]
+pub struct Opening {
+    attempt: u32,
+    /// The key stays bound to the request that came first, and to the recipe of that time.
+    fingerprint: Fingerprint,
+    /// Why the outcome of the attempt before this one is unknown.
+    pub earlier_cause: Option<Cause>,
+    /// Replaces that of the request after a takeover.
+    annex: Option<Box<Annex>>,
+}
+
+/// What the ledger contributes to an intent.
+#[derive(Clone, Copy, Debug)]
+pub struct Stamp {
+    pub attempt_id: AttemptId,
+    pub token: FencingToken,
+    pub now: Timestamp,
+    /// `None` if a call cannot outlive its lock.
+    pub longest_lease: Option<Duration>,
+}
+
+/// Refuses a different request before it reveals anything else about the key.
+pub fn judge(request: &Begin, state: State) -> KeyStatus {
+    match state {
+        State::Absent => KeyStatus::Open(Opening::first(request)),
+        State::InProgress(intent) => mismatch(request, KeyState::InProgress, &intent.fingerprint)
+            .map_or(KeyStatus::Held, KeyStatus::Closed),
+        State::Unknown(Unknown { intent, .. }) => {
+            mismatch(request, KeyState::Unknown, &intent.fingerprint)
+                .map_or_else(|| take_over(request, intent), KeyStatus::Closed)
+        }
+        State::Completed(record) => KeyStatus::Closed(replay(request, record)),
+    }
+}
+
+/// What a request gets whose key is completed.
+pub fn replay(request: &Begin, record: Record) -> Begun {
+    mismatch(request, KeyState::Completed, &record.fingerprint)
+        .unwrap_or_else(|| Begun::Completed(Arc::new(record)))
+}
+
+/// Returns the refusal of a request that is not a retry of `stored`.
+pub fn mismatch(request: &Begin, state: KeyState, stored: &Fingerprint) -> Option<Begun> {
+    let is_retry = request.fingerprint.is_retry_of(stored, &request.subject);
+    (!is_retry).then(|| Begun::FingerprintMismatch(state, stored.difference(&request.subject)))
+}
+
+fn take_over(request: &Begin, earlier: Intent) -> KeyStatus {
+    let own = ClientRequest::annex(request.client_request.as_deref());
+    let mut stored = earlier.annex();
+    stored.receipt.take_if(|_| earlier.cause.is_some_and(Cause::voids_receipt));
+    // The window of a request begins when it arrives.
+    let has_receipt = own
+        .receipt
+        .zip(stored.receipt)
+        .is_some_and(|(own, first)| own.since < first.end(own.length));
+    if !has_receipt && !request.takeover.allows_after(earlier.attempt) {
+        return KeyStatus::Closed(Begun::Unknown(earlier));
+    }
+    KeyStatus::Open(Opening {
+        attempt: earlier.attempt.saturating_add(1),
+        fingerprint: earlier.fingerprint,
+        earlier_cause: earlier.cause,
+        annex: Some(Box::new(own.after(stored))),
+    })
+}
+
+// === impl Takeover ===
+
+impl Takeover {
+    /// Each request runs, one at a time. What an earlier one did no longer matters, so a release frees
+    /// the key even after an unknown outcome.
+    pub const ALWAYS: Self = Self::UpTo(u32::MAX);
+
+    /// Whether another attempt may follow the unknown one with this number.
+    pub fn allows_after(self, attempt: u32) -> bool {
+        match self {
+            Takeover::Never => false,
+            Takeover::UpTo(max) => attempt < max,
+        }
+    }
+}
+
+// === impl KeyStatus ===
+
+impl KeyStatus {
+    /// Whether a client gives up after this answer. Then a server that lags behind must not be
+    /// believed.
+    pub fn is_final(&self) -> bool {
+        match self {
+            Self::Closed(Begun::Completed(record)) => record.response.body == StoredBody::Dropped,
+            Self::Closed(Begun::FingerprintMismatch(..) | Begun::Unknown(_)) => true,
+            Self::Closed(Begun::Owner(_) | Begun::InProgress) | Self::Held | Self::Open(_) => false,
+        }
+    }
+
+    /// Whether an earlier attempt may have run, and has ended without a known outcome.
+    pub fn is_unknown(&self) -> bool {
+        match self {
+            Self::Closed(begun) => matches!(begun, Begun::Unknown(_)),
+            Self::Open(opening) => opening.may_have_run(),
+            Self::Held => false,
+        }
+    }
+}
+
+// === impl Opening ===
+
+impl Opening {
+    /// For an absent key.
+    pub fn first(request: &Begin) -> Self {
+        Self {
+            attempt: 1,
+            fingerprint: request.fingerprint.clone(),
+            earlier_cause: None,
+            annex: None,
+        }
+    }
+
+    /// Whether an earlier attempt may have reached the upstream.
+    pub fn may_have_run(&self) -> bool {
+        self.earlier_cause.is_some()
+    }
+
+    pub fn intent(&self, request: &Begin, stamp: Stamp) -> Intent {
+        let call_and_lease = request.settles_within.zip(stamp.longest_lease);
+        Intent {
+            attempt_id: stamp.attempt_id,
+            attempt: self.attempt,
+            token: stamp.token,
+            may_have_run: self.may_have_run() && request.takeover != Takeover::ALWAYS,
+            fingerprint: self.fingerprint.clone(),
+            retention: request.retention,
+            // The call begins while the lease runs.
+            settles_within: call_and_lease.map(|(call, lease)| call + lease),
+            origin: request.origin.clone(),
+            request: match &self.annex {
+                Some(annex) => ClientRequest::with_annex(request.client_request.as_deref(), annex),
+                None => request.client_request.clone(),
+            },
+            begun_at: stamp.now,
+            cause: None,
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! Decides whether an operator or the probe may change a key.
+
+use std::time::Duration;
+
+use oncegate_core::domain::{Annex, FencingToken, Intent, Record, Sighting};
+
+use super::state::{State, Unknown};
+use crate::{DecideError, EraseError};
+
+/// Fails unless the key is unknown, and still has the attempt that was looked at.
+pub fn decidable(state: State, looked_at: Option<FencingToken>) -> Result<Unknown, DecideError> {
+    let (token, result) = match state {
+        State::Absent => return Err(DecideError::Absent),
+        State::InProgress(intent) => (intent.token, Err(DecideError::InProgress)),
+        State::Completed(record) => (record.token, Err(DecideError::Completed)),
+        State::Unknown(unknown) => (unknown.intent.token, Ok(unknown)),
+    };
+    DecideError::unless_same(looked_at, token)?;
+    result
+}
+
+/// Returns the record that replaces that of a completed key.
+pub fn erasable(state: State) -> Result<Record, EraseError> {
+    match state {
+        State::Absent => Err(DecideError::Absent.into()),
+        State::InProgress(_) | State::Unknown(_) => Err(EraseError::NotCompleted),
+        State::Completed(record) => Ok(Record { response: record.response.erased(), ..record }),
+    }
+}
+
+/// Fails unless the key is completed by the attempt that was looked at, and may run again.
+pub fn ensure_repeatable(
+    state: State,
+    looked_at: FencingToken,
+    is_event: bool,
+) -> Result<(), EraseError> {
+    let record = match state {
+        State::Absent => return Err(DecideError::Absent.into()),
+        State::InProgress(_) | State::Unknown(_) => return Err(EraseError::NotCompleted),
+        State::Completed(record) => record,
+    };
+    DecideError::unless_same(Some(looked_at), record.token)?;
+    if is_event || record.response.status.is_server_error() {
+        Ok(())
+    } else {
+        Err(DecideError::Completed.into())
+    }
+}
+
+/// Returns the intent that replaces one for which the API has shown an operation.
+pub fn sighted(intent: Intent) -> Intent {
+    let annex = Annex { sighting: Some(Sighting::Seen), ..intent.annex() };
+    intent.with_annex(&annex)
+}
+
+/// Fails unless the probe may free a key that has been unknown for at least `age`.
+pub fn ensure_unseen(
+    unknown: &Unknown,
+    age: Duration,
+    release_after: Duration,
+) -> Result<(), DecideError> {
+    ensure_releasable(unknown, age)?;
+    if !matches!(unknown.intent.annex().sighting, Some(Sighting::Unseen(_))) {
+        return Err(DecideError::KeyChanged { now: unknown.intent.token });
+    }
+    match release_after.saturating_sub(age) {
+        Duration::ZERO => Ok(()),
+        left => Err(DecideError::CallOpen { left }),
+    }
+}
+
+/// Fails while the call may go on without its lock. The intent was written at least `age` ago.
+pub fn ensure_releasable(unknown: &Unknown, age: Duration) -> Result<(), DecideError> {
+    let left = unknown.intent.settles_within.unwrap_or_default().saturating_sub(age);
+    if unknown.ended_at.is_some() || left.is_zero() {
+        return Ok(());
+    }
+    Err(DecideError::CallOpen { left: Duration::from_secs(left.as_secs() + 1) })
+}
+
+/// Fails while a holder may be working. Its lock and its intent are at least `age` old.
+pub fn ensure_forceable(
+    age: Duration,
+    longest_call: Duration,
+    session_timeout: Duration,
+) -> Result<(), DecideError> {
+    let min_age = longest_call + session_timeout;
+    if age >= min_age {
+        return Ok(());
+    }
+    Err(DecideError::NotForced {
+        reason: format!(
+            "its call may have begun {age:?} ago; the holder may be working until {min_age:?} \
+             have passed (request_timeout and the session timeout)"
+        ),
+    })
+}

@@ -1,0 +1,89 @@
+//! Decides when a key expires.
+//!
+//! In doubt, the later time wins. A key that lives too long repeats an old response, but one that
+//! expires too early lets a payment run again.
+
+use std::{collections::HashMap, time::Duration};
+
+use oncegate_core::domain::{Intent, Record, Timestamp};
+
+/// The expiry of a key that stays until an operator decides.
+pub const NEVER: Timestamp = Timestamp::from_millis(u64::MAX);
+
+/// The `retention.unknown` of each route in the current configuration. `None` means forever.
+#[derive(Debug)]
+pub struct UnknownRetention {
+    by_route: HashMap<String, Option<Duration>>,
+    longest: Option<Duration>,
+}
+
+/// When the retention of a value begins, given two clocks of which either may be behind.
+pub fn retention_start(ledger: Timestamp, gateway: Timestamp) -> Timestamp {
+    ledger.max(gateway)
+}
+
+/// Moves the retention of a record to the time at which the ledger wrote it, if that is later.
+pub fn restamp(record: &mut Record, written_at: Timestamp) {
+    let retention = record.expires_at.since(record.completed_at);
+    record.completed_at = retention_start(written_at, record.completed_at);
+    record.expires_at = record.completed_at.after(retention);
+}
+
+/// When a key expires whose outcome has been unknown `since` then.
+pub fn of_unknown(intent: &Intent, since: Timestamp) -> Timestamp {
+    intent.retention.unknown.map_or(NEVER, |retention| since.after(retention))
+}
+
+/// When an intent without a holder expires, in a ledger whose locks end with a session.
+///
+/// No write marks the moment at which a holder vanishes. Its lock lasts for a session timeout, and
+/// its call may go on, so neither counts against the retention.
+pub fn of_intent(
+    intent: &Intent,
+    ended_at: Option<Timestamp>,
+    written_at: Timestamp,
+    session_timeout: Duration,
+) -> Timestamp {
+    let held_for = intent.settles_within.unwrap_or_default().max(session_timeout);
+    let since = match ended_at {
+        Some(ended_at) => retention_start(written_at, ended_at),
+        None => retention_start(written_at, intent.begun_at).after(held_for),
+    };
+    of_unknown(intent, since)
+}
+
+fn longer(one: Option<Duration>, other: Option<Duration>) -> Option<Duration> {
+    Some(one?.max(other?))
+}
+
+// === impl UnknownRetention ===
+
+impl UnknownRetention {
+    /// Takes the name, namespace and retention of each protected route. Routes with one namespace
+    /// share their keys, so the longest retention among them counts.
+    pub fn new(routes: &[(&str, &str, Option<Duration>)]) -> Self {
+        let mut by_namespace = HashMap::new();
+        for &(_, namespace, retention) in routes {
+            let longest = by_namespace.entry(namespace).or_insert(retention);
+            *longest = longer(*longest, retention);
+        }
+        let by_route =
+            routes.iter().map(|&(name, namespace, _)| (name.to_owned(), by_namespace[namespace]));
+        let longest = routes.iter().try_fold(Duration::ZERO, |max, it| longer(Some(max), it.2));
+        Self { by_route: by_route.collect(), longest }
+    }
+
+    /// Raises the retention of a stored intent to that of its route. If the route is gone, any other
+    /// may be the same one under a new name.
+    pub fn extend(&self, intent: &mut Intent) {
+        let current = self.by_route.get(&*intent.origin.route).unwrap_or(&self.longest);
+        intent.retention.unknown = longer(intent.retention.unknown, *current);
+    }
+}
+
+impl Default for UnknownRetention {
+    /// Extends nothing.
+    fn default() -> Self {
+        Self::new(&[])
+    }
+}

@@ -1,0 +1,376 @@
+//! What an operator can see of keys, and decide about those whose outcome is unknown.
+
+use std::{fmt, sync::Arc, time::Duration};
+
+use http::{HeaderName, StatusCode};
+use oncegate_core::domain::{
+    Annex, Cause, ClientRequest, FencingToken, Fingerprint, Intent, KeyId, Origin, Probed, Record,
+    StatusRange, StoredResponse, Timestamp,
+};
+
+use super::{Amendment, BoxFuture, Counts, KeyState, LedgerError, LedgerStatus};
+
+/// The operator's side of a [`Ledger`](super::Ledger).
+///
+/// # Contract
+///
+/// - A key is not released while its call may still be open somewhere.
+/// - A decision takes the key's lock like a request, reads what is stored then, and is durable before
+///   it returns. If a decision and a `begin` meet, one comes first, and the other sees its result.
+/// - Only an *unknown* key can be decided. A key that is held, completed or absent stays as it is. A
+///   key whose retention has ended is absent.
+/// - A decision names the attempt that somebody has looked at, by its fencing token. If the key holds
+///   another attempt by then, it stays as it is.
+/// - A resolved key gives the operator's answer to every equal request, for `retention.completed`
+///   after the decision. Other requests are refused.
+/// - A released key is absent. The next request begins as the first attempt, with a higher token than
+///   any before it.
+/// - What `list` and `show` return was true at one moment of the call.
+/// - A cancelled decision is either made or not made, never half made.
+///
+/// Caches of completed records need no notice of decisions, because a completed key cannot be
+/// decided. An erasure changes the ledger's [generation](super::Ledger::generation).
+pub trait Operator: fmt::Debug + Send + Sync + 'static {
+    /// Lists one page of the keys, newest first if the ledger has an order. It always has one for the
+    /// unknown keys.
+    ///
+    /// A key that changes its state between two pages may be missing, or listed twice.
+    fn list(&self, query: Query) -> BoxFuture<'_, Result<Page, ListError>>;
+
+    /// Reads one key; `None` if it is absent.
+    fn show(&self, key: KeyId) -> BoxFuture<'_, Result<Option<Entry>, LedgerError>>;
+
+    /// Finds keys by their ids, from `first` to `last`. These have the same first byte. Returns no more
+    /// than a few.
+    fn between(&self, first: KeyId, last: KeyId) -> BoxFuture<'_, Result<Vec<KeyId>, LedgerError>>;
+
+    /// `unknown -> completed`: states the `answer` of the upstream. Its headers must be storable.
+    fn resolve(
+        &self,
+        key: KeyId,
+        attempt: FencingToken,
+        answer: StoredResponse,
+    ) -> BoxFuture<'_, Result<Arc<Record>, DecideError>>;
+
+    /// `unknown -> absent`: states that nothing was executed, so a retry may run.
+    fn release(&self, key: KeyId, attempt: FencingToken) -> BoxFuture<'_, Result<(), DecideError>>;
+
+    /// `in progress -> unknown`, never absent: takes the lock from a holder that cannot be working
+    /// anymore, if no call of the upstream takes longer than `longest_call`. Refused unless that is
+    /// certain. `attempt` is `None` for a lock without a record.
+    fn force(
+        &self,
+        key: KeyId,
+        attempt: Option<FencingToken>,
+        longest_call: Duration,
+    ) -> BoxFuture<'_, Result<(), DecideError>>;
+
+    /// `completed -> completed`: replaces the response with a tombstone. Fingerprint and expiry stay, so
+    /// the key never runs again. It can be repeated, and must be after an error.
+    #[doc(hidden)]
+    fn erase(&self, _key: KeyId) -> BoxFuture<'_, Result<Entry, EraseError>> {
+        Box::pin(std::future::ready(Err(EraseError::Unsupported("this ledger can't erase"))))
+    }
+
+    /// Makes one of the decisions that have no method of their own.
+    #[doc(hidden)]
+    fn amend(
+        &self,
+        _key: KeyId,
+        _attempt: FencingToken,
+        _amendment: Amendment,
+    ) -> BoxFuture<'_, Result<(), EraseError>> {
+        Box::pin(std::future::ready(Err(EraseError::Unsupported("this ledger can't do that"))))
+    }
+
+    /// Notes what the upstream said about an unknown attempt. Operators see it. It may get lost, and
+    /// nothing else depends on it.
+    fn note(
+        &self,
+        key: KeyId,
+        attempt: FencingToken,
+        probed: Probed,
+    ) -> BoxFuture<'_, Result<(), DecideError>>;
+
+    /// The keys whose outcome may be unknown, if this gateway is the one that settles them. Otherwise
+    /// none. Read a key before you do anything about it.
+    fn unsettled(&self) -> BoxFuture<'_, Result<Vec<KeyId>, LedgerError>>;
+
+    /// About how many keys are unknown, without reading them.
+    fn count_unknown(&self) -> BoxFuture<'_, Result<u64, LedgerError>>;
+
+    /// Where the ensemble has the nodes of a key. `None` without an ensemble.
+    fn znode_path(&self, _key: &KeyId) -> Option<String> {
+        None
+    }
+
+    /// What routes with `mode: watch` have counted in the last `days`, today included. One entry for each
+    /// day and gateway.
+    fn watched(&self, days: u32) -> BoxFuture<'_, Result<Vec<Counts>, LedgerError>>;
+
+    /// Reports the state of this ledger.
+    fn describe(&self) -> BoxFuture<'_, LedgerStatus>;
+}
+
+/// Which keys to list.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Query {
+    pub state: Option<KeyState>,
+    /// The route that the key was used on.
+    pub route: Option<String>,
+    /// The code of the cause why the outcome is unknown.
+    pub cause: Option<String>,
+    /// Only keys that entered their state since then: the beginning of a time by RFC 3339, in UTC.
+    pub since: Option<String>,
+    /// Begins with the keys that have been in their state for the longest time. Keys in progress have no
+    /// order.
+    pub oldest_first: bool,
+    /// The largest number of entries. A page with fewer need not be the last.
+    pub limit: usize,
+    /// The `next` of the previous page.
+    pub after: Option<String>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Page {
+    pub entries: Vec<Entry>,
+    /// Keys whose value this version cannot read. Requests with them get 503.
+    pub unreadable: Vec<KeyId>,
+    /// Where the next page begins. `None` on the last page. Only this ledger understands it.
+    pub next: Option<String>,
+}
+
+/// One key, without the data that only its caller may see.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Entry {
+    pub key: KeyId,
+    pub state: KeyState,
+    pub attempt: u32,
+    pub token: FencingToken,
+    /// Whether an attempt before this one may have reached the upstream.
+    pub may_have_run: bool,
+    pub fingerprint: Fingerprint,
+    pub origin: Origin,
+    /// Not kept for completed keys, apart from the references of a 5xx.
+    pub request: Option<Arc<ClientRequest>>,
+    /// When the attempt began. Not kept for completed keys.
+    pub begun_at: Option<Timestamp>,
+    /// When the key entered this state.
+    pub since: Timestamp,
+    /// When the key becomes absent. `None` while it is in progress, or until somebody decides.
+    pub expires_at: Option<Timestamp>,
+    /// Why the outcome is unknown.
+    pub cause: Option<Cause>,
+    /// What the upstream said about an unknown key.
+    pub probed: Option<Probed>,
+    /// The answer of a completed key.
+    pub answer: Option<Answer>,
+}
+
+/// A stored answer without its values.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Answer {
+    pub status: StatusCode,
+    /// The names of its header lines, in order.
+    pub headers: Vec<HeaderName>,
+    /// The size in bytes. `None` for a body that was too large to store.
+    pub body: Option<usize>,
+}
+
+/// Why `list` failed.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum ListError {
+    #[error("the `after` cursor does not belong to this ledger")]
+    Cursor,
+    #[error(transparent)]
+    Ledger(#[from] LedgerError),
+}
+
+/// Why a decision failed.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum DecideError {
+    /// Nothing is stored, or its retention has ended.
+    #[error("the key is absent: nothing is stored for it")]
+    Absent,
+    #[error("the key is in progress: an attempt holds it")]
+    InProgress,
+    #[error("the key is completed: its answer is final")]
+    Completed,
+    #[error("the key holds another attempt by now, with the fencing token {now}; look at it again")]
+    KeyChanged { now: FencingToken },
+    /// No attempt has the lock of the key.
+    #[error("the key is unknown already: no attempt holds it")]
+    NotHeld,
+    #[error("the lock cannot be taken from its holder: {reason}")]
+    NotForced { reason: String },
+    /// The key cannot be released yet.
+    #[error(
+        "its gateway lost the lock, but lets the call finish; release the key in {left:?}, when the \
+         call has certainly ended, or resolve it"
+    )]
+    CallOpen { left: Duration },
+    /// Nothing was decided.
+    #[error(transparent)]
+    Ledger(#[from] LedgerError),
+    /// The ledger goes on trying. Check the key before deciding again.
+    #[error("the decision could not be stored in time: {reason}")]
+    NotStored { reason: String },
+}
+
+/// Why a response may still be there.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum EraseError {
+    #[error("the key has no response: it is in progress, or its outcome is unknown")]
+    NotCompleted,
+    #[error("{0}")]
+    Unsupported(&'static str),
+    #[error(
+        "the response is erased in the ledger, but other gateways may still replay it from their \
+         memory; erase it again: {0}"
+    )]
+    NotAnnounced(String),
+    #[error(transparent)]
+    Decide(#[from] DecideError),
+}
+
+// === impl EraseError ===
+
+impl EraseError {
+    /// Whether this release of a completed key, or an earlier try, may have deleted its record.
+    pub fn may_be_gone(released: &Result<(), Self>) -> bool {
+        use DecideError::{Absent, KeyChanged, NotStored};
+        matches!(
+            released,
+            Ok(()) | Err(Self::Decide(Absent | KeyChanged { .. } | NotStored { .. }))
+        )
+    }
+}
+
+impl From<LedgerError> for EraseError {
+    fn from(error: LedgerError) -> Self {
+        Self::Decide(error.into())
+    }
+}
+
+// === impl Query ===
+
+impl Query {
+    /// Begins a `cause` that names the status of a stored response, for which there is no field.
+    const STATUS: &str = "response-";
+
+    /// Lists only completed keys whose response has such a status.
+    pub fn with_status(self, status: StatusRange) -> Self {
+        let cause = Some(format!("{}{status}", Self::STATUS));
+        Self { state: Some(KeyState::Completed), cause, ..self }
+    }
+
+    /// Whether the list should contain a key. The ledger has checked its state.
+    pub fn wants(&self, entry: &Entry) -> bool {
+        let has_cause = |wanted: &str| match (wanted.strip_prefix(Self::STATUS), &entry.answer) {
+            (Some(range), Some(answer)) => {
+                StatusRange::read(range).is_some_and(|it| it.contains(answer.status))
+            }
+            (None, _) | (_, None) => entry.cause.map(Cause::code).as_deref() == Some(wanted),
+        };
+        self.route.as_deref().is_none_or(|route| route == &*entry.origin.route)
+            && self.cause.as_deref().is_none_or(has_cause)
+            && self.since.as_ref().is_none_or(|since| entry.since.to_rfc3339() >= *since)
+    }
+}
+
+// === impl DecideError ===
+
+impl DecideError {
+    /// Its name in the operator's API and in the audit log.
+    pub const fn code(&self) -> &'static str {
+        match self {
+            Self::Absent => "key-absent",
+            Self::InProgress => "key-in-progress",
+            Self::Completed => "key-completed",
+            Self::KeyChanged { .. } => "key-changed",
+            Self::NotHeld => "key-not-held",
+            Self::NotForced { .. } => "force-refused",
+            Self::CallOpen { .. } => "call-open",
+            Self::Ledger(LedgerError::RecordUnreadable { .. }) => "record-unreadable",
+            Self::Ledger(_) => "ledger-unavailable",
+            Self::NotStored { .. } => "decision-not-stored",
+        }
+    }
+
+    /// Fails if the key holds another attempt than the one that was looked at.
+    pub fn unless_same(looked_at: Option<FencingToken>, now: FencingToken) -> Result<(), Self> {
+        if looked_at == Some(now) { Ok(()) } else { Err(Self::KeyChanged { now }) }
+    }
+}
+
+// === impl Entry ===
+
+impl Entry {
+    pub fn annex(&self) -> Annex {
+        ClientRequest::annex(self.request.as_deref())
+    }
+
+    /// For a key that an attempt holds.
+    pub fn in_progress(key: KeyId, intent: Intent) -> Self {
+        let begun_at = intent.begun_at;
+        Self::of_intent(key, KeyState::InProgress, intent, begun_at)
+    }
+
+    /// For a key without a holder. `since` is when its outcome was stored as unknown, if it was.
+    pub fn unknown(key: KeyId, mut intent: Intent, since: Option<Timestamp>) -> Self {
+        intent.cause.get_or_insert(Cause::HolderGone);
+        let since = since.unwrap_or(intent.begun_at);
+        let expires_at = intent.retention.unknown.map(|retention| since.after(retention));
+        Self { expires_at, ..Self::of_intent(key, KeyState::Unknown, intent, since) }
+    }
+
+    fn of_intent(key: KeyId, state: KeyState, intent: Intent, since: Timestamp) -> Self {
+        Self {
+            key,
+            state,
+            attempt: intent.attempt,
+            token: intent.token,
+            may_have_run: intent.may_have_run,
+            fingerprint: intent.fingerprint,
+            origin: intent.origin,
+            request: intent.request,
+            begun_at: Some(intent.begun_at),
+            since,
+            expires_at: None,
+            cause: intent.cause,
+            probed: None,
+            answer: None,
+        }
+    }
+
+    pub fn completed(key: KeyId, record: &Record) -> Self {
+        Self {
+            key,
+            state: KeyState::Completed,
+            attempt: record.attempt,
+            token: record.token,
+            may_have_run: record.attempt > 1,
+            fingerprint: record.fingerprint.clone(),
+            origin: record.origin.clone(),
+            request: record.response.annex().and_then(|it| ClientRequest::with_annex(None, &it)),
+            begun_at: None,
+            since: record.completed_at,
+            expires_at: Some(record.expires_at),
+            cause: None,
+            probed: None,
+            answer: Some(Answer::of(&record.response)),
+        }
+    }
+}
+
+// === impl Answer ===
+
+impl Answer {
+    fn of(response: &StoredResponse) -> Self {
+        Self {
+            status: response.status,
+            headers: response.headers.iter().map(|(name, _)| name.clone()).collect(),
+            body: response.body_length(),
+        }
+    }
+}

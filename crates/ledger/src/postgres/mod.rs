@@ -1,0 +1,21 @@
+//! Connections to PostgreSQL, for the ledger and for the record store.
+
+#[cfg(feature = "postgres")]
+mod connect;
+#[cfg(feature = "postgres")]
+mod error;
+mod login;
+#[cfg(all(feature = "postgres", any(test, feature = "testing")))]
+#[allow(clippy::unwrap_used, clippy::missing_panics_doc, reason = "tests may panic")]
+pub mod servers;
+mod url;
+
+#[cfg(all(feature = "postgres", any(test, feature = "testing")))]
+pub use self::connect::config;
+pub use self::login::Login;
+pub(crate) use self::url::Beside;
+#[cfg(feature = "postgres")]
+pub use self::{
+    connect::{Address, CONNECT_TIMEOUT, Task, connect},
+    error::{Failure, Purpose, explained},
+};

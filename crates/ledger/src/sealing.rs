@@ -1,0 +1,164 @@
+//! The `answer_secrets` in effect, and the operator's side of a ledger that uses them.
+
+use std::{
+    sync::{
+        Arc, PoisonError, RwLock,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use oncegate_core::{
+    domain::{FencingToken, KeyId, Probed, Record, StoredResponse},
+    telemetry,
+};
+
+use super::{
+    Amendment, BoxFuture, Counts, DecideError, Entry, EraseError, LedgerError, LedgerStatus,
+    ListError, Operator, Page, Query, codec::AnswerSecrets,
+};
+
+const TARGET: &str = "oncegate::ledger::sealing";
+
+/// A reload changes the secrets of all clones.
+#[derive(Clone, Debug, Default)]
+pub struct Sealing(Arc<Shared>);
+
+#[derive(Debug, Default)]
+struct Shared {
+    secrets: RwLock<AnswerSecrets>,
+    removals: AtomicU64,
+}
+
+/// Encrypts the responses of operators and of the probe before a ledger gets them.
+#[derive(Debug)]
+struct SealingOperator {
+    inner: Arc<dyn Operator>,
+    sealing: Sealing,
+}
+
+// === impl Sealing ===
+
+impl Sealing {
+    pub fn set(&self, secrets: &AnswerSecrets) {
+        let mut current = self.0.secrets.write().unwrap_or_else(PoisonError::into_inner);
+        if !secrets.follows(&current) {
+            tracing::error!(
+                target: TARGET,
+                "`answer_secrets` lacks the secret that has encrypted until now, so retries of its \
+                 keys get 503; add it again in second place, and reload"
+            );
+        }
+        self.0.removals.fetch_add(u64::from(!secrets.covers(&current)), Ordering::SeqCst);
+        current.clone_from(secrets);
+    }
+
+    /// Changes when a secret is removed. What it has decrypted must then leave the memory.
+    pub fn removals(&self) -> u64 {
+        self.0.removals.load(Ordering::SeqCst)
+    }
+
+    /// `None` if the response is stored in clear text.
+    pub fn seal(
+        &self,
+        key: &KeyId,
+        token: FencingToken,
+        response: &StoredResponse,
+    ) -> Option<StoredResponse> {
+        self.0.secrets.read().unwrap_or_else(PoisonError::into_inner).seal(key, token, response)
+    }
+
+    pub fn open(&self, key: &KeyId, record: Arc<Record>) -> Result<Arc<Record>, LedgerError> {
+        let secrets = self.0.secrets.read().unwrap_or_else(PoisonError::into_inner);
+        secrets.open(key, record).map_err(|error| {
+            telemetry::record_unreadable();
+            LedgerError::RecordUnreadable { reason: error.to_string() }
+        })
+    }
+
+    pub fn around(&self, inner: Arc<dyn Operator>) -> Arc<dyn Operator> {
+        Arc::new(SealingOperator { inner, sealing: self.clone() })
+    }
+}
+
+// === impl SealingOperator ===
+
+#[warn(clippy::missing_trait_methods, reason = "a default would hide the ledger's own method")]
+impl Operator for SealingOperator {
+    fn resolve(
+        &self,
+        key: KeyId,
+        attempt: FencingToken,
+        answer: StoredResponse,
+    ) -> BoxFuture<'_, Result<Arc<Record>, DecideError>> {
+        let answer = self.sealing.seal(&key, attempt, &answer).unwrap_or(answer);
+        self.inner.resolve(key, attempt, answer)
+    }
+
+    fn list(&self, query: Query) -> BoxFuture<'_, Result<Page, ListError>> {
+        self.inner.list(query)
+    }
+
+    fn show(&self, key: KeyId) -> BoxFuture<'_, Result<Option<Entry>, LedgerError>> {
+        self.inner.show(key)
+    }
+
+    fn between(&self, first: KeyId, last: KeyId) -> BoxFuture<'_, Result<Vec<KeyId>, LedgerError>> {
+        self.inner.between(first, last)
+    }
+
+    fn release(&self, key: KeyId, attempt: FencingToken) -> BoxFuture<'_, Result<(), DecideError>> {
+        self.inner.release(key, attempt)
+    }
+
+    fn force(
+        &self,
+        key: KeyId,
+        attempt: Option<FencingToken>,
+        longest_call: Duration,
+    ) -> BoxFuture<'_, Result<(), DecideError>> {
+        self.inner.force(key, attempt, longest_call)
+    }
+
+    fn erase(&self, key: KeyId) -> BoxFuture<'_, Result<Entry, EraseError>> {
+        self.inner.erase(key)
+    }
+
+    fn amend(
+        &self,
+        key: KeyId,
+        attempt: FencingToken,
+        amendment: Amendment,
+    ) -> BoxFuture<'_, Result<(), EraseError>> {
+        self.inner.amend(key, attempt, amendment)
+    }
+
+    fn note(
+        &self,
+        key: KeyId,
+        attempt: FencingToken,
+        probed: Probed,
+    ) -> BoxFuture<'_, Result<(), DecideError>> {
+        self.inner.note(key, attempt, probed)
+    }
+
+    fn unsettled(&self) -> BoxFuture<'_, Result<Vec<KeyId>, LedgerError>> {
+        self.inner.unsettled()
+    }
+
+    fn count_unknown(&self) -> BoxFuture<'_, Result<u64, LedgerError>> {
+        self.inner.count_unknown()
+    }
+
+    fn znode_path(&self, key: &KeyId) -> Option<String> {
+        self.inner.znode_path(key)
+    }
+
+    fn watched(&self, days: u32) -> BoxFuture<'_, Result<Vec<Counts>, LedgerError>> {
+        self.inner.watched(days)
+    }
+
+    fn describe(&self) -> BoxFuture<'_, LedgerStatus> {
+        self.inner.describe()
+    }
+}

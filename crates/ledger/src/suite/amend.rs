@@ -1,0 +1,127 @@
+//! How a ledger retries with receipts, stores sightings, and frees keys without a person's search.
+
+use std::{sync::Arc, time::Duration};
+
+use http::StatusCode;
+use oncegate_core::domain::{
+    Annex, Cause, FencingToken, KeyId, Sighting, StoredKey, StoredResponse, Timestamp,
+};
+
+use super::{
+    operator::{OperatorHarness, left_unknown, start},
+    requests::{
+        UNKNOWN, annexed, answer, begin, completed, executing, owner, request, unknown, unseen,
+        with_receipt,
+    },
+};
+use crate::{Amendment, DecideError, EraseError, KeyState, Ledger};
+
+const KEY: KeyId = KeyId::from_bytes([1; 32]);
+
+const AFTER: Duration = Duration::from_hours(1);
+
+async fn left_unseen(ledger: &Arc<dyn Ledger>) -> FencingToken {
+    let hold = executing(ledger, unseen(1)).await;
+    let token = hold.token();
+    hold.abandon(Cause::TimedOut).await.unwrap();
+    token
+}
+
+#[track_caller]
+fn refusal(amended: Result<(), EraseError>) -> &'static str {
+    match amended.unwrap_err() {
+        EraseError::Decide(error) => error.code(),
+        EraseError::NotCompleted => "key-not-completed",
+        error @ (EraseError::Unsupported(_) | EraseError::NotAnnounced(_)) => panic!("{error}"),
+    }
+}
+
+pub async fn a_receipt_is_retried_for_the_retention_of_its_first_attempt<H: OperatorHarness>() {
+    let (_harness, ledger, _operator) = start::<H>().await;
+    let first = Timestamp::from_millis(5);
+    for (attempt, delay) in (1..).zip([Duration::ZERO, UNKNOWN / 2, UNKNOWN / 10 * 9]) {
+        let hold = executing(&ledger, with_receipt(1, first.after(delay))).await;
+        assert_eq!(hold.attempt(), attempt);
+        hold.abandon(Cause::TimedOut).await.unwrap();
+    }
+    unknown(begin(&ledger, with_receipt(1, first.after(UNKNOWN))).await);
+    unknown(begin(&ledger, request(1)).await);
+    left_unknown(&ledger, 2).await;
+    unknown(begin(&ledger, with_receipt(2, first)).await);
+}
+
+pub async fn an_unseen_key_is_released_after_its_time_only<H: OperatorHarness>() {
+    let (harness, ledger, operator) = start::<H>().await;
+    let (token, untracked) = (left_unseen(&ledger).await, left_unknown(&ledger, 2).await);
+    let release = |key, token| operator.amend(key, token, Amendment::ReleaseUnseen(AFTER));
+    assert_eq!(refusal(release(KEY, token).await), "call-open");
+    harness.advance(AFTER * 2).await;
+
+    assert_eq!(refusal(release(KeyId::from_bytes([2; 32]), untracked).await), "key-changed");
+    assert_eq!(refusal(release(KEY, FencingToken::new(token.get() + 1)).await), "key-changed");
+    release(KEY, token).await.unwrap();
+
+    assert_eq!(owner(begin(&ledger, request(1)).await).attempt(), 1);
+}
+
+pub async fn a_sighting_outlives_a_crash_and_keeps_the_key<H: OperatorHarness>() {
+    let (mut harness, ledger, operator) = start::<H>().await;
+    let token = left_unseen(&ledger).await;
+
+    operator.amend(KEY, token, Amendment::Sighted).await.unwrap();
+
+    drop((ledger, operator));
+    if harness.is_durable() {
+        harness = harness.crash().await;
+    }
+    harness.advance(AFTER * 2).await;
+    let operator = harness.operator();
+    let entry = operator.show(KEY).await.unwrap().unwrap();
+    assert_eq!(
+        (entry.state, entry.token, entry.cause),
+        (KeyState::Unknown, token, Some(Cause::TimedOut))
+    );
+    assert_eq!(entry.annex().sighting, Some(Sighting::Seen));
+    assert_eq!(
+        refusal(operator.amend(KEY, token, Amendment::ReleaseUnseen(AFTER)).await),
+        "key-changed"
+    );
+    operator.resolve(KEY, token, answer("by hand")).await.unwrap();
+}
+
+pub async fn only_a_stored_failure_or_an_event_is_released<H: OperatorHarness>() {
+    let (_harness, ledger, operator) = start::<H>().await;
+    let annex =
+        Annex { references: Some(StoredKey::Plain([1, b'a', 1, b'7'].into())), ..Annex::default() };
+    let release =
+        |token, is_event| operator.amend(KEY, token, Amendment::ReleaseCompleted { is_event });
+    let mut earlier = FencingToken::new(0);
+    for (status, is_event) in [(StatusCode::INTERNAL_SERVER_ERROR, false), (StatusCode::OK, true)] {
+        let hold = executing(&ledger, annexed(1, &annex)).await;
+        let token = hold.token();
+        assert!(token > earlier && hold.attempt() == 1);
+        if H::HAS_RECORD_STORE {
+            hold.commit(StoredResponse { status, ..answer("body") }).await.unwrap();
+            assert!(matches!(release(token, true).await, Err(EraseError::Unsupported(_))));
+            completed(begin(&ledger, request(1)).await);
+            return;
+        }
+        assert_eq!(refusal(release(token, true).await), "key-not-completed");
+        hold.commit(StoredResponse { status, ..answer("body") }).await.unwrap();
+        assert_eq!(operator.show(KEY).await.unwrap().unwrap().annex() == annex, !is_event);
+        assert_eq!(refusal(release(earlier, true).await), "key-changed");
+        if is_event {
+            assert_eq!(refusal(release(token, false).await), DecideError::Completed.code());
+        }
+        completed(begin(&ledger, request(1)).await);
+
+        // The second time changes nothing but the generation.
+        for is_first in [true, false] {
+            let generation = ledger.generation();
+            assert_eq!(release(token, is_event).await.is_ok(), is_first);
+            assert_ne!(ledger.generation(), generation);
+        }
+        assert_eq!(operator.show(KEY).await.unwrap(), None);
+        earlier = token;
+    }
+}

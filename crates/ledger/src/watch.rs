@@ -1,0 +1,174 @@
+//! What the ledger keeps for routes with `mode: watch`: requests that ran, and counts for the report.
+
+use std::{collections::BTreeMap, fmt, ops::AddAssign, time::Duration};
+
+use oncegate_core::domain::{
+    AttemptId, FencingToken, Fingerprint, KeyId, Origin, Record, StoredBody, StoredResponse,
+    Timestamp,
+};
+use serde::{Deserialize, Serialize};
+
+use super::{BoxFuture, LedgerError};
+
+/// The side of a ledger that routes with `mode: watch` use.
+///
+/// It takes no locks, and nothing depends on it: a request runs whether this works or not.
+pub trait Watch: fmt::Debug + Send + Sync + 'static {
+    /// Remembers that a request ran, unless an earlier one with its key did. Returns the fingerprint of
+    /// that one.
+    fn remember(
+        &self,
+        request: WatchedRequest,
+    ) -> BoxFuture<'_, Result<Option<Fingerprint>, LedgerError>>;
+
+    /// Replaces what `gateway` has counted on a day.
+    fn store_counts(
+        &self,
+        day: Day,
+        gateway: &str,
+        counts: &Counts,
+    ) -> BoxFuture<'_, Result<(), LedgerError>>;
+}
+
+/// A request that ran on a watched route.
+#[derive(Clone, Debug)]
+pub struct WatchedRequest {
+    /// In a namespace that no protected route can have.
+    pub key: KeyId,
+    pub fingerprint: Fingerprint,
+    pub origin: Origin,
+    /// How long a retry would have got the answer.
+    pub retention: Duration,
+}
+
+/// A day in UTC, like `2026-12-17`. Days are ordered by time.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Day(String);
+
+/// The counts of a day, by the name of the route.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Counts(pub BTreeMap<String, RouteCounts>);
+
+/// What protection would have done on a route.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RouteCounts {
+    /// All requests that it would have handled.
+    pub requests: u64,
+    /// They ran although an equal request had run before.
+    pub duplicates: u64,
+    /// They used the key of a different request.
+    pub mismatches: u64,
+    pub without_key: u64,
+    pub without_scope: u64,
+}
+
+/// No route's name can end like this.
+const POSSIBLE_DUPLICATES: &str = " (possible duplicates)";
+
+/// Counts are deleted after this time.
+pub const KEPT: Duration = Duration::from_hours(90 * 24);
+
+// === impl WatchedRequest ===
+
+impl WatchedRequest {
+    /// The record to store. It has no answer.
+    pub fn into_record(self, token: FencingToken, now: Timestamp) -> Record {
+        let response = StoredResponse {
+            status: http::StatusCode::NO_CONTENT,
+            reason: None,
+            headers: http::HeaderMap::new(),
+            body: StoredBody::Dropped,
+        };
+        Record {
+            attempt_id: AttemptId::random(),
+            attempt: 1,
+            token,
+            fingerprint: self.fingerprint,
+            origin: self.origin,
+            response,
+            completed_at: now,
+            expires_at: now.after(self.retention),
+        }
+    }
+}
+
+// === impl Day ===
+
+impl Day {
+    const LENGTH: usize = "2026-12-17".len();
+
+    pub fn of(time: Timestamp) -> Self {
+        let mut text = time.to_rfc3339();
+        text.truncate(Self::LENGTH);
+        Self(text)
+    }
+
+    /// The day that was this long before `time`.
+    pub fn before(time: Timestamp, long: Duration) -> Self {
+        let millis = u64::try_from(long.as_millis()).unwrap_or(u64::MAX);
+        Self::of(Timestamp::from_millis(time.as_millis().saturating_sub(millis)))
+    }
+
+    /// The day of `now` and those before it, `days` in all.
+    pub fn last(now: Timestamp, days: u32) -> impl Iterator<Item = Self> {
+        (0..days).map(move |ago| Self::before(now, Duration::from_hours(24) * ago))
+    }
+
+    /// Reads the day at the start of a name like `2026-12-17-gateway`.
+    pub fn at_start_of(name: &str) -> Option<Self> {
+        name.get(..Self::LENGTH).map(|day| Self(day.to_owned()))
+    }
+}
+
+impl fmt::Display for Day {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+// === impl Counts ===
+
+impl Counts {
+    /// The name of the entry whose `requests` are the possible duplicates of `route`.
+    ///
+    /// An earlier release would drop a new field of [`RouteCounts`], but it keeps and shows this entry.
+    pub fn possible_duplicates_of(route: &str) -> String {
+        format!("{route}{POSSIBLE_DUPLICATES}")
+    }
+
+    /// Removes these entries, and returns their counts by route.
+    pub fn take_possible_duplicates(&mut self) -> BTreeMap<String, u64> {
+        let mut taken = BTreeMap::new();
+        self.0.retain(|name, counts| {
+            let route = name.strip_suffix(POSSIBLE_DUPLICATES);
+            taken.extend(route.map(|route| (route.to_owned(), counts.requests)));
+            route.is_none()
+        });
+        taken
+    }
+
+    /// As it is stored.
+    pub fn to_json(&self) -> Vec<u8> {
+        serde_json::to_vec(self).expect("a vector takes all, and the keys are text")
+    }
+
+    /// Counts that can't be read are left out: they may be those of a newer version.
+    pub fn read(json: &[u8]) -> Self {
+        serde_json::from_slice(json).unwrap_or_default()
+    }
+}
+
+impl AddAssign<&Self> for Counts {
+    fn add_assign(&mut self, other: &Self) {
+        for (route, counts) in &other.0 {
+            let sum = self.0.entry(route.clone()).or_default();
+            sum.requests += counts.requests;
+            sum.duplicates += counts.duplicates;
+            sum.mismatches += counts.mismatches;
+            sum.without_key += counts.without_key;
+            sum.without_scope += counts.without_scope;
+        }
+    }
+}

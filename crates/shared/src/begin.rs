@@ -1,0 +1,208 @@
+//! Begins an attempt: inserts its intent, or finds out why it may not run.
+
+use std::sync::{Arc, Weak};
+
+use oncegate_core::domain::{AttemptId, FencingToken};
+use oncegate_ledger::{
+    Begin, Begun, Candidates, Hold, LedgerError, LockPlace, Side,
+    lifecycle::begin::{KeyStatus, Opening, Stamp, judge},
+    stored_rules::{Permit, Visit, lacks_active_id},
+};
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+use super::{
+    core::{Core, closed},
+    held::{HeldKey, place},
+    lane::Reply,
+    look::{Interrupted, Look},
+    rows::{self, Holder},
+    rules,
+    store::{Change, Expect, Row},
+    value,
+    waiters::Awaited,
+};
+
+/// What a visit of one id has shown.
+#[expect(clippy::large_enum_variant, reason = "the large variant is the usual one")]
+enum Step {
+    Done(Begun),
+    /// The request may not create this id, and it has no key.
+    Absent,
+    Held(Awaited),
+}
+
+/// What became of an intent.
+enum Written {
+    Ours(Hold),
+    Found(Option<Row>),
+}
+
+/// Cancel safe: the attempt is a task of its own, and an unclaimed hold frees its key.
+pub(super) async fn begin(core: &Arc<Core>, ids: Candidates) -> Result<(Side, Begun), LedgerError> {
+    if core.closing.is_cancelled() {
+        return Err(closed());
+    }
+    let (now, slot, caller) = (Instant::now(), core.slot(&ids.current.key), Arc::new(()));
+    let deadline =
+        ids.current.wait_until.map_or(now, |until| until.max(now)) + core.settings.timeout;
+    let task = core.spawn(run(Arc::clone(core), slot, ids, Arc::downgrade(&caller)));
+    match timeout_at(deadline, task).await {
+        Ok(begun) => begun.unwrap_or_else(|_stopped| Err(closed())),
+        Err(_elapsed) => Err(core.unavailable(slot)),
+    }
+}
+
+async fn run(
+    core: Arc<Core>,
+    slot: usize,
+    ids: Candidates,
+    caller: Weak<()>,
+) -> Result<(Side, Begun), LedgerError> {
+    let (mut patience, mut has_waited) = (Instant::now() + core.settings.timeout, false);
+    while caller.strong_count() > 0 {
+        let view = core.view(slot, patience).await?;
+        let look = Look { core: &core, slot, view, caller: caller.clone() };
+        let (side, request, awaited) = match visit_all(&look, &ids, patience).await {
+            Ok((side, _, Step::Done(begun))) => return Ok((side, begun)),
+            Ok((side, request, Step::Held(awaited))) => (side, request, awaited),
+            Ok((_, _, Step::Absent)) => return Err(lacks_active_id()),
+            Err(Interrupted::Failed(error)) => return Err(error),
+            Err(Interrupted::Again) => continue,
+        };
+        let Some(until) = request.wait_until.filter(|until| Instant::now() < *until) else {
+            return Ok((side, Begun::InProgress));
+        };
+        let place = LockPlace { queued: true, ..place(&request.key, look.view.session) };
+        if let Some(observer) = request.observer.as_ref().filter(|_| !has_waited) {
+            observer.queued(&place);
+        }
+        has_waited = true;
+        tokio::select! {
+            () = core.waiters.wait(request.key, awaited) => {}
+            () = sleep_until(until) => return Ok((side, Begun::InProgress)),
+            () = core.closing.cancelled() => break,
+        }
+        if let Some(observer) = &request.observer {
+            observer.woken(&place);
+        }
+        patience = Instant::now() + core.settings.timeout;
+    }
+    Err(closed())
+}
+
+/// Returns the first visit that decides.
+async fn visit_all<'a>(
+    look: &'a Look<'_>,
+    ids: &'a Candidates,
+    patience: Instant,
+) -> Result<(Side, &'a Begin, Step), Interrupted> {
+    for visit in look.view.rules.visits(ids) {
+        let step = look_at(look, &visit, patience).await?;
+        if !matches!(step, Step::Absent) {
+            return Ok((visit.side, visit.request, step));
+        }
+    }
+    // Only a batch shows that these rules are the newest.
+    look.read(rows::key_name(&ids.current.key)).await?;
+    Ok((Side::Current, &ids.current, Step::Absent))
+}
+
+async fn look_at(
+    look: &Look<'_>,
+    visit: &Visit<'_>,
+    patience: Instant,
+) -> Result<Step, Interrupted> {
+    let (core, request) = (look.core, visit.request);
+    let name = rows::key_name(&request.key);
+    let row = if visit.is_active {
+        match write(look, request, (Opening::first(request), Expect::Absent), patience).await? {
+            Written::Ours(hold) => return Ok(Step::Done(Begun::Owner(hold))),
+            Written::Found(row) => row,
+        }
+    } else {
+        // In a batch, because a plain read misses an insert of the old generation that is under way.
+        look.read(name.clone()).await?
+    };
+    let found = look.interpret(&request.key, row).await?;
+    let (expect, awaited) = (found.expect, found.held);
+    let opening = match judge(request, found.into_state(core)) {
+        KeyStatus::Closed(begun) => return Ok(Step::Done(begun)),
+        KeyStatus::Held => return awaited.map(Step::Held).ok_or(Interrupted::Again),
+        KeyStatus::Open(opening) => opening,
+    };
+    match visit.permit(&opening, core.time.latest()) {
+        Permit::Write => match write(look, request, (opening, expect), patience).await? {
+            Written::Ours(hold) => Ok(Step::Done(Begun::Owner(hold))),
+            Written::Found(_) => Err(Interrupted::Again),
+        },
+        Permit::Clear if expect == Expect::Absent => Ok(Step::Absent),
+        Permit::Clear => match look.send(Change { name, expect, put: None }).await {
+            Reply::Done(_) => Ok(Step::Absent),
+            Reply::Found(_) | Reply::Void | Reply::InDoubt | Reply::Full => Err(Interrupted::Again),
+        },
+        Permit::Prolong(text) => {
+            let mut side = core.side(&look.view).await.map_err(LedgerError::from)?;
+            rules::write(&mut side, &look.view.contact, text).await.map_err(LedgerError::from)?;
+            Err(Interrupted::Again)
+        }
+        Permit::Refuse => Err(lacks_active_id().into()),
+    }
+}
+
+/// Writes an intent if the key is as expected. Never sends it twice.
+async fn write(
+    look: &Look<'_>,
+    request: &Begin,
+    (opening, expect): (Opening, Expect),
+    patience: Instant,
+) -> Result<Written, Interrupted> {
+    let (core, view, key) = (look.core, &look.view, request.key);
+    let token_base = view.contact.head.token_base;
+    let stamp = Stamp {
+        attempt_id: AttemptId::random(),
+        token: FencingToken::new(token_base),
+        now: core.time.latest(),
+        longest_lease: Some(value::longest_lease(&core.settings)),
+    };
+    let mut intent = opening.intent(request, stamp);
+    let (rank, value) =
+        value::of_intent(&core.settings, &key, (&intent, None), Holder::Beginning(view.session));
+    let (name, put) = (rows::key_name(&key), Some((rank, value.clone())));
+    let reply = look.send(Change { name: name.clone(), expect, put }).await;
+    let terms = view.base();
+    let (owner, slot, view) = (Arc::clone(core), look.slot, Arc::clone(view));
+    // If its lease is over, the hold can only free the key.
+    let hold = move |version| {
+        intent.token = FencingToken::new(token_base + version);
+        let expect = Expect::Version { version, rank };
+        let earlier_cause = opening.earlier_cause;
+        let epoch = view.epoch;
+        HeldKey { core: owner, slot, view, key, intent, expect, epoch, earlier_cause }
+            .into_hold(None)
+    };
+    match reply {
+        Reply::Done(version) => Ok(Written::Ours(hold(version))),
+        Reply::Found(row) => Ok(Written::Found(row)),
+        Reply::Void => Err(Interrupted::Again),
+        // Retries are still answered.
+        Reply::Full => match look.read(name).await? {
+            None => Err(LedgerError::Overloaded { what: "space in its store" }.into()),
+            row => Ok(Written::Found(row)),
+        },
+        Reply::InDoubt => {
+            let reader = Arc::clone(core);
+            // It outlasts the request, so that the key becomes free when the store is back.
+            let found_out = core.spawn(async move {
+                // With the value, so that the journal gets it if it is there.
+                let read = Change { put: Some((rank, value.clone())), ..Change::read(name) };
+                let row = reader.lanes[slot].read(read, &terms).await??;
+                (row.value == value).then(|| hold(row.version))
+            });
+            match timeout_at(patience, found_out).await {
+                Ok(Ok(Some(hold))) => Ok(Written::Ours(hold)),
+                Ok(Ok(None) | Err(_)) => Err(Interrupted::Again),
+                Err(_elapsed) => Err(core.unavailable(slot).into()),
+            }
+        }
+    }
+}

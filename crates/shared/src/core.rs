@@ -1,0 +1,232 @@
+//! What the parts of an open shared ledger have in common.
+
+use std::{
+    collections::HashSet,
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use oncegate_core::domain::KeyId;
+use oncegate_ledger::LedgerError;
+use tokio::{
+    runtime::Handle,
+    sync::{self, Notify},
+    task::JoinHandle,
+    time::{Instant, timeout_at},
+};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+use super::{
+    connection::Connection,
+    history::History,
+    lane::{Lane, View},
+    met::Met,
+    rows::SessionId,
+    settings::Settings,
+    store::Status,
+    survey::Survey,
+    time::Time,
+    trouble::Trouble,
+    waiters::Waiters,
+};
+
+const TARGET: &str = "oncegate::ledger::shared::core";
+
+#[derive(Debug)]
+pub(super) struct Core {
+    pub(super) settings: Settings,
+    pub(super) lanes: Vec<Lane>,
+    pub(super) history: History,
+    pub(super) met: Met,
+    /// The last look at all hosts.
+    pub(super) survey: sync::Mutex<Option<Survey>>,
+    /// Grows whenever a response that was read earlier may have been erased.
+    erasures: AtomicU64,
+    pub(super) time: Time,
+    pub(super) waiters: Waiters,
+    seen: Mutex<Seen>,
+    /// Wakes the patrol.
+    pub(super) has_news: Notify,
+    /// For all that is neither a session nor the patrol, one page at a time.
+    side: sync::Mutex<Connection>,
+    /// The last count of the unknown keys, and its time.
+    pub(super) unknown: sync::Mutex<Option<(Instant, Arc<Unknown>)>>,
+    /// Cancelled once no attempt can begin anymore.
+    pub(super) closing: CancellationToken,
+    /// Cancelled once no end is stored anymore. The sessions then end.
+    pub(super) closed: CancellationToken,
+    /// Attempts and decisions, which a close waits for.
+    pub(super) tasks: TaskTracker,
+    runtime: Handle,
+}
+
+/// What the patrol has seen last.
+#[derive(Debug, Default)]
+pub(super) struct Seen {
+    /// With the time that it took.
+    pub(super) status: Option<(Status, Duration)>,
+    /// A session can have ended a second ago, or be missing because it is new.
+    pub(super) live: HashSet<SessionId>,
+    /// Whether this gateway has the live session with the lowest name.
+    pub(super) is_sweeper: bool,
+    /// The gateways that a roll call has waited for too long.
+    pub(super) silent: Option<String>,
+    /// The servers that take writes, if the gateway can't choose one.
+    pub(super) undecided: Option<String>,
+    /// The last trouble in the log.
+    logged: Option<String>,
+}
+
+/// The keys whose outcome is unknown.
+#[derive(Debug, Default)]
+pub(super) struct Unknown {
+    pub(super) count: u64,
+    /// The newest, if there are very many.
+    pub(super) keys: Vec<KeyId>,
+}
+
+/// The shortest time that a server has for a batch.
+const MIN_PATIENCE: Duration = Duration::from_secs(2);
+
+pub(super) fn closed() -> LedgerError {
+    LedgerError::Unavailable { reason: "the ledger is closed".to_owned(), source: None }
+}
+
+// === impl Core ===
+
+impl Core {
+    pub(super) fn new(settings: Settings, runtime: Handle) -> Arc<Self> {
+        let side = Connection::new(&*settings.driver, settings.timeout.max(MIN_PATIENCE));
+        Arc::new(Self {
+            lanes: (0..settings.options.sessions).map(|_| Lane::new()).collect(),
+            history: History::default(),
+            met: Met::default(),
+            survey: sync::Mutex::default(),
+            erasures: AtomicU64::new(0),
+            time: Time::new(settings.clock.clone()),
+            waiters: Waiters::default(),
+            seen: Mutex::default(),
+            has_news: Notify::new(),
+            side: sync::Mutex::new(side),
+            unknown: sync::Mutex::default(),
+            closing: CancellationToken::new(),
+            closed: CancellationToken::new(),
+            tasks: TaskTracker::new(),
+            runtime,
+            settings,
+        })
+    }
+
+    /// A connection that leaves a hanging server while a lease still has time for another.
+    pub(super) fn connect(&self) -> Connection {
+        let patience = MIN_PATIENCE.max(self.settings.options.session_timeout / 3);
+        Connection::new(&*self.settings.driver, patience)
+    }
+
+    pub(super) fn slot(&self, key: &KeyId) -> usize {
+        usize::from(key.as_bytes()[31]) % self.lanes.len()
+    }
+
+    pub(super) fn seen(&self) -> MutexGuard<'_, Seen> {
+        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn is_live(&self, session: SessionId) -> bool {
+        self.seen().live.contains(&session)
+    }
+
+    /// The view of any lane.
+    pub(super) fn usable(&self) -> Result<Arc<View>, Trouble> {
+        self.lanes
+            .iter()
+            .find_map(|lane| lane.usable().ok())
+            .map_or_else(|| self.lanes[0].usable(), Ok)
+    }
+
+    /// Waits until the lane has a view whose lease runs.
+    pub(super) async fn view(&self, slot: usize, until: Instant) -> Result<Arc<View>, LedgerError> {
+        let lane = &self.lanes[slot];
+        let mut changes = None;
+        loop {
+            if self.closing.is_cancelled() {
+                return Err(closed());
+            }
+            let trouble = match lane.usable() {
+                Ok(view) if Instant::now() < until => return Ok(view),
+                Ok(_) => return Err(self.unavailable(slot)),
+                Err(trouble) => trouble,
+            };
+            let Some(changes) = &mut changes else {
+                changes = Some(lane.view.subscribe());
+                continue;
+            };
+            if timeout_at(until, changes.changed()).await.is_err() {
+                return Err(trouble.into());
+            }
+        }
+    }
+
+    /// Why a lane has not answered in time.
+    pub(super) fn unavailable(&self, slot: usize) -> LedgerError {
+        self.lanes[slot].usable().map_or_else(LedgerError::from, |_| LedgerError::Unavailable {
+            reason: format!("the store did not answer within {:?}", self.settings.timeout),
+            source: None,
+        })
+    }
+
+    /// The side connection, at the server of `view`.
+    pub(super) async fn side(
+        &self,
+        view: &View,
+    ) -> Result<sync::MutexGuard<'_, Connection>, Trouble> {
+        let mut side = self.side.lock().await;
+        side.ensure_at(&view.contact.server).await?;
+        Ok(side)
+    }
+
+    /// Runs a task to its end on the ledger's runtime, even if its caller is dropped.
+    pub(super) fn spawn<T: Send + 'static>(
+        &self,
+        task: impl Future<Output = T> + Send + 'static,
+    ) -> JoinHandle<T> {
+        self.tasks.spawn_on(task, &self.runtime)
+    }
+
+    /// Makes every session send a batch now, so that it notices a new head.
+    pub(super) fn wake_sessions(&self) {
+        self.lanes.iter().for_each(Lane::wake);
+    }
+
+    pub(super) fn count_erasure(&self) {
+        self.erasures.fetch_add(1, Ordering::SeqCst);
+    }
+
+    pub(super) fn erasures(&self) -> u64 {
+        self.erasures.load(Ordering::SeqCst)
+    }
+
+    /// Logs each trouble once, and its end.
+    pub(super) fn report(&self, trouble: Option<&Trouble>) {
+        let text = trouble.map(ToString::to_string);
+        let mut seen = self.seen();
+        if seen.logged == text || matches!(trouble, Some(Trouble::NoSession)) {
+            return;
+        }
+        seen.logged.clone_from(&text);
+        match (trouble, text) {
+            (Some(Trouble::RollCall), Some(reason)) => tracing::info!(
+                target: TARGET,
+                reason,
+                "roll call"
+            ),
+            (Some(trouble), Some(reason)) if trouble.is_brief() => {
+                tracing::warn!(target: TARGET, reason, "ledger is unavailable");
+            }
+            (_, Some(reason)) => tracing::error!(target: TARGET, reason, "ledger is unavailable"),
+            (_, None) => tracing::info!(target: TARGET, "ledger is available"),
+        }
+    }
+}

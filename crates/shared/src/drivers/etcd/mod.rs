@@ -1,0 +1,57 @@
+//! Rows as keys of etcd, changed by nested transactions.
+
+mod connection;
+mod examine;
+mod layout;
+mod link;
+mod messages;
+mod pager;
+mod section;
+#[cfg(test)]
+mod tests;
+
+use oncegate_ledger::{BoxFuture, Finding};
+
+use self::connection::Connection;
+pub use self::section::Settings;
+pub(crate) use self::section::read;
+use crate::store::{Driver, Store};
+
+/// The part of the quota that new keys may fill. The rest is for responses and deletes.
+const NEW_KEYS_PERCENT: u64 = 80;
+
+// === impl Settings ===
+
+impl Settings {
+    /// A member that does not report its quota sends 0.
+    fn quota(&self, reported: u64) -> u64 {
+        if reported == 0 { self.quota } else { self.quota.min(reported) }
+    }
+
+    /// The size at which new keys are refused.
+    fn capacity(&self, reported_quota: u64) -> u64 {
+        self.quota(reported_quota).saturating_mul(NEW_KEYS_PERCENT) / 100
+    }
+}
+
+impl Driver for Settings {
+    fn kind(&self) -> &'static str {
+        "etcd"
+    }
+
+    fn place(&self) -> String {
+        self.prefix.clone()
+    }
+
+    fn servers(&self) -> &[String] {
+        &self.hosts
+    }
+
+    fn connect(&self) -> Box<dyn Store> {
+        Box::new(Connection::new(self))
+    }
+
+    fn examine(&self) -> BoxFuture<'_, Vec<Finding>> {
+        Box::pin(examine::examine(self))
+    }
+}

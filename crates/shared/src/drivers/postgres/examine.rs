@@ -1,0 +1,208 @@
+//! Checks every server, for `oncegate doctor`.
+
+use std::time::{Duration, SystemTime};
+
+use oncegate_ledger::{
+    Finding,
+    postgres::{Address, Login, Purpose, connect, explained},
+};
+use tokio::time::timeout;
+use tokio_postgres::{Client, Error};
+
+use super::schema;
+use crate::store::StoreError;
+
+/// What a server reports about itself.
+struct Server {
+    release: String,
+    takes_writes: bool,
+    /// Equal for two poolers in front of one server.
+    started: SystemTime,
+    offers_tls: bool,
+    isolation: String,
+    has_autovacuum: bool,
+    synchronous_standby_names: String,
+    standbys: i64,
+    /// The number of transactions since the oldest snapshot, and what holds it.
+    oldest_snapshot: Option<(i32, String)>,
+    missing_rights: Vec<String>,
+}
+
+/// How long one host may take for all questions.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// In transactions. An older snapshot keeps so many versions of a session's row that batches slow down.
+const MAX_SNAPSHOT_AGE: i32 = 10_000;
+
+/// Any role may read these columns. The sessions of autovacuum have no user, and hold nothing back.
+const SERVER: &str = "SELECT split_part(current_setting('server_version'), ' ', 1), \
+    current_setting('transaction_read_only') = 'off', pg_postmaster_start_time(), \
+    current_setting('ssl') = 'on', current_setting('default_transaction_isolation'), \
+    current_setting('autovacuum') = 'on', current_setting('synchronous_standby_names'), \
+    (SELECT count(*) FROM pg_stat_replication), oldest.* \
+    FROM (SELECT) always LEFT JOIN ( \
+      SELECT greatest(age(backend_xmin), age(backend_xid)) AS age, 'process ' || pid \
+        FROM pg_stat_activity \
+        WHERE usesysid IS NOT NULL AND coalesce(datname = current_database(), true) \
+      UNION ALL SELECT age(xmin), 'replication slot ' || slot_name FROM pg_replication_slots \
+      UNION ALL SELECT age(transaction), 'prepared transaction ' || gid FROM pg_prepared_xacts \
+        WHERE database = current_database() \
+      ORDER BY 1 DESC NULLS LAST LIMIT 1) oldest ON oldest.age IS NOT NULL";
+
+/// Finds the objects by their ids, because their names need a right on the schema.
+const MISSING_RIGHTS: &str = "SELECT ARRAY( \
+    SELECT 'USAGE on oncegate_ledger' WHERE NOT has_schema_privilege(n.oid, 'USAGE') \
+    UNION ALL SELECT needed || ' on ' || relname \
+      FROM pg_class c, unnest('{SELECT,INSERT,UPDATE,DELETE}'::text[]) needed \
+      WHERE relnamespace = n.oid AND relname = 'entry' AND NOT has_table_privilege(c.oid, needed) \
+    UNION ALL SELECT 'USAGE on ' || relname FROM pg_sequence JOIN pg_class c ON c.oid = seqrelid \
+      WHERE relnamespace = n.oid AND NOT has_sequence_privilege(seqrelid, 'USAGE') \
+    UNION ALL SELECT 'EXECUTE on ' || proname FROM pg_proc p \
+      WHERE pronamespace = n.oid AND NOT has_function_privilege(p.oid, 'EXECUTE')) \
+    FROM pg_namespace n WHERE nspname = 'oncegate_ledger'";
+
+pub(super) async fn examine(login: &Login) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let mut primaries: Vec<(&str, SystemTime)> = Vec::new();
+    for host in &login.hosts {
+        let subject = format!("postgres {host}");
+        let answer = async {
+            let first = ask(login, host, Address::First).await?;
+            if first.takes_writes {
+                return Ok::<_, StoreError>(first);
+            }
+            // Another address of the name may be the primary.
+            Ok(ask(login, host, Address::Primary).await.unwrap_or(first))
+        };
+        match timeout(TIMEOUT, answer).await {
+            Ok(Ok(server)) => {
+                if server.takes_writes && primaries.iter().all(|(_, it)| *it != server.started) {
+                    primaries.push((host, server.started));
+                }
+                findings.extend(server.findings(login, &subject));
+            }
+            Ok(Err(StoreError::Unusable(text))) => findings.push(Finding::fail(subject, text)),
+            Ok(Err(error)) => findings.push(Finding::warn(subject, error.to_string())),
+            Err(_elapsed) => findings.push(Finding::warn(subject, "does not answer")),
+        }
+    }
+    let primaries: Vec<&str> = primaries.into_iter().map(|(host, _)| host).collect();
+    let wrong = match primaries.as_slice() {
+        [] => "no server takes writes, so protected requests get 503".to_owned(),
+        [_] => return findings,
+        several => {
+            format!("{} all take writes; stop those that have been replaced", several.join(", "))
+        }
+    };
+    findings.push(Finding::fail("postgres", wrong));
+    findings
+}
+
+async fn ask(login: &Login, host: &str, address: Address) -> Result<Server, StoreError> {
+    let (client, _task) = connect(login, Purpose::Ledger, host, address).await?;
+    let has_schema = schema::exists(&client, host).await?;
+    let server = Server::read(&client, has_schema).await;
+    Ok(server.map_err(|error| explained(Purpose::Ledger, host, &error))?)
+}
+
+// === impl Server ===
+
+impl Server {
+    async fn read(client: &Client, has_schema: bool) -> Result<Self, Error> {
+        let row = client.query_typed_one(SERVER, &[]).await?;
+        Ok(Self {
+            release: row.try_get(0)?,
+            takes_writes: row.try_get(1)?,
+            started: row.try_get(2)?,
+            offers_tls: row.try_get(3)?,
+            isolation: row.try_get(4)?,
+            has_autovacuum: row.try_get(5)?,
+            synchronous_standby_names: row.try_get(6)?,
+            standbys: row.try_get(7)?,
+            oldest_snapshot: row.try_get::<_, Option<i32>>(8)?.zip(row.try_get(9)?),
+            missing_rights: if has_schema {
+                client.query_typed_one(MISSING_RIGHTS, &[]).await?.try_get(0)?
+            } else {
+                Vec::new()
+            },
+        })
+    }
+
+    fn findings(&self, login: &Login, subject: &str) -> Vec<Finding> {
+        let role = if self.takes_writes { "primary" } else { "standby" };
+        let about = Finding::ok(subject, format!("PostgreSQL {} ({role})", self.release));
+        let failures = self.failures(login).into_iter().map(|it| Finding::fail(subject, it));
+        let warnings = self.warnings(login).into_iter().map(|it| Finding::warn(subject, it));
+        [about].into_iter().chain(failures).chain(warnings).collect()
+    }
+
+    fn failures(&self, Login { user, .. }: &Login) -> Vec<String> {
+        let mut failures = Vec::new();
+        if !self.missing_rights.is_empty() {
+            failures.push(format!(
+                "{user} lacks {}; run the grants at the end of `oncegate ledger schema`",
+                self.missing_rights.join(", ")
+            ));
+        }
+        if self.isolation != "read committed" {
+            failures.push(format!(
+                "transactions are {}; run ALTER ROLE \"{user}\" SET default_transaction_isolation \
+                 = 'read committed'",
+                self.isolation
+            ));
+        }
+        failures
+    }
+
+    fn warnings(&self, login: &Login) -> Vec<String> {
+        let mut warnings = Vec::new();
+        if self.offers_tls && login.tls.is_none() {
+            warnings.push(
+                "offers TLS, but the connection is not encrypted; add `sslmode=require` to \
+                 ledger.postgres.url, or set ledger.postgres.tls"
+                    .to_owned(),
+            );
+        }
+        if !self.takes_writes {
+            return warnings;
+        }
+        warnings.extend(
+            about_standbys(self.standbys > 0, &self.synchronous_standby_names).map(Into::into),
+        );
+        if !self.has_autovacuum {
+            warnings.push("the table grows without end; set `autovacuum = on`".to_owned());
+        }
+        if let Some((age @ MAX_SNAPSHOT_AGE.., holder)) = &self.oldest_snapshot {
+            warnings.push(format!(
+                "{holder} holds a snapshot that is {age} transactions old, which slows every \
+                 request; end it, or give the ledger a database of its own"
+            ));
+        }
+        warnings
+    }
+}
+
+fn about_standbys(has_standbys: bool, synchronous_names: &str) -> Option<&'static str> {
+    match (has_standbys, synchronous_names) {
+        (true, "") => Some(
+            "its standbys are asynchronous, so a failover can lose the keys of a gateway that dies \
+             with it, and then needs `oncegate ledger accept-loss`; set synchronous_standby_names",
+        ),
+        (false, "") | (true, _) => None,
+        (false, _) => Some(
+            "synchronous_standby_names is set, but no standby is connected, so commits wait and \
+             protected requests get 503; start the standby",
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_synchronous_standby_that_is_missing_is_a_warning() {
+        assert!(about_standbys(false, "db2").unwrap().contains("no standby is connected"));
+        assert_eq!((about_standbys(true, "db2"), about_standbys(false, "")), (None, None));
+    }
+}

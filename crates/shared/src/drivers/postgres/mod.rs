@@ -1,0 +1,73 @@
+//! Rows in a table of PostgreSQL, changed by one function.
+
+mod connection;
+mod examine;
+mod schema;
+mod section;
+mod statements;
+#[cfg(test)]
+pub(crate) mod tests;
+
+use oncegate_ledger::{
+    BoxFuture, Finding,
+    postgres::{Failure, Login},
+};
+
+use self::connection::Connection;
+pub use self::{schema::SCHEMA, section::Settings};
+use crate::store::{Driver, Status, Store, StoreError};
+
+impl Driver for Settings {
+    fn kind(&self) -> &'static str {
+        "postgres"
+    }
+
+    fn place(&self) -> String {
+        self.login.database.clone()
+    }
+
+    fn servers(&self) -> &[String] {
+        &self.login.hosts
+    }
+
+    fn connect(&self) -> Box<dyn Store> {
+        Box::new(Connection::new(self.login.clone()))
+    }
+
+    fn connect_each(&self) -> Vec<Box<dyn Store>> {
+        let only = |host: &String| Login { hosts: vec![host.clone()], ..self.login.clone() };
+        self.login.hosts.iter().map(|host| Box::new(Connection::new(only(host))) as _).collect()
+    }
+
+    /// Each promotion begins a later timeline of the same system.
+    fn is_promoted(&self, new: &Status, old: &Status) -> bool {
+        fn timeline(status: &Status) -> Option<(&str, u32)> {
+            let mut parts = status.lineage.as_ref()?.split('/');
+            Some((parts.next()?, u32::from_str_radix(parts.next()?, 16).ok()?))
+        }
+        timeline(new).zip(timeline(old)).is_some_and(|(new, old)| new.0 == old.0 && new.1 > old.1)
+    }
+
+    fn prepare(&self) -> BoxFuture<'_, Result<(), StoreError>> {
+        Box::pin(async {
+            let mut connection = Connection::new(self.login.clone());
+            let open = connection.open().await?;
+            schema::create(&open.client, &open.host).await
+        })
+    }
+
+    fn examine(&self) -> BoxFuture<'_, Vec<Finding>> {
+        Box::pin(examine::examine(&self.login))
+    }
+}
+
+impl From<Failure> for StoreError {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Unavailable(text) => Self::Unavailable(text),
+            Failure::Tls(text) | Failure::Login(text) | Failure::Unusable(text) => {
+                Self::Unusable(text)
+            }
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! Checks each Redis server for `oncegate doctor`.
+
+use oncegate_ledger::Finding;
+
+use super::{Durability, Settings, info::Info, link::Link};
+use crate::{drivers::dial::promptly, store::StoreError};
+
+/// The use of `maxmemory` that gets a warning.
+const NEARLY_FULL_PERCENT: u64 = 80;
+
+pub(super) async fn examine(settings: &Settings) -> Vec<Finding> {
+    let (mut findings, mut primaries) = (Vec::new(), Vec::new());
+    for host in &settings.hosts {
+        let subject = format!("server {host}");
+        match promptly(host, ask(settings, host)).await {
+            Ok((info, _)) if info.is_primary() => {
+                findings.push(Finding::ok(subject, format!("primary, version {}", info.release())));
+                primaries.push(info);
+            }
+            Ok((info, unsafe_settings)) => findings.push(replica(subject, &info, &unsafe_settings)),
+            Err(StoreError::Unusable(error)) => findings.push(Finding::fail(subject, error)),
+            Err(error) => findings.push(Finding::warn(subject, error.to_string())),
+        }
+    }
+    match primaries.as_slice() {
+        [] => findings.push(Finding::fail(
+            "primary",
+            "no server in ledger.redis.hosts takes writes; start the primary, or promote a replica",
+        )),
+        [primary, others @ ..] if others.iter().all(|other| other.server() == primary.server()) => {
+            findings.extend([replicas(settings.min_replicas, primary), memory(primary)]);
+        }
+        _ => findings.push(Finding::fail(
+            "primary",
+            "several servers take writes, so a key can run on each; stop the old primary, or make \
+             it a replica",
+        )),
+    }
+    if settings.durability == Durability::Unchecked {
+        findings.push(Finding::warn(
+            "durability",
+            "ledger.redis.durability is `unchecked`, so a crash can lose keys; check that the \
+             servers sync each write and evict nothing",
+        ));
+    }
+    findings
+}
+
+async fn ask(settings: &Settings, host: &str) -> Result<(Info, Vec<String>), StoreError> {
+    let mut link = Link::open(settings, host.to_owned()).await?;
+    let info = link.info().await?;
+    link.check_cluster(&info, &settings.prefix).await?;
+    Ok((info, link.unsafe_settings(settings.durability).await?))
+}
+
+fn replica(subject: String, info: &Info, unsafe_settings: &[String]) -> Finding {
+    if info.field("master_link_status") != Some("up") {
+        Finding::warn(subject, "this replica does not follow a primary; read its log")
+    } else if unsafe_settings.is_empty() {
+        Finding::ok(subject, format!("replica, version {}", info.release()))
+    } else {
+        let reasons = unsafe_settings.join("; ");
+        Finding::warn(subject, format!("gateways would refuse it after a failover: {reasons}"))
+    }
+}
+
+fn replicas(min_replicas: usize, primary: &Info) -> Finding {
+    let online = primary.replicas();
+    let found = format!("{online} online, and ledger.redis.min_replicas is {min_replicas}");
+    if online < min_replicas {
+        Finding::fail("replicas", format!("{found}; start the replicas, or lower it"))
+    } else if online > 0 && min_replicas == 0 {
+        Finding::warn(
+            "replicas",
+            format!(
+                "{found}; a failover can lose the keys of a gateway that dies with it, so raise it"
+            ),
+        )
+    } else if online > 0 && online == min_replicas {
+        Finding::warn("replicas", format!("{found}; the ledger stops if one fails, so add one"))
+    } else {
+        Finding::ok("replicas", found)
+    }
+}
+
+fn memory(primary: &Info) -> Finding {
+    let size = primary.size();
+    let Some(capacity) = primary.capacity() else {
+        let remedy = "set it, so that a full server refuses new keys instead of being killed";
+        let detail = format!("{} MiB used, without `maxmemory`; {remedy}", size >> 20);
+        return Finding::warn("memory", detail);
+    };
+    let used = format!("{} of {} MiB used", size >> 20, capacity >> 20);
+    let remedy = "raise `maxmemory`, or shorten the retention";
+    if size >= capacity {
+        Finding::fail("memory", format!("{used}, so new keys are refused; {remedy}"))
+    } else if size >= capacity / 100 * NEARLY_FULL_PERCENT {
+        Finding::warn("memory", format!("{used}; {remedy}"))
+    } else {
+        Finding::ok("memory", used)
+    }
+}

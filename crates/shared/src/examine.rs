@@ -1,0 +1,183 @@
+//! Checks a shared ledger for `oncegate doctor`, as a start would. Changes nothing.
+
+use oncegate_ledger::{Finding, RULES_SUBJECT, rule_findings};
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    connection::{Connection, Contact},
+    losses::Loss,
+    roster::{Roster, can_end},
+    rules,
+    settings::{AfterRestart, Settings},
+    store::Status,
+    survey::{WATCH, steer},
+    time::{MAX_SPREAD, Reading, Time},
+    trouble::Trouble,
+};
+
+/// A store is nearly full above this share of its capacity, in percent.
+const NEARLY_FULL: u64 = 80;
+
+const LEDGER: &str = "ledger";
+
+/// Returns what was found before `stop`.
+pub(crate) async fn examine(settings: &Settings, stop: &CancellationToken) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    stop.run_until_cancelled(async {
+        findings.extend(settings.driver.examine().await);
+        match ledger(settings, &mut findings).await {
+            Ok(()) => {}
+            Err(trouble @ Trouble::NoLedger) => match settings.key_rules.id.check(None) {
+                Ok(()) => findings.push(Finding::warn(LEDGER, trouble.to_string())),
+                Err(_) => findings.push(settings.key_rules.id.finding(None)),
+            },
+            Err(trouble) => findings.push(Finding::fail(LEDGER, trouble.to_string())),
+        }
+    })
+    .await;
+    findings
+}
+
+/// What is known to be lost, for `accept-loss`. `None` if the ledger doesn't wait for that command.
+pub(crate) async fn assess(settings: &Settings) -> Result<Option<String>, Trouble> {
+    let mut connection = Connection::new(&*settings.driver, settings.timeout);
+    let (status, contact) = (connection.status().await?, connection.contact().await?);
+    let stop = contact
+        .head
+        .stopped
+        .as_ref()
+        .map(|reason| format!("the ledger is stopped, because {reason}"));
+    let lines = stop.into_iter().chain(losses(settings, &mut connection, &contact, &status).await?);
+    Ok(lines.map(|line| line + "\n").reduce(|all, line| all + &line))
+}
+
+/// What gateways have reported as lost, and which have reported nothing.
+async fn losses(
+    settings: &Settings,
+    connection: &mut Connection,
+    contact: &Contact,
+    status: &Status,
+) -> Result<Vec<String>, Trouble> {
+    let (loss, mut roster) = (Loss::read(connection, contact).await?, Roster::default());
+    roster.scan(connection, settings).await?;
+    roster
+        .0
+        .retain(|_, it| loss.as_ref().is_none_or(|loss| !loss.gateways.contains(&it.row.gateway)));
+    let is_awaited = contact.head.stopped.is_some() || !can_end(settings, contact, status);
+    let absent = roster.absent_from(&contact.server).filter(|_| is_awaited);
+    let unknown =
+        absent.map(|absent| format!("any number of the last keys of {absent} can be gone"));
+    Ok(loss.iter().map(Loss::to_string).chain(unknown).collect())
+}
+
+async fn ledger(settings: &Settings, findings: &mut Vec<Finding>) -> Result<(), Trouble> {
+    let mut connection = Connection::new(&*settings.driver, settings.timeout);
+    steer(settings, &mut connection).await?;
+    let status = connection.status().await?;
+    let store = status.clock.map(|shown| Reading { shown, at: settings.clock.boot() });
+    let risks = status.unsafe_settings.iter().chain(&status.risk);
+    findings.extend(risks.map(|it| Finding::fail("durability", it)));
+    findings.push(size(&status));
+    if !settings.driver.connect_each().is_empty() {
+        findings.extend(failovers(settings, &status));
+    }
+    let (contact, stored) = rules::read(&mut connection).await?;
+    findings.push(settings.key_rules.id.finding(Some(contact.head.id)));
+    findings.extend(contact.head.standing().finding());
+    if contact.head.stopped.is_some() {
+        let losses = losses(settings, &mut connection, &contact, &status).await?;
+        findings.extend(losses.into_iter().map(|loss| Finding::fail("lost data", loss)));
+    }
+    contact.head.ensure_whole()?;
+    let accepted = contact.head.accepted_loss.as_ref();
+    findings.extend(accepted.map(|it| Finding::ok("lost data", format!("last accepted at {it}"))));
+
+    let mut roster = Roster::default();
+    roster.scan(&mut connection, settings).await?;
+    if !roster.0.is_empty() {
+        sleep(WATCH).await;
+        connection.refresh().await?;
+        roster.scan(&mut connection, settings).await?;
+    }
+    findings.push(sessions(settings, &roster, &contact, &status));
+    let time = Time::new(settings.clock.clone());
+    let active = roster.0.values().filter(|member| member.is_active);
+    time.compare(&active.map(|member| member.clock).chain(store).collect::<Vec<_>>());
+    if time.spread() > MAX_SPREAD {
+        let detail = format!(
+            "those of this machine, the gateways and the store differ by {:.0?}, so no key expires; \
+             correct them",
+            time.spread()
+        );
+        findings.push(Finding::warn("clocks", detail));
+    }
+    if let Some(own) = settings.key_rules.get().filter(|_| !stored.is_empty()) {
+        match rules::renewal(&*own, &stored, &time) {
+            Ok(text) => findings.extend(rule_findings(&*own, &text, time.earliest())),
+            Err(trouble) => findings.push(Finding::fail(RULES_SUBJECT, trouble.to_string())),
+        }
+    }
+    Ok(())
+}
+
+/// Says which `after_restart` fits.
+fn failovers(settings: &Settings, status: &Status) -> Vec<Finding> {
+    const SUBJECT: &str = "after_restart";
+    let is_trusting = settings.options.after_restart == AfterRestart::Trust;
+    let reason = if status.is_synchronous {
+        Some("commits wait for a synchronous standby, provided that no other is ever promoted")
+    } else {
+        settings
+            .has_receipts
+            .then_some("all routes have receipts, so the API runs no lost key again")
+    };
+    let neither = "the server shows no synchronous standby, and not all routes have receipts";
+    let mut findings = vec![match (reason, is_trusting) {
+        (Some(reason), true) => Finding::ok(SUBJECT, format!("`trust` fits, because {reason}")),
+        (Some(reason), false) => Finding::ok(
+            SUBJECT,
+            format!(
+                "with `verify`, a gateway that dies in a failover blocks the others; `trust` fits, because {reason}"
+            ),
+        ),
+        (None, false) => Finding::ok(SUBJECT, format!("`verify` fits, because {neither}")),
+        (None, true) => Finding::warn(
+            SUBJECT,
+            format!(
+                "`verify` fits, because {neither}; with `trust`, a dead gateway's last keys can run again"
+            ),
+        ),
+    }];
+    if status.lineage.is_none() && !is_trusting {
+        let detail = "the server shows none, so each restart counts as a failover, and a gateway that \
+                      dies during it blocks the others; write `after_restart: trust` if the service loses no commit";
+        findings.push(Finding::warn("lineage", detail));
+    }
+    findings
+}
+
+fn size(status: &Status) -> Finding {
+    let used = format!("{} MiB", status.size >> 20);
+    match status.capacity.filter(|capacity| *capacity > 0) {
+        Some(capacity) if status.size / (capacity / 100).max(1) >= NEARLY_FULL => Finding::warn(
+            "size",
+            format!(
+                "{used}, and new keys get 503 at {} MiB; give the store more room, or shorten the retention",
+                capacity >> 20
+            ),
+        ),
+        Some(capacity) => Finding::ok("size", format!("{used} of {} MiB", capacity >> 20)),
+        None => Finding::ok("size", used),
+    }
+}
+
+fn sessions(settings: &Settings, roster: &Roster, contact: &Contact, status: &Status) -> Finding {
+    const SUBJECT: &str = "sessions";
+    let is_blocking = !can_end(settings, contact, status);
+    if let Some(absent) = roster.absent_from(&contact.server).filter(|_| is_blocking) {
+        return Finding::fail(SUBJECT, Trouble::Silent(absent).to_string());
+    }
+    let active = roster.0.values().filter(|member| member.is_active).count();
+    Finding::ok(SUBJECT, format!("{active} active, {} silent", roster.0.len() - active))
+}

@@ -1,0 +1,117 @@
+//! Keeps the stored key rules in step with this gateway's: reloads, renewals and switches of key ids.
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_ledger::{KeyRules, report_conflicts};
+use tokio::time::{Instant, sleep};
+
+use super::{
+    core::Core,
+    lane::View,
+    roster::Roster,
+    rules::{self, Wish},
+    trouble::Trouble,
+};
+
+const TARGET: &str = "oncegate::ledger::shared::follow";
+
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// A gateway stores its rules again this often. So the ledger remembers a route as long as any gateway
+/// has it, and forgets it once its keys have expired.
+const RENEWAL_INTERVAL: Duration = Duration::from_hours(1);
+
+/// Changes the rules of a running gateway, for a reload. Without a session, the next one checks them
+/// before it gives out any key.
+pub(super) async fn change(core: &Core, rules: Arc<dyn KeyRules>) -> Result<(), Trouble> {
+    match (core.usable(), core.settings.key_rules.get()) {
+        (Ok(view), _) => agree(core, &view, &*rules).await?,
+        // Only the stored rules show which requests the gateway would have to refuse.
+        (Err(trouble), Some(current)) => {
+            let replaced = rules.replace(&current.text(), core.time.earliest(), core.time.latest());
+            if !current.open_conflicts().is_empty() || replaced.is_err() {
+                return Err(trouble);
+            }
+        }
+        (Err(_), None) => {}
+    }
+    core.settings.key_rules.set(rules);
+    core.wake_sessions();
+    Ok(())
+}
+
+async fn agree(core: &Core, view: &View, rules: &dyn KeyRules) -> Result<(), Trouble> {
+    rules::agree(core, &mut *core.side(view).await?, &view.contact.server, rules).await
+}
+
+/// Cancel safe: each write replaces the rules as a whole.
+pub(super) async fn run(core: Arc<Core>) {
+    let (mut renewed, mut renewed_at) = (core.settings.key_rules.get(), Instant::now());
+    let (mut reported, mut awaited) = (Vec::new(), String::new());
+    // The last view that needs no switch.
+    let mut settled = None;
+    loop {
+        sleep(INTERVAL).await;
+        let (Some(rules), Ok(view)) = (core.settings.key_rules.get(), core.usable()) else {
+            continue;
+        };
+        // A session that opened during a reload may have stored the rules from before it.
+        let is_reloaded = !renewed.as_ref().is_some_and(|it| Arc::ptr_eq(it, &rules));
+        if is_reloaded || renewed_at.elapsed() >= RENEWAL_INTERVAL {
+            if !agree(&core, &view, &*rules).await.is_err_and(|trouble| trouble.is_brief()) {
+                (renewed, renewed_at) = (Some(Arc::clone(&rules)), Instant::now());
+            }
+        } else if core.seen().is_sweeper
+            && !settled.as_ref().is_some_and(|it| Arc::ptr_eq(it, &view))
+        {
+            match switch(&core, &view, rules.clone(), &mut awaited).await {
+                Ok(is_wanted) => settled = (!is_wanted).then_some(view),
+                Err(trouble) => tracing::warn!(
+                    target: TARGET,
+                    fault = %trouble,
+                    "switch of key ids interrupted"
+                ),
+            }
+        }
+        let conflicts = rules.open_conflicts();
+        if conflicts != reported {
+            report_conflicts(&conflicts);
+            reported = conflicts;
+        }
+    }
+}
+
+/// Makes one step towards the key ids of `rules`, if all sessions want them. Returns whether one was
+/// left. `awaited` has the gateways that the log has last named.
+async fn switch(
+    core: &Core,
+    view: &View,
+    rules: Arc<dyn KeyRules>,
+    awaited: &mut String,
+) -> Result<bool, Trouble> {
+    let now = core.time.latest();
+    let Some(text) = rules.switch(&view.rules.text, now) else { return Ok(false) };
+    let is_last = rules.switch(&text, now).is_none();
+    let Some(wish) = Wish::default().of(Some(rules)) else { return Ok(false) };
+    let (mut side, mut roster) = (core.side(view).await?, Roster::default());
+    roster.scan(&mut side, &core.settings).await?;
+    let others = roster.0.values().filter(|member| member.row.wants != Some(wish));
+    let mut others: Vec<_> = others.map(|member| &*member.row.gateway).collect();
+    others.sort_unstable();
+    others.dedup();
+    let sessions = others.join(", ");
+    if others.is_empty() {
+        if rules::write(&mut side, &view.contact, text).await? && is_last {
+            tracing::info!(target: TARGET, "key ids switched");
+        }
+        core.wake_sessions();
+    } else if sessions != *awaited {
+        tracing::warn!(
+            target: TARGET,
+            sessions,
+            "switch of key ids waits for gateways to be reloaded or upgraded"
+        );
+    }
+    *awaited = sessions;
+    Ok(true)
+}

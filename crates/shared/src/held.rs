@@ -1,0 +1,239 @@
+//! The ledger's side of a hold: each end is one change by version, repeated until it is answered.
+
+use std::{
+    future::ready,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use oncegate_core::domain::{Cause, Intent, KeyId};
+use oncegate_ledger::{
+    BoxFuture, End, EndError, Ended, Gate, Held, Hold, LockPlace,
+    codec::Stored,
+    lifecycle::end::{Ending, found_completed},
+};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{
+    core::Core,
+    lane::{Reply, Terms, View},
+    rows::{self, Holder, SessionId},
+    store::{Change, Expect, Row},
+    value::{self, Value},
+};
+
+#[derive(Debug)]
+pub(super) struct HeldKey {
+    pub(super) core: Arc<Core>,
+    pub(super) slot: usize,
+    /// The intent was written in this view.
+    pub(super) view: Arc<View>,
+    pub(super) key: KeyId,
+    pub(super) intent: Intent,
+    /// The row of the intent.
+    pub(super) expect: Expect,
+    /// The epoch in which the row had that version.
+    pub(super) epoch: u64,
+    /// Why the outcome of the attempt before this one is unknown.
+    pub(super) earlier_cause: Option<Cause>,
+}
+
+/// How long the client of an aborted call waits for its end to be stored.
+const GRACE: Duration = Duration::from_millis(250);
+
+/// How long one wait for a session takes before the next begins.
+const SESSION_WAIT: Duration = Duration::from_mins(1);
+
+/// For the log.
+pub(super) fn place(key: &KeyId, session: SessionId) -> LockPlace {
+    LockPlace { path: key.to_string().into(), session: session.0.cast_signed(), queued: false }
+}
+
+// === impl HeldKey ===
+
+impl HeldKey {
+    /// `passed` is the gate of a call that goes on.
+    pub(super) fn into_hold(self, passed: Option<Gate>) -> Hold {
+        self.core.lanes[self.slot].holds.fetch_add(1, Ordering::Relaxed);
+        let gate = passed.unwrap_or_else(|| Gate::new(None));
+        let gate = gate.with_lease(Arc::clone(&self.view.lease) as _);
+        Hold::new(&self.intent.clone(), gate, Box::new(self))
+    }
+
+    fn count_end(&self) {
+        self.core.lanes[self.slot].holds.fetch_sub(1, Ordering::Relaxed);
+    }
+
+    /// Goes on in later sessions, until a loss is accepted or the ledger is closed.
+    async fn store(mut self, mut ending: Ending) -> Result<Ended, EndError> {
+        let (core, token_base) = (Arc::clone(&self.core), self.view.contact.head.token_base);
+        let lane = &core.lanes[self.slot];
+        let ((mut change, mut marker), mut is_in_doubt) = (self.change(&ending), false);
+        let other = loop {
+            let (terms, epoch) = (Terms::Base { token_base, epoch: self.epoch }, lane.epoch());
+            match lane.send_marked(change.clone(), marker.clone(), terms).await {
+                Reply::Done(_) => break None,
+                Reply::Found(row) => {
+                    let row = row.filter(|row| !value::is_marker(row));
+                    let written = change.put.as_ref().map(|(_, value)| value);
+                    if row.as_ref().map(|row| &row.value) == written {
+                        break None;
+                    }
+                    let Some(stored) = self.learn(row.as_ref(), epoch) else { break Some(row) };
+                    ending = ending.in_view_of(stored);
+                    (change, marker) = self.change(&ending);
+                }
+                Reply::InDoubt | Reply::Full => is_in_doubt = true,
+                Reply::Void if is_in_doubt => return Err(not_stored("its reply was lost")),
+                Reply::Void => return Err(EndError::LockLost),
+            }
+        };
+        core.waiters.wake(&self.key);
+        match (other, ending) {
+            (None, Ending::Complete(record)) => Ok(Ended::Completed(Arc::from(record))),
+            (None, Ending::Abandon(_)) => Ok(Ended::Unknown),
+            (None, Ending::Free) => Ok(Ended::Released),
+            (Some(row), ending) => match (self.decode(row.as_ref()).map(|it| it.stored), ending) {
+                (Some(Stored::Completed(record)), Ending::Complete(own))
+                    if record.attempt_id == own.attempt_id =>
+                {
+                    Ok(found_completed(&own, record))
+                }
+                (Some(Stored::Completed(record)), _)
+                    if record.attempt_id == self.intent.attempt_id =>
+                {
+                    Ok(Ended::Decided(Arc::new(record)))
+                }
+                // The key is another's, and that is a first attempt. So ours was freed before.
+                (Some(Stored::Intent { intent, .. }), Ending::Free)
+                    if intent.attempt == 1 && intent.attempt_id != self.intent.attempt_id =>
+                {
+                    Ok(Ended::Released)
+                }
+                (Some(Stored::Completed(record)), Ending::Free) if record.attempt == 1 => {
+                    Ok(Ended::Released)
+                }
+                _ => Err(EndError::LockLost),
+            },
+        }
+    }
+
+    /// The change that stores an end, and its marker.
+    fn change(&self, ending: &Ending) -> (Change, Option<(i64, Bytes)>) {
+        let (settings, key) = (&self.core.settings, &self.key);
+        let put = match ending {
+            Ending::Complete(record) => Some(value::of_record(settings, key, record)),
+            Ending::Abandon(intent) => {
+                let ended_at = Some(self.core.time.latest());
+                Some(value::of_intent(settings, key, (intent, ended_at), Holder::None))
+            }
+            Ending::Free => None,
+        };
+        let released = || Stored::Intent { intent: self.intent.clone(), ended_at: None };
+        let marker = put.is_none().then(|| value::of_release(settings, key, &released()));
+        (Change { name: rows::key_name(key), expect: self.expect, put }, marker)
+    }
+
+    /// Takes the version of a row that has this attempt's intent, with a holder. An earlier try or a
+    /// write-back has written it. `None` for any other row.
+    fn learn(&mut self, row: Option<&Row>, epoch: u64) -> Option<Intent> {
+        let Value { stored: Stored::Intent { intent, .. }, holder: Some(_), .. } =
+            self.decode(row)?
+        else {
+            return None;
+        };
+        if intent.attempt_id != self.intent.attempt_id {
+            return None;
+        }
+        (self.expect, self.epoch) = (Expect::of(row), epoch);
+        (self.intent.attempt, self.intent.may_have_run) = (intent.attempt, intent.may_have_run);
+        Some(intent)
+    }
+
+    fn decode(&self, row: Option<&Row>) -> Option<Value> {
+        Value::decode(&self.core.settings, &self.key, row?).ok()
+    }
+
+    /// Names the lane's next usable session in the intent. `None` once the key is another's.
+    async fn hold_again(mut self) -> Option<Self> {
+        let (core, caller) = (Arc::clone(&self.core), Arc::new(()));
+        let token_base = self.view.contact.head.token_base;
+        while !core.closing.is_cancelled() && core.history.token_base() <= token_base {
+            let Ok(view) = core.view(self.slot, Instant::now() + SESSION_WAIT).await else {
+                continue;
+            };
+            if view.contact.head.token_base != token_base {
+                break;
+            }
+            let holder = Holder::Session(view.session);
+            let (rank, value) =
+                value::of_intent(&core.settings, &self.key, (&self.intent, None), holder);
+            let (name, put) = (rows::key_name(&self.key), Some((rank, value)));
+            let terms = Terms::View(Arc::clone(&view), Arc::downgrade(&caller));
+            let expect = if self.epoch == view.epoch { self.expect } else { Expect::Nothing };
+            match core.lanes[self.slot].send(Change { name, expect, put }, terms).await {
+                Reply::Done(version) => {
+                    return Some(Self { view, expect: Expect::Version { version, rank }, ..self });
+                }
+                Reply::Found(row) => {
+                    self.learn(row.as_ref(), view.epoch)?;
+                }
+                Reply::Void | Reply::InDoubt | Reply::Full => {}
+            }
+        }
+        None
+    }
+}
+
+fn not_stored(reason: impl Into<String>) -> EndError {
+    EndError::NotStored { reason: reason.into() }
+}
+
+impl Held for HeldKey {
+    fn end(self: Box<Self>, end: End) -> BoxFuture<'static, Result<Ended, EndError>> {
+        self.count_end();
+        let (core, slot, lost) = (Arc::clone(&self.core), self.slot, self.lost());
+        if core.closed.is_cancelled() {
+            return Box::pin(ready(Err(EndError::LockLost)));
+        }
+        let ending = Ending::of(end, self.intent.clone(), self.earlier_cause, core.time.latest());
+        let (is_answer, is_free) =
+            (matches!(ending, Ending::Complete(_)), matches!(ending, Ending::Free));
+        let stored = core.spawn(self.store(ending));
+        // Long enough for a restart of the store and its roll call.
+        let patience = core.settings.timeout.max(core.settings.options.session_timeout);
+        Box::pin(async move {
+            let aborted = async {
+                lost.await;
+                sleep(GRACE).await;
+            };
+            tokio::select! {
+                biased;
+                stored = timeout(patience, stored) => match stored {
+                    Ok(stored) => stored.unwrap_or(Err(EndError::LockLost)),
+                    Err(_elapsed) => Err(not_stored(core.unavailable(slot).to_string())),
+                },
+                () = aborted, if !is_answer => {
+                    Err(if is_free { EndError::LockLost } else { not_stored("the session was lost") })
+                }
+            }
+        })
+    }
+
+    fn reacquire(self: Box<Self>, gate: Gate) -> BoxFuture<'static, Result<Hold, EndError>> {
+        self.count_end();
+        let core = Arc::clone(&self.core);
+        // An unclaimed hold leaves the key unknown.
+        let hold = core.spawn(async move { Some(self.hold_again().await?.into_hold(Some(gate))) });
+        Box::pin(async move { hold.await.ok().flatten().ok_or(EndError::LockLost) })
+    }
+
+    fn lost(&self) -> BoxFuture<'static, ()> {
+        Box::pin(self.view.lease.lost.clone().cancelled_owned())
+    }
+
+    fn place(&self) -> Option<LockPlace> {
+        Some(place(&self.key, self.view.session))
+    }
+}

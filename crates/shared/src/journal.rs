@@ -1,0 +1,160 @@
+//! Remembers a lane's last acknowledged changes of keys, so that it can write them back.
+
+use std::collections::{HashSet, LinkedList, VecDeque};
+
+use oncegate_core::domain::{KeyId, Timestamp};
+
+use super::{
+    rows::{self, ERASED, SessionId, SessionRow},
+    store::Row,
+};
+
+/// Counters are those of the lane's batches.
+#[derive(Debug, Default)]
+pub(super) struct Journal {
+    /// Oldest first.
+    #[expect(
+        clippy::linkedlist,
+        reason = "it has no spare capacity that the limit would have to count"
+    )]
+    entries: LinkedList<Entry>,
+    bytes: usize,
+    limit: usize,
+    /// The last row that each session has sent, oldest first.
+    sessions: VecDeque<(SessionId, SessionRow)>,
+    /// The time of the first batch.
+    began_at: Option<Timestamp>,
+    acknowledged: Option<Acknowledged>,
+    /// How many new keys the lane has stored.
+    keys: u64,
+    /// The highest counter that had no room, and the number of new keys up to it.
+    forgotten: (u64, u64),
+    /// The counter of the last announcement of an erasure.
+    announced: u64,
+}
+
+#[derive(Debug)]
+struct Entry {
+    counter: u64,
+    key: KeyId,
+    row: Row,
+    is_new: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Acknowledged {
+    counter: u64,
+    version: u64,
+    at: Timestamp,
+}
+
+/// The batches that a server lacks.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Gap {
+    /// The counter of the last batch that it has.
+    pub(super) reached: u64,
+    pub(super) from: Timestamp,
+    pub(super) to: Timestamp,
+    /// The highest version that the lane has seen.
+    pub(super) version: u64,
+    /// An upper bound on the new keys that the journal lacks. `None` if it has every change.
+    pub(super) beyond: Option<u64>,
+    pub(super) has_erasure: bool,
+}
+
+/// One read returns all their rows.
+const MAX_SESSIONS: usize = 64;
+
+// === impl Entry ===
+
+impl Entry {
+    /// With its links, the counter of its shared value, and what the allocator rounds up.
+    fn size(&self) -> usize {
+        (size_of::<Self>() + 64 + self.row.value.len()) * 9 / 8
+    }
+}
+
+// === impl Journal ===
+
+impl Journal {
+    /// `limit` is in bytes.
+    pub(super) fn new(limit: usize) -> Self {
+        Self { limit, ..Self::default() }
+    }
+
+    pub(super) fn keys(&self) -> u64 {
+        self.keys
+    }
+
+    pub(super) fn sessions(&self) -> &VecDeque<(SessionId, SessionRow)> {
+        &self.sessions
+    }
+
+    /// Notes the session's row in the next batch.
+    pub(super) fn send(&mut self, session: SessionId, row: SessionRow) {
+        self.began_at.get_or_insert(row.clock);
+        self.sessions.retain(|(other, _)| *other != session);
+        self.sessions.push_back((session, row));
+        if self.sessions.len() > MAX_SESSIONS
+            && let Some((_, oldest)) = self.sessions.pop_front()
+        {
+            self.forgotten.0 = self.forgotten.0.max(oldest.counter);
+        }
+    }
+
+    /// Notes that the last batch was applied with this version, and the names and rows that it has written.
+    /// The flag is set for a new key.
+    pub(super) fn acknowledge<'a>(
+        &mut self,
+        version: u64,
+        written: impl Iterator<Item = (&'a [u8], Row, bool)>,
+    ) {
+        let Some(&(_, SessionRow { counter, clock: at, .. })) = self.sessions.back() else {
+            return;
+        };
+        self.acknowledged = Some(Acknowledged { counter, version, at });
+        for (name, row, is_new) in written {
+            if let Some(key) = rows::key_of(name) {
+                self.push(Entry { counter, key, row, is_new });
+            } else if name == ERASED {
+                self.announced = counter;
+            }
+        }
+    }
+
+    fn push(&mut self, entry: Entry) {
+        self.keys += u64::from(entry.is_new);
+        self.bytes += entry.size();
+        self.entries.push_back(entry);
+        while self.bytes > self.limit
+            && let Some(oldest) = self.entries.pop_front()
+        {
+            let (counter, keys) = self.forgotten;
+            self.bytes -= oldest.size();
+            self.forgotten = (counter.max(oldest.counter), keys + u64::from(oldest.is_new));
+        }
+    }
+
+    /// Compares with the rows that a server has of the [sessions](Self::sessions). `None` if it has all.
+    pub(super) fn gap(&self, found: &[SessionRow]) -> Option<Gap> {
+        let last = found.iter().filter(|row| row.counter > 0).max_by_key(|row| row.counter);
+        let (reached, keys) = last.map_or((0, 0), |row| (row.counter, row.keys.unwrap_or(0)));
+        let Acknowledged { version, at, .. } =
+            self.acknowledged.filter(|it| it.counter > reached)?;
+        Some(Gap {
+            reached,
+            from: last.map(|row| row.clock).or(self.began_at).unwrap_or(at),
+            to: at,
+            version,
+            beyond: (self.forgotten.0 > reached).then(|| self.forgotten.1.saturating_sub(keys)),
+            has_erasure: self.announced > reached,
+        })
+    }
+
+    /// The last change of each key in the gap, newest first.
+    pub(super) fn changes(&self, gap: &Gap) -> VecDeque<(KeyId, Row)> {
+        let mut keys = HashSet::new();
+        let lost = self.entries.iter().rev().take_while(|entry| entry.counter > gap.reached);
+        lost.filter(|it| keys.insert(it.key)).map(|it| (it.key, it.row.clone())).collect()
+    }
+}

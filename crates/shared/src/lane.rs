@@ -1,0 +1,294 @@
+//! Queues the changes for one session after another, and shows whether they can begin attempts.
+
+use std::{
+    collections::{HashSet, VecDeque},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError, Weak,
+        atomic::{AtomicU64, AtomicUsize, Ordering},
+    },
+};
+
+use bytes::Bytes;
+use oncegate_ledger::{Lease, stored_rules::StoredRules};
+use tokio::sync::{Notify, oneshot, watch};
+
+use super::{
+    connection::Contact,
+    lease::SessionLease,
+    rows::SessionId,
+    store::{Change, Expect, MAX_BATCH_BYTES, MAX_CHANGES, Outcome, Row},
+    trouble::Trouble,
+};
+
+/// One of the `sessions` of the settings.
+#[derive(Debug)]
+pub(super) struct Lane {
+    queue: Mutex<Queue>,
+    has_work: Notify,
+    pub(super) view: watch::Sender<Result<Arc<View>, Trouble>>,
+    /// What the session's last batch has confirmed. `None` after an error.
+    pub(super) contact: watch::Sender<Option<(SessionId, Arc<Contact>)>>,
+    pub(super) lease: watch::Sender<Option<Arc<SessionLease>>>,
+    pub(super) holds: AtomicUsize,
+    epoch: AtomicU64,
+}
+
+/// All that an attempt relies on. If any of it changes, the lane gets a new view.
+#[derive(Debug)]
+pub(super) struct View {
+    pub(super) session: SessionId,
+    pub(super) contact: Arc<Contact>,
+    pub(super) lease: Arc<SessionLease>,
+    pub(super) rules: Arc<StoredRules>,
+    pub(super) epoch: u64,
+}
+
+/// When a change may be sent.
+#[derive(Clone, Debug)]
+pub(super) enum Terms {
+    /// While the lane has this view, and the caller exists.
+    View(Arc<View>, Weak<()>),
+    /// In any session, until a loss is accepted: the head must have this token base. Goes first.
+    ///
+    /// In a later [epoch](Lane::epoch), the change only reads.
+    Base { token_base: u64, epoch: u64 },
+}
+
+/// What became of a change.
+#[derive(Debug)]
+pub(super) enum Reply {
+    Done(u64),
+    Found(Option<Row>),
+    /// It was not sent, because its terms no longer hold.
+    Void,
+    /// It may have been applied. If so, every later batch of the lane sees it.
+    InDoubt,
+    /// The store has no room for a new key.
+    Full,
+}
+
+#[derive(Debug)]
+pub(super) struct Queued {
+    pub(super) change: Change,
+    /// What the journal records for a delete.
+    marker: Option<(i64, Bytes)>,
+    terms: Terms,
+    reply: oneshot::Sender<Reply>,
+}
+
+#[derive(Debug, Default)]
+struct Queue {
+    ends: VecDeque<Queued>,
+    others: VecDeque<Queued>,
+    /// Whether a batch is due, even without changes.
+    is_woken: bool,
+    is_closed: bool,
+}
+
+// === impl Lane ===
+
+impl Lane {
+    pub(super) fn new() -> Self {
+        Self {
+            queue: Mutex::default(),
+            has_work: Notify::new(),
+            view: watch::Sender::new(Err(Trouble::NoSession)),
+            contact: watch::Sender::new(None),
+            lease: watch::Sender::new(None),
+            holds: AtomicUsize::new(0),
+            epoch: AtomicU64::new(0),
+        }
+    }
+
+    /// Grows with each write-back. A lost version can come again, so it only counts in its epoch.
+    pub(super) fn epoch(&self) -> u64 {
+        self.epoch.load(Ordering::SeqCst)
+    }
+
+    pub(super) fn begin_epoch(&self) {
+        self.epoch.fetch_add(1, Ordering::SeqCst);
+    }
+
+    /// If this is dropped, the change may still be applied.
+    pub(super) async fn send(&self, change: Change, terms: Terms) -> Reply {
+        self.send_marked(change, None, terms).await
+    }
+
+    /// Like [`send`](Self::send), with the marker that repeats a release after a failover.
+    pub(super) async fn send_marked(
+        &self,
+        change: Change,
+        marker: Option<(i64, Bytes)>,
+        terms: Terms,
+    ) -> Reply {
+        let (reply, replied) = oneshot::channel();
+        {
+            let mut queue = self.queue();
+            if !queue.is_closed {
+                queue.of(&terms).push_back(Queued { change, marker, terms, reply });
+            }
+        }
+        self.has_work.notify_one();
+        replied.await.unwrap_or(Reply::Void)
+    }
+
+    /// Reads a row in a batch. `None` if the terms no longer hold.
+    pub(super) async fn read(&self, read: Change, terms: &Terms) -> Option<Option<Row>> {
+        loop {
+            match self.send(read.clone(), terms.clone()).await {
+                Reply::Found(row) => return Some(row),
+                Reply::InDoubt => {}
+                Reply::Void | Reply::Done(_) | Reply::Full => return None,
+            }
+        }
+    }
+
+    /// The view, while its lease runs.
+    pub(super) fn usable(&self) -> Result<Arc<View>, Trouble> {
+        let view = self.view.borrow().clone()?;
+        if view.lease.is_running() { Ok(view) } else { Err(Trouble::NoSession) }
+    }
+
+    /// Aborts the calls of the lane's holds.
+    pub(super) fn revoke(&self) {
+        if let Some(lease) = &*self.lease.borrow() {
+            lease.revoke();
+        }
+    }
+
+    /// Shows why no attempt can begin, and voids those that wait.
+    pub(super) fn withdraw(&self, trouble: Trouble) {
+        drop(self.view.send_replace(Err(trouble)));
+        self.queue().others.clear();
+    }
+
+    /// Voids all changes, now and later.
+    pub(super) fn close(&self) {
+        *self.queue() = Queue { is_closed: true, ..Queue::default() };
+        self.revoke();
+        self.withdraw(Trouble::NoSession);
+    }
+
+    /// Makes the session send a batch now.
+    pub(super) fn wake(&self) {
+        self.queue().is_woken = true;
+        self.has_work.notify_one();
+    }
+
+    /// Resolves after a [`wake`](Self::wake), and with `by_changes` also while any are queued.
+    pub(super) async fn woken(&self, by_changes: bool) {
+        loop {
+            let is_woken = std::mem::take(&mut self.queue().is_woken);
+            if is_woken || (by_changes && self.waiting() > 0) {
+                return;
+            }
+            self.has_work.notified().await;
+        }
+    }
+
+    pub(super) fn waiting(&self) -> usize {
+        let queue = self.queue();
+        queue.ends.len() + queue.others.len()
+    }
+
+    /// Takes the changes of the next batch, and voids those whose terms no longer hold.
+    pub(super) fn take(&self, token_base: u64) -> Vec<Queued> {
+        let view = self.usable().ok();
+        let is_wanted = |queued: &Queued| match &queued.terms {
+            Terms::Base { token_base: base, .. } => *base == token_base,
+            Terms::View(planned, caller) => {
+                view.as_ref().is_some_and(|view| Arc::ptr_eq(view, planned))
+                    && caller.strong_count() > 0
+            }
+        };
+        let mut queue = self.queue();
+        let (mut taken, mut later) = (Vec::new(), Vec::new());
+        let (mut names, mut bytes) =
+            (HashSet::with_hasher(foldhash::fast::RandomState::default()), 0);
+        while taken.len() < MAX_CHANGES
+            && let Some(mut queued) = queue.ends.pop_front().or_else(|| queue.others.pop_front())
+        {
+            if !is_wanted(&queued) {
+                continue;
+            }
+            if matches!(queued.terms, Terms::Base { epoch, .. } if epoch != self.epoch()) {
+                queued.change.expect = Expect::Nothing;
+            }
+            let size = queued.change.put.as_ref().map_or(0, |(_, value)| value.len());
+            if !taken.is_empty() && bytes + size > MAX_BATCH_BYTES {
+                later.push(queued);
+                break;
+            }
+            if names.insert(queued.change.name.clone()) {
+                bytes += size;
+                taken.push(queued);
+            } else {
+                later.push(queued);
+            }
+        }
+        queue.put_back(later);
+        taken
+    }
+
+    /// For changes that were certainly not applied.
+    pub(super) fn put_back(&self, changes: Vec<Queued>) {
+        self.queue().put_back(changes);
+    }
+
+    fn queue(&self) -> MutexGuard<'_, Queue> {
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+// === impl View ===
+
+impl View {
+    /// For a change by a version that this view has shown.
+    pub(super) fn base(&self) -> Terms {
+        Terms::Base { token_base: self.contact.head.token_base, epoch: self.epoch }
+    }
+}
+
+// === impl Queue ===
+
+impl Queue {
+    fn of(&mut self, terms: &Terms) -> &mut VecDeque<Queued> {
+        match terms {
+            Terms::Base { .. } => &mut self.ends,
+            Terms::View(..) => &mut self.others,
+        }
+    }
+
+    fn put_back(&mut self, changes: Vec<Queued>) {
+        if !self.is_closed {
+            for queued in changes.into_iter().rev() {
+                self.of(&queued.terms).push_front(queued);
+            }
+        }
+    }
+}
+
+// === impl Queued ===
+
+impl Queued {
+    pub(super) fn is_new_key(&self) -> bool {
+        self.change.expect == Expect::Absent
+    }
+
+    /// The row that the change has written, or its marker. Finding what it wanted counts too, because an
+    /// earlier try whose reply was lost can have written that.
+    pub(super) fn written(&self, outcome: &Outcome) -> Option<Row> {
+        let (rank, value) = self.change.put.as_ref().or(self.marker.as_ref())?;
+        let version = match outcome {
+            Outcome::Done(version) => *version,
+            Outcome::Found(Some(row)) if row.value == value => row.version,
+            Outcome::Found(None) if self.change.put.is_none() => 0,
+            Outcome::Found(_) | Outcome::Busy => return None,
+        };
+        Some(Row { version, rank: *rank, value: value.clone() })
+    }
+
+    pub(super) fn answer(self, reply: Reply) {
+        drop(self.reply.send(reply));
+    }
+}

@@ -1,0 +1,272 @@
+//! The ledger of any number of gateways in PostgreSQL, Redis or etcd: one protocol over three drivers.
+//!
+//! The durable intent keeps a key from running twice. Sessions only separate *in progress* from
+//! *unknown*, and they are ordinary rows. Each batch of a session raises the counter in its row, which
+//! renews its lease, blocks its late batches and reveals lost writes. `docs/protocol.md` has the rules.
+
+// Without a database, nothing of it is of use.
+#![cfg(any(feature = "postgres", feature = "redis", feature = "etcd"))]
+
+mod admin;
+mod backend;
+mod begin;
+#[cfg(test)]
+#[path = "../../../tests/certificates.rs"]
+mod certificates;
+mod choice;
+mod connection;
+mod core;
+mod decide;
+pub mod drivers;
+mod erase;
+mod examine;
+mod follow;
+mod held;
+mod history;
+mod journal;
+mod lane;
+mod lease;
+mod list;
+mod look;
+mod losses;
+mod merge;
+mod met;
+mod operator;
+mod patrol;
+mod poll;
+mod primaries;
+mod roster;
+mod rows;
+mod rules;
+mod section;
+mod session;
+mod settings;
+mod store;
+mod survey;
+mod sweep;
+#[cfg(test)]
+pub(crate) mod tests;
+mod time;
+mod transfer;
+mod trouble;
+mod value;
+mod waiters;
+mod watch;
+mod witness;
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_core::{
+    BoxError,
+    domain::{KeyId, Record},
+    telemetry,
+};
+use oncegate_ledger::{
+    Begin, Begun, BoxFuture, Candidates, KeyRules, Ledger, LedgerError, Side,
+    lifecycle::state::State,
+};
+use tokio::{
+    runtime::{self, Handle, Runtime},
+    time::{Instant, timeout, timeout_at},
+};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+pub(crate) use self::{
+    admin::{accept_loss, amend_rules, identity, init, inventory, rebind},
+    examine::{assess, examine},
+    settings::Settings,
+};
+use self::{
+    core::{Core, closed},
+    trouble::Trouble,
+};
+pub use self::{
+    section::{Configured, Database, WRITE_BACK, refuse_write_back},
+    settings::{AfterRestart, Options},
+};
+#[cfg(test)]
+use self::{
+    settings::{MAX_STORED_BODY, ROLL_CALL},
+    store::Driver,
+};
+
+const TARGET: &str = "oncegate::ledger::shared";
+
+/// An open ledger. See the [module docs](self).
+///
+/// Dropping it stops it at once. Only [`close`](Ledger::close) stores its ends and ends its sessions.
+#[derive(Debug)]
+pub(crate) struct Shared {
+    core: Arc<Core>,
+    sessions: TaskTracker,
+    /// Cancels all tasks that never end by themselves.
+    stopped: CancellationToken,
+    /// Sessions have a thread of their own, so that a busy gateway does not delay their batches.
+    runtime: Option<Runtime>,
+}
+
+/// How long the sessions have for their ends, even after a deadline.
+const LAST_BATCH: Duration = Duration::from_millis(2500);
+
+// === impl Shared ===
+
+impl Shared {
+    /// Waits until the ledger is available, but not for a person, and only for `settings.timeout` and a
+    /// roll call. After that, it goes on trying.
+    ///
+    /// # Errors
+    ///
+    /// Only if the configuration or the settings of the store must change.
+    pub(crate) async fn open(settings: Settings) -> Result<Self, BoxError> {
+        let mut builder = runtime::Builder::new_multi_thread();
+        let runtime = builder.worker_threads(1).thread_name("ledger").enable_all().build()?;
+        let mut ledger = Self::start(settings, runtime.handle());
+        ledger.runtime = Some(runtime);
+        Ok(ledger.opened().await?)
+    }
+
+    fn start(settings: Settings, runtime: &Handle) -> Self {
+        telemetry::shared::register();
+        let core = Core::new(settings, runtime.clone());
+        let (sessions, stopped) = (TaskTracker::new(), CancellationToken::new());
+        for slot in 0..core.lanes.len() {
+            let session = session::run(Arc::clone(&core), slot);
+            drop(sessions.spawn_on(stopped.clone().run_until_cancelled_owned(session), runtime));
+        }
+        sessions.close();
+        let tasks: [BoxFuture<'static, ()>; 5] = [
+            Box::pin(primaries::run(Arc::clone(&core))),
+            Box::pin(patrol::run(Arc::clone(&core))),
+            Box::pin(follow::run(Arc::clone(&core))),
+            Box::pin(sweep::run(Arc::clone(&core))),
+            Box::pin(poll::run(Arc::clone(&core))),
+        ];
+        for task in tasks {
+            drop(runtime.spawn(core.closed.clone().run_until_cancelled_owned(task)));
+        }
+        Self { core, sessions, stopped, runtime: None }
+    }
+
+    async fn opened(self) -> Result<Self, Trouble> {
+        let settings = &self.core.settings;
+        let first_trouble = async {
+            for lane in &self.core.lanes {
+                let mut view = lane.view.subscribe();
+                let view = view.wait_for(|view| !view.as_ref().is_err_and(Trouble::is_brief)).await;
+                if let Ok(Err(trouble)) = view.as_deref() {
+                    return Some(trouble.clone());
+                }
+            }
+            None
+        };
+        match timeout(settings.timeout + settings.roll_call, first_trouble).await {
+            Ok(Some(trouble)) if trouble.is_final() => {
+                // A session that is left would block the next roll call.
+                self.close().await;
+                Err(trouble)
+            }
+            Ok(_) | Err(_) => Ok(self),
+        }
+    }
+
+    /// Runs a call on the ledger's runtime, which owns the connections. Cancelling it changes nothing.
+    fn run<T, E, F>(&self, call: impl FnOnce(Arc<Core>) -> F) -> BoxFuture<'_, Result<T, E>>
+    where
+        T: Send + 'static,
+        E: From<LedgerError> + Send + 'static,
+        F: Future<Output = Result<T, E>> + Send + 'static,
+    {
+        let task = self.core.spawn(call(Arc::clone(&self.core)));
+        Box::pin(async { task.await.unwrap_or_else(|_stopped| Err(closed().into())) })
+    }
+
+    /// Acts like `kill -9`: aborts all calls, and writes nothing more.
+    fn stop(&self) {
+        self.stopped.cancel();
+        self.core.closing.cancel();
+        self.core.closed.cancel();
+        self.core.lanes.iter().for_each(lane::Lane::close);
+    }
+}
+
+impl Ledger for Shared {
+    fn begin(&self, begin: Begin) -> BoxFuture<'_, Result<Begun, LedgerError>> {
+        Box::pin(async { Ok(begin::begin(&self.core, Candidates::only(begin)).await?.1) })
+    }
+
+    fn begin_either(&self, ids: Candidates) -> BoxFuture<'_, Result<(Side, Begun), LedgerError>> {
+        Box::pin(begin::begin(&self.core, ids))
+    }
+
+    fn completed(&self, key: KeyId) -> BoxFuture<'_, Result<Option<Arc<Record>>, LedgerError>> {
+        Box::pin(async move {
+            let state = look::find(&self.core, key).await?.into_state(&self.core);
+            Ok(if let State::Completed(record) = state { Some(Arc::new(record)) } else { None })
+        })
+    }
+
+    fn remaining(&self, record: &Record) -> Duration {
+        record.expires_at.since(self.core.time.latest())
+    }
+
+    fn generation(&self) -> u64 {
+        self.core.history.token_base().wrapping_add(self.core.erasures())
+    }
+
+    fn change_rules(&self, rules: Arc<dyn KeyRules>) -> BoxFuture<'_, Result<(), BoxError>> {
+        self.run(async |core| Ok(follow::change(&core, rules).await?))
+    }
+
+    fn identity(&self) -> BoxFuture<'_, Option<String>> {
+        Box::pin(async { self.core.settings.key_rules.id.opened().map(|id| id.to_string()) })
+    }
+
+    fn health(&self) -> Result<(), LedgerError> {
+        if self.core.closing.is_cancelled() {
+            return Err(closed());
+        }
+        Ok(self.core.usable().map(drop)?)
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            self.close_by(Duration::ZERO, Instant::now()).await;
+        })
+    }
+
+    /// Its own limits end it in time.
+    fn close_by(&self, _limit: Duration, deadline: Instant) -> BoxFuture<'_, bool> {
+        Box::pin(async move {
+            let core = &self.core;
+            core.closing.cancel();
+            for lane in &core.lanes {
+                lane.revoke();
+                lane.withdraw(Trouble::NoSession);
+            }
+            core.tasks.close();
+            let until = deadline.max(Instant::now() + core.settings.timeout);
+            let has_stored = timeout_at(until, core.tasks.wait()).await.is_ok();
+            core.closed.cancel();
+            core.wake_sessions();
+            let until = until.max(Instant::now() + LAST_BATCH);
+            if timeout_at(until, self.sessions.wait()).await.is_err() {
+                tracing::error!(
+                    target: TARGET,
+                    "could not end the sessions, because the store is away; after a failover, the other \
+                     gateways can need `oncegate ledger accept-loss`"
+                );
+            }
+            self.stop();
+            has_stored
+        })
+    }
+}
+
+impl Drop for Shared {
+    fn drop(&mut self) {
+        self.stop();
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! Reads and changes keys in the batches of one view, and finds out whether their holders live.
+
+use std::sync::{Arc, Weak};
+
+use bytes::Bytes;
+use oncegate_core::domain::KeyId;
+use oncegate_ledger::{Entry, LedgerError, lifecycle::state::State};
+use tokio::time::{Instant, timeout_at};
+
+use super::{
+    core::Core,
+    lane::{Lane, Reply, Terms, View},
+    rows::{self, SessionRow},
+    store::{Change, Expect, Row},
+    value::{self, Value},
+    waiters::Awaited,
+};
+
+/// One try of a request, within one view.
+#[derive(Clone, Debug)]
+pub(super) struct Look<'a> {
+    pub(super) core: &'a Arc<Core>,
+    pub(super) slot: usize,
+    pub(super) view: Arc<View>,
+    /// Nothing more is sent once it is gone.
+    pub(super) caller: Weak<()>,
+}
+
+/// A key at one moment.
+#[derive(Debug)]
+pub(super) struct Found {
+    /// For a change that needs the key to be as it was found.
+    pub(super) expect: Expect,
+    value: Option<Value>,
+    /// Set while it is in progress.
+    pub(super) held: Option<Awaited>,
+}
+
+/// Why a try has no result.
+#[derive(Debug)]
+pub(super) enum Interrupted<E = LedgerError> {
+    /// The view or the key has changed.
+    Again,
+    Failed(E),
+}
+
+/// Tries with one view after another, for `ledger.timeout`. If a reply takes longer, a change that
+/// `once` has sent may still be applied.
+pub(super) async fn retrying<'a, T, E: From<LedgerError>, F>(
+    core: &'a Arc<Core>,
+    key: &KeyId,
+    mut once: impl FnMut(Look<'a>) -> F,
+) -> Result<T, E>
+where
+    F: Future<Output = Result<T, Interrupted<E>>>,
+{
+    let (slot, caller) = (core.slot(key), Arc::new(()));
+    let until = Instant::now() + core.settings.timeout;
+    loop {
+        let view = core.view(slot, until).await?;
+        let look = Look { core, slot, view, caller: Arc::downgrade(&caller) };
+        match timeout_at(until, once(look)).await.map_err(|_elapsed| core.unavailable(slot))? {
+            Ok(done) => return Ok(done),
+            Err(Interrupted::Failed(error)) => return Err(error),
+            Err(Interrupted::Again) => {}
+        }
+    }
+}
+
+pub(super) async fn find(core: &Arc<Core>, key: KeyId) -> Result<Found, LedgerError> {
+    retrying(core, &key, async |look| look.find(&key).await).await
+}
+
+// === impl Look ===
+
+impl Look<'_> {
+    pub(super) fn lane(&self) -> &Lane {
+        &self.core.lanes[self.slot]
+    }
+
+    pub(super) async fn send(&self, change: Change) -> Reply {
+        self.lane().send(change, self.terms()).await
+    }
+
+    pub(super) async fn read(&self, name: Bytes) -> Result<Option<Row>, Interrupted> {
+        self.lane().read(Change::read(name), &self.terms()).await.ok_or(Interrupted::Again)
+    }
+
+    pub(super) async fn find(&self, key: &KeyId) -> Result<Found, Interrupted> {
+        self.interpret(key, self.read(rows::key_name(key)).await?).await
+    }
+
+    /// `row` comes from a batch of this view.
+    pub(super) async fn interpret(
+        &self,
+        key: &KeyId,
+        mut row: Option<Row>,
+    ) -> Result<Found, Interrupted> {
+        loop {
+            let expect = Expect::of(row.as_ref());
+            let Some(stored) = &row else { return Ok(Found { expect, value: None, held: None }) };
+            let value = Value::decode(&self.core.settings, key, stored)?;
+            let Some(holder) = value.holder else {
+                return Ok(Found { expect, value: Some(value), held: None });
+            };
+            if self.is_live(holder).await? {
+                let held = Some(Awaited { version: stored.version, holder });
+                return Ok(Found { expect, value: Some(value), held });
+            }
+            // The holder may have stored its end before its session ended.
+            row = self.read(rows::key_name(key)).await?;
+            if Expect::of(row.as_ref()) == expect {
+                return Ok(Found { expect, value: Some(value), held: None });
+            }
+        }
+    }
+
+    async fn is_live(&self, session: rows::SessionId) -> Result<bool, Interrupted> {
+        if session == self.view.session || self.core.is_live(session) {
+            return Ok(true);
+        }
+        let Some(row) = self.read(session.name()).await? else { return Ok(false) };
+        let is_live = !SessionRow::decode(&row.value).map_err(LedgerError::from)?.is_ended;
+        if is_live {
+            self.core.seen().live.insert(session);
+        }
+        Ok(is_live)
+    }
+
+    fn terms(&self) -> Terms {
+        Terms::View(Arc::clone(&self.view), self.caller.clone())
+    }
+}
+
+// === impl Found ===
+
+impl Found {
+    /// What repeats its release after a failover.
+    pub(super) fn marker(&self, core: &Core, key: &KeyId) -> Option<(i64, Bytes)> {
+        Some(value::of_release(&core.settings, key, &self.value.as_ref()?.stored))
+    }
+
+    pub(super) fn into_state(self, core: &Core) -> State {
+        self.value.map_or(State::Absent, |value| value.into_state(self.held.is_some(), &core.time))
+    }
+
+    pub(super) fn into_entry(self, key: KeyId, core: &Core) -> Option<Entry> {
+        self.value?.into_entry(key, self.held.is_some(), &core.time)
+    }
+}
+
+// === impl Interrupted ===
+
+impl From<LedgerError> for Interrupted {
+    fn from(error: LedgerError) -> Self {
+        Self::Failed(error)
+    }
+}

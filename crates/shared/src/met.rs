@@ -1,0 +1,127 @@
+//! Remembers the sessions of all gateways, so that a roll call waits for those that a failover has lost.
+
+use std::{
+    cmp::Reverse,
+    collections::BTreeMap,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use oncegate_core::domain::Timestamp;
+
+use super::{
+    connection::{Connection, Contact, Pages},
+    roster::Roster,
+    rows::{self, SESSIONS, SessionId, SessionRow},
+    store::{Change, Expect, MAX_CHANGES, Outcome},
+    trouble::Trouble,
+    witness::FORGET_AFTER,
+};
+
+const TARGET: &str = "oncegate::ledger::shared::met";
+
+/// The sessions that had a row when this gateway joined, and those that it has seen since.
+#[derive(Debug, Default)]
+pub(super) struct Met(Mutex<Known>);
+
+#[derive(Debug, Default)]
+struct Known {
+    /// An accepted loss also gives up the sessions that it has taken.
+    token_base: Option<u64>,
+    sessions: BTreeMap<SessionId, SessionRow>,
+}
+
+/// The sessions that have written last are kept.
+const MAX_SESSIONS: usize = 1024;
+
+// === impl Met ===
+
+impl Met {
+    /// Adds the live sessions. At first, and after an accepted loss, it reads the ended ones too.
+    pub(super) async fn learn(
+        &self,
+        (connection, contact): (&mut Connection, &Contact),
+        roster: &Roster,
+    ) -> Result<(), Trouble> {
+        let (before, token_base) = (self.known().token_base, Some(contact.head.token_base));
+        if before < token_base {
+            let (mut pages, mut all) =
+                (Pages::new(rows::all(SESSIONS)), Known { token_base, ..Known::default() });
+            while let Some(page) = pages.next(connection).await? {
+                let read = page.iter().filter_map(|(name, row)| {
+                    SessionId::of(name).zip(SessionRow::decode(&row.value).ok())
+                });
+                all.add(read);
+            }
+            *self.known() = all;
+        }
+        self.known().add(roster.0.iter().map(|(id, member)| (*id, member.row.clone())));
+        Ok(())
+    }
+
+    /// Logs the last write of another gateway, so that a restored backup shows.
+    pub(super) fn report_idle(&self, own: &str) {
+        let known = self.known();
+        let others = known.sessions.values().filter(|row| row.gateway != own);
+        let Some(last) = others.max_by_key(|row| row.clock) else { return };
+        let (last_write, gateway) = (last.clock.to_rfc3339(), &last.gateway);
+        if last.is_ended {
+            tracing::info!(target: TARGET, last_write, gateway, "no other gateway uses the ledger");
+        } else {
+            tracing::warn!(
+                target: TARGET,
+                last_write,
+                gateway,
+                "the ledger has only dead sessions; if gateways served after its last write, the store was restored"
+            );
+        }
+    }
+
+    /// Gives each session that this server lacks a row that has not reported.
+    pub(super) async fn summon(
+        &self,
+        (connection, contact): (&mut Connection, &Contact),
+        now: Timestamp,
+    ) -> Result<(), Trouble> {
+        let sessions: Vec<_> = {
+            let known = self.known();
+            let is_current = known.token_base == Some(contact.head.token_base);
+            // The row of an older one may have been swept.
+            let recent =
+                known.sessions.iter().filter(|(_, row)| now.since(row.clock) < FORGET_AFTER);
+            let change = |(id, row): (&SessionId, &SessionRow)| Change {
+                name: id.name(),
+                expect: Expect::Absent,
+                put: Some(row.missing().encode(now)),
+            };
+            recent.filter(|_| is_current).map(change).collect()
+        };
+        for changes in sessions.chunks(MAX_CHANGES) {
+            let names: Vec<_> = changes.iter().map(|change| change.name.clone()).collect();
+            let found = changes.iter().zip(connection.read(&names).await?);
+            let missing: Vec<_> =
+                found.filter(|(_, row)| row.is_none()).map(|(it, _)| it.clone()).collect();
+            if !missing.is_empty() {
+                let outcomes = connection.change(contact, missing).await?;
+                outcomes.filter(|all| !all.contains(&Outcome::Busy)).ok_or(Trouble::RollCall)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+// === impl Known ===
+
+impl Known {
+    fn add(&mut self, sessions: impl Iterator<Item = (SessionId, SessionRow)>) {
+        self.sessions.extend(sessions);
+        if self.sessions.len() > 2 * MAX_SESSIONS {
+            let mut all: Vec<_> = std::mem::take(&mut self.sessions).into_iter().collect();
+            all.sort_unstable_by_key(|(_, row)| Reverse(row.clock));
+            self.sessions = all.into_iter().take(MAX_SESSIONS).collect();
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Keeps a gateway on the right server while several take writes.
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_core::telemetry::shared as metrics;
+use tokio::time::sleep;
+
+use super::{choice::Primary, core::Core, store::Status, survey::Survey, trouble::Trouble};
+
+const TARGET: &str = "oncegate::ledger::shared::primaries";
+
+/// Between two surveys.
+const INTERVAL: Duration = Duration::from_secs(3);
+
+/// Leaves a server that another has replaced.
+pub(super) async fn run(core: Arc<Core>) {
+    while !core.settings.driver.connect_each().is_empty() {
+        sleep(INTERVAL).await;
+        let mut last = core.survey.lock().await;
+        let survey = renew(&core, &mut last).await;
+        let own = core.seen().status.clone().filter(|(own, _)| core.history.is_at(&own.server));
+        let has_its_name =
+            |new: &Primary| own.is_some_and(|(own, _)| new.has_name_of(&own, &core.settings));
+        // If its own server just doesn't answer, the sessions find out whether that is gone.
+        if let Some(chosen) = survey.chosen().filter(|it| !core.history.is_at(&it.status.server))
+            && let Some(contact) =
+                chosen.contact.as_ref().filter(|it| it.head.replaced_by.is_none())
+            && (survey.has_seen(|server| core.history.is_at(server)) || has_its_name(chosen))
+        {
+            let lineage = chosen.status.lineage.clone();
+            if core.history.arrive(&contact.server, lineage, contact.head.token_base) {
+                tracing::warn!(
+                    target: TARGET,
+                    server = chosen.name(),
+                    "moving to the new primary of a failover"
+                );
+                core.wake_sessions();
+            }
+        }
+    }
+}
+
+/// Goes on to a server, unless the gateway has left it, or another one has the ledger.
+pub(super) async fn arrive(core: &Core, status: Status, token_base: u64) -> Result<(), Trouble> {
+    // Under this lock, no survey moves the gateway by what it has seen before.
+    let mut last = core.survey.lock().await;
+    if core.history.is_at(&status.server) {
+        return Ok(());
+    }
+    let survey = recent(core, &mut last, &status.server).await;
+    match survey.chosen() {
+        Some(other) if other.status.server != status.server => {
+            return Err(Trouble::Elsewhere(other.name()));
+        }
+        Some(_) => {}
+        None => survey.ensure_single()?,
+    }
+    let has_arrived = core.history.arrive(&status.server, status.lineage, token_base);
+    if has_arrived { Ok(()) } else { Err(Trouble::OldServer) }
+}
+
+/// Fails if another server has the ledger, so that it is not lost because this one lacks it.
+pub(super) async fn ensure_no_other(core: &Core, server: &str) -> Result<(), Trouble> {
+    let mut last = core.survey.lock().await;
+    let other = recent(core, &mut last, server).await.chosen();
+    let other = other.filter(|it| it.status.server != server && it.contact.is_some());
+    other.map_or(Ok(()), |other| Err(Trouble::Elsewhere(other.name())))
+}
+
+/// A survey that has seen this server, or a new one.
+async fn recent<'a>(core: &Core, last: &'a mut Option<Survey>, server: &str) -> &'a Survey {
+    let is_recent =
+        |it: &mut Survey| it.ended_at.elapsed() < INTERVAL && it.has_seen(|id| id == server);
+    match last.take_if(is_recent) {
+        Some(survey) => last.insert(survey),
+        None => renew(core, last).await,
+    }
+}
+
+async fn renew<'a>(core: &Core, last: &'a mut Option<Survey>) -> &'a Survey {
+    let before = last.as_ref().and_then(Survey::several);
+    let mut survey =
+        Survey::take(&core.settings, &core.history, core.usable().is_ok(), last.take()).await;
+    survey.fence(&core.settings).await;
+    let several = survey.several();
+    let undecided = several.clone().filter(|_| survey.chosen().is_none());
+    if std::mem::replace(&mut core.seen().undecided, undecided.clone()) != undecided {
+        core.wake_sessions();
+    }
+    if several != before {
+        metrics::primaries(before, several.clone());
+        if let Some(servers) = several {
+            let chosen = survey.chosen().map(Primary::name);
+            tracing::error!(
+                target: TARGET,
+                servers,
+                chosen,
+                "several servers take writes; stop the old primary of the failover"
+            );
+        } else {
+            tracing::info!(target: TARGET, "no second server takes writes anymore");
+        }
+    }
+    last.insert(survey)
+}

@@ -1,0 +1,330 @@
+//! The names, ranks and values of a ledger's rows. All of this is a stored format.
+
+use std::{fmt, time::Duration};
+
+use bytes::{BufMut, Bytes};
+use oncegate_core::domain::{KeyId, Timestamp};
+use oncegate_ledger::{
+    Day,
+    transfer::{Phase, Standing},
+};
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::{
+    store::{Change, Expect, Range, Row, Status},
+    trouble::Trouble,
+};
+
+/// The row that every batch guards, as JSON.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Head {
+    pub(super) format: u32,
+    pub(super) id: Uuid,
+    pub(super) created_at: Timestamp,
+    pub(super) phase: Phase,
+    /// Why the ledger waits for `accept-loss`.
+    pub(super) stopped: Option<String>,
+    /// The last server that has passed a roll call.
+    pub(super) server: String,
+    pub(super) lineage: Option<String>,
+    /// Added to versions to make tokens. A higher one voids all sessions, holds and caches.
+    pub(super) token_base: u64,
+    /// Grows with each write of the rules.
+    pub(super) generation: u64,
+    /// When and why an operator last accepted a loss.
+    pub(super) accepted_loss: Option<String>,
+    /// The last servers before `server`, oldest first. Older builds drop this and the next field.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) earlier: Vec<String>,
+    /// The address of the ledger, in the head of an old primary. `stopped` is set too, for older builds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) replaced_by: Option<String>,
+}
+
+/// Random, and never used again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct SessionId(pub(super) u64);
+
+/// The row of a session, as JSON.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct SessionRow {
+    pub(super) gateway: String,
+    /// A digest of the key ids that the gateway wants.
+    pub(super) wants: Option<u64>,
+    /// Grows with each batch.
+    pub(super) counter: u64,
+    /// The server that the session has checked last.
+    pub(super) server: String,
+    pub(super) timeout_ms: u64,
+    /// The gateway's wall clock.
+    pub(super) clock: Timestamp,
+    pub(super) is_ended: bool,
+    /// How many new keys the lane had stored before this batch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) keys: Option<u64>,
+}
+
+/// The first bytes of a key's value. The codec's value follows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Holder {
+    None,
+    /// The first write of an intent. Its token lacks the row's version, which was not known yet.
+    Beginning(SessionId),
+    Session(SessionId),
+}
+
+const FORMAT: u32 = 1;
+
+/// How many earlier servers a head names.
+const MAX_EARLIER: usize = 4;
+
+pub(super) const HEAD: Bytes = Bytes::from_static(b"h");
+pub(super) const RULES: Bytes = Bytes::from_static(b"r");
+/// Takes the place of a session during an import.
+pub(super) const IMPORTER: Bytes = Bytes::from_static(b"i");
+/// Gets a random value whenever a response is erased.
+pub(super) const ERASED: Bytes = Bytes::from_static(b"e");
+
+/// The first bytes of the other names.
+pub(super) const KEYS: u8 = b'k';
+pub(super) const NOTES: u8 = b'n';
+pub(super) const COUNTS: u8 = b'c';
+pub(super) const SESSIONS: u8 = b's';
+pub(super) const LOSSES: u8 = b'l';
+
+/// How long an ended session keeps its counter.
+pub(super) const SESSION_KEPT: Duration = Duration::from_hours(7 * 24);
+
+/// How long a note stays after it was last written.
+pub(super) const NOTE_KEPT: Duration = Duration::from_hours(30 * 24);
+
+pub(super) fn name(kind: u8, rest: &[u8]) -> Bytes {
+    [&[kind], rest].concat().into()
+}
+
+pub(super) fn key_name(key: &KeyId) -> Bytes {
+    name(KEYS, key.as_bytes())
+}
+
+pub(super) fn note_name(key: &KeyId) -> Bytes {
+    name(NOTES, key.as_bytes())
+}
+
+/// `None` for the name of any other row.
+pub(super) fn key_of(name: &[u8]) -> Option<KeyId> {
+    Some(KeyId::from_bytes(name.strip_prefix(&[KEYS])?.try_into().ok()?))
+}
+
+/// A long id loses its start, because its end is random.
+pub(super) fn counts_name(day: &Day, gateway: &str) -> Bytes {
+    let gateway = &gateway[gateway.ceil_char_boundary(gateway.len().saturating_sub(200))..];
+    name(COUNTS, format!("{day}-{gateway}").as_bytes())
+}
+
+/// The day and the gateway in the name of counts.
+pub(super) fn counted_by(name: &[u8]) -> Option<(Day, &str)> {
+    let name = str::from_utf8(name.strip_prefix(&[COUNTS])?).ok()?;
+    let day = Day::at_start_of(name)?;
+    let gateway = name.strip_prefix(&format!("{day}-"))?;
+    Some((day, gateway))
+}
+
+/// All names of one kind.
+pub(super) fn all(kind: u8) -> Range {
+    Range::Names { from: name(kind, b""), to: name(kind + 1, b"") }
+}
+
+/// Rows that are deleted after a time have a positive rank.
+pub(super) fn expiry_rank(expires_at: Timestamp) -> i64 {
+    i64::try_from(expires_at.as_millis()).unwrap_or(i64::MAX).clamp(1, i64::MAX - 1)
+}
+
+/// Intents have a negative rank, so the newest comes first.
+pub(super) fn intent_rank(since: Timestamp) -> i64 {
+    -expiry_rank(since)
+}
+
+pub(super) fn ranks(from: i64, to: i64, descending: bool) -> Range {
+    Range::Ranks { from: (from, Bytes::new()), to: (to, Bytes::new()), descending }
+}
+
+pub(super) fn intents(descending: bool) -> Range {
+    ranks(-i64::MAX, 0, descending)
+}
+
+pub(super) fn live_sessions() -> Range {
+    let (from, to) = ((0, name(SESSIONS, b"")), (0, name(SESSIONS + 1, b"")));
+    Range::Ranks { from, to, descending: false }
+}
+
+/// Replaces a row of rank 0, whatever its version. A guard must protect it.
+pub(super) fn overwrite(name: Bytes, value: Option<Bytes>) -> Change {
+    Change { name, expect: Expect::Any { rank: 0 }, put: value.map(|value| (0, value)) }
+}
+
+/// Makes all gateways empty their replay caches, if the row is still as it was `found`.
+pub(super) fn announcement(found: Option<&Row>, now: Timestamp) -> Change {
+    let value = Bytes::copy_from_slice(Uuid::new_v4().as_bytes());
+    let put = Some((expiry_rank(now.after(NOTE_KEPT)), value));
+    Change { name: ERASED, expect: Expect::of(found), put }
+}
+
+pub(super) fn json(value: &impl Serialize) -> Bytes {
+    serde_json::to_vec(value).expect("a vector takes all, and the keys are text").into()
+}
+
+// === impl Head ===
+
+impl Head {
+    /// No server has passed a roll call yet.
+    pub(super) fn new(phase: Phase, lineage: Option<String>, now: Timestamp) -> Self {
+        Self {
+            format: FORMAT,
+            id: Uuid::new_v4(),
+            created_at: now,
+            phase,
+            stopped: None,
+            server: String::new(),
+            lineage,
+            token_base: 0,
+            generation: 0,
+            accepted_loss: None,
+            earlier: Vec::new(),
+            replaced_by: None,
+        }
+    }
+
+    /// The head once this server has passed its roll call.
+    pub(super) fn verified(&self, status: Status) -> Self {
+        let earlier = self.earlier.iter().chain([&self.server]);
+        let mut earlier: Vec<_> =
+            earlier.filter(|it| !it.is_empty() && **it != status.server).cloned().collect();
+        earlier.drain(..earlier.len().saturating_sub(MAX_EARLIER));
+        Self { server: status.server, lineage: status.lineage, earlier, ..self.clone() }
+    }
+
+    /// Whether it comes from `other`, with a roll call between them.
+    pub(super) fn follows(&self, other: &Self) -> bool {
+        self.id == other.id
+            && self.token_base >= other.token_base
+            && self.earlier.contains(&other.server)
+    }
+
+    pub(super) fn ensure_not_replaced(&self) -> Result<(), Trouble> {
+        self.replaced_by.clone().map_or(Ok(()), |address| Err(Trouble::Elsewhere(address)))
+    }
+
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, Trouble> {
+        #[derive(Deserialize)]
+        struct Format {
+            format: u32,
+        }
+        let corrupt = |_| Trouble::Corrupt("head");
+        match serde_json::from_slice(bytes).map_err(corrupt)? {
+            Format { format: FORMAT } => serde_json::from_slice(bytes).map_err(corrupt),
+            Format { format } => Err(Trouble::NewerFormat(format)),
+        }
+    }
+
+    pub(super) fn encode(&self) -> Bytes {
+        json(self)
+    }
+
+    pub(super) fn standing(&self) -> Standing {
+        Standing { id: self.id, phase: self.phase }
+    }
+
+    pub(super) fn ensure_whole(&self) -> Result<(), Trouble> {
+        self.ensure_not_replaced()?;
+        self.stopped.clone().map_or(Ok(()), |reason| Err(Trouble::Stopped(reason)))
+    }
+
+    pub(super) fn ensure_open(&self) -> Result<(), Trouble> {
+        self.standing().ensure_open()?;
+        self.ensure_whole()
+    }
+}
+
+// === impl SessionId ===
+
+impl SessionId {
+    pub(super) fn random() -> Self {
+        let (high, low) = Uuid::new_v4().as_u64_pair();
+        Self((high ^ low) >> 1)
+    }
+
+    pub(super) fn name(self) -> Bytes {
+        name(SESSIONS, self.to_string().as_bytes())
+    }
+
+    pub(super) fn of(name: &[u8]) -> Option<Self> {
+        u64::from_str_radix(str::from_utf8(name.get(1..)?).ok()?, 16).ok().map(Self)
+    }
+}
+
+impl fmt::Display for SessionId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
+// === impl SessionRow ===
+
+impl SessionRow {
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, Trouble> {
+        serde_json::from_slice(bytes).map_err(|_malformed| Trouble::Corrupt("list of sessions"))
+    }
+
+    pub(super) fn timeout(&self) -> Duration {
+        Duration::from_millis(self.timeout_ms)
+    }
+
+    /// A placeholder for a session that a new server lacks, so that the roll call waits for it.
+    pub(super) fn missing(&self) -> Self {
+        Self { counter: 0, server: String::new(), is_ended: false, keys: None, ..self.clone() }
+    }
+
+    /// The rank and the value.
+    pub(super) fn encode(&self, now: Timestamp) -> (i64, Bytes) {
+        let kept_until = now.max(self.clock).after(SESSION_KEPT);
+        (if self.is_ended { expiry_rank(kept_until) } else { 0 }, json(self))
+    }
+}
+
+// === impl Holder ===
+
+impl Holder {
+    pub(super) fn session(self) -> Option<SessionId> {
+        match self {
+            Self::None => None,
+            Self::Beginning(session) | Self::Session(session) => Some(session),
+        }
+    }
+
+    pub(super) fn before(self, value: &[u8]) -> Bytes {
+        let mut bytes = Vec::with_capacity(9 + value.len());
+        bytes.push(match self {
+            Self::None => 0,
+            Self::Beginning(_) => 1,
+            Self::Session(_) => 2,
+        });
+        if let Some(SessionId(session)) = self.session() {
+            bytes.put_u64(session);
+        }
+        bytes.extend_from_slice(value);
+        bytes.into()
+    }
+
+    /// Also returns the codec's value.
+    pub(super) fn strip(bytes: &Bytes) -> Option<(Self, Bytes)> {
+        let (kind, rest) = bytes.split_first()?;
+        let session = || rest.first_chunk().map(|id| SessionId(u64::from_be_bytes(*id)));
+        Some(match kind {
+            0 => (Self::None, bytes.slice(1..)),
+            1 => (Self::Beginning(session()?), bytes.slice(9..)),
+            2 => (Self::Session(session()?), bytes.slice(9..)),
+            _ => return None,
+        })
+    }
+}

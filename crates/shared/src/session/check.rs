@@ -1,0 +1,268 @@
+//! Checks that the store has all of a lane's writes, and stops the ledger if it can't restore them.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use oncegate_core::telemetry;
+
+use super::Runner;
+use crate::{
+    connection::{Contact, Snapshot},
+    lane::Lane,
+    primaries,
+    rows::{HEAD, Head},
+    store::StoreError,
+    trouble::Trouble,
+    witness::{FORGET_AFTER, Verdict},
+};
+
+const TARGET: &str = "oncegate::ledger::shared::session::check";
+
+// === impl Runner ===
+
+impl Runner {
+    /// Reads the head and the lane's rows. Fails unless the next batch can rely on them.
+    pub(super) async fn check(&mut self) -> Result<Arc<Contact>, Trouble> {
+        if self.witness.age(self.core.settings.clock.boot()) > Some(FORGET_AFTER) {
+            self.forget();
+        }
+        let [own, previous] = self.witness.names();
+        let Snapshot { server, values: [head, own, previous] } =
+            match self.connection.snapshot([HEAD, own, previous]).await {
+                Ok(snapshot) => snapshot,
+                Err(error) => return Err(self.unreadable(error).await),
+            };
+        if head.is_none() {
+            self.arrive(&server, 0).await?;
+            self.salvaged = None;
+            return Err(self.without_head(&server).await);
+        }
+        let contact = match self.identify(server.clone(), head) {
+            Ok(contact) => contact,
+            Err(trouble) => {
+                primaries::ensure_no_other(&self.core, &server).await?;
+                self.lane().revoke();
+                return Err(trouble);
+            }
+        };
+        contact.head.ensure_not_replaced()?;
+        let token_base = contact.head.token_base;
+        if let Err(trouble) = self.arrive(&contact.server, token_base).await {
+            // An operator is opening an old primary again. It needs the keys before that.
+            let is_own = self.trusted.as_ref().is_some_and(|it| it.head.id == contact.head.id);
+            if matches!(trouble, Trouble::OldServer) && is_own && contact.head.stopped.is_some() {
+                self.salvage(&contact).await?;
+            }
+            return Err(trouble);
+        }
+        // An accepted loss comes first, or a late gateway would stop the ledger again.
+        if self.is_accepted(&contact.head) {
+            self.salvage(&contact).await?;
+            self.forget();
+        } else if self.trusted.as_ref().is_some_and(|it| it.head.id != contact.head.id) {
+            self.lose("another ledger has replaced it", token_base);
+        } else {
+            self.summon(&contact).await?;
+            let verdict = match self.witness.check([own, previous], false)? {
+                Verdict::Lost => self.repair(&contact).await?,
+                verdict @ (Verdict::Whole | Verdict::Ended) => verdict,
+            };
+            match verdict {
+                Verdict::Whole | Verdict::Lost => {}
+                Verdict::Ended => {
+                    tracing::warn!(
+                        target: TARGET,
+                        slot = self.slot,
+                        "session ended by another gateway"
+                    );
+                    self.lane().revoke();
+                    self.trusted = self.trusted.as_deref().cloned().map(Arc::new);
+                }
+            }
+        }
+        self.core.history.raise(token_base);
+        let trusted = self.trust(contact).await;
+        if trusted.is_err() {
+            self.lane().revoke();
+        }
+        trusted
+    }
+
+    /// Adds the sessions that this server lacks to its roll call.
+    async fn summon(&mut self, contact: &Contact) -> Result<(), Trouble> {
+        let (core, is_open) =
+            (&self.core, !contact.is_verified() && contact.head.stopped.is_none());
+        if is_open && core.settings.options.write_back > 0 && self.summoned_at != contact.server {
+            core.met.summon((&mut self.connection, contact), core.time.latest()).await?;
+            self.summoned_at.clone_from(&contact.server);
+        }
+        Ok(())
+    }
+
+    /// Writes back what the server has lost, and checks the rows again. If that can't be enough, it stops
+    /// the ledger first.
+    async fn repair(&mut self, contact: &Contact) -> Result<Verdict, Trouble> {
+        let gap = self.gap().await?.ok_or(Trouble::RollCall)?;
+        let is_stopped = contact.head.stopped.is_some();
+        if let Some(obstacle) = self.obstacle(contact, &gap).or(is_stopped.then_some("")) {
+            let (from, to) = (gap.from.to_rfc3339(), gap.to.to_rfc3339());
+            let keys =
+                gap.beyond.map(|keys| format!(", with up to {keys} keys in this session alone"));
+            let keys = keys.unwrap_or_default();
+            self.lose(
+                &format!("the store has lost writes from {from} to {to} in a failover or a restore{keys}{obstacle}"),
+                0,
+            );
+            if is_stopped {
+                self.salvage(contact).await?;
+            }
+            return Ok(Verdict::Lost);
+        }
+        self.write_back(contact, &gap).await?;
+        self.restored_at.clone_from(&contact.server);
+        let [own, previous] = self.witness.names();
+        let Snapshot { server, values: [head, own, previous] } =
+            self.connection.snapshot([HEAD, own, previous]).await?;
+        if Contact::new(server, head)? != *contact {
+            return Err(Trouble::RollCall);
+        }
+        self.witness.check([own, previous], true)
+    }
+
+    /// Fails if another lane has found out that this contact is outdated.
+    pub(super) fn ensure_current(&self, contact: &Contact) -> Result<(), Trouble> {
+        if self.core.history.has_left(&contact.server) {
+            return Err(Trouble::RollCall);
+        }
+        let loss = self.core.history.loss(contact.head.token_base);
+        loss.map_or(Ok(()), |(_, reason)| Err(Trouble::Stopped(reason)))
+    }
+
+    /// Leaves a ledger alone that `ledger.id` rules out.
+    fn identify(&self, server: String, head: Option<Bytes>) -> Result<Contact, Trouble> {
+        let contact = Contact::new(server, head)?;
+        self.core.settings.key_rules.id.check(Some(contact.head.id))?;
+        Ok(contact)
+    }
+
+    /// Whether an operator has accepted a loss since the lane trusted a head. Another ledger can have
+    /// a higher base from its own past, so there the base must also be a later time than the last batch.
+    fn is_accepted(&self, head: &Head) -> bool {
+        let Some(trusted) = &self.trusted else { return false };
+        let clock = &self.core.settings.clock;
+        let written_at = self.witness.age(clock.boot()).map(|age| clock.wall().before(age));
+        let is_later = written_at.is_none_or(|at| at.as_millis() < head.token_base / 1000);
+        trusted.head.token_base < head.token_base && (trusted.head.id == head.id || is_later)
+    }
+
+    async fn arrive(&mut self, server: &str, token_base: u64) -> Result<(), Trouble> {
+        if self.core.history.is_at(server) {
+            return Ok(());
+        }
+        let status = self.connection.status().await?;
+        if status.server != server {
+            return Err(Trouble::RollCall);
+        }
+        primaries::arrive(&self.core, status, token_base).await
+    }
+
+    async fn trust(&mut self, contact: Contact) -> Result<Arc<Contact>, Trouble> {
+        let (head, id) = (&contact.head, &self.core.settings.key_rules.id);
+        if let Some(reason) = &head.stopped {
+            // So the gateway puts the stop back if a restore removes it.
+            self.core.history.lose(head.token_base, reason.clone());
+        }
+        let loss = self.core.history.loss(head.token_base);
+        telemetry::ledger_stopped(loss.is_some());
+        if let Some((token_base, reason)) = loss {
+            if head.stopped.is_none() || head.token_base < token_base {
+                // With the gateway's base, so that accepting the loss raises it above that.
+                let stopped = Head { stopped: Some(reason.clone()), token_base, ..head.clone() };
+                self.connection.write_head(&contact, &stopped).await?;
+            }
+            return Err(Trouble::Stopped(reason));
+        }
+        self.has_seen_move = head.standing().ensure_open().is_err();
+        head.ensure_open()?;
+        id.set_opened(head.id);
+        telemetry::ledger_created(head.created_at);
+        if let Some(same) = self.trusted.clone().filter(|it| **it == contact) {
+            return Ok(same);
+        }
+        self.rules = None;
+        Ok(Arc::clone(self.trusted.insert(Arc::new(contact))))
+    }
+
+    async fn unreadable(&mut self, error: StoreError) -> Trouble {
+        if error == StoreError::NoSchema
+            && primaries::ensure_no_other(&self.core, "").await.is_err()
+        {
+            self.connection.leave();
+            return Trouble::NoSession;
+        }
+        match &error {
+            StoreError::Damaged(reason) => self.lose(reason, 0),
+            StoreError::NoSchema => self.lose("its table is gone", 0),
+            StoreError::Unavailable(_) | StoreError::Unusable(_) | StoreError::Full => {
+                return error.into();
+            }
+        }
+        self.salvaged = None;
+        match (self.loss(), error) {
+            (Some((_, reason)), _) => Trouble::Stopped(reason),
+            (None, StoreError::NoSchema) => self.no_ledger(),
+            (None, error) => error.into(),
+        }
+    }
+
+    /// Writes a stopped head if the ledger is lost, so that `--init` can't create an empty one.
+    async fn without_head(&mut self, server: &str) -> Trouble {
+        self.lose("the store is empty", 0);
+        let (Some((token_base, reason)), Some(trusted)) = (self.loss(), &self.trusted) else {
+            // With these settings, `--init` creates nothing.
+            let status = self.connection.status().await.unwrap_or_default();
+            return Trouble::unless_safe(&status).err().unwrap_or_else(|| self.no_ledger());
+        };
+        let stopped = Head { stopped: Some(reason.clone()), token_base, ..trusted.head.clone() };
+        if let Err(error) = self.connection.create_head(server, &stopped).await {
+            return error.into();
+        }
+        Trouble::Stopped(reason)
+    }
+
+    fn no_ledger(&self) -> Trouble {
+        self.core
+            .settings
+            .key_rules
+            .id
+            .check(None)
+            .map_or_else(Trouble::from, |()| Trouble::NoLedger)
+    }
+
+    fn loss(&self) -> Option<(u64, String)> {
+        self.core.history.loss(self.trusted.as_ref()?.head.token_base)
+    }
+
+    /// Aborts all calls of the gateway, unless this lane had nothing to lose. Only a token base above
+    /// its own and `other_base` ends that.
+    fn lose(&mut self, reason: &str, other_base: u64) {
+        let Some(trusted) = self.trusted.as_ref().filter(|_| self.witness.has_writes()) else {
+            return self.forget();
+        };
+        let (core, token_base) = (&self.core, trusted.head.token_base.max(other_base));
+        let reason = format!("{} found that {reason}", core.settings.gateway);
+        // Another lane can have seen this loss accepted already.
+        if core.history.lose(token_base, reason) && token_base >= core.history.token_base() {
+            telemetry::ledger_stopped(true);
+            core.lanes.iter().for_each(Lane::revoke);
+            core.wake_sessions();
+        }
+    }
+
+    /// Starts again without a session.
+    fn forget(&mut self) {
+        self.lane().revoke();
+        self.witness.forget();
+        (self.trusted, self.salvaged) = (None, None);
+    }
+}

@@ -1,0 +1,392 @@
+//! Runs the sessions of one lane: sends its batches, one at a time, and checks each new server.
+
+mod check;
+mod restore;
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_core::{
+    domain::{BootInstant, jitter},
+    telemetry::shared::{self as metrics, BatchResult},
+};
+use oncegate_ledger::stored_rules::StoredRules;
+use tokio::{
+    task::yield_now,
+    time::{Instant, sleep, timeout_at},
+};
+use uuid::Uuid;
+
+use super::{
+    connection::{Connection, Contact},
+    core::Core,
+    journal::Journal,
+    lane::{Lane, Queued, Reply, View},
+    lease::{MARGIN, SessionLease},
+    rows::{SessionId, SessionRow},
+    rules::{self, Wish},
+    store::{Applied, Change, Expect, Outcome, StoreError},
+    trouble::Trouble,
+    witness::Witness,
+};
+
+const TARGET: &str = "oncegate::ledger::shared::session";
+
+struct Runner {
+    core: Arc<Core>,
+    slot: usize,
+    connection: Connection,
+    witness: Witness,
+    journal: Journal,
+    /// The last server whose roll call has got the missing sessions.
+    summoned_at: String,
+    /// The server that has got the journal, until a batch is acknowledged.
+    restored_at: String,
+    /// Whether the last head without a loss was sealed.
+    has_seen_move: bool,
+    /// The server and the ledger that have got the journal since a stop.
+    salvaged: Option<(String, Uuid)>,
+    /// The last head that showed no loss.
+    trusted: Option<Arc<Contact>>,
+    /// Whether the next batch can expect that head. Otherwise the rows are read and checked first.
+    is_in_touch: bool,
+    /// The rules of that head.
+    rules: Option<Arc<StoredRules>>,
+    /// The session that has compared this gateway's rules with the stored ones.
+    agreed: Option<SessionId>,
+    wish: Wish,
+    /// Batches in a row that were refused or failed.
+    failures: u32,
+    sent_at: Instant,
+}
+
+/// An idle session sends a batch this often.
+const HEARTBEAT: Duration = Duration::from_secs(1);
+
+/// The same during a roll call, so that it notices the end soon.
+const HEARTBEAT_IN_ROLL_CALL: Duration = Duration::from_millis(200);
+
+/// Before a change that met another transaction is sent again, if there is no other.
+const BUSY_PAUSE: Duration = Duration::from_millis(2);
+
+/// The pause after a failure doubles from the first to the second.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(500));
+
+/// Returns once the ledger is closed, and its session is ended or can never be.
+pub(super) async fn run(core: Arc<Core>, slot: usize) {
+    let mut runner = Runner {
+        connection: core.connect(),
+        slot,
+        witness: Witness::new(),
+        journal: Journal::new(core.settings.options.write_back / core.lanes.len()),
+        summoned_at: String::new(),
+        restored_at: String::new(),
+        has_seen_move: false,
+        salvaged: None,
+        trusted: None,
+        is_in_touch: false,
+        rules: None,
+        agreed: None,
+        wish: Wish::default(),
+        failures: 0,
+        sent_at: Instant::now(),
+        core,
+    };
+    while !runner.core.closed.is_cancelled() {
+        if let Err(trouble) = runner.turn().await {
+            let pause = runner.fail(trouble);
+            runner.core.closed.run_until_cancelled(sleep(pause)).await;
+        }
+    }
+    runner.end().await;
+}
+
+// === impl Runner ===
+
+impl Runner {
+    fn lane(&self) -> &Lane {
+        &self.core.lanes[self.slot]
+    }
+
+    /// Sends one batch.
+    async fn turn(&mut self) -> Result<(), Trouble> {
+        let mut changes = Vec::new();
+        let contact = if let Some(contact) = self.trusted.clone().filter(|_| self.is_in_touch) {
+            let is_verified = contact.is_verified();
+            let idle = if is_verified { HEARTBEAT } else { HEARTBEAT_IN_ROLL_CALL };
+            timeout_at(self.sent_at + idle, self.lane().woken(is_verified)).await.ok();
+            // One reply wakes many attempts. Their next changes can travel together.
+            yield_now().await;
+            self.ensure_current(&contact)?;
+            self.publish(&contact).await?;
+            if is_verified && self.witness.is_open() {
+                changes = self.lane().take(contact.head.token_base);
+            }
+            contact
+        } else {
+            self.check().await?
+        };
+        if self.send(&contact, changes, false).await? {
+            self.publish(&contact).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the batch was applied.
+    async fn send(
+        &mut self,
+        contact: &Arc<Contact>,
+        queued: Vec<Queued>,
+        is_ended: bool,
+    ) -> Result<bool, Trouble> {
+        let core = Arc::clone(&self.core);
+        let (settings, name) = (&core.settings, self.witness.session().name());
+        let mut batch = contact.batch(queued.iter().map(|it| it.change.clone()).collect());
+        let (guards, counter) = self.witness.next();
+        batch.guards.extend(guards);
+        batch.has_new_keys = queued.iter().any(Queued::is_new_key);
+        let sent = SessionRow {
+            gateway: settings.gateway.to_string(),
+            wants: self.wish.of(settings.key_rules.get()),
+            counter,
+            server: contact.server.clone(),
+            timeout_ms: u64::try_from(settings.options.session_timeout.as_millis())
+                .unwrap_or(u64::MAX),
+            clock: settings.clock.wall(),
+            is_ended,
+            keys: Some(self.journal.keys()),
+        };
+        let (rank, row) = sent.encode(core.time.latest());
+        self.journal.send(self.witness.session(), sent);
+        let put = Some((rank, row.clone()));
+        batch.changes.push(Change { name, expect: Expect::Any { rank: 0 }, put });
+
+        let sent_at = settings.clock.boot();
+        self.sent_at = Instant::now();
+        let applied = self.connection.apply(&batch).await;
+        let count = |result| metrics::batch(queued.len(), self.sent_at.elapsed(), result);
+        let trouble = match applied {
+            Ok(Applied::Yes(outcomes)) if !core.history.has_left(&contact.server) => {
+                count(BatchResult::Applied);
+                if !self.witness.is_open() {
+                    self.opened();
+                }
+                self.witness.acknowledge(row, sent_at);
+                self.remember(&queued, &outcomes);
+                self.renew(contact, sent_at);
+                // A batch without keys says nothing about a change that keeps failing.
+                if !queued.is_empty() || !contact.is_verified() || self.lane().waiting() == 0 {
+                    self.failures = 0;
+                }
+                self.deliver(queued, outcomes).await;
+                return Ok(true);
+            }
+            Ok(Applied::Yes(_)) => Trouble::RollCall,
+            Ok(Applied::Refused { .. }) => {
+                count(BatchResult::Refused);
+                self.lane().put_back(queued);
+                (self.is_in_touch, self.failures) = (false, self.failures.saturating_add(1));
+                return if self.failures > 3 { Err(Trouble::Contended) } else { Ok(false) };
+            }
+            Err(StoreError::Full) if batch.has_new_keys => {
+                count(BatchResult::Refused);
+                let (new, others): (Vec<_>, _) = queued.into_iter().partition(Queued::is_new_key);
+                for new in new {
+                    new.answer(Reply::Full);
+                }
+                return Box::pin(self.send(contact, others, is_ended)).await;
+            }
+            Err(error) => error.into(),
+        };
+        count(BatchResult::Failed);
+        // Before the replies, so that no attempt plans another change with the old view.
+        self.lane().withdraw(trouble.clone());
+        for queued in queued {
+            queued.answer(Reply::InDoubt);
+        }
+        Err(trouble)
+    }
+
+    fn opened(&self) {
+        let session = self.witness.session();
+        self.core.seen().live.insert(session);
+        metrics::session_opened();
+        tracing::info!(target: TARGET, slot = self.slot, session_id = %session, "session opened");
+    }
+
+    /// The last outcome is that of the session's row.
+    fn remember(&mut self, queued: &[Queued], outcomes: &[Outcome]) {
+        let version = if let Some(Outcome::Done(version)) = outcomes.last() { *version } else { 0 };
+        let written = queued.iter().zip(outcomes).filter_map(|(queued, outcome)| {
+            Some((&queued.change.name[..], queued.written(outcome)?, queued.is_new_key()))
+        });
+        self.journal.acknowledge(version, written);
+        self.restored_at.clear();
+    }
+
+    /// Notes that a batch which was sent at this time has renewed the session.
+    fn renew(&mut self, contact: &Arc<Contact>, sent_at: BootInstant) {
+        self.is_in_touch = true;
+        let (core, lane) = (&self.core, self.lane());
+        let until = sent_at.after(core.settings.options.session_timeout.saturating_sub(MARGIN));
+        if !lane.lease.borrow().as_ref().is_some_and(|lease| lease.renew(until)) {
+            lane.lease.send_replace(Some(SessionLease::start(core.settings.clock.clone(), until)));
+        }
+        let is_known = lane.contact.borrow().as_ref().is_some_and(|it| Arc::ptr_eq(&it.1, contact));
+        if !is_known {
+            lane.contact.send_replace(Some((self.witness.session(), Arc::clone(contact))));
+            core.has_news.notify_one();
+        }
+    }
+
+    async fn deliver(&self, queued: Vec<Queued>, outcomes: Vec<Outcome>) {
+        let (count, mut busy) = (queued.len(), Vec::new());
+        for (queued, outcome) in queued.into_iter().zip(outcomes) {
+            match outcome {
+                Outcome::Done(version) => queued.answer(Reply::Done(version)),
+                Outcome::Found(row) => queued.answer(Reply::Found(row)),
+                Outcome::Busy => busy.push(queued),
+            }
+        }
+        let is_stuck = count > 0 && busy.len() == count;
+        self.lane().put_back(busy);
+        if is_stuck {
+            sleep(BUSY_PAUSE).await;
+        }
+    }
+
+    /// Gives the lane a view of this contact, or shows why it has none.
+    async fn publish(&mut self, contact: &Arc<Contact>) -> Result<(), Trouble> {
+        let core = Arc::clone(&self.core);
+        let lane = &core.lanes[self.slot];
+        let rules = match self.ensure_ready(contact) {
+            Ok(()) => self.rules(contact).await,
+            Err(trouble) => Err(trouble),
+        };
+        let rules = match rules {
+            Ok(rules) => rules,
+            Err(trouble @ (Trouble::Store(_) | Trouble::NoLedger | Trouble::OldServer)) => {
+                return Err(trouble);
+            }
+            // The head has changed, which the next batch finds out.
+            Err(Trouble::Contended) => {
+                lane.wake();
+                lane.withdraw(Trouble::NoSession);
+                return Ok(());
+            }
+            // The session goes on, and stores the ends of its attempts.
+            Err(trouble) => {
+                core.report(Some(&trouble));
+                lane.withdraw(trouble);
+                return Ok(());
+            }
+        };
+        let Some(lease) = lane.lease.borrow().clone() else { return Ok(()) };
+        let is_same = lane.view.borrow().as_ref().is_ok_and(|view| {
+            Arc::ptr_eq(&view.contact, contact)
+                && Arc::ptr_eq(&view.lease, &lease)
+                && Arc::ptr_eq(&view.rules, &rules)
+        });
+        if !is_same {
+            let (session, contact) = (self.witness.session(), Arc::clone(contact));
+            let view = View { session, contact, lease, rules, epoch: lane.epoch() };
+            drop(lane.view.send_replace(Ok(Arc::new(view))));
+            if core.lanes.iter().all(|lane| lane.usable().is_ok()) {
+                core.report(None);
+            }
+        }
+        Ok(())
+    }
+
+    fn ensure_ready(&self, contact: &Contact) -> Result<(), Trouble> {
+        let seen = self.core.seen();
+        let status = seen.status.as_ref().filter(|(status, _)| status.server == contact.server);
+        if self.core.closing.is_cancelled() {
+            return Err(Trouble::NoSession);
+        }
+        status.map_or(Ok(()), |(status, _)| Trouble::unless_safe(status))?;
+        if let Some(servers) = &seen.undecided {
+            return Err(Trouble::TwoPrimaries(servers.clone()));
+        }
+        if !contact.is_verified() {
+            return Err(seen.silent.clone().map_or(Trouble::RollCall, Trouble::Silent));
+        }
+        // Without it, the patrol has not seen the server's settings and the other clocks yet.
+        status.map(drop).ok_or(Trouble::NoSession)
+    }
+
+    /// Asks the store only for a new session, after a reload, and after a change of the head.
+    async fn rules(&mut self, contact: &Contact) -> Result<Arc<StoredRules>, Trouble> {
+        let (own, session) = (self.core.settings.key_rules.get(), self.witness.session());
+        if self.agreed != Some(session) {
+            if let Some(own) = &own {
+                rules::agree(&self.core, &mut self.connection, &contact.server, &**own).await?;
+            }
+            (self.agreed, self.rules) = (Some(session), None);
+        }
+        if let Some(rules) = &self.rules
+            && rules.own.as_ref().map(Arc::as_ptr).map(<*const _>::cast::<()>)
+                == own.as_ref().map(Arc::as_ptr).map(<*const _>::cast::<()>)
+        {
+            return Ok(Arc::clone(rules));
+        }
+        let (found, text) = rules::read(&mut self.connection).await?;
+        if found != *contact {
+            return Err(Trouble::Contended);
+        }
+        if let Some(own) = &own {
+            own.follow(&text, self.core.time.earliest());
+        }
+        Ok(Arc::clone(self.rules.insert(Arc::new(StoredRules::new(text.into(), own)))))
+    }
+
+    /// Returns the pause before the next try.
+    fn fail(&mut self, trouble: Trouble) -> Duration {
+        (self.is_in_touch, self.failures) = (false, self.failures.saturating_add(1));
+        if matches!(trouble, Trouble::OldServer | Trouble::Elsewhere(_)) {
+            self.connection.leave();
+        }
+        self.core.report(Some(&trouble));
+        self.lane().contact.send_replace(None);
+        self.lane().withdraw(trouble);
+        let pause = PAUSES.1.min(PAUSES.0 * 2_u32.pow(self.failures.min(8)));
+        pause / 2 + jitter(pause / 2)
+    }
+
+    /// Marks the session as ended, so that it blocks no roll call, and others need not wait for its timeout.
+    /// Goes on trying while the store is away.
+    async fn end(&mut self) {
+        let mut has_stopped = false;
+        loop {
+            match self.try_to_end().await {
+                Ok(false) => {}
+                Err(trouble)
+                    if trouble.is_brief() || matches!(trouble, Trouble::TwoPrimaries(_)) =>
+                {
+                    sleep(self.fail(trouble)).await;
+                }
+                // After its stop, the ledger still gets what the journal has.
+                Err(Trouble::Stopped(_)) if !has_stopped => has_stopped = true,
+                Ok(true) | Err(Trouble::Stopped(_) | Trouble::Move(_)) => break,
+                Err(trouble) => {
+                    tracing::error!(
+                        target: TARGET,
+                        slot = self.slot,
+                        fault = %trouble,
+                        "could not end a session"
+                    );
+                    break;
+                }
+            }
+        }
+        self.lane().revoke();
+    }
+
+    /// Returns whether no session is left. The check writes back first.
+    async fn try_to_end(&mut self) -> Result<bool, Trouble> {
+        if !self.witness.has_sent() && !self.witness.has_writes() {
+            return Ok(true);
+        }
+        let contact = self.check().await?;
+        Ok(!self.witness.has_sent() || self.send(&contact, Vec::new(), true).await?)
+    }
+}

@@ -1,0 +1,312 @@
+//! Writes back what a server lacks of a lane's writes.
+
+use std::{collections::VecDeque, time::Duration};
+
+use bytes::Bytes;
+use oncegate_core::{domain::KeyId, telemetry::shared as metrics};
+use tokio::time::sleep;
+
+use super::{BUSY_PAUSE, Runner};
+use crate::{
+    connection::Contact,
+    journal::Gap,
+    losses::Loss,
+    merge::merge,
+    roster::Roster,
+    rows::{self, ERASED, Head, SessionRow},
+    settings::AfterRestart,
+    store::{Applied, Change, Expect, MAX_BATCH_BYTES, MAX_CHANGES, Outcome, Row},
+    trouble::Trouble,
+    value::{self, Value},
+};
+
+const TARGET: &str = "oncegate::ledger::shared::session::restore";
+
+/// A key that is not written back yet.
+struct Lost {
+    key: KeyId,
+    own: Row,
+    /// What the store has. Most lost keys are absent, so the first try expects that.
+    found: Option<Row>,
+    /// Whether a batch has shown that.
+    is_read: bool,
+}
+
+/// The next step for a key.
+struct Step {
+    change: Change,
+    is_conflict: bool,
+}
+
+/// The name and the value of a session's row.
+type Presence = (Bytes, Bytes);
+
+/// A longer loss is a restore, and `trust` would pass over every gateway that has served since the backup.
+const MAX_TRUSTED_LAG: Duration = Duration::from_mins(1);
+
+// === impl Runner ===
+
+impl Runner {
+    /// `None` if the server has every acknowledged batch.
+    pub(super) async fn gap(&mut self) -> Result<Option<Gap>, Trouble> {
+        let names: Vec<_> = self.journal.sessions().iter().map(|(id, _)| id.name()).collect();
+        let rows = self.connection.read(&names).await?;
+        let rows = rows.iter().flatten().map(|row| SessionRow::decode(&row.value));
+        let Some(mut gap) = self.journal.gap(&rows.collect::<Result<Vec<_>, _>>()?) else {
+            return Ok(None);
+        };
+        if gap.reached == 0 {
+            // The loss began before the lane did, after the last write of the sessions before it.
+            let mut roster = Roster::default();
+            roster.scan(&mut self.connection, &self.core.settings).await?;
+            let rows = roster.0.values().map(|member| &member.row);
+            let last = rows
+                .filter(|row| row.counter > 0 && row.clock < gap.from)
+                .map(|row| row.clock)
+                .max();
+            gap.from = last.unwrap_or(gap.from);
+        }
+        Ok(Some(gap))
+    }
+
+    /// Why the ledger must stop, even if the lane writes back all that it has.
+    pub(super) fn obstacle(&self, contact: &Contact, gap: &Gap) -> Option<&'static str> {
+        let (head, trusted) = (&contact.head, &self.trusted.as_ref()?.head);
+        let options = self.core.settings.options;
+        if options.write_back == 0 {
+            Some("")
+        } else if gap.beyond.is_some() {
+            Some(", which ledger.write_back had no room for")
+        } else if options.after_restart == AfterRestart::Trust
+            && gap.to.since(gap.from) > MAX_TRUSTED_LAG
+        {
+            Some(", which is too long a span for `after_restart: trust`")
+        } else if self.has_seen_move
+            || head.generation < trusted.generation
+            || (head.phase, head.token_base) != (trusted.phase, trusted.token_base)
+        {
+            Some(", with a change of the key rules or of the whole ledger")
+        } else if self.is_late(contact)
+            && !head.follows(trusted)
+            && self.restored_at != contact.server
+        {
+            Some(", and no roll call has kept other gateways waiting")
+        } else {
+            None
+        }
+    }
+
+    /// Whether gateways may have served since the loss.
+    fn is_late(&self, contact: &Contact) -> bool {
+        let is_known =
+            |known: &Head| known.server == contact.head.server || known.follows(&contact.head);
+        contact.is_verified() || !self.trusted.as_ref().is_some_and(|it| is_known(&it.head))
+    }
+
+    /// Writes back what it can into a ledger that is stopped, or whose loss was accepted. Only once.
+    pub(super) async fn salvage(&mut self, contact: &Contact) -> Result<(), Trouble> {
+        let place = Some((contact.server.clone(), contact.head.id));
+        if self.salvaged == place {
+            return Ok(());
+        }
+        if let Some(gap) = self.gap().await? {
+            let is_on = self.core.settings.options.write_back > 0;
+            let written_back = if is_on { self.write_back(contact, &gap).await? } else { 0 };
+            if contact.head.stopped.is_some() {
+                let loss = Loss {
+                    token_base: contact.head.token_base,
+                    gateways: [self.core.settings.gateway.to_string()].into(),
+                    from: gap.from,
+                    to: gap.to,
+                    written_back,
+                    gone: gap.beyond.unwrap_or(0),
+                };
+                loss.store((&mut self.connection, contact), self.witness.session()).await?;
+            }
+        }
+        self.salvaged = place;
+        Ok(())
+    }
+
+    /// Returns the number of keys. It can be interrupted and repeated, because only the session's next batch
+    /// reports to the roll call.
+    pub(super) async fn write_back(
+        &mut self,
+        contact: &Contact,
+        gap: &Gap,
+    ) -> Result<u64, Trouble> {
+        let mut presence = None;
+        if !contact.is_verified() && contact.head.stopped.is_none() {
+            self.lane().withdraw(Trouble::RollCall);
+            self.distrust_lineage(contact).await?;
+            presence = self.presence(contact).await?;
+        }
+        self.lane().begin_epoch();
+        // The token base of an accepted loss is above all lost tokens.
+        let is_accepted =
+            self.trusted.as_ref().is_some_and(|it| it.head.token_base < contact.head.token_base);
+        if contact.head.stopped.is_none() && !is_accepted {
+            self.connection.raise(gap.version).await?;
+        }
+        let changes = self.journal.changes(gap);
+        let keys = changes.iter().filter(|(_, row)| !value::is_marker(row)).count() as u64;
+        let mut lost: VecDeque<_> = changes
+            .into_iter()
+            .map(|(key, own)| Lost { key, own, found: None, is_read: false })
+            .collect();
+        let mut must_announce = gap.has_erasure || (self.is_late(contact) && keys > 0);
+        while !lost.is_empty() {
+            self.write_some(contact, presence.as_ref(), &mut lost).await?;
+        }
+        while must_announce {
+            let found = self.connection.read(&[ERASED]).await?.pop().flatten();
+            let change = rows::announcement(found.as_ref(), self.core.time.latest());
+            must_announce = self.apply(contact, None, vec![change]).await? == [Outcome::Busy];
+        }
+        self.end_earlier_sessions(contact, gap).await?;
+        let (from, to) = (gap.from.to_rfc3339(), gap.to.to_rfc3339());
+        if keys > 0 {
+            metrics::restored(keys, gap.to.since(gap.from));
+            tracing::warn!(
+                target: TARGET,
+                slot = self.slot,
+                keys,
+                from,
+                to,
+                "wrote back keys that a failover had lost"
+            );
+        }
+        Ok(keys)
+    }
+
+    /// A server that has lost writes must not count as restarted, or the roll call would pass over a dead
+    /// gateway. The changed head interrupts the write-back.
+    async fn distrust_lineage(&mut self, contact: &Contact) -> Result<(), Trouble> {
+        let lineage = &contact.head.lineage;
+        if lineage.is_none() || self.connection.status().await?.lineage != *lineage {
+            return Ok(());
+        }
+        self.connection
+            .write_head(contact, &Head { lineage: None, ..contact.head.clone() })
+            .await?;
+        Err(Trouble::RollCall)
+    }
+
+    /// The row that keeps the roll call waiting. Each batch writes it again, so that it is not silent.
+    async fn presence(&mut self, contact: &Contact) -> Result<Option<Presence>, Trouble> {
+        let Some((session, row)) = self.journal.sessions().back() else { return Ok(None) };
+        let (name, (rank, value)) = (session.name(), row.missing().encode(self.core.time.latest()));
+        let change =
+            Change { name: name.clone(), expect: Expect::Absent, put: Some((rank, value.clone())) };
+        match self.apply(contact, None, vec![change]).await?.pop() {
+            Some(Outcome::Done(_)) => Ok(Some((name, value))),
+            Some(Outcome::Found(Some(row))) => Ok((row.rank == rank).then_some((name, row.value))),
+            Some(Outcome::Found(None) | Outcome::Busy) | None => Err(Trouble::RollCall),
+        }
+    }
+
+    /// Sends one batch. A key that is not as expected goes back into the queue.
+    async fn write_some(
+        &mut self,
+        contact: &Contact,
+        presence: Option<&Presence>,
+        lost: &mut VecDeque<Lost>,
+    ) -> Result<(), Trouble> {
+        let (mut taken, mut changes, mut bytes) = (Vec::new(), Vec::new(), 0);
+        while taken.len() < MAX_CHANGES
+            && let Some(next) = lost.pop_front()
+        {
+            let Some(Step { change, is_conflict }) = self.step(&next, self.is_late(contact)) else {
+                continue;
+            };
+            bytes += change.put.as_ref().map_or(0, |(_, value)| value.len());
+            if bytes > MAX_BATCH_BYTES && !taken.is_empty() {
+                lost.push_front(next);
+                break;
+            }
+            taken.push((next, is_conflict));
+            changes.push(change);
+        }
+        let outcomes = self.apply(contact, presence, changes).await?;
+        for ((next, is_conflict), outcome) in taken.into_iter().zip(outcomes) {
+            match outcome {
+                Outcome::Done(_) if is_conflict => {
+                    metrics::conflict();
+                    tracing::error!(
+                        target: TARGET,
+                        key_id = %next.key,
+                        "a key may have run twice around a failover; check it in the API"
+                    );
+                }
+                Outcome::Done(_) => {}
+                Outcome::Found(found) => lost.push_front(Lost { found, is_read: true, ..next }),
+                Outcome::Busy => lost.push_back(next),
+            }
+        }
+        Ok(())
+    }
+
+    /// `None` if the store is right, or has a value that only a newer build can read.
+    fn step(&self, lost: &Lost, is_late: bool) -> Option<Step> {
+        let (settings, key, name) = (&self.core.settings, &lost.key, rows::key_name(&lost.key));
+        let row = lost.found.as_ref();
+        let found = row.map(|row| Value::decode(settings, key, row)).transpose().ok()?;
+        let own = Value::decode(settings, key, &lost.own).ok()?;
+        let merged = merge(&own, found.as_ref(), is_late, &self.core.time);
+        let change = match merged.value {
+            Some(value) => {
+                Change { name, expect: Expect::of(row), put: Some(value.encode(settings, key)) }
+            }
+            None if !lost.is_read => Change::read(name),
+            None => return None,
+        };
+        Some(Step { change, is_conflict: merged.is_conflict })
+    }
+
+    /// Their ends were lost, or they are missing. Either would block the roll call.
+    async fn end_earlier_sessions(&mut self, contact: &Contact, gap: &Gap) -> Result<(), Trouble> {
+        let (current, now) = (self.witness.session(), self.core.time.latest());
+        let sessions = self.journal.sessions().iter();
+        let earlier: Vec<_> = sessions
+            .filter(|(id, row)| *id != current && row.counter >= gap.reached)
+            .cloned()
+            .collect();
+        let names: Vec<_> = earlier.iter().map(|(id, _)| id.name()).collect();
+        let found = self.connection.read(&names).await?;
+        let changes = earlier.into_iter().zip(found).map(|((id, row), found)| Change {
+            name: id.name(),
+            expect: Expect::of(found.as_ref()),
+            put: Some(SessionRow { is_ended: true, ..row }.encode(now)),
+        });
+        let outcomes = self.apply(contact, None, changes.collect()).await?;
+        let is_done = outcomes.iter().all(|outcome| matches!(outcome, Outcome::Done(_)));
+        if is_done { Ok(()) } else { Err(Trouble::RollCall) }
+    }
+
+    /// Fails if the server, the head or the session's row has changed.
+    async fn apply(
+        &mut self,
+        contact: &Contact,
+        presence: Option<&Presence>,
+        changes: Vec<Change>,
+    ) -> Result<Vec<Outcome>, Trouble> {
+        let count = changes.len();
+        if count == 0 {
+            return Ok(Vec::new());
+        }
+        let mut batch = contact.batch(changes);
+        if let Some((name, value)) = presence.cloned() {
+            batch.guards.push((name.clone(), Some(value.clone())));
+            batch.changes.push(rows::overwrite(name, Some(value)));
+        }
+        match self.connection.apply(&batch).await? {
+            Applied::Yes(outcomes) => {
+                if outcomes.contains(&Outcome::Busy) {
+                    sleep(BUSY_PAUSE).await;
+                }
+                Ok(outcomes.into_iter().take(count).collect())
+            }
+            Applied::Refused { .. } => Err(Trouble::RollCall),
+        }
+    }
+}

@@ -1,0 +1,262 @@
+//! What the protocol needs from a database: rows with versions, changed in guarded batches.
+
+use std::{fmt, time::Duration};
+
+use bytes::Bytes;
+use oncegate_core::domain::Timestamp;
+use oncegate_ledger::{BoxFuture, Finding};
+
+/// A configured database. Connects to nothing by itself.
+pub trait Driver: fmt::Debug + Send + Sync + 'static {
+    /// Its word in `ledger.kind`.
+    fn kind(&self) -> &'static str;
+
+    /// Names the place of the rows within a cluster, without servers or secrets.
+    fn place(&self) -> String;
+
+    /// Each as `host:port`. Never empty.
+    fn servers(&self) -> &[String];
+
+    /// Returns a new connection, which opens with its first call.
+    fn connect(&self) -> Box<dyn Store>;
+
+    /// Returns a new connection for each host, which tries no other. Empty if the servers elect their
+    /// leader, so that two can never take writes.
+    fn connect_each(&self) -> Vec<Box<dyn Store>> {
+        Vec::new()
+    }
+
+    /// Whether `new` was a replica of `old`, and has been promoted.
+    fn is_promoted(&self, _new: &Status, _old: &Status) -> bool {
+        false
+    }
+
+    /// Creates what must exist before the first row. Can run twice, also at once.
+    fn prepare(&self) -> BoxFuture<'_, Result<(), StoreError>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+
+    /// Makes a [damaged](StoreError::Damaged) store usable, with the rows that are left.
+    fn repair(&self) -> BoxFuture<'_, Result<(), StoreError>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+
+    /// Checks the servers for `oncegate doctor`, beyond what a [`Status`] shows. Changes nothing.
+    fn examine(&self) -> BoxFuture<'_, Vec<Finding>>;
+}
+
+/// One connection to the server that takes writes.
+///
+/// # Contract
+///
+/// - It connects when it is called, and tries the servers in turn until one takes writes. After an
+///   error of the connection, the next call connects again. It never does so without that error.
+/// - Every call is cancel safe. The caller limits its time, and then calls [`leave`](Self::leave).
+/// - Versions are above 0. They grow for each name, also after a delete.
+/// - Names have 1 to 255 bytes, and values are never empty.
+pub trait Store: fmt::Debug + Send + Sync {
+    /// Runs one durable transaction, if the server and all guards are as the batch expects. After an
+    /// error other than [`StoreError::Full`], the batch may have been applied, or still be.
+    fn apply<'a>(&'a mut self, batch: &'a Batch) -> BoxFuture<'a, Result<Applied, StoreError>>;
+
+    /// Returns one entry for each name. Can see a commit that a failover would lose.
+    fn read<'a>(
+        &'a mut self,
+        names: &'a [Bytes],
+    ) -> BoxFuture<'a, Result<Vec<Option<Row>>, StoreError>>;
+
+    /// Returns the first rows of a range, with their names. Fewer than the limit means that there are
+    /// no more.
+    fn scan<'a>(
+        &'a mut self,
+        scan: &'a Scan,
+    ) -> BoxFuture<'a, Result<Vec<(Bytes, Row)>, StoreError>>;
+
+    /// Must be cheap, because each gateway asks every second.
+    fn status(&mut self) -> BoxFuture<'_, Result<Status, StoreError>>;
+
+    /// Makes all later versions higher than `version`. Returns `false` if that needs another call.
+    fn raise(&mut self, _version: u64) -> BoxFuture<'_, Result<bool, StoreError>> {
+        Box::pin(std::future::ready(Err(StoreError::Unusable(
+            "this store can't raise its versions".to_owned(),
+        ))))
+    }
+
+    /// Closes the connection. The next call begins with the next server.
+    fn leave(&mut self);
+}
+
+/// A stored value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Row {
+    pub(crate) version: u64,
+    /// Sorts rows by their times. Can be negative.
+    pub(crate) rank: i64,
+    pub(crate) value: Bytes,
+}
+
+/// One transaction.
+#[derive(Clone, Debug, Default)]
+pub struct Batch {
+    /// The id that the server must have. No server has the empty one.
+    pub(crate) server: String,
+    /// At most three names, each with its exact value, or `None` if it must be absent.
+    pub(crate) guards: Vec<(Bytes, Option<Bytes>)>,
+    /// At most [`MAX_CHANGES`] and two more, with different names. A guarded row can be among them.
+    pub(crate) changes: Vec<Change>,
+    /// Whether a full store must refuse the batch. It must accept all others.
+    pub(crate) has_new_keys: bool,
+}
+
+/// A part of a batch. It succeeds or fails on its own.
+#[derive(Clone, Debug)]
+pub(crate) struct Change {
+    pub(crate) name: Bytes,
+    pub(crate) expect: Expect,
+    /// The new rank and value. `None` deletes the row.
+    pub(crate) put: Option<(i64, Bytes)>,
+}
+
+/// What a row must be for its change. A `rank` is that of the row which is replaced, for an index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Expect {
+    Absent,
+    Version {
+        version: u64,
+        rank: i64,
+    },
+    /// Matches every version, and an absent row.
+    Any {
+        rank: i64,
+    },
+    /// Matches nothing, so the change only reads, even if it has a value.
+    Nothing,
+}
+
+/// The reply to a batch.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Applied {
+    /// One outcome for each change.
+    Yes(Vec<Outcome>),
+    /// Nothing was changed. Has the id of the server, and the value of each guarded row. They can be
+    /// as expected, if another transaction was changing one.
+    Refused { server: String, guards: Vec<Option<Bytes>> },
+}
+
+/// What became of a change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// The version that a put has written. Means nothing after a delete.
+    Done(u64),
+    /// The row is not as expected, and stays.
+    Found(Option<Row>),
+    /// Another transaction is changing the row. Send the change again.
+    Busy,
+}
+
+/// A page of rows.
+#[derive(Clone, Debug)]
+pub struct Scan {
+    pub(crate) range: Range,
+    /// At most [`MAX_PAGE`].
+    pub(crate) limit: usize,
+    /// Without this, the values of the rows may be empty.
+    pub(crate) with_values: bool,
+}
+
+/// Includes `from`, and excludes `to`. Names compare as bytes, and a bound's name can be empty.
+#[derive(Clone, Debug)]
+pub(crate) enum Range {
+    Names {
+        from: Bytes,
+        to: Bytes,
+    },
+    /// By rank, and then by name. `from` is the lower bound in both directions.
+    Ranks {
+        from: (i64, Bytes),
+        to: (i64, Bytes),
+        descending: bool,
+    },
+}
+
+/// What the connected server reports.
+#[derive(Clone, Debug, Default)]
+pub struct Status {
+    /// Changes whenever the server may have lost writes: with each restart, failover and restore.
+    pub(crate) server: String,
+    /// Survives a restart that loses nothing, but no promotion.
+    pub(crate) lineage: Option<String>,
+    /// For [`Driver::is_promoted`], if the lineage doesn't show it.
+    pub(crate) promoted_from: Option<String>,
+    /// Whether each commit waits for a standby.
+    pub(crate) is_synchronous: bool,
+    /// Whether it applies batches, but has too few replicas to acknowledge them.
+    pub(crate) lacks_replicas: bool,
+    /// The `host:port` that answered.
+    pub(crate) address: String,
+    /// Like `15.4`.
+    pub(crate) release: String,
+    pub clock: Option<Timestamp>,
+    /// In bytes.
+    pub(crate) size: u64,
+    /// The size at which new keys are refused, if there is one.
+    pub(crate) capacity: Option<u64>,
+    /// The size of the server's file, and the one at which it refuses all writes.
+    pub(crate) file: Option<(u64, u64)>,
+    /// Settings with which the server can lose acknowledged writes, each with its remedy.
+    pub(crate) unsafe_settings: Vec<String>,
+    /// The same, for a setting that the configuration lets pass.
+    pub(crate) risk: Option<String>,
+}
+
+/// Why a call failed. The text names the server and any remedy, and never a secret.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum StoreError {
+    /// A later call can succeed.
+    #[error("{0}")]
+    Unavailable(String),
+    /// Only a person can help, for example with credentials, rights or certificates.
+    #[error("{0}")]
+    Unusable(String),
+    /// [`Driver::prepare`] has not run.
+    #[error("the database has no schema for the ledger")]
+    NoSchema,
+    /// The batch has new keys, and changed nothing.
+    #[error("the store is full")]
+    Full,
+    /// A part of the rows is gone.
+    #[error("{0}")]
+    Damaged(String),
+}
+
+/// The lineage of any server that has no replica, and so can't have been replaced by one.
+pub(crate) const ALONE: &str = "alone";
+
+/// The longest that a driver waits for one host to accept a connection.
+pub(crate) const MAX_LOGIN: Duration = Duration::from_secs(4);
+
+/// The most keys in a batch.
+pub(crate) const MAX_CHANGES: usize = 64;
+
+/// The most bytes of the values in a batch with more than one key.
+pub(crate) const MAX_BATCH_BYTES: usize = 1 << 20;
+
+/// The most rows of a scan or a read.
+pub(crate) const MAX_PAGE: usize = 128;
+
+// === impl Change ===
+
+impl Change {
+    pub(crate) fn read(name: Bytes) -> Self {
+        Self { name, expect: Expect::Nothing, put: None }
+    }
+}
+
+// === impl Expect ===
+
+impl Expect {
+    /// The row must be as it was read.
+    pub(crate) fn of(row: Option<&Row>) -> Self {
+        row.map_or(Self::Absent, |row| Self::Version { version: row.version, rank: row.rank })
+    }
+}

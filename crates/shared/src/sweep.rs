@@ -1,0 +1,146 @@
+//! Deletes what has expired, and counts the unknown keys. Two sweepers do no harm.
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_core::{domain::KeyId, telemetry};
+use oncegate_ledger::{LedgerError, lifecycle::state::State};
+use tokio::time::{Instant, sleep};
+
+use super::{
+    connection::Pages,
+    core::{Core, Unknown},
+    lane::View,
+    list,
+    look::{self, Interrupted},
+    rows,
+    store::{Change, Expect, MAX_CHANGES, Outcome},
+    trouble::Trouble,
+    value::Value,
+};
+
+const TARGET: &str = "oncegate::ledger::shared::sweep";
+
+const INTERVAL: Duration = Duration::from_secs(5);
+
+/// Between two scans of all intents.
+const INTENT_INTERVAL: Duration = Duration::from_secs(30);
+
+/// A row stays this long after its expiry, for gateways whose clocks are behind.
+const GRACE: Duration = Duration::from_mins(5);
+
+/// Up to this many unknown keys are counted for each question. More are counted every 30 seconds.
+const FEW: u64 = 1000;
+
+/// The most unknown keys that are offered to the probe.
+const MAX_UNSETTLED: usize = 100_000;
+
+/// Cancel safe: each delete is by version.
+pub(super) async fn run(core: Arc<Core>) {
+    let mut counted_at: Option<Instant> = None;
+    loop {
+        sleep(INTERVAL).await;
+        let is_sweeper = core.seen().is_sweeper;
+        telemetry::sweep_stopped(is_sweeper && core.time.last_expiry().is_none());
+        let Some(view) = core.usable().ok().filter(|_| is_sweeper) else {
+            if !is_sweeper && counted_at.take().is_some() {
+                telemetry::keys_unknown(0);
+            }
+            continue;
+        };
+        let mut swept = Ok(());
+        if counted_at.is_none_or(|at| at.elapsed() >= INTENT_INTERVAL) {
+            counted_at = Some(Instant::now());
+            swept = intents(&core, &view).await;
+        }
+        if let Err(error) = swept.and(expired(&core, &view).await) {
+            tracing::warn!(target: TARGET, fault = %error, "sweep interrupted");
+        }
+    }
+}
+
+/// The unknown keys, as they were a moment ago. If there are many, up to 30 seconds ago.
+pub(super) async fn unknown(core: Arc<Core>) -> Result<Arc<Unknown>, LedgerError> {
+    let mut known = core.unknown.lock().await;
+    if let Some((at, unknown)) = &*known
+        && unknown.count > FEW
+        && at.elapsed() < INTENT_INTERVAL
+    {
+        return Ok(Arc::clone(unknown));
+    }
+    let (unknown, _) = scan_intents(&core, &*list::any_view(&core).await?).await?;
+    Ok(Arc::clone(&known.insert((Instant::now(), Arc::new(unknown))).1))
+}
+
+/// Also returns keys that seem to have expired.
+async fn scan_intents(core: &Core, view: &View) -> Result<(Unknown, Vec<KeyId>), LedgerError> {
+    let (mut unknown, mut expired) = (Unknown::default(), Vec::new());
+    let last = core.time.last_expiry();
+    let mut pages = Pages::new(rows::intents(false));
+    while let Some(page) = list::next(core, view, &mut pages).await? {
+        for (name, row) in page {
+            let Some(key) = rows::key_of(&name) else { continue };
+            let Ok(value) = Value::decode(&core.settings, &key, &row) else { continue };
+            if value.holder.is_some_and(|holder| core.is_live(holder)) {
+                continue;
+            }
+            let keys = match last {
+                Some(last) if value.expires_at <= last.before(GRACE) => &mut expired,
+                Some(last) if value.expires_at <= last => continue,
+                Some(_) | None => {
+                    unknown.count += 1;
+                    &mut unknown.keys
+                }
+            };
+            if keys.len() < MAX_UNSETTLED {
+                keys.push(key);
+            }
+        }
+    }
+    Ok((unknown, expired))
+}
+
+/// Never rewrites an intent, because a late commit needs its version.
+async fn intents(core: &Arc<Core>, view: &View) -> Result<(), LedgerError> {
+    let (unknown, expired) = scan_intents(core, view).await?;
+    telemetry::keys_unknown(unknown.count);
+    *core.unknown.lock().await = Some((Instant::now(), Arc::new(unknown)));
+    for key in expired {
+        look::retrying(core, &key, async |look| {
+            let found = look.find(&key).await?;
+            let expect = found.expect;
+            if expect != Expect::Absent && matches!(found.into_state(core), State::Absent) {
+                look.send(Change { name: rows::key_name(&key), expect, put: None }).await;
+                telemetry::shared::swept(1);
+            }
+            Ok::<_, Interrupted>(())
+        })
+        .await?;
+    }
+    Ok(())
+}
+
+/// Deletes records, notes, counts and ended sessions, for up to 30 seconds.
+async fn expired(core: &Core, view: &View) -> Result<(), LedgerError> {
+    let Some(last) = core.time.last_expiry() else { return Ok(()) };
+    let mut pages = Pages::of_names(rows::ranks(1, rows::expiry_rank(last.before(GRACE)), false));
+    let started = Instant::now();
+    while started.elapsed() < INTENT_INTERVAL {
+        // The deletes use the connection of their scan, so its versions are those of their server.
+        let mut side = core.side(view).await?;
+        let Some(page) = pages.next(&mut side).await.map_err(Trouble::from)? else { break };
+        for rows in page.chunks(MAX_CHANGES) {
+            let deletes = rows.iter().map(|(name, row)| Change {
+                name: name.clone(),
+                expect: Expect::of(Some(row)),
+                put: None,
+            });
+            let outcomes =
+                side.change(&view.contact, deletes.collect()).await.map_err(Trouble::from)?;
+            let Some(outcomes) = outcomes else { return Ok(()) };
+            telemetry::shared::swept(
+                outcomes.iter().filter(|it| matches!(it, Outcome::Done(_))).count(),
+            );
+        }
+    }
+    Ok(())
+}

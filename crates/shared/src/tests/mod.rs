@@ -1,0 +1,17 @@
+//! Tests of the protocol, on a store in memory with paused time.
+
+mod batches;
+mod clocks;
+mod commands;
+mod contract;
+mod erasures;
+mod failover;
+mod formats;
+mod gaps;
+mod harness;
+mod memory;
+mod primaries;
+mod sessions;
+mod write_back;
+
+pub(crate) use self::harness::{Fresh, StoreHarness, ledger_contract};

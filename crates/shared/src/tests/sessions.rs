@@ -1,0 +1,165 @@
+//! Leases end before their sessions, and sessions separate keys in progress from unknown ones.
+
+use std::time::Duration;
+
+use oncegate_core::domain::{Cause, KeyId};
+use oncegate_ledger::{
+    Amendment, Begin, Begun, DecideError, EndError, Ended, EraseError, KeyState, Operator,
+    suite::{
+        operator::CALL,
+        requests::{
+            answer, begin, completed, executing, owner, patient, request, takeover, unknown,
+        },
+    },
+};
+use tokio::time::{Instant, sleep};
+
+use super::{
+    harness::{SECOND, SESSION_TIMEOUT, World},
+    memory::Fault,
+};
+
+const KEY: KeyId = KeyId::from_bytes([1; 32]);
+
+#[tokio::test(start_paused = true)]
+async fn a_call_is_aborted_a_second_before_another_gateway_can_have_its_key() {
+    let world = World::new().await;
+    let (one, other) = tokio::join!(world.gateway(), world.gateway());
+    let hold = executing(&one.ledger, request(1)).await;
+    one.cut();
+
+    let taking = Begin { wait_until: patient(1).wait_until, ..takeover(1, 2) };
+    let (lost_at, (taken, taken_at)) = tokio::join!(
+        async {
+            hold.lost().await;
+            Instant::now()
+        },
+        async { (owner(begin(&other.ledger, taking).await), Instant::now()) }
+    );
+
+    assert!((SECOND..4 * SECOND).contains(&(taken_at - lost_at)), "{:?}", taken_at - lost_at);
+    assert!(taken.token() > hold.token());
+    one.heal();
+    assert_eq!(hold.commit(answer("late")).await.unwrap_err(), EndError::LockLost);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gate_stays_closed_although_its_session_has_survived() {
+    let world = World::new().await;
+    let gateway = world.gateway().await;
+    let hold = owner(begin(&gateway.ledger, request(1)).await);
+    gateway.cut();
+    hold.lost().await;
+    gateway.heal();
+
+    executing(&gateway.ledger, request(3)).await;
+
+    assert!(hold.gate().open().is_err());
+    assert!(matches!(hold.release().await, Ok(Ended::Released)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_outage_of_the_store_ends_no_session() {
+    let world = World::new().await;
+    let (one, other) = tokio::join!(world.gateway(), world.gateway());
+    let _hold = executing(&one.ledger, request(1)).await;
+    world.cluster.servers()[0].is_down = true;
+    sleep(10 * SESSION_TIMEOUT).await;
+    one.cut();
+    world.cluster.servers()[0].is_down = false;
+
+    sleep(SESSION_TIMEOUT / 2).await;
+
+    assert!(matches!(begin(&other.ledger, request(1)).await, Begun::InProgress));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_answer_is_stored_unless_an_operator_has_decided() {
+    let world = World::new().await;
+    let (one, other) = tokio::join!(world.gateway(), world.gateway());
+    let (decided, late) =
+        (executing(&one.ledger, request(1)).await, executing(&one.ledger, request(2)).await);
+    one.cut();
+    let intent = unknown(begin(&other.ledger, patient(1)).await);
+    assert_eq!((intent.cause, intent.token), (Some(Cause::HolderGone), decided.token()));
+    other.shared.resolve(KEY, intent.token, answer("by hand")).await.unwrap();
+    // The sweeper looks at the other key meanwhile.
+    sleep(Duration::from_mins(2)).await;
+    one.heal();
+
+    let Ok(Ended::Decided(record)) = decided.commit(answer("receipt")).await else { panic!() };
+    assert_eq!(record.response, answer("by hand"));
+    assert!(matches!(late.commit(answer("receipt")).await, Ok(Ended::Completed(_))));
+    assert_eq!(completed(begin(&other.ledger, request(2)).await).response, answer("receipt"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_settles_takes_its_key_back_and_is_not_released_meanwhile() {
+    let world = World::new().await;
+    let (one, other) = tokio::join!(world.gateway(), world.gateway());
+    let hold = executing(&one.ledger, Begin { settles_within: Some(CALL), ..request(1) }).await;
+    let token = hold.token();
+    one.cut();
+    unknown(begin(&other.ledger, patient(1)).await);
+    assert!(matches!(other.shared.release(KEY, token).await, Err(DecideError::CallOpen { .. })));
+    let sighted = other.shared.amend(KEY, token, Amendment::Sighted).await;
+    assert!(matches!(sighted, Err(EraseError::Decide(DecideError::CallOpen { .. }))));
+    one.link.plan().faults = vec![Some(Fault::LostReply)];
+    one.heal();
+
+    let hold = hold.reacquire().await.unwrap();
+
+    let entry = other.shared.show(KEY).await.unwrap().unwrap();
+    assert_eq!((entry.state, entry.token, hold.token()), (KeyState::InProgress, token, token));
+    assert!(hold.gate().is_leased() && hold.gate().is_passed());
+    hold.commit(answer("receipt")).await.unwrap();
+    assert_eq!(completed(begin(&other.ledger, request(1)).await).token, token);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_is_forced_only_after_any_call_has_ended() {
+    let world = World::new().await;
+    let gateway = world.gateway().await;
+    let hold = executing(&gateway.ledger, request(1)).await;
+    let force = async || gateway.shared.force(KEY, Some(hold.token()), CALL).await;
+    sleep(CALL + SESSION_TIMEOUT).await;
+    assert!(matches!(force().await, Err(DecideError::NotForced { .. })));
+    sleep(6 * SECOND).await;
+
+    force().await.unwrap();
+
+    assert_eq!(unknown(begin(&gateway.ledger, request(1)).await).token, hold.token());
+    assert_eq!(hold.reacquire().await.unwrap_err(), EndError::LockLost);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_waiter_at_another_gateway_gets_the_answer_within_a_poll() {
+    let world = World::new().await;
+    let (one, other) = tokio::join!(world.gateway(), world.gateway());
+    let hold = executing(&one.ledger, request(1)).await;
+
+    let (woken_at, stored_at) = tokio::join!(
+        async {
+            completed(begin(&other.ledger, patient(1)).await);
+            Instant::now()
+        },
+        async {
+            sleep(5 * SECOND).await;
+            hold.commit(answer("receipt")).await.unwrap();
+            Instant::now()
+        }
+    );
+
+    assert!(woken_at - stored_at <= Duration::from_millis(110), "{:?}", woken_at - stored_at);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_that_closes_ends_its_sessions_at_once() {
+    let world = World::new().await;
+    let one = world.gateway().await;
+    let _hold = executing(&one.ledger, request(1)).await;
+
+    one.ledger.close().await;
+
+    unknown(begin(&world.gateway().await.ledger, request(1)).await);
+}

@@ -1,0 +1,99 @@
+//! Compares the clocks of the gateways and the store, so that one wrong clock expires no key early.
+
+use std::{
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use oncegate_core::domain::{BootInstant, Clock, Timestamp};
+
+/// The ledger's time.
+#[derive(Debug)]
+pub(super) struct Time {
+    clock: Clock,
+    others: Mutex<Others>,
+}
+
+#[derive(Debug, Default)]
+struct Others {
+    earliest: Option<Reading>,
+    latest: Option<Reading>,
+    /// What a test has skipped.
+    #[cfg(test)]
+    skipped: Duration,
+}
+
+/// What another clock showed. It is carried forward by the boot clock, which never steps.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Reading {
+    pub(super) shown: Timestamp,
+    pub(super) at: BootInstant,
+}
+
+/// While the clocks differ by more, nothing expires.
+pub(super) const MAX_SPREAD: Duration = Duration::from_mins(5);
+
+// === impl Reading ===
+
+impl Reading {
+    pub(super) fn at(self, now: BootInstant) -> Timestamp {
+        self.shown.after(now.since(self.at))
+    }
+}
+
+// === impl Time ===
+
+impl Time {
+    pub(super) fn new(clock: Clock) -> Self {
+        Self { clock, others: Mutex::default() }
+    }
+
+    /// Replaces all that is known about other clocks.
+    pub(super) fn compare(&self, readings: &[Reading]) {
+        let (now, mut others) = (self.clock.boot(), self.others());
+        others.earliest = readings.iter().copied().min_by_key(|reading| reading.at(now));
+        others.latest = readings.iter().copied().max_by_key(|reading| reading.at(now));
+    }
+
+    /// A time that has certainly passed. Ages count up to it.
+    pub(super) fn earliest(&self) -> Timestamp {
+        self.bounds().0
+    }
+
+    /// The time to stamp on a row.
+    pub(super) fn latest(&self) -> Timestamp {
+        self.bounds().1
+    }
+
+    pub(super) fn spread(&self) -> Duration {
+        let (earliest, latest) = self.bounds();
+        latest.since(earliest)
+    }
+
+    /// The latest expiry that has passed. `None` while nothing expires.
+    pub(super) fn last_expiry(&self) -> Option<Timestamp> {
+        let (earliest, latest) = self.bounds();
+        (latest.since(earliest) <= MAX_SPREAD).then_some(earliest)
+    }
+
+    fn bounds(&self) -> (Timestamp, Timestamp) {
+        let (own, now, others) = (self.clock.wall(), self.clock.boot(), self.others());
+        let shown = |reading: Option<Reading>| reading.map_or(own, |reading| reading.at(now));
+        let bounds = (own.min(shown(others.earliest)), own.max(shown(others.latest)));
+        #[cfg(test)]
+        let bounds = (bounds.0.after(others.skipped), bounds.1.after(others.skipped));
+        bounds
+    }
+
+    fn others(&self) -> MutexGuard<'_, Others> {
+        self.others.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Moves the time of keys, but not that of sessions. Returns the total.
+    #[cfg(test)]
+    pub(super) fn skip(&self, duration: Duration) -> Duration {
+        let mut others = self.others();
+        others.skipped += duration;
+        others.skipped
+    }
+}

@@ -1,0 +1,61 @@
+//! The requests that wait for the holder of a key. They have no order.
+
+use std::{
+    collections::HashMap,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use oncegate_core::domain::KeyId;
+use tokio::sync::{Notify, watch};
+
+use super::rows::SessionId;
+
+#[derive(Debug, Default)]
+pub(super) struct Waiters {
+    /// Dropping a sender wakes the waiters of its key.
+    keys: Mutex<HashMap<KeyId, (Awaited, watch::Sender<()>)>>,
+    pub(super) added: Notify,
+}
+
+/// The intent that a request waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Awaited {
+    pub(super) version: u64,
+    pub(super) holder: SessionId,
+}
+
+// === impl Waiters ===
+
+impl Waiters {
+    /// Resolves when the key may have changed. Cancel safe.
+    pub(super) async fn wait(&self, key: KeyId, awaited: Awaited) {
+        let mut woken = {
+            let mut keys = self.keys();
+            match keys.get(&key) {
+                Some((same, sender)) if *same == awaited => sender.subscribe(),
+                Some(_) | None => {
+                    let (sender, woken) = watch::channel(());
+                    keys.insert(key, (awaited, sender));
+                    woken
+                }
+            }
+        };
+        self.added.notify_one();
+        woken.changed().await.ok();
+    }
+
+    pub(super) fn wake(&self, key: &KeyId) {
+        self.keys().remove(key);
+    }
+
+    /// Forgets the keys whose waiters have left, and returns the others.
+    pub(super) fn awaited(&self) -> Vec<(KeyId, Awaited)> {
+        let mut keys = self.keys();
+        keys.retain(|_, (_, sender)| !sender.is_closed());
+        keys.iter().map(|(key, (awaited, _))| (*key, *awaited)).collect()
+    }
+
+    fn keys(&self) -> MutexGuard<'_, HashMap<KeyId, (Awaited, watch::Sender<()>)>> {
+        self.keys.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

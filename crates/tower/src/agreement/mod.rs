@@ -1,0 +1,307 @@
+//! What decides which key a request has. Gateways that share a ledger must agree on it.
+
+pub mod index;
+mod paths;
+mod route;
+pub mod shared;
+mod switch;
+
+use std::{
+    array,
+    collections::{BTreeSet, HashMap, HashSet},
+    ptr,
+    sync::Arc,
+    time::Duration,
+};
+
+use oncegate_core::domain::{CallerRule, KeyId, KeySources, Secret, Timestamp};
+use oncegate_ledger::{Basis, Finding, Generation, KeyRules};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+use self::{
+    index::MatchIndex,
+    route::{Keys, RouteRules, methods, names},
+    switch::{ActiveIds, Switch},
+};
+use crate::{idempotency::Protection, routing::Matcher};
+
+/// How long gateways with the earlier configuration may go on creating keys.
+const ROLLING_RESTART: Duration = Duration::from_hours(24);
+
+/// Encloses the rules from the first switch on, so that builds which know no switches can't read them.
+const ENVELOPE: [&[u8]; 2] = [b"{\"with_switches\":", b"}"];
+
+/// The parts of a configuration that turn a request into a key. With other ones, a retry would run as
+/// a new request.
+///
+/// The ledger stores them, so that a gateway with other ones can't start.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Agreement {
+    /// It changes with `key_secret`, and does not reveal it.
+    sample: String,
+    routes: Vec<RouteRules>,
+    /// Rules that no longer apply, but by which requests got keys that are still stored.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    former: Vec<FormerRoute>,
+    /// Digests of the routes that gateways of a shared ledger had before, the newest last.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    history: Vec<String>,
+    /// The changes of a scope or `key_secret` whose old keys can still exist. `None` before the first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    switches: Option<Vec<Switch>>,
+    /// The same routes with the previous values of the file.
+    #[serde(skip)]
+    previous: Option<Box<Self>>,
+}
+
+/// What the key rules take from a route.
+#[derive(Clone, Copy, Debug)]
+pub struct RouteView<'a> {
+    pub name: &'a str,
+    pub matching: &'a Matcher,
+    pub protection: Option<&'a Protection>,
+    /// The protection that the route only simulates.
+    pub watched: Option<&'a Protection>,
+}
+
+/// A route that protected requests, until it was removed or changed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct FormerRoute {
+    rules: RouteRules,
+    /// The routes before it that took some of its requests.
+    earlier: Vec<RouteRules>,
+    /// When the last of its keys expires. `None` if some wait for an operator's decision.
+    expires_at: Option<Timestamp>,
+}
+
+/// A protected route whose retries would run as new requests under new rules.
+struct Conflict<'a> {
+    route: &'a RouteRules,
+    keys: &'a Keys,
+    /// The conditions of the routes before it that took some of its requests.
+    earlier: Vec<Matcher>,
+    /// What the new route of the same name changes.
+    changes: Vec<String>,
+    /// The new routes that take its requests, by index, with what each changes.
+    heirs: Vec<(usize, Vec<String>)>,
+}
+
+// === impl Agreement ===
+
+impl Agreement {
+    pub(crate) fn new(secret: Option<&Secret>, routes: &[RouteView<'_>]) -> Self {
+        let mut rules = routes.iter().flat_map(|it| it.protection.into_iter().chain(it.watched));
+        // All routes with previous rules have the same secret.
+        let previous = rules.find_map(|it| it.previous.as_ref()).map(|previous| {
+            Self::with_scopes(previous.secret.as_deref(), routes, |rules| {
+                rules.previous.as_ref().map_or(&rules.scope, |it| &it.scope)
+            })
+        });
+        let current = Self::with_scopes(secret, routes, |rules| &rules.scope);
+        Self { previous: previous.map(Box::new), ..current }
+    }
+
+    fn with_scopes(
+        secret: Option<&Secret>,
+        routes: &[RouteView<'_>],
+        scope: fn(&Protection) -> &CallerRule,
+    ) -> Self {
+        let routes = routes.iter().map(|route| RouteRules {
+            name: route.name.to_owned(),
+            host: route.matching.host.clone(),
+            paths: paths::Paths(route.matching.paths.clone()),
+            methods: route.matching.methods.as_deref().map(names),
+            keys: route.protection.map(|rules| Keys {
+                methods: names(&rules.methods),
+                header: rules.header.to_string(),
+                key_from: rules.key_from.as_ref().map(KeySources::to_text),
+                scope: route::scope_of(scope(rules), rules.verifier.as_ref()),
+                scope_missing: if scope(rules).anonymous { "anonymous" } else { "reject" }.into(),
+                namespace: rules.namespace.to_string(),
+                kept: rules.policy.retention.longest(),
+            }),
+            watches: route.watched.is_some(),
+        });
+        Self {
+            sample: KeyId::sample(secret).to_string(),
+            routes: routes.collect(),
+            former: Vec::new(),
+            history: Vec::new(),
+            switches: None,
+            previous: None,
+        }
+    }
+
+    /// The rules of `new` by which a retry would run as a new request, a sentence each. Empty if a
+    /// gateway with `new` can take over from one with these rules.
+    pub fn conflicts(&self, new: &Self) -> Vec<String> {
+        let mut conflicts = Vec::new();
+        if self.sample != new.sample {
+            conflicts.push("`key_secret` has changed".to_owned());
+        }
+        for Conflict { route, changes, heirs, .. } in self.route_conflicts(new) {
+            let name = &route.name;
+            conflicts.extend(changes.iter().map(|change| format!("route `{name}` {change}")));
+            for (heir, changes) in heirs.iter().filter(|_| changes.is_empty()) {
+                let heir = &new.routes[*heir].name;
+                let requests = format!("route `{heir}` gets requests of route `{name}`");
+                conflicts.extend(changes.iter().map(|change| format!("{requests} and {change}")));
+            }
+        }
+        conflicts
+    }
+
+    /// Whether `conflict` is only about an issuer, which is no part of a key id.
+    pub fn is_about_issuer(conflict: &str) -> bool {
+        conflict.ends_with(route::ISSUER_CHANGED)
+    }
+
+    /// Whether all conflicts with `new` are about requests that go to another route there.
+    pub fn only_moves_requests(&self, new: &Self) -> bool {
+        self.sample == new.sample
+            && self.route_conflicts(new).iter().all(|it| it.changes.is_empty())
+    }
+
+    fn route_conflicts<'a>(&'a self, new: &Self) -> Vec<Conflict<'a>> {
+        let new_index = index_of(&new.routes);
+        let by_name: HashMap<_, _> = new.routes.iter().map(|it| (&it.name, it)).collect();
+        // The first `count` routes of `old` were before `route`.
+        let compare = |route: &'a RouteRules, old: &MatchIndex, count: usize| {
+            let keys = route.keys.as_ref()?;
+            let changes = by_name.get(&route.name).map(|it| keys.changes(it)).unwrap_or_default();
+            let keyed = Matcher { methods: Some(methods(&keys.methods)), ..route.matching() };
+            let heirs = heirs_of(&keyed, old, count, &new_index).into_iter();
+            let heirs = heirs.map(|index| (index, keys.changes_for_requests(&new.routes[index])));
+            let heirs: Vec<_> = heirs.filter(|(_, changes)| !changes.is_empty()).collect();
+            if changes.is_empty() && heirs.is_empty() {
+                return None;
+            }
+            let earlier = old.overlapping(&keyed).into_iter().take_while(|index| *index < count);
+            let earlier = earlier.map(|index| old.at(index).clone()).collect();
+            Some(Conflict { route, keys, earlier, changes, heirs })
+        };
+        let own_index = index_of(&self.routes);
+        let unchanged = self.routes.iter().zip(&new.routes).take_while(|(old, new)| old == new);
+        let current = self.routes.iter().enumerate().skip(unchanged.count());
+        let current = current.filter_map(|(index, route)| compare(route, &own_index, index));
+        let former = self.former.iter();
+        let former =
+            former.filter_map(|it| compare(&it.rules, &index_of(&it.earlier), it.earlier.len()));
+        current.chain(former).collect()
+    }
+
+    fn parse(stored: &[u8]) -> serde_json::Result<Self> {
+        let inner = stored.strip_prefix(ENVELOPE[0]).and_then(|it| it.strip_suffix(ENVELOPE[1]));
+        serde_json::from_slice(inner.unwrap_or(stored))
+    }
+
+    /// Reads stored rules, without the routes whose keys have expired by `past`.
+    fn read(stored: &[u8], past: Timestamp) -> Result<Self, Vec<String>> {
+        let stored = Self::parse(stored);
+        let mut stored: Self = stored.map_err(|error| vec![format!("unreadable: {error}")])?;
+        stored.former.retain(|route| route.expires_at.is_none_or(|expires_at| past < expires_at));
+        if let Some(switches) = &mut stored.switches {
+            switches.retain(|switch| switch.ends_at().is_none_or(|end| past < end));
+        }
+        Ok(stored)
+    }
+
+    /// The routes to remember when `new` takes over.
+    fn former_after(self, new: &Self, now: Timestamp) -> Vec<FormerRoute> {
+        let (own_index, new_index) = (index_of(&self.routes), index_of(&new.routes));
+        // After a rollback, another route can take requests of one that is itself unchanged.
+        let in_conflict: HashSet<_> =
+            self.route_conflicts(new).iter().map(|it| ptr::from_ref(it.route)).collect();
+        let mut ended = Vec::new();
+        for (index, rules) in self.routes.iter().enumerate() {
+            let Some(keys) = &rules.keys else { continue };
+            let is_current = |now: &RouteRules| {
+                rules.gives_the_keys_of(now)
+                    && now.keys.as_ref().is_some_and(|now| now.are_kept_as_long_as(keys))
+            };
+            let matching = own_index.at(index);
+            if !in_conflict.contains(&ptr::from_ref(rules))
+                && new_index.covering(matching).into_iter().any(|it| is_current(&new.routes[it]))
+            {
+                continue;
+            }
+            let earlier = own_index.overlapping(matching).into_iter().take_while(|it| *it < index);
+            ended.push(FormerRoute {
+                earlier: earlier.map(|it| self.routes[it].clone()).collect(),
+                expires_at: keys.kept.map(|kept| now.after(kept + ROLLING_RESTART)),
+                rules: rules.clone(),
+            });
+        }
+        let by_name: HashMap<_, _> =
+            ended.iter().map(|it| (&it.rules.name, (&it.rules, &it.earlier))).collect();
+        let mut former = self.former;
+        former.retain(|it| by_name.get(&it.rules.name) != Some(&(&it.rules, &it.earlier)));
+        former.extend(ended);
+        former
+    }
+}
+
+impl KeyRules for Agreement {
+    fn text(&self) -> Vec<u8> {
+        // Only a switch makes new values active.
+        let text = serde_json::to_vec(self.previous.as_deref().unwrap_or(self));
+        let text = text.expect("names and texts can be written as JSON");
+        if self.switches.is_some() { [ENVELOPE[0], &text, ENVELOPE[1]].concat() } else { text }
+    }
+
+    fn replace(
+        &self,
+        stored: &[u8],
+        past: Timestamp,
+        now: Timestamp,
+    ) -> Result<Vec<u8>, Vec<String>> {
+        let stored = Self::read(stored, past)?;
+        let own = self.active_in(&stored);
+        let conflicts = [stored.conflicts(&own), self.switch_conflicts(&stored)].concat();
+        if !conflicts.is_empty() {
+            return Err(conflicts);
+        }
+        Ok(Self { former: stored.former_after(&own, now), ..own }.text())
+    }
+
+    fn announcement(&self) -> Vec<u8> {
+        self.wish()
+    }
+
+    fn switch(&self, stored: &[u8], now: Timestamp) -> Option<Vec<u8>> {
+        self.next_step(stored, now)
+    }
+
+    fn generation(&self, stored: &[u8]) -> Option<Arc<dyn Generation>> {
+        Some(Arc::new(ActiveIds::read(stored)))
+    }
+
+    fn prolong(&self, stored: &[u8], basis: &Basis, now: Timestamp) -> Option<Vec<u8>> {
+        Self::prolonged(stored, basis, now)
+    }
+
+    fn switch_findings(&self, stored: &[u8], past: Timestamp) -> Vec<Finding> {
+        self.progress(stored, past)
+    }
+}
+
+/// The `new` routes that take `keyed` requests which none of the first `count` of the `old` ones took.
+fn heirs_of(keyed: &Matcher, old: &MatchIndex, count: usize, new: &MatchIndex) -> BTreeSet<usize> {
+    let methods = keyed.methods.iter().flatten();
+    methods
+        .flat_map(|method| keyed.paths.iter().map(|path| keyed.only(path, method)))
+        .flat_map(|requests| new.taking(&requests))
+        .filter(|(_, taken)| old.covering(taken).first().is_none_or(|first| *first >= count))
+        .map(|(index, _)| index)
+        .collect()
+}
+
+fn short_digest(text: &[u8]) -> String {
+    let digest = Sha256::digest(text);
+    format!("{:016x}", u64::from_be_bytes(array::from_fn(|at| digest[at])))
+}
+
+fn index_of(routes: &[RouteRules]) -> MatchIndex {
+    MatchIndex::new(routes.iter().map(RouteRules::matching).collect())
+}

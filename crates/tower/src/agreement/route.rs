@@ -1,0 +1,178 @@
+//! The parts of one route that decide which key a request has.
+
+use std::time::Duration;
+
+use http::Method;
+use oncegate_core::domain::CallerRule;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::paths::Paths;
+use crate::{idempotency::RouteVerifier, routing::Matcher, webhook::Scheme};
+
+// No part of a scope begins like these.
+const VERIFIER: &str = "verifier:";
+const ISSUER: &str = "issuer:";
+
+/// Such a webhook has other keys than one with a signature. No verifier has this name.
+const UNVERIFIED: &str = "verifier:(unverified)";
+
+pub(super) const ISSUER_CHANGED: &str = "has another `issuer`, whose callers could get the stored \
+    responses (a new issuer needs a verifier with a new name)";
+
+/// The parts of a route.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct RouteRules {
+    pub(super) name: String,
+    pub(super) host: Option<Box<str>>,
+    #[serde(flatten)]
+    pub(super) paths: Paths,
+    pub(super) methods: Option<Vec<String>>,
+    /// `None` if the route protects nothing.
+    pub(super) keys: Option<Keys>,
+    /// Whether it has `mode: watch`.
+    #[serde(default)]
+    pub(super) watches: bool,
+}
+
+/// The parts of a route's `idempotency`, as in the file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Keys {
+    /// The methods of protected requests.
+    pub(super) methods: Vec<String>,
+    pub(super) header: String,
+    /// Where else requests have the key. Always one text, so that earlier releases see each change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) key_from: Option<String>,
+    pub(super) scope: Value,
+    pub(super) scope_missing: Value,
+    pub(super) namespace: String,
+    /// How long keys are stored at most. `None` if some wait for an operator's decision.
+    #[serde(default = "default_retention")]
+    pub(super) kept: Option<Duration>,
+}
+
+/// For rules that were stored before they said how long keys are kept.
+#[expect(clippy::unnecessary_wraps, reason = "serde needs the type of the field")]
+fn default_retention() -> Option<Duration> {
+    Some(Duration::from_hours(8 * 24))
+}
+
+/// A scope as it is stored. Verifier and issuer are among its parts, because earlier releases drop
+/// fields that they don't know.
+pub(super) fn scope_of(rule: &CallerRule, verifier: Option<&RouteVerifier>) -> Value {
+    if rule.is_none() {
+        return "none".into();
+    }
+    let mut parts = rule.names();
+    if let Some(name) = rule.verifier() {
+        let at = if rule.claims().next().is_some() { parts.len() } else { 0 };
+        parts.insert(at, format!("{VERIFIER}{name}"));
+        let webhook = verifier.and_then(RouteVerifier::webhook);
+        parts.extend(
+            webhook.filter(|it| it.scheme == Scheme::Unverified).map(|_| UNVERIFIED.into()),
+        );
+        parts.extend(verifier.and_then(RouteVerifier::issuer).map(|it| format!("{ISSUER}{it}")));
+    }
+    parts.into()
+}
+
+/// Whether two stored scopes differ in more than the parts with these prefixes.
+fn differ_beside(prefixes: &[&str], one: &Value, other: &Value) -> bool {
+    let (Some(one), Some(other)) = (one.as_array(), other.as_array()) else { return one != other };
+    let counts = |part: &&Value| {
+        !prefixes.iter().any(|prefix| part.as_str().is_some_and(|it| it.starts_with(prefix)))
+    };
+    one.iter().filter(counts).ne(other.iter().filter(counts))
+}
+
+pub(super) fn names(methods: &[Method]) -> Vec<String> {
+    methods.iter().map(ToString::to_string).collect()
+}
+
+/// Names that are no method match nothing.
+pub(super) fn methods(names: &[String]) -> Vec<Method> {
+    names.iter().filter_map(|name| name.parse().ok()).collect()
+}
+
+// === impl RouteRules ===
+
+impl RouteRules {
+    pub(super) fn matching(&self) -> Matcher {
+        Matcher {
+            host: self.host.clone(),
+            paths: self.paths.0.clone(),
+            methods: self.methods.as_deref().map(methods),
+        }
+    }
+
+    /// Whether `other` protects the same requests, or more paths, and gives them the same keys.
+    pub(super) fn gives_the_keys_of(&self, other: &Self) -> bool {
+        let (Some(own), Some(others)) = (&self.keys, &other.keys) else { return false };
+        let same_requests = self.host == other.host
+            && self.methods == other.methods
+            && self.paths.are_among(&other.paths)
+            && own.methods == others.methods;
+        same_requests && own.changes(other).is_empty()
+    }
+}
+
+// === impl Keys ===
+
+impl Keys {
+    fn has(&self, method: &Method) -> bool {
+        self.methods.iter().any(|name| name == method.as_str())
+    }
+
+    /// Only a webhook's scope begins with its verifier.
+    pub(super) fn is_webhook(&self) -> bool {
+        self.scope[0].as_str().is_some_and(|part| part.starts_with(VERIFIER))
+    }
+
+    /// Whether these keys are stored as long as the `others`, or longer.
+    pub(super) fn are_kept_as_long_as(&self, others: &Self) -> bool {
+        self.kept.is_none_or(|own| others.kept.is_some_and(|others| own >= others))
+    }
+
+    /// The methods of these keys that `now` matches and does not protect.
+    pub(super) fn methods_lost_at(&self, now: &RouteRules) -> Vec<Method> {
+        let (mut lost, matching) = (methods(&self.methods), now.matching());
+        lost.retain(|it| matching.has_method(it) && !now.keys.iter().any(|keys| keys.has(it)));
+        lost
+    }
+
+    /// What `now` changes for requests with these keys that it takes.
+    pub(super) fn changes_for_requests(&self, now: &RouteRules) -> Vec<String> {
+        let mut changes = self.changes(now);
+        if changes.is_empty() && !self.methods_lost_at(now).is_empty() {
+            changes.push("has other `methods`".to_owned());
+        }
+        changes
+    }
+
+    /// What `now` changes about these keys.
+    pub(super) fn changes(&self, now: &RouteRules) -> Vec<String> {
+        let Some(now) = &now.keys else {
+            let lost =
+                if now.watches { "has `mode: watch`" } else { "no longer has `idempotency`" };
+            return vec![lost.to_owned()];
+        };
+        let other_parts = differ_beside(&[VERIFIER, ISSUER], &self.scope, &now.scope);
+        let other_ids = differ_beside(&[ISSUER], &self.scope, &now.scope);
+        let issuer = (!other_ids && self.scope != now.scope).then(|| ISSUER_CHANGED.to_owned());
+        let fields = [
+            ("header", self.header != now.header),
+            // Before, a request without the header had no key. But a webhook then ignores its header.
+            (
+                "key.from",
+                (self.key_from.is_some() || now.is_webhook()) && self.key_from != now.key_from,
+            ),
+            ("scope", other_parts),
+            ("verifier", other_ids && !other_parts),
+            ("namespace", self.namespace != now.namespace),
+            ("scope_missing", self.scope_missing != now.scope_missing),
+        ];
+        let changed = fields.into_iter().filter(|(_, changed)| *changed);
+        changed.map(|(field, _)| format!("has another `{field}`")).chain(issuer).collect()
+    }
+}

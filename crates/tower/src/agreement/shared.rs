@@ -1,0 +1,161 @@
+//! The key rules of a gateway whose ledger other gateways change, too.
+//!
+//! Another gateway can begin to protect requests that this one forwards. This one then keeps its
+//! ledger, and refuses only those requests.
+
+use std::{
+    collections::HashSet,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use oncegate_core::domain::Timestamp;
+use oncegate_ledger::{Basis, Finding, Generation, KeyRules};
+
+use super::{
+    Agreement, Conflict,
+    route::{Keys, RouteRules, methods},
+    short_digest,
+    switch::ActiveIds,
+};
+use crate::routing::{Dispute, Disputes, KeyPlace, Matcher};
+
+/// How many earlier sets of routes a gateway can go back to.
+const MAX_HISTORY: usize = 16;
+
+/// The rules of one configuration. A reload that changes them makes new ones.
+#[derive(Debug)]
+pub struct SharedRules {
+    own: Agreement,
+    disputes: Disputes,
+    /// The conflicts with the stored rules. `None` until the ledger has accepted this gateway.
+    conflicts: Mutex<Option<Vec<String>>>,
+}
+
+// === impl SharedRules ===
+
+impl SharedRules {
+    pub fn of(own: Agreement) -> Self {
+        let disputes = Disputes::new(own.routes.len());
+        Self { own, disputes, conflicts: Mutex::default() }
+    }
+
+    /// The requests that each route must refuse. They change with the stored rules.
+    pub fn disputes(&self) -> Disputes {
+        self.disputes.clone()
+    }
+
+    /// Whether these rules are from before a route was added, or continue such rules. Other conflicts
+    /// are likely a mistake, and refusing the configuration does less harm than refusing payments.
+    fn is_rollback(own: &Agreement, stored: &Agreement, conflicts: &[String]) -> bool {
+        let accepted: HashSet<_> = stored.conflicts(stored).into_iter().collect();
+        stored.only_moves_requests(own)
+            && (stored.history.contains(&digest(own))
+                || conflicts.iter().all(|conflict| accepted.contains(conflict)))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<Vec<String>>> {
+        self.conflicts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl KeyRules for SharedRules {
+    fn text(&self) -> Vec<u8> {
+        self.own.text()
+    }
+
+    fn replace(
+        &self,
+        text: &[u8],
+        past: Timestamp,
+        now: Timestamp,
+    ) -> Result<Vec<u8>, Vec<String>> {
+        let stored = Agreement::read(text, past)?;
+        let (own, of_switches) = (self.own.active_in(&stored), self.own.switch_conflicts(&stored));
+        let mut conflicts = stored.conflicts(&own);
+        let agrees = conflicts.is_empty() || Self::is_rollback(&own, &stored, &conflicts);
+        if !agrees || !of_switches.is_empty() {
+            conflicts.extend(of_switches);
+            let keeps_running = self.lock().is_some() && stored.sample == own.sample;
+            return if keeps_running { Ok(text.to_vec()) } else { Err(conflicts) };
+        }
+        let mut history = stored.history.clone();
+        if stored.routes != own.routes {
+            let replaced = digest(&stored);
+            history.retain(|earlier| *earlier != replaced);
+            history.push(replaced);
+            history.drain(..history.len().saturating_sub(MAX_HISTORY));
+        }
+        let former = stored.former_after(&own, now);
+        Ok(Agreement { former, history, ..own }.text())
+    }
+
+    fn follow(&self, stored: &[u8], past: Timestamp) {
+        let Ok(stored) = Agreement::read(stored, past) else { return };
+        let own = self.own.active_in(&stored);
+        let mut disputes = vec![Vec::new(); own.routes.len()];
+        for conflict in stored.route_conflicts(&own) {
+            for (heir, _) in &conflict.heirs {
+                disputes[*heir].extend(disputes_at(&own.routes[*heir], &conflict));
+            }
+        }
+        let mut conflicts = self.lock();
+        self.disputes.set(disputes);
+        *conflicts = Some([stored.conflicts(&own), self.own.switch_conflicts(&stored)].concat());
+    }
+
+    fn open_conflicts(&self) -> Vec<String> {
+        self.lock().clone().unwrap_or_default()
+    }
+
+    fn announcement(&self) -> Vec<u8> {
+        self.own.wish()
+    }
+
+    fn switch(&self, stored: &[u8], now: Timestamp) -> Option<Vec<u8>> {
+        self.own.next_step(stored, now)
+    }
+
+    fn generation(&self, stored: &[u8]) -> Option<Arc<dyn Generation>> {
+        Some(Arc::new(ActiveIds::read(stored)))
+    }
+
+    fn prolong(&self, stored: &[u8], basis: &Basis, now: Timestamp) -> Option<Vec<u8>> {
+        Agreement::prolonged(stored, basis, now)
+    }
+
+    fn switch_findings(&self, stored: &[u8], past: Timestamp) -> Vec<Finding> {
+        self.own.progress(stored, past)
+    }
+}
+
+/// The requests of the route in `conflict` to which `heir` gives another key, or none.
+fn disputes_at(heir: &RouteRules, conflict: &Conflict<'_>) -> Vec<Dispute> {
+    let Conflict { route, keys, earlier, .. } = conflict;
+    let dispute = |methods, place| Dispute {
+        requests: Matcher { methods: Some(methods), ..route.matching() },
+        except: earlier.clone(),
+        header: keys.header.clone(),
+        place,
+    };
+    // The sender of a webhook can have a second name for the header.
+    let anywhere = if keys.key_from.is_some() || keys.is_webhook() {
+        KeyPlace::Either
+    } else {
+        KeyPlace::Header
+    };
+    let in_header = Keys { key_from: None, ..(*keys).clone() };
+    if !in_header.changes(heir).is_empty() {
+        return vec![dispute(methods(&keys.methods), anywhere)];
+    }
+    let mut disputes = vec![dispute(keys.methods_lost_at(heir), anywhere)];
+    if !keys.changes(heir).is_empty() {
+        disputes.push(dispute(methods(&keys.methods), KeyPlace::Body));
+    }
+    disputes
+}
+
+fn digest(rules: &Agreement) -> String {
+    let routes =
+        Agreement { former: Vec::new(), history: Vec::new(), switches: None, ..rules.clone() };
+    short_digest(&routes.text())
+}

@@ -1,0 +1,331 @@
+//! Changes a scope or `key_secret` while gateways run.
+//!
+//! The stored routes always have the *active* values, by which new keys get their ids. A gateway with
+//! two values stores the active one, so a change leaves no trace until all gateways want it. The
+//! *switch* then replaces the values, and remembers the inactive ones while they can have keys.
+
+use std::{
+    collections::{BTreeSet, HashMap, HashSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use oncegate_core::domain::Timestamp;
+use oncegate_ledger::{Basis, Finding, Generation, KeyRules, Side};
+use serde::{Deserialize, Serialize};
+
+use super::{Agreement, ROLLING_RESTART, route::Keys, short_digest};
+
+/// Attempts under inactive ids are noted at most this often. [`ROLLING_RESTART`] covers the rest.
+const PROLONG_INTERVAL: Duration = Duration::from_hours(1);
+
+/// Keys can exist under two ids. Each is named by [`Keys::basis`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Switch {
+    active: String,
+    inactive: String,
+    /// The time of the switch, or of a later attempt under an inactive id.
+    since: Timestamp,
+    /// How long keys are stored at most. `None` if some wait for an operator's decision.
+    kept: Option<Duration>,
+}
+
+/// The stored rules, indexed for requests.
+#[derive(Debug, Default)]
+pub(super) struct ActiveIds {
+    active: HashSet<String>,
+    /// Under both of their names.
+    switches: HashMap<String, Vec<Switch>>,
+    /// Whether no switch has ever begun, so that a request with one id needs no check.
+    is_untouched: bool,
+}
+
+// === impl Switch ===
+
+impl Switch {
+    /// When the last key under an inactive id has expired.
+    pub(super) fn ends_at(&self) -> Option<Timestamp> {
+        self.kept.map(|kept| self.since.after(kept + ROLLING_RESTART))
+    }
+
+    fn is_known_to(&self, basis: &Basis) -> bool {
+        [&self.active, &self.inactive].into_iter().all(|name| names(basis).any(|own| own == name))
+    }
+
+    fn wait(&self) -> String {
+        match self.ends_at() {
+            Some(end) => format!("until {end}"),
+            None => "until you run `oncegate keys rebind --forget-previous`".to_owned(),
+        }
+    }
+}
+
+fn names(basis: &Basis) -> impl Iterator<Item = &String> {
+    [&basis.current].into_iter().chain(&basis.previous)
+}
+
+// === impl ActiveIds ===
+
+impl ActiveIds {
+    /// Refuses all requests if the text is unreadable.
+    pub(super) fn read(stored: &[u8]) -> Self {
+        let unknown = |_| Self { is_untouched: stored.is_empty(), ..Self::default() };
+        Agreement::parse(stored).map_or_else(unknown, |stored| Self::of(&stored))
+    }
+
+    fn of(stored: &Agreement) -> Self {
+        let mut switches: HashMap<_, Vec<_>> = HashMap::new();
+        for switch in stored.switches.iter().flatten() {
+            for name in [&switch.active, &switch.inactive] {
+                switches.entry(name.clone()).or_default().push(switch.clone());
+            }
+        }
+        let active = stored.all_keys().map(|keys| keys.basis(&stored.sample)).collect();
+        Self { active, switches, is_untouched: stored.switches.is_none() }
+    }
+
+    fn switches_of<'a>(&'a self, basis: &'a Basis) -> impl Iterator<Item = &'a Switch> {
+        names(basis).filter_map(|name| self.switches.get(name)).flatten()
+    }
+
+    fn side(&self, basis: &Basis) -> Option<Side> {
+        if self.active.contains(&basis.current) {
+            return Some(Side::Current);
+        }
+        self.active.contains(basis.previous.as_ref()?).then_some(Side::Previous)
+    }
+}
+
+impl Generation for ActiveIds {
+    fn active(&self, basis: Option<&Basis>) -> Option<Side> {
+        if self.is_untouched && basis.is_none_or(|basis| basis.previous.is_none()) {
+            return Some(Side::Current);
+        }
+        let basis = basis?;
+        self.side(basis).filter(|_| self.switches_of(basis).all(|it| it.is_known_to(basis)))
+    }
+
+    fn has_inactive(&self, basis: &Basis) -> bool {
+        // `keys rebind` can make the previous ids active, although the others can have keys.
+        self.switches_of(basis).next().is_some() || self.side(basis) == Some(Side::Previous)
+    }
+}
+
+// === impl Keys ===
+
+impl Keys {
+    /// Names all that turns a caller's key into an id. Routes that share their keys have the same name.
+    fn basis(&self, sample: &str) -> String {
+        let Self { namespace, scope, .. } = self;
+        short_digest(format!("{sample} {namespace} {scope}").as_bytes())
+    }
+}
+
+// === impl Agreement ===
+
+impl Agreement {
+    /// What the requests of each route tell the ledger about their ids.
+    pub fn bases(&self) -> Vec<Option<Arc<Basis>>> {
+        let name =
+            |rules: &Self, at: usize| Some(rules.routes[at].keys.as_ref()?.basis(&rules.sample));
+        let bases = self.routes.iter().enumerate().map(|(at, route)| {
+            let current = name(self, at)?;
+            let previous = self.previous.as_ref().and_then(|rules| name(rules, at));
+            let previous = previous.filter(|previous| *previous != current);
+            Some(Arc::new(Basis { route: route.name.clone(), current, previous }))
+        });
+        bases.collect()
+    }
+
+    /// Whether the file has `previous_scope` or `previous_key_secret`.
+    pub fn has_previous(&self) -> bool {
+        self.previous.is_some()
+    }
+
+    fn all_keys(&self) -> impl Iterator<Item = &Keys> {
+        let former = self.former.iter().map(|it| &it.rules);
+        self.routes.iter().chain(former).filter_map(|route| route.keys.as_ref())
+    }
+
+    /// These rules with only the values that are active in `stored`, and with its switches.
+    pub(super) fn active_in(&self, stored: &Self) -> Self {
+        let mut own = Self { previous: None, ..self.clone() };
+        match self.previous.as_deref() {
+            Some(previous) if previous.sample == self.sample => {
+                let ids = ActiveIds::of(stored);
+                for (at, basis) in self.bases().into_iter().enumerate() {
+                    if basis.is_some_and(|basis| ids.side(&basis) == Some(Side::Previous)) {
+                        own.routes[at].clone_from(&previous.routes[at]);
+                    }
+                }
+            }
+            Some(previous) if previous.sample == stored.sample => own.clone_from(previous),
+            Some(_) | None => {}
+        }
+        own.switches.clone_from(&stored.switches);
+        own.extend_switches();
+        own
+    }
+
+    /// A longer retention also applies to the unknown keys that are already stored.
+    fn extend_switches(&mut self) {
+        let Some(mut switches) = self.switches.take() else { return };
+        let mut by_name: HashMap<_, Vec<_>> = HashMap::new();
+        for keys in self.all_keys() {
+            by_name.entry(keys.basis(&self.sample)).or_default().push(keys.kept);
+        }
+        for switch in &mut switches {
+            for kept in by_name.get(&switch.active).into_iter().flatten() {
+                switch.kept = switch.kept.zip(*kept).map(|(own, other)| own.max(other));
+            }
+        }
+        self.switches = Some(switches);
+    }
+
+    /// The routes that would not find the keys from before a switch, a sentence each.
+    pub(super) fn switch_conflicts(&self, stored: &Self) -> Vec<String> {
+        let of_webhooks = self.webhook_conflicts(stored);
+        if stored.switches.is_none() {
+            return of_webhooks;
+        }
+        let ids = ActiveIds::of(stored);
+        let conflicts = self.bases().into_iter().flatten().filter_map(|basis| {
+            let wait = ids.switches_of(&basis).find(|it| !it.is_known_to(&basis))?.wait();
+            Some(format!(
+                "route `{}` has keys from before and after a change, so it needs both values {wait}",
+                basis.route
+            ))
+        });
+        conflicts.chain(of_webhooks).collect()
+    }
+
+    /// A webhook with `key.from` ignores the key header, also under a previous scope that is no webhook's.
+    fn webhook_conflicts(&self, stored: &Self) -> Vec<String> {
+        let Some(previous) = &self.previous else { return Vec::new() };
+        let drops_header = |at: &usize| {
+            let keys = self.routes[*at].keys.as_ref().zip(previous.routes[*at].keys.as_ref());
+            keys.is_some_and(|(new, old)| {
+                new.is_webhook() && new.key_from.is_some() && !old.is_webhook()
+            })
+        };
+        let mut routes = BTreeSet::new();
+        for old in stored.route_conflicts(self).iter().filter(|it| it.keys.key_from.is_none()) {
+            let namesake = self.routes.iter().position(|it| it.name == old.route.name);
+            routes.extend(old.heirs.iter().map(|(at, _)| *at).chain(namesake).filter(drops_header));
+        }
+        let names = routes.into_iter().map(|at| &self.routes[at].name);
+        names.map(|name| format!("route `{name}` has another `key.from`")).collect()
+    }
+
+    /// The rules that `keys rebind` stores. A switch that they want stays made, or the old file
+    /// would be accepted again.
+    pub fn rebound(self, stored: &[u8]) -> Self {
+        let Ok(stored) = Self::parse(stored) else { return self };
+        let ids = ActiveIds::of(&stored);
+        let changing: Vec<_> =
+            self.bases().into_iter().flatten().filter(|it| it.previous.is_some()).collect();
+        if !changing.iter().any(|basis| ids.side(basis) == Some(Side::Current)) {
+            return self;
+        }
+        let mut own = self.active_in(&stored);
+        if let Some(switches) = &mut own.switches {
+            switches.retain(|switch| changing.iter().any(|basis| switch.is_known_to(basis)));
+        }
+        own
+    }
+
+    /// Equal for gateways that make the same ids, and want the same ones to be active.
+    pub(super) fn wish(&self) -> Vec<u8> {
+        let bases = self.bases().into_iter().flatten();
+        let pairs: BTreeSet<_> = bases
+            .filter_map(|it| Some(format!("{}>{}", it.previous.as_ref()?, it.current)))
+            .collect();
+        let text = pairs.into_iter().fold(self.sample.clone(), |text, pair| text + &pair);
+        short_digest(text.as_bytes()).into_bytes()
+    }
+
+    /// See [`KeyRules::switch`].
+    pub(super) fn next_step(&self, stored: &[u8], now: Timestamp) -> Option<Vec<u8>> {
+        let previous = self.previous.as_ref()?;
+        let mut stored = Self::parse(stored).ok()?;
+        let ids = ActiveIds::of(&stored);
+        let wanted = self.bases().into_iter().zip(&self.routes).filter_map(|(basis, route)| {
+            let basis = basis.filter(|basis| ids.side(basis) == Some(Side::Previous))?;
+            Some((basis.previous.clone()?, route.keys.as_ref()?))
+        });
+        let wanted: HashMap<_, _> = wanted.collect();
+        let is_done = wanted.is_empty() && stored.sample == self.sample;
+        if is_done || stored.sample != previous.sample || !self.switch_conflicts(&stored).is_empty()
+        {
+            return None;
+        }
+        let Some(mut switches) = stored.switches.replace(Vec::new()) else {
+            return Some(stored.text());
+        };
+        let mut renamed = HashMap::new();
+        let former = stored.former.iter_mut().map(|it| &mut it.rules);
+        for keys in stored.routes.iter_mut().chain(former).filter_map(|it| it.keys.as_mut()) {
+            let inactive = keys.basis(&previous.sample);
+            if let Some(new) = wanted.get(&inactive) {
+                keys.scope.clone_from(&new.scope);
+                keys.scope_missing.clone_from(&new.scope_missing);
+            }
+            let active = keys.basis(&self.sample);
+            if active != inactive && renamed.insert(inactive.clone(), active.clone()).is_none() {
+                switches.push(Switch { active, inactive, since: now, kept: keys.kept });
+            }
+        }
+        // This drops a switch that is taken back. That of a removed route stays.
+        switches.retain_mut(|switch| {
+            if let Some(active) = renamed.get(&switch.active) {
+                switch.active.clone_from(active);
+            }
+            switch.active != switch.inactive
+        });
+        stored.sample.clone_from(&self.sample);
+        stored.history.clear();
+        stored.switches = Some(switches);
+        stored.extend_switches();
+        Some(stored.text())
+    }
+
+    /// See [`KeyRules::prolong`].
+    pub(super) fn prolonged(stored: &[u8], basis: &Basis, now: Timestamp) -> Option<Vec<u8>> {
+        let mut stored = Self::parse(stored).ok()?;
+        let switch = stored.switches.iter_mut().flatten().find(|it| it.is_known_to(basis))?;
+        if now < switch.since.after(PROLONG_INTERVAL) {
+            return None;
+        }
+        switch.since = now;
+        Some(stored.text())
+    }
+
+    /// Returns `stored` without the wait for any inactive value. `None` if there is no such wait.
+    pub fn without_previous(stored: &[u8]) -> Option<Vec<u8>> {
+        let mut stored = Self::parse(stored).ok()?;
+        stored.switches.as_mut().filter(|switches| !switches.is_empty())?.clear();
+        Some(stored.text())
+    }
+
+    /// How far the change of each route has come.
+    pub(super) fn progress(&self, stored: &[u8], past: Timestamp) -> Vec<Finding> {
+        let Ok(stored) = Self::read(stored, past) else { return Vec::new() };
+        let ids = ActiveIds::of(&stored);
+        let changing = self.bases().into_iter().flatten().filter(|it| it.previous.is_some());
+        let findings = changing.filter_map(|basis| {
+            let subject = format!("key ids of `{}`", basis.route);
+            Some(match (ids.active(Some(&basis))?, ids.switches_of(&basis).next()) {
+                (Side::Previous, _) => Finding::warn(
+                    subject,
+                    "new keys get the previous ids until all gateways run with this change",
+                ),
+                (Side::Current, Some(switch)) => Finding::ok(
+                    subject,
+                    format!("switched; keep the previous value {}", switch.wait()),
+                ),
+                (Side::Current, None) => Finding::ok(subject, "you can remove the previous value"),
+            })
+        });
+        findings.collect()
+    }
+}

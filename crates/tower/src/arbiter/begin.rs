@@ -1,0 +1,129 @@
+//! Asks the ledger for a key, and the upstream about an unknown outcome.
+
+use std::sync::{Arc, atomic::Ordering};
+
+use oncegate_core::{
+    domain::{Annex, ClientRequest, Fingerprint, Intent, StoredKey},
+    telemetry::{Phase, Transition, trace::Step},
+};
+use oncegate_ledger::{Begin, Begun, Candidates, LedgerError, Side};
+use tokio::time::{Instant, timeout_at};
+
+use super::{Arbiter, Call, Ids, Inquired, queue::QueueWait};
+
+/// The ledger's answer, and the call whose id it is about.
+type Answered = (Arc<Call>, Result<Begun, LedgerError>);
+
+// === impl Arbiter ===
+
+impl Arbiter {
+    /// Begins an attempt. If the outcome of an earlier one is unknown, asks the upstream about it, and
+    /// begins again once it is settled. Waits for the answer as long as the call may wait for another
+    /// request.
+    ///
+    /// Also returns whether the upstream will be asked again.
+    pub(super) async fn begin_or_inquire(
+        &self,
+        current: &Arc<Call>,
+        ids: &Ids,
+    ) -> (Answered, bool) {
+        let (call, begun) = self.begin(current, ids).await;
+        let (Ok(Begun::Unknown(Intent { request: Some(_), .. })), Some(inquiry)) =
+            (&begun, &call.inquiry)
+        else {
+            return ((call, begun), false);
+        };
+        let until = call.wait_until.unwrap_or_else(Instant::now);
+        let inquiring = timeout_at(until, inquiry.inquire(call.key, &call.subject.headers));
+        let inquired = tokio::select! {
+            inquired = inquiring => inquired.unwrap_or(Inquired::Open),
+            () = self.0.stopping.cancelled() => Inquired::Open,
+        };
+        match inquired {
+            Inquired::Settled => (self.begin(current, ids).await, true),
+            Inquired::Open => ((call, begun), true),
+            Inquired::Never => ((call, begun), false),
+        }
+    }
+
+    async fn begin(&self, call: &Arc<Call>, ids: &Ids) -> Answered {
+        if self.0.finishing.load(Ordering::SeqCst) || self.0.stopping.is_cancelled() {
+            return (
+                Arc::clone(call),
+                Err(LedgerError::Unavailable {
+                    reason: "the gateway is shutting down".to_owned(),
+                    source: None,
+                }),
+            );
+        }
+        let queue = QueueWait::new(call);
+        let previous = ids.previous.as_ref().map(|it| (&it.call, QueueWait::new(&it.call)));
+        let candidates = Candidates {
+            current: request(call, ids, &queue),
+            previous: previous.as_ref().map(|(call, queue)| request(call, ids, queue)),
+            basis: ids.basis.clone(),
+        };
+        let started = Instant::now();
+        let span = call.trace.begin(Step::Begin);
+        let begun = self.0.ledger.begin_either(candidates).await;
+        let (call, queue) = match (&begun, previous) {
+            (Ok((Side::Previous, _)), Some(previous)) => previous,
+            _ => (call, queue),
+        };
+        ids.select(call.key);
+        let begun = match begun {
+            Ok((_, Begun::Completed(record))) => {
+                self.0.sealing.open(&call.key, record).map(Begun::Completed)
+            }
+            begun => begun.map(|(_, begun)| begun),
+        };
+        let mut took = started.elapsed();
+        if let Ok(Begun::Owner(hold)) = &begun {
+            call.trace.attempt(hold.attempt(), hold.token());
+        }
+        drop(span);
+        if let Some((waited, place)) = queue.finish() {
+            took = took.saturating_sub(waited);
+            call.metrics.ledger_phase(Phase::Wait, waited);
+            match &begun {
+                Ok(Begun::Owner(_)) => {}
+                Err(LedgerError::SessionLost | LedgerError::SessionLostBeginning) => {
+                    call.log(Transition::SessionExpired, Some(&place), None);
+                }
+                Ok(_) | Err(_) => call.log(Transition::Released, Some(&place), None),
+            }
+        }
+        call.metrics.ledger_phase(Phase::Begin, took);
+        (Arc::clone(call), begun)
+    }
+}
+
+fn request(call: &Call, ids: &Ids, queue: &Arc<QueueWait>) -> Begin {
+    Begin {
+        key: call.key,
+        subject: Arc::clone(&call.subject),
+        fingerprint: Fingerprint {
+            outline: Some(call.subject.outline(&call.fingerprint.recipe)),
+            ..call.fingerprint.clone()
+        },
+        origin: call.origin.clone(),
+        client_request: client_request(call, ids.annex.as_deref()),
+        retention: call.policy.retention,
+        settles_within: call.policy.settles_within,
+        takeover: call.policy.takeover,
+        wait_until: call.wait_until,
+        observer: Some(queue.clone()),
+    }
+}
+
+fn client_request(call: &Call, annex: Option<&Annex>) -> Option<Arc<ClientRequest>> {
+    let Call { key: id, subject, .. } = call;
+    let request = call.stored_key.as_ref().map(|key| ClientRequest::of(subject, key, id));
+    let Some(annex) = annex else { return request.map(Arc::new) };
+    if let (Some(StoredKey::Plain(bytes)), Some(secret)) = (&annex.references, &subject.secret) {
+        let references = Some(StoredKey::new(bytes, id, Some(secret)));
+        let sealed = Annex { references, receipt: annex.receipt, sighting: annex.sighting.clone() };
+        return ClientRequest::with_annex(request.as_ref(), &sealed);
+    }
+    ClientRequest::with_annex(request.as_ref(), annex)
+}

@@ -1,0 +1,141 @@
+//! Keeps completed records in memory, so that most retries don't ask the ledger.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU32, AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use oncegate_core::domain::{BootInstant, Clock, KeyId, Record};
+use quick_cache::{Weighter, sync::Cache};
+
+/// Holds completed records only, because no other state of a key is final. Its limit is the memory
+/// that it takes.
+pub(super) struct ReplayCache {
+    records: Cache<KeyId, Arc<Cached>, ByMemory>,
+    clock: Clock,
+    /// The generation of the ledger that the records are from.
+    generation: AtomicU64,
+}
+
+struct Cached {
+    record: Arc<Record>,
+    /// That of the ledger before the record was read.
+    generation: u64,
+    /// On the boot-time clock, so that a step of the wall clock can't prolong it.
+    until: BootInstant,
+    replays: AtomicU32,
+    /// The milliseconds that were left at the last replay.
+    left: AtomicU64,
+}
+
+/// A record that was found.
+pub(super) struct Hit {
+    cached: Arc<Cached>,
+    left: Duration,
+}
+
+/// How often a record was replayed from memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Replays {
+    pub times: u32,
+    /// How long ago the last time was.
+    pub last: Duration,
+}
+
+#[derive(Clone)]
+struct ByMemory;
+
+/// The bytes that an answer takes in the cache's own tables.
+const ENTRY: usize = 216;
+
+// === impl ReplayCache ===
+
+impl ReplayCache {
+    pub(super) fn new(capacity: u64, clock: Clock) -> Self {
+        // Only a hint. The cache also remembers half as many keys that it has dropped, and doesn't
+        // count them.
+        let items = usize::try_from(capacity / (16 * 1024)).unwrap_or(usize::MAX).max(1);
+        Self {
+            records: Cache::with_weighter(items, capacity, ByMemory),
+            clock,
+            generation: AtomicU64::new(0),
+        }
+    }
+
+    /// Drops all records if the ledger has another generation. A response may have been erased, or
+    /// a lost key may have got another one.
+    pub(super) fn follow(&self, generation: u64) {
+        if self.generation.load(Ordering::Acquire) != generation {
+            self.records.clear();
+            self.generation.store(generation, Ordering::Release);
+        }
+    }
+
+    pub(super) fn get(&self, key: &KeyId, generation: u64) -> Option<Hit> {
+        self.follow(generation);
+        let cached = self.records.get(key)?;
+        let left = cached.until.since(self.clock.boot());
+        if !left.is_zero() && cached.generation == generation {
+            return Some(Hit { cached, left });
+        }
+        self.records.remove(key);
+        None
+    }
+
+    /// `None` without any. Doesn't count as a use of the record.
+    pub(super) fn replays(&self, key: &KeyId) -> Option<Replays> {
+        let cached = self.records.peek(key)?;
+        let times = cached.replays.load(Ordering::Relaxed);
+        let left = Duration::from_millis(cached.left.load(Ordering::Relaxed));
+        let last = left.saturating_sub(cached.until.since(self.clock.boot()));
+        (times > 0).then_some(Replays { times, last })
+    }
+
+    /// Keeps the record for `remaining`, until it expires. The ledger had this `generation` before it
+    /// was asked.
+    pub(super) fn insert(
+        &self,
+        key: KeyId,
+        record: &Arc<Record>,
+        remaining: Duration,
+        generation: u64,
+    ) {
+        let until = self.clock.boot().after(remaining);
+        let record = Arc::clone(record);
+        let (replays, left) = (AtomicU32::new(0), AtomicU64::new(0));
+        self.records.insert(key, Arc::new(Cached { record, generation, until, replays, left }));
+    }
+
+    pub(super) fn weight(&self) -> u64 {
+        self.records.weight()
+    }
+
+    pub(super) fn resize(&self, capacity: u64) {
+        self.records.set_capacity(capacity);
+    }
+}
+
+// === impl Hit ===
+
+impl Hit {
+    pub(super) fn record(&self) -> Arc<Record> {
+        Arc::clone(&self.cached.record)
+    }
+
+    pub(super) fn replayed(&self) {
+        let left = u64::try_from(self.left.as_millis()).unwrap_or(u64::MAX);
+        self.cached.replays.fetch_add(1, Ordering::Relaxed);
+        self.cached.left.store(left, Ordering::Relaxed);
+    }
+}
+
+// === impl ByMemory ===
+
+impl Weighter<KeyId, Arc<Cached>> for ByMemory {
+    fn weight(&self, _: &KeyId, cached: &Arc<Cached>) -> u64 {
+        (ENTRY + cached.record.memory()) as u64
+    }
+}

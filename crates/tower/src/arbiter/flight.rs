@@ -1,0 +1,224 @@
+//! Lets one request per key of this process go to the ledger. Equal requests wait for its result.
+
+use std::{
+    collections::hash_map::Entry,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use foldhash::HashMap;
+use oncegate_core::domain::{Fingerprint, KeyId, Record, StoredResponse};
+use tokio::{
+    sync::{Notify, futures::Notified},
+    time::Instant,
+};
+
+use super::{Refusal, Verdict};
+
+/// The keys that this process asks the ledger about or executes.
+#[derive(Default)]
+pub(super) struct Flights {
+    shards: [Mutex<HashMap<KeyId, Arc<Flight>>>; SHARDS],
+}
+
+const SHARDS: usize = 32;
+
+/// One key, with one leader and any number of followers.
+#[derive(Default)]
+pub(super) struct Flight {
+    state: Mutex<State>,
+    changed: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    phase: Phase,
+    followers: usize,
+    /// Since when the leader holds the key's lock.
+    owned_since: Option<Instant>,
+    /// The id that stores the key, once the ledger has chosen between two.
+    stored: Option<KeyId>,
+}
+
+/// What followers know about their leader. It only moves forward.
+#[derive(Clone, Default)]
+pub(super) enum Phase {
+    /// The leader asks the ledger. The key may belong to a different request.
+    #[default]
+    Beginning,
+    /// `Beginning -> Owned`: the leader holds the key's lock.
+    Owned(Fingerprint),
+    /// `Beginning | Owned -> Ended`: the leader has its result, which is stored if it can be. Only
+    /// requests with the leader's fingerprint share it.
+    Ended(Fingerprint, Ending),
+    /// The leader's task was dropped.
+    Gone,
+}
+
+/// What the followers of a flight get.
+#[derive(Clone)]
+pub(super) enum Ending {
+    Completed(Arc<Record>),
+    Shared(Arc<StoredResponse>),
+    Refused(Refusal),
+    /// The leader's answer can't be shared. Each follower asks the ledger.
+    AskLedger,
+}
+
+/// The part that a request takes in a flight.
+pub(super) enum Role {
+    Leader(Leader),
+    Follower(Follower),
+}
+
+/// Leads a flight. If it is dropped before [`end`](Self::end), its followers ask the ledger.
+pub(super) struct Leader {
+    flights: Arc<Flights>,
+    key: KeyId,
+    flight: Arc<Flight>,
+}
+
+/// Follows a flight. It counts as a follower until it is dropped.
+pub(super) struct Follower {
+    flight: Arc<Flight>,
+    /// How many followers there were before this one.
+    pub(super) ahead: usize,
+}
+
+// === impl Ending ===
+
+impl Ending {
+    pub(super) fn of<L>(verdict: &Verdict<L>) -> Self {
+        match verdict {
+            Verdict::Executed { record, .. } | Verdict::Replay { record, .. } => {
+                Self::Completed(Arc::clone(record))
+            }
+            // Its body went to the leader's client only.
+            Verdict::NotStored { response, .. } if response.is_tombstone() => Self::AskLedger,
+            // The credentials of a follower may be valid.
+            Verdict::NotStored { response, .. }
+                if matches!(response.status.as_u16(), 401 | 403) =>
+            {
+                Self::AskLedger
+            }
+            Verdict::NotStored { response, .. } | Verdict::Shared { response } => {
+                Self::Shared(Arc::clone(response))
+            }
+            Verdict::Refused(refusal) => Self::Refused(*refusal),
+        }
+    }
+}
+
+// === impl Flights ===
+
+impl Flights {
+    /// Joins the flight of `key`, or starts one.
+    pub(super) fn enter(self: &Arc<Self>, key: KeyId) -> Role {
+        match self.shard(&key).entry(key) {
+            Entry::Occupied(entry) => {
+                let flight = Arc::clone(entry.get());
+                let mut state = flight.state();
+                let ahead = state.followers;
+                state.followers += 1;
+                drop(state);
+                Role::Follower(Follower { flight, ahead })
+            }
+            Entry::Vacant(entry) => {
+                let flight = Arc::clone(entry.insert(Arc::default()));
+                Role::Leader(Leader { flights: Arc::clone(self), key, flight })
+            }
+        }
+    }
+
+    pub(super) fn followers(&self, key: &KeyId) -> usize {
+        self.shard(key).get(key).map_or(0, |flight| flight.state().followers)
+    }
+
+    /// The keys whose lock this process holds, and since when.
+    pub(super) fn owned(&self) -> Vec<(KeyId, Instant)> {
+        let shards = self.shards.iter().map(|it| it.lock().unwrap_or_else(PoisonError::into_inner));
+        let owned = |(key, flight): (&KeyId, &Arc<Flight>)| {
+            let state = flight.state();
+            Some((state.stored.unwrap_or(*key), state.owned_since?))
+        };
+        shards.flat_map(|shard| shard.iter().filter_map(owned).collect::<Vec<_>>()).collect()
+    }
+
+    fn shard(&self, key: &KeyId) -> MutexGuard<'_, HashMap<KeyId, Arc<Flight>>> {
+        let shard = usize::from(key.as_bytes()[0]) % SHARDS;
+        self.shards[shard].lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+// === impl Flight ===
+
+impl Flight {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn enter(&self, phase: Phase) {
+        self.state().phase = phase;
+        self.changed.notify_waiters();
+    }
+}
+
+// === impl Leader ===
+
+impl Leader {
+    pub(super) fn stored_under(&self, id: KeyId) {
+        self.flight.state().stored = Some(id);
+    }
+
+    pub(super) fn owned(&self, fingerprint: &Fingerprint) {
+        self.flight.state().owned_since = Some(Instant::now());
+        self.flight.enter(Phase::Owned(fingerprint.clone()));
+    }
+
+    /// Ends the flight. Call it when the ledger has stored the result.
+    pub(super) fn end(self, fingerprint: Fingerprint, ending: Ending) {
+        // First of all, let no further request join: the ledger already has the result for it.
+        self.leave();
+        self.flight.enter(Phase::Ended(fingerprint, ending));
+    }
+
+    /// Takes the flight out of the table, so that no further request joins.
+    fn leave(&self) {
+        if let Entry::Occupied(entry) = self.flights.shard(&self.key).entry(self.key)
+            && Arc::ptr_eq(entry.get(), &self.flight)
+        {
+            entry.remove();
+        }
+    }
+}
+
+impl Drop for Leader {
+    fn drop(&mut self) {
+        // `end` has left already.
+        if matches!(self.flight.state().phase, Phase::Ended(..)) {
+            return;
+        }
+        self.leave();
+        self.flight.enter(Phase::Gone);
+    }
+}
+
+// === impl Follower ===
+
+impl Follower {
+    pub(super) fn stored(&self) -> Option<KeyId> {
+        self.flight.state().stored
+    }
+
+    /// Returns the current phase, and a future that resolves when it changes.
+    pub(super) fn phase(&self) -> (Phase, Notified<'_>) {
+        // Registered before the phase is read, so that no change is missed.
+        let changed = self.flight.changed.notified();
+        (self.flight.state().phase.clone(), changed)
+    }
+}
+
+impl Drop for Follower {
+    fn drop(&mut self) {
+        self.flight.state().followers -= 1;
+    }
+}

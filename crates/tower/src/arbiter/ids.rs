@@ -1,0 +1,72 @@
+//! What a call has no field for: its annex, and its second id while a scope or `key_secret` changes.
+
+use std::{
+    array,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use oncegate_core::domain::{Annex, KeyId};
+use oncegate_ledger::Basis;
+
+use super::Call;
+
+/// What a [`Call`] doesn't say about its request.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Ids {
+    pub(crate) basis: Option<Arc<Basis>>,
+    pub(crate) previous: Option<PreviousCall>,
+    /// Its references are not encrypted yet, because that depends on the id.
+    pub(crate) annex: Option<Arc<Annex>>,
+}
+
+/// The same request by the previous scope and secret.
+#[derive(Clone, Debug)]
+pub(crate) struct PreviousCall {
+    pub(crate) call: Arc<Call>,
+    /// Whether its id stores the key. Clones share it.
+    is_used: Arc<AtomicBool>,
+}
+
+// === impl PreviousCall ===
+
+impl PreviousCall {
+    pub(crate) fn new(call: Call) -> Self {
+        Self { call: Arc::new(call), is_used: Arc::default() }
+    }
+
+    /// The call, if the arbiter has found or created the key under its id.
+    pub(crate) fn used(&self) -> Option<&Call> {
+        self.is_used.load(Ordering::SeqCst).then_some(&self.call)
+    }
+}
+
+// === impl Ids ===
+
+impl Ids {
+    /// The id whose key counts if both exist. Only the ledger knows that it is absent, so the cache
+    /// can't answer for the other one.
+    pub(super) fn first(&self, call: &Call) -> KeyId {
+        self.previous.as_ref().map_or(call.key, |previous| previous.call.key)
+    }
+
+    /// Names the flight. Requests that have only one id in common can have different keys, so they meet
+    /// in the ledger.
+    pub(super) fn flight(&self, call: &Call) -> KeyId {
+        let first = self.first(call);
+        if first == call.key {
+            return first;
+        }
+        let halves = [call.key.as_bytes(), first.as_bytes()];
+        KeyId::from_bytes(array::from_fn(|at| halves[at % 2][at]))
+    }
+
+    /// Notes that the key is `stored` under this id. Returns the previous call if that is its id.
+    pub(super) fn select(&self, stored: KeyId) -> Option<&Arc<Call>> {
+        let PreviousCall { call, is_used } = self.previous.as_ref()?;
+        is_used.store(call.key == stored, Ordering::SeqCst);
+        (call.key == stored).then_some(call)
+    }
+}

@@ -1,0 +1,209 @@
+//! Finds a request's verdict: in the cache, from another request of this process, or by the ledger.
+
+use std::{
+    future::Future,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use oncegate_core::{
+    domain::{KeyId, Record, StoredBody},
+    telemetry::{self, Happened, RouteMetrics, trace::Step},
+};
+use oncegate_ledger::{KeyState, Takeover};
+use tokio::{
+    sync::oneshot,
+    time::{Instant, timeout_at},
+};
+
+use super::{
+    Arbiter, Attempt, Call, Execution, Granted, Ids, Judged, Refusal, Unanswered, Verdict,
+    flight::{Ending, Follower, Phase, Role},
+};
+
+/// The result of waiting for another request.
+enum WaitResult<L> {
+    Verdict(Verdict<L>),
+    /// The other request's result doesn't apply to this one.
+    StartOver,
+}
+
+// === impl Arbiter ===
+
+impl Arbiter {
+    /// Decides about `call`, and runs `execute` if this call may run.
+    ///
+    /// `execute` runs at most once, in a task of its own, after the ledger has stored the intent.
+    /// Waits for other requests until the call's `wait_until`.
+    ///
+    /// Cancel safe: if this is dropped, an attempt that has begun goes on, and its answer is stored
+    /// for the retry.
+    pub async fn judge<L, E, F>(&self, call: Call, execute: E) -> Verdict<L>
+    where
+        L: Send + 'static,
+        E: FnOnce(Attempt) -> F + Send + 'static,
+        F: Future<Output = Execution<L>> + Send + 'static,
+    {
+        let execute = move |granted: Granted| execute(granted.attempt);
+        self.judge_or_return(call, &Ids::default(), execute).await.verdict
+    }
+
+    /// Like [`judge`](Self::judge), but returns a request whose key is taken. It may follow a redirect.
+    pub(crate) async fn judge_or_return<L, E, F>(
+        &self,
+        call: Call,
+        ids: &Ids,
+        execute: E,
+    ) -> Judged<L, E>
+    where
+        L: Send + 'static,
+        E: FnOnce(Granted) -> F + Send + 'static,
+        F: Future<Output = Execution<L>> + Send + 'static,
+    {
+        // Not in the attempt's task, so that a request whose client leaves meanwhile never begins.
+        if let Some(opening) = self.0.ledger.opening(call.wait_until)
+            && let Err(error) = opening.await
+        {
+            return Verdict::Refused(call.begin_failed(&error)).into();
+        }
+        loop {
+            let first = ids.first(&call);
+            if let Some(hit) = self.0.cache.get(&first, self.generation()) {
+                let stored = ids.select(first).map_or(&call, Arc::as_ref);
+                let verdict = replay_or_refuse(stored, hit.record(), false);
+                if matches!(verdict, Verdict::Replay { .. }) {
+                    hit.replayed();
+                }
+                return Judged::unexecuted(verdict, &call, execute);
+            }
+            match self.0.flights.enter(ids.flight(&call)) {
+                Role::Leader(leader) => {
+                    let (reply, response) = oneshot::channel();
+                    let can_settle = call.inquiry.is_some();
+                    let attempt = self.clone().lead((call, ids.clone()), leader, execute, reply);
+                    // Boxed, because its way into a task would copy it several times.
+                    self.0.attempts.spawn(Box::pin(attempt));
+                    // If the task panicked, the request may have been sent or not. The answer must
+                    // assume that it was.
+                    let reason = Unanswered::Interrupted;
+                    let refusal = Refusal::Unanswered { reason, can_settle };
+                    return response.await.unwrap_or_else(|_| Verdict::Refused(refusal).into());
+                }
+                Role::Follower(follower) => match self.follow(&call, ids, follower).await {
+                    WaitResult::Verdict(verdict) => {
+                        return Judged::unexecuted(verdict, &call, execute);
+                    }
+                    WaitResult::StartOver => {}
+                },
+            }
+        }
+    }
+
+    /// Reads the record of `key` on behalf of `call`, with the time until it expires. Cancel safe.
+    pub(crate) async fn completed(
+        &self,
+        key: KeyId,
+        call: &Call,
+    ) -> Result<Option<(Arc<Record>, Duration)>, Refusal> {
+        let (ledger, cache) = (&self.0.ledger, &self.0.cache);
+        let generation = self.generation();
+        if let Some(record) = cache.get(&key, generation).map(|hit| hit.record()) {
+            let remaining = ledger.remaining(&record);
+            return Ok(Some((record, remaining)));
+        }
+        let read = ledger.completed(key).await.map_err(|error| call.begin_failed(&error))?;
+        let Some(record) = read else { return Ok(None) };
+        let record =
+            self.0.sealing.open(&key, record).map_err(|error| call.begin_failed(&error))?;
+        let remaining = ledger.remaining(&record);
+        if matches!(record.response.body, StoredBody::Kept(_)) {
+            cache.insert(key, &record, remaining, generation);
+        }
+        Ok(Some((record, remaining)))
+    }
+
+    async fn follow<L>(&self, call: &Call, ids: &Ids, follower: Follower) -> WaitResult<L> {
+        let max_waiters = self.0.max_waiters_per_key.load(Ordering::Relaxed);
+        let _waiter = call.metrics.waiter();
+        let _timer = WaitTimer { metrics: &call.metrics, started: Instant::now() };
+        let _span = call.trace.begin(Step::Wait);
+        loop {
+            let (phase, changed) = follower.phase();
+            let call = follower.stored().and_then(|id| ids.select(id)).map_or(call, Arc::as_ref);
+            let must_wait_for_verdict = match phase {
+                Phase::Beginning => true,
+                Phase::Owned(fingerprint) if !call.matches(&fingerprint) => {
+                    let refusal = call.reused(KeyState::InProgress, &fingerprint);
+                    return WaitResult::Verdict(Verdict::Refused(refusal));
+                }
+                Phase::Owned(_) => false,
+                Phase::Ended(fingerprint, ending) if call.matches(&fingerprint) => {
+                    return ended(call, ending);
+                }
+                // The result of a different request doesn't apply to this one.
+                Phase::Ended(..) | Phase::Gone => return WaitResult::StartOver,
+            };
+            // After the check above, so that a different request is refused for what it is.
+            if follower.ahead >= max_waiters {
+                return WaitResult::Verdict(Verdict::Refused(Refusal::TooManyWaiters));
+            }
+            match call.wait_until {
+                Some(deadline) => {
+                    if !must_wait_for_verdict {
+                        call.remember(Happened::Waited, None);
+                    }
+                    if timeout_at(deadline, changed).await.is_err() {
+                        return WaitResult::Verdict(Verdict::Refused(Refusal::InProgress));
+                    }
+                }
+                // Even a call that may not wait needs to know whose key it is. The ledger's own
+                // timeout bounds that.
+                None if must_wait_for_verdict => changed.await,
+                None => return WaitResult::Verdict(Verdict::Refused(Refusal::InProgress)),
+            }
+        }
+    }
+}
+
+/// Records how long a request waited, also if its client leaves.
+struct WaitTimer<'a> {
+    metrics: &'a RouteMetrics,
+    started: Instant,
+}
+
+impl Drop for WaitTimer<'_> {
+    fn drop(&mut self) {
+        self.metrics.ledger_phase(telemetry::Phase::Wait, self.started.elapsed());
+    }
+}
+
+/// Applies the result of an equal request to `call`.
+fn ended<L>(call: &Call, ending: Ending) -> WaitResult<L> {
+    match ending {
+        Ending::Completed(record) => WaitResult::Verdict(replay_or_refuse(call, record, true)),
+        // The request may say more than the equal one before it, like "this payment has changed".
+        Ending::Shared(_) | Ending::Refused(Refusal::Unanswered { .. })
+            if call.policy.takeover == Takeover::ALWAYS =>
+        {
+            WaitResult::StartOver
+        }
+        Ending::Shared(response) => WaitResult::Verdict(Verdict::Shared { response }),
+        // The other request has waited long enough, but this one may have come later.
+        Ending::Refused(Refusal::InProgress)
+            if call.wait_until.is_some_and(|at| at > Instant::now()) =>
+        {
+            WaitResult::StartOver
+        }
+        Ending::Refused(refusal) => WaitResult::Verdict(Verdict::Refused(refusal)),
+        Ending::AskLedger => WaitResult::StartOver,
+    }
+}
+
+pub(super) fn replay_or_refuse<L>(call: &Call, record: Arc<Record>, joined: bool) -> Verdict<L> {
+    if call.matches(&record.fingerprint) {
+        call.trace.link(record.origin.trace);
+        Verdict::Replay { record, joined }
+    } else {
+        Verdict::Refused(call.reused(KeyState::Completed, &record.fingerprint))
+    }
+}

@@ -1,0 +1,289 @@
+//! Runs one attempt: takes the key's lock, calls the upstream, stores the outcome.
+
+use std::{
+    future::{Future, poll_fn},
+    pin::{Pin, pin},
+    sync::Arc,
+    task::Poll,
+};
+
+use oncegate_core::{
+    domain::{BootInstant, Cause, Clock},
+    telemetry::{Happened, Phase, Transition, trace::Step},
+};
+use oncegate_ledger::{Begun, EndError, Hold};
+use tokio::{
+    sync::oneshot,
+    time::{Instant, timeout},
+};
+
+use super::{
+    Arbiter, Attempt, Call, Execution, Granted, Ids, Judged, NotSent, Refusal, Unanswered, Verdict,
+    flight::{Ending, Leader},
+    judge::replay_or_refuse,
+    report::numbers,
+    settle::{abandon, release},
+};
+
+const TARGET: &str = "oncegate::arbiter::lead";
+
+/// The result of a call to the upstream.
+enum CallResult<L, F> {
+    Ended(Verdict<L>),
+    /// The lock is lost, but the route lets the call finish until then.
+    LockLost(Pin<Box<F>>, Hold, BootInstant),
+}
+
+/// Why a call was aborted.
+enum Aborted {
+    LockLost,
+    Stopping,
+}
+
+// === impl Arbiter ===
+
+impl Arbiter {
+    /// Runs in a task of its own, so that a client that hangs up cancels nothing.
+    pub(super) async fn lead<L, E, F>(
+        self,
+        (call, ids): (Call, Ids),
+        leader: Leader,
+        execute: E,
+        reply: oneshot::Sender<Judged<L, E>>,
+    ) where
+        L: Send + 'static,
+        E: FnOnce(Granted) -> F + Send + 'static,
+        F: Future<Output = Execution<L>> + Send + 'static,
+    {
+        let (current, generation) = (Arc::new(call), self.generation());
+        let ((call, begun), is_asking) = self.begin_or_inquire(&current, &ids).await;
+        if ids.previous.is_some() {
+            leader.stored_under(call.key);
+        }
+        let mut fingerprint = call.fingerprint.clone();
+        let judged: Judged<L, E> = match begun {
+            Ok(Begun::Owner(hold)) => {
+                // Followers are compared with what the ledger stores, which can have an older recipe.
+                fingerprint.clone_from(hold.fingerprint());
+                leader.owned(&fingerprint);
+                let _in_flight = call.metrics.key_in_flight();
+                let attempt = Some(numbers(&hold));
+                let place = hold.place();
+                if place.as_ref().is_some_and(|place| !place.queued) {
+                    call.log(Transition::Created, place.as_ref(), attempt);
+                }
+                call.log(Transition::Acquired, place.as_ref(), attempt);
+                let verdict = match self.execute(&call, hold, execute).await {
+                    CallResult::Ended(verdict) => verdict,
+                    CallResult::LockLost(execution, hold, until) => {
+                        call.log(Transition::SessionExpired, place.as_ref(), attempt);
+                        // The client gets its refusal now. Once the key is reacquired, a retry
+                        // waits for the call's answer.
+                        let reason = Unanswered::SessionLost;
+                        let refusal = Refusal::Unanswered { reason, can_settle: true };
+                        leader.end(fingerprint, Ending::Refused(refusal));
+                        drop(reply.send(Verdict::Refused(refusal).into()));
+                        return self.finish_without_lock(&call, hold, execution, until).await;
+                    }
+                };
+                let is_lost = matches!(
+                    verdict,
+                    Verdict::Refused(
+                        Refusal::Unanswered { reason: Unanswered::SessionLost, .. }
+                            | Refusal::NotSent { reason: NotSent::SessionLost, .. }
+                    )
+                );
+                let event = if is_lost { Transition::SessionExpired } else { Transition::Released };
+                call.log(event, place.as_ref(), attempt);
+                verdict.into()
+            }
+            Ok(Begun::Completed(record)) => {
+                let remaining = self.0.ledger.remaining(&record);
+                self.0.cache.insert(call.key, &record, remaining, generation);
+                Judged::unexecuted(replay_or_refuse(&call, record, false), &current, execute)
+            }
+            Ok(Begun::FingerprintMismatch(state, differs)) => {
+                let verdict = Verdict::Refused(Refusal::KeyReused(state, differs));
+                Judged::unexecuted(verdict, &current, execute)
+            }
+            Ok(Begun::InProgress) => Verdict::Refused(Refusal::InProgress).into(),
+            Ok(Begun::Unknown(intent)) => {
+                call.trace.link(intent.origin.trace);
+                call.remember(Happened::Refused, Some((intent.attempt, intent.token)));
+                let refusal =
+                    if is_asking { Refusal::AskingUpstream } else { Refusal::OutcomeUnknown };
+                Verdict::Refused(refusal).into()
+            }
+            Err(error) => Verdict::Refused(call.begin_failed(&error)).into(),
+        };
+        leader.end(fingerprint, Ending::of(&judged.verdict));
+        // This fails if the client has left. Its answer is stored all the same.
+        drop(reply.send(judged));
+    }
+
+    /// Calls the upstream while the lock is held, then stores the outcome.
+    async fn execute<L, E, F>(&self, call: &Call, hold: Hold, execute: E) -> CallResult<L, F>
+    where
+        E: FnOnce(Granted) -> F,
+        F: Future<Output = Execution<L>>,
+    {
+        // The gateway may have begun to stop while the intent was written. This is checked here
+        // because a single poll of the call can send the request.
+        if self.0.stopping.is_cancelled() {
+            let refusal = release(call, hold, NotSent::SessionLost).await;
+            return CallResult::Ended(Verdict::Refused(refusal));
+        }
+        let attempt =
+            Attempt { number: hold.attempt(), token: hold.token(), gate: hold.gate().clone() };
+        let attempt = Granted { attempt, key: call.key, fingerprint: hold.fingerprint().clone() };
+        let execution = if let Some(limit) = call.policy.settles_within {
+            let until = self.0.clock.boot().after(limit);
+            let mut execution = Box::pin(execute(attempt));
+            let ended = self.watch(call, &hold, execution.as_mut()).await;
+            if matches!(ended, Err(Aborted::LockLost)) && hold.gate().is_passed() {
+                return CallResult::LockLost(execution, hold, until);
+            }
+            ended
+        } else {
+            self.watch(call, &hold, pin!(execute(attempt))).await
+            // An aborted call is dropped here, which closes its connection to the upstream.
+        };
+        let started = Instant::now();
+        let _span = call.trace.begin(Step::Commit);
+        let verdict = match execution {
+            Ok(execution) => self.settle(call, hold, execution).await,
+            Err(aborted) => Verdict::Refused(abort(call, hold, &aborted).await),
+        };
+        call.metrics.ledger_phase(Phase::Commit, started.elapsed());
+        CallResult::Ended(verdict)
+    }
+
+    /// Waits for the call to end, the lock to be lost or the gateway to stop.
+    async fn watch<L>(
+        &self,
+        call: &Call,
+        hold: &Hold,
+        mut execution: Pin<&mut impl Future<Output = Execution<L>>>,
+    ) -> Result<Execution<L>, Aborted> {
+        // Asks the lease before each step of the call. After this process was paused, the lease may
+        // be over although nothing has reported that yet. Then the call must not go on.
+        let mut is_sent = false;
+        let execution = poll_fn(|cx| {
+            if !hold.gate().is_leased() {
+                return Poll::Ready(Err(Aborted::LockLost));
+            }
+            let polled = execution.as_mut().poll(cx);
+            if !is_sent && hold.gate().is_passed() {
+                is_sent = true;
+                call.remember(Happened::Sent, Some(numbers(hold)));
+            }
+            polled.map(Ok)
+        });
+        tokio::select! {
+            biased;
+            () = hold.lost() => Err(Aborted::LockLost),
+            ended = execution => ended,
+            () = self.0.stopping.cancelled() => Err(Aborted::Stopping),
+        }
+    }
+
+    /// Reacquires the key while the call goes on, and stores the outcome. The client has already
+    /// been refused.
+    ///
+    /// Aborts the call at `until`, because an operator may then free the key.
+    async fn finish_without_lock<L>(
+        &self,
+        call: &Call,
+        hold: Hold,
+        execution: Pin<Box<impl Future<Output = Execution<L>>>>,
+        until: BootInstant,
+    ) {
+        let both = keep_during(hold, finish_until(until, &self.0.clock, execution));
+        let both = tokio::select! {
+            both = both => both,
+            () = self.0.stopping.cancelled() => return,
+        };
+        match both {
+            Ok((hold, execution)) => {
+                let (place, attempt) = (hold.place(), Some(numbers(&hold)));
+                drop(self.settle(call, hold, execution).await);
+                call.log(Transition::Released, place.as_ref(), attempt);
+            }
+            // The client has its refusal.
+            Err(error) => tracing::error!(
+                target: TARGET,
+                route = &*call.origin.route,
+                request_id = &*call.origin.request_id,
+                key_id = %call.key,
+                error = &error as &dyn std::error::Error,
+                "could not take the key back, so the outcome of its call is not stored"
+            ),
+        }
+    }
+}
+
+/// Lets a call go on without its lock, and aborts it at `until`.
+async fn finish_until<L>(
+    until: BootInstant,
+    clock: &Clock,
+    mut execution: Pin<Box<impl Future<Output = Execution<L>>>>,
+) -> Execution<L> {
+    let left = until.since(clock.boot());
+    // Timers don't count the time of a suspended machine. So this also asks the clock before each
+    // step of the call, which could send the rest of the request.
+    let execution = poll_fn(move |cx| {
+        if clock.boot() < until {
+            execution.as_mut().poll(cx)
+        } else {
+            Poll::Ready(Execution::TimedOut)
+        }
+    });
+    timeout(left, execution).await.unwrap_or(Execution::TimedOut)
+}
+
+/// Reacquires the key, again after each loss, until the call has ended and can be stored.
+///
+/// If the key is another's, the call is dropped: the rest of its request must not be sent.
+async fn keep_during<T>(
+    mut hold: Hold,
+    call: impl Future<Output = T>,
+) -> Result<(Hold, T), EndError> {
+    let mut call = pin!(call);
+    let mut ended = None;
+    loop {
+        let mut reacquiring = pin!(hold.reacquire());
+        hold = loop {
+            tokio::select! {
+                // If the key is another's, the call must not take another step.
+                biased;
+                reacquired = &mut reacquiring => break reacquired?,
+                end = &mut call, if ended.is_none() => ended = Some(end),
+            }
+        };
+        if ended.is_none() {
+            tokio::select! {
+                biased;
+                end = &mut call => ended = Some(end),
+                () = hold.lost() => {}
+            }
+        }
+        // After this process was paused, the new lease may be over, too, although nothing has
+        // reported that yet. The ledger would then refuse the answer.
+        if hold.gate().is_leased()
+            && let Some(ended) = ended.take()
+        {
+            return Ok((hold, ended));
+        }
+    }
+}
+
+/// Ends an attempt whose call was aborted.
+async fn abort(call: &Call, hold: Hold, aborted: &Aborted) -> Refusal {
+    if !hold.gate().is_passed() {
+        return release(call, hold, NotSent::SessionLost).await;
+    }
+    match aborted {
+        Aborted::LockLost => abandon(call, hold, Cause::SessionLost, Unanswered::SessionLost).await,
+        Aborted::Stopping => abandon(call, hold, Cause::Stopped, Unanswered::Stopped).await,
+    }
+}

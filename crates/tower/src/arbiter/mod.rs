@@ -1,0 +1,181 @@
+//! Decides for each keyed request whether it runs, waits, gets a stored answer or is refused.
+//!
+//! Three questions decide, the cheapest first. Is the answer in the [`cache`]? Does a request of
+//! this process already use the key ([`flight`])? What does the ledger say ([`lead`])? The ledger
+//! is asked in a task of its own. That task goes on if the client hangs up, so that a retry finds
+//! the answer.
+
+mod begin;
+mod cache;
+mod flight;
+mod ids;
+mod inquiry;
+mod judge;
+mod lead;
+mod policy;
+mod queue;
+mod quota;
+mod refusal;
+mod report;
+mod settle;
+mod stored;
+#[cfg(test)]
+mod tests;
+mod verdict;
+
+use std::{
+    fmt,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
+    },
+};
+
+use oncegate_core::domain::{Clock, KeyId};
+use oncegate_ledger::{Ledger, Sealing};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+use self::{cache::ReplayCache, flight::Flights, stored::StoredBytes};
+pub use self::{
+    cache::Replays,
+    inquiry::{Inquired, Inquiry},
+    policy::{Disposition, Policy, Responses},
+    quota::{Full, Quota, Share},
+    refusal::{NotSent, Refusal, Unanswered},
+    stored::StoredLimits,
+    verdict::{Attempt, Call, Execution, Verdict},
+};
+pub(crate) use self::{
+    ids::{Ids, PreviousCall},
+    verdict::{Granted, Judged},
+};
+
+/// Limits of the [`Arbiter`].
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// How many requests may wait in this process for one key. More are refused.
+    pub max_waiters_per_key: usize,
+    /// Bytes of memory for stored answers. 0 keeps none.
+    pub replay_cache: u64,
+    pub stored: StoredLimits,
+}
+
+/// Runs each key at most once. Clones share one state.
+#[derive(Clone)]
+pub struct Arbiter(Arc<Inner>);
+
+struct Inner {
+    ledger: Arc<dyn Ledger>,
+    /// Responses are encrypted on their way to the ledger, and decrypted on their way back.
+    sealing: Sealing,
+    clock: Clock,
+    flights: Arc<Flights>,
+    cache: ReplayCache,
+    stored: StoredBytes,
+    max_waiters_per_key: AtomicUsize,
+    /// All attempts, from before they ask the ledger until their outcome is stored.
+    attempts: TaskTracker,
+    /// Whether new attempts are refused.
+    finishing: AtomicBool,
+    /// Aborts all attempts.
+    stopping: CancellationToken,
+}
+
+// === impl Arbiter ===
+
+impl Arbiter {
+    pub fn new(ledger: Arc<dyn Ledger>, limits: Limits, clock: Clock) -> Self {
+        Self::sealing(ledger, Sealing::default(), limits, clock)
+    }
+
+    pub(crate) fn sealing(
+        ledger: Arc<dyn Ledger>,
+        sealing: Sealing,
+        limits: Limits,
+        clock: Clock,
+    ) -> Self {
+        Self(Arc::new(Inner {
+            ledger,
+            sealing,
+            flights: Arc::default(),
+            stored: StoredBytes::new(limits.stored, clock.clone()),
+            cache: ReplayCache::new(limits.replay_cache, clock.clone()),
+            clock,
+            max_waiters_per_key: AtomicUsize::new(limits.max_waiters_per_key),
+            attempts: TaskTracker::new(),
+            finishing: AtomicBool::new(false),
+            stopping: CancellationToken::new(),
+        }))
+    }
+
+    /// Changes the limits. Requests that already wait keep waiting.
+    pub fn resize(&self, limits: Limits) {
+        self.0.max_waiters_per_key.store(limits.max_waiters_per_key, Ordering::Relaxed);
+        self.0.cache.resize(limits.replay_cache);
+        self.0.stored.resize(limits.stored);
+    }
+
+    /// The number of attempts that run now, including those whose client has left.
+    pub fn in_flight(&self) -> usize {
+        self.0.attempts.len()
+    }
+
+    /// The number of requests in this process that wait for another one with this `key`.
+    pub fn waiters(&self, key: &KeyId) -> usize {
+        self.0.flights.followers(key)
+    }
+
+    /// The keys that this process executes, the longest running first.
+    pub fn executing(&self) -> Vec<KeyId> {
+        let mut owned = self.0.flights.owned();
+        owned.sort_unstable_by_key(|(_, since)| *since);
+        owned.into_iter().map(|(key, _)| key).collect()
+    }
+
+    /// How often the answer of `key` was replayed from the memory of this process.
+    pub fn replays(&self, key: &KeyId) -> Option<Replays> {
+        self.0.cache.replays(key)
+    }
+
+    /// The bytes of memory that the replay cache takes. It first drops what an erasure has outdated, so
+    /// that an idle gateway does too.
+    pub fn cached_bytes(&self) -> u64 {
+        self.0.cache.follow(self.generation());
+        self.0.cache.weight()
+    }
+
+    /// Changes when records that were read earlier must not be replayed from memory anymore.
+    fn generation(&self) -> u64 {
+        self.0.ledger.generation().wrapping_add(self.0.sealing.removals())
+    }
+
+    /// Waits until no attempt runs. Cancel safe.
+    ///
+    /// Stop admitting requests first, or this may never return.
+    pub async fn idle(&self) {
+        self.0.attempts.close();
+        self.0.attempts.wait().await;
+    }
+
+    /// Refuses new attempts, and waits until none runs. Then the ledger can be closed.
+    pub async fn finish(&self) {
+        self.0.finishing.store(true, Ordering::SeqCst);
+        self.idle().await;
+    }
+
+    /// Aborts all attempts and refuses new ones. Keys that may have reached the upstream become
+    /// *unknown*, all others are freed. Returns how many attempts ran.
+    pub fn abort(&self) -> usize {
+        self.0.stopping.cancel();
+        self.in_flight()
+    }
+}
+
+impl fmt::Debug for Arbiter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Arbiter")
+            .field("ledger", &self.0.ledger)
+            .field("in_flight", &self.in_flight())
+            .finish_non_exhaustive()
+    }
+}

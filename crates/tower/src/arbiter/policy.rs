@@ -1,0 +1,125 @@
+//! A route's decisions about unknown outcomes, retention and its upstream's answers.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use http::StatusCode;
+use oncegate_core::domain::{Retention, is_turned_away};
+use oncegate_ledger::Takeover;
+
+/// A route's decisions, made once from the configuration.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Policy {
+    pub takeover: Takeover,
+    pub retention: Retention,
+    pub responses: Arc<Responses>,
+    /// Lets a call finish after the session of its lock is lost, so that its answer is stored for
+    /// the retry. The whole call may take this long. `None` aborts it. Can't be combined with
+    /// takeovers.
+    pub settles_within: Option<Duration>,
+}
+
+/// What the gateway does with an upstream's answer and the key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Disposition {
+    /// The answer is final: it is stored and replayed.
+    Store,
+    /// The upstream did nothing: the answer is passed on, and the key is freed.
+    Release,
+    /// The request may have run: the answer is passed on, and the key becomes unknown.
+    Unknown,
+}
+
+/// A route's own table, which comes before the defaults. A status comes before its class.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Responses {
+    pub statuses: BTreeMap<StatusCode, Disposition>,
+    /// By the first digit of the status, from 2 to 5.
+    pub classes: BTreeMap<u16, Disposition>,
+}
+
+// === impl Responses ===
+
+impl Responses {
+    #[must_use]
+    pub fn status(mut self, status: StatusCode, disposition: Disposition) -> Self {
+        self.statuses.insert(status, disposition);
+        self
+    }
+
+    /// `class` is the first digit, 2 to 5.
+    #[must_use]
+    pub fn class(mut self, class: u16, disposition: Disposition) -> Self {
+        self.classes.insert(class, disposition);
+        self
+    }
+
+    /// Decides about an answer with `status` to attempt number `attempt`.
+    pub fn disposition(&self, status: StatusCode, retry_after: bool, attempt: u32) -> Disposition {
+        let class = status.as_u16() / 100;
+        let stated = self.statuses.get(&status).or_else(|| self.classes.get(&class));
+        stated.copied().unwrap_or_else(|| by_default(status, retry_after, attempt))
+    }
+}
+
+fn by_default(status: StatusCode, retry_after: bool, attempt: u32) -> Disposition {
+    match status.as_u16() {
+        _ if is_turned_away(status) => Disposition::Release,
+        // An upstream that asks the client to come back later has not begun.
+        503 if retry_after => Disposition::Release,
+        // An upstream that deduplicates by itself may still run the first attempt.
+        409 | 423 if attempt >= 2 => Disposition::Unknown,
+        // Many frameworks answer 408 when their own handler takes too long.
+        408 | 502..=504 | 506..=599 => Disposition::Unknown,
+        // Also 500, 501 and 505: the upstream's own handler has ended, and says that it failed.
+        _ => Disposition::Store,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of(status: u16) -> Disposition {
+        by_default(StatusCode::from_u16(status).unwrap(), false, 1)
+    }
+
+    #[test]
+    fn the_defaults_are_as_documented() {
+        for status in [200, 201, 204, 302, 304, 400, 404, 409, 422, 423, 500, 501, 505] {
+            assert_eq!(of(status), Disposition::Store, "{status}");
+        }
+        for status in [401, 403, 407, 421, 425, 429] {
+            assert_eq!(of(status), Disposition::Release, "{status}");
+        }
+        for status in [408, 502, 503, 504, 506, 507, 511, 520, 599] {
+            assert_eq!(of(status), Disposition::Unknown, "{status}");
+        }
+    }
+
+    #[test]
+    fn a_503_with_retry_after_frees_the_key() {
+        let status = StatusCode::SERVICE_UNAVAILABLE;
+        assert_eq!(by_default(status, true, 1), Disposition::Release);
+    }
+
+    /// A payout ran twice because the API's conflict was read as a failure
+    /// (pulgueta/wompi-node#35).
+    #[test]
+    fn a_conflict_on_a_later_attempt_leaves_the_outcome_unknown() {
+        for status in [StatusCode::CONFLICT, StatusCode::LOCKED] {
+            assert_eq!(by_default(status, false, 2), Disposition::Unknown);
+        }
+    }
+
+    #[test]
+    fn an_exact_status_beats_its_class_and_both_beat_the_defaults() {
+        let table = Responses::default()
+            .class(5, Disposition::Store)
+            .status(StatusCode::BAD_GATEWAY, Disposition::Unknown);
+        assert_eq!(table.disposition(StatusCode::GATEWAY_TIMEOUT, false, 1), Disposition::Store);
+        assert_eq!(table.disposition(StatusCode::BAD_GATEWAY, false, 1), Disposition::Unknown);
+        // A class of the route's own table beats the default for `Retry-After` too.
+        assert_eq!(table.disposition(StatusCode::SERVICE_UNAVAILABLE, true, 1), Disposition::Store);
+        assert_eq!(table.disposition(StatusCode::FORBIDDEN, false, 1), Disposition::Release);
+    }
+}

@@ -1,0 +1,64 @@
+//! Measures and logs how long a request waits in the ledger's queue for a key.
+
+use std::{
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use oncegate_core::telemetry::{GaugeGuard, Happened, Transition};
+use oncegate_ledger::{LockPlace, Observer};
+use tokio::time::Instant;
+
+use super::Call;
+
+/// Observes a request until it has the key's lock.
+pub(super) struct QueueWait {
+    call: Arc<Call>,
+    waits: Mutex<Option<Wait>>,
+}
+
+/// A place in the queue.
+struct Wait {
+    since: Instant,
+    place: LockPlace,
+    _waiter: GaugeGuard,
+}
+
+// === impl QueueWait ===
+
+impl QueueWait {
+    pub(super) fn new(call: &Arc<Call>) -> Arc<Self> {
+        Arc::new(Self { call: Arc::clone(call), waits: Mutex::default() })
+    }
+
+    /// Ends the wait. Returns how long it took, and where; `None` if there was none.
+    pub(super) fn finish(&self) -> Option<(Duration, LockPlace)> {
+        self.waits().take().map(|wait| (wait.since.elapsed(), wait.place))
+    }
+
+    fn waits(&self) -> MutexGuard<'_, Option<Wait>> {
+        self.waits.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Observer for QueueWait {
+    fn queued(&self, place: &LockPlace) {
+        *self.waits() = Some(Wait {
+            since: Instant::now(),
+            place: place.clone(),
+            _waiter: self.call.metrics.waiter(),
+        });
+        self.call.log(Transition::Created, Some(place), None);
+        self.call.remember(Happened::Waited, None);
+    }
+
+    fn woken(&self, place: &LockPlace) {
+        self.call.log(Transition::WatchFired, Some(place), None);
+    }
+}
+
+impl std::fmt::Debug for QueueWait {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("QueueWait").field("waits", &self.waits().is_some()).finish_non_exhaustive()
+    }
+}

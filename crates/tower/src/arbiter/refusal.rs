@@ -1,0 +1,88 @@
+//! The reasons to refuse a request, and what they mean for its retry.
+
+use oncegate_core::domain::Part;
+use oncegate_ledger::KeyState;
+
+/// Why a request doesn't get an answer of the upstream.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// The key belongs to a different request. The first part that differs, if it is known.
+    KeyReused(KeyState, Option<Part>),
+    /// A request with this key still runs, and this one has waited long enough.
+    InProgress,
+    OutcomeUnknown,
+    /// The outcome is unknown, but the gateway will ask the upstream again.
+    AskingUpstream,
+    /// Too many requests wait in this process for this key.
+    TooManyWaiters,
+    /// Nothing was sent for this request.
+    NotSent {
+        reason: NotSent,
+        /// Whether an earlier attempt may have run.
+        may_have_run: bool,
+        /// If so, whether a retry can still get an answer.
+        can_settle: bool,
+    },
+    /// The request was sent, and how it ended is unknown.
+    Unanswered {
+        reason: Unanswered,
+        /// Whether a retry can still get an answer.
+        can_settle: bool,
+    },
+    /// A limit of the ledger is reached.
+    LedgerOverloaded,
+    RecordUnreadable,
+    /// The session was lost while waiting for the lock.
+    SessionLostWaiting,
+    /// The upstream answered, and the gateway still tries to store that.
+    AnswerNotStored,
+}
+
+/// Why nothing was sent for a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NotSent {
+    LedgerUnavailable,
+    /// The lock was lost, or the gateway stopped.
+    SessionLost,
+    UpstreamUnreachable,
+}
+
+/// Why a request that was sent has no answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unanswered {
+    /// The lock was lost while the upstream worked.
+    SessionLost,
+    /// The gateway stopped while the upstream worked.
+    Stopped,
+    /// The connection broke, or the answer was invalid.
+    Interrupted,
+    TimedOut,
+}
+
+// === impl Refusal ===
+
+impl Refusal {
+    /// The same on a route that sends the retry of each attempt that it has begun.
+    pub(crate) fn retried(mut self) -> Self {
+        if let Self::NotSent { can_settle, may_have_run: true, .. }
+        | Self::Unanswered { can_settle, .. } = &mut self
+        {
+            *can_settle = true;
+        }
+        self
+    }
+}
+
+impl From<NotSent> for Refusal {
+    /// For a request that began no attempt, or the first one.
+    fn from(reason: NotSent) -> Self {
+        Self::NotSent { reason, may_have_run: false, can_settle: false }
+    }
+}
+
+impl From<Unanswered> for Refusal {
+    /// Only a person can settle the key.
+    fn from(reason: Unanswered) -> Self {
+        Self::Unanswered { reason, can_settle: false }
+    }
+}

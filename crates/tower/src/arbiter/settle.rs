@@ -1,0 +1,212 @@
+//! Stores how an attempt ended, and decides what its client gets.
+
+use std::sync::Arc;
+
+use oncegate_core::{
+    domain::{Cause, Record, StoredBody, StoredResponse},
+    telemetry::{AnswerDropped, Happened},
+};
+use oncegate_ledger::{EndError, Ended, Hold};
+
+use super::{
+    Arbiter, Call, Disposition, Execution, NotSent, Refusal, Unanswered, Verdict,
+    judge::replay_or_refuse, report::numbers,
+};
+
+const TARGET: &str = "oncegate::arbiter::settle";
+
+// === impl Arbiter ===
+
+impl Arbiter {
+    /// Stores the outcome. The client is answered only after this.
+    pub(super) async fn settle<L>(
+        &self,
+        call: &Call,
+        hold: Hold,
+        execution: Execution<L>,
+    ) -> Verdict<L> {
+        let can_settle = call.can_settle(hold.attempt());
+        let refusal = match execution {
+            Execution::Answered { stored, disposition: Disposition::Store, live } => {
+                return self.commit(call, hold, stored, live).await;
+            }
+            Execution::Answered { stored, disposition: Disposition::Release, live } => {
+                let ended = free(call, hold).await;
+                return self.pass_on(call, ended, (stored, live), can_settle);
+            }
+            Execution::Answered { stored, disposition: Disposition::Unknown, live } => {
+                let cause = Cause::Status(stored.status.as_u16());
+                let ended = leave_unknown(call, hold, cause).await;
+                return self.pass_on(call, ended, (stored, live), can_settle);
+            }
+            Execution::InUse { response, live } => {
+                let ended = leave_unknown(call, hold, Cause::InUse).await;
+                return self.pass_on(call, ended, (response, live), can_settle);
+            }
+            Execution::NotSent => release(call, hold, NotSent::UpstreamUnreachable).await,
+            Execution::Lapsed => release(call, hold, NotSent::SessionLost).await,
+            Execution::Interrupted => {
+                abandon(call, hold, Cause::Interrupted, Unanswered::Interrupted).await
+            }
+            Execution::TimedOut => abandon(call, hold, Cause::TimedOut, Unanswered::TimedOut).await,
+        };
+        Verdict::Refused(refusal)
+    }
+
+    /// Stores the answer for retries.
+    async fn commit<L>(
+        &self,
+        call: &Call,
+        hold: Hold,
+        response: StoredResponse,
+        live: L,
+    ) -> Verdict<L> {
+        let can_settle = call.can_settle(hold.attempt());
+        let response = self.drop_if_full(call, response);
+        let (stored, clear) = match self.0.sealing.seal(&call.key, hold.token(), &response) {
+            Some(sealed) => (sealed, Some(response)),
+            None => (response, None),
+        };
+        let generation = self.generation();
+        match hold.commit(stored).await {
+            Ok(Ended::Completed(record)) => {
+                let record = in_clear_text(record, clear);
+                let (attempt, status) = ((record.attempt, record.token), record.response.status);
+                call.remember(Happened::Answered(status), Some(attempt));
+                if status.is_server_error() {
+                    call.metrics.stored_failures(1);
+                }
+                let bytes = record.response.stored_bytes();
+                let retention = record.response.retention(call.policy.retention.completed);
+                self.0.stored.add(call.permit.scope(), bytes, retention);
+                let remaining = self.0.ledger.remaining(&record);
+                self.0.cache.insert(call.key, &record, remaining, generation);
+                Verdict::Executed { live, record }
+            }
+            Ok(Ended::Decided(record)) => self.replay_decided(call, record),
+            Ok(Ended::Released | Ended::Unknown) => Verdict::Refused(Refusal::AnswerNotStored),
+            Err(error) => Verdict::Refused(end_failed(call, &error, can_settle)),
+        }
+    }
+
+    /// Reduces an answer to a tombstone if the ledger has no room for it. The request has run, so it
+    /// needs a record in any case.
+    fn drop_if_full(&self, call: &Call, response: StoredResponse) -> StoredResponse {
+        if response.is_tombstone() {
+            call.metrics.answer_dropped(AnswerDropped::MaxStoredBody);
+            return response;
+        }
+        let (bytes, total) = (response.stored_bytes(), self.0.ledger.stored_bytes());
+        match self.0.stored.exceeded(call.permit.scope(), bytes, total) {
+            None => response,
+            Some(reason) => {
+                call.metrics.answer_dropped(reason);
+                response.into_tombstone()
+            }
+        }
+    }
+
+    /// Passes on an answer that is not stored. `ended` is the result of ending its attempt.
+    fn pass_on<L>(
+        &self,
+        call: &Call,
+        ended: Result<Ended, EndError>,
+        (response, live): (StoredResponse, L),
+        can_settle: bool,
+    ) -> Verdict<L> {
+        let disposition = match ended {
+            Ok(Ended::Released | Ended::Completed(_)) => Disposition::Release,
+            // This can also follow a release, if an earlier attempt may have run.
+            Ok(Ended::Unknown) => Disposition::Unknown,
+            Ok(Ended::Decided(record)) => return self.replay_decided(call, record),
+            Err(error) => return Verdict::Refused(end_failed(call, &error, can_settle)),
+        };
+        Verdict::NotStored { live, response: Arc::new(response), disposition }
+    }
+
+    /// Gives a client the response that an operator has stored while its call ran.
+    fn replay_decided<L>(&self, call: &Call, record: Arc<Record>) -> Verdict<L> {
+        match self.0.sealing.open(&call.key, record) {
+            Ok(record) => replay_or_refuse(call, record, false),
+            Err(error) => Verdict::Refused(call.begin_failed(&error)),
+        }
+    }
+}
+
+/// Spares the decryption of a response that was just stored. The ledger may have dropped its body, and an
+/// operator may have erased it.
+fn in_clear_text(record: Arc<Record>, clear: Option<StoredResponse>) -> Arc<Record> {
+    let Some(mut response) = clear.filter(|_| record.response.is_sealed()) else { return record };
+    if record.response.is_tombstone() {
+        response.body = StoredBody::Dropped;
+    }
+    Arc::new(Record { response, ..Arc::unwrap_or_clone(record) })
+}
+
+/// Frees the key of an attempt that sent nothing because of `reason`. If an earlier attempt may have
+/// run, the key stays unknown, and the refusal says so.
+pub(super) async fn release(call: &Call, hold: Hold, reason: NotSent) -> Refusal {
+    // Only a key whose outcome is unknown gets another attempt.
+    let may_have_run = hold.attempt() > 1;
+    let can_settle = may_have_run && call.can_settle(hold.attempt());
+    let reason = match free(call, hold).await {
+        Ok(_) => reason,
+        Err(EndError::LockLost) => NotSent::SessionLost,
+        // The ledger keeps trying to free the key.
+        Err(EndError::NotStored { .. }) => NotSent::LedgerUnavailable,
+    };
+    Refusal::NotSent { reason, may_have_run, can_settle }
+}
+
+/// Ends an attempt that executed nothing.
+async fn free(call: &Call, hold: Hold) -> Result<Ended, EndError> {
+    let attempt = numbers(&hold);
+    let ended = hold.release().await;
+    if matches!(ended, Ok(Ended::Released)) {
+        call.remember(Happened::Freed, Some(attempt));
+    }
+    ended
+}
+
+/// Leaves the key unknown and returns the refusal.
+///
+/// It does so even if this could not be stored: the intent stays in the ledger, and without a
+/// holder it means that the outcome is unknown.
+pub(super) async fn abandon(call: &Call, hold: Hold, cause: Cause, reason: Unanswered) -> Refusal {
+    let can_settle = call.can_settle(hold.attempt());
+    drop(leave_unknown(call, hold, cause).await);
+    Refusal::Unanswered { reason, can_settle }
+}
+
+async fn leave_unknown(call: &Call, hold: Hold, cause: Cause) -> Result<Ended, EndError> {
+    let (attempt, token) = numbers(&hold);
+    let ended = hold.abandon(cause).await;
+    call.remember(Happened::Unknown(cause), Some((attempt, token)));
+    tracing::warn!(
+        target: TARGET,
+        route = &*call.origin.route,
+        request_id = &*call.origin.request_id,
+        key_id = %call.key,
+        attempt,
+        fencing_token = token.get(),
+        %cause,
+        stored = ended.is_ok(),
+        "outcome of the key is unknown; see `oncegate keys show`"
+    );
+    ended
+}
+
+fn end_failed(call: &Call, error: &EndError, can_settle: bool) -> Refusal {
+    tracing::error!(
+        target: TARGET,
+        route = &*call.origin.route,
+        request_id = &*call.origin.request_id,
+        key_id = %call.key,
+        error = error as &dyn std::error::Error,
+        "upstream answered, but the outcome could not be stored"
+    );
+    match error {
+        EndError::LockLost => Refusal::Unanswered { reason: Unanswered::SessionLost, can_settle },
+        EndError::NotStored { .. } => Refusal::AnswerNotStored,
+    }
+}

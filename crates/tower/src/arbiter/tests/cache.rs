@@ -1,0 +1,96 @@
+//! The memory that the replay cache takes, counted by the allocator, and what it forgets.
+
+use oncegate_core::domain::{AttemptId, FencingToken, Fingerprint, KeyId, Record};
+use oncegate_ledger::codec::{Codec, Stored};
+
+use super::*;
+use crate::arbiter::cache::ReplayCache;
+
+/// A record as an execution leaves it: each part in memory of its own.
+fn executed(lines: usize, body: usize) -> Record {
+    let mut headers = HeaderMap::new();
+    for line in 0..lines {
+        let name = HeaderName::from_bytes(format!("x-header-{line}").as_bytes()).unwrap();
+        headers.append(name, HeaderValue::from_str("0123456789abcdef").unwrap());
+    }
+    let response = StoredResponse {
+        status: StatusCode::CREATED,
+        reason: None,
+        headers,
+        body: StoredBody::Kept(vec![b'x'; body].into()),
+    };
+    Record {
+        attempt_id: AttemptId::random(),
+        attempt: 1,
+        token: FencingToken::new(1),
+        fingerprint: Fingerprint {
+            recipe: Arc::new(Recipe::new(BodyMode::Raw, Vec::new(), true)),
+            digest: [0; 32],
+            outline: None,
+        },
+        origin: Origin {
+            route: "charges".into(),
+            gateway: "gateway-1-0123456789abcdef".into(),
+            request_id: "0123456789abcdef0123456789abcdef".into(),
+            trace: None,
+        },
+        response: response.compact(),
+        completed_at: Timestamp::from_millis(0),
+        expires_at: Timestamp::from_millis(0),
+    }
+}
+
+/// The same as it is read from an ensemble.
+fn read(lines: usize, body: usize) -> Record {
+    let (codec, key) = (Codec::default().with_summary(), KeyId::from_bytes([1; 32]));
+    let value = Bytes::from(codec.encode_record(&key, &executed(lines, body)));
+    let Ok(Stored::Completed(record)) = codec.decode(&key, &value) else { panic!("a record") };
+    record
+}
+
+/// Fills a cache and returns the bytes that this allocated.
+fn fill(bound: u64, record: impl Fn() -> Record) -> u64 {
+    // Three times as much as fits, so that it has dropped records of every age.
+    let count = 3 * bound / record().memory() as u64;
+    let mut filled = None;
+    let measured = allocation_counter::measure(|| {
+        let cache = ReplayCache::new(bound, Clock::system());
+        for number in 0..count {
+            let mut key = [0; 32];
+            key[..8].copy_from_slice(&number.to_le_bytes());
+            cache.insert(KeyId::from_bytes(key), &Arc::new(record()), WAIT, 0);
+        }
+        filled = Some(cache);
+    });
+    measured.bytes_current.try_into().unwrap()
+}
+
+#[test]
+fn a_full_cache_uses_its_whole_limit_and_not_more() {
+    const BOUND: u64 = 4 << 20;
+    for (lines, body) in [(0, 0), (2, 50), (10, 300), (40, 0), (5, 2_000), (5, 60_000)] {
+        for (origin, taken) in [
+            ("executed", fill(BOUND, || executed(lines, body))),
+            ("read", fill(BOUND, || read(lines, body))),
+        ] {
+            let share = taken * 100 / BOUND;
+            assert!(
+                (50..=100).contains(&share),
+                "{share} %: {lines} lines, {body} bytes, {origin}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_record_whose_read_began_before_an_erasure_is_not_replayed_after_it() {
+    let (cache, key) = (ReplayCache::new(1 << 20, Clock::system()), KeyId::from_bytes([1; 32]));
+    let record = Arc::new(executed(1, 1));
+    cache.insert(key, &record, Duration::from_hours(1), 0);
+    assert!(cache.get(&key, 0).is_some());
+    assert!(cache.get(&key, 1).is_none());
+
+    cache.insert(key, &record, Duration::from_hours(1), 0);
+
+    assert!(cache.get(&key, 1).is_none());
+}

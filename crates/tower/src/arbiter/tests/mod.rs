@@ -1,0 +1,196 @@
+//! Tests the arbiter with an embedded ledger, in paused time and with virtual latencies.
+
+mod cache;
+mod clocks;
+mod endings;
+mod holds;
+mod inquiry;
+mod joining;
+mod leases;
+mod opening;
+mod sweeps;
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
+    time::Duration,
+};
+
+use bytes::Bytes;
+use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
+use oncegate_core::{
+    domain::{
+        BodyMode, Clock, IdempotencyKey, KeyFormat, KeyId, KeyRules, Origin, Recipe, Retention,
+        Scope, ScopeRule, ScopeSource, StoredBody, StoredResponse, Subject, Timestamp,
+    },
+    telemetry::{KeyNaming, RouteMetrics, trace::Trace},
+};
+use oncegate_embedded::{Embedded, Settings};
+use oncegate_ledger::Takeover;
+use tokio::time::{Instant, sleep};
+
+use super::{
+    Arbiter, Attempt, Call, Disposition, Execution, Limits, Policy, Quota, Refusal, Responses,
+    StoredLimits, Verdict,
+};
+
+/// How long the ledger takes for each step, the upstream for its work, and a request waits.
+const STEP: Duration = Duration::from_millis(2);
+const WORK: Duration = Duration::from_millis(10);
+const WAIT: Duration = Duration::from_secs(10);
+
+const START: Timestamp = Timestamp::from_millis(1_700_000_000_000);
+
+/// An arbiter with its ledger, and the upstream's counter.
+#[derive(Clone)]
+struct World {
+    arbiter: Arbiter,
+    ledger: Arc<Embedded>,
+    clock: Clock,
+    in_flight: Quota,
+    executions: Arc<AtomicU32>,
+    policy: Policy,
+    recipe: Arc<Recipe>,
+    wait: Option<Duration>,
+}
+
+impl World {
+    fn new() -> Self {
+        Self::with_waiters(100)
+    }
+
+    fn with_waiters(max_waiters_per_key: usize) -> Self {
+        Self::at(Clock::following_tokio(START), max_waiters_per_key)
+    }
+
+    fn at(clock: Clock, max_waiters_per_key: usize) -> Self {
+        let settings = Settings { clock: clock.clone(), ..Settings::memory() };
+        let ledger = Arc::new(Embedded::with_latency(&settings, STEP));
+        let limits =
+            Limits { max_waiters_per_key, replay_cache: 1 << 20, stored: StoredLimits::default() };
+        Self {
+            arbiter: Arbiter::new(Arc::clone(&ledger) as _, limits, clock.clone()),
+            ledger,
+            clock,
+            in_flight: Quota::new(1000, 1000),
+            executions: Arc::default(),
+            wait: Some(WAIT),
+            recipe: Arc::new(Recipe::new(BodyMode::Raw, vec![], true)),
+            policy: Policy {
+                takeover: Takeover::Never,
+                retention: Retention {
+                    completed: Duration::from_hours(1),
+                    unknown: Some(Duration::from_hours(1)),
+                },
+                responses: Arc::new(Responses::default()),
+                settles_within: None,
+            },
+        }
+    }
+
+    fn executions(&self) -> u32 {
+        self.executions.load(Ordering::SeqCst)
+    }
+
+    fn call(&self, key: &str, body: &'static str) -> Call {
+        let name = HeaderName::from_static("idempotency-key");
+        let headers = HeaderMap::from_iter([(name.clone(), HeaderValue::from_str(key).unwrap())]);
+        let rules = KeyRules { max_length: 255, format: KeyFormat::Any };
+        let key = IdempotencyKey::read(&headers, &name, rules).unwrap().unwrap();
+        let rule = ScopeRule { source: ScopeSource::None, anonymous: false };
+        let scope = Scope::read(&headers, &rule).unwrap();
+        let subject = Subject {
+            method: Method::POST,
+            authority: "".into(),
+            path: "/v1/charges".into(),
+            query: None,
+            headers: HeaderMap::new(),
+            body: Bytes::from_static(body.as_bytes()),
+            secret: None,
+        };
+        Call {
+            key: KeyId::new(None, "charges", &scope, &key),
+            fingerprint: subject.fingerprint(&self.recipe),
+            subject: Arc::new(subject),
+            origin: Origin {
+                route: "charges".into(),
+                gateway: "g".into(),
+                request_id: "r".into(),
+                trace: None,
+            },
+            stored_key: None,
+            policy: Arc::new(self.policy.clone()),
+            wait_until: self.wait.map(|wait| Instant::now() + wait),
+            permit: Arc::new(self.in_flight.take(Some(scope), 1).unwrap()),
+            idempotency_key: key,
+            inquiry: None,
+            key_naming: KeyNaming::Plain,
+            metrics: RouteMetrics::new("charges"),
+            trace: Trace::default(),
+        }
+    }
+
+    /// A request that reaches the upstream, works there and ends as `ends` says.
+    async fn request_ending(
+        &self,
+        body: &'static str,
+        ends: impl FnOnce(u32) -> Execution<u32> + Send + 'static,
+    ) -> Verdict<u32> {
+        let executions = Arc::clone(&self.executions);
+        let execute = move |attempt: Attempt| async move {
+            if attempt.gate.open().is_err() {
+                return Execution::Lapsed;
+            }
+            let number = executions.fetch_add(1, Ordering::SeqCst) + 1;
+            sleep(WORK).await;
+            ends(number)
+        };
+        self.arbiter.judge(self.call("k", body), execute).await
+    }
+
+    async fn request(&self, body: &'static str) -> Verdict<u32> {
+        self.request_ending(body, |number| answered(number, 201)).await
+    }
+}
+
+/// A new arbiter with an empty cache, on the ledger of `world`.
+fn fresh_process(world: &World) -> Arbiter {
+    let limits =
+        Limits { max_waiters_per_key: 100, replay_cache: 1 << 20, stored: StoredLimits::default() };
+    Arbiter::new(Arc::clone(&world.ledger) as _, limits, world.clock.clone())
+}
+
+/// The answer of execution `number`, in its body.
+fn answered(number: u32, status: u16) -> Execution<u32> {
+    let status = StatusCode::from_u16(status).unwrap();
+    let disposition = Responses::default().disposition(status, false, 1);
+    let body = StoredBody::Kept(Bytes::from(number.to_string()));
+    let stored = StoredResponse { status, reason: None, headers: HeaderMap::new(), body };
+    Execution::Answered { stored, disposition, live: number }
+}
+
+/// The number of the execution whose answer a request got.
+#[track_caller]
+fn answer_of(verdict: &Verdict<u32>) -> u32 {
+    let stored = match verdict {
+        Verdict::Executed { live, .. } | Verdict::NotStored { live, .. } => return *live,
+        Verdict::Replay { record, .. } => &record.response,
+        Verdict::Shared { response } => response,
+        Verdict::Refused(refusal) => panic!("refused: {refusal:?}"),
+    };
+    let StoredBody::Kept(body) = &stored.body else { panic!("tombstone") };
+    std::str::from_utf8(body).unwrap().parse().unwrap()
+}
+
+#[track_caller]
+fn refusal_of(verdict: &Verdict<u32>) -> Refusal {
+    match verdict {
+        Verdict::Refused(refusal) => *refusal,
+        Verdict::Executed { .. }
+        | Verdict::NotStored { .. }
+        | Verdict::Shared { .. }
+        | Verdict::Replay { .. } => panic!("not refused: {verdict:?}"),
+    }
+}

@@ -1,0 +1,11 @@
+//! What the layer and a proxy tell each other about a call of an upstream.
+
+mod delivery;
+mod error;
+mod guarantee;
+
+pub use self::{
+    delivery::Delivery,
+    error::{NotSentByBalancer, UpstreamError},
+    guarantee::Guarantee,
+};

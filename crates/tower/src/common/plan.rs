@@ -1,0 +1,218 @@
+//! Checks the common settings against each other, and opens their ledger.
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_core::{
+    domain::{Cause, Clock, Secret},
+    settings::{Name, Value, Warnings},
+    telemetry::{KeyNaming, trace::Tracer, unknown_keys},
+};
+use oncegate_ledger::{
+    CurrentRules, Entry, KeyRules, KeyState, Ledger, Operator, Query, UnknownRetention,
+    backend::{Backend, IfInUse, Local, OpenError, Opened},
+    codec::AnswerSecrets,
+    section::Common,
+};
+use tokio::time::{Instant, timeout};
+use uuid::Uuid;
+
+use super::{ledger::LedgerModel, limits::Limits};
+use crate::{
+    agreement::{Agreement, RouteView, shared::SharedRules},
+    arbiter::{Arbiter, Quota},
+    idempotency::{FairSemaphore, Protection, Shared},
+    routing::Disputes,
+};
+
+const TARGET: &str = "oncegate::app::ledger";
+
+/// The settings that a layer and a gateway both have.
+#[derive(Debug)]
+pub struct Plan<'a> {
+    /// Without the suffix that each start adds.
+    pub gateway_id: &'a str,
+    pub ledger: &'a LedgerModel,
+    /// The only ledger that may be used.
+    pub ledger_id: Option<Uuid>,
+    pub limits: &'a Limits,
+    pub key_secret: Option<&'a Secret>,
+    pub answer_secrets: &'a AnswerSecrets,
+    /// In the order of matching.
+    pub routes: Vec<RouteView<'a>>,
+    /// How long running requests may take after the order to stop.
+    pub drain: Duration,
+}
+
+/// How long a shutdown may take.
+#[derive(Clone, Copy, Debug)]
+pub struct Deadlines {
+    /// For the requests in flight.
+    pub drain: Duration,
+    /// For closing the ledger.
+    pub close: Duration,
+}
+
+/// A shared ledger waits for `ledger.timeout` itself. After that, it may take this long to end
+/// its sessions, which releases their locks.
+const SESSIONS_CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Between two reminders that the file of the ledger is not free.
+const REMINDER_INTERVAL: Duration = Duration::from_mins(1);
+
+// === impl Plan ===
+
+impl Plan<'_> {
+    /// Refuses routes that the limits or the ledger can't serve. `routes` is their place in the file,
+    /// and `sections` has the `idempotency` of each protected one.
+    pub fn check<'v>(&self, routes: &Value<'_>, sections: impl IntoIterator<Item = Value<'v>>) {
+        for (rules, section) in self.protections().zip(sections) {
+            self.limits.check_route(rules, &section);
+            self.ledger.check_route(rules, &section);
+        }
+        self.ledger.check_rules(|| self.agreement(), routes);
+    }
+
+    /// Warns about the secrets and the ledger. `ssl_mode` is the variable `PGSSLMODE`, or empty.
+    pub fn warn(&self, warnings: &mut Warnings<'_>, ssl_mode: &str) {
+        warnings.secret(&["key_secret"], self.key_secret);
+        if self.answer_secrets.is_sealing() && self.key_secret.is_none() {
+            let text = "without `key_secret`, anyone who can read the ledger can test guesses \
+                        about requests; set it, with `previous_key_secret: none` if the ledger has keys";
+            warnings.warn(Name::FingerprintsGuessable, &["answer_secrets"], text);
+        }
+        warnings.bare_references();
+        self.ledger.section().warn(warnings, ssl_mode);
+    }
+
+    /// The configured id with a random suffix, so that each start has its own.
+    pub fn new_gateway_id(&self) -> Arc<str> {
+        let suffix = Uuid::new_v4().simple().to_string();
+        Arc::from(format!("{}-{}", self.gateway_id, &suffix[..8]))
+    }
+
+    pub fn agreement(&self) -> Agreement {
+        Agreement::new(self.key_secret, &self.routes)
+    }
+
+    /// The ledger, for a command or a comparison. Connects to nothing yet.
+    pub fn backend(&self) -> Box<dyn Backend> {
+        self.construct(self.new_gateway_id()).0
+    }
+
+    fn construct(&self, gateway: Arc<str>) -> (Box<dyn Backend>, Disputes) {
+        let backend = self.ledger.section().backend(Common {
+            timeout: self.ledger.timeout,
+            gateway,
+            clock: Clock::system(),
+            key_rules: CurrentRules::for_ledger(self.ledger_id),
+            has_receipts: self.protections().all(|it| it.receipts.is_some()),
+        });
+        let (rules, disputes) = self.key_rules(&*backend);
+        backend.rules().set(rules);
+        backend.rules().set_retention(self.unknown_retention());
+        backend.rules().sealing.set(self.answer_secrets);
+        (backend, disputes)
+    }
+
+    /// A ledger whose file is in use may open later.
+    pub async fn open(
+        &self,
+        gateway: &Arc<str>,
+        if_in_use: IfInUse,
+    ) -> Result<(Opened, Disputes), OpenError> {
+        let (backend, disputes) = self.construct(Arc::clone(gateway));
+        let mut opened = backend.open(if_in_use).await?;
+        opened.operator = opened.rules.sealing.around(opened.operator);
+        let (operator, local, usual) =
+            (Arc::clone(&opened.operator), opened.local.clone(), self.drain);
+        tokio::spawn(async move {
+            if let Some(embedded) = local {
+                report_delay(&*embedded, usual).await;
+            }
+            report_unknown(operator).await;
+        });
+        Ok((opened, disputes))
+    }
+
+    /// The key rules for the ledger, and the requests to refuse while it has conflicting ones.
+    pub fn key_rules(&self, backend: &dyn Backend) -> (Arc<dyn KeyRules>, Disputes) {
+        if !backend.is_shared() {
+            return (Arc::new(self.agreement()), Disputes::default());
+        }
+        let rules = SharedRules::of(self.agreement());
+        let disputes = rules.disputes();
+        (Arc::new(rules), disputes)
+    }
+
+    pub fn unknown_retention(&self) -> UnknownRetention {
+        let routes = self.routes.iter().filter_map(|route| {
+            let rules = route.protection?;
+            Some((route.name, &*rules.namespace, rules.policy.retention.unknown))
+        });
+        UnknownRetention::new(&routes.collect::<Vec<_>>())
+    }
+
+    pub fn arbiter(&self, ledger: Arc<dyn Ledger>, rules: &CurrentRules) -> Arbiter {
+        Arbiter::sealing(ledger, rules.sealing.clone(), self.limits.of_arbiter(), Clock::system())
+    }
+
+    /// What the layer needs without a gateway around it.
+    pub fn shared(&self, arbiter: Arbiter, gateway: Arc<str>) -> Shared {
+        let limits = self.limits;
+        Shared {
+            arbiter,
+            in_flight: Quota::new(limits.max_in_flight, limits.max_in_flight_per_scope),
+            buffered: Quota::new(limits.buffered_bodies, limits.buffered_bodies_per_scope),
+            hashing: FairSemaphore::default(),
+            body_timeout: Shared::BODY_TIMEOUT,
+            gateway,
+            secret: self.key_secret.cloned().map(Arc::new),
+            key_naming: KeyNaming::default(),
+            inquiry: None,
+            tracer: Tracer::default(),
+            tally: None,
+        }
+    }
+
+    pub fn deadlines(&self) -> Deadlines {
+        Deadlines { drain: self.drain, close: self.ledger.timeout + SESSIONS_CLOSE_TIMEOUT }
+    }
+
+    fn protections(&self) -> impl Iterator<Item = &Protection> {
+        self.routes.iter().filter_map(|route| route.protection)
+    }
+}
+
+/// Resolves once the file is open. The old process should release it within the `usual` time.
+async fn report_delay(embedded: &dyn Local, usual: Duration) {
+    let Err(error) = embedded.health() else { return };
+    tracing::info!(
+        target: TARGET,
+        reason = %error,
+        "requests with keys wait until the ledger file is free"
+    );
+    let (started, mut pause) = (Instant::now(), usual.max(REMINDER_INTERVAL));
+    while timeout(pause, embedded.until_open()).await.is_err() {
+        let Err(error) = embedded.health() else { return };
+        tracing::error!(
+            target: TARGET,
+            reason = %error,
+            "requests with keys are refused, because the ledger file is not free"
+        );
+        pause = REMINDER_INTERVAL;
+    }
+    tracing::info!(target: TARGET, waited = ?started.elapsed(), "ledger file is open");
+}
+
+/// Logs how many keys are unknown since earlier gateways have stopped.
+async fn report_unknown(operator: Arc<dyn Operator>) {
+    const LIMIT: usize = 1000;
+    let query = Query { state: Some(KeyState::Unknown), limit: LIMIT, ..Query::default() };
+    let Ok(page) = operator.list(query).await else { return };
+    let Some(newest) = page.entries.first() else { return };
+    let gateway = &newest.origin.gateway;
+    let is_gone =
+        |entry: &Entry| entry.cause == Some(Cause::HolderGone) && entry.origin.gateway == *gateway;
+    let stopped = page.entries.iter().all(is_gone).then_some(&**gateway);
+    unknown_keys(page.entries.len(), page.next.is_some(), stopped);
+}

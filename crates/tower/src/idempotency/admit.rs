@@ -1,0 +1,184 @@
+//! Verifies a request, reads its key, scope and body, and computes its fingerprint.
+//!
+//! All of this happens before any lock is taken, so a request that is refused here touches no key.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http::{HeaderMap, Method, Request, Uri, header, request::Parts};
+use http_body::Body;
+use oncegate_core::{
+    domain::{IdempotencyKey, KeyId, Origin, Scope, Subject},
+    telemetry::{KeyedAccess, trace::Trace},
+};
+use tokio::time::Instant;
+
+use super::{
+    Shared,
+    annex::annex,
+    caller::{caller_of, claims_of, unidentified},
+    fingerprint::fingerprint,
+    key,
+    keyed_route::KeyedRoute,
+    previous,
+    receive::{out_of_memory, overloaded, receive},
+    signature::check_signature,
+};
+use crate::{
+    arbiter::{Call, Full, Ids, Share},
+    message::{RequestId, problem::Problem},
+};
+
+/// What becomes of a request that is not refused.
+#[expect(clippy::large_enum_variant, reason = "the large one is the usual one")]
+pub(super) enum Admission {
+    Keyed(Admitted),
+    /// It has no key and needs none. The share counts it as in flight.
+    Keyless(Request<Bytes>, Share),
+}
+
+/// A keyed request whose body has been read.
+pub(super) struct Admitted {
+    pub(super) call: Call,
+    pub(super) ids: Ids,
+    /// Without the headers, which are in the call's subject.
+    pub(super) parts: Parts,
+    /// Memory for the answer.
+    pub(super) room: Arc<Share>,
+}
+
+/// A request whose body is still to be read.
+pub(super) struct KeyedRequest<'a, B> {
+    pub(super) request: Request<B>,
+    /// The key in its header.
+    pub(super) key: Option<IdempotencyKey>,
+    pub(super) id: &'a RequestId,
+}
+
+pub(super) async fn admit<B>(
+    KeyedRequest { request, key, id }: KeyedRequest<'_, B>,
+    KeyedRoute { shared, settings, metrics, .. }: &KeyedRoute,
+) -> Result<Admission, Problem>
+where
+    B: Body<Data = Bytes>,
+{
+    let (mut parts, body) = request.into_parts();
+    let claims = claims_of(&parts, settings).await;
+    let caller = caller_of(&parts.headers, &parts.extensions);
+    let identified = claims.as_ref().map_err(Problem::clone).and_then(|claims| {
+        settings.scope.identify(caller, claims).map_err(|it| unidentified(&it, &settings.scope))
+    });
+    let (scope, missing) = match identified {
+        Ok(scope) => (scope, None),
+        // A request without a key needs no caller. All such requests share the limits of one.
+        Err(missing) if settings.may_pass(&parts.headers) => (Scope::anonymous(), Some(missing)),
+        Err(missing) => return Err(missing),
+    };
+    let previous_scope = settings
+        .previous
+        .as_ref()
+        .and_then(|it| it.scope.identify(caller, claims.as_ref().ok()?).ok());
+    let access = parts.extensions.get::<KeyedAccess>();
+    let identify = |key: &IdempotencyKey| {
+        let id = KeyId::new(shared.secret.as_deref(), &settings.namespace, &scope, key);
+        if let Some(access) = access {
+            access.set_key(id, shared.key_naming.name(key, &id));
+        }
+        id
+    };
+    let known_id = key.as_ref().map(identify);
+    // With `scope: none` all requests have the same scope, so the limits per caller don't apply.
+    let caller = (!settings.scope.is_none()).then_some(scope);
+    let buffered = Arc::new(shared.buffered.share(caller));
+    let body = receive(body, Arc::clone(&buffered), shared, settings).await?;
+    let threads = (caller, &shared.hashing);
+    check_signature(&parts.headers, &body, settings, threads).await?;
+    let received = (parts.uri.query(), &parts.headers, &body);
+    let Some(key) = key::in_request(key, received, settings, threads).await? else {
+        if let Some(misspelled) = parts.extensions.remove::<Problem>() {
+            return Err(misspelled);
+        }
+        // Anybody can send these requests, so they must not keep payments out.
+        let permit = shared
+            .in_flight
+            .take_spare(1)
+            .map_err(|_| overloaded("Too many requests are in flight.").without_key())?;
+        return Ok(Admission::Keyless(Request::from_parts(parts, body), permit));
+    };
+    if let Some(missing) = missing {
+        return Err(missing);
+    }
+    let key_id = known_id.unwrap_or_else(|| identify(&key));
+    // Taken only now, so that a client that sends nothing can't keep others out.
+    let permit = shared.in_flight.take(caller, 1).map_err(|full| {
+        overloaded(match full {
+            Full::Total => "Too many requests are in flight.",
+            Full::Scope => "Too many requests of this caller are in flight.",
+        })
+    })?;
+    // Reserved before the request can run, so that its answer can always be stored.
+    let room = buffered.another(settings.max_stored_body).map_err(out_of_memory)?;
+
+    let stored_key = settings.store_key.then(|| {
+        let header = parts.headers.get(&settings.header).cloned();
+        header
+            .filter(|_| !settings.ignores_key_header() && !settings.is_unverified())
+            .or_else(|| key.to_header().try_into().ok())
+    });
+    // Only a request that runs needs a copy of the headers.
+    let headers = std::mem::take(&mut parts.headers);
+    let subject = Arc::new(subject(&parts.method, &parts.uri, headers, body, shared));
+    let fingerprint = fingerprint(&subject, &settings.recipe, caller, &shared.hashing).await;
+    let trace: Trace = parts.extensions.get().cloned().unwrap_or_default();
+    let origin = Origin {
+        route: Arc::clone(&settings.route),
+        gateway: Arc::clone(&shared.gateway),
+        request_id: Arc::from(id.as_str()),
+        trace: trace.point(),
+    };
+    trace.keyed(shared.key_naming.name(&key, &key_id));
+    let call = Call {
+        key: key_id,
+        subject,
+        fingerprint,
+        origin,
+        stored_key: stored_key.flatten(),
+        policy: Arc::clone(&settings.policy),
+        wait_until: settings.wait.map(|wait| Instant::now() + wait),
+        permit: Arc::new(permit),
+        idempotency_key: key,
+        inquiry: settings.probe.as_ref().and_then(|_rule| shared.inquiry.clone()),
+        key_naming: shared.key_naming,
+        metrics: metrics.clone(),
+        trace,
+    };
+    let mut ids = previous::ids(&call, previous_scope, shared, settings).await;
+    ids.annex = annex(&call, &claims.unwrap_or_default(), shared, settings).await;
+    Ok(Admission::Keyed(Admitted { call, ids, parts, room: Arc::new(room) }))
+}
+
+/// The parts of a request that can be compared.
+pub fn subject(
+    method: &Method,
+    target: &Uri,
+    headers: HeaderMap,
+    body: Bytes,
+    shared: &Shared,
+) -> Subject {
+    let authority = match target.authority() {
+        Some(authority) => authority.as_str().to_ascii_lowercase(),
+        None => headers
+            .get(header::HOST)
+            .map(|host| String::from_utf8_lossy(host.as_bytes()).to_ascii_lowercase())
+            .unwrap_or_default(),
+    };
+    Subject {
+        method: method.clone(),
+        authority: authority.into(),
+        path: target.path().into(),
+        query: target.query().map(Into::into),
+        headers,
+        body,
+        secret: shared.secret.clone(),
+    }
+}

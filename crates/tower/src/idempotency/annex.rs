@@ -1,0 +1,45 @@
+//! Collects what the intent of a request stores about its receipt, its references and the probe.
+
+use std::sync::Arc;
+
+use oncegate_core::domain::{
+    Annex, ClaimValues, Clock, KeyCarrier, ReceiptWindow, ReferenceRules, References, StoredKey,
+    Subject,
+};
+
+use super::{Protection, Shared, fingerprint::MAX_JSON_AT_ONCE};
+use crate::arbiter::Call;
+
+/// `None` if there is nothing to store. Never fails a request.
+pub(super) async fn annex(
+    call: &Call,
+    claims: &ClaimValues,
+    shared: &Shared,
+    settings: &Protection,
+) -> Option<Arc<Annex>> {
+    let window = settings.receipt_retention();
+    let receipt = window.map(|length| ReceiptWindow { since: Clock::system().wall(), length });
+    let references = match &settings.references {
+        None => None,
+        Some(rules) if call.subject.body.len() <= MAX_JSON_AT_ONCE => {
+            Some(read(rules, &call.subject, claims))
+        }
+        Some(rules) => {
+            let (rules, subject, claims) =
+                (Arc::clone(rules), Arc::clone(&call.subject), claims.clone());
+            // Boxed, so that the futures of all other requests stay small.
+            let reading = move || read(&rules, &subject, &claims);
+            Box::pin(shared.hashing.run(call.permit.scope(), reading)).await
+        }
+    };
+    let references =
+        references.filter(|it| !it.0.is_empty()).map(|it| StoredKey::Plain(it.0.into()));
+    let sighting = settings.probe_options.release.as_ref().map(|release| release.unseen());
+    let annex = Annex { receipt, sighting, references };
+    (annex != Annex::default()).then(|| Arc::new(annex))
+}
+
+fn read(rules: &ReferenceRules, subject: &Subject, claims: &ClaimValues) -> References {
+    let query = subject.query.as_deref().unwrap_or_default();
+    rules.read(KeyCarrier { query, headers: &subject.headers, body: &subject.body }, claims)
+}

@@ -1,0 +1,129 @@
+//! Turns a verdict into the response that the client gets.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http::{HeaderMap, HeaderValue, Response, StatusCode};
+use oncegate_core::{
+    domain::{DecidedBy, NextHop, Record, StoredBody, StoredResponse},
+    telemetry::Outcome,
+};
+
+use super::{Protection, execute::Live};
+use crate::{
+    arbiter::{Disposition, Refusal, Share, Verdict},
+    message::{
+        RequestId, ResponseBody, counted,
+        headers::{IDEMPOTENCY_EXPIRES, set_should_retry},
+        problem::{self, Problem},
+    },
+};
+
+const TRUE: HeaderValue = HeaderValue::from_static("true");
+
+/// `room` counts a stored answer until the client has read it. It may leave the replay cache before.
+pub(super) fn answer<B>(
+    verdict: Verdict<Live<B>>,
+    settings: &Protection,
+    request_id: &RequestId,
+    echoed: HeaderMap,
+    room: Arc<Share>,
+) -> Response<ResponseBody<B>> {
+    let refuse = |problem: Problem| problem::refuse(&problem, settings.errors, request_id);
+    match verdict {
+        Verdict::Executed { mut live, record } => {
+            request_id.set_if_missing(live.headers_mut());
+            let status = live.status();
+            mark_stored(live.headers_mut(), status, &record);
+            ended(live, Outcome::Executed)
+        }
+        Verdict::NotStored { mut live, disposition, .. } => {
+            if let Some(&reason) = live.extensions().get() {
+                let can_settle = settings.probe.is_some();
+                return refuse(Refusal::Unanswered { reason, can_settle }.into());
+            }
+            request_id.set_if_missing(live.headers_mut());
+            let outcome = match disposition {
+                Disposition::Release => Outcome::Released,
+                Disposition::Unknown | Disposition::Store => Outcome::UpstreamUnknown,
+            };
+            ended(live, outcome)
+        }
+        Verdict::Shared { response } => match &response.body {
+            StoredBody::Kept(body) => {
+                let mut response = stored(&response, counted(body.clone(), room));
+                response.headers_mut().extend(echoed);
+                request_id.set(response.headers_mut());
+                ended(response, Outcome::Joined)
+            }
+            StoredBody::Dropped | StoredBody::Apart(_) => refuse(Refusal::OutcomeUnknown.into()),
+        },
+        Verdict::Replay { record, joined } => {
+            let mut response = if let StoredBody::Kept(body) = &record.response.body {
+                stored(&record.response, counted(body.clone(), room))
+            } else if settings.webhook().is_some() && record.response.status.is_success() {
+                // A sender reads only the status, and would redeliver after a refusal.
+                stored(&record.response.clone().into_tombstone(), Bytes::new())
+            } else {
+                return refuse(Problem::not_replayable(&record));
+            };
+            let status = response.status();
+            let headers = response.headers_mut();
+            headers.extend(echoed);
+            mark_stored(headers, status, &record);
+            headers.insert(settings.replay_header.clone(), TRUE);
+            request_id.set(headers);
+            ended(response, if joined { Outcome::Joined } else { Outcome::Replayed })
+        }
+        Verdict::Refused(refusal @ Refusal::KeyReused(..)) => {
+            refuse(Problem::from(refusal).with_status(settings.reused_status))
+        }
+        Verdict::Refused(refusal) => refuse(refusal.into()),
+    }
+}
+
+/// The lines of a request that replace those of a response to another request.
+pub(super) fn echoed(request: &HeaderMap, settings: &Protection) -> HeaderMap {
+    let names = settings.echo_headers.iter();
+    names
+        .flat_map(|name| request.get_all(name).iter().map(move |line| (name.clone(), line.clone())))
+        .collect()
+}
+
+fn stored<B>(response: &StoredResponse, body: Bytes) -> Response<ResponseBody<B>> {
+    let mut answer = Response::new(ResponseBody::whole(body));
+    *answer.status_mut() = response.status;
+    if let Some(reason) = &response.reason {
+        answer.extensions_mut().insert(reason.clone());
+    }
+    answer.headers_mut().clone_from(&response.headers);
+    DecidedBy::remove(answer.headers_mut());
+    if response.status.is_redirection() {
+        answer.headers_mut().remove(NextHop::HEADER);
+    } else if response.status.is_server_error() {
+        answer.headers_mut().remove(StoredResponse::ANNEX);
+    }
+    answer
+}
+
+/// Adds the headers that a stored answer carries, both the first time and on each replay.
+fn mark_stored(headers: &mut HeaderMap, status: StatusCode, record: &Record) {
+    let expires = record.expires_at.to_string();
+    if let Ok(expires) = HeaderValue::from_maybe_shared(Bytes::from(expires)) {
+        headers.insert(IDEMPOTENCY_EXPIRES, expires);
+    }
+    // SDKs retry these by default, or because the upstream asked for it, but this answer never
+    // changes.
+    if matches!(status.as_u16(), 408 | 409 | 429 | 500..) {
+        set_should_retry(headers, false);
+    }
+}
+
+/// Attaches the outcome, for the access log and the metrics.
+fn ended<B>(
+    mut response: Response<ResponseBody<B>>,
+    outcome: Outcome,
+) -> Response<ResponseBody<B>> {
+    response.extensions_mut().insert(outcome);
+    response
+}

@@ -1,0 +1,55 @@
+//! Offers a request that has succeeded to the probe, as a control for `release_after`.
+
+use std::sync::Arc;
+
+use oncegate_core::domain::{Clock, References, Scope, StoredKey, Subject};
+
+use super::Protection;
+use crate::{
+    arbiter::{Call, Ids, Verdict},
+    probe::Control,
+};
+
+/// A request whose verdict is still open.
+pub(super) struct Candidate {
+    control: Control,
+    subject: Arc<Subject>,
+    caller: Option<Scope>,
+}
+
+// === impl Candidate ===
+
+impl Candidate {
+    /// `None` if the route has no `release_after`, or if the probe couldn't search for this request.
+    pub(super) fn of(call: &Call, ids: &Ids, settings: &Protection) -> Option<Box<Self>> {
+        settings.probe_options.release.as_ref()?;
+        let rule = settings.probe.as_ref()?;
+        let reference = match (rule.target.reference(), &ids.annex.as_ref()?.references) {
+            (None, _) => None,
+            (Some(name), Some(StoredKey::Plain(all))) => {
+                Some(References(all.to_vec()).get(name)?.into())
+            }
+            (Some(_), _) => return None,
+        };
+        let (key, begun_at) = (call.stored_key.clone()?, Clock::system().wall());
+        // The header shares its memory with the connection's buffer.
+        let key = http::HeaderValue::from_bytes(key.as_bytes()).ok()?;
+        Some(Box::new(Self {
+            control: Control { id: call.key, key, reference, begun_at },
+            subject: Arc::clone(&call.subject),
+            caller: call.permit.scope().filter(|_| !rule.scope_headers().is_empty()),
+        }))
+    }
+
+    /// A later attempt is no control: its operation can be that of an earlier one.
+    pub(super) fn offer<L>(self, verdict: &Verdict<L>, settings: &Protection) {
+        if let (Verdict::Executed { record, .. }, Some(release)) =
+            (verdict, &settings.probe_options.release)
+            && record.response.status.is_success()
+            && record.attempt == 1
+        {
+            let kind = release.kind(self.subject.method.as_str(), &self.subject.path, self.caller);
+            release.add(&kind, self.control);
+        }
+    }
+}

@@ -1,0 +1,31 @@
+//! The state that the keyed requests of one route share.
+
+use std::{sync::OnceLock, time::Duration};
+
+use oncegate_core::{domain::NextHop, telemetry::RouteMetrics};
+
+use super::{Protection, Shared};
+
+/// What all requests of a route need. Behind one pointer, because each request clones the service.
+#[derive(Debug)]
+pub(super) struct KeyedRoute {
+    pub(super) shared: Shared,
+    pub(super) settings: Protection,
+    pub(super) metrics: RouteMetrics,
+    /// Set by a gateway, which knows the other routes.
+    pub(super) namespace_life: OnceLock<Duration>,
+}
+
+// === impl KeyedRoute ===
+
+impl KeyedRoute {
+    /// How long a key of this route can be stored.
+    pub(super) fn max_key_life(&self) -> Duration {
+        NextHop::max_life(self.settings.policy.retention.longest())
+    }
+
+    /// The same for all routes of its namespace. A redirect can lead to any of them.
+    pub(super) fn max_namespace_life(&self) -> Duration {
+        self.namespace_life.get().copied().unwrap_or_else(|| self.max_key_life())
+    }
+}

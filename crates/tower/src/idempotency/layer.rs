@@ -1,0 +1,38 @@
+//! The layer that puts [`Idempotency`] around a service.
+
+use std::sync::{Arc, OnceLock};
+
+use oncegate_core::telemetry::{Probe, RouteMetrics};
+use tower::Layer;
+
+use super::{Idempotency, Protection, Shared, keyed_route::KeyedRoute};
+use crate::call::Guarantee;
+
+/// Applies [`Idempotency`] to a service. See the [module docs](super) for its place in a stack.
+#[derive(Clone, Debug)]
+pub struct IdempotencyLayer(Arc<KeyedRoute>);
+
+// === impl IdempotencyLayer ===
+
+impl IdempotencyLayer {
+    pub fn protecting(shared: Shared, settings: Protection) -> Self {
+        settings.guarantees().for_each(Guarantee::reset_metric);
+        let metrics = RouteMetrics::new(&settings.route);
+        metrics.stored_failures(0);
+        if settings.receipts.is_some() {
+            metrics.resent(0);
+        }
+        if settings.probe_options.release.is_some() {
+            Probe::register_releases();
+        }
+        Self(Arc::new(KeyedRoute { shared, settings, metrics, namespace_life: OnceLock::new() }))
+    }
+}
+
+impl<S> Layer<S> for IdempotencyLayer {
+    type Service = Idempotency<S>;
+
+    fn layer(&self, inner: S) -> Self::Service {
+        Idempotency { inner, route: Arc::clone(&self.0) }
+    }
+}

@@ -1,0 +1,30 @@
+//! Gives a request its second id while a scope or `key_secret` changes.
+
+use std::sync::Arc;
+
+use oncegate_core::domain::{KeyId, Scope, Subject};
+
+use super::{Protection, Shared, fingerprint::fingerprint};
+use crate::arbiter::{Call, Ids, PreviousCall};
+
+/// `scope` is the caller by the previous rules, if the request has all their parts.
+pub(super) async fn ids(
+    call: &Call,
+    scope: Option<Scope>,
+    shared: &Shared,
+    settings: &Protection,
+) -> Ids {
+    let basis = settings.basis.clone();
+    let (Some(rules), Some(scope)) = (&settings.previous, scope) else {
+        return Ids { basis, ..Ids::default() };
+    };
+    let key =
+        KeyId::new(rules.secret.as_deref(), &settings.namespace, &scope, &call.idempotency_key);
+    let (mut subject, mut own) = (Arc::clone(&call.subject), call.fingerprint.clone());
+    if rules.secret != shared.secret {
+        subject = Arc::new(Subject { secret: rules.secret.clone(), ..Subject::clone(&subject) });
+        own = fingerprint(&subject, &settings.recipe, call.permit.scope(), &shared.hashing).await;
+    }
+    let call = Call { key, subject, fingerprint: own, ..call.clone() };
+    Ids { basis, previous: Some(PreviousCall::new(call)), annex: None }
+}

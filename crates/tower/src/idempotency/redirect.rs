@@ -1,0 +1,157 @@
+//! Lets a client follow a redirect with the same key.
+//!
+//! The redirect stays stored, because some APIs redirect after they have acted. The request that follows
+//! it is a *hop*, and runs at most once under a key id of its own.
+//!
+//! A hop is found only through the redirects before it. Without them, its retry would run as a new
+//! key. So a redirect is stored twice as long as a key can be, and hops begin only in the first half.
+
+use std::{future::Future, sync::Arc, time::Duration};
+
+use oncegate_core::domain::{Code, KeyId, NextHop, Part, Scope, Subject};
+use oncegate_ledger::{KeyState, Takeover};
+use tokio::time::Instant;
+
+use super::{fingerprint::fingerprint, keyed_route::KeyedRoute};
+use crate::{
+    arbiter::{Call, Execution, Granted, Ids, NotSent, Policy, Refusal, Verdict},
+    message::problem::{KnownOutcome, Problem},
+};
+
+const TARGET: &str = "oncegate::gateway::idempotency::redirect";
+
+/// A request that follows a stored redirect.
+struct Hop {
+    /// 1 follows the first redirect.
+    number: usize,
+    /// The time until the first of the redirects before it expires.
+    remaining: Duration,
+}
+
+/// A redirect of a hop expires this fraction of a key's life before the one that leads to it. That leaves
+/// time for its commit.
+const MARGIN_DIVISOR: u32 = 16;
+
+/// The note to store with a redirect of `subject` to `location`.
+pub(super) async fn next_hop(
+    subject: &Subject,
+    location: &str,
+    scope: Option<Scope>,
+    route: &KeyedRoute,
+) -> NextHop {
+    let next = Arc::new(subject.redirected(location));
+    if let Some(sources) = &route.settings.key_from
+        && !subject.headers.contains_key(&route.settings.header)
+        && sources.is_lost_in(next.query.as_deref().unwrap_or_default())
+    {
+        tracing::warn!(
+            target: TARGET,
+            route = &*route.settings.route,
+            "a redirect drops the key from the query, so the next request can't be protected"
+        );
+    }
+    let next = fingerprint(&next, &route.settings.recipe, scope, &route.shared.hashing).await;
+    NextHop { digest: next.digest, retention: route.max_namespace_life() * 2 }
+}
+
+/// Judges a request whose key is taken once more if it is a hop. Otherwise returns `refused`.
+///
+/// Cancel safe: it only reads until the arbiter has the request.
+pub(super) async fn follow<L, E, F>(
+    refused: Verdict<L>,
+    (mut call, execute): (Call, E),
+    mut ids: Ids,
+    route: &KeyedRoute,
+) -> Result<Verdict<L>, Problem>
+where
+    L: Send + 'static,
+    E: FnOnce(Granted) -> F + Send + 'static,
+    F: Future<Output = Execution<L>> + Send + 'static,
+{
+    // A key in progress may be completed by now: another gateway can replay the redirect before this
+    // one learns that its commit has succeeded.
+    let Verdict::Refused(Refusal::KeyReused(
+        KeyState::Completed | KeyState::InProgress,
+        None | Some(Part::Host | Part::Path | Part::Query),
+    )) = refused
+    else {
+        return Ok(refused);
+    };
+    let started = Instant::now();
+    let Some(Hop { number, remaining }) = find(&call, &ids, route).await? else {
+        return Ok(refused);
+    };
+    let life = route.max_key_life();
+    let is_too_late = remaining < life;
+    if let Some(annex) = ids.annex.as_mut().filter(|_| is_too_late) {
+        Arc::make_mut(annex).receipt = None;
+    }
+    let previous = ids.previous.as_mut().map(|it| Arc::make_mut(&mut it.call));
+    for call in previous.into_iter().chain([&mut call]) {
+        call.key = hop_id(call.key, number);
+        if is_too_late {
+            call.policy =
+                Arc::new(Policy { takeover: Takeover::Never, ..Policy::clone(&call.policy) });
+        }
+    }
+    let execute = move |attempt| async move {
+        if is_too_late {
+            return Execution::NotSent;
+        }
+        let mut execution = execute(attempt).await;
+        if let Execution::Answered { stored, .. } = &mut execution
+            && let Some(next) = stored.next_hop()
+        {
+            let left = remaining.saturating_sub(started.elapsed() + life / MARGIN_DIVISOR);
+            NextHop { retention: next.retention.min(left), ..next }.write(&mut stored.headers);
+        }
+        execution
+    };
+    let verdict = route.shared.arbiter.judge_or_return(call, &ids, execute).await.verdict;
+    let is_unsent = matches!(
+        verdict,
+        Verdict::Refused(Refusal::NotSent { reason: NotSent::UpstreamUnreachable, .. })
+    );
+    if is_too_late && is_unsent {
+        return Err(refusal("The redirect of this key is too old to be followed.".to_owned()));
+    }
+    Ok(verdict)
+}
+
+/// Walks along the stored redirects of the key until one leads to this request.
+async fn find(
+    call: &Call,
+    ids: &Ids,
+    KeyedRoute { shared, .. }: &KeyedRoute,
+) -> Result<Option<Hop>, Problem> {
+    let calls = [ids.previous.as_ref().map(|it| &*it.call), Some(call)];
+    let mut remaining = Duration::MAX;
+    for before in 0..=KeyId::MAX_HOPS {
+        // A switch of the ids can come between any two redirects.
+        let mut found = None;
+        for call in calls {
+            if let (None, Some(call)) = (&found, call) {
+                found =
+                    shared.arbiter.completed(hop_id(call.key, before), call).await?.zip(Some(call));
+            }
+        }
+        let Some(((record, left), call)) = found else { return Ok(None) };
+        let Some(next) = record.response.next_hop() else { return Ok(None) };
+        remaining = remaining.min(left);
+        let (subject, recipe) = (Arc::new(call.subject.normalized()), &record.fingerprint.recipe);
+        let own = fingerprint(&subject, recipe, call.permit.scope(), &shared.hashing).await;
+        if before < KeyId::MAX_HOPS && own.digest == next.digest {
+            return Ok(Some(Hop { number: before + 1, remaining }));
+        }
+    }
+    Err(refusal(format!("This key was redirected more than {} times.", KeyId::MAX_HOPS)))
+}
+
+/// Number 0 is the key itself.
+fn hop_id(key: KeyId, number: usize) -> KeyId {
+    key.hops().take(number).last().unwrap_or(key)
+}
+
+fn refusal(detail: String) -> Problem {
+    Problem::new(Code::KeyReused, KnownOutcome::Completed, detail)
+}

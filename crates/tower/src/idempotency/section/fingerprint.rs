@@ -1,0 +1,103 @@
+//! Reads what a retry must repeat, and what it may change.
+
+use http::HeaderName;
+use oncegate_core::{
+    domain::{BodyMode, Recipe},
+    settings::{Field, Shape, Text, Value, forms::HEADERS},
+};
+
+use super::headers::read_end_to_end;
+
+pub(super) const FINGERPRINT: &[Field] = &[
+    Field::default(
+        "body",
+        "raw",
+        Shape::OneOf(&["raw", "json", "form", "multipart", "none"]),
+        "How to compare bodies. `raw` compares the bytes, `json` the values, `form` and `multipart` the fields. `none` ignores the body.",
+    ),
+    Field::optional(
+        "ignore",
+        Shape::List(&Shape::Text(Text {
+            pattern: "(/([^~]|~[01])*)+|(query|form):[^&=%*;]+",
+            form: "write a JSON pointer like `/meta/sent_at`, `query:NAME` or `form:NAME`",
+        })),
+        "What a retry may change: parameters of the query, fields of a form (with `body: raw` or `form`), and parts of the JSON (with `body: json`). Upgrade all gateways before you use `query:` or `form:`.",
+    ),
+    Field::optional("headers", HEADERS, "More headers that a retry must repeat."),
+    Field::default(
+        "host",
+        "compare",
+        Shape::OneOf(&["compare", "ignore"]),
+        "With `compare`, a retry must name the same host. With `ignore` it can name another one, for clients that reach the API under several names.",
+    ),
+];
+
+/// Each record stores the ignored parameters and fields, so their number and names are limited.
+const MAX_FIELDS: usize = 32;
+const MAX_NAME_BYTES: usize = 128;
+
+pub(super) fn read(fingerprint: &Value<'_>, key_header: Option<&HeaderName>) -> Option<Recipe> {
+    let headers = match fingerprint.get("headers") {
+        Some(headers) => headers.each(|header| {
+            let name = read_end_to_end(header)?;
+            if Some(&name) == key_header {
+                return header.is_not("is the header of the key", "leave it out");
+            }
+            Some(name)
+        }),
+        None => Some(Vec::new()),
+    };
+    let mode = fingerprint.get("body")?.text()?;
+    let (pointers, fields) = match fingerprint.get("ignore") {
+        Some(list) => {
+            let items = list.each(|item| read_ignored(item, mode).map(str::to_owned))?;
+            let (pointers, fields): (Vec<_>, Vec<_>) =
+                items.into_iter().partition(|item| item.starts_with('/'));
+            if fields.len() > MAX_FIELDS {
+                let wrong = format!("has more than {MAX_FIELDS} parameters and fields");
+                list.error(&wrong, "name only those that change with each retry");
+                return None;
+            }
+            (pointers, fields)
+        }
+        None => (Vec::new(), Vec::new()),
+    };
+    let body = match mode {
+        "json" => BodyMode::Json { ignore: pointers },
+        "form" => BodyMode::Form,
+        "multipart" => BodyMode::Multipart,
+        "none" => BodyMode::None,
+        "raw" => BodyMode::Raw,
+        _ => return None,
+    };
+    let compares_host = fingerprint.word("host", &[("compare", true), ("ignore", false)]);
+    Some(Recipe::new(body, headers?, compares_host?).ignoring(fields))
+}
+
+fn read_ignored<'a>(item: &Value<'a>, mode: &str) -> Option<&'a str> {
+    const RIGHT: &str = "write that, or leave this out";
+    let text = item.text()?;
+    if text.starts_with('/') {
+        return match mode {
+            "json" => item.pointer("/meta/sent_at"),
+            _ => item.is_not("only works with `body: json`", RIGHT),
+        };
+    }
+    let Some(name) = text.strip_prefix(Recipe::QUERY).or(text.strip_prefix(Recipe::FORM)) else {
+        let right = "write a JSON pointer like `/meta/sent_at`, `query:NAME` or `form:NAME`";
+        return item.is_not("is not a part of a request", right);
+    };
+    if text.starts_with(Recipe::FORM) && !matches!(mode, "raw" | "form") {
+        return item.is_not("only works with `body: form` or `body: raw`", RIGHT);
+    }
+    if !(1..=MAX_NAME_BYTES).contains(&name.len())
+        || name.trim() != name
+        || name.contains(['&', '=', '%', '*', ';'])
+    {
+        let right = format!(
+            "write one name of up to {MAX_NAME_BYTES} bytes right after the colon, without escapes or wildcards"
+        );
+        return item.is_not("has no plain name", &right);
+    }
+    Some(text)
+}

@@ -1,0 +1,101 @@
+//! Reads which keys a route accepts, and where they are.
+
+use oncegate_core::{
+    domain::{KeyFormat, KeyPart, KeyRules, KeySource, KeySources, ScopePart},
+    settings::{Field, Measure, Shape, Text, Value, Words},
+};
+
+use super::probe;
+
+const KEY_SOURCE: Shape = Shape::Text(Text {
+    pattern: r"(optional:)?((/([^~]|~[01])*)+|(query|form):[^\s%&+;=#]{1,128})",
+    form: "write a JSON pointer like `/idempotency_key`, `query:NAME` or `form:NAME`",
+});
+
+pub(super) const KEY: &[Field] = &[
+    Field::optional(
+        "from",
+        Shape::AnyOf(&[KEY_SOURCE, Shape::Filled(&KEY_SOURCE)]),
+        "Where the key is, for clients that send no header: a JSON pointer into the body, `query:NAME` or `form:NAME`. A list of up to 8 makes one key of all its parts. A request may lack a part that begins with `optional:`. It can also have the header, if both are equal.",
+    ),
+    Field::default(
+        "max_length",
+        "255",
+        Shape::Number(Measure::Count, 1..=oncegate_core::domain::IdempotencyKey::MAX_LENGTH as u64),
+        "The longest key, in bytes.",
+    ),
+    Field::default(
+        "format",
+        "any",
+        Shape::OneOf(KeyFormat::WORDS),
+        "`any` accepts all keys, `uuid` only UUIDs.",
+    ),
+];
+
+/// `rules` has the section `key`.
+pub(super) fn read(rules: &Value<'_>) -> Option<KeyRules> {
+    let key = rules.get("key")?;
+    Some(KeyRules { max_length: key.count("max_length")?, format: key.choice("format")? })
+}
+
+/// Where else the key is. Returns `Some(None)` if only the header has keys.
+#[expect(clippy::option_option, reason = "the outer one means that there are errors")]
+pub(super) fn read_place(rules: &Value<'_>) -> Option<Option<KeySources>> {
+    let Some(from) = rules.get("key")?.get("from") else { return Some(None) };
+    let parts = if from.is_list() { from.each(read_source)? } else { vec![read_source(&from)?] };
+    let body = rules.get("fingerprint").and_then(|it| it.get("body")?.text()).unwrap_or_default();
+    let other_body = parts.iter().find_map(|part| match (&part.source, body) {
+        (KeySource::Json(_), "form" | "multipart") => {
+            Some(("JSON", "write `body: json` there, or leave this out"))
+        }
+        (KeySource::Form(_), "json" | "multipart") => {
+            Some(("URL-encoded forms", "write `body: form` there, or leave this out"))
+        }
+        _ => None,
+    });
+    let is_excluded = |at: usize| {
+        let own = &parts[at].source;
+        parts[..at].iter().any(|earlier| earlier.source == *own || earlier.source.excludes(own))
+    };
+    let (wrong, right) = if parts.len() > KeySources::MAX_PARTS {
+        (format!("has more than {} parts", KeySources::MAX_PARTS), "name fewer")
+    } else if parts.iter().all(|part| part.is_optional) {
+        ("has only optional parts".to_owned(), "name a part that each key has")
+    } else if (0..parts.len()).any(is_excluded) {
+        (
+            "has parts that no request can have together".to_owned(),
+            "use either JSON or a form, and names that differ in their letters",
+        )
+    } else if let Some((kind, right)) = other_body {
+        (format!("finds keys in {kind} only, but `fingerprint.body` is `{body}`"), right)
+    } else if parts.len() > 1 && probe::searches_by_key(rules) {
+        (
+            "has several parts, but `probe` asks the API about one value".to_owned(),
+            "name one part, or write `store_key: true` in place of `probe`",
+        )
+    } else if rules.word("forward_key", &[("pass", false), ("strip", true)]) == Some(true) {
+        let place = if matches!(parts[0].source, KeySource::Query(_)) { "query" } else { "body" };
+        (
+            format!("is a part of the {place}, which `forward_key: strip` can't change"),
+            "write `forward_key: pass`",
+        )
+    } else {
+        return Some(Some(KeySources::new(parts)));
+    };
+    from.error(&wrong, right);
+    None
+}
+
+fn read_source(source: &Value<'_>) -> Option<KeyPart> {
+    let text = source.text()?;
+    KeyPart::parse(text).or_else(|| {
+        let text = text.strip_prefix(ScopePart::OPTIONAL).unwrap_or(text);
+        if text.starts_with("query:") || text.starts_with("form:") {
+            let right = "write up to 128 ASCII characters, without spaces and `%&+;=#`";
+            source.is_not("does not name a field", right)
+        } else {
+            let right = "write one like `/idempotency_key`, or `query:NAME` or `form:NAME`";
+            source.is_not("is not a JSON pointer", right)
+        }
+    })
+}

@@ -1,0 +1,312 @@
+//! The fields of `idempotency`.
+
+use std::{sync::Arc, time::Duration};
+
+use http::{HeaderName, Method, StatusCode};
+use oncegate_core::{
+    domain::{CallerRule, KeyRules, KeySources, Recipe, ReferenceRules, Secret},
+    section,
+    settings::{
+        Field, Measure, Shape, Value, Words,
+        forms::{GIB, HEADER, HEADERS, MIB, NAME},
+    },
+};
+use oncegate_ledger::Basis;
+
+use super::{
+    RouteParts,
+    fingerprint::{self, FINGERPRINT},
+    headers::{read_dropped, read_for_keys, read_own},
+    key::{self, KEY},
+    policy::{self, IN_PROGRESS, RETENTION, UNKNOWN_OUTCOME},
+    probe::{read as read_probe, read_options},
+    probe_fields::PROBE,
+    receipts,
+    references::{self, REFERENCE_NAME, REFERENCE_SOURCE},
+    responses::{RESPONSE_RULE, read_echoed, read_rules},
+    scope::{self, IDENTITY},
+    verifier, webhook,
+};
+use crate::{
+    arbiter::{Disposition, Policy},
+    call::Guarantee,
+    idempotency::{ResponseRule, RouteVerifier},
+    message::ErrorFormat,
+    probe,
+};
+
+section! {
+    fn read(rules, route: &RouteParts<'_>, first: &First);
+
+    /// One route's settings. [`Protection::new`] has the defaults of the configuration file.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub struct Protection {
+        /// The route's name, for logs, metrics and records.
+        pub route: Arc<str> = Field::default(
+            "mode",
+            "protect",
+            Shape::OneOf(&["protect", "watch"]),
+            "`watch` protects nothing. It forwards all requests and counts what `protect` would have done, for `oncegate report`.",
+        ) => Some(route.name.into()),
+        /// Methods whose requests are keyed. Others pass through.
+        pub methods: Vec<Method> => route.matching.map(|it| it.methods.clone().unwrap_or(USUAL_METHODS.into())),
+        /// The request header that carries the key.
+        pub header: HeaderName = Field::default("header", "Idempotency-Key", HEADER, "The header that contains the key.") => first.header.clone(),
+        /// Whether a request without a key is refused. Otherwise it passes through.
+        pub required: bool = Field::default(
+            "required",
+            "true",
+            Shape::Flag,
+            "If false, requests without a key are forwarded without protection.",
+        ),
+        /// Identifies the caller. There is no default: without a scope, one caller could get another
+        /// caller's answer.
+        pub scope: CallerRule = Field::mandatory(
+            "scope",
+            Shape::AnyOf(&[Shape::Filled(&IDENTITY), Shape::OneOf(&["none"])]),
+            "What identifies the caller: headers, `claim:NAME` for a claim from the `verifier`, or `certificate:uri`, `certificate:dns` or `certificate:subject` for a name in the client's certificate. A request may lack a part that begins with `optional:`, but not all parts. `none` if there is only one caller. A webhook needs none.",
+        )
+        .unless("verifier"); Field::default(
+            "scope_missing",
+            "reject",
+            Shape::OneOf(&["reject", "anonymous"]),
+            "What to do if a part of `scope` is missing. `reject` answers 400. `anonymous` treats all such requests as one caller.",
+        ) => first.scope.clone(),
+        /// Checks each protected request before its key is looked up.
+        pub verifier: Option<RouteVerifier> = Field::optional(
+            "verifier",
+            Shape::Text(NAME),
+            "The name of one of the `verifiers`. It checks each protected request, so a replay needs valid credentials, too.",
+        ).extra() => first.verifier.clone(),
+        /// Set while the scope or `key_secret` changes.
+        pub previous: Option<PreviousRules> = Field::optional(
+            "previous_scope",
+            Shape::AnyOf(&[Shape::Filled(&IDENTITY), Shape::OneOf(&["none"])]),
+            "The `scope` that this file replaces, which can be `none`. Retries still find the keys that were stored with it.",
+        )
+        .extra() => Some(None),
+        /// Keys of different namespaces are different keys.
+        pub namespace: Arc<str> = Field::optional(
+            "namespace",
+            Shape::Text(NAME),
+            "Routes with the same namespace share their keys. The default is the route's name.",
+        ) => read_namespace(rules, route.name),
+        pub key: KeyRules = Field::default(
+            "key",
+            "{}",
+            Shape::Section(KEY),
+            "Which keys are accepted, and where they are.",
+        ) => key::read(rules),
+        /// Where else requests have the key. They need no header then.
+        pub key_from: Option<KeySources> => key::read_place(rules),
+        pub recipe: Arc<Recipe> = Field::default(
+            "fingerprint",
+            "{}",
+            Shape::Section(FINGERPRINT),
+            "What a retry must repeat, in addition to the method, host, path and query.",
+        ) => read_recipe(rules, route, first),
+        /// How long a request waits while another one with its key is running. `None` refuses it at
+        /// once.
+        pub wait: Option<Duration> = Field::default(
+            "in_progress",
+            "{ wait: 10s }",
+            Shape::AnyOf(&[Shape::OneOf(&["reject"]), Shape::Section(IN_PROGRESS)]),
+            "What a retry gets while the first request is running. `reject` answers 409 at once. `wait` waits for the answer first.",
+        ) => policy::read_wait(rules),
+        pub policy: Arc<Policy> = Field::default(
+            "unknown_outcome",
+            "reject",
+            Shape::AnyOf(&[Shape::OneOf(&["reject", "retry"]), Shape::Section(UNKNOWN_OUTCOME)]),
+            "What a retry gets if the first request may have run, but its answer was lost. `reject` answers 409. `retry` sends the request again, up to 3 times in all.",
+        ); Field::default(
+            "on_session_loss",
+            "abort",
+            Shape::OneOf(&["abort", "settle"]),
+            "What happens to a running request if the gateway loses its session with the ledger. `abort` aborts it. `settle` lets it finish and stores the answer for retries.",
+        ); Field::default("retention", "{}", Shape::Section(RETENTION), "How long keys are remembered.") => first.policy(rules, route),
+        /// The most bytes of a request's body. A larger request is refused.
+        pub max_request_body: u64 = Field::default(
+            "max_request_body",
+            "1MiB",
+            Shape::Number(Measure::Size, 1..=GIB),
+            "The largest request body.",
+        ),
+        /// The most bytes of a stored body. Of a larger answer, only the fact is stored.
+        pub max_stored_body: u64 = Field::default(
+            "max_stored_body",
+            "64KiB",
+            Shape::Number(Measure::Size, 1..=16 * MIB),
+            "The largest answer that is stored. A larger one reaches only the first client.",
+        ),
+        /// They come before the policy's `responses`. The first that fits counts.
+        pub response_rules: Vec<ResponseRule> = Field::optional(
+            "responses",
+            Shape::Statuses(Disposition::WORDS),
+            "What an answer of the upstream means. `store` replays it to retries. `release` lets retries run. `unknown` refuses retries, because the request may have run. Use `release` for a 409 only if the API recognises the forwarded key.",
+        ); Field::optional(
+            "response_rules",
+            Shape::List(&Shape::Section(RESPONSE_RULE)),
+            "Up to 64 rules that also look at the headers and the body of a response. They come before `responses`. The first rule whose conditions all hold decides.",
+        ).extra() => read_rules(rules),
+        /// Set if the API records each request under its receipt, so that retries can be sent.
+        pub receipts: Option<Guarantee> = Field::optional(
+            "receipts",
+            Shape::Flag,
+            "If true, you guarantee that every server of the API records `Idempotency-Receipt` in the transaction of the payment. Retries of unknown keys are then sent, and each payment runs exactly once. First upgrade all gateways.",
+        ).extra() => Some(guarantee(rules, route.name, "receipts")),
+        /// Stored with each intent.
+        pub references: Option<Arc<ReferenceRules>> = Field::optional(
+            "references",
+            Shape::Map(&REFERENCE_NAME, &REFERENCE_SOURCE),
+            "Up to 8 named values that show operators which payment a key is. Each comes from a JSON pointer, `query:NAME`, `form:NAME`, `claim:NAME` or `header:NAME`, and has up to 128 bytes. With `key_secret`, they are encrypted. First upgrade all gateways.",
+        ).extra() => first.references.clone(),
+        /// Set if the API can't act without the body, which then waits for `100 Continue`.
+        pub expect_continue: Option<Guarantee> = Field::optional(
+            "expect_continue",
+            Shape::Flag,
+            "If true, you guarantee that the API can't act on this route without the body. The body then waits for `100 Continue`. A request whose body never left goes to another server, or its key is free.",
+        ).extra() => Some(guarantee(rules, route.name, "expect_continue")),
+        /// How to ask the upstream about unknown outcomes. Needs `store_key` and `forward_key`.
+        pub probe: Option<Arc<probe::Rule>> = Field::optional(
+            "probe",
+            Shape::Section(PROBE),
+            "Asks the API about unknown outcomes, and gives retries the answer that it finds. It frees a key only with `release_after`. Stores the client's keys, like `store_key`.",
+        ) => rules.optional("probe", |it| first.probe(it, rules, route)),
+        pub probe_options: probe::Options => first.probe_options(rules, route),
+        /// Whether the ledger stores the method, the path and the key of each request until it is answered.
+        pub store_key: bool = Field::default(
+            "store_key",
+            "false",
+            Shape::Flag,
+            "If true, the ledger stores the method, path and key of each request until it is answered, so that operators can look up an unknown outcome. With `key_secret`, the key is encrypted. First upgrade all gateways.",
+        ) => rules.flag("store_key").map(|it| it || rules.get("probe").is_some()),
+        /// Whether the wrapped service gets the key header.
+        pub forward_key: bool = Field::default(
+            "forward_key",
+            "pass",
+            Shape::OneOf(&["pass", "strip"]),
+            "`pass` forwards the key to the upstream, `strip` does not.",
+        ) => rules.word("forward_key", &[("pass", true), ("strip", false)]),
+        /// Set to `true` on replayed answers.
+        pub replay_header: HeaderName = Field::default(
+            "replay_header",
+            "Idempotent-Replayed",
+            HEADER,
+            "This header is `true` on replayed answers.",
+        ) => read_replay_header(rules, first.header.as_ref()),
+        /// Replaces the format's status for a key that is used for another request.
+        pub reused_status: Option<StatusCode> = Field::optional(
+            "reused_status",
+            Shape::Number(Measure::Count, 400..=422),
+            "The status of `key-reused`: 400, 409 or 422. By default it is 422, or 400 with `errors: stripe`.",
+        ).extra() => Some(rules.get("reused_status").and_then(|it| read_reused_status(&it))),
+        /// Response headers to leave out of stored answers, besides those that are never stored.
+        pub drop_headers: Vec<HeaderName> = Field::optional("drop_headers", HEADERS, "More headers that replays leave out.") => rules.list("drop_headers", read_dropped),
+        /// Request headers that a replay repeats.
+        pub echo_headers: Vec<HeaderName> = Field::optional("echo_headers", HEADERS, "Headers that a replay copies from the retry.").extra() => read_echoed(rules),
+        /// The format of the layer's own errors.
+        pub errors: ErrorFormat => Some(route.errors),
+        pub opens_gate: OpensGate => Some(OpensGate::Service),
+        /// Lets the ledger refuse ids by outdated rules. Set when the route is built.
+        pub basis: Option<Arc<Basis>> => Some(None),
+    }
+}
+
+/// What made a route's key ids before a change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PreviousRules {
+    pub scope: CallerRule,
+    pub secret: Option<Arc<Secret>>,
+}
+
+/// Who opens the gate, after which an attempt may have run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OpensGate {
+    /// The layer does, before it calls the wrapped service. Right for any service.
+    Layer,
+    /// The wrapped service does, through the [`Gate`](oncegate_ledger::Gate) in the request's
+    /// extensions. It can open the gate right before it writes the first byte, so that a failure
+    /// before that frees the key.
+    Service,
+}
+
+/// The fields that others depend on. Each is `None` if it has errors.
+#[derive(Debug)]
+#[expect(clippy::option_option, reason = "the outer one means that there are errors")]
+pub(crate) struct First {
+    header: Option<HeaderName>,
+    scope: Option<CallerRule>,
+    verifier: Option<Option<RouteVerifier>>,
+    references: Option<Option<Arc<ReferenceRules>>>,
+    is_webhook: bool,
+}
+
+/// Protected unless the route names others.
+pub(crate) const USUAL_METHODS: [Method; 2] = [Method::POST, Method::PATCH];
+
+pub fn read(rules: &Value<'_>, route: &RouteParts<'_>) -> Option<Protection> {
+    let header = rules.get("header").and_then(|header| read_for_keys(&header));
+    let scope = webhook::caller(rules).or_else(|| scope::read(rules, header.as_ref()));
+    let verifier = verifier::of_route(rules, route.verifiers, scope.as_ref());
+    let sender = verifier.iter().flatten().find(|it| it.webhook().is_some());
+    let scope = scope.map(|it| if let Some(by) = sender { it.verified_by(by.name()) } else { it });
+    let is_webhook = sender.is_some();
+    receipts::check(rules, is_webhook);
+    let references = references::read(rules, scope.as_ref(), verifier.as_ref().map(Option::as_ref));
+    Protection::read(rules, route, &First { header, scope, verifier, references, is_webhook })
+}
+
+// === impl First ===
+
+impl First {
+    fn policy(&self, rules: &Value<'_>, route: &RouteParts<'_>) -> Option<Arc<Policy>> {
+        let request_timeout = route.upstream.map(|upstream| upstream.request_timeout);
+        policy::read(rules, self.is_webhook, request_timeout).map(Arc::new)
+    }
+
+    fn probe(
+        &self,
+        probe: &Value<'_>,
+        rules: &Value<'_>,
+        route: &RouteParts<'_>,
+    ) -> Option<Arc<probe::Rule>> {
+        read_probe(probe, rules, route.matching, route.upstream, self.scope.as_ref())
+    }
+
+    fn probe_options(&self, rules: &Value<'_>, route: &RouteParts<'_>) -> Option<probe::Options> {
+        let references = self.references.as_ref().and_then(Option::as_deref);
+        read_options(rules, references, route.matching, route.upstream, route.longest_lease)
+    }
+}
+
+fn read_namespace(rules: &Value<'_>, route: &str) -> Option<Arc<str>> {
+    Some(rules.optional("namespace", Value::name)?.as_deref().unwrap_or(route).into())
+}
+
+fn read_recipe(rules: &Value<'_>, route: &RouteParts<'_>, first: &First) -> Option<Arc<Recipe>> {
+    let mut recipe = fingerprint::read(&rules.get("fingerprint")?, first.header.as_ref())?;
+    // A route for one host has one authority, which clients may write with or without a port.
+    recipe.authority &= route.matching?.host.is_none();
+    Some(Arc::new(recipe))
+}
+
+fn read_replay_header(rules: &Value<'_>, key_header: Option<&HeaderName>) -> Option<HeaderName> {
+    let field = rules.get("replay_header")?;
+    let name = read_own(&field)?;
+    if key_header == Some(&name) {
+        field.error("is the header of the key", "name another one");
+    }
+    Some(name)
+}
+
+/// Others would tell clients to renew their credentials, or that the payment has failed.
+fn read_reused_status(status: &Value<'_>) -> Option<StatusCode> {
+    match status.text()? {
+        known @ ("400" | "409" | "422") => known.parse().ok(),
+        _ => status.is_not("has another meaning", "write 400, 409 or 422"),
+    }
+}
+
+fn guarantee(rules: &Value<'_>, route: &str, setting: &'static str) -> Option<Guarantee> {
+    rules.flag(setting)?.then(|| Guarantee::new(route, setting))
+}

@@ -1,0 +1,61 @@
+//! Warns about the `idempotency` of one route.
+
+mod keys;
+mod outcomes;
+mod retries;
+mod scope;
+mod webhooks;
+
+use oncegate_core::{
+    settings::{Name, Warnings},
+    telemetry::KeyNaming,
+};
+
+use super::UpstreamFacts;
+use crate::idempotency::Protection;
+
+/// The warnings about one route.
+#[derive(Debug)]
+pub struct RouteWarnings<'a, 'b> {
+    pub all: &'a mut Warnings<'b>,
+    /// The path of its section `idempotency`.
+    pub section: &'a [&'a str],
+}
+
+// === impl RouteWarnings ===
+
+impl RouteWarnings<'_, '_> {
+    /// Finds what weakens protection. That also distorts the report of a watched route.
+    pub fn weaknesses(
+        &mut self,
+        rules: &Protection,
+        upstream: Option<UpstreamFacts<'_>>,
+        naming: KeyNaming,
+    ) {
+        self.keys(rules, naming);
+        self.scope(rules);
+        self.duplicates(rules);
+        self.webhook(rules);
+        self.retention(rules, upstream);
+        self.responses(&rules.policy.responses);
+        self.response_rules(rules);
+        self.verified_scope(rules);
+    }
+
+    /// Finds what matters only if the route stores keys.
+    pub fn storage(&mut self, rules: &Protection, has_key_secret: bool) {
+        self.outcomes(rules, has_key_secret);
+        if !self.all.has(&[self.section, &["namespace"]].concat()) {
+            self.warn(
+                Name::NamespaceMissing,
+                &["namespace"],
+                "the namespace is the route's name, so every key would be new after the route is \
+                 renamed; write `namespace`",
+            );
+        }
+    }
+
+    fn warn(&mut self, name: Name, path: &[&str], text: &str) {
+        self.all.warn(name, &[self.section, path].concat(), text);
+    }
+}

@@ -1,0 +1,69 @@
+//! Warns about the settings that settle unknown outcomes, or help to.
+
+use oncegate_core::settings::Name;
+
+use super::RouteWarnings;
+use crate::idempotency::Protection;
+
+/// Words in the names of card data and credentials.
+const SENSITIVE: [&str; 14] = [
+    "card",
+    "cardnumber",
+    "cc",
+    "ccnum",
+    "cvc",
+    "cvn",
+    "cvv",
+    "expiry",
+    "iban",
+    "pan",
+    "password",
+    "pin",
+    "secret",
+    "token",
+];
+
+impl RouteWarnings<'_, '_> {
+    pub(super) fn outcomes(&mut self, rules: &Protection, has_key_secret: bool) {
+        if rules.receipts.is_some() && !has_key_secret {
+            self.warn(
+                Name::ReceiptsGuessable,
+                &["receipts"],
+                "without `key_secret`, anyone who reads the API's receipts can test guesses about keys \
+                 and credentials; write one, like `key_secret: ${file:PATH}` with 32 random bytes in that file",
+            );
+        }
+        if rules.probe_options.release.is_some() {
+            self.warn(
+                Name::ProbeReleases,
+                &["probe", "release_after"],
+                "a payment runs twice if it commits later than this, or if the search doesn't show it; \
+                 allow this warning if the API rules out both",
+            );
+        }
+        for (name, source) in rules.references.iter().flat_map(|rules| &rules.0) {
+            if is_sensitive(name) || is_sensitive(&source.to_string()) {
+                self.warn(
+                    Name::ReferenceSensitive,
+                    &["references", name],
+                    "this looks like card data or a credential, and operators would see it; name an \
+                     order or an amount",
+                );
+            }
+        }
+    }
+}
+
+/// Splits a name at symbols, digits and capitals, so that `company` has no `pan`.
+fn is_sensitive(name: &str) -> bool {
+    let mut words = String::new();
+    let mut follows_small = false;
+    for letter in name.chars() {
+        if follows_small && letter.is_ascii_uppercase() {
+            words.push(' ');
+        }
+        follows_small = letter.is_ascii_lowercase();
+        words.push(letter.to_ascii_lowercase());
+    }
+    words.split(|it: char| !it.is_ascii_alphabetic()).any(|word| SENSITIVE.contains(&word))
+}

@@ -1,0 +1,197 @@
+//! Settings of the layer.
+
+use std::{sync::Arc, time::Duration};
+
+use http::{HeaderMap, HeaderName, StatusCode, header::RETRY_AFTER};
+use oncegate_core::{
+    domain::{BodyMode, CallerRule, Clock, KeyFormat, KeyRules, Recipe, Retention, Secret},
+    telemetry::{KeyNaming, trace::Tracer},
+};
+use oncegate_ledger::{Ledger, Takeover};
+use uuid::Uuid;
+
+use super::{
+    FairSemaphore,
+    response_rules::ResponseHead,
+    section::protection::{OpensGate, Protection, USUAL_METHODS},
+};
+use crate::{
+    arbiter::{self, Arbiter, Inquiry, Policy, Quota, Responses, StoredLimits},
+    call::Guarantee,
+    message::{ErrorFormat, problem::IDEMPOTENCY_KEY},
+    probe,
+    watch::Tally,
+    webhook::{Scheme, Webhook},
+};
+
+const MIB: u64 = 1024 * 1024;
+
+/// State that all routes of a gateway share.
+#[derive(Clone, Debug)]
+pub struct Shared {
+    pub arbiter: Arbiter,
+    /// Requests that are being served.
+    pub in_flight: Quota,
+    /// Bytes of request and response bodies in memory.
+    pub buffered: Quota,
+    /// Bounds how many large bodies are hashed at once.
+    pub hashing: FairSemaphore,
+    /// How long the whole body of a keyed request may take, or a pause within another body.
+    pub body_timeout: Duration,
+    /// Identifies this process in stored intents.
+    pub gateway: Arc<str>,
+    /// Key ids and fingerprints are HMACs under this secret.
+    pub secret: Option<Arc<Secret>>,
+    pub key_naming: KeyNaming,
+    /// Asks about unknown outcomes, on routes with a `probe`.
+    pub inquiry: Option<Arc<dyn Inquiry>>,
+    /// Off by default.
+    pub tracer: Tracer,
+    /// For the gateway's routes with `mode: watch`.
+    pub tally: Option<Tally>,
+}
+
+// === impl Shared ===
+
+impl Shared {
+    pub(crate) const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+
+    /// Uses `ledger` and the default limits of the configuration file.
+    pub fn new(ledger: Arc<dyn Ledger>) -> Self {
+        let limits = arbiter::Limits {
+            max_waiters_per_key: 100,
+            replay_cache: 64 * MIB,
+            stored: StoredLimits::default(),
+        };
+        Self {
+            arbiter: Arbiter::new(ledger, limits, Clock::system()),
+            in_flight: Quota::new(10_000, 1_000),
+            buffered: Quota::new(512 * MIB, 128 * MIB),
+            hashing: FairSemaphore::default(),
+            body_timeout: Self::BODY_TIMEOUT,
+            gateway: Uuid::new_v4().to_string().into(),
+            secret: None,
+            key_naming: KeyNaming::default(),
+            inquiry: None,
+            tracer: Tracer::default(),
+            tally: None,
+        }
+    }
+}
+
+// === impl Protection ===
+
+impl Protection {
+    pub fn new(route: &str, scope: impl Into<CallerRule>) -> Self {
+        let retention = Retention {
+            completed: Duration::from_hours(24),
+            unknown: Some(Duration::from_hours(7 * 24)),
+        };
+        Self {
+            route: Arc::from(route),
+            namespace: Arc::from(route),
+            scope: scope.into(),
+            methods: USUAL_METHODS.into(),
+            header: IDEMPOTENCY_KEY,
+            verifier: None,
+            key_from: None,
+            required: true,
+            key: KeyRules { max_length: 255, format: KeyFormat::Any },
+            recipe: Arc::new(Recipe::new(BodyMode::Raw, Vec::new(), true)),
+            policy: Arc::new(Policy {
+                takeover: Takeover::Never,
+                retention,
+                responses: Arc::new(Responses::default()),
+                settles_within: None,
+            }),
+            wait: Some(Duration::from_secs(10)),
+            max_request_body: 1024 * 1024,
+            max_stored_body: 64 * 1024,
+            store_key: false,
+            probe: None,
+            probe_options: probe::Options::default(),
+            expect_continue: None,
+            receipts: None,
+            references: None,
+            forward_key: true,
+            replay_header: HeaderName::from_static("idempotent-replayed"),
+            drop_headers: Vec::new(),
+            echo_headers: Vec::new(),
+            response_rules: Vec::new(),
+            errors: ErrorFormat::default(),
+            reused_status: None,
+            opens_gate: OpensGate::Layer,
+            previous: None,
+            basis: None,
+        }
+    }
+
+    /// Prepares the decision about a response to attempt number `attempt`.
+    pub fn response_head<'a>(
+        &'a self,
+        status: StatusCode,
+        headers: &'a HeaderMap,
+        attempt: u32,
+    ) -> ResponseHead<'a> {
+        let retry_after = headers.contains_key(RETRY_AFTER);
+        let by_status = self.policy.responses.disposition(status, retry_after, attempt);
+        // A replayed failure would lose the event.
+        let may_be_stored = self.webhook().is_none() || status.is_success();
+        ResponseHead { status, headers, rules: &self.response_rules, by_status, may_be_stored }
+    }
+
+    /// The settings that the API can contradict.
+    pub fn guarantees(&self) -> impl Iterator<Item = &Guarantee> {
+        self.expect_continue.iter().chain(&self.receipts)
+    }
+
+    /// For how long after its first attempt the retries of a key are sent with its receipt. `None` if
+    /// the route sends none, or none until a reload.
+    pub fn receipt_retention(&self) -> Option<Duration> {
+        self.receipts.as_ref().filter(|it| it.holds()).and(self.policy.retention.unknown)
+    }
+
+    /// The route's verifier, if its requests are a sender's deliveries of events.
+    pub fn webhook(&self) -> Option<&Arc<Webhook>> {
+        self.verifier.as_ref()?.webhook()
+    }
+
+    /// Whether only `key_from` counts. Anybody could add a header to a signed delivery.
+    pub(crate) fn ignores_key_header(&self) -> bool {
+        self.webhook().is_some() && self.key_from.is_some()
+    }
+
+    /// Whether nothing proves who sent an event. The digest of its body is then a part of its key.
+    pub fn is_unverified(&self) -> bool {
+        self.webhook().is_some_and(|webhook| webhook.scheme == Scheme::Unverified)
+    }
+
+    /// The header of the key, and then the other name that a webhook's sender has for it.
+    pub fn key_headers(&self) -> impl Iterator<Item = &HeaderName> {
+        let other =
+            self.webhook().and_then(|webhook| webhook.scheme.other_name(self.header.as_str()));
+        [&self.header].into_iter().chain(other)
+    }
+
+    /// Whether a request needs a key or a signature, or can have a key.
+    pub fn expects_key(&self, headers: &HeaderMap) -> bool {
+        self.required || self.reads_first() || headers.contains_key(&self.header)
+    }
+
+    /// Whether only the whole request shows if it has a key or passes without protection.
+    pub fn may_pass(&self, headers: &HeaderMap) -> bool {
+        !self.required
+            && self.reads_first()
+            && (self.ignores_key_header() || !self.key_headers().any(|it| headers.contains_key(it)))
+    }
+
+    /// Whether even a request without the header of the key is read before it is forwarded.
+    fn reads_first(&self) -> bool {
+        self.key_from.is_some() || self.webhook().is_some()
+    }
+
+    /// The memory that the bodies of one request need, in bytes.
+    pub fn max_buffered(&self) -> u64 {
+        self.max_request_body.saturating_add(self.max_stored_body)
+    }
+}

@@ -1,0 +1,41 @@
+//! Refuses a delivery that the sender of the route's webhook has not signed.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http::HeaderMap;
+use oncegate_core::domain::{Clock, ErrorCode, Scope};
+
+use super::{FairSemaphore, Protection};
+use crate::message::problem::{KnownOutcome, Problem};
+
+/// Bytes that are hashed, for all secrets together, without another thread.
+const MAX_AT_ONCE: usize = 64 * 1024;
+
+/// Call it before anything parses the body. Cancel safe: it changes nothing.
+pub async fn check_signature(
+    headers: &HeaderMap,
+    body: &Bytes,
+    settings: &Protection,
+    (scope, threads): (Option<Scope>, &FairSemaphore),
+) -> Result<(), Problem> {
+    let signer = settings.webhook().filter(|_| !settings.is_unverified());
+    let (Some(verifier), Some(webhook)) = (&settings.verifier, signer) else {
+        return Ok(());
+    };
+    let now = Clock::system().wall();
+    let result = if body.len() * webhook.keys.len() > MAX_AT_ONCE {
+        let (webhook, headers, body) = (Arc::clone(webhook), headers.clone(), body.clone());
+        // Boxed, so that the futures of all other requests stay small.
+        Box::pin(threads.run(scope, move || webhook.verify(&headers, &body, now))).await
+    } else {
+        None
+    };
+    let result = result.unwrap_or_else(|| webhook.verify(headers, body, now));
+    verifier.count_signature(result.is_ok());
+    result.map_err(|error| {
+        let detail = format!("This delivery can't be verified: {error}.");
+        Problem::new(ErrorCode::SignatureInvalid, KnownOutcome::NotSent, detail)
+            .with_status(webhook.scheme.refusal_status())
+    })
+}

@@ -1,0 +1,138 @@
+//! Collects the options of a layer, and reads them with the same defaults and checks as a gateway's.
+
+use std::{collections::BTreeMap, fmt, path::Path};
+
+use oncegate_core::{
+    domain::ClaimValues,
+    settings::{Checker, Diagnostics, References, Shape, Warnings, source::Source, tree::Node},
+    telemetry::Chain,
+};
+use serde_json::{Value, json};
+
+use super::section::{LayerSettings, read};
+use crate::idempotency::{Program, Verify};
+
+const TARGET: &str = "oncegate::app::layer::options";
+
+/// Why a layer could not start or stop. The message says what to change.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct Error(pub(super) String);
+
+/// Values by the names of their settings. A later one wins.
+#[derive(Clone, Default)]
+pub(super) struct Options(Vec<(String, Value)>);
+
+/// The values of `idempotency` that need a gateway. `None` for all values of a field.
+const OF_GATEWAY: [(&str, Option<&str>, &str); 5] = [
+    (
+        "verifier",
+        None,
+        "idempotency.verifier: needs the gateway; insert `Claims` into each request",
+    ),
+    (
+        "expect_continue",
+        None,
+        "idempotency.expect_continue: needs the gateway's connections; leave it out",
+    ),
+    ("probe", None, NO_UPSTREAM),
+    ("mode", Some("watch"), NO_UPSTREAM),
+    ("on_session_loss", Some("settle"), NO_UPSTREAM),
+];
+
+const NO_UPSTREAM: &str = "`probe`, `mode: watch` and `on_session_loss: settle` need the gateway";
+
+/// More than any setting has.
+const MAX_DEPTH: usize = 8;
+
+// === impl Error ===
+
+impl Error {
+    pub(super) fn of(error: &(dyn std::error::Error + 'static)) -> Self {
+        Self(Chain(error).to_string())
+    }
+}
+
+// === impl Options ===
+
+impl Options {
+    pub(super) fn set(&mut self, setting: &str, value: Value) {
+        self.0.push((setting.to_owned(), value));
+    }
+
+    /// Logs the warnings.
+    pub(super) fn read(&self, name: &str) -> Result<LayerSettings, Error> {
+        let mut values = self.values()?;
+        values["name"] = name.into();
+        allow_claims(&mut values["idempotency"]);
+        let (source, environment) = (Source::new("", ""), BTreeMap::new());
+        let diagnostics = Diagnostics::new(&source);
+        let references = &References::new(&environment, Path::new(""));
+        let mut tree = Node::literal(&values);
+        let span = tree.span;
+        let checker = Checker { diagnostics: &diagnostics, references };
+        checker.check(&mut tree, span, "", &Shape::Section(LayerSettings::FIELDS));
+        let (settings, errors) = (read(&tree, &diagnostics), diagnostics.into_errors());
+        let Some(settings) = settings.filter(|_| errors.is_empty()) else {
+            let lines = errors.iter().map(|it| format!("{}: {}", it.field(), it.text()));
+            return Err(Error(lines.collect::<Vec<_>>().join("\n")));
+        };
+        let mut warnings = Warnings::new(&tree, &source);
+        settings.warn(&mut warnings);
+        // A program can share its `allow` with a gateway.
+        for warning in warnings.finish().iter().filter(|it| !it.field().starts_with("allow")) {
+            let (setting, warning) = (warning.field(), warning.text());
+            tracing::warn!(target: TARGET, setting, warning, "configuration");
+        }
+        Ok(settings)
+    }
+
+    fn values(&self) -> Result<Value, Error> {
+        let mut values = json!({ "idempotency": {} });
+        for (at, (setting, value)) in self.0.iter().enumerate() {
+            let below = format!("{setting}.");
+            if let Some((lost, _)) = self.0[..at].iter().find(|it| it.0.starts_with(&below)) {
+                return Err(Error(format!("{setting}: would discard {lost}; set that afterwards")));
+            }
+            let section = setting.split('.').next().unwrap_or_default();
+            if section == "name" || LayerSettings::FIELDS.iter().all(|field| field.key != section) {
+                return Err(Error(format!("{setting}: is not a setting of the layer")));
+            }
+            let mut place = &mut values;
+            for key in setting.splitn(MAX_DEPTH, '.') {
+                if !place.is_object() {
+                    *place = json!({});
+                }
+                place = &mut place[key];
+            }
+            place.clone_from(value);
+        }
+        for (key, word, text) in OF_GATEWAY {
+            let value = &values["idempotency"][key];
+            if word.map_or(!value.is_null(), |word| value == word) {
+                return Err(Error(text.to_owned()));
+            }
+        }
+        if values["ledger"].is_null() {
+            let text = "choose a ledger: call `file`, `postgres`, `redis`, `etcd`, `zookeeper` or `memory`";
+            return Err(Error(text.to_owned()));
+        }
+        Ok(values)
+    }
+}
+
+/// Leaves out the values, which can be secrets.
+impl fmt::Debug for Options {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.0.iter().map(|(setting, _)| setting)).finish()
+    }
+}
+
+/// Claims need a verifier, which is the program itself.
+fn allow_claims(rules: &mut Value) {
+    let has_claim =
+        |scope| rules.get(scope).is_some_and(|it| it.to_string().contains(ClaimValues::PREFIX));
+    if has_claim("scope") || has_claim("previous_scope") {
+        rules["verifier"] = Program.name().into();
+    }
+}

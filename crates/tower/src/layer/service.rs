@@ -1,0 +1,138 @@
+//! A layer that owns its ledger, and its service.
+
+use std::{
+    sync::Arc,
+    task::{Context, Poll},
+};
+
+use axum_core::body::Body as RequestBody;
+use bytes::Bytes;
+use http::{Request, Response};
+use http_body::Body;
+use oncegate_core::BoxError;
+use oncegate_ledger::{
+    CurrentRules, Ledger,
+    backend::{IfInUse, Opened},
+};
+use tokio::time::{Instant, timeout_at};
+use tower::{Layer, Service};
+
+use super::{options::Error, section::LayerSettings};
+use crate::{
+    arbiter::Arbiter,
+    common::Deadlines,
+    idempotency::{self, Protection, ResponseFuture},
+    message::ResponseBody,
+    routing::Disputes,
+};
+
+/// Runs each request with an `Idempotency-Key` at most once, and gives retries the first response.
+///
+/// Clones share the ledger. Build one layer, and clone it for each route. The [crate docs](crate) have
+/// examples.
+#[derive(Clone, Debug)]
+pub struct IdempotencyLayer {
+    layer: idempotency::IdempotencyLayer,
+    disputes: Arc<Disputes>,
+    arbiter: Arbiter,
+    ledger: Arc<dyn Ledger>,
+    rules: CurrentRules,
+    limits: Deadlines,
+}
+
+/// A service inside an [`IdempotencyLayer`]. It accepts any body, and passes on a [`RequestBody`].
+#[derive(Clone, Debug)]
+pub struct Idempotency<S> {
+    inner: idempotency::Idempotency<S>,
+    disputes: Arc<Disputes>,
+}
+
+// === impl IdempotencyLayer ===
+
+impl IdempotencyLayer {
+    /// If this is cancelled, the ledger closes in the background.
+    pub(super) async fn open(settings: &LayerSettings) -> Result<Self, Error> {
+        let plan = settings.plan();
+        let basis = plan.agreement().bases().into_iter().flatten().next();
+        let protection = Protection { basis, ..settings.protection().clone() };
+        let id = plan.new_gateway_id();
+        let opened = plan.open(&id, IfInUse::Fail).await;
+        let (Opened { ledger, rules, .. }, disputes) = opened.map_err(|error| {
+            // A program with a layer has no file to pass to the command.
+            let Error(text) = Error::of(&error);
+            Error(text.replace("oncegate keys rebind --config FILE", "Builder::rebind"))
+        })?;
+        let arbiter = plan.arbiter(Arc::clone(&ledger), &rules);
+        let shared = plan.shared(arbiter.clone(), id);
+        let layer = idempotency::IdempotencyLayer::protecting(shared, protection);
+        Ok(Self {
+            layer,
+            disputes: Arc::new(disputes),
+            arbiter,
+            ledger,
+            rules,
+            limits: plan.deadlines(),
+        })
+    }
+
+    /// The id of the ledger. `None` in memory, and before the first session of a shared ledger.
+    pub fn ledger_id(&self) -> Option<String> {
+        self.rules.id.opened().map(|id| id.to_string())
+    }
+
+    /// Refuses new keys, waits until running requests have stored their responses, and closes the ledger.
+    ///
+    /// Call it after your server has stopped, because a request continues when its client disconnects.
+    /// If this is cancelled, you can call it again.
+    ///
+    /// # Errors
+    ///
+    /// Requests were aborted after `drain_timeout`, or the ledger did not close in time. Their outcomes
+    /// are unknown.
+    pub async fn shutdown(&self) -> Result<(), Error> {
+        let deadline = Instant::now() + self.limits.drain;
+        let finished = timeout_at(deadline, self.arbiter.finish()).await;
+        let aborted = finished.map_or_else(|_elapsed| self.arbiter.abort(), |()| 0);
+        self.arbiter.idle().await;
+        let trouble = match (self.ledger.close_by(self.limits.close, deadline).await, aborted) {
+            (true, 0) => return Ok(()),
+            (true, _) => format!("requests aborted after drain_timeout: {aborted}"),
+            (false, _) => "the ledger did not close in time".to_owned(),
+        };
+        Err(Error(format!("{trouble}; outcomes that were not stored are unknown")))
+    }
+}
+
+impl<S> Layer<S> for IdempotencyLayer {
+    type Service = Idempotency<S>;
+
+    fn layer(&self, inner: S) -> Self::Service {
+        Idempotency { inner: self.layer.layer(inner), disputes: Arc::clone(&self.disputes) }
+    }
+}
+
+// === impl Idempotency ===
+
+impl<S, ReqBody, ResBody> Service<Request<ReqBody>> for Idempotency<S>
+where
+    S: Service<Request<RequestBody>, Response = Response<ResBody>> + Clone + Send + 'static,
+    S::Error: Into<BoxError> + Send,
+    S::Future: Send,
+    ReqBody: Body<Data = Bytes> + Send + 'static,
+    ReqBody::Error: Into<BoxError>,
+    ResBody: Body<Data = Bytes> + Send + Unpin + 'static,
+    ResBody::Error: Into<BoxError>,
+{
+    type Response = Response<ResponseBody<ResBody>>;
+    type Error = S::Error;
+    type Future = ResponseFuture<S::Future, ResBody>;
+
+    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
+        self.inner.poll_ready(cx)
+    }
+
+    fn call(&mut self, request: Request<ReqBody>) -> Self::Future {
+        let refusal = self.inner.disputed(&request, &self.disputes);
+        refusal.unwrap_or_else(|| self.inner.call(request.map(RequestBody::new)))
+    }
+}

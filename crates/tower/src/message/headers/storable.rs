@@ -1,0 +1,44 @@
+//! Which header lines of an answer are stored and replayed.
+
+use http::{
+    HeaderMap, HeaderName,
+    header::{CONTENT_LENGTH, DATE, SERVER, SET_COOKIE, WWW_AUTHENTICATE},
+};
+use oncegate_core::domain::{DecidedBy, NextHop, StoredResponse};
+
+use super::{IDEMPOTENCY_ERROR_SOURCE, IDEMPOTENCY_EXPIRES, hop, present::remove_where};
+
+/// Headers about one message or one moment, not about the result of the operation.
+static NOT_REPLAYED: [HeaderName; 11] = [
+    CONTENT_LENGTH,
+    DATE,
+    SERVER,
+    SET_COOKIE,
+    WWW_AUTHENTICATE,
+    IDEMPOTENCY_ERROR_SOURCE,
+    IDEMPOTENCY_EXPIRES,
+    NextHop::HEADER,
+    StoredResponse::SEALED,
+    StoredResponse::ERASED,
+    StoredResponse::ANNEX,
+];
+
+/// Returns the header lines to store. It removes those for one connection, those of
+/// [`NOT_REPLAYED`], the replay header and the route's own `drop_headers`.
+///
+/// Values stay byte for byte, and the lines of one name keep their order.
+#[must_use]
+pub fn storable(
+    mut headers: HeaderMap,
+    replay_header: &HeaderName,
+    drop_headers: &[HeaderName],
+) -> HeaderMap {
+    hop::strip(&mut headers, |_| false);
+    remove_where(&mut headers, |name| {
+        NOT_REPLAYED.contains(name)
+            || DecidedBy::is_note(name)
+            || name == replay_header
+            || drop_headers.contains(name)
+    });
+    headers
+}

@@ -1,0 +1,10 @@
+//! The settings of a route's probe, and the controls that the layer collects for it.
+
+mod release;
+mod rule;
+
+pub(crate) use self::{release::Control, rule::Options};
+pub use self::{
+    release::{Kind, Missing, Release},
+    rule::{Answer, DEFAULT_RATE, Rule, Target, Template},
+};

@@ -1,0 +1,194 @@
+//! The conditions of `release_after`, and the controls that show that a search works.
+//!
+//! A control is a later request of the same kind that has succeeded. If the search finds it, then it
+//! would also find the operation of an unknown key, if there were one.
+
+use std::{
+    collections::VecDeque,
+    fmt,
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
+
+use http::HeaderValue;
+use oncegate_core::domain::{Cause, KeyId, Scope, Sighting, Timestamp};
+use oncegate_ledger::Entry;
+use quick_cache::sync::Cache;
+
+use crate::routing::{path, pattern::PathPattern};
+
+/// A route's `release_after`, with its controls. A reload starts without any. Only settings are compared.
+pub struct Release {
+    pub after: Duration,
+    /// Where the value that the probe searches by comes from. Empty for the key.
+    source: Box<str>,
+    /// The longest time from the start of an attempt to the end of its call.
+    longest_attempt: Duration,
+    paths: Arc<[PathPattern]>,
+    /// The oldest first.
+    controls: Cache<Kind, Arc<Mutex<VecDeque<Control>>>>,
+}
+
+/// What a control and an unknown key must have in common.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct Kind {
+    method: Box<str>,
+    /// The template, or under a prefix the path itself.
+    path: Box<str>,
+    /// Set if the probe asks with the caller's own credentials.
+    caller: Option<Scope>,
+}
+
+/// A request that has completed with a 2xx.
+#[derive(Clone)]
+pub struct Control {
+    pub id: KeyId,
+    /// The value of its header.
+    pub key: HeaderValue,
+    /// Set if the probe searches by one.
+    pub reference: Option<Box<str>>,
+    pub begun_at: Timestamp,
+}
+
+/// The first condition that keeps the probe from freeing a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Missing {
+    /// Sightings may not have been stored, or the value to search by comes from another place.
+    Untracked,
+    Sighting,
+    /// With the time at which `release_after` has passed.
+    Time(Timestamp),
+    Value,
+    Control,
+    NotFound,
+}
+
+/// The kinds of requests for which one route keeps controls.
+const MAX_KINDS: usize = 1024;
+
+/// The controls of one kind. They are spread over `release_after`, because the newest ones can be
+/// missing from an index that lags.
+const MAX_CONTROLS: u32 = 8;
+
+// === impl Release ===
+
+impl Release {
+    pub(crate) fn new(
+        after: Duration,
+        source: &str,
+        longest_attempt: Duration,
+        paths: Arc<[PathPattern]>,
+    ) -> Self {
+        Self {
+            after,
+            source: source.into(),
+            longest_attempt,
+            paths,
+            controls: Cache::new(MAX_KINDS),
+        }
+    }
+
+    /// What the intent of a new key stores.
+    pub(crate) fn unseen(&self) -> Sighting {
+        Sighting::Unseen(self.source.clone())
+    }
+
+    pub fn kind(&self, method: &str, path: &str, caller: Option<Scope>) -> Kind {
+        let path = path::decoded(path);
+        let template = self.paths.iter().find(|it| it.matches(&path)).filter(|it| !it.is_prefix());
+        Kind {
+            method: method.into(),
+            path: template.map_or(&*path, PathPattern::text).into(),
+            caller,
+        }
+    }
+
+    pub fn add(&self, kind: &Kind, control: Control) {
+        let controls = self.controls.get_or_insert_with(kind, || Ok::<_, ()>(Arc::default()));
+        let Ok(controls) = controls else { return };
+        let mut controls = controls.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut newest = controls.iter().rev().map(|it| it.begun_at);
+        if let (Some(last), Some(before)) = (newest.next(), newest.next()) {
+            if control.begun_at < last {
+                return;
+            }
+            if last.since(before) < self.after / MAX_CONTROLS {
+                controls.pop_back();
+            }
+        }
+        if controls.len() >= MAX_CONTROLS as usize {
+            controls.pop_front();
+        }
+        controls.push_back(control);
+    }
+
+    /// The oldest and the newest control that began at `since` or later.
+    pub fn controls(&self, kind: &Kind, since: Timestamp) -> Vec<Control> {
+        let Some(controls) = self.controls.get(kind) else { return Vec::new() };
+        let controls = controls.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut later = controls.iter().filter(|it| it.begun_at >= since).cloned();
+        [later.next(), later.next_back()].into_iter().flatten().collect()
+    }
+
+    /// Checks what the ledger shows of an unknown key. Returns when `release_after` passed for it.
+    pub fn due_since(&self, entry: &Entry, now: Timestamp) -> Result<Timestamp, Missing> {
+        match entry.annex().sighting {
+            Some(Sighting::Seen) => return Err(Missing::Sighting),
+            Some(Sighting::Unseen(source)) if source == self.source => {}
+            Some(Sighting::Unseen(_)) | None => return Err(Missing::Untracked),
+        }
+        let mut ended_at = entry.begun_at.map_or(entry.since, |begun| begun.max(entry.since));
+        // Nothing records when the call of a vanished gateway has ended.
+        if entry.cause == Some(Cause::HolderGone) {
+            ended_at = ended_at.after(self.longest_attempt);
+        }
+        let due = ended_at.after(self.after);
+        if now < due { Err(Missing::Time(due)) } else { Ok(due) }
+    }
+}
+
+impl PartialEq for Release {
+    fn eq(&self, other: &Self) -> bool {
+        (self.after, &self.source) == (other.after, &other.source)
+    }
+}
+
+impl Eq for Release {}
+
+impl fmt::Debug for Release {
+    /// Hides the keys and references of the controls.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Release").field("after", &self.after).finish_non_exhaustive()
+    }
+}
+
+// === impl Missing ===
+
+impl Missing {
+    /// Its name in the API.
+    pub const fn code(self) -> &'static str {
+        match self {
+            Self::Untracked => "untracked",
+            Self::Sighting => "sighting",
+            Self::Time(_) => "time",
+            Self::Value => "value",
+            Self::Control => "control",
+            Self::NotFound => "not-found",
+        }
+    }
+}
+
+impl fmt::Display for Missing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Untracked => "never, because the key is older than this `release_after` and its search",
+            Self::Sighting => "never, because the API has shown an operation for the key",
+            Self::Time(due) => return write!(f, "not before {}", due.to_rfc3339()),
+            Self::Value => {
+                "never, because the value to search by is missing, or has symbols that a path can't carry"
+            }
+            Self::Control => "once the search finds a control: a later request of this kind that succeeded",
+            Self::NotFound => "once the search works, and finds nothing for the key",
+        })
+    }
+}

@@ -1,0 +1,95 @@
+//! Recognizes requests whose keys the ledger has under other rules than this gateway's.
+//!
+//! Such a request may be the retry of one that another gateway has run, so it must not be sent.
+
+use std::sync::{
+    Arc, PoisonError, RwLock,
+    atomic::{AtomicBool, Ordering},
+};
+
+use http::Request;
+use oncegate_core::domain::Code;
+
+use super::route::{Matcher, Target};
+use crate::message::problem::{KnownOutcome, Problem};
+
+/// Requests that a route of the ledger's rules protects.
+#[derive(Clone, Debug)]
+pub struct Dispute {
+    pub(crate) requests: Matcher,
+    /// The routes before that one.
+    pub(crate) except: Vec<Matcher>,
+    /// The header of its keys.
+    pub(crate) header: String,
+    pub(crate) place: KeyPlace,
+}
+
+/// Where the disputed keys are. Bodies are not read, so each may have one.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum KeyPlace {
+    Header,
+    Body,
+    Either,
+}
+
+/// The disputes of all routes, in their order. Clones share them. The default never has any.
+#[derive(Clone, Debug, Default)]
+pub struct Disputes(Vec<Arc<RouteDisputes>>);
+
+/// The disputes about requests that one route takes.
+#[derive(Debug, Default)]
+pub struct RouteDisputes {
+    /// Spares the usual request the lock.
+    has_any: AtomicBool,
+    all: RwLock<Vec<Dispute>>,
+}
+
+// === impl Disputes ===
+
+impl Disputes {
+    pub(crate) fn new(routes: usize) -> Self {
+        Self((0..routes).map(|_| Arc::default()).collect())
+    }
+
+    pub fn of_route(&self, index: usize) -> Arc<RouteDisputes> {
+        self.0.get(index).cloned().unwrap_or_default()
+    }
+
+    pub fn set(&self, by_route: Vec<Vec<Dispute>>) {
+        for (route, disputes) in self.0.iter().zip(by_route) {
+            let mut all = route.all.write().unwrap_or_else(PoisonError::into_inner);
+            route.has_any.store(!disputes.is_empty(), Ordering::Release);
+            *all = disputes;
+        }
+    }
+}
+
+// === impl RouteDisputes ===
+
+impl RouteDisputes {
+    pub fn check<B>(&self, request: &Request<B>) -> Result<(), Problem> {
+        if !self.include(request) {
+            return Ok(());
+        }
+        let detail = "The ledger protects this request under a route that this gateway lacks.";
+        Err(Problem::new(Code::LedgerUnavailable, KnownOutcome::NotSent, detail))
+    }
+
+    pub fn include<B>(&self, request: &Request<B>) -> bool {
+        if !self.has_any.load(Ordering::Acquire) {
+            return false;
+        }
+        let target = Target::of(request);
+        self.all.read().unwrap_or_else(PoisonError::into_inner).iter().any(|dispute| {
+            let has_header = request.headers().contains_key(&dispute.header);
+            let may_have_key = match dispute.place {
+                KeyPlace::Header => has_header,
+                KeyPlace::Body => !has_header,
+                KeyPlace::Either => true,
+            };
+            may_have_key
+                && dispute.requests.matches(&target)
+                && !dispute.except.iter().any(|earlier| earlier.matches(&target))
+        })
+    }
+}

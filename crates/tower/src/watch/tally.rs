@@ -1,0 +1,163 @@
+//! Counts what protection would have done and what it may have missed, and stores the counts.
+
+use std::{
+    collections::BTreeMap,
+    fmt,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use oncegate_core::{
+    domain::{Clock, Fingerprint, KeyId, Scope},
+    telemetry::{Chain, possible_duplicates},
+};
+use oncegate_ledger::{Counts, Day, LedgerError, RouteCounts, Watch, WatchedRequest};
+use tokio::{
+    sync::{Notify, OwnedSemaphorePermit, Semaphore},
+    time::sleep,
+};
+
+use super::recent::{RecentRuns, RunDigest, Unscoped};
+
+const TARGET: &str = "oncegate::gateway::watch::tally";
+
+/// The counts of all routes of a gateway. Clones share them.
+#[derive(Clone)]
+pub struct Tally(Arc<Inner>);
+
+struct Inner {
+    ledger: Arc<dyn Watch>,
+    gateway: Arc<str>,
+    clock: Clock,
+    /// Today's counts, and those of earlier days that are not stored yet.
+    days: Mutex<BTreeMap<Day, Counts>>,
+    changed: Arc<Notify>,
+    lookups: Arc<Semaphore>,
+    recent: RecentRuns,
+}
+
+/// The shortest time between two writes.
+const STORE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The most requests to compare at once. The others are not compared, so that a slow ledger can't fill the
+/// memory.
+const MAX_LOOKUPS: usize = 256;
+
+// === impl Tally ===
+
+impl Tally {
+    /// Counts for the gateway with this id. A task stores the counts whenever they change, until all
+    /// clones are dropped.
+    ///
+    /// # Panics
+    ///
+    /// Outside a tokio runtime.
+    pub fn start(ledger: Arc<dyn Watch>, gateway: &Arc<str>, clock: Clock) -> Self {
+        let tally = Self(Arc::new(Inner {
+            ledger,
+            gateway: Arc::clone(gateway),
+            clock,
+            days: Mutex::default(),
+            changed: Arc::default(),
+            lookups: Arc::new(Semaphore::new(MAX_LOOKUPS)),
+            recent: RecentRuns::default(),
+        }));
+        let (changed, counting) = (Arc::clone(&tally.0.changed), Arc::downgrade(&tally.0));
+        tokio::spawn(async move {
+            loop {
+                changed.notified().await;
+                let Some(tally) = counting.upgrade().map(Self) else { return };
+                tally.store().await;
+                drop(tally);
+                sleep(STORE_INTERVAL).await;
+            }
+        });
+        tally
+    }
+
+    /// The id of the gateway.
+    pub fn gateway(&self) -> Arc<str> {
+        Arc::clone(&self.0.gateway)
+    }
+
+    pub fn count(&self, route: &str, add: impl FnOnce(&mut RouteCounts)) {
+        let today = Day::of(self.0.clock.wall());
+        add(self.days().entry(today).or_default().0.entry(route.to_owned()).or_default());
+        self.0.changed.notify_one();
+    }
+
+    pub fn digest(&self, request: Unscoped<'_>, scope: Scope, id: KeyId) -> RunDigest {
+        self.0.recent.digest(request, scope, id)
+    }
+
+    /// Remembers a run, and reports it if an equal request ran under another scope.
+    pub fn ran(&self, route: &str, run: RunDigest) {
+        let Some(earlier) = self.0.recent.add(run) else { return };
+        possible_duplicates(route, 1);
+        self.count(&Counts::possible_duplicates_of(route), |counts| counts.requests += 1);
+        if earlier.may_log {
+            tracing::warn!(
+                target: TARGET,
+                route,
+                key_id = %run.id,
+                earlier_key_id = %earlier.id,
+                "an equal request with this key ran under another scope"
+            );
+        }
+    }
+
+    /// `None` if the ledger is already asked about many requests.
+    pub fn lookup(&self) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.0.lookups).try_acquire_owned().ok()
+    }
+
+    pub async fn remember(
+        &self,
+        request: WatchedRequest,
+    ) -> Result<Option<Fingerprint>, LedgerError> {
+        self.0.ledger.remember(request).await
+    }
+
+    /// Stores the counts. If that fails, the next call does it.
+    ///
+    /// Cancel safe: a write replaces the one before.
+    pub async fn store(&self) {
+        let days = self.days().clone();
+        let today = Day::of(self.0.clock.wall());
+        for (day, counts) in days {
+            match self.0.ledger.store_counts(day.clone(), &self.0.gateway, &counts).await {
+                Ok(()) => {
+                    let mut days = self.days();
+                    if day < today && days.get(&day) == Some(&counts) {
+                        days.remove(&day);
+                    }
+                }
+                Err(error) => {
+                    tracing::debug!(
+                        target: TARGET,
+                        error = %Chain(&error),
+                        "could not store counts of watched routes"
+                    );
+                    self.0.changed.notify_one();
+                }
+            }
+        }
+    }
+
+    fn days(&self) -> MutexGuard<'_, BTreeMap<Day, Counts>> {
+        self.0.days.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Inner {
+    /// Ends the task.
+    fn drop(&mut self) {
+        self.changed.notify_one();
+    }
+}
+
+impl fmt::Debug for Tally {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Tally").field("ledger", &self.0.ledger).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,60 @@
+//! Uses the key of an inactive id, and never creates it.
+
+use std::sync::Arc;
+
+use oncegate_core::telemetry::ensemble::Operation;
+use oncegate_ledger::{codec::Stored, lifecycle::begin::replay};
+
+use super::{BeginRequest, Step, again};
+use crate::{
+    attempt::{lock::Lock, stored::Found},
+    records,
+    session::{Session, client::Op, request_error::ServerError},
+};
+
+// === impl BeginRequest ===
+
+impl BeginRequest<'_> {
+    /// Asks ZooKeeper, then reads `moved`, then asks the record store. In this order, a record that
+    /// leaves meanwhile is found.
+    pub(super) async fn look_inactive(&mut self, session: &Arc<Session>) -> Step {
+        if let Some(step) = self.read_record(session).await {
+            return step;
+        }
+        let Some(store) = &self.core.records else { return Step::Absent };
+        match store.look_again(session, self.request.key, self.patience).await {
+            Ok(records::Found::Absent { .. }) => Step::Absent,
+            Ok(records::Found::Completed(record)) => Step::Done(Ok(replay(self.request, *record))),
+            Err(error) => Step::Done(Err(error)),
+        }
+    }
+
+    /// Deletes the `expired` record. Only for the lowest in the queue. The request always starts again,
+    /// because a record that is gone may have moved.
+    pub(super) async fn clear(&self, lock: &Lock, expired: Option<&Found>) -> Step {
+        let Some(expired) = expired else { return Step::Again };
+        let mut ops = vec![
+            Op::Check { path: lock.path.clone() },
+            Op::Delete { path: self.paths.record.clone(), version: Some(expired.version) },
+        ];
+        match records::departure(self.core, lock.session()).await {
+            Ok(departure) => ops.extend(departure),
+            Err(error) => return Step::Done(Err(error)),
+        }
+        if let Err(error) = lock.session().transact(Operation::MultiExpire, ops).await {
+            return again(&error);
+        }
+        if let Stored::Intent { .. } = expired.stored {
+            self.core.tidy_hint(self.request.key);
+        }
+        Step::Again
+    }
+
+    /// Stores that the inactive ids are needed for longer.
+    pub(super) async fn prolong(&self, session: &Session, text: &[u8]) -> Step {
+        match session.client.replace(self.core.layout.root(), text, self.root.version).await {
+            Err(error) if !error.is_refused_with(&ServerError::BadVersion) => again(&error),
+            Ok(()) | Err(_) => Step::RulesChanged,
+        }
+    }
+}

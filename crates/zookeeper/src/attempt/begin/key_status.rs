@@ -1,0 +1,24 @@
+//! Decides from a key's nodes what a request may do with it, without asking the servers.
+
+use oncegate_ledger::{
+    Begin,
+    codec::Stored,
+    lifecycle::{
+        begin::{KeyStatus, judge},
+        state::State,
+    },
+};
+
+use crate::attempt::stored::Found;
+
+/// `children` are those of the key's node. `found` is its record, read after them or unchanged
+/// since.
+pub(super) fn key_status(request: &Begin, children: &[String], found: Option<&Found>) -> KeyStatus {
+    judge(request, found.map_or(State::Absent, |found| found.clone().into_state(children)))
+}
+
+/// Whether the record is an intent that has not ended. If its gateway sent nothing, or still waits
+/// for the answer, it comes back with another session and queues for the lock.
+pub(super) fn may_return(found: Option<&Found>) -> bool {
+    matches!(found, Some(Found { stored: Stored::Intent { ended_at: None, .. }, .. }))
+}

@@ -1,0 +1,144 @@
+//! Begins an attempt: reads the key, takes its lock and writes the intent.
+
+mod contend;
+mod inactive;
+mod key_status;
+mod new_key;
+pub(crate) mod new_keys;
+mod read;
+mod recorded;
+mod visits;
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_core::domain::{AttemptId, Cause, Intent, KeyId};
+use oncegate_ledger::{
+    Begin, Begun, Candidates, LedgerError, Side,
+    lifecycle::begin::{Opening, Stamp},
+    stored_rules::Visit,
+};
+use tokio::{
+    sync::oneshot,
+    time::{Instant, sleep_until},
+};
+
+use super::{held::HeldKey, lock::Lock, stored::UNSTAMPED};
+use crate::{
+    core::{Core, closed},
+    paths::KeyPaths,
+    session::{
+        request_error::{RequestError, ServerError},
+        root::Root,
+    },
+};
+
+/// How far one try got.
+#[expect(clippy::large_enum_variant, reason = "the large variant is the usual one")]
+enum Step {
+    Done(Result<Begun, LedgerError>),
+    /// The key changed in between, or a reply is missing: read it again.
+    Again,
+    /// The inactive id has no key.
+    Absent,
+    /// The key rules have changed: read them again, too.
+    RulesChanged,
+    /// By the key rules that were read, the request may write no intent.
+    LacksActiveId,
+}
+
+/// Waits for the result.
+type Caller = oneshot::Sender<Result<(Side, Begun), LedgerError>>;
+
+/// One request on its way to the key's lock.
+struct BeginRequest<'a> {
+    core: &'a Arc<Core>,
+    request: &'a Begin,
+    paths: &'a KeyPaths,
+    visit: Visit<'a>,
+    root: &'a Root,
+    caller: &'a mut Caller,
+    /// How long the servers may keep the caller waiting. The wait for another holder does not
+    /// count.
+    patience: Instant,
+    is_first_try: bool,
+}
+
+/// The longest pause before a key is read again.
+const MAX_PAUSE: Duration = Duration::from_millis(50);
+
+/// Cancel safe: the attempt is a task of its own, and releases a hold that nobody takes.
+pub(crate) async fn begin(core: &Arc<Core>, ids: Candidates) -> Result<(Side, Begun), LedgerError> {
+    if core.closing.is_cancelled() {
+        return Err(closed());
+    }
+    let (mut caller, begun) = oneshot::channel();
+    let now = Instant::now();
+    // After this the task cleans up on its own, if a request is still in doubt.
+    let deadline =
+        ids.current.wait_until.map_or(now, |until| until.max(now)) + core.settings.timeout;
+    let task = Arc::clone(core);
+    core.spawn(async move {
+        let begun = visits::run(&task, &ids, &mut caller).await;
+        // A hold that nobody takes is dropped here or in the channel, which releases the key.
+        drop(caller.send(begun));
+    });
+    tokio::select! {
+        biased;
+        begun = begun => begun.unwrap_or_else(|_dropped| Err(closed())),
+        () = core.closing.cancelled() => Err(closed()),
+        () = sleep_until(deadline) => Err(core.unavailable()),
+    }
+}
+
+// === impl BeginRequest ===
+
+impl BeginRequest<'_> {
+    fn reset_patience(&mut self) {
+        self.patience = Instant::now() + self.core.settings.timeout;
+    }
+
+    /// The intent is stored as `version` of the record, and the lock is ours.
+    fn own(&self, lock: Lock, intent: Intent, version: i32, earlier_cause: Option<Cause>) -> Step {
+        let held = HeldKey {
+            core: Arc::clone(self.core),
+            key: self.request.key,
+            paths: self.paths.clone(),
+            lock,
+            intent,
+            version,
+            earlier_cause,
+        };
+        Step::Done(Ok(Begun::Owner(held.into_hold())))
+    }
+
+    fn intent(&self, attempt_id: AttemptId, opening: &Opening) -> Intent {
+        let now = self.core.time().retention_start();
+        let longest_lease = Some(self.core.settings.ensemble.session_timeout);
+        opening.intent(self.request, Stamp { attempt_id, token: UNSTAMPED, now, longest_lease })
+    }
+
+    /// For people who look at the node.
+    fn lock_data(&self) -> Vec<u8> {
+        let origin = &self.request.origin;
+        let fingerprint = KeyId::from_bytes(self.request.fingerprint.digest);
+        serde_json::json!({
+            "gateway": &*origin.gateway,
+            "request_id": &*origin.request_id,
+            "fingerprint": fingerprint.to_string(),
+        })
+        .to_string()
+        .into_bytes()
+    }
+}
+
+/// What to do after a failed request. Trying again helps unless the servers refuse it.
+fn again(error: &RequestError) -> Step {
+    match error {
+        RequestError::Refused { error: ServerError::Other(_), .. } => {
+            Step::Done(Err(LedgerError::Unavailable { reason: error.explained(), source: None }))
+        }
+        RequestError::Refused { .. } | RequestError::NotSent(_) | RequestError::InDoubt(_) => {
+            Step::Again
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! Begins an attempt under a key that has no node yet, in one transaction.
+
+use std::sync::Arc;
+
+use oncegate_core::{
+    domain::{AttemptId, Intent, jitter},
+    telemetry::ensemble::Operation,
+};
+use oncegate_ledger::{LedgerError, lifecycle::begin::Opening};
+use tokio::time::sleep;
+use zookeeper_client::MultiWriteResult;
+
+use super::{BeginRequest, MAX_PAUSE, Step, again};
+use crate::{
+    attempt::{
+        lock::{self, Lock, Search},
+        undo,
+    },
+    records,
+    session::{
+        AttemptGuard, Session,
+        client::Op,
+        prepare,
+        request_error::{RequestError, ServerError},
+    },
+};
+
+/// Why a new key was not begun.
+pub(super) enum NotBegun {
+    /// Another request uses it, or did.
+    KeyExists,
+    /// Completed records have left ZooKeeper since the record store was asked.
+    RecordsMoved,
+}
+
+// === impl BeginRequest ===
+
+impl BeginRequest<'_> {
+    /// Creates the key's container, the lock and the intent in one transaction. It succeeds only if
+    /// no other request uses the key.
+    ///
+    /// If a record store is in use, it must have had nothing when `moved` had this version.
+    pub(super) async fn begin_new(
+        &self,
+        session: &Arc<Session>,
+        moved: Option<i32>,
+    ) -> Result<Step, NotBegun> {
+        if let Err(overloaded) = session.check_room() {
+            return Ok(Step::Done(Err(overloaded)));
+        }
+        let guard = session.register(AttemptId::random());
+        let intent = self.intent(guard.attempt(), &Opening::first(self.request));
+        let mut ops = vec![
+            Op::CreateContainer { path: self.paths.node.clone() },
+            Op::CreateLock {
+                prefix: self.paths.lock_prefix(guard.attempt()),
+                data: self.lock_data(),
+            },
+            Op::Create {
+                path: self.paths.record.clone(),
+                data: self.core.codec.encode_intent(&self.paths.key, &intent, None),
+            },
+        ];
+        let root_check = ops.len();
+        ops.push(self.root.check(&self.core.layout));
+        ops.extend(moved.map(|version| records::check(&self.core.layout, version)));
+        match session.transact(Operation::MultiBegin, ops).await {
+            Ok(results) => {
+                self.core.new_keys.began_one();
+                Ok(self.own_created(guard, intent, &results))
+            }
+            Err(RequestError::Refused { index: 0, error: ServerError::NodeExists }) => {
+                Err(NotBegun::KeyExists)
+            }
+            Err(RequestError::Refused { index, error: ServerError::BadVersion })
+                if index == root_check =>
+            {
+                Ok(Step::RulesChanged)
+            }
+            // Besides that, only the check of `moved` names a version.
+            Err(error) if error.is_refused_with(&ServerError::BadVersion) => {
+                Err(NotBegun::RecordsMoved)
+            }
+            Err(RequestError::Refused { index: 0, error: ServerError::NoNode }) => {
+                // The shard is missing, so somebody deleted it by hand.
+                let shard = prepare::create(&session.client, &self.paths.shard).await;
+                Ok(shard.map_or_else(|error| again(&error), |()| Step::Again))
+            }
+            Err(RequestError::InDoubt(_)) => Ok(self.find_created(guard, intent).await),
+            Err(error) => Ok(again(&error)),
+        }
+    }
+
+    fn own_created(
+        &self,
+        guard: AttemptGuard,
+        intent: Intent,
+        results: &[MultiWriteResult],
+    ) -> Step {
+        // Servers before 3.8.2 return the transaction's number only with the container.
+        let mut zxid = None;
+        let mut lock = None;
+        for result in results {
+            if let MultiWriteResult::Create { path, stat } = result {
+                if !stat.is_invalid() {
+                    zxid = zxid.or(Some(stat.czxid));
+                }
+                if path.starts_with(&self.paths.lock_prefix(guard.attempt())) {
+                    lock = Some(path.clone());
+                }
+            }
+        }
+        let (Some(zxid), Some(path)) = (zxid, lock) else {
+            undo::start(self.core, self.request.key, guard);
+            return Step::Done(Err(self.core.unavailable()));
+        };
+        let Some(lock) = Lock::new(guard, path) else {
+            return Step::Done(Err(self.core.unavailable()));
+        };
+        self.own_new(lock, Intent { token: self.core.token(zxid), ..intent }, 0)
+    }
+
+    fn own_new(&self, mut lock: Lock, intent: Intent, version: i32) -> Step {
+        lock.count(&self.request.origin.route);
+        self.own(lock, intent, version, None)
+    }
+
+    /// Finds out whether the transaction was applied, because its reply was lost.
+    async fn find_created(&self, guard: AttemptGuard, intent: Intent) -> Step {
+        let path = match lock::find(&guard, self.paths).await {
+            Search::Found(path) => path,
+            Search::Absent => return Step::Again,
+            Search::SessionLost => {
+                undo::start(self.core, self.request.key, guard);
+                return Step::Done(Err(LedgerError::SessionLostBeginning));
+            }
+        };
+        loop {
+            match guard.session().client.get(&self.paths.record).await {
+                Ok(Some(node)) => {
+                    let intent = Intent { token: self.core.token(node.stat.mzxid), ..intent };
+                    let Some(lock) = Lock::new(guard, path) else { return Step::Again };
+                    return self.own_new(lock, intent, node.stat.version);
+                }
+                // Somebody deleted the record by hand.
+                Ok(None) => {
+                    if let Some(lock) = Lock::new(guard, path) {
+                        lock.leave(self.core).await;
+                    }
+                    return Step::Again;
+                }
+                Err(_) if guard.session().lost.is_cancelled() => {
+                    undo::start(self.core, self.request.key, guard);
+                    return Step::Done(Err(LedgerError::SessionLostBeginning));
+                }
+                Err(_) => sleep(jitter(MAX_PAUSE)).await,
+            }
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! Decides whether a key is read before an attempt begins.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use crate::session::MAX_STEPS;
+
+/// How many new keys came in a row.
+///
+/// A key that exists must be read, to replay its answer. A new key need not be: the transaction that
+/// begins it is refused if the key exists. But a refusal costs up to [`MAX_STEPS`] other keys in the
+/// same transaction another one. So reads are left out only after as many of them found nothing.
+#[derive(Debug, Default)]
+pub(crate) struct NewKeys(AtomicUsize);
+
+// === impl NewKeys ===
+
+impl NewKeys {
+    pub(super) fn are_likely(&self) -> bool {
+        self.0.load(Ordering::Relaxed) >= MAX_STEPS
+    }
+
+    pub(super) fn began_one(&self) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(super) fn found_existing(&self) {
+        self.0.store(0, Ordering::Relaxed);
+    }
+}

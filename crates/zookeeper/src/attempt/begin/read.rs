@@ -1,0 +1,117 @@
+//! Reads a key's nodes, and answers the request from them if that is possible.
+
+use std::sync::Arc;
+
+use oncegate_ledger::{Begun, lifecycle::begin::KeyStatus};
+
+use super::{
+    BeginRequest, Step, again,
+    key_status::{key_status, may_return},
+};
+use crate::{
+    attempt::stored::Found,
+    paths,
+    session::{Session, client::Snapshot},
+};
+
+// === impl BeginRequest ===
+
+impl BeginRequest<'_> {
+    /// Costs one read if the key is completed, and one transaction if it is new. A new key also costs
+    /// a read, unless that is [unlikely to find anything](Self::is_probably_new).
+    pub(super) async fn look_and_begin(&mut self, session: &Arc<Session>) -> Step {
+        let mut look = self.look_up(session);
+        // ZooKeeper can have an answer that the record store lacks.
+        let may_exist = !self.is_probably_new(session) || !look.finds_nothing().await;
+        if may_exist && let Some(step) = self.read_record(session).await {
+            return step;
+        }
+        if let Some(step) = self.begin_absent(session, look).await {
+            return step;
+        }
+        self.core.new_keys.found_existing();
+        self.read_snapshot(session).await
+    }
+
+    /// Whether to begin the key without a read. Only once: whatever prevents it must not keep a retry
+    /// from an answer that can be read.
+    fn is_probably_new(&mut self, session: &Session) -> bool {
+        std::mem::take(&mut self.is_first_try)
+            && self.core.new_keys.are_likely()
+            && session.check_room().is_ok()
+    }
+
+    /// `None` if the key has no record.
+    pub(super) async fn read_record(&mut self, session: &Arc<Session>) -> Option<Step> {
+        let found = match session.client.get(&self.paths.record).await {
+            Ok(node) => Found::read(&self.paths.key, node?, self.core),
+            Err(error) => return Some(again(&error)),
+        };
+        self.core.new_keys.found_existing();
+        let found = match found {
+            Ok(found) => found,
+            Err(unreadable) => return Some(Step::Done(Err(unreadable))),
+        };
+        // Whether an intent is held cannot be said without the children. An answer needs none.
+        let status = key_status(self.request, &[], Some(&found));
+        if !status.is_final()
+            && let KeyStatus::Closed(replay @ Begun::Completed(_)) = status
+        {
+            return Some(Step::Done(Ok(replay)));
+        }
+        Some(self.read_snapshot(session).await)
+    }
+
+    /// For a key whose node exists. Writes nothing unless the key is open to this request.
+    async fn read_snapshot(&mut self, session: &Arc<Session>) -> Step {
+        let mut is_confirmed = false;
+        loop {
+            let (children, found) = match self.snapshot(session).await {
+                Ok(Some(snapshot)) => snapshot,
+                Ok(None) => return Step::Again,
+                Err(step) => return step,
+            };
+            let contenders = paths::contenders(&children);
+            self.core.contention.record(&self.request.origin.route, contenders);
+            let status = key_status(self.request, &children, found.as_ref());
+            if status.is_final() && !is_confirmed {
+                if !session.barrier().await {
+                    return Step::Again;
+                }
+                is_confirmed = true;
+                continue;
+            }
+            let is_taken = match status {
+                // Somebody in the queue may know more about this attempt.
+                KeyStatus::Closed(Begun::Unknown(_))
+                    if may_return(found.as_ref()) && contenders > 0 =>
+                {
+                    true
+                }
+                KeyStatus::Closed(begun) => return Step::Done(Ok(begun)),
+                KeyStatus::Held => true,
+                // Somebody is about to begin, or has the lock for another reason.
+                KeyStatus::Open(_) => found.is_none() && contenders > 0,
+            };
+            if is_taken && self.request.wait_until.is_none() {
+                return Step::Done(Ok(Begun::InProgress));
+            }
+            return self.contend(session).await;
+        }
+    }
+
+    /// Reads the children and the record. `None` if they are changing.
+    async fn snapshot(
+        &self,
+        session: &Session,
+    ) -> Result<Option<(Vec<String>, Option<Found>)>, Step> {
+        let read = session.client.read_snapshot(&self.paths.record, &self.paths.node).await;
+        let Some(Snapshot { children: Some(children), record }) =
+            read.map_err(|error| again(&error))?
+        else {
+            return Ok(None);
+        };
+        let found = record.map(|node| Found::read(&self.paths.key, node, self.core)).transpose();
+        found.map(|found| Some((children, found))).map_err(|error| Step::Done(Err(error)))
+    }
+}

@@ -1,0 +1,104 @@
+//! Asks the record store about a key that ZooKeeper doesn't know.
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_ledger::{
+    LedgerError,
+    lifecycle::begin::{KeyStatus, replay},
+};
+use tokio::time::timeout;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::{BeginRequest, Step, new_key::NotBegun};
+use crate::{core::closed, records::Found, session::Session};
+
+/// What the record store says about a key.
+type Looked = Result<Found, LedgerError>;
+
+/// A look at the record store that runs while ZooKeeper is asked, too.
+pub(super) struct Look {
+    /// `None` without a store, or once it has answered.
+    task: Option<AbortOnDropHandle<Looked>>,
+    looked: Option<Looked>,
+}
+
+/// How long the store alone is waited for. If it is down, answers that ZooKeeper has must not wait.
+const SOON: Duration = Duration::from_millis(50);
+
+/// The record store takes no records, and ZooKeeper must not run out of memory.
+const FULL: LedgerError =
+    LedgerError::Overloaded { what: "completed records that the record store has not taken" };
+
+// === impl Look ===
+
+impl Look {
+    /// Whether the store has nothing against a new attempt. False if that takes long to find out.
+    pub(super) async fn finds_nothing(&mut self) -> bool {
+        let Some(task) = &mut self.task else { return true };
+        let Ok(looked) = timeout(SOON, task).await else { return false };
+        self.task = None;
+        let looked = self.looked.insert(looked.unwrap_or_else(|_ended| Err(closed())));
+        matches!(looked, Ok(Found::Absent { is_full: false, .. }))
+    }
+
+    /// `None` without a store.
+    async fn finish(self) -> Option<Looked> {
+        match self.task {
+            Some(task) => Some(task.await.unwrap_or_else(|_ended| Err(closed()))),
+            None => self.looked,
+        }
+    }
+}
+
+// === impl BeginRequest ===
+
+impl BeginRequest<'_> {
+    /// Asks the record store, if there is one. The answer matters only if ZooKeeper has no record.
+    pub(super) fn look_up(&self, session: &Arc<Session>) -> Look {
+        let task = self.core.records.clone().map(|records| {
+            let (session, key, until) = (Arc::clone(session), self.request.key, self.patience);
+            let look = tokio::spawn(async move { records.look(&session, key, until).await });
+            AbortOnDropHandle::new(look)
+        });
+        Look { task, looked: None }
+    }
+
+    /// Begins a key that ZooKeeper doesn't know, unless the record store has its answer. `None` if
+    /// another request uses the key by now.
+    pub(super) async fn begin_absent(&self, session: &Arc<Session>, look: Look) -> Option<Step> {
+        let (Some(mut looked), Some(records)) = (look.finish().await, &self.core.records) else {
+            return self.begin_new(session, None).await.ok();
+        };
+        loop {
+            let moved = match looked {
+                Ok(Found::Absent { is_full: true, .. }) => return Some(Step::Done(Err(FULL))),
+                Ok(Found::Absent { moved, .. }) => moved,
+                Ok(Found::Completed(record)) => {
+                    return Some(Step::Done(Ok(replay(self.request, *record))));
+                }
+                Err(error) => return Some(Step::Done(Err(error))),
+            };
+            match self.begin_new(session, Some(moved)).await {
+                Ok(step) => return Some(step),
+                Err(NotBegun::KeyExists) => return None,
+                Err(NotBegun::RecordsMoved) => {
+                    looked = records.look_again(session, self.request.key, self.patience).await;
+                }
+            }
+        }
+    }
+
+    /// Only for the lowest in the queue, after it found no record: that may have left ZooKeeper while
+    /// the request waited.
+    pub(super) async fn find_moved(
+        &self,
+        session: &Session,
+    ) -> Result<Option<KeyStatus>, LedgerError> {
+        let Some(records) = &self.core.records else { return Ok(None) };
+        match records.look_again(session, self.request.key, self.patience).await? {
+            Found::Absent { is_full: true, .. } => Err(FULL),
+            Found::Absent { .. } => Ok(None),
+            Found::Completed(record) => Ok(Some(KeyStatus::Closed(replay(self.request, *record)))),
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Stores an answer with another session, because its own was lost.
+
+use oncegate_core::domain::{KeyId, Record};
+use oncegate_ledger::{
+    EndError, Ended,
+    codec::Stored,
+    lifecycle::end::{Ending, found_completed},
+};
+use tokio::{sync::oneshot, time::Instant};
+
+use super::{
+    held::{HeldKey, reply_lost},
+    reacquire::{Reacquired, reacquire},
+    stored::Found,
+};
+use crate::{core::Core, paths::KeyPaths, records};
+
+// === impl HeldKey ===
+
+impl HeldKey {
+    /// Stores an answer after the session was lost. The call is over, so nothing runs twice if the
+    /// lock is taken again. Goes on until the answer is stored, the key is another's, or the ledger
+    /// closes.
+    pub(super) async fn store_elsewhere(mut self, mut record: Record) -> Result<Ended, EndError> {
+        loop {
+            let Self { core, key, paths, lock, intent, earlier_cause, .. } = self;
+            let reacquired = tokio::select! {
+                reacquired = reacquire(&core, &key, &paths, &intent, lock) => reacquired,
+                () = core.sessions.closing() => return Err(EndError::LockLost),
+            };
+            let Some(Reacquired { lock, intent, version }) = reacquired else {
+                return find_stored(&core, &key, &paths, &record).await;
+            };
+            record.attempt_id = intent.attempt_id;
+            self = Self { core, key, paths, lock, intent, version, earlier_cause };
+            let (refused, _refusal) = oneshot::channel();
+            let mut change = Ending::Complete(Box::new(record.clone()));
+            let ended = self.store(&mut change, refused).await;
+            if ended.is_ok() || self.lock.session().is_leased() {
+                return ended;
+            }
+        }
+    }
+}
+
+/// Checks whether the servers have stored `record` although the reply was lost.
+async fn find_stored(
+    core: &Core,
+    key: &KeyId,
+    paths: &KeyPaths,
+    record: &Record,
+) -> Result<Ended, EndError> {
+    let until = Instant::now() + core.settings.timeout;
+    let Some(session) = core.sessions.usable_until(key, until).await else {
+        return Err(reply_lost());
+    };
+    let stored = match session.client.get(&paths.record).await {
+        Ok(Some(node)) => Found::read(key, node, core).ok().map(|found| found.stored),
+        Ok(None) => records::find(core, *key).await,
+        Err(_) => None,
+    };
+    match stored {
+        Some(Stored::Completed(stored)) if stored.attempt_id == record.attempt_id => {
+            Ok(found_completed(record, stored))
+        }
+        _ => Err(EndError::LockLost),
+    }
+}

@@ -1,0 +1,334 @@
+//! The ledger's side of a hold: each end is one transaction that deletes our lock.
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_core::{
+    domain::{Cause, Intent, KeyId, Record, jitter},
+    telemetry::ensemble::{self, Operation},
+};
+use oncegate_ledger::{
+    BoxFuture, End, EndError, Ended, Gate, Held, Hold, LockPlace,
+    codec::Stored,
+    lifecycle::{
+        end::{Ending, found_completed},
+        expiry,
+    },
+};
+use tokio::{
+    sync::oneshot,
+    time::{Instant, sleep, timeout},
+};
+use zookeeper_client::{MultiWriteResult, Stat};
+
+use super::{
+    lock::Lock,
+    reacquire::{Reacquired, reacquire},
+    stored::Found,
+    undo,
+};
+use crate::{
+    core::Core,
+    paths::KeyPaths,
+    records,
+    session::{
+        client::Op,
+        request_error::{RequestError, ServerError},
+    },
+};
+
+const TARGET: &str = "oncegate::ledger::zookeeper::attempt::held";
+
+#[derive(Debug)]
+pub(super) struct HeldKey {
+    pub(super) core: Arc<Core>,
+    pub(super) key: KeyId,
+    pub(super) paths: KeyPaths,
+    pub(super) lock: Lock,
+    pub(super) intent: Intent,
+    /// The version of the record's data.
+    pub(super) version: i32,
+    /// Why the outcome of the attempt before this one is unknown.
+    pub(super) earlier_cause: Option<Cause>,
+}
+
+/// The longest pause before an end is repeated.
+const MAX_PAUSE: Duration = Duration::from_millis(100);
+
+/// The same, once the servers have refused the end for a while.
+const MAX_PAUSE_REFUSED: Duration = Duration::from_secs(2);
+
+/// How long an end may still take that is under way when the lease ends.
+const GRACE: Duration = Duration::from_millis(20);
+
+/// Leaves out the body of a response that is too large for a request of `max` bytes. Returns how
+/// many bytes the request needs.
+fn fit(change: &mut Ending, max: usize) -> usize {
+    match change {
+        Ending::Complete(record) => records::body::fit(&mut record.response, max),
+        Ending::Abandon(_) | Ending::Free => records::body::OVERHEAD,
+    }
+}
+
+// === impl HeldKey ===
+
+impl HeldKey {
+    pub(super) fn into_hold(self) -> Hold {
+        let gate = Gate::new(Some(self.lock.guard.lease()));
+        self.into_hold_behind(gate)
+    }
+
+    /// For a call that passed `gate` already.
+    fn into_hold_behind(self, gate: Gate) -> Hold {
+        Hold::new(&self.intent.clone(), gate, Box::new(self))
+    }
+
+    /// Stores the end. Repeats the transaction while the lease runs, until a server has applied or
+    /// refused it.
+    ///
+    /// If the servers refuse it for longer than a caller waits, reports the reason to `refused`
+    /// and goes on trying.
+    pub(super) async fn store(
+        &mut self,
+        change: &mut Ending,
+        refused: oneshot::Sender<String>,
+    ) -> Result<Ended, EndError> {
+        let patience = Instant::now() + self.core.settings.timeout;
+        let mut refused = Some(refused);
+        let mut lost_replies = 0_u32;
+        let mut with_container = true;
+        loop {
+            if !self.lock.guard.is_leased() {
+                return Err(if lost_replies > 0 { reply_lost() } else { EndError::LockLost });
+            }
+            let bytes = fit(change, self.core.sessions.packets.max());
+            let (operation, ops) = self.transaction(change, with_container);
+            match self.lock.session().transact(operation, ops).await {
+                Ok(results) => {
+                    ensemble::lock_released(&self.intent.origin.route);
+                    return Ok(self.ended(change, &results));
+                }
+                // Our lock is gone. If a reply was lost, our own transaction deleted it.
+                Err(RequestError::Refused { index: 0, error: ServerError::NoNode }) => {
+                    return self.find_end(change).await;
+                }
+                // The record changed although the lock is ours, so somebody changed it by hand.
+                Err(RequestError::Refused {
+                    index: 1,
+                    error: ServerError::NoNode | ServerError::BadVersion,
+                }) => {
+                    drop(self.lock.session().client.delete(&self.lock.path).await);
+                    return self.find_end(change).await;
+                }
+                // A waiter came, so the key's node must stay.
+                Err(RequestError::Refused { index: 2, .. }) => with_container = false,
+                Err(RequestError::InDoubt(error)) => {
+                    tracing::debug!(target: TARGET, fault = %error, "end of an attempt in doubt");
+                    lost_replies += 1;
+                    // After this, the servers have applied or dropped the transaction, and the next
+                    // try shows which.
+                    if self.lock.session().barrier().await && lost_replies > 1 {
+                        self.core.sessions.packets.check(bytes).await;
+                    }
+                }
+                // The session was lost while the transaction waited for the one before.
+                Err(RequestError::NotSent(_)) if !self.lock.guard.is_leased() => {}
+                Err(error @ (RequestError::Refused { .. } | RequestError::NotSent(_))) => {
+                    tracing::debug!(target: TARGET, fault = %error, "end of an attempt failed");
+                    if Instant::now() >= patience
+                        && let Some(refused) = refused.take()
+                    {
+                        let reason = error.explained();
+                        tracing::error!(
+                            target: TARGET,
+                            fault = reason,
+                            "the ensemble refuses to store the end of an attempt"
+                        );
+                        drop(refused.send(reason));
+                    }
+                    let max = if refused.is_some() { MAX_PAUSE } else { MAX_PAUSE_REFUSED };
+                    sleep(jitter(max)).await;
+                }
+            }
+        }
+    }
+
+    fn transaction(&self, change: &Ending, with_container: bool) -> (Operation, Vec<Op>) {
+        // Without a version: the GUID in its name makes the node ours, whatever its data.
+        let lock = Op::Delete { path: self.lock.path.clone(), version: None };
+        let path = self.paths.record.clone();
+        let version = self.version;
+        match change {
+            Ending::Complete(record) => {
+                let data = self.core.codec.encode_record(&self.key, record);
+                (Operation::MultiCommit, vec![lock, Op::SetData { path, data, version }])
+            }
+            Ending::Abandon(intent) => {
+                let now = self.core.time().retention_start();
+                let data = self.core.codec.encode_intent(&self.key, intent, Some(now));
+                (Operation::MultiRelease, vec![lock, Op::SetData { path, data, version }])
+            }
+            Ending::Free => {
+                let mut ops = vec![lock, Op::Delete { path, version: Some(version) }];
+                if with_container {
+                    ops.push(Op::Delete { path: self.paths.node.clone(), version: None });
+                }
+                (Operation::MultiRelease, ops)
+            }
+        }
+    }
+
+    fn ended(&self, change: &Ending, results: &[MultiWriteResult]) -> Ended {
+        match change {
+            Ending::Complete(record) => {
+                let stat = results.iter().find_map(|result| {
+                    if let MultiWriteResult::SetData { stat } = result { Some(*stat) } else { None }
+                });
+                Ended::Completed(Arc::new(self.stamped(record, stat)))
+            }
+            Ending::Abandon(_) => Ended::Unknown,
+            Ending::Free => Ended::Released,
+        }
+    }
+
+    /// Retention begins no earlier than when the servers wrote the record.
+    fn stamped(&self, record: &Record, stat: Option<Stat>) -> Record {
+        let mut record = record.clone();
+        if let Some(stat) = stat {
+            self.core.time().observe(stat.mtime);
+            expiry::restamp(&mut record, self.core.time().at(stat.mtime));
+        }
+        record
+    }
+
+    /// Finds out from the record how the attempt ended, because its lock is gone.
+    async fn find_end(&self, change: &Ending) -> Result<Ended, EndError> {
+        let ours = self.intent.attempt_id;
+        let stored = loop {
+            match self.lock.session().client.get(&self.paths.record).await {
+                Ok(Some(node)) => {
+                    break Found::read(&self.key, node, &self.core).ok().map(|found| found.stored);
+                }
+                Ok(None) => match change {
+                    Ending::Free => return Ok(Ended::Released),
+                    Ending::Complete(_) | Ending::Abandon(_) => {
+                        break records::find(&self.core, self.key).await;
+                    }
+                },
+                Err(_) if !self.lock.guard.is_leased() => return Err(reply_lost()),
+                Err(_) => sleep(jitter(MAX_PAUSE)).await,
+            }
+        };
+        match (stored, change) {
+            (Some(Stored::Completed(record)), change) if record.attempt_id == ours => {
+                Ok(match change {
+                    Ending::Complete(own) => found_completed(own, record),
+                    Ending::Abandon(_) | Ending::Free => Ended::Decided(Arc::new(record)),
+                })
+            }
+            (Some(Stored::Intent { intent, ended_at: Some(_) }), Ending::Abandon(_))
+                if intent.attempt_id == ours =>
+            {
+                Ok(Ended::Unknown)
+            }
+            // The key is another's by now, so ours was freed before.
+            (Some(Stored::Intent { intent, .. }), Ending::Free) if intent.attempt_id != ours => {
+                Ok(Ended::Released)
+            }
+            _ => Err(EndError::LockLost),
+        }
+    }
+}
+
+pub(super) fn reply_lost() -> EndError {
+    EndError::NotStored { reason: "the session was lost before the reply".to_owned() }
+}
+
+impl Held for HeldKey {
+    fn end(mut self: Box<Self>, end: End) -> BoxFuture<'static, Result<Ended, EndError>> {
+        let core = Arc::clone(&self.core);
+        let lost = self.lock.guard.lost();
+        let now = core.time().retention_start();
+        let mut change = Ending::of(end, self.intent.clone(), self.earlier_cause, now);
+        let (reply, mut response) = oneshot::channel();
+        let (refused, refusal) = oneshot::channel();
+        self.lock.guard.set_lock(false);
+        // An answer that comes after the lease is over comes too late: the key may be another's.
+        let can_move = matches!(change, Ending::Complete(_)) && self.lock.guard.is_leased();
+        core.spawn_end(async move {
+            let body = match &mut change {
+                Ending::Complete(record) => records::body::put(&self.core, &self.key, record).await,
+                Ending::Abandon(_) | Ending::Free => None,
+            };
+            let ended = self.store(&mut change, refused).await;
+            if let (Err(error), Ending::Complete(record)) = (&ended, &change)
+                && can_move
+                && !self.lock.session().is_leased()
+            {
+                tracing::debug!(
+                    target: TARGET,
+                    fault = %error,
+                    "storing the answer with another session"
+                );
+                let (core, key) = (Arc::clone(&self.core), self.key);
+                let ended = self.store_elsewhere((**record).clone()).await;
+                core.hint_after(key, false, &ended).await;
+                drop(reply.send(ended.map(|ended| records::body::restore(ended, body.as_ref()))));
+                return;
+            }
+            self.core.hint_after(self.key, matches!(change, Ending::Free), &ended).await;
+            if ended.is_err() && matches!(change, Ending::Free) {
+                // The client is told that nothing was sent, so the key must become free anyway.
+                undo::start(&self.core, self.key, self.lock.guard);
+            } else {
+                // The key is free before the caller knows, because it may begin again at once.
+                drop(self);
+            }
+            drop(reply.send(ended.map(|ended| records::body::restore(ended, body.as_ref()))));
+        });
+        Box::pin(async move {
+            let response = tokio::select! {
+                biased;
+                response = &mut response => Some(response),
+                () = lost => {
+                    let patience = if can_move { core.settings.timeout } else { GRACE };
+                    timeout(patience, &mut response).await.ok()
+                }
+                Ok(reason) = refusal => return Err(EndError::NotStored { reason }),
+            };
+            match response {
+                Some(Ok(ended)) => ended,
+                Some(Err(_dropped)) => Err(EndError::LockLost),
+                None => Err(EndError::NotStored { reason: "the session was lost".to_owned() }),
+            }
+        })
+    }
+
+    fn reacquire(self: Box<Self>, gate: Gate) -> BoxFuture<'static, Result<Hold, EndError>> {
+        let Self { core, key, paths, lock, intent, earlier_cause, .. } = *self;
+        let (reply, response) = oneshot::channel();
+        let task = Arc::clone(&core);
+        core.spawn_end(async move {
+            let reacquired = tokio::select! {
+                reacquired = reacquire(&task, &key, &paths, &intent, lock) => reacquired,
+                () = task.closing.cancelled() => None,
+            };
+            let core = Arc::clone(&task);
+            let hold = reacquired.map(|Reacquired { lock, intent, version }| {
+                let gate = gate.with_lease(lock.guard.lease());
+                let held = Self { core, key, paths, lock, intent, version, earlier_cause };
+                held.into_hold_behind(gate)
+            });
+            // A hold that nobody takes leaves the key unknown.
+            drop(reply.send(hold));
+        });
+        Box::pin(async move { response.await.ok().flatten().ok_or(EndError::LockLost) })
+    }
+
+    fn place(&self) -> Option<LockPlace> {
+        Some(self.lock.for_log())
+    }
+
+    fn lost(&self) -> BoxFuture<'static, ()> {
+        Box::pin(self.lock.guard.lost())
+    }
+}

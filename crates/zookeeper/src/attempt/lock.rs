@@ -1,0 +1,252 @@
+//! A node in the queue for one key's lock: the lock recipe of everyone who changes a key.
+
+use std::{convert::Infallible, sync::Arc, time::Duration};
+
+use oncegate_core::{
+    domain::{AttemptId, jitter},
+    telemetry::ensemble::LiveLock,
+};
+use oncegate_ledger::LockPlace;
+use tokio::time::sleep;
+use zookeeper_client::CreateMode;
+
+use crate::{
+    core::Core,
+    paths::{self, KeyPaths, Sequence},
+    session::{
+        AttemptGuard, Session,
+        request_error::{RequestError, ServerError},
+    },
+};
+
+/// Our node in the queue for a key. The lowest node in the queue has the lock.
+#[derive(Debug)]
+pub(crate) struct Lock {
+    pub(crate) guard: AttemptGuard,
+    pub(crate) path: String,
+    sequence: Sequence,
+    /// Whether it was created before it was known that it would get the lock.
+    queued: bool,
+    /// Counts the node under its route.
+    counted: Option<LiveLock>,
+}
+
+/// Why there is no node of ours in the queue.
+#[derive(Debug)]
+pub(crate) enum NotQueued {
+    /// The key itself has no node. Nobody uses it, or its container was reaped.
+    NoKey,
+    /// The session is over, or the server refuses.
+    Failed(RequestError),
+}
+
+/// Where our node is in the queue.
+#[derive(Debug)]
+pub(crate) enum Position {
+    /// It has the lock, and keeps it. These are the key's nodes.
+    Lowest(Vec<String>),
+    /// The node right before ours.
+    Behind(String),
+    /// Our node does not exist anymore.
+    Vanished,
+}
+
+/// Why the wait for the lock ended without it.
+#[derive(Debug)]
+pub(crate) enum NotLowest<E> {
+    /// The caller does not want to wait any longer.
+    GivenUp(E),
+    /// The servers refuse to show the queue, and go on doing so. The access rights may have changed.
+    Refused(RequestError),
+    /// Our node was deleted, though its session goes on.
+    Vanished,
+    SessionLost,
+}
+
+/// What a search for an attempt's lock node found.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Search {
+    /// Its path.
+    Found(String),
+    /// It does not exist, and never will.
+    Absent,
+    SessionLost,
+}
+
+/// The longest pause before a failed request is repeated.
+const MAX_PAUSE: Duration = Duration::from_millis(50);
+
+/// How long to wait for a node that cannot be watched.
+const UNWATCHED_WAIT: Duration = Duration::from_secs(1);
+
+// === impl Lock ===
+
+impl Lock {
+    /// The node at `path`, which the servers have created. `None` if its name has no sequence
+    /// number, which does not happen.
+    pub(crate) fn new(guard: AttemptGuard, path: String) -> Option<Self> {
+        let sequence = Sequence::of(paths::name_of(&path))?;
+        guard.set_lock(true);
+        Some(Self { guard, path, sequence, queued: false, counted: None })
+    }
+
+    /// Adds a node to the end of the queue. If the reply is lost, the node is searched for, so
+    /// there is never more than one.
+    pub(crate) async fn enqueue(
+        session: &Arc<Session>,
+        paths: &KeyPaths,
+        attempt: AttemptId,
+        data: &[u8],
+    ) -> Result<Self, NotQueued> {
+        let guard = session.register(attempt);
+        let prefix = paths.lock_prefix(attempt);
+        let path = loop {
+            let mode = CreateMode::EphemeralSequential;
+            match session.client.create(&prefix, data, mode).await {
+                Ok((path, _)) => break path,
+                Err(RequestError::Refused { error: ServerError::NoNode, .. }) => {
+                    return Err(NotQueued::NoKey);
+                }
+                Err(error @ (RequestError::Refused { .. } | RequestError::NotSent(_))) => {
+                    return Err(NotQueued::Failed(error));
+                }
+                Err(error @ RequestError::InDoubt(_)) => match find(&guard, paths).await {
+                    Search::Found(path) => break path,
+                    // The create was not applied: it is repeated under the same name.
+                    Search::Absent => {}
+                    // The node ends with its session, and nothing depends on it yet.
+                    Search::SessionLost => return Err(NotQueued::Failed(error)),
+                },
+            }
+        };
+        let unnumbered =
+            RequestError::NotSent("the server returned a node without a sequence number");
+        let lock = Self::new(guard, path).ok_or(NotQueued::Failed(unnumbered))?;
+        Ok(Self { queued: true, ..lock })
+    }
+
+    /// Waits until our node is the lowest in the queue. From then on nobody else can change the
+    /// key. Returns the key's nodes.
+    ///
+    /// Calls `wait` with the node right before ours, whenever that is another one. `wait` returns
+    /// when that node has changed, or fails when the caller gives up.
+    ///
+    /// Failed reads are repeated, because leaving the queue would let a retry of the request pass. But
+    /// if the servers refuse them for good, our node would only keep others out. The caller deletes
+    /// the node after an error, unless the session is lost.
+    pub(crate) async fn wait_until_lowest<E, F>(
+        &self,
+        paths: &KeyPaths,
+        mut wait: impl FnMut(String) -> F,
+    ) -> Result<Vec<String>, NotLowest<E>>
+    where
+        F: Future<Output = Result<(), E>>,
+    {
+        let lowest = async {
+            loop {
+                match self.position(paths).await {
+                    Ok(Position::Lowest(children)) => return Ok(children),
+                    Ok(Position::Behind(name)) => wait(name).await.map_err(NotLowest::GivenUp)?,
+                    Ok(Position::Vanished) => return Err(NotLowest::Vanished),
+                    Err(error) if error.is_final() => return Err(NotLowest::Refused(error)),
+                    Err(_) => sleep(jitter(MAX_PAUSE)).await,
+                }
+            }
+        };
+        let lost = &self.session().lost;
+        lost.run_until_cancelled(lowest).await.unwrap_or(Err(NotLowest::SessionLost))
+    }
+
+    /// Waits until the node `name` changes, however long that takes. If it cannot be watched, waits
+    /// for a moment instead.
+    pub(crate) async fn wait_for_change(
+        &self,
+        paths: &KeyPaths,
+        name: String,
+    ) -> Result<(), Infallible> {
+        let path = paths.child(&name);
+        let Ok(_watch) = self.session().count_watch(&path) else {
+            sleep(UNWATCHED_WAIT).await;
+            return Ok(());
+        };
+        match self.session().client.watch(&path).await {
+            Ok(Some(watcher)) => drop(watcher.changed().await),
+            // It is gone already.
+            Ok(None) => {}
+            Err(_) => sleep(jitter(MAX_PAUSE)).await,
+        }
+        Ok(())
+    }
+
+    /// Where our node is now. One read.
+    pub(crate) async fn position(&self, paths: &KeyPaths) -> Result<Position, RequestError> {
+        let Some(children) = self.session().client.children(&paths.node).await? else {
+            return Ok(Position::Vanished);
+        };
+        if !children.iter().any(|name| *name == paths::name_of(&self.path)) {
+            return Ok(Position::Vanished);
+        }
+        Ok(match paths::predecessor(&children, self.sequence) {
+            Some(name) => Position::Behind(name.to_owned()),
+            None => Position::Lowest(children),
+        })
+    }
+
+    /// Deletes the node. Tries once, then goes on in the background until the node or its session
+    /// is gone.
+    pub(crate) async fn leave(self, core: &Core) {
+        self.guard.set_lock(false);
+        if !is_deleted(&self).await {
+            core.spawn_end(async move {
+                while !self.session().lost.is_cancelled() && !is_deleted(&self).await {
+                    sleep(MAX_PAUSE).await;
+                }
+            });
+        }
+    }
+
+    pub(crate) fn count(&mut self, route: &str) {
+        self.counted = Some(LiveLock::new(route));
+    }
+
+    pub(super) fn for_log(&self) -> LockPlace {
+        let path = self.path.as_str().into();
+        LockPlace { path, session: self.session().id, queued: self.queued }
+    }
+
+    pub(crate) fn session(&self) -> &Arc<Session> {
+        self.guard.session()
+    }
+}
+
+async fn is_deleted(lock: &Lock) -> bool {
+    match lock.session().client.delete(&lock.path).await {
+        Ok(()) => true,
+        Err(error) => error.is_refused_with(&ServerError::NoNode),
+    }
+}
+
+/// Searches for the lock node of an attempt after the reply to its create was lost.
+pub(crate) async fn find(guard: &AttemptGuard, paths: &KeyPaths) -> Search {
+    let session = guard.session();
+    loop {
+        // Once a later write of this session is acknowledged, none of its requests is still on its
+        // way, and its server shows all of them. A `sync` proves less: a server that is cut off
+        // from its leader answers it, too.
+        if !session.barrier().await {
+            return Search::SessionLost;
+        }
+        let children = match session.client.children(&paths.node).await {
+            Ok(Some(children)) => children,
+            Ok(None) => return Search::Absent,
+            Err(_) => continue,
+        };
+        let Some(name) = paths::find_own(&children, guard.attempt()) else { return Search::Absent };
+        let path = paths.child(name);
+        match session.client.exists(&path).await {
+            Ok(Some(stat)) if stat.ephemeral_owner == session.id => return Search::Found(path),
+            Ok(_) => return Search::Absent,
+            Err(_) => {}
+        }
+    }
+}

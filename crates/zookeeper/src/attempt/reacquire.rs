@@ -1,0 +1,155 @@
+//! Takes the lock of a running call again after its session was lost.
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_core::{
+    domain::{AttemptId, Intent, KeyId, jitter},
+    telemetry::ensemble::Operation,
+};
+use oncegate_ledger::codec::Stored;
+use tokio::time::{Instant, sleep};
+use zookeeper_client::MultiWriteResult;
+
+use super::lock::{Lock, NotLowest, NotQueued};
+use crate::{
+    core::Core,
+    paths::KeyPaths,
+    session::{Session, client::Op, request_error::RequestError},
+};
+
+/// The lock, and the intent that now names it.
+pub(super) struct Reacquired {
+    pub(super) lock: Lock,
+    pub(super) intent: Intent,
+    /// The version of the record's data.
+    pub(super) version: i32,
+}
+
+/// An attempt whose lock is lost.
+struct Claim<'a> {
+    intent: &'a Intent,
+    /// A try whose reply was lost may have written the name of its own lock into the record.
+    ours: Vec<AttemptId>,
+    former: Option<Lock>,
+}
+
+/// Why one try failed.
+enum Failed {
+    /// The record is not the attempt's intent anymore.
+    KeyLost,
+    Retry,
+}
+
+/// The longest pause between two tries.
+const MAX_PAUSE: Duration = Duration::from_millis(200);
+
+/// How long one wait for a session takes before the next begins.
+const SESSION_WAIT: Duration = Duration::from_mins(1);
+
+/// Tries until the lock is ours. `None` once the key is another's.
+///
+/// Drops `former` as soon as there is a place in the queue. Until then its session does not end, so
+/// no later request gets the key first.
+pub(super) async fn reacquire(
+    core: &Core,
+    key: &KeyId,
+    paths: &KeyPaths,
+    intent: &Intent,
+    former: Lock,
+) -> Option<Reacquired> {
+    let mut claim = Claim { intent, ours: vec![intent.attempt_id], former: Some(former) };
+    loop {
+        let until = Instant::now() + SESSION_WAIT;
+        let Some(session) = core.sessions.usable_until(key, until).await else { continue };
+        match try_once(core, &session, paths, &mut claim).await {
+            Ok(reacquired) => return Some(reacquired),
+            Err(Failed::KeyLost) => return None,
+            Err(Failed::Retry) => sleep(jitter(MAX_PAUSE)).await,
+        }
+    }
+}
+
+async fn try_once(
+    core: &Core,
+    session: &Arc<Session>,
+    paths: &KeyPaths,
+    claim: &mut Claim<'_>,
+) -> Result<Reacquired, Failed> {
+    let mut lock = match Lock::enqueue(session, paths, AttemptId::random(), b"settle").await {
+        Ok(lock) => lock,
+        Err(NotQueued::NoKey) => return Err(Failed::KeyLost),
+        Err(NotQueued::Failed(_)) => return Err(Failed::Retry),
+    };
+    claim.ours.push(lock.guard.attempt());
+    claim.former = None;
+    let lowest = lock.wait_until_lowest(paths, |name| lock.wait_for_change(paths, name)).await;
+    let written = match lowest {
+        Ok(_children) => write(core, session, paths, &lock, claim).await,
+        Err(NotLowest::Refused(_) | NotLowest::Vanished | NotLowest::SessionLost) => {
+            Err(Failed::Retry)
+        }
+    };
+    match written {
+        Ok((intent, version)) => {
+            lock.count(&intent.origin.route);
+            Ok(Reacquired { lock, intent, version })
+        }
+        Err(failed) => {
+            lock.leave(core).await;
+            Err(failed)
+        }
+    }
+}
+
+/// Writes the new lock's name into the intent. Only for the lowest in the queue. The attempt keeps
+/// its number and its token.
+async fn write(
+    core: &Core,
+    session: &Session,
+    paths: &KeyPaths,
+    lock: &Lock,
+    Claim { intent, ours, .. }: &Claim<'_>,
+) -> Result<(Intent, i32), Failed> {
+    let mut renamed = Intent { attempt_id: lock.guard.attempt(), ..(*intent).clone() };
+    while !session.lost.is_cancelled() {
+        let node = match session.client.get(&paths.record).await {
+            Ok(Some(node)) => node,
+            Ok(None) => return Err(Failed::KeyLost),
+            Err(_) => {
+                sleep(jitter(MAX_PAUSE)).await;
+                continue;
+            }
+        };
+        let version = node.stat.version;
+        match core.codec.decode(&paths.key, &node.data.into()) {
+            Ok(Stored::Intent { intent, ended_at: None }) if ours.contains(&intent.attempt_id) => {
+                // The probe may have stored a sighting while the lock was free.
+                renamed.request = intent.request;
+                if intent.attempt_id == renamed.attempt_id {
+                    return Ok((renamed, version));
+                }
+            }
+            Ok(_) | Err(_) => return Err(Failed::KeyLost),
+        }
+        let data = core.codec.encode_intent(&paths.key, &renamed, None);
+        let ops = vec![
+            Op::Check { path: lock.path.clone() },
+            Op::SetData { path: paths.record.clone(), data, version },
+        ];
+        match session.transact(Operation::MultiTakeover, ops).await {
+            Ok(results) => {
+                if let Some(MultiWriteResult::SetData { stat }) = results.get(1) {
+                    return Ok((renamed, stat.version));
+                }
+            }
+            Err(RequestError::Refused { index: 0, .. }) => return Err(Failed::Retry),
+            Err(RequestError::InDoubt(_)) => {
+                session.barrier().await;
+            }
+            Err(RequestError::Refused { .. } | RequestError::NotSent(_)) => {
+                sleep(jitter(MAX_PAUSE)).await;
+            }
+        }
+    }
+    Err(Failed::Retry)
+}

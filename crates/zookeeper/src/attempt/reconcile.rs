@@ -1,0 +1,69 @@
+//! Compares the nodes of each session with its attempts, every 30 seconds.
+
+use std::{collections::HashSet, sync::Arc, time::Duration};
+
+use tokio::time::sleep;
+
+use crate::{
+    core::Core,
+    paths,
+    session::{
+        Session,
+        request_error::{RequestError, ServerError},
+    },
+};
+
+const TARGET: &str = "oncegate::ledger::zookeeper::attempt::reconcile";
+
+const INTERVAL: Duration = Duration::from_secs(30);
+
+pub(crate) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
+    let core = Arc::clone(core);
+    drop(runtime.spawn(async move {
+        loop {
+            tokio::select! {
+                () = sleep(INTERVAL) => {}
+                () = core.closing.cancelled() => return,
+            }
+            for session in core.sessions.all() {
+                if let Err(error) = reconcile(&core, &session).await {
+                    tracing::debug!(
+                        target: TARGET,
+                        fault = %error,
+                        "could not compare the nodes of a session"
+                    );
+                }
+            }
+        }
+    }));
+}
+
+/// Deletes nodes without an attempt, and aborts attempts without their node.
+pub(crate) async fn reconcile(core: &Core, session: &Session) -> Result<(), RequestError> {
+    // Read before the list: the node of a later attempt may be missing in it.
+    let with_lock = session.attempts_with_lock();
+    let nodes = session.client.ephemerals(core.layout.root()).await?;
+    // Read after the list: an attempt is registered before its node is created.
+    let live: HashSet<String> = session.attempts().into_iter().map(paths::prefix).collect();
+    let locks = nodes.iter().filter(|path| !core.layout.is_of_gateways(path));
+    let mut found = HashSet::new();
+    for path in locks {
+        let name = paths::name_of(path);
+        let prefix = name.rfind("lock-").map_or(name, |at| &name[..at + "lock-".len()]);
+        if live.contains(prefix) {
+            found.insert(prefix);
+            continue;
+        }
+        tracing::warn!(target: TARGET, path, "deleting a stray lock node");
+        match session.client.delete(path).await {
+            Ok(()) | Err(RequestError::Refused { error: ServerError::NoNode, .. }) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    for attempt in with_lock {
+        if !found.contains(paths::prefix(attempt).as_str()) {
+            session.lock_vanished(attempt);
+        }
+    }
+    Ok(())
+}

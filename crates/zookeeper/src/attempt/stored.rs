@@ -1,0 +1,102 @@
+//! Reads records: their values, and the stamps that the servers put on them.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use oncegate_core::{
+    domain::{FencingToken, KeyId, Timestamp},
+    telemetry,
+};
+use oncegate_ledger::{
+    LedgerError,
+    codec::Stored,
+    lifecycle::{
+        expiry,
+        state::{Seen, State},
+    },
+};
+
+use crate::{
+    core::Core,
+    paths,
+    session::{client::Node, time::ServerTime},
+};
+
+const TARGET: &str = "oncegate::ledger::zookeeper::attempt::stored";
+
+/// A readable record.
+#[derive(Clone, Debug)]
+pub(crate) struct Found {
+    pub(crate) stored: Stored,
+    /// The version of the node's data.
+    pub(crate) version: i32,
+    pub(crate) is_expired: bool,
+    pub(crate) written_at: Timestamp,
+    expires_at: Timestamp,
+}
+
+// === impl Found ===
+
+impl Found {
+    /// Adds the servers' stamps to what a gateway wrote. The token of an intent is the number of the
+    /// transaction that wrote it, and retention begins no earlier than when that was applied. An
+    /// imported or erased value has its own token and times.
+    pub(crate) fn read(key: &KeyId, node: Node, core: &Core) -> Result<Self, LedgerError> {
+        let time = core.time();
+        let Node { data, stat } = node;
+        let mut stored = core.codec.decode(key, &Bytes::from(data)).map_err(|error| {
+            tracing::error!(
+                target: TARGET,
+                %error,
+                zxid = stat.mzxid,
+                "record is unreadable, its key is refused"
+            );
+            telemetry::record_unreadable();
+            LedgerError::RecordUnreadable { reason: error.to_string() }
+        })?;
+        let written_at = match &stored {
+            Stored::Completed(record) if record.response.is_erased() => record.completed_at,
+            _ if !core.sessions.history.is_imported(stat.mzxid) => time.at(stat.mtime),
+            Stored::Completed(record) => record.completed_at,
+            Stored::Intent { intent, ended_at } => ended_at.unwrap_or(intent.begun_at),
+        };
+        let expires_at = match &mut stored {
+            Stored::Completed(record) => {
+                expiry::restamp(record, written_at);
+                record.expires_at
+            }
+            Stored::Intent { intent, ended_at } => {
+                if intent.token == UNSTAMPED {
+                    intent.token = core.token(stat.mzxid);
+                }
+                core.settings.key_rules.extend_retention(intent);
+                let session_timeout = core.settings.ensemble.session_timeout;
+                expiry::of_intent(intent, *ended_at, written_at, session_timeout)
+            }
+        };
+        let is_expired = time.is_past(expires_at);
+        Ok(Self { stored, version: stat.version, is_expired, written_at, expires_at })
+    }
+
+    /// `children` are those of the key's node. The record was read after them, or is unchanged since.
+    pub(crate) fn into_state(self, children: &[String]) -> State {
+        let is_held = match &self.stored {
+            Stored::Intent { intent, .. } => paths::find_own(children, intent.attempt_id).is_some(),
+            Stored::Completed(_) => false,
+        };
+        State::of(self.stored, Seen { is_held, is_expired: self.is_expired })
+    }
+
+    /// `None` if it stays until an operator decides.
+    pub(crate) fn expires_at(&self) -> Option<Timestamp> {
+        (self.expires_at != expiry::NEVER).then_some(self.expires_at)
+    }
+
+    /// Whether it expired at least `grace` ago.
+    pub(crate) fn is_expired_for(&self, grace: Duration, time: &ServerTime) -> bool {
+        time.is_past(self.expires_at.after(grace))
+    }
+}
+
+/// The token in an intent that is being written. The servers' stamp replaces it.
+pub(super) const UNSTAMPED: FencingToken = FencingToken::new(0);

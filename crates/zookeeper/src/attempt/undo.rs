@@ -1,0 +1,192 @@
+//! Frees the key of an attempt that sent nothing to the upstream, after its session was lost.
+
+use std::{convert::Infallible, sync::Arc, time::Duration};
+
+use oncegate_core::{
+    domain::{AttemptId, KeyId, jitter},
+    telemetry::ensemble::Operation,
+};
+use oncegate_ledger::{codec::Stored, lifecycle::end::may_free};
+use tokio::time::{Instant, sleep};
+
+use super::lock::{Lock, NotLowest};
+use crate::{
+    core::Core,
+    paths::KeyPaths,
+    session::{
+        AttemptGuard, Session,
+        client::Op,
+        request_error::{RequestError, ServerError},
+    },
+};
+
+/// How often to check whether the former session has ended.
+const SESSION_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The same, once its lock is gone. Then the session ends soon.
+const LAST_SESSION_CHECK_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The longest pause between two tries.
+const MAX_PAUSE: Duration = Duration::from_millis(200);
+
+/// The same, while the servers refuse to show the key.
+const MAX_PAUSE_REFUSED: Duration = Duration::from_secs(2);
+
+/// How long one wait for a session takes before the next begins.
+const SESSION_WAIT: Duration = Duration::from_mins(1);
+
+/// The attempt to undo.
+struct Undone {
+    attempt: AttemptId,
+    /// The heartbeat node of its session, if that is lost.
+    former: Option<String>,
+    /// The former session, and with it the lock, ends only once no attempt is left in it. So this is
+    /// kept until there is a place in the queue.
+    guard: Option<AttemptGuard>,
+}
+
+/// How one try ended.
+enum Tried {
+    Done,
+    Again,
+    /// The servers refuse to show the key. They may not do so for ever.
+    Refused,
+}
+
+/// Tries in the background until the key is free, or the ledger closes.
+pub(crate) fn start(core: &Arc<Core>, key: KeyId, guard: AttemptGuard) {
+    let (attempt, former) = (guard.attempt(), guard.session().heartbeat_path.clone());
+    // Asks the lease, because it may have ended a moment before `lost` is cancelled.
+    let former = (!guard.session().is_leased()).then_some(former);
+    let task = Arc::clone(core);
+    core.spawn_end(async move {
+        tokio::select! {
+            () = undo(&task, key, Undone { attempt, former, guard: Some(guard) }) => {}
+            () = task.sessions.closing() => {}
+        }
+    });
+}
+
+async fn undo(core: &Arc<Core>, key: KeyId, mut undone: Undone) {
+    let paths = core.layout.key(&key);
+    loop {
+        let until = Instant::now() + SESSION_WAIT;
+        let Some(session) = core.sessions.usable_until(&key, until).await else { continue };
+        match try_once(core, &session, &paths, &mut undone).await {
+            Tried::Done => return,
+            Tried::Again => sleep(jitter(MAX_PAUSE)).await,
+            Tried::Refused => sleep(jitter(MAX_PAUSE_REFUSED)).await,
+        }
+    }
+}
+
+/// Whether no request of the former session can be applied anymore.
+async fn has_ended(session: &Session, former: Option<&str>) -> bool {
+    let Some(former) = former else { return true };
+    session.barrier().await && matches!(session.client.exists(former).await, Ok(None))
+}
+
+/// Takes the key's lock like everyone else, and frees the key if its record is the attempt's
+/// intent.
+async fn try_once(
+    core: &Core,
+    session: &Arc<Session>,
+    paths: &KeyPaths,
+    undone: &mut Undone,
+) -> Tried {
+    let Undone { attempt, former, guard } = undone;
+    let (attempt, former) = (*attempt, former.as_deref());
+    let had_ended = has_ended(session, former).await;
+    match read_intent(core, session, paths, attempt).await {
+        Ok(Some(_version)) => {}
+        Ok(None) if had_ended => return Tried::Done,
+        // The former session may still write the intent.
+        Ok(None) => {
+            *guard = None;
+            sleep(SESSION_CHECK_INTERVAL).await;
+            return Tried::Again;
+        }
+        Err(_) => return Tried::Again,
+    }
+    // Queues now, so that a retry of the request comes after this and finds the key free.
+    let Ok(lock) = Lock::enqueue(session, paths, AttemptId::random(), b"undo").await else {
+        return Tried::Again;
+    };
+    *guard = None;
+    let tried = match wait_until_alone(session, paths, &lock, former).await {
+        Ok(()) => match read_intent(core, session, paths, attempt).await {
+            Ok(Some(version)) => {
+                if erase(session, paths, &lock, version, None).await {
+                    return Tried::Done;
+                }
+                Tried::Again
+            }
+            Ok(None) => Tried::Done,
+            Err(_) => Tried::Again,
+        },
+        // Leaves the queue, so that others can use the key. Until this works, its outcome is unknown.
+        Err(NotLowest::Refused(_)) => Tried::Refused,
+        Err(NotLowest::Vanished | NotLowest::SessionLost) => Tried::Again,
+    };
+    lock.leave(core).await;
+    tried
+}
+
+/// Waits until nobody else can change the record: neither the nodes before ours nor the former
+/// session.
+async fn wait_until_alone(
+    session: &Session,
+    paths: &KeyPaths,
+    lock: &Lock,
+    former: Option<&str>,
+) -> Result<(), NotLowest<Infallible>> {
+    lock.wait_until_lowest(paths, |name| lock.wait_for_change(paths, name)).await?;
+    while !has_ended(session, former).await {
+        if session.lost.is_cancelled() {
+            return Err(NotLowest::SessionLost);
+        }
+        sleep(LAST_SESSION_CHECK_INTERVAL).await;
+    }
+    Ok(())
+}
+
+/// The version of the record if it is the intent of this attempt, and no attempt may have run.
+async fn read_intent(
+    core: &Core,
+    session: &Session,
+    paths: &KeyPaths,
+    attempt: AttemptId,
+) -> Result<Option<i32>, RequestError> {
+    let Some(node) = session.client.get(&paths.record).await? else { return Ok(None) };
+    let is_ours = matches!(
+        core.codec.decode(&paths.key, &node.data.into()),
+        Ok(Stored::Intent { intent, ended_at: None })
+            if intent.attempt_id == attempt && may_free(&intent)
+    );
+    Ok(is_ours.then_some(node.stat.version))
+}
+
+/// Deletes the lock, the record and, if nobody waits, the key's node, in one transaction. Only for
+/// the lowest in the queue. A completed record needs its `departure`, too.
+pub(crate) async fn erase(
+    session: &Session,
+    paths: &KeyPaths,
+    lock: &Lock,
+    version: i32,
+    departure: Option<Op>,
+) -> bool {
+    let mut ops = vec![
+        Op::Delete { path: lock.path.clone(), version: None },
+        Op::Delete { path: paths.record.clone(), version: Some(version) },
+    ];
+    ops.extend(departure);
+    ops.push(Op::Delete { path: paths.node.clone(), version: None });
+    match session.transact(Operation::MultiExpire, ops.clone()).await {
+        Ok(_) => true,
+        Err(error) if error.is_refused_with(&ServerError::NotEmpty) => {
+            ops.pop();
+            session.transact(Operation::MultiExpire, ops).await.is_ok()
+        }
+        Err(_) => false,
+    }
+}

@@ -1,0 +1,145 @@
+//! What the parts of a ledger in an ensemble share.
+
+use std::{fmt, sync::Arc};
+
+use oncegate_core::{domain::FencingToken, telemetry::ensemble};
+use oncegate_ledger::{LedgerError, codec::Codec};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+use super::{
+    attempt::begin::new_keys::NewKeys,
+    contention::Contention,
+    erasures::known::Erasures,
+    hints::order::UnknownSince,
+    paths::Layout,
+    records::Records,
+    session::{
+        Session, pool::SessionPool, request_error::RequestError, root::Root, time::ServerTime,
+    },
+    settings::Settings,
+    tls::Tls,
+};
+
+pub(super) struct Core {
+    pub(super) settings: Settings,
+    pub(super) layout: Layout,
+    /// For the values of nodes.
+    pub(super) codec: Codec,
+    pub(super) sessions: Arc<SessionPool>,
+    /// Cancelled once no attempt can begin anymore.
+    pub(super) closing: CancellationToken,
+    /// Tasks that a close waits for: ends of attempts, and the cleanup of failed ones.
+    pub(super) ends: TaskTracker,
+    /// The sessions' runtime. Attempts run on it, too, so that a request to the servers needs no
+    /// other thread. Requests of clients are served elsewhere.
+    runtime: tokio::runtime::Handle,
+    pub(super) contention: Contention,
+    pub(super) erasures: Erasures,
+    pub(super) new_keys: NewKeys,
+    pub(super) records: Option<Arc<Records>>,
+    pub(super) unknown_since: UnknownSince,
+}
+
+// === impl Core ===
+
+impl Core {
+    pub(super) fn new(
+        settings: Settings,
+        tls: Option<Arc<Tls>>,
+        runtime: tokio::runtime::Handle,
+    ) -> Arc<Self> {
+        let layout = Layout::new(&settings.ensemble.root);
+        ensemble::register(layout.root());
+        let sessions = SessionPool::new(settings.clone(), layout.clone(), tls);
+        let records = settings.records.clone();
+        let time = Arc::clone(&sessions.time);
+        let codec = settings.key_rules.codec().clone();
+        Arc::new(Self {
+            records: records.map(|store| Records::new(store, layout.clone(), time, codec.clone())),
+            codec: codec.with_summary(),
+            sessions,
+            settings,
+            layout,
+            closing: CancellationToken::new(),
+            ends: TaskTracker::new(),
+            runtime,
+            contention: Contention::default(),
+            erasures: Erasures::default(),
+            new_keys: NewKeys::default(),
+            unknown_since: UnknownSince::default(),
+        })
+    }
+
+    pub(super) fn time(&self) -> &ServerTime {
+        &self.sessions.time
+    }
+
+    /// The token of a transaction. Transaction numbers grow over all keys and leaders.
+    pub(super) fn token(&self, zxid: i64) -> FencingToken {
+        let base = self.sessions.history.token_base();
+        FencingToken::new(base.saturating_add(u64::try_from(zxid).unwrap_or_default()))
+    }
+
+    /// The key rules as this session knows them. Usually asks no server.
+    pub(super) async fn root(&self, session: &Session) -> Result<Arc<Root>, RequestError> {
+        session.root.get(&session.client, &self.layout, &self.settings.key_rules).await
+    }
+
+    /// Runs a task to its end, even if nobody waits for it.
+    pub(super) fn spawn(&self, attempt: impl Future<Output = ()> + Send + 'static) {
+        drop(self.runtime.spawn(attempt));
+    }
+
+    /// Like [`spawn`](Self::spawn), but a close waits for the task.
+    pub(super) fn spawn_end(&self, end: impl Future<Output = ()> + Send + 'static) {
+        drop(self.ends.spawn_on(end, &self.runtime));
+    }
+
+    pub(super) fn health(&self) -> Result<(), LedgerError> {
+        if self.closing.is_cancelled() {
+            return Err(closed());
+        }
+        if self.sessions.any().is_some() { Ok(()) } else { Err(self.unavailable()) }
+    }
+
+    /// Why no session answers.
+    pub(super) fn unavailable(&self) -> LedgerError {
+        if let Some(trouble) = self.sessions.trouble() {
+            return LedgerError::Unavailable {
+                reason: trouble.to_string(),
+                source: Some(trouble as Arc<dyn std::error::Error + Send + Sync>),
+            };
+        }
+        let reason = if self.sessions.any().is_some() {
+            format!("the ensemble did not answer within {:?}", self.settings.timeout)
+        } else {
+            "there is no usable session with the ensemble".to_owned()
+        };
+        LedgerError::Unavailable { reason, source: None }
+    }
+
+    /// Stops without waiting. Attempts in flight lose their locks.
+    pub(super) fn stop(&self) {
+        self.closing.cancel();
+        self.ends.close();
+        self.sessions.stop();
+    }
+
+    pub(super) async fn close(&self) {
+        self.closing.cancel();
+        self.ends.close();
+        // An end is repeated for as long as its lease runs, which may be longer than this.
+        drop(tokio::time::timeout(self.settings.timeout, self.ends.wait()).await);
+        self.sessions.close().await;
+    }
+}
+
+pub(super) fn closed() -> LedgerError {
+    LedgerError::Unavailable { reason: "the ledger is closed".to_owned(), source: None }
+}
+
+impl fmt::Debug for Core {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Core").field("sessions", &self.sessions).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,200 @@
+//! Checks an ensemble by using it like a gateway, and leaves nothing behind.
+//!
+//! Opens a session at each server. Writes only ephemeral nodes beside those of the gateways, and
+//! deletes them at once; at the latest, they end with their session. Every step has a time limit,
+//! so there are findings even if the ensemble does not answer.
+
+mod access;
+mod certificates;
+mod history;
+mod pace;
+mod records;
+mod rules;
+pub(super) mod server_status;
+mod servers;
+mod ticks;
+
+use std::{collections::VecDeque, sync::Arc, time::Duration};
+
+use oncegate_core::telemetry::ensemble::OperationMetrics;
+use oncegate_ledger::{Finding, Server, Severity};
+use tokio::{
+    task::JoinHandle,
+    time::{Instant, timeout, timeout_at},
+};
+use tokio_util::sync::CancellationToken;
+
+use self::access::Home;
+use super::{
+    paths::Layout,
+    session::{
+        client::Client,
+        connect::{Connected, connect},
+        error::OpenError,
+        id,
+        lease::Terms,
+        request_error::RequestError,
+    },
+    settings::Settings,
+    tls::Tls,
+};
+
+/// The findings so far, and the sessions to close.
+struct Examination<'a> {
+    settings: &'a Settings,
+    tls: Option<Arc<Tls>>,
+    layout: Layout,
+    findings: Vec<Finding>,
+    opening: VecDeque<Opening>,
+    /// One for each server that gave one, in the order of the configuration.
+    sessions: Vec<Session>,
+    /// What the same servers report about themselves.
+    serving: Vec<Server>,
+}
+
+/// A session that is being opened.
+type Opening = JoinHandle<Result<Session, OpenError>>;
+
+struct Session {
+    server: String,
+    client: Arc<Client>,
+    terms: Terms,
+}
+
+/// The servers stopped answering, so there is nothing more to find.
+struct Silent;
+
+/// How long the library may take to end all sessions.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Returns what was found before `stop`. Takes a few times `settings.timeout` at most.
+pub async fn examine(settings: &Settings, stop: &CancellationToken) -> Vec<Finding> {
+    let mut examination = Examination {
+        settings,
+        tls: None,
+        layout: Layout::new(&settings.ensemble.root),
+        findings: Vec::new(),
+        opening: VecDeque::new(),
+        sessions: Vec::new(),
+        serving: Vec::new(),
+    };
+    tokio::select! {
+        biased;
+        () = stop.cancelled() => {}
+        () = async {
+            // The reason for an early end is a finding.
+            drop(examination.run().await);
+            examination.records().await;
+        } => {}
+    }
+    examination.close().await;
+    examination.findings
+}
+
+// === impl Examination ===
+
+impl Examination<'_> {
+    async fn run(&mut self) -> Result<(), Silent> {
+        match self.settings.ensemble.tls.as_ref().map(Tls::load).transpose() {
+            Ok(tls) => self.tls = tls.map(Arc::new),
+            Err(mistake) => {
+                self.findings.push(Finding::fail("tls", mistake.to_string()));
+                return Ok(());
+            }
+        }
+        if let Some(tls) = self.tls.clone() {
+            self.certificates(&tls);
+        }
+        self.servers().await;
+        let Some(first) = self.sessions.first() else {
+            let detail = "no server gives one; keyed requests get 503 until one does";
+            self.findings.push(Finding::fail("session", detail));
+            return Ok(());
+        };
+        let (client, terms) = (Arc::clone(&first.client), first.terms);
+        self.ensemble(&client).await?;
+        self.ticks(terms).await;
+        self.credentials(&client).await?;
+        if let Some(home) = self.root(&client).await? {
+            let (guard, found) =
+                (&self.settings.key_rules.id, id::read(&client, &self.layout).await);
+            self.findings.push(found.map_or_else(|_| guard.unreadable(), |id| guard.finding(id)));
+            self.findings.extend(history::loss(&client, &self.layout).await);
+            self.pace(&client, &home).await?;
+            self.rules(&client).await?;
+        }
+        self.packets().await;
+        Ok(())
+    }
+
+    /// Opens a session at every server at once. Returns the error of each, if there was one.
+    async fn open(&mut self) -> Vec<Option<OpenError>> {
+        let until = Instant::now() + self.settings.timeout;
+        for server in &self.settings.ensemble.servers {
+            let (settings, server) = (self.settings.clone(), server.clone());
+            let tls = self.tls.clone();
+            self.opening.push_back(tokio::spawn(async move {
+                let only = std::slice::from_ref(&server);
+                let Connected { library, terms, acls, .. } =
+                    connect(&settings, only, tls.as_deref()).await?;
+                let client = Client::new(library, acls, OperationMetrics::new());
+                Ok(Session { server, client: Arc::new(client), terms })
+            }));
+        }
+        let mut errors = Vec::new();
+        while let Some(opening) = self.opening.front_mut() {
+            let opened = timeout_at(until, &mut *opening).await;
+            errors.push(match opened {
+                Ok(Ok(Ok(session))) => {
+                    self.sessions.push(session);
+                    None
+                }
+                Ok(Ok(Err(error))) => Some(error),
+                Ok(Err(_)) | Err(_) => {
+                    opening.abort();
+                    Some(OpenError::Overdue)
+                }
+            });
+            self.opening.pop_front();
+        }
+        errors
+    }
+
+    /// Returns the result of a step, unless the servers did not answer. That is the last finding.
+    fn answered<T>(
+        &mut self,
+        subject: &str,
+        step: Result<T, RequestError>,
+    ) -> Result<Result<T, RequestError>, Silent> {
+        match step {
+            Err(error) if error.server_error().is_none() => {
+                let detail =
+                    format!("{error}: the servers stopped answering; check their logs and disks");
+                self.findings.push(Finding::fail(subject, detail));
+                Err(Silent)
+            }
+            step => Ok(step),
+        }
+    }
+
+    fn push(&mut self, severity: Severity, subject: impl Into<String>, detail: impl Into<String>) {
+        self.findings.push(Finding::new(severity, subject, detail));
+    }
+
+    /// Ends every session, and with them the nodes that are left.
+    async fn close(&mut self) {
+        let until = Instant::now() + CLOSE_TIMEOUT;
+        for mut opening in self.opening.drain(..) {
+            match timeout_at(until, &mut opening).await {
+                Ok(Ok(Ok(session))) => self.sessions.push(session),
+                Ok(Ok(Err(_)) | Err(_)) => {}
+                Err(_elapsed) => opening.abort(),
+            }
+        }
+        let watchers: Vec<_> =
+            self.sessions.iter().filter_map(|session| session.client.close()).collect();
+        for mut watcher in watchers {
+            drop(timeout(CLOSE_TIMEOUT, watcher.changed()).await);
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! Finds out which servers of the ensemble serve, for metrics and operators.
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_core::telemetry::ensemble;
+use oncegate_ledger::{Server, SessionView};
+use tokio::time::sleep;
+
+use crate::{
+    core::Core,
+    session::{Session, ask},
+};
+
+const INTERVAL: Duration = Duration::from_secs(5);
+
+pub(crate) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
+    let core = Arc::clone(core);
+    drop(runtime.spawn(async move {
+        loop {
+            let servers = servers(&core).await;
+            let serving = servers.iter().filter(|server| server.serves()).count();
+            ensemble::ensemble(number(serving), number(servers.len()));
+            core.contention.expire();
+            tokio::select! {
+                () = sleep(INTERVAL) => {}
+                () = core.closing.cancelled() => return,
+            }
+        }
+    }));
+}
+
+/// Asks all servers that vote, or those of the configuration if not all addresses are known.
+pub(crate) async fn servers(core: &Core) -> Vec<Server> {
+    let mut addresses = core.settings.ensemble.servers.clone();
+    // The ensemble's configuration lists only plaintext ports.
+    if core.sessions.tls.is_none()
+        && let Some(session) = core.sessions.any()
+        && let Ok(config) = session.client.ensemble().await
+        && let Some(voters) = ask::voters(&config).into_iter().collect::<Option<Vec<_>>>()
+        // A standalone server has no such configuration.
+        && !voters.is_empty()
+    {
+        addresses = voters;
+    }
+    addresses.sort();
+    addresses.dedup();
+    ask::ask_all(addresses, core.sessions.tls.as_deref()).await
+}
+
+/// The sessions of this gateway.
+pub(crate) fn sessions(core: &Core) -> Vec<SessionView> {
+    let view = |session: Arc<Session>| SessionView {
+        slot: session.slot,
+        id: session.id,
+        timeout: session.terms.timeout,
+        lease: session.lease_left(),
+        is_connected: session.is_connected(),
+        attempts: session.attempt_count(),
+    };
+    core.sessions.all().into_iter().map(view).collect()
+}
+
+fn number(count: usize) -> u32 {
+    u32::try_from(count).unwrap_or(u32::MAX)
+}

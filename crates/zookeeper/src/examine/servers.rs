@@ -1,0 +1,180 @@
+//! Checks which servers answer, and how many of them may fail.
+
+use oncegate_ledger::{Server, Severity};
+
+use super::{Client, Examination, OpenError, Silent};
+use crate::{
+    session::{
+        ask::{ask_all, voters},
+        error::is_login,
+    },
+    settings::Auth,
+};
+
+/// The first version with `getEphemerals`.
+const MIN_VERSION: (u32, u32, u32) = (3, 6, 0);
+
+// === impl Examination ===
+
+impl Examination<'_> {
+    /// Reports each server, and opens a session at each that gives one.
+    pub(super) async fn servers(&mut self) {
+        let (settings, tls) = (self.settings, self.tls.clone());
+        let asked = ask_all(settings.ensemble.servers.iter().cloned(), tls.as_deref());
+        let (errors, asked) = tokio::join!(self.open(), asked);
+        // A gateway needs only one of them.
+        let worst = if self.sessions.is_empty() { Severity::Fail } else { Severity::Warn };
+        for (server, error) in asked.into_iter().zip(errors) {
+            if error.is_none() {
+                self.serving.push(server.clone());
+            }
+            let (severity, detail) = match error {
+                None => judge(&server),
+                Some(OpenError::Connect { servers: reason, source }) if is_login(&source) => {
+                    (Severity::Fail, reason)
+                }
+                Some(OpenError::Connect { .. } | OpenError::Overdue) => {
+                    let kdc = if settings.ensemble.has(Auth::KERBEROS) { "the KDC, " } else { "" };
+                    let silent = || {
+                        format!(
+                            "serves, but gives no session; check {kdc}its log, its quorum and its \
+                             maxClientCnxns"
+                        )
+                    };
+                    (worst, server.trouble.clone().unwrap_or_else(silent))
+                }
+                Some(error) => (Severity::Fail, error.to_string()),
+            };
+            self.push(severity, format!("server {}", server.address), detail);
+        }
+    }
+
+    /// Reports how many servers there are, and whether one more may fail.
+    pub(super) async fn ensemble(&mut self, client: &Client) -> Result<(), Silent> {
+        let config = client.ensemble().await;
+        let Ok(config) = self.answered("ensemble", config)? else {
+            // Its access list can be changed.
+            self.push(
+                Severity::Warn,
+                "ensemble",
+                "these credentials may not read /zookeeper/config",
+            );
+            return Ok(());
+        };
+        let configured = self.settings.ensemble.servers.len();
+        let (severity, detail) = judge_quorum(voters(&config).len(), configured, &self.serving);
+        self.push(severity, "ensemble", detail);
+        Ok(())
+    }
+}
+
+/// Judges whether one more of `all` voters may fail.
+fn judge_quorum(all: usize, configured: usize, serving: &[Server]) -> (Severity, String) {
+    if all <= 1 {
+        let detail = "1 server, no quorum: when it is down, keyed requests get 503";
+        return (Severity::Warn, detail.to_owned());
+    }
+    let observers = serving.iter().filter(|server| is_observer(server)).count();
+    let (serving, configured) = (serving.len() - observers, configured - observers);
+    let quorum = all / 2 + 1;
+    let others = if observers == 0 { "" } else { ", not counting observers" };
+    let counts = format!(
+        "{all} servers vote, a quorum is {quorum}; {serving} of {configured} configured serve{others}"
+    );
+    // Voters that the configuration leaves out may serve, too.
+    if serving + all.saturating_sub(configured) <= quorum {
+        (Severity::Warn, format!("{counts}: if one more fails, every keyed request fails"))
+    } else {
+        (Severity::Ok, counts)
+    }
+}
+
+fn is_observer(server: &Server) -> bool {
+    server.mode.as_deref() == Some("observer")
+}
+
+/// Servers before 3.7 close the connection when they get `whoAmI`.
+pub(super) fn knows_who_am_i(server: &Server) -> bool {
+    server.version.as_deref().and_then(release).is_some_and(|release| release >= (3, 7, 0))
+}
+
+/// Judges a server that gave a session.
+fn judge(server: &Server) -> (Severity, String) {
+    let (Some(mode), Some(version)) = (&server.mode, &server.version) else {
+        let trouble = server.trouble.as_deref().unwrap_or("does not answer srvr");
+        return (Severity::Warn, format!("gives sessions, but {trouble}"));
+    };
+    let after = server.round_trip.unwrap_or_default().as_secs_f64() * 1000.0;
+    let state = format!("{mode}, version {version}, answers in {after:.1} ms");
+    match release(version) {
+        Some(old) if old < MIN_VERSION => (
+            Severity::Fail,
+            format!("{state}; versions before 3.6 do not work: upgrade it to 3.8.4 or later"),
+        ),
+        _ if is_observer(server) => (
+            Severity::Warn,
+            format!(
+                "{state}; if the ensemble sets observerMasterPort, a lease at this server can end \
+                 too late: list only servers that vote in ledger.zookeeper.servers"
+            ),
+        ),
+        Some((3, 8, 0)) => (
+            Severity::Warn,
+            format!(
+                "{state}; 3.8.0 can leave a single write unanswered for seconds (ZOOKEEPER-4537, \
+                 see also ZOOKEEPER-4026): upgrade it to 3.8.4 or later"
+            ),
+        ),
+        Some(_) | None => (Severity::Ok, state),
+    }
+}
+
+fn release(version: &str) -> Option<(u32, u32, u32)> {
+    let mut parts = version.split('.').map(str::parse);
+    let mut next = || parts.next()?.ok();
+    Some((next()?, next()?, next().unwrap_or(0)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn server(mode: &str, version: &str) -> Server {
+        Server {
+            address: "zk:2181".into(),
+            mode: Some(mode.into()),
+            version: Some(version.into()),
+            round_trip: None,
+            trouble: None,
+        }
+    }
+
+    fn severity_of(version: &str) -> Severity {
+        judge(&server("leader", version)).0
+    }
+
+    #[test]
+    fn an_observer_is_reported_and_does_not_count_for_the_quorum() {
+        let serving = |last| ["leader", "follower", last].map(|mode| server(mode, "3.9.3"));
+        assert_eq!(judge_quorum(3, 3, &serving("follower")).0, Severity::Ok);
+        assert_eq!(judge_quorum(2, 3, &serving("observer")).0, Severity::Warn);
+        assert_eq!(judge_quorum(3, 4, &serving("observer")).0, Severity::Warn);
+        assert_eq!(judge_quorum(3, 3, &serving("observer")).0, Severity::Ok);
+        assert!(judge(&server("observer", "3.9.3")).1.contains("observerMasterPort"));
+    }
+
+    #[test]
+    fn only_servers_that_know_who_am_i_are_asked() {
+        let asked = ["3.6.3", "", "3.7.0"].map(|it| knows_who_am_i(&server("leader", it)));
+        assert_eq!(asked, [false, false, true]);
+    }
+
+    #[test]
+    fn versions_with_known_bugs_are_reported() {
+        assert_eq!(severity_of("3.5.10"), Severity::Fail);
+        assert_eq!(severity_of("3.8.0"), Severity::Warn);
+        for good in ["3.6.0", "3.8.4", "3.9.3", "3.10.0", "4.0"] {
+            assert_eq!(severity_of(good), Severity::Ok, "{good}");
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! Checks the session's timeout, its lease, and the servers' ticks.
+
+use std::time::Duration;
+
+use oncegate_ledger::Severity;
+use tokio::task::JoinSet;
+
+use super::{Examination, Session, Terms};
+use crate::{
+    session::ask::{value, word},
+    tls::Tls,
+};
+
+/// A server's ticks, from its answer to `conf`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Ticks {
+    tick: Duration,
+    /// How many ticks a server goes on serving after it lost its leader.
+    sync_limit: Option<u32>,
+}
+
+// === impl Examination ===
+
+impl Examination<'_> {
+    pub(super) async fn ticks(&mut self, terms: Terms) {
+        let asked = self.settings.ensemble.session_timeout;
+        let (given, lease) = (terms.timeout, terms.shortest_lease());
+        let times = format!("timeout {given:?}, lease at least {lease:?}");
+        if given == asked {
+            self.push(Severity::Ok, "session", times);
+        } else {
+            let detail = format!(
+                "{times}; the servers do not allow the {asked:?} of \
+                 ledger.zookeeper.session_timeout: set it to a value that they allow, which is 2 to \
+                 20 of their ticks by default"
+            );
+            self.push(Severity::Warn, "session", detail);
+        }
+        self.same_timeouts();
+        let mut asked = JoinSet::new();
+        for session in &self.sessions {
+            let server = session.server.clone();
+            let tls = self.tls.as_deref().map(Tls::config);
+            asked.spawn(async move { Ticks::read(&word(&server, "conf", tls).await.ok()?) });
+        }
+        let known: Vec<_> = asked.join_all().await.into_iter().flatten().collect();
+        let (severity, detail) = judge(&known, terms);
+        self.push(severity, "ticks", detail);
+    }
+
+    /// A session that moves to another server gets that server's timeout.
+    fn same_timeouts(&mut self) {
+        let by_timeout = |session: &&Session| session.terms.timeout;
+        let shortest = self.sessions.iter().min_by_key(by_timeout);
+        let longest = self.sessions.iter().max_by_key(by_timeout);
+        let (Some(shortest), Some(longest)) = (shortest, longest) else { return };
+        let (short, long) = (shortest.terms.timeout, longest.terms.timeout);
+        if short < long {
+            let detail = format!(
+                "{} gives a timeout of {short:?}, and {} one of {long:?}: all leases rely on the \
+                 shorter one; set the same minSessionTimeout and maxSessionTimeout on all servers",
+                shortest.server, longest.server
+            );
+            self.push(Severity::Warn, "timeouts", detail);
+        }
+    }
+}
+
+fn judge(known: &[Ticks], terms: Terms) -> (Severity, String) {
+    let Some(longest) = known.iter().map(|ticks| ticks.tick).max() else {
+        let detail = format!(
+            "the servers do not report them; check that their tickTime is not above \
+             ledger.zookeeper.tick_time ({:?}), or add conf to their 4lw.commands.whitelist",
+            terms.tick
+        );
+        return (Severity::Warn, detail);
+    };
+    if longest > terms.tick {
+        let detail = format!(
+            "the servers' tickTime is {longest:?}, ledger.zookeeper.tick_time is {:?}: a lease \
+             would end too late; set it to {longest:?}",
+            terms.tick
+        );
+        return (Severity::Fail, detail);
+    }
+    if longest < terms.tick {
+        let detail = format!(
+            "the servers' tickTime is {longest:?}, ledger.zookeeper.tick_time is {:?}: leases end \
+             earlier than they need to; set it to {longest:?}",
+            terms.tick
+        );
+        return (Severity::Warn, detail);
+    }
+    let stale = known.iter().filter_map(|ticks| Some(ticks.tick * ticks.sync_limit?)).max();
+    match stale {
+        Some(stale) if stale > terms.timeout => (
+            Severity::Warn,
+            format!(
+                "tickTime {longest:?}, but a server that lost its leader goes on serving for {stale:?} \
+                 (syncLimit). Sessions on it expire before they can move to another server; lower \
+                 syncLimit or raise ledger.zookeeper.session_timeout"
+            ),
+        ),
+        Some(stale) => (
+            Severity::Ok,
+            format!(
+                "tickTime {longest:?}; a server that lost its leader goes on serving for {stale:?}, \
+                 within the session's timeout"
+            ),
+        ),
+        None => (Severity::Ok, format!("tickTime {longest:?}")),
+    }
+}
+
+// === impl Ticks ===
+
+impl Ticks {
+    fn read(answer: &str) -> Option<Self> {
+        let tick = value(answer, "tickTime=")?.parse().ok()?;
+        // A standalone server has none.
+        let sync_limit = value(answer, "syncLimit=").and_then(|limit| limit.parse().ok());
+        Some(Self { tick: Duration::from_millis(tick), sync_limit })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TERMS: Terms = Terms { timeout: Duration::from_secs(12), tick: Duration::from_secs(2) };
+
+    fn severity_of(answers: &[&str]) -> Severity {
+        let known: Vec<_> = answers.iter().filter_map(|answer| Ticks::read(answer)).collect();
+        judge(&known, TERMS).0
+    }
+
+    #[test]
+    fn a_tick_longer_than_configured_fails() {
+        assert_eq!(severity_of(&["tickTime=2000\nsyncLimit=5\n"]), Severity::Ok);
+        assert_eq!(severity_of(&["tickTime=2000\n", "tickTime=2001\n"]), Severity::Fail);
+    }
+
+    #[test]
+    fn a_server_that_serves_longer_than_a_session_lives_is_reported() {
+        assert_eq!(severity_of(&["tickTime=2000\nsyncLimit=6\n"]), Severity::Ok);
+        assert_eq!(severity_of(&["tickTime=2000\nsyncLimit=7\n"]), Severity::Warn);
+    }
+
+    #[test]
+    fn ticks_that_no_server_reports_are_a_warning() {
+        assert_eq!(severity_of(&["conf is not executed because it is not in the whitelist."]), {
+            Severity::Warn
+        });
+    }
+}

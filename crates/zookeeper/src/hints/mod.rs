@@ -1,0 +1,163 @@
+//! Names the keys whose outcome may be unknown, so that finding them doesn't take reading all keys.
+//!
+//! A hint can be missing or wrong. So a gateway reads the key before it does anything, and then adds the
+//! missing hint or deletes the wrong one. Hints aren't part of any transaction, so they cost nothing as
+//! long as no outcome is unknown.
+
+pub(super) mod count;
+pub(super) mod order;
+pub(super) mod search;
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_core::domain::{FencingToken, KeyId, Probed};
+use oncegate_ledger::{
+    EndError, Ended, Entry, KeyState, LedgerError,
+    codec::{decode_note, encode_note},
+};
+use tokio::time::Instant;
+use zookeeper_client::CreateMode;
+
+use super::{
+    core::Core,
+    entry::{read_entry, unavailable},
+    session::{
+        Session,
+        request_error::{RequestError, ServerError},
+    },
+};
+
+const TARGET: &str = "oncegate::ledger::zookeeper::hints";
+
+/// Keys that are read at once.
+const BATCH: usize = 64;
+
+/// The shortest time for a batch: at most 5,000 keys per second, which is little for the servers.
+const BATCH_INTERVAL: Duration = Duration::from_micros(12_800);
+
+impl Core {
+    /// Corrects the hint after the end of an attempt. If the session was lost, does so in the background.
+    pub(super) async fn hint_after(
+        self: &Arc<Self>,
+        key: KeyId,
+        sent_nothing: bool,
+        ended: &Result<Ended, EndError>,
+    ) {
+        match ended {
+            // An earlier attempt can have left a hint.
+            Ok(Ended::Completed(record) | Ended::Decided(record)) if record.attempt > 1 => {
+                self.tidy_hint(key);
+            }
+            Ok(Ended::Completed(_) | Ended::Decided(_) | Ended::Released) => {}
+            Ok(Ended::Unknown) => self.hint(key).await,
+            // It becomes free.
+            Err(_) if sent_nothing => {}
+            Err(_) => self.hint_later(key),
+        }
+    }
+
+    /// Deletes a hint in the background, unless the key is unknown.
+    pub(super) fn tidy_hint(self: &Arc<Self>, key: KeyId) {
+        let core = Arc::clone(self);
+        self.spawn_end(async move {
+            let until = Instant::now() + core.settings.timeout;
+            if let Some(session) = core.sessions.usable_until(&key, until).await {
+                drop(read(&core, &session, key).await);
+            }
+        });
+    }
+
+    fn hint_later(self: &Arc<Self>, key: KeyId) {
+        let core = Arc::clone(self);
+        self.spawn_end(async move { core.hint(key).await });
+    }
+
+    /// Adds a hint. If that fails, the next reader of the key adds it.
+    async fn hint(&self, key: KeyId) {
+        let until = Instant::now() + self.settings.timeout;
+        if let Some(session) = self.sessions.usable_until(&key, until).await
+            && let Err(error) = create(self, &session, key, b"").await
+        {
+            tracing::debug!(target: TARGET, fault = %error, key_id = %key, "could not add a hint");
+        }
+    }
+}
+
+/// Creates a hint. Returns false if it exists.
+async fn create(
+    core: &Core,
+    session: &Session,
+    key: KeyId,
+    note: &[u8],
+) -> Result<bool, RequestError> {
+    let path = core.layout.hint(&key);
+    if note.is_empty() && session.client.exists(&path).await?.is_some() {
+        return Ok(false);
+    }
+    match session.client.create(&path, note, CreateMode::Persistent).await {
+        Ok(_) => Ok(true),
+        Err(error) if error.is_refused_with(&ServerError::NodeExists) => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+/// The keys that have a hint, in the order of their ids.
+pub(super) async fn keys(core: &Core, session: &Session) -> Result<Vec<KeyId>, LedgerError> {
+    let names = session.client.children(&core.layout.hints()).await;
+    let names = names.map_err(|error| unavailable(&error))?.unwrap_or_default();
+    let mut keys: Vec<KeyId> = names.iter().filter_map(|name| name.parse().ok()).collect();
+    keys.sort_unstable();
+    Ok(keys)
+}
+
+/// Reads a key with the note about it, and corrects its hint.
+pub(super) async fn read(
+    core: &Arc<Core>,
+    session: &Session,
+    key: KeyId,
+) -> Result<Option<Entry>, LedgerError> {
+    let path = core.layout.hint(&key);
+    let hint = session.client.get(&path).await.map_err(|error| unavailable(&error))?;
+    let entry = read_entry(core, session, key).await?;
+    let state = entry.as_ref().map(|entry| entry.state);
+    match (state, hint) {
+        (Some(KeyState::Unknown), Some(node)) => Ok(entry.map(|mut entry| {
+            entry.probed = decode_note(&node.data, entry.token);
+            entry
+        })),
+        (Some(KeyState::Unknown), None) => {
+            core.hint_later(key);
+            Ok(entry)
+        }
+        (Some(KeyState::Completed) | None, Some(_)) => {
+            // Meanwhile another attempt may have left the key unknown, and found this hint. After the
+            // deletion, this session sees the record of that attempt.
+            if session.client.delete(&path).await.is_ok()
+                && let Ok(Some(entry)) = read_entry(core, session, key).await
+                && entry.state == KeyState::Unknown
+            {
+                core.hint_later(key);
+            }
+            Ok(entry)
+        }
+        (Some(KeyState::InProgress), _) | (Some(KeyState::Completed) | None, None) => Ok(entry),
+    }
+}
+
+/// Writes a note into the hint.
+pub(super) async fn note(
+    core: &Core,
+    session: &Session,
+    key: KeyId,
+    (attempt, probed): (FencingToken, Probed),
+) -> Result<(), RequestError> {
+    /// Matches every version.
+    const ANY: i32 = -1;
+    let note = encode_note(attempt, probed);
+    match session.client.replace(&core.layout.hint(&key), &note, ANY).await {
+        Err(error) if error.is_refused_with(&ServerError::NoNode) => {
+            create(core, session, key, &note).await.map(drop)
+        }
+        replaced => replaced,
+    }
+}

@@ -1,0 +1,110 @@
+//! Reads all keys once after a gateway has vanished, because it left no hints for its last attempts.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use oncegate_core::{
+    domain::{Intent, KeyId},
+    telemetry::unknown_keys,
+};
+use oncegate_ledger::codec::Stored;
+use tokio::time::{MissedTickBehavior, interval, sleep};
+
+use super::{BATCH, BATCH_INTERVAL, count, create};
+use crate::{
+    core::Core,
+    paths::{self, Layout},
+    session::{Session, join::join_all, request_error::RequestError},
+    sweep::elected,
+};
+
+const TARGET: &str = "oncegate::ledger::zookeeper::hints::search";
+
+/// How often to check whether this gateway is elected, and whether another one has vanished.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
+pub(crate) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
+    let core = Arc::clone(core);
+    drop(runtime.spawn(async move {
+        tokio::select! {
+            () = run(&core) => {}
+            () = count::report(&core) => {}
+            () = core.closing.cancelled() => {}
+        }
+    }));
+}
+
+async fn run(core: &Core) {
+    // The gateways at the last search. `None` if this gateway was not elected.
+    let mut known: Option<BTreeSet<String>> = None;
+    loop {
+        sleep(CHECK_INTERVAL).await;
+        let Some(session) = elected(core).await else {
+            known = None;
+            continue;
+        };
+        let Ok(gateways) = session.client.children(&core.layout.gateways()).await else { continue };
+        let gateways: BTreeSet<String> = gateways.unwrap_or_default().into_iter().collect();
+        if known.as_ref().is_some_and(|known| known.is_subset(&gateways)) {
+            known = Some(gateways);
+            continue;
+        }
+        match search(core, &session).await {
+            Ok(found) => {
+                for (gateway, keys) in found {
+                    unknown_keys(keys, false, Some(&gateway));
+                }
+                known = Some(gateways);
+            }
+            Err(error) => tracing::warn!(
+                target: TARGET,
+                fault = %error,
+                "search for unknown keys interrupted"
+            ),
+        }
+    }
+}
+
+/// Adds the missing hints. Returns how many keys each gateway left without one.
+pub(crate) async fn search(
+    core: &Core,
+    session: &Session,
+) -> Result<BTreeMap<Arc<str>, usize>, RequestError> {
+    let mut found = BTreeMap::new();
+    let mut ticks = interval(BATCH_INTERVAL);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    for number in 0..Layout::SHARDS {
+        let names = session.client.children(&core.layout.shard(number)).await?.unwrap_or_default();
+        let keys: Vec<KeyId> = names.iter().filter_map(|name| name.parse().ok()).collect();
+        for batch in keys.chunks(BATCH) {
+            ticks.tick().await;
+            let read = batch.iter().map(|key| Box::pin(find(core, session, *key))).collect();
+            for intent in join_all(read).await {
+                if let Some(intent) = intent? {
+                    *found.entry(intent.origin.gateway).or_default() += 1;
+                }
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// Adds a hint if the key is unknown and has none. Returns the key's intent then.
+async fn find(core: &Core, session: &Session, key: KeyId) -> Result<Option<Intent>, RequestError> {
+    let paths = core.layout.key(&key);
+    let Some(node) = session.client.get(&paths.record).await? else { return Ok(None) };
+    let Ok(Stored::Intent { intent, ended_at }) = core.codec.decode(&key, &node.data.into()) else {
+        return Ok(None);
+    };
+    if ended_at.is_none() {
+        let children = session.client.children(&paths.node).await?.unwrap_or_default();
+        // An attempt that has ended since then added the hint itself, if it needs one.
+        if paths::find_own(&children, intent.attempt_id).is_some() {
+            return Ok(None);
+        }
+    }
+    Ok(create(core, session, key, b"").await?.then_some(intent))
+}

@@ -1,0 +1,209 @@
+//! The ledger of any number of gateways: locks and records in a ZooKeeper ensemble.
+//!
+//! Every change of a key is one transaction that names a lock node of ours, so a session that has
+//! ended cannot change anything. A gateway relies on a lock only while the lease of its session
+//! runs, and the lease ends before the servers can give the lock to anyone else. Each attempt is a
+//! task of its own, from before its first request to the servers until its outcome is known.
+//! Callers only wait for it.
+
+mod agreement;
+mod attempt;
+mod backend;
+mod contention;
+mod core;
+mod entry;
+mod erasures;
+mod examine;
+mod follow_rules;
+mod hints;
+mod loss;
+mod moving;
+mod operator;
+mod paths;
+mod pause;
+pub mod record_store;
+mod records;
+mod section;
+mod session;
+mod settings;
+mod sweep;
+mod switch;
+#[cfg(test)]
+mod tests;
+mod tls;
+mod watch;
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_core::{
+    BoxError,
+    domain::{KeyId, Record},
+};
+use oncegate_ledger::{Begin, Begun, BoxFuture, Candidates, KeyRules, Ledger, LedgerError, Side};
+use tokio::time::timeout;
+
+pub use self::{
+    agreement::{RebindError, identity, rebind},
+    backend::{accept_record_loss, leave_records},
+    examine::examine,
+    records::admin::{RecordsError, accept_loss, leave_store},
+    section::{Configured, records::RECORDS},
+    session::error::OpenError,
+    settings::{Auth, Ensemble, Settings, Sweep},
+    tls::TlsRefusal,
+};
+pub(crate) use self::{
+    agreement::{amend_rules, inventory},
+    loss::accept_ledger_loss,
+    moving::init,
+};
+use self::{
+    attempt::{begin, reconcile},
+    core::Core,
+    examine::server_status,
+    paths::Layout,
+    session::lease::Terms,
+    tls::Tls,
+};
+pub use oncegate_core::tls::can_be_certified;
+
+/// A ledger in an ensemble. See the [module docs](self).
+///
+/// Dropping it ends its sessions in the background. [`close`](Ledger::close) resolves when that is
+/// done.
+#[derive(Debug)]
+pub struct ZooKeeper {
+    core: Arc<Core>,
+    /// Sessions have a thread of their own, so that a busy gateway does not delay their heartbeats.
+    runtime: Option<tokio::runtime::Runtime>,
+}
+
+/// What is left of a lease in normal operation, just before a heartbeat is acknowledged. Zero if
+/// such a session is too short for a lease.
+pub fn lease(session_timeout: Duration, tick_time: Duration) -> Duration {
+    Terms { timeout: session_timeout, tick: tick_time }.shortest_lease()
+}
+
+/// The path of a key's node below `root`.
+pub fn znode_of(root: &str, key: &KeyId) -> String {
+    Layout::new(root).key(key).node
+}
+
+/// How long a start waits for the other sessions once it has one.
+const OTHER_SESSIONS_TIMEOUT: Duration = Duration::from_secs(1);
+
+// === impl ZooKeeper ===
+
+impl ZooKeeper {
+    /// Waits up to `settings.timeout` for the first session. If there is none by then, the ledger
+    /// goes on trying, and is unavailable until one opens.
+    ///
+    /// # Errors
+    ///
+    /// Only for problems that no retry can fix: refused credentials, a root without permission,
+    /// sessions too short for a lease, unusable TLS files.
+    pub async fn open(settings: Settings) -> Result<Self, Arc<OpenError>> {
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(1)
+            .thread_name("zookeeper")
+            .enable_all()
+            .build()
+            .map_err(|source| Arc::new(OpenError::Threads(source)))?;
+        let patience = settings.timeout;
+        let tls = settings.ensemble.tls.as_ref().map(Tls::load).transpose();
+        let tls = tls.map_err(|mistake| Arc::new(mistake.into()))?.map(Arc::new);
+        let core = Core::new(settings, tls.clone(), runtime.handle().clone());
+        if let Some(tls) = tls {
+            drop(runtime.spawn(tls.follow(core.closing.clone())));
+        }
+        core.sessions.start(runtime.handle());
+        reconcile::start(&core, runtime.handle());
+        follow_rules::start(&core, runtime.handle());
+        erasures::start(&core, runtime.handle());
+        sweep::start(&core, runtime.handle());
+        hints::search::start(&core, runtime.handle());
+        records::follow::start(&core, runtime.handle());
+        records::mover::start(&core, runtime.handle());
+        server_status::start(&core, runtime.handle());
+        let ledger = Self { core, runtime: Some(runtime) };
+        match timeout(patience, ledger.core.sessions.first()).await {
+            Ok(Err(error)) => return Err(error),
+            // Keys are spread over all sessions, so the others should be open from the start, too.
+            Ok(Ok(())) => {
+                drop(timeout(OTHER_SESSIONS_TIMEOUT, ledger.core.sessions.all_open()).await);
+                // The first look empties the replay cache, which is best done before it has anything.
+                drop(timeout(OTHER_SESSIONS_TIMEOUT, erasures::look(&ledger.core)).await);
+            }
+            Err(_elapsed) => {}
+        }
+        if let Some(records) = &ledger.core.records {
+            records.ensure_usable().await.map_err(|error| Arc::new(OpenError::Records(error)))?;
+        }
+        Ok(ledger)
+    }
+}
+
+#[cfg(test)]
+impl ZooKeeper {
+    /// Acts like `kill -9`: stores no end anymore. But the servers end the sessions at once, so
+    /// that a test need not wait for their timeouts.
+    async fn kill(&self) {
+        let sessions = self.core.sessions.all();
+        self.core.stop();
+        for session in sessions {
+            if let Some(mut watcher) = session.client.close() {
+                watcher.changed().await;
+            }
+        }
+    }
+}
+
+impl Ledger for ZooKeeper {
+    fn begin(&self, begin: Begin) -> BoxFuture<'_, Result<Begun, LedgerError>> {
+        Box::pin(async { Ok(begin::begin(&self.core, Candidates::only(begin)).await?.1) })
+    }
+
+    fn begin_either(&self, ids: Candidates) -> BoxFuture<'_, Result<(Side, Begun), LedgerError>> {
+        Box::pin(begin::begin(&self.core, ids))
+    }
+
+    fn completed(&self, key: KeyId) -> BoxFuture<'_, Result<Option<Arc<Record>>, LedgerError>> {
+        Box::pin(operator::completed(&self.core, key))
+    }
+
+    fn remaining(&self, record: &Record) -> Duration {
+        record.expires_at.since(self.core.time().now())
+    }
+
+    fn generation(&self) -> u64 {
+        self.core.sessions.history.generation().wrapping_add(self.core.erasures.count())
+    }
+
+    fn change_rules(&self, rules: Arc<dyn KeyRules>) -> BoxFuture<'_, Result<(), BoxError>> {
+        Box::pin(async move { Ok(follow_rules::change(&self.core, rules).await?) })
+    }
+
+    fn identity(&self) -> BoxFuture<'_, Option<String>> {
+        Box::pin(async {
+            let session = self.core.sessions.any()?;
+            agreement::identity_for(&session.client, &self.core.layout).await.ok().flatten()
+        })
+    }
+
+    fn health(&self) -> Result<(), LedgerError> {
+        self.core.health()
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.core.close())
+    }
+}
+
+impl Drop for ZooKeeper {
+    fn drop(&mut self) {
+        self.core.stop();
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}

@@ -1,0 +1,206 @@
+//! Writes the items of an export into an importing ledger.
+//!
+//! Each transaction also rewrites the root, by version. So it fails after another import has begun,
+//! after the move was cancelled, and if the servers have lost the transaction before it.
+
+use std::mem;
+
+use oncegate_core::{
+    BoxError,
+    domain::{KeyId, Record},
+};
+use oncegate_ledger::{
+    BoxFuture,
+    codec::{Stored, encode_note},
+    transfer::{Item, Key, Opening, Phase, Refusal, Target},
+};
+use uuid::Uuid;
+
+use super::site::Site;
+use crate::{
+    paths::Layout,
+    record_store::Copied,
+    records::{
+        body,
+        moved::{self, Moved, MovedNode},
+    },
+    session::{client::Op, history::Imported, op, prepare::create, request_error::RequestError},
+};
+
+pub(super) struct Import {
+    site: Site,
+    /// The version that this import has given the root.
+    version: i32,
+    /// The next transaction, and its size in bytes.
+    ops: Vec<Op>,
+    bytes: usize,
+    /// Whether completed records go straight into a record store.
+    has_store: bool,
+    /// Stands for all records that were written there.
+    mark: Option<Uuid>,
+}
+
+/// The most bytes of a transaction with several keys.
+const MAX_TRANSACTION_BYTES: usize = 256 * 1024;
+
+/// The largest body in a node. That leaves room for the headers in a packet of 1 MiB.
+const MAX_NODE_BODY: usize = 512 * 1024;
+
+// === impl Import ===
+
+impl Import {
+    pub(super) async fn start(site: Site, id: Uuid) -> Result<Self, BoxError> {
+        let version = loop {
+            let state = site.read().await?;
+            state.standing.ensure_importing(id)?;
+            if site.store(&state, Phase::Importing).await? {
+                break state.version.wrapping_add(1);
+            }
+        };
+        let (client, layout) = (&site.client, &site.core.layout);
+        create(client, &layout.watched()).await.map_err(|error| site.failed(&error))?;
+        let records = site.core.records.as_ref().filter(|records| records.pace.moves);
+        if let Some(records) = records {
+            moved::bind(client, layout, &*records.store).await?;
+        }
+        let has_store = records.is_some();
+        let mut import = Self { site, version, ops: Vec::new(), bytes: 0, has_store, mark: None };
+        import.clear().await?;
+        Ok(import)
+    }
+
+    /// Deletes the nodes of earlier imports. Their rows in a record store stay, because those never
+    /// change: an export of the same sealed source has the same.
+    async fn clear(&mut self) -> Result<(), BoxError> {
+        let layout = self.site.core.layout.clone();
+        let delete = |path| Op::Delete { path, version: None };
+        for shard in (0..Layout::SHARDS).map(|shard| layout.shard(shard)) {
+            for name in self.site.children(&shard).await? {
+                let paths = layout.key(&name.parse()?);
+                self.add(vec![delete(paths.record), delete(paths.node)]).await?;
+            }
+        }
+        for parent in [layout.hints(), layout.watched()] {
+            for name in self.site.children(&parent).await? {
+                self.add(vec![delete(format!("{parent}/{name}"))]).await?;
+            }
+        }
+        self.flush().await
+    }
+
+    async fn store(&mut self, items: Vec<Item>) -> Result<(), BoxError> {
+        let mut records = Vec::new();
+        for item in items {
+            let ops = match item {
+                Item::Key(key) => match *key {
+                    Key { id, stored: Stored::Completed(record), .. } if self.has_store => {
+                        records.push((id, record));
+                        continue;
+                    }
+                    key => self.nodes(key),
+                },
+                Item::Counts { day, gateway, counts } => {
+                    let path = format!("{}/{day}-{gateway}", self.site.core.layout.watched());
+                    vec![Op::Create { path, data: counts.to_json() }]
+                }
+            };
+            self.add(ops).await?;
+        }
+        self.flush().await?;
+        self.copy(records).await
+    }
+
+    fn nodes(&self, Key { id, stored, note }: Key) -> Vec<Op> {
+        let core = &self.site.core;
+        let (data, hint) = match stored {
+            Stored::Completed(record) => (core.codec.encode_record(&id, &record), None),
+            Stored::Intent { intent, ended_at } => {
+                let note = note.map(|probed| encode_note(intent.token, probed));
+                (core.codec.encode_intent(&id, &intent, ended_at), Some(note.unwrap_or_default()))
+            }
+        };
+        let paths = core.layout.key(&id);
+        let mut ops =
+            vec![Op::CreateContainer { path: paths.node }, Op::Create { path: paths.record, data }];
+        ops.extend(hint.map(|data| Op::Create { path: core.layout.hint(&id), data }));
+        ops
+    }
+
+    /// Writes records into the record store, and fails if that has lost earlier ones.
+    async fn copy(&mut self, records: Vec<(KeyId, Record)>) -> Result<(), BoxError> {
+        let Some(to) = self.site.core.records.as_ref().filter(|_| !records.is_empty()) else {
+            return Ok(());
+        };
+        let mut rows = Vec::new();
+        for (key, mut record) in records {
+            body::put_apart(to, &key, &mut record).await?;
+            let value = to.codec.encode_record(&key, &record);
+            rows.push(Copied { key, expires_at: record.expires_at, value });
+        }
+        let mark = Uuid::new_v4();
+        to.store.copy(&rows, mark).await?;
+        if to.store.has([self.mark.unwrap_or(mark), mark]).await? != [true; 2] {
+            return Err("the record store has lost records during the import".into());
+        }
+        self.mark = Some(mark);
+        Ok(())
+    }
+
+    async fn add(&mut self, ops: Vec<Op>) -> Result<(), BoxError> {
+        let bytes = op::size(&ops);
+        if self.bytes + bytes > MAX_TRANSACTION_BYTES {
+            self.flush().await?;
+        }
+        self.bytes += bytes;
+        self.ops.extend(ops);
+        Ok(())
+    }
+
+    async fn flush(&mut self) -> Result<(), BoxError> {
+        if self.ops.is_empty() { Ok(()) } else { self.commit(Phase::Importing, b"").await }
+    }
+
+    async fn commit(&mut self, phase: Phase, rules: &[u8]) -> Result<(), BoxError> {
+        let mut ops = mem::take(&mut self.ops);
+        ops.insert(0, self.site.set_root(phase, rules, self.version));
+        (self.bytes, self.version) = (0, self.version.wrapping_add(1));
+        self.site.client.apply(&ops).await.map_err(|error| match error {
+            RequestError::Refused { index: 0, .. } => Refusal::Superseded.into(),
+            RequestError::Refused { .. } | RequestError::NotSent(_) | RequestError::InDoubt(_) => {
+                self.site.failed(&error)
+            }
+        })
+    }
+
+    async fn end(&mut self, Opening { source, rules, token }: Opening) -> Result<(), BoxError> {
+        let mut head = self.site.read().await?.head;
+        // The oldest builds ignore the root.
+        if let Some(name) = self.site.children(&self.site.core.layout.gateways()).await?.first() {
+            return Err(format!("{name} has a session with the target; stop that gateway").into());
+        }
+        let zxid = self.site.stamp().await?;
+        head.imported = Some(Imported { source, token_base: token.get(), zxid });
+        let (client, layout) = (&self.site.client, &self.site.core.layout);
+        self.ops.push(head.replace(layout));
+        if let Some(mark) = self.mark {
+            let node = MovedNode::read(client, layout).await?;
+            let moved = Moved { mark: Some(mark), moving: true, ..node.moved.clone() };
+            self.ops.push(node.replace(layout, &moved));
+        }
+        self.commit(Phase::Open { source: Some(source) }, &rules).await
+    }
+}
+
+impl Target for Import {
+    fn max_body(&self) -> usize {
+        if self.has_store { usize::MAX } else { MAX_NODE_BODY }
+    }
+
+    fn write(&mut self, items: Vec<Item>) -> BoxFuture<'_, Result<(), BoxError>> {
+        Box::pin(self.store(items))
+    }
+
+    fn open(&mut self, opening: Opening) -> BoxFuture<'_, Result<(), BoxError>> {
+        Box::pin(self.end(opening))
+    }
+}

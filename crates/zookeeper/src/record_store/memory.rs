@@ -1,0 +1,242 @@
+//! A record store in memory, whose failures a test chooses.
+
+use std::{
+    collections::HashMap,
+    sync::{
+        Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
+
+use bytes::Bytes;
+use oncegate_core::domain::{AttemptId, KeyId, Timestamp};
+use oncegate_ledger::{BoxFuture, Finding};
+use tokio::{
+    sync::{oneshot, watch},
+    time::timeout,
+};
+use uuid::Uuid;
+
+use super::{Binding, Copied, Question, Range, RecordStore, StoreError};
+
+/// One log of commits. Each server shows a prefix of it.
+#[derive(Debug)]
+pub(crate) struct Memory {
+    id: Uuid,
+    commits: Mutex<Vec<Commit>>,
+    bodies: Mutex<HashMap<AttemptId, Bytes>>,
+    /// How many commits looks can see.
+    visible: AtomicUsize,
+    pub(crate) refuses_writes: AtomicBool,
+    pub(crate) refuses_looks: AtomicBool,
+    /// The next look gets its answer, but returns only after this.
+    held: Mutex<Option<oneshot::Receiver<()>>>,
+    /// How many looks have their answer.
+    answered: watch::Sender<usize>,
+}
+
+#[derive(Clone, Debug)]
+struct Commit {
+    mark: Uuid,
+    records: Vec<Copied>,
+}
+
+// === impl Memory ===
+
+impl Memory {
+    pub(crate) fn new() -> Self {
+        Self {
+            id: Uuid::new_v4(),
+            commits: Mutex::default(),
+            bodies: Mutex::default(),
+            visible: AtomicUsize::new(usize::MAX),
+            refuses_writes: AtomicBool::new(false),
+            refuses_looks: AtomicBool::new(false),
+            held: Mutex::default(),
+            answered: watch::Sender::new(0),
+        }
+    }
+
+    /// Loses all but the first commits, as a failover or a restored backup does.
+    pub(crate) fn lose_after(&self, commits: usize) {
+        self.lock().truncate(commits);
+    }
+
+    pub(crate) fn lose_bodies(&self) {
+        self.bodies.lock().unwrap_or_else(PoisonError::into_inner).clear();
+    }
+
+    /// Lets looks ask a server that has only the first commits.
+    pub(crate) fn show(&self, commits: usize) {
+        self.visible.store(commits, Ordering::SeqCst);
+    }
+
+    /// Pauses the next look once it has its answer, until the sender is dropped.
+    pub(crate) fn pause_next_look(&self) -> oneshot::Sender<()> {
+        let (release, held) = oneshot::channel();
+        *self.held.lock().unwrap_or_else(PoisonError::into_inner) = Some(held);
+        release
+    }
+
+    /// Waits until this many looks have had their answer.
+    pub(crate) async fn answered(&self, looks: usize) {
+        let mut answered = self.answered.subscribe();
+        let enough = answered.wait_for(|number| *number >= looks);
+        timeout(Duration::from_secs(20), enough).await.expect("a look").expect("the store lives");
+    }
+
+    pub(crate) fn looks(&self) -> usize {
+        *self.answered.borrow()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Vec<Commit>> {
+        self.commits.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn find(
+        &self,
+        key: KeyId,
+        now: Timestamp,
+        mark: Option<Uuid>,
+    ) -> Result<Option<Bytes>, StoreError> {
+        if self.refuses_looks.load(Ordering::SeqCst) {
+            return Err(refused());
+        }
+        let commits = self.lock();
+        let seen = &commits[..commits.len().min(self.visible.load(Ordering::SeqCst))];
+        let rows = seen.iter().flat_map(|commit| &commit.records);
+        let rows = rows.filter(|record| record.key == key && record.expires_at > now);
+        // Of equal rows, the first counts.
+        match rows.rev().max_by_key(|record| record.expires_at) {
+            Some(record) => Ok(Some(Bytes::from(record.value.clone()))),
+            None if mark.is_none_or(|mark| seen.iter().any(|commit| commit.mark == mark)) => {
+                Ok(None)
+            }
+            None => Err(StoreError::Behind),
+        }
+    }
+
+    fn written(&self) -> Result<(), StoreError> {
+        if self.refuses_writes.load(Ordering::SeqCst) { Err(refused()) } else { Ok(()) }
+    }
+}
+
+fn refused() -> StoreError {
+    StoreError::Unavailable("the test refuses it".to_owned())
+}
+
+impl RecordStore for Memory {
+    fn claim(&self, _deployment: Uuid) -> BoxFuture<'_, Result<Uuid, StoreError>> {
+        Box::pin(async { self.written().map(|()| self.id) })
+    }
+
+    fn expect(&self, binding: Binding) {
+        assert_eq!(binding.store, self.id);
+    }
+
+    fn look(
+        &self,
+        key: KeyId,
+        now: Timestamp,
+        mark: Option<Uuid>,
+    ) -> BoxFuture<'_, Result<Option<Bytes>, StoreError>> {
+        Box::pin(async move {
+            let found = self.find(key, now, mark);
+            let held = self.held.lock().unwrap_or_else(PoisonError::into_inner).take();
+            self.answered.send_modify(|number| *number += 1);
+            if let Some(held) = held {
+                drop(held.await);
+            }
+            found
+        })
+    }
+
+    fn copy<'a>(
+        &'a self,
+        records: &'a [Copied],
+        mark: Uuid,
+    ) -> BoxFuture<'a, Result<(), StoreError>> {
+        Box::pin(async move {
+            self.written()?;
+            self.lock().push(Commit { mark, records: records.to_vec() });
+            Ok(())
+        })
+    }
+
+    fn put_body(
+        &self,
+        id: AttemptId,
+        _expires_at: Timestamp,
+        body: Bytes,
+    ) -> BoxFuture<'_, Result<(), StoreError>> {
+        Box::pin(async move {
+            self.written()?;
+            self.bodies.lock().unwrap_or_else(PoisonError::into_inner).insert(id, body);
+            Ok(())
+        })
+    }
+
+    fn body(&self, id: AttemptId) -> BoxFuture<'_, Result<Option<Bytes>, StoreError>> {
+        Box::pin(async move {
+            Ok(self.bodies.lock().unwrap_or_else(PoisonError::into_inner).get(&id).cloned())
+        })
+    }
+
+    fn erase<'a>(
+        &'a self,
+        tombstone: &'a Copied,
+        bodies: &'a [AttemptId],
+    ) -> BoxFuture<'a, Result<bool, StoreError>> {
+        Box::pin(async move {
+            self.written()?;
+            let mut commits = self.lock();
+            for row in commits.iter_mut().flat_map(|commit| &mut commit.records) {
+                if row.key == tombstone.key && row.expires_at <= tombstone.expires_at {
+                    row.value.clone_from(&tombstone.value);
+                }
+            }
+            commits.push(Commit { mark: Uuid::new_v4(), records: vec![tombstone.clone()] });
+            let mut stored = self.bodies.lock().unwrap_or_else(PoisonError::into_inner);
+            stored.retain(|id, _| !bodies.contains(id));
+            Ok(true)
+        })
+    }
+
+    fn has(&self, marks: [Uuid; 2]) -> BoxFuture<'_, Result<[bool; 2], StoreError>> {
+        Box::pin(async move {
+            self.written()?;
+            let commits = self.lock();
+            Ok(marks.map(|mark| commits.iter().any(|commit| commit.mark == mark)))
+        })
+    }
+
+    fn list(&self, range: Range) -> BoxFuture<'_, Result<Vec<(KeyId, Bytes)>, StoreError>> {
+        Box::pin(async move {
+            let commits = self.lock();
+            let mut found: Vec<_> = commits
+                .iter()
+                .flat_map(|commit| &commit.records)
+                .filter(|it| it.expires_at > range.now)
+                .filter(|it| (range.from..=range.to).contains(&it.key))
+                .map(|it| (it.key, Bytes::from(it.value.clone())))
+                .collect();
+            found.sort_by_key(|(key, _)| *key);
+            found.dedup_by_key(|(key, _)| *key);
+            found.truncate(range.limit);
+            Ok(found)
+        })
+    }
+
+    fn drop_before(
+        &self,
+        _before: Timestamp,
+        _mark: Option<Uuid>,
+    ) -> BoxFuture<'_, Result<(), StoreError>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn examine(&self, _question: Question) -> BoxFuture<'_, Vec<Finding>> {
+        Box::pin(async { Vec::new() })
+    }
+}

@@ -1,0 +1,282 @@
+//! Deletes a batch of copied records from ZooKeeper, once it is certain that the store keeps them.
+
+use std::{collections::HashSet, sync::Arc};
+
+use oncegate_core::{
+    domain::KeyId,
+    telemetry::{self, ensemble::Operation},
+};
+use tokio::{task::JoinSet, time::Instant};
+use uuid::Uuid;
+use zookeeper_client::MultiWriteResult;
+
+use super::{
+    Records,
+    moved::{self, Moved, MovedNode},
+};
+use crate::{
+    paths::{KeyPaths, Sequence},
+    record_store::StoreError,
+    session::{
+        Session,
+        client::Op,
+        request_error::{RequestError, ServerError},
+    },
+};
+
+const TARGET: &str = "oncegate::ledger::zookeeper::records::leave";
+
+/// What the elected gateway remembers from one departure to the next.
+#[derive(Debug, Default)]
+pub(super) struct Departures {
+    /// The mark that this gateway wrote into `moved` last.
+    named: Option<Uuid>,
+    /// Sessions that use the store. A session never changes its store.
+    members: HashSet<String>,
+}
+
+/// Records that were copied in one commit.
+#[derive(Debug)]
+pub(super) struct Batch {
+    /// Committed with the copies.
+    pub(super) mark: Uuid,
+    /// The mark that `moved` named before the copies were made.
+    pub(super) named: Option<Uuid>,
+    pub(super) copied_at: Instant,
+    pub(super) entries: Vec<Entry>,
+}
+
+/// A record as it was copied.
+#[derive(Clone, Debug)]
+pub(super) struct Entry {
+    pub(super) key: KeyId,
+    pub(super) paths: KeyPaths,
+    /// Of its data.
+    pub(super) version: i32,
+    /// The transaction that wrote it.
+    pub(super) zxid: i64,
+}
+
+/// What became of a batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Departure {
+    Done,
+    /// The copies are lost, or their mark doesn't prove what other gateways have moved.
+    CopyAgain,
+    /// Records must stay in ZooKeeper for now.
+    Wait,
+}
+
+/// What became of one transaction.
+enum Deleted {
+    Done(MovedNode),
+    /// `moved` has changed, or the reply was lost.
+    LookAgain,
+}
+
+/// Why a round ended early.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum MoveError {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Request(#[from] RequestError),
+    #[error(transparent)]
+    Ledger(#[from] oncegate_ledger::LedgerError),
+}
+
+/// How many keys are read at once. The requests of clients use the same session.
+pub(super) const MAX_CONCURRENT: usize = 32;
+
+/// How many records leave in one transaction.
+const MAX_DELETED: usize = 250;
+
+// === impl Batch ===
+
+impl Batch {
+    pub(super) fn new(named: Option<Uuid>) -> Self {
+        Self { mark: Uuid::new_v4(), named, copied_at: Instant::now(), entries: Vec::new() }
+    }
+}
+
+// === impl Departures ===
+
+impl Departures {
+    /// Deletes the records of `batch`, and names its mark in `moved`.
+    pub(super) async fn depart(
+        &mut self,
+        records: &Records,
+        session: &Arc<Session>,
+        batch: &mut Batch,
+    ) -> Result<Departure, MoveError> {
+        while !batch.entries.is_empty() {
+            let mut node = records.refresh(session).await?;
+            if !self.all_use_the_store(records, session, &node).await? {
+                return Ok(Departure::Wait);
+            }
+            if !node.moved.moving {
+                // From now on, no gateway without the store can open a session. One may have done so
+                // just before, so the sessions are listed once more.
+                let moved = Moved { moving: true, ..node.moved.clone() };
+                replace(records, session, &node, &moved).await?;
+                continue;
+            }
+            // The new mark must not be older than the copies of what other gateways have moved.
+            if node.moved.mark != batch.named && node.moved.mark != self.named {
+                return Ok(Departure::CopyAgain);
+            }
+            // Before the first record leaves, `moved` names no mark, so nothing can be lost.
+            let named = node.moved.mark;
+            let marks = [batch.mark, named.unwrap_or(batch.mark)];
+            let [has_copies, has_named] = records.store.has(marks).await?;
+            if named.is_some() && !has_named {
+                tracing::error!(
+                    target: TARGET,
+                    "the record store has lost records that had left ZooKeeper; no more records \
+                     leave, and keys that ZooKeeper doesn't know get 503"
+                );
+                return Ok(Departure::Wait);
+            }
+            if !has_copies {
+                return Ok(Departure::CopyAgain);
+            }
+            while !batch.entries.is_empty() {
+                match self.delete(records, session, batch, node).await? {
+                    Deleted::Done(next) => node = next,
+                    Deleted::LookAgain => break,
+                }
+            }
+        }
+        Ok(Departure::Done)
+    }
+
+    /// Whether every session of every gateway names this store.
+    async fn all_use_the_store(
+        &mut self,
+        records: &Records,
+        session: &Session,
+        node: &MovedNode,
+    ) -> Result<bool, MoveError> {
+        let Some(store) = node.moved.store else { return Ok(false) };
+        let gateways = records.layout.gateways();
+        let names = session.client.children(&gateways).await?.unwrap_or_default();
+        self.members.retain(|name| names.contains(name));
+        for name in names {
+            if Sequence::of_candidate(&name).is_some() || self.members.contains(&name) {
+                continue;
+            }
+            let heartbeat = session.client.get(&format!("{gateways}/{name}")).await?;
+            if heartbeat.is_some_and(|node| node.data != store.to_string().as_bytes()) {
+                tracing::warn!(
+                    target: TARGET,
+                    gateway = name,
+                    "completed records stay in ZooKeeper, because this gateway doesn't use the \
+                     record store"
+                );
+                return Ok(false);
+            }
+            self.members.insert(name);
+        }
+        Ok(true)
+    }
+
+    /// Deletes some records of `batch`, if nothing has left since `node` was read.
+    async fn delete(
+        &mut self,
+        records: &Records,
+        session: &Arc<Session>,
+        batch: &mut Batch,
+        node: MovedNode,
+    ) -> Result<Deleted, MoveError> {
+        let rest = batch.entries.len().saturating_sub(MAX_DELETED);
+        let mut entries = unchanged(session, &batch.entries[rest..]).await?;
+        batch.entries.truncate(rest);
+        let mut with_container = vec![true; entries.len()];
+        let moved = Moved { mark: Some(batch.mark), ..node.moved.clone() };
+        while !entries.is_empty() {
+            let mut ops = vec![node.replace(&records.layout, &moved)];
+            // The entry of each operation.
+            let mut of = vec![usize::MAX];
+            for (number, entry) in entries.iter().enumerate() {
+                let version = Some(entry.version);
+                ops.push(Op::Delete { path: entry.paths.record.clone(), version });
+                of.push(number);
+                if with_container[number] {
+                    ops.push(Op::Delete { path: entry.paths.node.clone(), version: None });
+                    of.push(number);
+                }
+            }
+            match session.transact(Operation::MultiExpire, ops).await {
+                Ok(results) => {
+                    telemetry::records::moved(entries.len() as u64);
+                    self.named = Some(batch.mark);
+                    let Some(MultiWriteResult::SetData { stat }) = results.first() else {
+                        return Ok(Deleted::LookAgain);
+                    };
+                    let node = MovedNode { moved, version: stat.version, zxid: stat.mzxid };
+                    records.publish(&node);
+                    return Ok(Deleted::Done(node));
+                }
+                // Somebody waits for the key.
+                Err(RequestError::Refused { index, error: ServerError::NotEmpty }) => {
+                    with_container[of[index]] = false;
+                }
+                Err(RequestError::Refused { index: 0, error: ServerError::BadVersion }) => {
+                    batch.entries.append(&mut entries);
+                    return Ok(Deleted::LookAgain);
+                }
+                // Somebody changed this key by hand.
+                Err(RequestError::Refused {
+                    index: index @ 1..,
+                    error: ServerError::NoNode | ServerError::BadVersion,
+                }) => {
+                    entries.remove(of[index]);
+                    with_container.remove(of[index]);
+                }
+                Err(RequestError::InDoubt(_)) if session.barrier().await => {
+                    // What was deleted is not there when its stat is read again.
+                    self.named = Some(batch.mark);
+                    batch.entries.append(&mut entries);
+                    return Ok(Deleted::LookAgain);
+                }
+                Err(error) => {
+                    batch.entries.append(&mut entries);
+                    return Err(error.into());
+                }
+            }
+        }
+        Ok(Deleted::Done(node))
+    }
+}
+
+/// Replaces the content of `moved`. If it has changed meanwhile, the next round tries again.
+pub(super) async fn replace(
+    records: &Records,
+    session: &Session,
+    node: &MovedNode,
+    moved: &Moved,
+) -> Result<(), RequestError> {
+    match moved::write(&session.client, &records.layout, node, moved).await {
+        Err(error) if !error.is_refused_with(&ServerError::BadVersion) => Err(error),
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
+
+/// Those records that are still the ones that were copied. Must be asked after `moved` was read.
+async fn unchanged(session: &Arc<Session>, entries: &[Entry]) -> Result<Vec<Entry>, RequestError> {
+    let mut same = Vec::new();
+    for entries in entries.chunks(MAX_CONCURRENT) {
+        let mut asked: JoinSet<Result<Option<Entry>, RequestError>> = JoinSet::new();
+        for entry in entries.iter().cloned() {
+            let session = Arc::clone(session);
+            asked.spawn(async move {
+                let stat = session.client.exists(&entry.paths.record).await?;
+                Ok(stat.is_some_and(|stat| stat.mzxid == entry.zxid).then_some(entry))
+            });
+        }
+        for answer in asked.join_all().await {
+            same.extend(answer?);
+        }
+    }
+    Ok(same)
+}

@@ -1,0 +1,350 @@
+//! Copies completed records to the store, and deletes them from ZooKeeper a while later.
+//!
+//! Only the gateway that is elected to sweep does this. If two of them believe that they are, or if
+//! one is paused at any step, nothing is lost: a copy changes nothing that exists, and a deletion
+//! fails if any record has left since its copy was verified.
+
+use std::{
+    collections::{HashMap, HashSet, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
+
+use oncegate_core::{domain::KeyId, telemetry};
+use oncegate_ledger::codec::Stored;
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep},
+};
+
+use super::{
+    Records,
+    leave::{Batch, Departure, Departures, Entry, MAX_CONCURRENT, MoveError, replace},
+    moved::Moved,
+};
+use crate::{
+    attempt::stored::Found,
+    core::Core,
+    paths::Layout,
+    record_store::{Copied, StoreError},
+    session::{Session, client::Node, request_error::RequestError},
+    sweep::elected,
+};
+
+const TARGET: &str = "oncegate::ledger::zookeeper::records::mover";
+
+/// What the elected gateway knows of the keys in ZooKeeper.
+#[derive(Debug, Default)]
+pub(crate) struct Mover {
+    /// By shard.
+    keys: HashMap<usize, HashMap<KeyId, Seen>>,
+    /// Copied records, oldest first.
+    batches: VecDeque<Batch>,
+    departures: Departures,
+    reported_at: Option<Instant>,
+    expired_at: Option<Instant>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Seen {
+    since: Instant,
+    state: State,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum State {
+    /// Not read yet, or its copy was lost.
+    New,
+    /// In progress or unknown, or not to be moved for another reason. Read it again later.
+    Open {
+        again_at: Instant,
+        pause: Duration,
+    },
+    Copied,
+}
+
+/// One statement copies at most this much.
+const MAX_RECORDS: usize = 500;
+const MAX_BYTES: usize = 4 * 1024 * 1024;
+
+/// How often `moved` says how many records wait.
+const REPORT_INTERVAL: Duration = Duration::from_secs(30);
+
+/// How often expired records are deleted from the store.
+const EXPIRY_INTERVAL: Duration = Duration::from_hours(1);
+
+/// The longest time until a key without an answer is read again. Unknown keys can be many.
+const MAX_OPEN_PAUSE: Duration = Duration::from_mins(1);
+
+/// Starts to move records whenever this gateway is elected, if the ledger has a record store.
+pub(crate) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
+    let core = Arc::clone(core);
+    drop(runtime.spawn(async move {
+        let closing = core.closing.clone();
+        closing.run_until_cancelled(run(&core)).await;
+    }));
+}
+
+async fn run(core: &Core) {
+    let Some(records) = &core.records else { return };
+    let (mut mover, mut generation) = (None, 0);
+    loop {
+        sleep(records.pace.interval).await;
+        let Some(session) = elected(core).await else {
+            if mover.take().is_some() {
+                // Another gateway reports these now.
+                telemetry::records::waiting(0, 0, Duration::ZERO);
+            }
+            continue;
+        };
+        if generation != session.generation() {
+            // ZooKeeper has lost data, so a key that was copied can have another record now.
+            (mover, generation) = (None, session.generation());
+        }
+        let mover = mover.get_or_insert_with(Mover::default);
+        if let Err(error) = mover.round(core, records, &session).await {
+            tracing::warn!(
+                target: TARGET,
+                fault = %error,
+                "completed records stay in ZooKeeper for now"
+            );
+        }
+    }
+}
+
+// === impl Mover ===
+
+impl Mover {
+    pub(crate) async fn round(
+        &mut self,
+        core: &Core,
+        records: &Records,
+        session: &Arc<Session>,
+    ) -> Result<(), MoveError> {
+        let result = if records.pace.moves {
+            let copied = self.copy(core, records, session).await;
+            let left = self.leave(records, session).await;
+            copied.and(left)
+        } else {
+            *self = Self { expired_at: self.expired_at, ..Self::default() };
+            Ok(())
+        };
+        self.report(records, session).await?;
+        if self.expired_at.is_none_or(|at| at.elapsed() >= EXPIRY_INTERVAL) {
+            // Also after a failure: while somebody else has locked a partition, each try delays looks.
+            self.expired_at = Some(Instant::now());
+            let node = records.refresh(session).await?;
+            let last_expiry = core.time().last_expiry();
+            if let Err(error) = records.store.drop_before(last_expiry, node.moved.mark).await {
+                tracing::warn!(
+                    target: TARGET,
+                    %error,
+                    "expired records stay in the record store for another hour"
+                );
+            }
+        }
+        result
+    }
+
+    /// Copies the completed records that have no copy yet.
+    pub(crate) async fn copy(
+        &mut self,
+        core: &Core,
+        records: &Records,
+        session: &Arc<Session>,
+    ) -> Result<(), MoveError> {
+        let named = records.refresh(session).await?.moved.mark;
+        let mut batch = Batch::new(named);
+        let mut pending = Vec::new();
+        let mut bytes = 0;
+        let mut failure = Ok(());
+        for shard in 0..Layout::SHARDS {
+            let due = self.list(core, session, shard).await?;
+            // The keys of the other shards are still counted.
+            if failure.is_err() {
+                continue;
+            }
+            let mut reads = read_all(core, session, due);
+            while let Some(read) = reads.next().await {
+                let (key, node) = read?;
+                let Some((copied, entry)) = completed(core, key, node) else {
+                    self.keep(key);
+                    continue;
+                };
+                bytes += copied.value.len();
+                pending.push(copied);
+                batch.entries.push(entry);
+                if pending.len() == MAX_RECORDS || bytes >= MAX_BYTES {
+                    let full = std::mem::replace(&mut batch, Batch::new(named));
+                    failure = self.store(records, full, std::mem::take(&mut pending)).await;
+                    bytes = 0;
+                    if failure.is_err() {
+                        break;
+                    }
+                }
+            }
+        }
+        if failure.is_ok() && !pending.is_empty() {
+            failure = self.store(records, batch, pending).await;
+        }
+        Ok(failure?)
+    }
+
+    /// Lists the keys of a shard. Returns those to read.
+    async fn list(
+        &mut self,
+        core: &Core,
+        session: &Session,
+        shard: usize,
+    ) -> Result<Vec<KeyId>, MoveError> {
+        let names = session.client.children(&core.layout.shard(shard)).await?.unwrap_or_default();
+        let present: HashSet<KeyId> = names.iter().filter_map(|name| name.parse().ok()).collect();
+        let now = Instant::now();
+        let keys = self.keys.entry(shard).or_default();
+        keys.retain(|key, _| present.contains(key));
+        for key in present {
+            keys.entry(key).or_insert(Seen { since: now, state: State::New });
+        }
+        let is_due = |seen: &Seen| match seen.state {
+            State::New => true,
+            State::Open { again_at, .. } => again_at <= now,
+            State::Copied => false,
+        };
+        Ok(keys.iter().filter(|(_, seen)| is_due(seen)).map(|(key, _)| *key).collect())
+    }
+
+    async fn store(
+        &mut self,
+        records: &Records,
+        batch: Batch,
+        copied: Vec<Copied>,
+    ) -> Result<(), StoreError> {
+        records.store.copy(&copied, batch.mark).await?;
+        self.set(batch.entries.iter().map(|entry| entry.key), State::Copied);
+        self.batches.push_back(Batch { copied_at: Instant::now(), ..batch });
+        Ok(())
+    }
+
+    /// Deletes the records from ZooKeeper whose copies are old enough.
+    pub(crate) async fn leave(
+        &mut self,
+        records: &Records,
+        session: &Arc<Session>,
+    ) -> Result<(), MoveError> {
+        while let Some(mut batch) = self.batches.pop_front() {
+            if batch.copied_at.elapsed() < records.pace.overlap {
+                self.batches.push_front(batch);
+                return Ok(());
+            }
+            let copied: Vec<KeyId> = batch.entries.iter().map(|entry| entry.key).collect();
+            let departure = self.departures.depart(records, session, &mut batch).await;
+            let rest: HashSet<KeyId> = batch.entries.iter().map(|entry| entry.key).collect();
+            // If such a key is still there, it has another record by now.
+            for key in copied.iter().filter(|key| !rest.contains(key)) {
+                self.keys.entry(shard_of(key)).or_default().remove(key);
+            }
+            match departure {
+                Ok(Departure::Done) => {}
+                Ok(Departure::CopyAgain) => {
+                    telemetry::records::copied_again(batch.entries.len() as u64);
+                    self.set(batch.entries.iter().map(|entry| entry.key), State::New);
+                }
+                Ok(Departure::Wait) => {
+                    self.batches.push_front(batch);
+                    return Ok(());
+                }
+                Err(error) => {
+                    self.batches.push_front(batch);
+                    return Err(error);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Counts the records that wait, and tells all gateways from time to time.
+    async fn report(&mut self, records: &Records, session: &Session) -> Result<(), MoveError> {
+        let waiting = self.keys.values().flat_map(HashMap::values);
+        let waiting = waiting.filter(|seen| !matches!(seen.state, State::Open { .. }));
+        let (mut number, mut oldest) = (0_u32, Duration::ZERO);
+        for seen in waiting {
+            number = number.saturating_add(1);
+            oldest = oldest.max(seen.since.elapsed());
+        }
+        telemetry::records::waiting(number, records.pace.max_waiting, oldest);
+        let is_full = number > records.pace.max_waiting;
+        let node = records.refresh(session).await?;
+        let is_due = self.reported_at.is_none_or(|at| at.elapsed() >= REPORT_INTERVAL);
+        let is_news = is_full != node.moved.is_full || (is_due && number != node.moved.waiting);
+        if is_news {
+            let moved = Moved { waiting: number, is_full, ..node.moved.clone() };
+            replace(records, session, &node, &moved).await?;
+            self.reported_at = Some(Instant::now());
+        }
+        Ok(())
+    }
+
+    /// Remembers that a key has no record to move.
+    fn keep(&mut self, key: KeyId) {
+        let keys = self.keys.entry(shard_of(&key)).or_default();
+        if let Some(seen) = keys.get_mut(&key) {
+            let pause = match seen.state {
+                State::Open { pause, .. } => (2 * pause).min(MAX_OPEN_PAUSE),
+                State::New | State::Copied => Duration::from_secs(1),
+            };
+            seen.state = State::Open { again_at: Instant::now() + pause, pause };
+        }
+    }
+
+    fn set(&mut self, keys: impl Iterator<Item = KeyId>, state: State) {
+        for key in keys {
+            if let Some(seen) = self.keys.entry(shard_of(&key)).or_default().get_mut(&key) {
+                seen.state = state;
+            }
+        }
+    }
+}
+
+fn shard_of(key: &KeyId) -> usize {
+    usize::from(key.as_bytes()[0])
+}
+
+/// The record of a key, ready to be copied. `None` if it is not completed, or has expired.
+fn completed(core: &Core, key: KeyId, node: Option<Node>) -> Option<(Copied, Entry)> {
+    let node = node?;
+    let zxid = node.stat.mzxid;
+    let found = Found::read(&key, node, core).ok()?;
+    let Stored::Completed(record) = found.stored else { return None };
+    if found.is_expired {
+        return None;
+    }
+    let value = core.records.as_ref()?.codec.encode_record(&key, &record);
+    let entry = Entry { key, paths: core.layout.key(&key), version: found.version, zxid };
+    Some((Copied { key, expires_at: record.expires_at, value }, entry))
+}
+
+/// Reads of several keys at once.
+struct Reads {
+    session: Arc<Session>,
+    due: Vec<(KeyId, String)>,
+    running: JoinSet<Result<(KeyId, Option<Node>), RequestError>>,
+}
+
+fn read_all(core: &Core, session: &Arc<Session>, due: Vec<KeyId>) -> Reads {
+    let due = due.into_iter().map(|key| (key, core.layout.key(&key).record)).collect();
+    Reads { session: Arc::clone(session), due, running: JoinSet::new() }
+}
+
+// === impl Reads ===
+
+impl Reads {
+    async fn next(&mut self) -> Option<Result<(KeyId, Option<Node>), RequestError>> {
+        while self.running.len() < MAX_CONCURRENT
+            && let Some((key, path)) = self.due.pop()
+        {
+            let session = Arc::clone(&self.session);
+            self.running.spawn(async move { Ok((key, session.client.get(&path).await?)) });
+        }
+        self.running.join_next().await?.ok()
+    }
+}

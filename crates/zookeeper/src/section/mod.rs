@@ -1,0 +1,194 @@
+//! The settings of `kind: zookeeper`, and the warnings about them.
+
+pub(super) mod ensemble;
+pub(super) mod records;
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_core::{
+    settings::{Name, Value, Warnings},
+    tls::NameCheck,
+};
+use oncegate_ledger::{
+    Password,
+    backend::Backend,
+    section::{BodyLimit, Common, Section, access::are_local, postgres::warn_about_ssl_mode},
+};
+
+use self::ensemble::Ensemble;
+use super::{
+    lease,
+    settings::{Settings, Sweep},
+};
+use crate::record_store::{Pace, RecordStore, Settings as RecordSettings};
+
+/// An ensemble, and the record store to which responses move after a while.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Configured {
+    pub ensemble: Ensemble,
+    /// Without its password.
+    pub records: Option<Box<RecordSettings>>,
+    /// Taken out of the record store's settings, because those are public and can't share it.
+    pub records_password: Option<Password>,
+    /// For the certificates of the record store.
+    records_name_check: NameCheck,
+    /// A copy of the `sasl` credentials, which the public [`Ensemble`] can't share.
+    sasl_password: Option<Password>,
+}
+
+/// The largest `max_stored_body` with ZooKeeper, in bytes. An answer is stored in one packet, and the
+/// servers accept about 1 MiB.
+const MAX_ZOOKEEPER_BODY: u64 = 512 * 1024;
+
+/// A shorter lease can end during an ordinary pause of the process.
+const SHORT_LEASE: Duration = Duration::from_secs(2);
+
+// === impl Configured ===
+
+impl Configured {
+    pub fn new(ensemble: Ensemble, mut records: Option<Box<RecordSettings>>) -> Self {
+        let password = records.as_mut().and_then(|records| records.postgres.password.take());
+        Self {
+            sasl_password: ensemble.sasl_credentials().cloned().map(Password::new),
+            ensemble,
+            records,
+            records_password: password.map(Password::new),
+            records_name_check: NameCheck::Host,
+        }
+    }
+
+    /// Reads `zookeeper` and `records` of the section `ledger`.
+    pub fn read(ledger: &Value<'_>) -> Option<Self> {
+        let Some(section) = ledger.get("zookeeper") else {
+            let right = "write a section with `servers`, like `{ servers: [zk1:2181, zk2:2181, zk3:2181] }`";
+            ledger.error("`kind: zookeeper` has no `zookeeper` section", right);
+            return None;
+        };
+        let ensemble = Ensemble::read(&section);
+        let session_timeout = section.duration("session_timeout")?;
+        let tick_time = section.duration("tick_time")?;
+        if lease(session_timeout, tick_time).is_zero() {
+            section.get("session_timeout")?.error(
+                "is too short: the gateway could never rely on its locks",
+                "write 6 ticks or more, like `12s`",
+            );
+            return None;
+        }
+        let ensemble = ensemble?;
+        let records = ledger.optional("records", |it| records::read(it, session_timeout))?;
+        let (records, name_check) = records.unzip();
+        let records_name_check = name_check.unwrap_or_default();
+        Some(Self { records_name_check, ..Self::new(ensemble, records.map(Box::new)) })
+    }
+
+    /// Reading has refused its settings.
+    #[cfg(not(feature = "record-store"))]
+    fn record_store(&self) -> Option<(Arc<dyn RecordStore>, Pace)> {
+        None
+    }
+
+    #[cfg(feature = "record-store")]
+    fn record_store(&self) -> Option<(Arc<dyn RecordStore>, Pace)> {
+        let RecordSettings { postgres, pace } = self.records.as_deref()?;
+        let (password, name_check) =
+            (self.records_password.clone(), self.records_name_check.clone());
+        Some((
+            Arc::new(crate::record_store::Postgres::with_login(postgres, password, name_check)),
+            *pace,
+        ))
+    }
+}
+
+impl Section for Configured {
+    fn backend(&self, common: Common) -> Box<dyn Backend> {
+        let Common { timeout, gateway, clock, mut key_rules, .. } = common;
+        key_rules.password.clone_from(&self.sasl_password);
+        let (ensemble, sweep, records) =
+            (self.ensemble.clone(), Sweep::default(), self.record_store());
+        Box::new(Settings { ensemble, timeout, gateway, clock, sweep, key_rules, records })
+    }
+
+    fn session_timeout(&self) -> Option<Duration> {
+        Some(self.ensemble.session_timeout)
+    }
+
+    fn body_limit(&self) -> Option<BodyLimit> {
+        self.records.is_none().then(|| BodyLimit {
+            bytes: MAX_ZOOKEEPER_BODY,
+            wrong: "is too large: ZooKeeper can't store such an answer",
+            right: "write 512KiB or less, or use `ledger.records`".to_owned(),
+        })
+    }
+
+    fn place_of_rules(&self) -> Option<&'static str> {
+        Some("ZooKeeper")
+    }
+
+    fn warn(&self, warnings: &mut Warnings<'_>, ssl_mode: &str) {
+        warn_about(warnings, &self.ensemble);
+        self.ensemble.tls.iter().for_each(|files| warnings.certificates(files));
+        let Some(postgres) = self.records.as_ref().map(|records| &records.postgres) else { return };
+        let (path, tls) = (["ledger", "records", "postgres"], postgres.tls.as_ref());
+        if tls.is_none() && !are_local(&postgres.hosts) {
+            let text = "others on the network can read the stored answers; write `tls`";
+            warnings.warn(Name::RecordsWithoutTls, &path, text);
+        }
+        warn_about_ssl_mode(warnings, &path, (tls, &self.records_name_check), ssl_mode);
+        tls.inspect(|files| warnings.certificates(files));
+    }
+
+    fn passwords_mut(&mut self) -> Vec<&mut Password> {
+        self.records_password.iter_mut().chain(&mut self.sasl_password).collect()
+    }
+
+    fn forget_copied_passwords(&mut self) {
+        self.ensemble.forget_sasl_password();
+    }
+}
+
+fn warn_about(warnings: &mut Warnings<'_>, ensemble: &Ensemble) {
+    let section = ["ledger", "zookeeper"];
+    if ensemble.auth.is_empty() {
+        warnings.warn(
+            Name::ZookeeperAuth,
+            &section,
+            "anyone who reaches the ensemble can read and change stored answers; write `auth`",
+        );
+    }
+    for (index, auth) in ensemble.auth.iter().enumerate() {
+        if auth.credentials.expose().ends_with(b"change-me") {
+            let index = index.to_string();
+            warnings.warn(
+                Name::ZookeeperAuth,
+                &["ledger", "zookeeper", "auth", &index, "credentials"],
+                "this is the password of the public examples; take your own from the environment",
+            );
+        }
+    }
+    let servers = ensemble.servers.len();
+    if servers.is_multiple_of(2) {
+        let text = format!(
+            "{servers} servers survive no more failures than {} do",
+            servers.saturating_sub(1)
+        );
+        warnings.warn(Name::ZookeeperServers, &["ledger", "zookeeper", "servers"], &text);
+    }
+    let timeout = ["ledger", "zookeeper", "session_timeout"];
+    let (asked, tick) = (ensemble.session_timeout, ensemble.tick_time);
+    if asked < 2 * tick || asked > 20 * tick {
+        warnings.warn(
+            Name::SessionTimeout,
+            &timeout,
+            "by default, servers only grant sessions of 2 to 20 ticks and would change this one; \
+                 write a time in that range",
+        );
+    }
+    if lease(asked, tick) < SHORT_LEASE {
+        warnings.warn(
+            Name::SessionTimeout,
+            &timeout,
+            "this leaves a lease of under 2s, so requests fail after short pauses; write a longer \
+                 time",
+        );
+    }
+}

@@ -1,0 +1,101 @@
+//! Why a ledger in an ensemble has no session.
+
+use std::time::Duration;
+
+use oncegate_core::tls;
+use zookeeper_client::Error;
+
+use super::{login::LoginError, request_error::RequestError};
+use crate::{paths::Layout, record_store::StoreError, tls::TlsRefusal};
+
+/// Why there is no session.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    /// `servers` has what each of them answered when asked about itself, or why the login failed.
+    #[error("no server of ledger.zookeeper.servers gives a session: {servers}")]
+    Connect { servers: String, source: Error },
+    /// No answer arrived within `Settings::timeout`.
+    #[error("no session within ledger.timeout")]
+    Overdue,
+    #[error("no server gives a session: {0}")]
+    Tls(TlsRefusal),
+    #[error(transparent)]
+    TlsFiles(#[from] tls::Mistake),
+    #[error(
+        "the ensemble refuses this client: if it requires SASL (sessionRequireClientSASLAuth or \
+         enforce.auth.schemes), write the scheme sasl or kerberos in ledger.zookeeper.auth; otherwise \
+         check the scheme and the credentials there"
+    )]
+    Auth,
+    #[error(
+        "the servers give sessions of {negotiated:?}, too short for a lease with a tick time of \
+         {tick:?}; raise ledger.zookeeper.session_timeout, or the servers' maxSessionTimeout"
+    )]
+    NoLease { negotiated: Duration, tick: Duration },
+    #[error("ledger.zookeeper.root {root} cannot be used: {reason}")]
+    Root { root: String, reason: String, is_final: bool },
+    /// Each of `conflicts` names a setting.
+    #[error("{}", oncegate_ledger::disagreement(.conflicts))]
+    Keys { conflicts: String },
+    #[error(
+        "completed records have left this ledger for a record store, and their retries would run \
+         again here; use the version of the other gateways, with their ledger.records"
+    )]
+    RecordsMoved,
+    #[error(transparent)]
+    Records(StoreError),
+    #[error("the gateways of this ledger are changing their record store")]
+    OtherRecords,
+    #[error("could not start the sessions' threads")]
+    Threads(#[source] std::io::Error),
+}
+
+/// The `source` of [`OpenError::Connect`] after a login that no retry can help.
+const LOGIN_REFUSED: Error = Error::AuthFailed;
+
+/// The same after a login that may succeed later.
+const LOGIN_PENDING: Error = Error::NoAuth;
+
+/// Whether this `source` of [`OpenError::Connect`] stands for a failed login.
+pub(crate) fn is_login(source: &Error) -> bool {
+    [LOGIN_REFUSED, LOGIN_PENDING].contains(source)
+}
+
+// === impl OpenError ===
+
+/// The enum is public, so it gets no variant for logins.
+impl From<LoginError> for OpenError {
+    fn from(error: LoginError) -> Self {
+        let source = if error.is_final() { LOGIN_REFUSED } else { LOGIN_PENDING };
+        Self::Connect { servers: error.to_string(), source }
+    }
+}
+
+impl OpenError {
+    pub(crate) fn root(layout: &Layout, error: &RequestError) -> Self {
+        let (reason, is_final) = (error.explained(), error.is_final());
+        Self::Root { root: layout.root().to_owned(), reason, is_final }
+    }
+
+    /// Whether a server has refused the credentials.
+    pub(super) fn is_refusal(&self) -> bool {
+        matches!(self, Self::Auth)
+            || matches!(self, Self::Connect { source, .. } if *source == LOGIN_REFUSED)
+    }
+
+    /// Whether no retry can help until somebody changes the configuration.
+    pub(super) fn is_final(&self) -> bool {
+        match self {
+            Self::Auth
+            | Self::NoLease { .. }
+            | Self::Threads(_)
+            | Self::TlsFiles(_)
+            | Self::Keys { .. }
+            | Self::RecordsMoved => true,
+            Self::Root { is_final, .. } => *is_final,
+            Self::Records(error) => error.is_final(),
+            Self::Connect { .. } => self.is_refusal(),
+            Self::OtherRecords | Self::Overdue | Self::Tls(_) => false,
+        }
+    }
+}

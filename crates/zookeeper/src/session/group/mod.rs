@@ -1,0 +1,322 @@
+//! Changes many keys in one transaction: all steps that arrive while the last transaction is
+//! unanswered go into the next one (group commit).
+//!
+//! The servers apply a transaction as a whole or not at all. If they refuse one of its steps, the
+//! others are sent again without it.
+
+#[cfg(test)]
+mod tests;
+mod transactor;
+
+use std::{
+    collections::VecDeque,
+    pin::pin,
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicUsize, Ordering},
+    },
+};
+
+use oncegate_core::telemetry::ensemble::Operation;
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore, oneshot},
+    task::yield_now,
+    time::{sleep, timeout},
+};
+use tokio_util::sync::CancellationToken;
+use zookeeper_client::MultiWriteResult;
+
+pub(super) use self::transactor::{Servers, Transactor};
+use super::{
+    join::join_all,
+    limits::{MIN_BYTES, REQUEST_TIMEOUT},
+    op::{self, Op},
+    request_error::{Closed, Overdue, RequestError},
+};
+
+/// The transactions of a session. Ends of attempts have their own, because an answered payment must
+/// not wait behind new ones.
+#[derive(Debug)]
+pub(super) struct Transactions {
+    ends: Queue,
+    others: Queue,
+}
+
+/// The steps that wait for the next transaction. Clones share them.
+#[derive(Clone, Debug)]
+struct Queue {
+    waiting: Arc<Mutex<VecDeque<Step>>>,
+    /// Held by the task that sends. So only one transaction is unanswered at a time.
+    turn: Arc<Semaphore>,
+    size: Arc<GroupSize>,
+}
+
+/// How many bytes a transaction of several steps can have.
+///
+/// Servers with a lower `jute.maxbuffer` close the connection if it has more. Its steps would be sent
+/// together again, and end the next connection, too.
+#[derive(Debug)]
+struct GroupSize {
+    max: AtomicUsize,
+    /// The most bytes that got a reply.
+    accepted: AtomicUsize,
+}
+
+/// The operations of one attempt that belong together.
+#[derive(Debug)]
+struct Step {
+    ops: Ops,
+    reply: oneshot::Sender<Reply>,
+}
+
+type Ops = Arc<[Op]>;
+
+type Reply = Result<Vec<MultiWriteResult>, RequestError>;
+
+/// The most steps in one transaction.
+pub(crate) const MAX_STEPS: usize = 64;
+
+/// The largest transaction of several steps. Others need not wait for a large record.
+const MAX_GROUP_BYTES: usize = 256 * 1024;
+
+/// How often steps are refused together before they are sent singly.
+const MAX_REFUSALS: usize = 2;
+
+// === impl Transactions ===
+
+impl Transactions {
+    /// As many requests may be in flight when steps are sent singly.
+    pub(super) const MAX_IN_FLIGHT: usize = 2 * MAX_STEPS;
+
+    pub(super) fn new() -> Self {
+        Self { ends: Queue::new(), others: Queue::new() }
+    }
+
+    /// Applies all of `ops` or none. If they still wait when the session is `lost`, they are not sent.
+    pub(super) async fn apply(
+        &self,
+        operation: Operation,
+        ops: Vec<Op>,
+        servers: impl Transactor,
+        lost: &CancellationToken,
+    ) -> Reply {
+        let is_end = matches!(operation, Operation::MultiCommit | Operation::MultiRelease);
+        let queue = if is_end { &self.ends } else { &self.others };
+        let gives_up = async {
+            tokio::select! {
+                () = lost.cancelled() => "the session is lost",
+                // To give up an end would lose an answer.
+                () = sleep(REQUEST_TIMEOUT), if !is_end => "an earlier transaction has no reply",
+            }
+        };
+        queue.apply(ops, servers, gives_up).await
+    }
+}
+
+// === impl Queue ===
+
+impl Queue {
+    fn new() -> Self {
+        let (max, accepted) = (MAX_GROUP_BYTES.into(), MIN_BYTES.into());
+        Self {
+            waiting: Arc::default(),
+            turn: Arc::new(Semaphore::new(1)),
+            size: Arc::new(GroupSize { max, accepted }),
+        }
+    }
+
+    /// Applies all of `ops` or none. If no transaction is unanswered, sends them at once.
+    ///
+    /// Takes the step back if it still waits when `gives_up` resolves or the caller is dropped.
+    /// After that, its outcome is in doubt until the reply.
+    async fn apply(
+        &self,
+        ops: Vec<Op>,
+        servers: impl Transactor,
+        gives_up: impl Future<Output = &'static str>,
+    ) -> Reply {
+        let ops = Ops::from(ops);
+        let (reply, mut replied) = oneshot::channel();
+        match self.push(Step { ops: Arc::clone(&ops), reply }) {
+            Some(turn) => drop(tokio::spawn(self.clone().send_all(turn, servers))),
+            // Would keep the session open.
+            None => drop(servers),
+        }
+        let reply = tokio::select! {
+            biased;
+            reply = &mut replied => reply,
+            reason = gives_up => {
+                if self.take_back(&ops) {
+                    return Err(RequestError::NotSent(reason));
+                }
+                replied.await
+            }
+        };
+        reply.unwrap_or_else(|_dropped| Err(RequestError::InDoubt(Arc::new(Closed))))
+    }
+
+    /// Returns the turn to send if nobody has it.
+    fn push(&self, step: Step) -> Option<OwnedSemaphorePermit> {
+        let mut waiting = self.lock();
+        waiting.push_back(step);
+        Arc::clone(&self.turn).try_acquire_owned().ok()
+    }
+
+    /// Removes a step. False if it was sent.
+    fn take_back(&self, ops: &Ops) -> bool {
+        let mut waiting = self.lock();
+        let place = waiting.iter().position(|step| Arc::ptr_eq(&step.ops, ops));
+        place.and_then(|place| waiting.remove(place)).is_some()
+    }
+
+    async fn send_all(self, turn: OwnedSemaphorePermit, servers: impl Transactor) {
+        let mut turn = Some(turn);
+        loop {
+            // One packet of replies wakes many tasks. Their next steps can travel together.
+            yield_now().await;
+            let steps = self.next(&mut turn);
+            if steps.is_empty() {
+                return;
+            }
+            settle(steps, &servers, &self.size).await;
+        }
+    }
+
+    /// Takes the steps of the next transaction. If there are none, gives up the `turn`.
+    fn next(&self, turn: &mut Option<OwnedSemaphorePermit>) -> Vec<Step> {
+        let mut waiting = self.lock();
+        let mut steps: Vec<Step> = Vec::new();
+        let mut bytes = 0;
+        let max_bytes = self.size.max.load(Ordering::Relaxed);
+        while let Some(step) = waiting.pop_front() {
+            if step.reply.is_closed() {
+                continue;
+            }
+            bytes += op::size(&step.ops);
+            let fits = steps.len() < MAX_STEPS && bytes <= max_bytes;
+            // Two steps of one key stay apart: the token of an attempt is the number of its
+            // transaction. And a refusal must not come from the effects of another step.
+            if !steps.is_empty() && (!fits || steps.iter().any(|other| other.conflicts(&step))) {
+                waiting.push_front(step);
+                break;
+            }
+            steps.push(step);
+        }
+        if steps.is_empty() {
+            // While the queue is locked: the next step must find the turn free.
+            *turn = None;
+        }
+        steps
+    }
+
+    fn lock(&self) -> MutexGuard<'_, VecDeque<Step>> {
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Sends the steps together. If they are refused, finds out which of them is to blame.
+async fn settle(mut steps: Vec<Step>, servers: &impl Transactor, size: &GroupSize) {
+    for _ in 0..MAX_REFUSALS {
+        steps = apply_once(steps, servers, size).await;
+        if steps.is_empty() {
+            return;
+        }
+    }
+    let singly = steps.into_iter().map(|step| Box::pin(apply_once(vec![step], servers, size)));
+    join_all(singly.collect()).await;
+}
+
+/// Sends the steps in one transaction. Returns those that must be sent again, because the servers
+/// refused another one.
+async fn apply_once(
+    mut steps: Vec<Step>,
+    servers: &impl Transactor,
+    size: &GroupSize,
+) -> Vec<Step> {
+    let bytes = steps.iter().map(|step| op::size(&step.ops)).sum();
+    let mut reply = pin!(servers.apply(steps.iter().map(|step| Arc::clone(&step.ops)).collect()));
+    let Ok(reply) = timeout(REQUEST_TIMEOUT, &mut reply).await else {
+        answer_all(steps, &RequestError::InDoubt(Arc::new(Overdue)));
+        // Later steps would only wait behind this transaction. Even if it is refused, its steps are
+        // not sent again: their attempts already find out what happened.
+        drop(reply.await);
+        return Vec::new();
+    };
+    match &reply {
+        Err(RequestError::InDoubt(_)) => size.lost(bytes),
+        Ok(_) | Err(RequestError::Refused { .. }) => size.accepted(bytes),
+        Err(RequestError::NotSent(_)) => {}
+    }
+    match reply {
+        Ok(results) => {
+            let mut results = results.into_iter();
+            for step in steps {
+                let own = results.by_ref().take(step.ops.len()).collect();
+                step.answer(Ok(own));
+            }
+        }
+        Err(RequestError::Refused { index, error })
+            if let Some((place, index)) = find(&steps, index) =>
+        {
+            let blamed = steps[place].ops[index].clone();
+            // Others that check the same version would be refused in the same way.
+            let refused = steps.extract_if(.., |step| step.ops.contains(&blamed));
+            for step in refused {
+                let own = step.ops.iter().position(|op| *op == blamed).unwrap_or(index);
+                step.answer(Err(RequestError::Refused { index: own, error: error.clone() }));
+            }
+            return steps;
+        }
+        Err(error) => answer_all(steps, &error),
+    }
+    Vec::new()
+}
+
+/// The place of the step that has the operation `index` of the transaction, and the operation's
+/// index in this step.
+fn find(steps: &[Step], mut index: usize) -> Option<(usize, usize)> {
+    for (place, step) in steps.iter().enumerate() {
+        match index.checked_sub(step.ops.len()) {
+            Some(rest) => index = rest,
+            None => return Some((place, index)),
+        }
+    }
+    None
+}
+
+fn answer_all(steps: Vec<Step>, error: &RequestError) {
+    for step in steps {
+        step.answer(Err(error.clone()));
+    }
+}
+
+// === impl GroupSize ===
+
+impl GroupSize {
+    fn accepted(&self, bytes: usize) {
+        self.accepted.fetch_max(bytes, Ordering::Relaxed);
+    }
+
+    /// The connection broke, perhaps because of the size.
+    fn lost(&self, bytes: usize) {
+        let accepted = self.accepted.load(Ordering::Relaxed);
+        if bytes > accepted {
+            self.max.fetch_min(accepted, Ordering::Relaxed);
+        }
+    }
+}
+
+// === impl Step ===
+
+impl Step {
+    /// Whether one of them changes a node of the other. Both may check the same node.
+    fn conflicts(&self, other: &Self) -> bool {
+        let conflicts = |a: &Op, b: &Op| a.path() == b.path() && (a.changes() || b.changes());
+        self.ops.iter().any(|a| other.ops.iter().any(|b| conflicts(a, b)))
+    }
+
+    fn answer(self, reply: Reply) {
+        // The attempt may have been aborted.
+        drop(self.reply.send(reply));
+    }
+}

@@ -1,0 +1,306 @@
+//! Refuses sessions with a ledger that has lost data, until an operator accepts the loss.
+
+use std::{
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicI64, AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use oncegate_core::telemetry;
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::{
+    client::{Client, Op},
+    error::OpenError,
+    join::join_all,
+    prepare::create,
+    request_error::{RequestError, ServerError},
+    time::ServerTime,
+    witness::{Fence, Witness},
+};
+use crate::{paths::Layout, settings::Settings};
+
+const TARGET: &str = "oncegate::ledger::zookeeper::session::history";
+
+/// The content of the node `history`, as JSON. The node is empty until the first loss or move.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Head {
+    /// Grows with each accepted loss.
+    pub(crate) generation: u64,
+    /// Which gateway noticed a loss that is not accepted yet, and when.
+    pub(crate) stopped: Option<String>,
+    /// When and why an operator last accepted a loss.
+    pub(crate) accepted_loss: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) imported: Option<Imported>,
+    /// The version of the node when it was read.
+    #[serde(skip)]
+    version: i32,
+}
+
+/// The import that has opened a ledger.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Imported {
+    pub(crate) source: Uuid,
+    /// Added to each token, so that it is above those of the source.
+    pub(crate) token_base: u64,
+    /// The import wrote all records up to this transaction, so their stamps mean nothing.
+    pub(crate) zxid: i64,
+}
+
+/// What this process has seen of the ledger.
+#[derive(Debug)]
+pub(crate) struct History {
+    layout: Layout,
+    witness: Mutex<Arc<Witness>>,
+    /// That of the witness. Every request reads it, so it needs no lock.
+    generation: AtomicU64,
+    token_base: AtomicU64,
+    imported_until: AtomicI64,
+    /// The latest generation that this process has seen stopped. A restore can remove the stop from
+    /// the ledger, so only a later generation lifts it.
+    stopped: Mutex<Option<u64>>,
+}
+
+/// While there are more witnesses than this, a starting gateway deletes idle ones.
+const KEPT_WITNESSES: usize = 256;
+
+/// A gateway that returns after this time may find its witness deleted, and stops the ledger.
+const MAX_IDLE: Duration = Duration::from_hours(30 * 24);
+
+/// How many witnesses a starting gateway examines.
+const MAX_EXAMINED: usize = 64;
+
+// === impl Head ===
+
+impl Head {
+    pub(crate) async fn read(client: &Client, layout: &Layout) -> Result<Self, OpenError> {
+        let node = client.get(&layout.history()).await;
+        let Some(node) = node.map_err(|error| OpenError::root(layout, &error))? else {
+            return Ok(Self::default());
+        };
+        let json: &[u8] = if node.data.is_empty() { b"{}" } else { &node.data };
+        let head = serde_json::from_slice(json).map_err(|error| {
+            unusable(layout, format!("its node `history` is unreadable: {error}"))
+        })?;
+        Ok(Self { version: node.stat.version, ..head })
+    }
+
+    /// Returns false if the node has changed since it was read.
+    pub(crate) async fn write(&self, client: &Client, layout: &Layout) -> Result<bool, OpenError> {
+        match client.replace(&layout.history(), &self.to_json(), self.version).await {
+            Ok(()) => Ok(true),
+            Err(error) if error.is_refused_with(&ServerError::BadVersion) => Ok(false),
+            Err(error) => Err(OpenError::root(layout, &error)),
+        }
+    }
+
+    /// The same write, as a part of a transaction.
+    pub(crate) fn replace(&self, layout: &Layout) -> Op {
+        Op::SetData { path: layout.history(), data: self.to_json(), version: self.version }
+    }
+
+    fn to_json(&self) -> Vec<u8> {
+        serde_json::to_vec(self).expect("texts and numbers can be written as JSON")
+    }
+
+    /// Why the ledger is stopped, and what to do about it.
+    pub(crate) fn trouble(&self) -> Option<String> {
+        let noticed = self.stopped.as_ref()?;
+        Some(format!(
+            "ZooKeeper has lost data (noticed by {noticed}), so retries could run again; bring the \
+             data back if you can, then run `oncegate ledger accept-loss`; don't restart gateways; \
+             see OncegateLedgerLostData in the runbook"
+        ))
+    }
+}
+
+// === impl History ===
+
+impl History {
+    pub(super) fn new(layout: Layout) -> Self {
+        let witness = Mutex::new(new_witness(&layout, 0));
+        Self {
+            layout,
+            witness,
+            generation: AtomicU64::new(0),
+            token_base: AtomicU64::new(0),
+            imported_until: AtomicI64::new(0),
+            stopped: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn token_base(&self) -> u64 {
+        self.token_base.load(Ordering::SeqCst)
+    }
+
+    /// Whether an import wrote the transaction `zxid`.
+    pub(crate) fn is_imported(&self, zxid: i64) -> bool {
+        zxid <= self.imported_until.load(Ordering::SeqCst)
+    }
+
+    /// Another slot can bring a `head` from before the import, so that undoes nothing.
+    pub(crate) fn note_import(&self, head: &Head) {
+        let Some(Imported { token_base, zxid, .. }) = head.imported else { return };
+        self.token_base.fetch_max(token_base, Ordering::SeqCst);
+        self.imported_until.store(zxid, Ordering::SeqCst);
+    }
+
+    pub(crate) fn generation(&self) -> u64 {
+        self.generation.load(Ordering::SeqCst)
+    }
+
+    /// Admits a new session unless the ledger is stopped. Stops it if it lacks a write of this
+    /// process, or a stop that this process has seen.
+    ///
+    /// Cancel safe: the next call finds the same loss.
+    pub(super) async fn admit(
+        &self,
+        client: &Client,
+        settings: &Settings,
+    ) -> Result<Fence, OpenError> {
+        let layout = &self.layout;
+        let failed = |error| OpenError::root(layout, &error);
+        loop {
+            let witness = Arc::clone(&self.lock());
+            let newest = witness.newest();
+            // Even a refused write passes the quorum. After it, a lagging follower has caught up.
+            create(client, &layout.history()).await.map_err(failed)?;
+            let mut head = Head::read(client, layout).await?;
+            let stopped = self.remember_stop(&head).filter(|it| *it >= head.generation);
+            // Before the check for a loss, or a late gateway would stop the ledger again.
+            if stopped.is_none() && head.generation > witness.generation {
+                self.advance(&head);
+                continue;
+            }
+            let node = client.exists(&witness.path).await.map_err(failed)?;
+            let is_lost = stopped.is_some()
+                || witness.went_back()
+                || newest.is_some_and(|newest| !node.is_some_and(|node| newest.is_in(&node, 0)));
+            let generation = witness.generation.max(stopped.unwrap_or_default());
+            if head.generation < generation || (is_lost && head.stopped.is_none()) {
+                telemetry::ledger_stopped(true);
+                let now = settings.clock.wall().to_rfc3339();
+                head.stopped = Some(format!("{} at {now}", settings.gateway));
+                head.generation = generation;
+                self.remember_stop(&head);
+                if !head.write(client, layout).await? {
+                    continue;
+                }
+                tracing::error!(
+                    target: TARGET,
+                    "ledger stopped, because ZooKeeper has lost acknowledged writes"
+                );
+            }
+            telemetry::ledger_stopped(head.stopped.is_some());
+            if let Some(reason) = head.trouble() {
+                return Err(unusable(layout, reason));
+            }
+            self.note_import(&head);
+            let check = Op::CheckVersion { path: layout.history(), version: head.version };
+            return Ok(Fence::new(witness, check));
+        }
+    }
+
+    /// Creates the node of `witness` for its first session. This is the last step of opening one, so
+    /// that a gateway that can't start leaves no node.
+    pub(super) async fn enroll(
+        &self,
+        client: &Client,
+        witness: &Witness,
+        time: &ServerTime,
+    ) -> Result<(), OpenError> {
+        if witness.newest().is_some() {
+            return Ok(());
+        }
+        let failed = |error| OpenError::root(&self.layout, &error);
+        create(client, &witness.path).await.map_err(failed)?;
+        if let Some(stat) = client.exists(&witness.path).await.map_err(failed)? {
+            witness.record(&stat);
+        }
+        if let Err(error) = self.prune(client, time).await {
+            tracing::debug!(target: TARGET, fault = %error, "could not delete idle witnesses");
+        }
+        Ok(())
+    }
+
+    /// Deletes some witnesses of processes that have ended.
+    pub(crate) async fn prune(
+        &self,
+        client: &Client,
+        time: &ServerTime,
+    ) -> Result<(), RequestError> {
+        let mut names = client.children(&self.layout.history()).await?.unwrap_or_default();
+        let surplus = names.len().saturating_sub(KEPT_WITNESSES).min(MAX_EXAMINED);
+        // At random, so that live witnesses don't hide the others for good.
+        names.sort_by_cached_key(|_| Uuid::new_v4());
+        let mut deletions = Vec::new();
+        for name in &names[..surplus] {
+            let path = self.layout.witness(name);
+            deletions.push(Box::pin(async move {
+                let stat = client.exists(&path).await?;
+                let is_idle =
+                    stat.is_some_and(|it| time.is_past(time.at(it.mtime).after(MAX_IDLE)));
+                if is_idle { client.delete(&path).await } else { Ok(()) }
+            }));
+        }
+        join_all(deletions).await.into_iter().collect()
+    }
+
+    /// Notes if `head` is stopped. Returns the latest generation that was.
+    fn remember_stop(&self, head: &Head) -> Option<u64> {
+        let mut stopped = self.stopped.lock().unwrap_or_else(PoisonError::into_inner);
+        *stopped = (*stopped).max(head.stopped.is_some().then_some(head.generation));
+        *stopped
+    }
+
+    /// Forgets all writes from before the loss that `head` accepts.
+    fn advance(&self, head: &Head) {
+        let mut witness = self.lock();
+        if head.generation <= witness.generation {
+            return;
+        }
+        if witness.newest().is_some() {
+            let accepted = head.accepted_loss.as_deref();
+            tracing::warn!(
+                target: TARGET,
+                accepted,
+                "loss of data accepted, retries of lost keys run again"
+            );
+        }
+        *witness = new_witness(&self.layout, head.generation);
+        self.generation.store(head.generation, Ordering::SeqCst);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Arc<Witness>> {
+        self.witness.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn new_witness(layout: &Layout, generation: u64) -> Arc<Witness> {
+    Arc::new(Witness::new(layout.witness(Uuid::new_v4().simple()), generation))
+}
+
+/// Not final: the gateway starts, reports the reason, and continues once that is gone.
+fn unusable(layout: &Layout, reason: String) -> OpenError {
+    OpenError::Root { root: layout.root().to_owned(), reason, is_final: false }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_head_from_before_the_import_keeps_the_token_base() {
+        let history = History::new(Layout::new("/root"));
+        let imported = Some(Imported { source: Uuid::nil(), token_base: 7, zxid: 5 });
+        history.note_import(&Head { imported, ..Head::default() });
+        history.note_import(&Head::default());
+        assert_eq!(history.token_base(), 7);
+        assert!(history.is_imported(5) && !history.is_imported(6));
+    }
+}

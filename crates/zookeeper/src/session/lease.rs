@@ -1,0 +1,113 @@
+//! Computes from acknowledged writes how long a session's locks are certainly ours.
+
+use std::time::Duration;
+
+use oncegate_core::domain::BootInstant;
+
+/// The times that determine the length of a lease.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Terms {
+    /// The session timeout that the servers gave.
+    pub(crate) timeout: Duration,
+    /// The servers' tick time.
+    pub(crate) tick: Duration,
+}
+
+/// The acknowledged writes of one session that matter for its lease.
+///
+/// A write through a follower does not renew the session at the leader. The follower's next reply
+/// to the leader's ping does, half a tick later at most. So a write counts only after a *later*
+/// write, sent at least that much after its acknowledgement, was acknowledged as well. The later
+/// write proves that the follower was still connected to the leader when the ping was due.
+///
+/// An observer behind a follower (`observerMasterPort`) needs two pings, and is not supported.
+#[derive(Clone, Debug)]
+pub(super) struct Beats {
+    terms: Terms,
+    /// When the newest write that counts was sent.
+    counted: BootInstant,
+    /// Writes that do not count yet, oldest first.
+    waiting: Vec<Beat>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Beat {
+    sent: BootInstant,
+    acknowledged: BootInstant,
+}
+
+/// Allows for clocks that drift and tasks that are late.
+const MARGIN: Duration = Duration::from_secs(1);
+
+/// Allows for the time that the leader's ping and its reply take.
+const PING_MARGIN: Duration = Duration::from_millis(500);
+
+const MIN_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(1500);
+
+/// Of writes closer together than this, only the first is remembered.
+const MIN_DISTANCE: Duration = Duration::from_millis(100);
+
+// === impl Terms ===
+
+impl Terms {
+    /// How long after a write's acknowledgement a later write must be sent to prove it.
+    pub(crate) fn proof(self) -> Duration {
+        self.tick / 2 + PING_MARGIN
+    }
+
+    /// The time from an acknowledgement to the next heartbeat.
+    pub(crate) fn heartbeat(self) -> Duration {
+        self.proof().max(MIN_HEARTBEAT_INTERVAL)
+    }
+
+    /// How long a write that counts renews the lease for, from the moment it was sent.
+    pub(crate) fn length(self) -> Duration {
+        self.timeout.saturating_sub(self.tick / 2 + MARGIN)
+    }
+
+    /// What is left of the lease in normal operation, just before a heartbeat is acknowledged.
+    /// Zero if the session is too short for a lease.
+    pub(crate) fn shortest_lease(self) -> Duration {
+        self.length().saturating_sub(2 * self.heartbeat())
+    }
+}
+
+// === impl Beats ===
+
+impl Beats {
+    /// Starts at the moment when the session was requested. It did not exist then, so its timeout
+    /// began later.
+    pub(crate) fn new(terms: Terms, requested_at: BootInstant) -> Self {
+        Self { terms, counted: requested_at, waiting: Vec::new() }
+    }
+
+    /// Never renews a lease that has ended: attempts that saw the end rely on the session ending, too.
+    pub(crate) fn acknowledged(&mut self, sent: BootInstant, acknowledged: BootInstant) {
+        if acknowledged >= self.lease_until() {
+            return;
+        }
+        let proof = self.terms.proof();
+        let is_proved = |beat: &Beat| beat.acknowledged.after(proof) <= sent;
+        for beat in self.waiting.iter().filter(|beat| is_proved(beat)) {
+            self.counted = self.counted.max(beat.sent);
+        }
+        let counted = self.counted;
+        self.waiting.retain(|beat| beat.sent > counted);
+        let newest = self.waiting.last().map(|beat| beat.sent);
+        if newest.is_none_or(|newest| newest.after(MIN_DISTANCE) <= sent) {
+            self.waiting.push(Beat { sent, acknowledged });
+        }
+    }
+
+    /// The session may have moved to a server that gives it only `timeout`. Returns whether that is
+    /// shorter.
+    pub(super) fn limit_timeout(&mut self, timeout: Duration) -> bool {
+        let is_shorter = timeout < self.terms.timeout;
+        self.terms.timeout = self.terms.timeout.min(timeout);
+        is_shorter
+    }
+
+    pub(super) fn lease_until(&self) -> BootInstant {
+        self.counted.after(self.terms.length())
+    }
+}

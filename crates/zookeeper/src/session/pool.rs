@@ -1,0 +1,397 @@
+//! Keeps the sessions of this gateway: each slot has one, and replaces it when it is lost.
+
+use std::{fmt, sync::Arc, time::Duration};
+
+use oncegate_core::{
+    domain::{KeyId, Secret},
+    telemetry::ensemble::{self, OperationMetrics, SessionLoss, SessionMetrics},
+};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep, timeout_at},
+};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use zookeeper_client::{CreateMode, SessionState};
+
+use super::{
+    Opened, Session,
+    client::Client,
+    connect::{Connected, connect, ensure_lease},
+    end::end,
+    error::OpenError,
+    group::MAX_STEPS,
+    heartbeats::{beat, lapsed},
+    history::History,
+    id::prepare_guarded,
+    lease::Terms,
+    packets::PacketLimit,
+    rotation::{Rotation, Turn},
+    time::ServerTime,
+    timeouts::ShortestTimeout,
+};
+use crate::{
+    agreement::{agree, ensure_open, renewal},
+    paths::Layout,
+    pause::backoff,
+    records::moved,
+    settings::Settings,
+    tls::Tls,
+};
+
+const TARGET: &str = "oncegate::ledger::zookeeper::session::pool";
+
+/// The sessions of this gateway, one in each slot.
+pub(crate) struct SessionPool {
+    settings: Settings,
+    layout: Layout,
+    pub(crate) tls: Option<Arc<Tls>>,
+    slots: Vec<watch::Sender<Option<Arc<Session>>>>,
+    /// Incremented whenever a slot changes.
+    changed: watch::Sender<u64>,
+    /// Why the last attempt to open a session failed.
+    trouble: watch::Sender<Option<Arc<OpenError>>>,
+    pub(crate) time: Arc<ServerTime>,
+    pub(crate) history: History,
+    shortest_timeout: ShortestTimeout,
+    rotation: Rotation,
+    pub(crate) packets: PacketLimit,
+    closing: CancellationToken,
+    tasks: TaskTracker,
+    metrics: OperationMetrics,
+}
+
+/// Enough to fill two transactions: some begin while others end.
+const MANY_ATTEMPTS: usize = 2 * MAX_STEPS;
+
+// === impl SessionPool ===
+
+impl SessionPool {
+    pub(crate) fn new(settings: Settings, layout: Layout, tls: Option<Arc<Tls>>) -> Arc<Self> {
+        let time = Arc::new(ServerTime::new(settings.clock.clone()));
+        let slots =
+            (0..settings.ensemble.sessions.max(1)).map(|_| watch::Sender::new(None)).collect();
+        let metrics = OperationMetrics::new();
+        Arc::new(Self {
+            packets: PacketLimit::new(settings.clone(), tls.clone(), metrics.clone()),
+            history: History::new(layout.clone()),
+            settings,
+            layout,
+            tls,
+            slots,
+            changed: watch::Sender::new(0),
+            trouble: watch::Sender::new(None),
+            time,
+            shortest_timeout: ShortestTimeout::default(),
+            rotation: Rotation::default(),
+            closing: CancellationToken::new(),
+            tasks: TaskTracker::new(),
+            metrics,
+        })
+    }
+
+    /// Opens a session in every slot, and another one whenever a session is lost.
+    pub(crate) fn start(self: &Arc<Self>, runtime: &tokio::runtime::Handle) {
+        for slot in 0..self.slots.len() {
+            let sessions = Arc::clone(self);
+            self.tasks.spawn_on(async move { sessions.keep(slot).await }, runtime);
+        }
+        let pool = Arc::clone(self);
+        let comparing = async move {
+            let Self { shortest_timeout, settings, tls, closing, .. } = &*pool;
+            let comparing = shortest_timeout.compare(settings, tls.as_deref(), || pool.all());
+            closing.run_until_cancelled(comparing).await;
+        };
+        self.tasks.spawn_on(comparing, runtime);
+        self.tasks.close();
+    }
+
+    /// Returns a session whose lease runs. Prefers connected ones that do not retire.
+    ///
+    /// Up to a number of attempts all use the first session, so that more steps share a transaction.
+    /// Above that, each key has a session that it belongs to.
+    pub(crate) fn usable(&self, key: &KeyId) -> Option<Arc<Session>> {
+        let has_few = self.of(0).is_some_and(|session| session.attempt_count() < MANY_ATTEMPTS);
+        let first = if has_few { 0 } else { usize::from(key.as_bytes()[1]) };
+        let usable = || {
+            let slots = (0..self.slots.len()).map(|n| (first + n) % self.slots.len());
+            slots.filter_map(|slot| self.of(slot)).filter(|session| session.is_leased())
+        };
+        let connected = || usable().filter(|session| session.is_connected());
+        let lasting = connected().find(|session| !self.rotation.is_retiring(session));
+        lasting.or_else(|| connected().next()).or_else(|| usable().next())
+    }
+
+    /// Waits for a [`usable`](Self::usable) session.
+    pub(crate) async fn usable_until(&self, key: &KeyId, until: Instant) -> Option<Arc<Session>> {
+        let mut changed = self.changed.subscribe();
+        loop {
+            changed.mark_unchanged();
+            if let Some(session) = self.usable(key) {
+                return Some(session);
+            }
+            let change = timeout_at(until, changed.changed()).await;
+            if !matches!(change, Ok(Ok(()))) {
+                return None;
+            }
+        }
+    }
+
+    pub(crate) fn any(&self) -> Option<Arc<Session>> {
+        (0..self.slots.len()).filter_map(|slot| self.of(slot)).find(|session| session.is_leased())
+    }
+
+    pub(crate) fn all(&self) -> Vec<Arc<Session>> {
+        (0..self.slots.len()).filter_map(|slot| self.of(slot)).collect()
+    }
+
+    fn of(&self, slot: usize) -> Option<Arc<Session>> {
+        self.slots[slot].borrow().clone()
+    }
+
+    pub(crate) fn trouble(&self) -> Option<Arc<OpenError>> {
+        self.trouble.borrow().clone()
+    }
+
+    /// Resolves with the first usable session, or with an error that no retry can fix.
+    pub(crate) async fn first(&self) -> Result<(), Arc<OpenError>> {
+        let (mut changed, mut trouble) = (self.changed.subscribe(), self.trouble.subscribe());
+        loop {
+            if self.any().is_some() {
+                return Ok(());
+            }
+            if let Some(error) = trouble.borrow_and_update().clone().filter(|e| e.is_final()) {
+                return Err(error);
+            }
+            // Both senders live as long as `self`.
+            tokio::select! {
+                _ = changed.changed() => {}
+                _ = trouble.changed() => {}
+            }
+        }
+    }
+
+    /// Ends every session, without waiting for it.
+    pub(crate) fn stop(&self) {
+        self.closing.cancel();
+    }
+
+    /// Resolves once every slot has a session.
+    pub(crate) async fn all_open(&self) {
+        let mut changed = self.changed.subscribe();
+        while (0..self.slots.len()).any(|slot| self.of(slot).is_none()) {
+            // The sender lives as long as `self`.
+            drop(changed.changed().await);
+        }
+    }
+
+    /// Resolves when the sessions are about to end.
+    pub(crate) async fn closing(&self) {
+        self.closing.cancelled().await;
+    }
+
+    /// Ends every session, and waits until that is done.
+    pub(crate) async fn close(&self) {
+        self.closing.cancel();
+        self.tasks.wait().await;
+    }
+
+    async fn keep(self: Arc<Self>, slot: usize) {
+        let (mut failures, mut turn) = (0, None);
+        while !self.closing.is_cancelled() {
+            let opened = tokio::select! {
+                opened = self.open(slot) => opened,
+                () = self.closing.cancelled() => return,
+            };
+            match opened {
+                Ok((session, password)) => {
+                    failures = 0;
+                    self.trouble.send_replace(None);
+                    self.publish(slot, Some(Arc::clone(&session)));
+                    if let Some(shortest) = self.shortest_timeout.get() {
+                        session.limit_timeout(shortest);
+                    }
+                    self.shortest_timeout.ask_again();
+                    tracing::info!(
+                        target: TARGET,
+                        slot,
+                        session_id = format_args!("{:#x}", session.id),
+                        timeout = ?session.terms.timeout,
+                        "session opened"
+                    );
+                    drop(turn.take());
+                    turn = self.serve(&session, password).await;
+                    // Its locks must not vanish before the attempts of the lost session have taken
+                    // their places in the queues again, with another session. So the next one
+                    // opens first.
+                    let ending = end(session, self.closing.clone());
+                    if self.closing.is_cancelled() {
+                        ending.await;
+                    } else {
+                        self.tasks.spawn(ending);
+                    }
+                }
+                Err(error) => {
+                    tracing::warn!(
+                        target: TARGET,
+                        slot,
+                        error = &error as &dyn std::error::Error,
+                        "no session"
+                    );
+                    self.trouble.send_replace(Some(Arc::new(error)));
+                    failures += 1;
+                }
+            }
+            tokio::select! {
+                () = sleep(backoff(failures)) => {}
+                () = self.closing.cancelled() => {}
+            }
+        }
+    }
+
+    /// Also returns the SASL password that the session has logged in with.
+    async fn open(&self, slot: usize) -> Result<(Arc<Session>, Option<Secret>), OpenError> {
+        let settings = &self.settings;
+        let requested_at = settings.clock.boot();
+        let Connected { library, terms, acls, password } =
+            connect(settings, &settings.ensemble.servers, self.tls.as_deref()).await?;
+        // The session may move to the server that gives the shortest timeout.
+        let shortest = self.shortest_timeout.get().unwrap_or(terms.timeout);
+        ensure_lease(Terms { timeout: shortest.min(terms.timeout), ..terms })?;
+        let id = library.session_id().0;
+        if terms.timeout != settings.ensemble.session_timeout {
+            tracing::warn!(
+                target: TARGET,
+                asked = ?settings.ensemble.session_timeout,
+                negotiated = ?terms.timeout,
+                "the servers gave another session timeout than ledger.zookeeper.session_timeout"
+            );
+        }
+        let client = Client::new(library, acls, self.metrics.clone());
+        prepare_guarded(&client, &self.layout, &settings.key_rules.id).await?;
+        let fence = self.history.admit(&client, settings).await?;
+        let rules = settings.key_rules.get();
+        if let Some(rules) = &rules {
+            // A gateway with conflicting rules must not decide which record store the ledger uses.
+            renewal(&client, &self.layout, &**rules, &self.time).await?;
+        } else {
+            let root = client.get(self.layout.root()).await;
+            let root = root.map_err(|error| OpenError::root(&self.layout, &error))?;
+            ensure_open(&client, &self.layout, &root.map(|it| it.data).unwrap_or_default()).await?;
+        }
+        let store = match &settings.records {
+            Some((store, _)) => Some(moved::bind(&client, &self.layout, &**store).await?),
+            None => None,
+        };
+        let heartbeat = store.map(|id| id.to_string().into_bytes()).unwrap_or_default();
+        let path = self.layout.heartbeat(&settings.gateway, id);
+        let created = client.create(&path, &heartbeat, CreateMode::Ephemeral).await;
+        let (_, stat) = created.map_err(|error| OpenError::root(&self.layout, &error))?;
+        self.time.observe(stat.mtime);
+        // Only now the servers' time is certainly known, by which old rules end.
+        if let Some(rules) = rules
+            && let Err(error) = agree(&client, &self.layout, &*rules, &self.time).await
+        {
+            // Otherwise this gateway would seem to run until its session expires.
+            drop(client.delete(&path).await);
+            return Err(error);
+        }
+        // After the creation of the heartbeat node: see there.
+        match store {
+            Some(store) => moved::confirm(&client, &self.layout, store).await?,
+            None => moved::refuse_if_moved(&client, &self.layout).await?,
+        }
+        // One session of each gateway is a candidate in the election of the sweeper.
+        let candidate = if slot == 0 {
+            let election = self.layout.election();
+            let mode = CreateMode::EphemeralSequential;
+            let created = client.create(&election, settings.gateway.as_bytes(), mode).await;
+            Some(created.map_err(|error| OpenError::root(&self.layout, &error))?.0)
+        } else {
+            None
+        };
+        self.history.enroll(&client, &fence.witness, &self.time).await?;
+        let session = Session::new(Opened {
+            id,
+            slot,
+            client,
+            heartbeat_path: path,
+            heartbeat,
+            candidate,
+            terms,
+            fence,
+            requested_at,
+            clock: settings.clock.clone(),
+            time: Arc::clone(&self.time),
+        });
+        // Saves the first request a read. If this fails, that request reads the root itself.
+        drop(session.root.get(&session.client, &self.layout, &settings.key_rules).await);
+        Ok((Arc::new(session), password))
+    }
+
+    /// Keeps the session alive until it is lost, retires or the pool closes. Then aborts its attempts.
+    async fn serve(&self, session: &Arc<Session>, password: Option<Secret>) -> Option<Turn<'_>> {
+        let retired = self.rotation.retire(session, password, &self.settings, self.tls.as_deref());
+        let mut turn = None;
+        let metrics = SessionMetrics::new(session.slot);
+        metrics.state(ensemble::SessionState::Connected);
+        let loss = tokio::select! {
+            loss = self.ended(session, &metrics) => Some(loss),
+            () = beat(session) => Some(SessionLoss::Expired),
+            () = session.lost.cancelled() => Some(SessionLoss::Expired),
+            () = lapsed(session, &metrics) => Some(SessionLoss::Lease),
+            () = self.closing.cancelled() => None,
+            taken = retired => {
+                turn = Some(taken);
+                None
+            }
+        };
+        // Before the session ends: once it has ended, others can take its locks.
+        session.lost.cancel();
+        self.publish(session.slot, None);
+        metrics.lease(Duration::ZERO);
+        metrics.state(ensemble::SessionState::Lost);
+        if let Some(loss) = loss {
+            ensemble::session_lost(loss);
+            tracing::error!(
+                target: TARGET,
+                slot = session.slot,
+                session_id = format_args!("{:#x}", session.id),
+                reason = loss.label(),
+                attempts = session.attempt_count(),
+                "session lost"
+            );
+        }
+        turn
+    }
+
+    /// Resolves when the servers have ended the session.
+    async fn ended(&self, session: &Session, metrics: &SessionMetrics) -> SessionLoss {
+        let Some(mut watcher) = session.client.watcher() else { return SessionLoss::Expired };
+        loop {
+            match watcher.changed().await {
+                SessionState::Expired | SessionState::Closed => return SessionLoss::Expired,
+                SessionState::AuthFailed => return SessionLoss::Auth,
+                SessionState::Disconnected => {
+                    tracing::warn!(target: TARGET, slot = session.slot, "session suspended");
+                    metrics.state(ensemble::SessionState::Suspended);
+                }
+                SessionState::SyncConnected | SessionState::ConnectedReadOnly => {
+                    tracing::info!(target: TARGET, slot = session.slot, "session connected");
+                    metrics.state(ensemble::SessionState::Connected);
+                    self.shortest_timeout.ask_again();
+                }
+            }
+        }
+    }
+
+    fn publish(&self, slot: usize, session: Option<Arc<Session>>) {
+        self.slots[slot].send_replace(session);
+        self.changed.send_modify(|changes| *changes += 1);
+    }
+}
+
+impl fmt::Debug for SessionPool {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SessionPool").field("sessions", &self.all()).finish_non_exhaustive()
+    }
+}

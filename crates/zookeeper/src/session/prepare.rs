@@ -1,0 +1,86 @@
+//! Creates the nodes above all keys.
+
+use std::collections::HashSet;
+
+use oncegate_core::telemetry;
+use zookeeper_client::CreateMode;
+
+use super::{
+    client::Client,
+    error::OpenError,
+    join::join_all,
+    request_error::{RequestError, ServerError},
+    time::stamp,
+};
+use crate::paths::{self, Layout};
+
+const TARGET: &str = "oncegate::ledger::zookeeper::session::prepare";
+
+/// Creates the root, its shards, `gateways` and `unknown`. Only reads if they exist.
+pub(crate) async fn prepare(client: &Client, layout: &Layout) -> Result<(), OpenError> {
+    let children = client.children(layout.root()).await;
+    let existing: HashSet<String> = match children {
+        Ok(Some(children)) => children.into_iter().collect(),
+        Ok(None) => {
+            create_root(client, layout).await?;
+            HashSet::new()
+        }
+        Err(error) => return Err(OpenError::root(layout, &error)),
+    };
+    let shards = (0..Layout::SHARDS).map(|number| layout.shard(number));
+    let wanted = shards.chain([layout.gateways(), layout.hints()]);
+    let missing: Vec<String> =
+        wanted.filter(|path| !existing.contains(paths::name_of(path))).collect();
+    // In small groups, because other requests of the session need to get through.
+    for group in missing.chunks(64) {
+        let mut creations = Vec::new();
+        for path in group {
+            creations.push(Box::pin(create(client, path)));
+        }
+        for creation in join_all(creations).await {
+            creation.map_err(|error| OpenError::root(layout, &error))?;
+        }
+    }
+    let root = client.exists(layout.root()).await;
+    if let Some(root) = root.map_err(|error| OpenError::root(layout, &error))? {
+        telemetry::ledger_created(stamp(root.ctime));
+    }
+    Ok(())
+}
+
+/// Creates the root and its missing parents. Goes up only as far as needed, because the servers check
+/// the right to create a node before they check whether it exists.
+pub(crate) async fn create_root(client: &Client, layout: &Layout) -> Result<(), OpenError> {
+    let root = layout.root();
+    let mut missing = vec![root];
+    while let Some(path) = missing.pop() {
+        match client.create(path, b"", CreateMode::Persistent).await {
+            Ok(_) if path == root => tracing::warn!(
+                target: TARGET,
+                root,
+                "new ledger created, it has no keys"
+            ),
+            Ok(_) => tracing::warn!(
+                target: TARGET,
+                path,
+                "parent of the root created; with ledger.zookeeper.auth, it is closed to other users"
+            ),
+            Err(error) if error.is_refused_with(&ServerError::NodeExists) => {}
+            Err(error) => match path.rfind('/') {
+                Some(end @ 1..) if error.is_refused_with(&ServerError::NoNode) => {
+                    missing.extend([path, &path[..end]]);
+                }
+                _ => return Err(OpenError::root(layout, &error)),
+            },
+        }
+    }
+    Ok(())
+}
+
+/// Creates a node unless it exists.
+pub(crate) async fn create(client: &Client, path: &str) -> Result<(), RequestError> {
+    match client.create(path, b"", CreateMode::Persistent).await {
+        Err(error) if !error.is_refused_with(&ServerError::NodeExists) => Err(error),
+        Ok(_) | Err(_) => Ok(()),
+    }
+}

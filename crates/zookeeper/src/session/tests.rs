@@ -1,0 +1,154 @@
+//! A lease ends before the servers can end the session, whatever pauses or fails.
+
+use std::time::Duration;
+
+use oncegate_core::domain::{BootInstant, Clock, Timestamp};
+use proptest::prelude::*;
+use zookeeper_client::{MultiWriteResult, Stat};
+
+use super::{
+    lease::{Beats, Terms},
+    op::Op,
+    witness::{Fence, Witness},
+};
+
+const TERMS: Terms = Terms { timeout: Duration::from_secs(12), tick: Duration::from_secs(2) };
+
+fn zero() -> BootInstant {
+    Clock::manual(Timestamp::from_millis(0)).0.boot()
+}
+
+fn at(millis: u64) -> BootInstant {
+    zero().after(Duration::from_millis(millis))
+}
+
+fn left(beats: &Beats, now: u64) -> Duration {
+    beats.lease_until().since(at(now))
+}
+
+#[test]
+fn the_lease_of_a_new_session_begins_when_it_is_requested() {
+    assert_eq!(left(&Beats::new(TERMS, at(0)), 0), Duration::from_secs(10));
+}
+
+#[test]
+fn a_single_write_does_not_renew_the_lease() {
+    let mut beats = Beats::new(TERMS, at(0));
+    beats.acknowledged(at(5_000), at(5_001));
+    assert_eq!(left(&beats, 0), Duration::from_secs(10));
+}
+
+#[test]
+fn a_write_counts_once_a_later_one_proves_that_the_leader_knows() {
+    let mut beats = Beats::new(TERMS, at(0));
+    beats.acknowledged(at(1_000), at(1_010));
+    // Too early: the leader's ping may not have been due in between.
+    beats.acknowledged(at(2_509), at(2_520));
+    assert_eq!(left(&beats, 0), Duration::from_secs(10));
+    beats.acknowledged(at(2_620), at(2_630));
+    assert_eq!(left(&beats, 0), Duration::from_secs(11));
+}
+
+#[test]
+fn a_late_heartbeat_does_not_revive_a_lease_that_has_ended() {
+    for (reply, lease_until) in [(9_999, 11_000), (10_000, 10_000), (10_001, 10_000)] {
+        let mut beats = Beats::new(TERMS, at(0));
+        beats.acknowledged(at(1_000), at(1_010));
+        beats.acknowledged(at(3_000), at(reply));
+        assert_eq!(beats.lease_until(), at(lease_until), "{reply}");
+    }
+}
+
+// A gateway pauses for 8 s and sends one heartbeat. Then its follower loses the leader.
+#[test]
+fn after_a_pause_the_lease_is_short() {
+    let mut beats = Beats::new(TERMS, at(0));
+    for beat in [0, 1_600, 3_200] {
+        beats.acknowledged(at(beat), at(beat + 5));
+    }
+    beats.acknowledged(at(11_200), at(11_205));
+    // The newest write that is proved is the one before the pause.
+    assert_eq!(beats.lease_until(), at(3_200 + 10_000));
+}
+
+#[test]
+fn in_normal_operation_most_of_the_lease_is_left() {
+    let mut beats = Beats::new(TERMS, at(0));
+    let mut now = 0;
+    for _ in 0..50 {
+        beats.acknowledged(at(now), at(now + 3));
+        now += 3 + 1_500;
+    }
+    let last = now - 1_503;
+    assert!(left(&beats, last) >= Duration::from_millis(8_400), "{:?}", left(&beats, last));
+    let latency = Duration::from_millis(6);
+    assert!(left(&beats, now) + latency >= TERMS.shortest_lease());
+}
+
+#[test]
+fn a_session_ends_if_its_witness_went_back_whatever_the_transaction_id() {
+    const NEXT_EPOCH: i64 = 2 << 32;
+    let stat = |version, mzxid| Stat {
+        czxid: 1,
+        mzxid,
+        ctime: 0,
+        mtime: 0,
+        version,
+        cversion: 0,
+        aversion: 0,
+        ephemeral_owner: 0,
+        data_length: 0,
+        num_children: 0,
+        pzxid: 1,
+    };
+    for (before, after, is_lost) in [
+        (7, 8, false),
+        (7, 20, false),
+        (i32::MAX, i32::MIN, false),
+        (7, 7, true),
+        (i32::MIN, i32::MAX, true),
+    ] {
+        let witness = Witness::new("/witness".to_owned(), 0);
+        witness.record(&stat(before, 100));
+        let fence = Fence::new(witness.into(), Op::Check { path: "/".to_owned() });
+        let written = MultiWriteResult::SetData { stat: stat(after, NEXT_EPOCH) };
+        let reply = fence.verify(fence.witness.newest(), 0, Ok(vec![written]));
+        assert_eq!([reply.is_err(), fence.lost.is_cancelled()], [is_lost; 2], "{before}, {after}");
+    }
+}
+
+proptest! {
+    /// Models the servers. While a follower is connected to the leader, its answer to the leader's
+    /// ping renews the session every half tick. The leader ends a session one timeout later.
+    ///
+    /// Heartbeats go out whether or not the ones before are answered, and the answers keep their
+    /// order.
+    #[test]
+    fn a_lease_ends_before_the_servers_end_the_session(
+        beats in prop::collection::vec((1_u64..6_000, prop_oneof![0_u64..900, 0_u64..6_000]), 1..40),
+        cut_after in 0_usize..40,
+        phase in 0_u64..1_000,
+    ) {
+        let mut lease = Beats::new(TERMS, at(0));
+        // When the session was last renewed at the leader. Its creation counts, too.
+        let mut touched = 0_u64;
+        let (mut sent, mut answered) = (0_u64, 0_u64);
+        let mut seen = Vec::new();
+        // After the cut, the follower forwards nothing.
+        for (gap, latency) in beats.into_iter().take(cut_after) {
+            sent += gap;
+            answered = answered.max(sent + latency);
+            seen.push((sent, answered));
+            // The follower may have received a write only a moment before its answer. It was still
+            // connected when this one was sent.
+            let ping = (sent.saturating_sub(phase) / 1_000) * 1_000 + phase;
+            let renewing = seen.iter().filter(|(_, answered)| *answered <= ping && ping <= sent);
+            if let Some((newest, _)) = renewing.max() {
+                touched = touched.max(*newest);
+            }
+            lease.acknowledged(at(sent), at(answered));
+        }
+        let ended = at(touched).after(TERMS.timeout);
+        prop_assert!(lease.lease_until() <= ended);
+    }
+}

@@ -1,0 +1,151 @@
+//! Tells the servers' time, from the stamps of this gateway's own writes.
+
+use std::{
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use oncegate_core::domain::{BootInstant, Clock, Timestamp};
+use oncegate_ledger::lifecycle::expiry;
+
+/// Starts from the newest stamp of a server, and goes on by boot time. A gateway's wall clock has
+/// no influence on it.
+#[derive(Debug)]
+pub(crate) struct ServerTime {
+    clock: Clock,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    newest: Option<(Timestamp, BootInstant)>,
+    /// The time that a test skipped, because it cannot move the servers' clocks.
+    #[cfg(test)]
+    passed: Vec<(Timestamp, Duration)>,
+}
+
+/// If two clocks differ by more than this, one of them is wrong.
+pub(crate) const MAX_DRIFT: Duration = Duration::from_mins(5);
+
+/// The servers' time lags behind by one round trip, so a smaller difference means nothing.
+const MAX_LAG: Duration = Duration::from_secs(1);
+
+/// How much older a stamp may be than one that was acknowledged before it.
+const MAX_DISORDER: Duration = Duration::from_secs(10);
+
+// === impl ServerTime ===
+
+impl ServerTime {
+    pub(crate) fn new(clock: Clock) -> Self {
+        Self { clock, state: Mutex::default() }
+    }
+
+    /// Takes the stamp of a write that was acknowledged just now.
+    pub(crate) fn observe(&self, mtime: i64) {
+        let (mtime, now) = (stamp(mtime), self.clock.boot());
+        let mut state = self.lock();
+        // Acknowledgements can arrive out of order. If the stamp is much older, the leader's clock
+        // was set back, or another server leads.
+        let is_newer = |newest: Timestamp| newest <= mtime || newest.since(mtime) > MAX_DISORDER;
+        if state.newest.is_none_or(|(newest, _)| is_newer(newest)) {
+            state.newest = Some((mtime, now));
+        }
+    }
+
+    /// The time now. It lags behind the servers by one round trip at most.
+    pub(crate) fn now(&self) -> Timestamp {
+        let state = self.lock();
+        state.now(self.real(&state))
+    }
+
+    /// The time from which new values count their retention.
+    pub(crate) fn retention_start(&self) -> Timestamp {
+        expiry::retention_start(self.now(), self.clock.wall())
+    }
+
+    /// The moment of a server's stamp.
+    pub(crate) fn at(&self, mtime: i64) -> Timestamp {
+        self.lock().shown(stamp(mtime))
+    }
+
+    /// Whether `moment` has certainly passed.
+    ///
+    /// While the leader's clock and this machine's differ by more than [`MAX_DRIFT`], one of them is
+    /// wrong, and nothing counts as passed. A record that lives too long repeats an old answer. One
+    /// that expires too early lets a payment run again.
+    pub(crate) fn is_past(&self, moment: Timestamp) -> bool {
+        self.now() >= moment && self.drift() <= MAX_DRIFT
+    }
+
+    /// How long ago `moment` was, at least. Another server may have stamped it, whose clock was
+    /// behind the present leader's. So a difference to this machine's clock does not count.
+    pub(crate) fn min_age(&self, moment: Timestamp) -> Duration {
+        self.now().since(moment).saturating_sub(self.drift().saturating_sub(MAX_LAG))
+    }
+
+    /// The latest moment that has certainly passed, by the rule of [`is_past`](Self::is_past).
+    pub(crate) fn last_expiry(&self) -> Timestamp {
+        if self.drift() <= MAX_DRIFT { self.now() } else { Timestamp::from_millis(0) }
+    }
+
+    /// The difference between this machine's wall clock and the servers'.
+    pub(crate) fn drift(&self) -> Duration {
+        let (wall, now) = (self.clock.wall(), self.real(&self.lock()));
+        now.since(wall).max(wall.since(now))
+    }
+
+    fn real(&self, state: &State) -> Timestamp {
+        let Some((newest, at)) = state.newest else { return self.clock.wall() };
+        newest.after(self.clock.boot().since(at))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Skips `duration`. The servers of a test share this machine's clock.
+    #[cfg(test)]
+    pub(crate) fn pass(&self, duration: Duration) {
+        self.lock().passed.push((self.clock.wall(), duration));
+    }
+
+    #[cfg(test)]
+    pub(crate) fn passed(&self) -> Vec<(Timestamp, Duration)> {
+        self.lock().passed.clone()
+    }
+
+    #[cfg(test)]
+    pub(crate) fn set_passed(&self, passed: Vec<(Timestamp, Duration)>) {
+        self.lock().passed = passed;
+    }
+}
+
+// === impl State ===
+
+#[cfg(not(test))]
+#[expect(clippy::unused_self, reason = "only tests let time pass")]
+impl State {
+    fn now(&self, real: Timestamp) -> Timestamp {
+        real
+    }
+
+    fn shown(&self, real: Timestamp) -> Timestamp {
+        real
+    }
+}
+
+#[cfg(test)]
+impl State {
+    fn now(&self, real: Timestamp) -> Timestamp {
+        self.passed.iter().fold(real, |now, (_, duration)| now.after(*duration))
+    }
+
+    fn shown(&self, real: Timestamp) -> Timestamp {
+        let passed = self.passed.iter().filter(|(at, _)| *at <= real);
+        passed.fold(real, |shown, (_, duration)| shown.after(*duration))
+    }
+}
+
+pub(super) fn stamp(mtime: i64) -> Timestamp {
+    Timestamp::from_millis(u64::try_from(mtime).unwrap_or_default())
+}

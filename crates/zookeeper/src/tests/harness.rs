@@ -1,0 +1,140 @@
+//! Starts and kills ledgers in one real ensemble. Each test has a root of its own.
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_core::domain::Clock;
+use oncegate_ledger::{
+    CurrentRules, Ledger, Operator,
+    suite::{Harness, operator::OperatorHarness},
+};
+use uuid::Uuid;
+
+use crate::{
+    Ensemble, Settings, Sweep, ZooKeeper,
+    record_store::{Pace, memory::Memory},
+};
+
+/// The servers of the ensemble.
+pub(super) fn servers() -> Vec<String> {
+    let servers = std::env::var("ONCEGATE_TEST_ZK").unwrap_or_default();
+    assert!(
+        !servers.is_empty(),
+        "ONCEGATE_TEST_ZK lists no servers (host:port,...): run tests/run.sh, which starts some"
+    );
+    servers.split(',').map(str::to_owned).collect()
+}
+
+pub(super) fn settings(root: &str) -> Settings {
+    Settings {
+        ensemble: Ensemble {
+            servers: servers(),
+            root: root.to_owned(),
+            session_timeout: Duration::from_secs(8),
+            tick_time: Duration::from_millis(500),
+            sessions: 2,
+            tls: None,
+            auth: Vec::new(),
+        },
+        timeout: Duration::from_secs(10),
+        gateway: format!("gateway-{}", &Uuid::new_v4().simple().to_string()[..8]).into(),
+        clock: Clock::system(),
+        sweep: Sweep::default(),
+        key_rules: CurrentRules::default(),
+        records: None,
+    }
+}
+
+/// Waits between two polls, which leaves the CPU to the servers.
+pub(super) async fn poll_interval() {
+    tokio::time::sleep(Duration::from_millis(20)).await;
+}
+
+pub(super) fn new_root() -> String {
+    format!("/test-{}", Uuid::new_v4().simple())
+}
+
+pub(super) async fn open(root: &str) -> Arc<ZooKeeper> {
+    Arc::new(ZooKeeper::open(settings(root)).await.expect("the ensemble gives a session"))
+}
+
+/// Settings of a gateway that moves its records to `store`.
+pub(super) fn with_records(root: &str, store: &Arc<Memory>, pace: Pace) -> Settings {
+    Settings { records: Some((Arc::clone(store) as _, pace)), ..settings(root) }
+}
+
+/// With `MOVES`, completed records leave the ensemble at once, while the test goes on.
+pub(super) struct EnsembleHarness<const MOVES: bool> {
+    ledger: Arc<ZooKeeper>,
+    settings: Settings,
+    dead: Vec<Arc<ZooKeeper>>,
+}
+
+const AT_ONCE: Pace = Pace {
+    interval: Duration::from_millis(200),
+    overlap: Duration::ZERO,
+    max_waiting: u32::MAX,
+    moves: true,
+};
+
+// === impl EnsembleHarness ===
+
+impl<const MOVES: bool> EnsembleHarness<MOVES> {
+    /// Starts another gateway after the former one has ended.
+    async fn replace(&mut self) -> Arc<ZooKeeper> {
+        let passed = self.ledger.core.time().passed();
+        let ledger = ZooKeeper::open(self.settings.clone()).await;
+        let ledger = Arc::new(ledger.expect("the ensemble gives a session"));
+        ledger.core.time().set_passed(passed);
+        std::mem::replace(&mut self.ledger, ledger)
+    }
+}
+
+impl<const MOVES: bool> OperatorHarness for EnsembleHarness<MOVES> {
+    const HAS_RECORD_STORE: bool = MOVES;
+
+    fn operator(&self) -> Arc<dyn Operator> {
+        Arc::clone(&self.ledger) as _
+    }
+}
+
+impl<const MOVES: bool> Harness for EnsembleHarness<MOVES> {
+    async fn start() -> Self {
+        let root = new_root();
+        let settings = if MOVES {
+            with_records(&root, &Arc::new(Memory::new()), AT_ONCE)
+        } else {
+            settings(&root)
+        };
+        let ledger = ZooKeeper::open(settings.clone()).await;
+        let ledger = Arc::new(ledger.expect("the ensemble gives a session"));
+        Self { ledger, settings, dead: Vec::new() }
+    }
+
+    fn ledger(&self) -> Arc<dyn Ledger> {
+        Arc::clone(&self.ledger) as _
+    }
+
+    async fn advance(&self, duration: Duration) {
+        // Servers stamp in milliseconds, so nothing may be written in the one where time is skipped.
+        tokio::time::sleep(Duration::from_millis(2)).await;
+        self.ledger.core.time().pass(duration);
+        tokio::time::sleep(Duration::from_millis(2)).await;
+    }
+
+    fn is_durable(&self) -> bool {
+        true
+    }
+
+    async fn crash(mut self) -> Self {
+        self.ledger.kill().await;
+        let dead = self.replace().await;
+        self.dead.push(dead);
+        self
+    }
+
+    async fn restart(mut self) -> Self {
+        self.ledger.close().await;
+        drop(self.replace().await);
+        self
+    }
+}

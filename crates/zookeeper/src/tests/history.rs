@@ -1,0 +1,41 @@
+//! The nodes above all keys: the parents of the root, and the witnesses.
+
+use std::time::Duration;
+
+use oncegate_ledger::Ledger;
+use zookeeper_client::{Acl, AuthId, Permission};
+
+use super::harness::{new_root, open};
+use crate::session::{connect::connect, join::join_all, prepare::create};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_nested_root_needs_rights_on_its_nearest_parent_only() {
+    let top = new_root();
+    let neighbour = open(&format!("{top}/apps/neighbour")).await;
+    let settings = &neighbour.core.settings;
+    let library = connect(settings, &settings.ensemble.servers, None).await.unwrap().library;
+    library.set_acl(&top, &[Acl::new(Permission::READ, AuthId::anyone())], None).await.unwrap();
+
+    open(&format!("{top}/apps/payments/ledger")).await.health().unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_witnesses_that_were_idle_for_a_month_are_deleted() {
+    let ledger = open(&new_root()).await;
+    let (core, session) = (&ledger.core, ledger.core.sessions.any().unwrap());
+    let client = &session.client;
+    let paths: Vec<_> = (0..299).map(|number| core.layout.witness(number)).collect();
+    let created = join_all(paths.iter().map(|path| Box::pin(create(client, path))).collect()).await;
+    assert!(created.iter().all(Result::is_ok));
+
+    for (days, expected) in [(29, 300..=300), (2, 256..=257)] {
+        // Stamps count milliseconds, and those before the skip must differ from those after it.
+        tokio::time::sleep(Duration::from_millis(2)).await;
+        core.time().pass(Duration::from_hours(days * 24));
+        assert!(session.barrier().await);
+        core.sessions.history.prune(client, core.time()).await.unwrap();
+        let left = client.children(&core.layout.history()).await.unwrap().unwrap().len();
+        assert!(expected.contains(&left), "{left}");
+    }
+    assert!(session.barrier().await, "the live witness was deleted");
+}
