@@ -16,7 +16,7 @@
 use std::{
     io,
     pin::Pin,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     task::{Context, Poll},
     time::Duration,
 };
@@ -31,6 +31,7 @@ use bytes::Bytes;
 use http::{HeaderMap, StatusCode, header};
 use http_body::{Body, Frame};
 use oncegate_core::domain::{Clock, without_bom};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::{net::TcpListener, time::sleep};
@@ -185,7 +186,7 @@ impl Body for Broken {
 
 impl Charges {
     fn execute(&self, order: Order, headers: &HeaderMap) -> Charge {
-        let mut charges = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut charges = self.0.lock();
         let header = |name| headers.get(name)?.to_str().ok().map(str::to_owned);
         let charge = Charge {
             id: format!("ch_{}", charges.len() + 1),
@@ -203,6 +204,6 @@ impl Charges {
     }
 
     fn all(&self) -> Vec<Charge> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.lock().clone()
     }
 }

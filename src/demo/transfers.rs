@@ -5,7 +5,7 @@
 
 use std::{
     collections::{HashMap, HashSet},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
 };
 
 use axum::{
@@ -17,6 +17,7 @@ use axum::{
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use oncegate_core::domain::Receipt;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use super::api::{Order, cut, json};
@@ -41,7 +42,7 @@ async fn transfer(State(database): State<Shared>, headers: HeaderMap, body: Byte
     };
     let mut response = match Order::read(&body) {
         Ok(order) => {
-            let mut database = database.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut database = database.lock();
             database.transfer(&order, receipt, &headers)
         }
         Err(refusal) => refusal.into_response(),
@@ -51,7 +52,7 @@ async fn transfer(State(database): State<Shared>, headers: HeaderMap, body: Byte
 }
 
 async fn history(State(database): State<Shared>) -> String {
-    database.lock().unwrap_or_else(PoisonError::into_inner).history.concat()
+    database.lock().history.concat()
 }
 
 // === impl Database ===

@@ -1,11 +1,6 @@
 //! Calls the service behind a verifier, within limits, and logs its outages.
 
-use std::{
-    io,
-    path::Path,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{io, path::Path, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{HeaderValue, Request, Response, StatusCode, Uri, header, uri::Scheme};
@@ -16,6 +11,7 @@ use oncegate_core::{
     text,
     tls::{Files, Mistake, Reloaded, Side, client_config},
 };
+use parking_lot::Mutex;
 use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{sync::Semaphore, task::spawn_blocking, time::timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -139,7 +135,7 @@ impl Service {
     /// Logs an outage, and returns what it means for a request.
     pub(super) fn report(&self, outage: &Outage) -> Refusal {
         let now = self.clock.boot();
-        let mut next = self.next_warning.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut next = self.next_warning.lock();
         if now >= *next {
             *next = now.after(WARNING_INTERVAL);
             tracing::warn!(verifier = &*self.name, error = %outage, "a verifier's source failed");
@@ -153,7 +149,7 @@ impl Service {
 
     /// Connections don't outlast the certificates that they were opened with.
     fn pool(&self) -> Arc<Pool> {
-        let mut pool = self.pool.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut pool = self.pool.lock();
         let current = self.tls.as_deref().map(Reloaded::current);
         if current.as_ref().map(Arc::as_ptr) != pool.1.as_ref().map(Arc::as_ptr) {
             *pool = (Arc::new(Pool::new(current.clone(), self.server_name.clone())), current);

@@ -2,14 +2,12 @@
 
 use std::{
     collections::HashMap,
-    sync::{
-        Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::atomic::{AtomicBool, Ordering},
     time::Duration,
 };
 
 use oncegate_core::domain::KeyId;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 /// How long a key is refused without reading it. After a read of a bad sector, the file has to be
@@ -31,7 +29,7 @@ pub(super) struct Damaged {
 impl Damaged {
     /// Refuses `key` for a while, unless too many keys are refused already.
     pub(super) fn add(&self, key: KeyId) {
-        let mut keys = self.keys();
+        let mut keys = self.keys.lock();
         keys.retain(|_, until| *until > Instant::now());
         if keys.len() < MAX_KEYS {
             keys.insert(key, Instant::now() + REFUSAL);
@@ -43,13 +41,9 @@ impl Damaged {
         if !self.any.load(Ordering::Relaxed) {
             return false;
         }
-        let mut keys = self.keys();
+        let mut keys = self.keys.lock();
         keys.retain(|_, until| *until > Instant::now());
         self.any.store(!keys.is_empty(), Ordering::Relaxed);
         keys.contains_key(key)
-    }
-
-    fn keys(&self) -> MutexGuard<'_, HashMap<KeyId, Instant>> {
-        self.keys.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -3,9 +3,10 @@
 //! A request checks them while it has the claim of its key, and keeps that until its intent is durable.
 //! So a request under later rules waits for the claim, and then finds the key.
 
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 
 use oncegate_ledger::{KeyRules, stored_rules::StoredRules};
+use parking_lot::{Mutex, RwLock};
 
 use super::{
     agreement::{RulesError, agree, overrule},
@@ -28,11 +29,11 @@ impl CurrentGeneration {
     }
 
     pub(super) fn get(&self) -> Arc<StoredRules> {
-        Arc::clone(&self.rules.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.rules.read())
     }
 
     pub(super) fn is(&self, rules: &Arc<StoredRules>) -> bool {
-        Arc::ptr_eq(&self.rules.read().unwrap_or_else(PoisonError::into_inner), rules)
+        Arc::ptr_eq(&self.rules.read(), rules)
     }
 
     /// Stores the rules of a reload. Blocks.
@@ -43,7 +44,7 @@ impl CurrentGeneration {
         time: &LedgerTime,
         mark: Mark,
     ) -> Result<(), RulesError> {
-        let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _writing = self.writing.lock();
         let text = agree(store, &*own, time, mark)?;
         self.publish(StoredRules::new(text, Some(own)));
         Ok(())
@@ -57,7 +58,7 @@ impl CurrentGeneration {
         text: Vec<u8>,
         mark: Mark,
     ) -> Result<(), StoreError> {
-        let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _writing = self.writing.lock();
         if self.is(read) {
             overrule(store, text.clone(), mark)?;
             self.publish(StoredRules::new(text, read.own.clone()));
@@ -66,6 +67,6 @@ impl CurrentGeneration {
     }
 
     fn publish(&self, rules: StoredRules) {
-        *self.rules.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(rules);
+        *self.rules.write() = Arc::new(rules);
     }
 }

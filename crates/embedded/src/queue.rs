@@ -1,10 +1,8 @@
 //! Operations that wait for the writer. The table of locks allows at most one per key.
 
-use std::{
-    mem,
-    sync::{Condvar, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{mem, time::Duration};
+
+use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::operation::Operation;
 
@@ -58,7 +56,7 @@ pub(super) struct Batch {
 impl Queue {
     /// Drops the operation if the queue is sealed.
     pub(super) fn push(&self, operation: Operation) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if state.stage == Stage::Sealed {
             // Dropping it frees a claim, or even ends a hold. That must not happen under this lock.
             drop(state);
@@ -70,14 +68,14 @@ impl Queue {
     }
 
     pub(super) fn reopen(&self) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.reopen = true;
         self.wake(state);
     }
 
     /// Ends the writer once the queue is empty.
     pub(super) fn close(&self) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if state.stage == Stage::Open {
             state.stage = Stage::Closing;
         }
@@ -87,7 +85,7 @@ impl Queue {
     /// Takes all waiting operations as one batch. Returns without any after `patience`, or when
     /// the queue is closed.
     pub(super) fn take(&self, patience: Duration, delay: BatchDelay) -> Batch {
-        let mut state = self.wait(self.state(), patience, 1);
+        let mut state = self.wait(self.state.lock(), patience, 1);
         if !state.operations.is_empty() {
             state = self.wait(state, delay.max, delay.operations);
         }
@@ -99,24 +97,24 @@ impl Queue {
     }
 
     pub(super) fn is_closing(&self) -> bool {
-        self.state().stage != Stage::Open
+        self.state.lock().stage != Stage::Open
     }
 
     pub(super) fn waiting(&self) -> usize {
-        self.state().operations.len()
+        self.state.lock().operations.len()
     }
 
     /// Takes all waiting operations at once. For the writer that is about to reopen the file, so a
     /// request for that is done, too.
     pub(super) fn drain(&self) -> Vec<Operation> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.reopen = false;
         mem::take(&mut state.operations)
     }
 
     /// Seals the queue if it is empty. Returns whether it is sealed.
     pub(super) fn seal(&self) -> bool {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if state.operations.is_empty() {
             state.stage = Stage::Sealed;
         }
@@ -135,8 +133,7 @@ impl Queue {
             return state;
         }
         state.awaited = Some(operations);
-        let waited = self.arrived.wait_timeout_while(state, patience, |s| !s.is_ready(operations));
-        let mut state = waited.unwrap_or_else(PoisonError::into_inner).0;
+        self.arrived.wait_while_for(&mut state, |s| !s.is_ready(operations), patience);
         state.awaited = None;
         state
     }
@@ -150,10 +147,6 @@ impl Queue {
         if awaited {
             self.arrived.notify_one();
         }
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,13 +1,10 @@
 //! Deletes expired values, a few at a time, by the ledger's own time.
 
-use std::{
-    ops::ControlFlow,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{ops::ControlFlow, time::Duration};
 
 use oncegate_core::{domain::Timestamp, telemetry};
 use oncegate_ledger::CurrentRules;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{
     retention::is_row_expired,
@@ -41,7 +38,7 @@ impl Sweeper {
     }
 
     pub(super) fn due_in(&self, now: Timestamp) -> Duration {
-        self.state().next_at.since(now)
+        self.state.lock().next_at.since(now)
     }
 
     /// Deletes one batch, if that is due.
@@ -53,7 +50,7 @@ impl Sweeper {
         mark: impl FnOnce() -> Mark,
     ) -> Result<(), StoreError> {
         let now = time.now();
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if now < state.next_at {
             return Ok(());
         }
@@ -103,9 +100,5 @@ impl Sweeper {
             state.next_at = now.after(self.settings.pause);
         }
         Ok(())
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

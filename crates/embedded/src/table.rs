@@ -3,13 +3,14 @@
 use std::{
     collections::hash_map,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicUsize, Ordering},
     },
 };
 
 use foldhash::HashMap;
 use oncegate_core::domain::{Fingerprint, KeyId};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, futures::OwnedNotified};
 
 const SHARDS: usize = 64;
@@ -80,7 +81,7 @@ impl Table {
     pub(super) fn held(&self) -> Vec<KeyId> {
         let mut held = Vec::new();
         for shard in &self.shards {
-            let shard = shard.lock().unwrap_or_else(PoisonError::into_inner);
+            let shard = shard.lock();
             let is_held =
                 |(key, entry): (&KeyId, &Entry)| entry.fingerprint.is_some().then_some(*key);
             held.extend(shard.iter().filter_map(is_held));
@@ -95,7 +96,7 @@ impl Table {
 
     fn shard(&self, key: &KeyId) -> MutexGuard<'_, HashMap<KeyId, Entry>> {
         let shard = usize::from(key.as_bytes()[0]) % SHARDS;
-        self.shards[shard].lock().unwrap_or_else(PoisonError::into_inner)
+        self.shards[shard].lock()
     }
 }
 

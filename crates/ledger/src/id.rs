@@ -1,7 +1,8 @@
 //! Distinguishes a ledger from an empty or foreign one in the same place.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use uuid::Uuid;
 
 use super::finding::Finding;
@@ -51,12 +52,12 @@ impl IdGuard {
     }
 
     pub fn opened(&self) -> Option<Uuid> {
-        *self.opened.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.opened.lock()
     }
 
     /// Logs the id, once.
     pub fn set_opened(&self, id: Uuid) {
-        if self.opened.lock().unwrap_or_else(PoisonError::into_inner).replace(id) != Some(id) {
+        if self.opened.lock().replace(id) != Some(id) {
             tracing::info!(target: TARGET, ledger_id = %id, "ledger identified");
         }
     }

@@ -2,15 +2,13 @@
 //!
 //! A ledger contains the rules of the gateways that use it. One with conflicting rules can't use it.
 
-use std::{
-    fmt,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{fmt, sync::Arc};
 
 use oncegate_core::{
     domain::{Intent, Timestamp},
     telemetry::ensemble,
 };
+use parking_lot::Mutex;
 use uuid::Uuid;
 
 use super::{
@@ -191,19 +189,19 @@ impl CurrentRules {
 
     /// Applies to stored keys at once, in every ledger that has a clone of these rules.
     pub fn set_retention(&self, retention: UnknownRetention) {
-        *self.retention.lock().unwrap_or_else(PoisonError::into_inner) = retention;
+        *self.retention.lock() = retention;
     }
 
     /// Raises the retention of a stored intent to the one in effect.
     pub fn extend_retention(&self, intent: &mut Intent) {
-        self.retention.lock().unwrap_or_else(PoisonError::into_inner).extend(intent);
+        self.retention.lock().extend(intent);
     }
 
     pub fn get(&self) -> Option<Arc<dyn KeyRules>> {
-        self.keys.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.keys.lock().clone()
     }
 
     pub fn set(&self, rules: Arc<dyn KeyRules>) {
-        *self.keys.lock().unwrap_or_else(PoisonError::into_inner) = Some(rules);
+        *self.keys.lock() = Some(rules);
     }
 }

@@ -1,8 +1,9 @@
 //! The password of a store, which a reload can replace while the ledger runs.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use oncegate_core::domain::Secret;
+use parking_lot::{Mutex, MutexGuard};
 
 const TARGET: &str = "oncegate::ledger::password";
 
@@ -59,7 +60,7 @@ impl Password {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

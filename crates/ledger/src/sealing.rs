@@ -2,7 +2,7 @@
 
 use std::{
     sync::{
-        Arc, PoisonError, RwLock,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -12,6 +12,7 @@ use oncegate_core::{
     domain::{FencingToken, KeyId, Probed, Record, StoredResponse},
     telemetry,
 };
+use parking_lot::RwLock;
 
 use super::{
     Amendment, BoxFuture, Counts, DecideError, Entry, EraseError, LedgerError, LedgerStatus,
@@ -41,7 +42,7 @@ struct SealingOperator {
 
 impl Sealing {
     pub fn set(&self, secrets: &AnswerSecrets) {
-        let mut current = self.0.secrets.write().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.0.secrets.write();
         if !secrets.follows(&current) {
             tracing::error!(
                 target: TARGET,
@@ -65,11 +66,11 @@ impl Sealing {
         token: FencingToken,
         response: &StoredResponse,
     ) -> Option<StoredResponse> {
-        self.0.secrets.read().unwrap_or_else(PoisonError::into_inner).seal(key, token, response)
+        self.0.secrets.read().seal(key, token, response)
     }
 
     pub fn open(&self, key: &KeyId, record: Arc<Record>) -> Result<Arc<Record>, LedgerError> {
-        let secrets = self.0.secrets.read().unwrap_or_else(PoisonError::into_inner);
+        let secrets = self.0.secrets.read();
         secrets.open(key, record).map_err(|error| {
             telemetry::record_unreadable();
             LedgerError::RecordUnreadable { reason: error.to_string() }

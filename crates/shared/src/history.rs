@@ -2,11 +2,10 @@
 
 use std::{
     collections::VecDeque,
-    sync::{
-        Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::atomic::{AtomicU64, Ordering},
 };
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::store::ALONE;
 
@@ -38,11 +37,11 @@ const MAX_SERVERS: usize = 1024;
 impl History {
     /// Whether the gateway has gone on to another server. An old primary may still take writes.
     pub(super) fn has_left(&self, server: &str) -> bool {
-        self.known().left.iter().any(|left| left.id == server)
+        self.known.lock().left.iter().any(|left| left.id == server)
     }
 
     pub(super) fn is_at(&self, server: &str) -> bool {
-        self.known().current.as_ref().is_some_and(|current| current.id == server)
+        self.known.lock().current.as_ref().is_some_and(|current| current.id == server)
     }
 
     /// Goes on to a server, before anything is sent to it. Fails if the gateway has left it, or its
@@ -51,7 +50,7 @@ impl History {
     /// A server on which an operator has accepted a loss since then counts as new.
     pub(super) fn arrive(&self, id: &str, lineage: Option<String>, token_base: u64) -> bool {
         let lineage = lineage.filter(|lineage| lineage != ALONE);
-        let Known { current, left, .. } = &mut *self.known();
+        let Known { current, left, .. } = &mut *self.known.lock();
         let is_kin = |other: &Server| lineage.is_some() && other.lineage == lineage;
         let is_current = current.as_ref().is_some_and(is_kin);
         let is_same = |other: &Server| other.id == id || (is_kin(other) && !is_current);
@@ -70,7 +69,7 @@ impl History {
 
     /// Returns whether this is news.
     pub(super) fn lose(&self, token_base: u64, reason: String) -> bool {
-        let loss = &mut self.known().loss;
+        let loss = &mut self.known.lock().loss;
         let is_news = loss.as_ref().is_none_or(|(base, _)| *base < token_base);
         if is_news {
             *loss = Some((token_base, reason));
@@ -80,7 +79,7 @@ impl History {
 
     /// A loss that the head with this token base has not accepted yet, and the base at that time.
     pub(super) fn loss(&self, token_base: u64) -> Option<(u64, String)> {
-        self.known().loss.clone().filter(|(base, _)| *base >= token_base)
+        self.known.lock().loss.clone().filter(|(base, _)| *base >= token_base)
     }
 
     pub(super) fn raise(&self, token_base: u64) {
@@ -90,9 +89,5 @@ impl History {
     /// The highest that a session has seen.
     pub(super) fn token_base(&self) -> u64 {
         self.token_base.load(Ordering::SeqCst)
-    }
-
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -3,13 +3,14 @@
 use std::{
     collections::{HashSet, VecDeque},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, Weak,
+        Arc, Weak,
         atomic::{AtomicU64, AtomicUsize, Ordering},
     },
 };
 
 use bytes::Bytes;
 use oncegate_ledger::{Lease, stored_rules::StoredRules};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot, watch};
 
 use super::{
@@ -123,7 +124,7 @@ impl Lane {
     ) -> Reply {
         let (reply, replied) = oneshot::channel();
         {
-            let mut queue = self.queue();
+            let mut queue = self.queue.lock();
             if !queue.is_closed {
                 queue.of(&terms).push_back(Queued { change, marker, terms, reply });
             }
@@ -159,26 +160,26 @@ impl Lane {
     /// Shows why no attempt can begin, and voids those that wait.
     pub(super) fn withdraw(&self, trouble: Trouble) {
         drop(self.view.send_replace(Err(trouble)));
-        self.queue().others.clear();
+        self.queue.lock().others.clear();
     }
 
     /// Voids all changes, now and later.
     pub(super) fn close(&self) {
-        *self.queue() = Queue { is_closed: true, ..Queue::default() };
+        *self.queue.lock() = Queue { is_closed: true, ..Queue::default() };
         self.revoke();
         self.withdraw(Trouble::NoSession);
     }
 
     /// Makes the session send a batch now.
     pub(super) fn wake(&self) {
-        self.queue().is_woken = true;
+        self.queue.lock().is_woken = true;
         self.has_work.notify_one();
     }
 
     /// Resolves after a [`wake`](Self::wake), and with `by_changes` also while any are queued.
     pub(super) async fn woken(&self, by_changes: bool) {
         loop {
-            let is_woken = std::mem::take(&mut self.queue().is_woken);
+            let is_woken = std::mem::take(&mut self.queue.lock().is_woken);
             if is_woken || (by_changes && self.waiting() > 0) {
                 return;
             }
@@ -187,7 +188,7 @@ impl Lane {
     }
 
     pub(super) fn waiting(&self) -> usize {
-        let queue = self.queue();
+        let queue = self.queue.lock();
         queue.ends.len() + queue.others.len()
     }
 
@@ -201,7 +202,7 @@ impl Lane {
                     && caller.strong_count() > 0
             }
         };
-        let mut queue = self.queue();
+        let mut queue = self.queue.lock();
         let (mut taken, mut later) = (Vec::new(), Vec::new());
         let (mut names, mut bytes) =
             (HashSet::with_hasher(foldhash::fast::RandomState::default()), 0);
@@ -232,11 +233,7 @@ impl Lane {
 
     /// For changes that were certainly not applied.
     pub(super) fn put_back(&self, changes: Vec<Queued>) {
-        self.queue().put_back(changes);
-    }
-
-    fn queue(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queue.lock().put_back(changes);
     }
 }
 

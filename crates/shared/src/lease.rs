@@ -1,15 +1,13 @@
 //! For how long no other gateway can end a session.
 
-use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use oncegate_core::{
     domain::{BootInstant, Clock},
     telemetry,
 };
 use oncegate_ledger::Lease;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
@@ -58,13 +56,13 @@ impl SessionLease {
 
     /// Fails if it is over.
     pub(super) fn renew(&self, until: BootInstant) -> bool {
-        let mut current = self.until();
+        let mut current = self.until.lock();
         *current = current.filter(|current| self.clock.boot() < *current).map(|_| until);
         current.is_some()
     }
 
     pub(super) fn revoke(&self) {
-        let mut until = self.until();
+        let mut until = self.until.lock();
         *until = None;
         self.lost.cancel();
     }
@@ -72,12 +70,8 @@ impl SessionLease {
     /// `None` once it is over.
     pub(super) fn left(&self) -> Option<Duration> {
         // The clock is read under the lock, so no renewal follows a `None`.
-        let until = self.until();
+        let until = self.until.lock();
         until.map(|until| until.since(self.clock.boot())).filter(|left| !left.is_zero())
-    }
-
-    fn until(&self) -> MutexGuard<'_, Option<BootInstant>> {
-        self.until.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

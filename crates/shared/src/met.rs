@@ -1,12 +1,9 @@
 //! Remembers the sessions of all gateways, so that a roll call waits for those that a failover has lost.
 
-use std::{
-    cmp::Reverse,
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use oncegate_core::domain::Timestamp;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{
     connection::{Connection, Contact, Pages},
@@ -42,7 +39,7 @@ impl Met {
         (connection, contact): (&mut Connection, &Contact),
         roster: &Roster,
     ) -> Result<(), Trouble> {
-        let (before, token_base) = (self.known().token_base, Some(contact.head.token_base));
+        let (before, token_base) = (self.0.lock().token_base, Some(contact.head.token_base));
         if before < token_base {
             let (mut pages, mut all) =
                 (Pages::new(rows::all(SESSIONS)), Known { token_base, ..Known::default() });
@@ -52,15 +49,15 @@ impl Met {
                 });
                 all.add(read);
             }
-            *self.known() = all;
+            *self.0.lock() = all;
         }
-        self.known().add(roster.0.iter().map(|(id, member)| (*id, member.row.clone())));
+        self.0.lock().add(roster.0.iter().map(|(id, member)| (*id, member.row.clone())));
         Ok(())
     }
 
     /// Logs the last write of another gateway, so that a restored backup shows.
     pub(super) fn report_idle(&self, own: &str) {
-        let known = self.known();
+        let known = self.0.lock();
         let others = known.sessions.values().filter(|row| row.gateway != own);
         let Some(last) = others.max_by_key(|row| row.clock) else { return };
         let (last_write, gateway) = (last.clock.to_rfc3339(), &last.gateway);
@@ -83,7 +80,7 @@ impl Met {
         now: Timestamp,
     ) -> Result<(), Trouble> {
         let sessions: Vec<_> = {
-            let known = self.known();
+            let known = self.0.lock();
             let is_current = known.token_base == Some(contact.head.token_base);
             // The row of an older one may have been swept.
             let recent =
@@ -106,10 +103,6 @@ impl Met {
             }
         }
         Ok(())
-    }
-
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,11 +1,9 @@
 //! Compares the clocks of the gateways and the store, so that one wrong clock expires no key early.
 
-use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
 
 use oncegate_core::domain::{BootInstant, Clock, Timestamp};
+use parking_lot::{Mutex, MutexGuard};
 
 /// The ledger's time.
 #[derive(Debug)]
@@ -50,7 +48,7 @@ impl Time {
 
     /// Replaces all that is known about other clocks.
     pub(super) fn compare(&self, readings: &[Reading]) {
-        let (now, mut others) = (self.clock.boot(), self.others());
+        let (now, mut others) = (self.clock.boot(), self.others.lock());
         others.earliest = readings.iter().copied().min_by_key(|reading| reading.at(now));
         others.latest = readings.iter().copied().max_by_key(|reading| reading.at(now));
     }
@@ -77,7 +75,7 @@ impl Time {
     }
 
     fn bounds(&self) -> (Timestamp, Timestamp) {
-        let (own, now, others) = (self.clock.wall(), self.clock.boot(), self.others());
+        let (own, now, others) = (self.clock.wall(), self.clock.boot(), self.others.lock());
         let shown = |reading: Option<Reading>| reading.map_or(own, |reading| reading.at(now));
         let bounds = (own.min(shown(others.earliest)), own.max(shown(others.latest)));
         #[cfg(test)]
@@ -85,14 +83,10 @@ impl Time {
         bounds
     }
 
-    fn others(&self) -> MutexGuard<'_, Others> {
-        self.others.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Moves the time of keys, but not that of sessions. Returns the total.
     #[cfg(test)]
     pub(super) fn skip(&self, duration: Duration) -> Duration {
-        let mut others = self.others();
+        let mut others = self.others.lock();
         others.skipped += duration;
         others.skipped
     }

@@ -1,11 +1,9 @@
 //! The requests that wait for the holder of a key. They have no order.
 
-use std::{
-    collections::HashMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::HashMap;
 
 use oncegate_core::domain::KeyId;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, watch};
 
 use super::rows::SessionId;
@@ -30,7 +28,7 @@ impl Waiters {
     /// Resolves when the key may have changed. Cancel safe.
     pub(super) async fn wait(&self, key: KeyId, awaited: Awaited) {
         let mut woken = {
-            let mut keys = self.keys();
+            let mut keys = self.keys.lock();
             match keys.get(&key) {
                 Some((same, sender)) if *same == awaited => sender.subscribe(),
                 Some(_) | None => {
@@ -45,17 +43,13 @@ impl Waiters {
     }
 
     pub(super) fn wake(&self, key: &KeyId) {
-        self.keys().remove(key);
+        self.keys.lock().remove(key);
     }
 
     /// Forgets the keys whose waiters have left, and returns the others.
     pub(super) fn awaited(&self) -> Vec<(KeyId, Awaited)> {
-        let mut keys = self.keys();
+        let mut keys = self.keys.lock();
         keys.retain(|_, (_, sender)| !sender.is_closed());
         keys.iter().map(|(key, (awaited, _))| (*key, *awaited)).collect()
-    }
-
-    fn keys(&self) -> MutexGuard<'_, HashMap<KeyId, (Awaited, watch::Sender<()>)>> {
-        self.keys.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,12 +1,9 @@
 //! Records how many contenders a key had recently, by route.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use oncegate_core::telemetry::ensemble;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 /// The highest number of lock nodes that one key of each route had recently.
@@ -27,7 +24,7 @@ const RETENTION: Duration = Duration::from_mins(5);
 impl Contention {
     /// One key of this route has this many lock nodes.
     pub(super) fn record(&self, route: &Arc<str>, locks: usize) {
-        let mut peaks = self.peaks();
+        let mut peaks = self.0.lock();
         let seen_at = Instant::now();
         let peak = peaks.entry(Arc::clone(route)).or_insert(Peak { locks: 0, seen_at });
         if locks >= peak.locks {
@@ -40,17 +37,13 @@ impl Contention {
     /// Resets the routes whose peak is over. Without this, the first crowd would be reported until
     /// the next restart.
     pub(super) fn expire(&self) {
-        self.peaks().retain(|route, peak| {
+        self.0.lock().retain(|route, peak| {
             let is_recent = peak.seen_at.elapsed() < RETENTION;
             if !is_recent {
                 ensemble::locks_of_a_key(route, 0.0);
             }
             is_recent
         });
-    }
-
-    fn peaks(&self) -> MutexGuard<'_, HashMap<Arc<str>, Peak>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,11 +1,8 @@
 //! Logs refused logins, at a limited rate.
 
-use std::{
-    net::SocketAddr,
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::{net::SocketAddr, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::super::problem::Problem;
@@ -40,7 +37,7 @@ impl Refusals {
 
     /// Returns the number of refusals since the last line, if it is time for another one.
     fn take_turn(&self) -> Option<u64> {
-        let mut counted = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counted = self.0.lock();
         if counted.logged_at.is_some_and(|at| at.elapsed() < MIN_INTERVAL) {
             counted.skipped += 1;
             return None;

@@ -23,7 +23,7 @@ mod value;
 use std::{
     collections::{HashMap, HashSet},
     fmt,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -36,6 +36,7 @@ use oncegate_tower::{
     probe::Missing,
     routing::Matcher,
 };
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{runtime::Handle, sync::watch};
 
 pub use self::judge::{Condition, Judgement};
@@ -126,20 +127,20 @@ impl Prober {
         &self,
         routes: impl IntoIterator<Item = (Option<&'a Matcher>, &'a Protection, &'a Arc<Upstream>)>,
     ) {
-        let mut current = lock(&self.0.routes);
+        let mut current = self.0.routes.lock();
         *current = Arc::new(current.replaced_by(routes));
     }
 
     pub(crate) fn set_secret(&self, secret: Option<Arc<Secret>>) {
-        *lock(&self.0.secret) = secret;
+        *self.0.secret.lock() = secret;
     }
 
     fn secret(&self) -> Option<Arc<Secret>> {
-        lock(&self.0.secret).clone()
+        self.0.secret.lock().clone()
     }
 
     fn route(&self, entry: &Entry, caller: Option<&HeaderMap>) -> Option<Arc<ProbedRoute>> {
-        let routes = Arc::clone(&lock(&self.0.routes));
+        let routes = Arc::clone(&self.0.routes.lock());
         routes.of(entry, caller, self.secret().as_deref())
     }
 
@@ -171,7 +172,7 @@ impl Prober {
         caller: Option<HeaderMap>,
         background: Option<Background>,
     ) -> watch::Receiver<Option<Asked>> {
-        let mut asking = lock(&self.0.asking);
+        let mut asking = self.0.asking.lock();
         if let Some(result) = asking.get(&key) {
             return result.clone();
         }
@@ -218,10 +219,6 @@ impl fmt::Debug for KnownKey<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("KnownKey").field("id", &self.id).finish_non_exhaustive()
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl fmt::Debug for Prober {

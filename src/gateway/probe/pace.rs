@@ -3,7 +3,7 @@
 use std::{
     collections::HashMap,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicU32, Ordering},
     },
     time::{Duration, UNIX_EPOCH},
@@ -12,6 +12,7 @@ use std::{
 use http::{HeaderMap, StatusCode, header::RETRY_AFTER};
 use oncegate_core::domain::{Scope, Timestamp};
 use oncegate_tower::probe::DEFAULT_RATE;
+use parking_lot::Mutex;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit},
     time::{Instant, sleep, sleep_until},
@@ -79,7 +80,7 @@ impl Pace {
         self.check_pause(account)?;
         let permit = self.at_once.acquire().await.expect("the semaphore is never closed");
         let at = {
-            let mut next = self.next.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut next = self.next.lock();
             let at = (*next).max(Instant::now());
             *next = at + Duration::from_secs(1) / self.rate.load(Ordering::Relaxed);
             at
@@ -104,14 +105,14 @@ impl Pace {
             _ => return,
         };
         let started = Instant::now();
-        let mut ends = self.paused_until.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut ends = self.paused_until.lock();
         ends.retain(|_, until| *until > started);
         let until = ends.entry(account).or_insert(started);
         *until = (*until).max(started + pause);
     }
 
     fn check_pause(&self, account: Account) -> Result<(), Paused> {
-        let ends = self.paused_until.lock().unwrap_or_else(PoisonError::into_inner);
+        let ends = self.paused_until.lock();
         let Some(until) = ends.get(&account) else { return Ok(()) };
         let left = until.saturating_duration_since(Instant::now());
         if left.is_zero() { Ok(()) } else { Err(Paused(left)) }

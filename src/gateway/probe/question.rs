@@ -11,7 +11,6 @@ use tokio::sync::watch;
 use super::{
     Asked, Inner, KnownKey, Prober,
     judge::Proven,
-    lock,
     pace::Background,
     route::{Examined, ProbedRoute},
     schedule::MAX_PAUSE,
@@ -97,7 +96,7 @@ impl Question {
     }
 
     fn settled(&self) -> Asked {
-        lock(&self.prober.0.sighted).remove(&self.key);
+        self.prober.0.sighted.lock().remove(&self.key);
         Asked::Settled
     }
 
@@ -242,6 +241,6 @@ pub(super) async fn ended(mut question: watch::Receiver<Option<Asked>>) -> Asked
 
 impl Drop for Question {
     fn drop(&mut self) {
-        lock(&self.prober.0.asking).remove(&self.key);
+        self.prober.0.asking.lock().remove(&self.key);
     }
 }

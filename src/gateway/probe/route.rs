@@ -1,9 +1,6 @@
 //! The rule of one route, with everything that it needs to judge a key.
 
-use std::{
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use http::{HeaderMap, HeaderValue};
 use oncegate_core::{
@@ -19,6 +16,7 @@ use oncegate_tower::{
     idempotency::Protection,
     probe::{Kind, Missing, Release, Rule},
 };
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::{
@@ -266,7 +264,7 @@ impl ProbedRoute {
 
     /// Trusts the judgement only if the upstream finds nothing for a key that doesn't exist.
     async fn check_filter(&self, asker: &Asker<'_>, mut judgement: Judgement) -> Judgement {
-        let filtered_at = || self.filtered_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let filtered_at = || self.filtered_at.lock();
         if filtered_at().is_some_and(|at| at.elapsed() < FILTER_TRUST) {
             return judgement;
         }

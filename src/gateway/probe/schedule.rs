@@ -10,7 +10,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::{Asked, Prober, lock};
+use super::{Asked, Prober};
 
 /// How often to look for new unknown keys. Longer if that takes long.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
@@ -40,7 +40,7 @@ impl Prober {
         let looks = Arc::new(Semaphore::new(MAX_LOOKS));
         loop {
             sleep(pause).await;
-            if !lock(&self.0.routes).has_probe() {
+            if !self.0.routes.lock().has_probe() {
                 followed.clear();
                 continue;
             }

@@ -2,11 +2,11 @@
 
 use std::{
     fmt, io,
-    sync::{Mutex, MutexGuard, PoisonError},
     task::{Context, Poll, Waker},
 };
 
 use oncegate_ledger::Gate;
+use parking_lot::{Mutex, MutexGuard};
 
 /// How many bytes of a request's body may wait in memory until the upstream accepts them.
 const MAX_UNSENT: u64 = 32 * 1024;
@@ -228,7 +228,7 @@ impl Exchange {
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -5,7 +5,7 @@ use std::{
     fmt,
     future::{Future, poll_fn},
     pin::{Pin, pin},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     task::{Context, Poll, Wake, Waker},
     thread::{self, ThreadId},
     time::Duration,
@@ -23,6 +23,7 @@ use hyper::{
 use oncegate_core::BoxError;
 use oncegate_ledger::Gate;
 use oncegate_tower::call::UpstreamError;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{task::unconstrained, time::Instant};
 
 use super::{
@@ -363,7 +364,7 @@ impl User {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Waker>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -3,11 +3,12 @@
 use std::{
     collections::VecDeque,
     fmt,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Weak},
     thread,
     time::Duration,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::{Instant, sleep};
 
 use super::link::Link;
@@ -48,7 +49,7 @@ impl Pool {
     /// this thread come first, because its runtime watches their sockets.
     pub(super) fn take(&self) -> Option<Box<Link>> {
         let here = thread::current().id();
-        let mut idle = self.lock();
+        let mut idle = self.idle.lock();
         if idle.links.is_empty() {
             return None;
         }
@@ -63,7 +64,7 @@ impl Pool {
     pub(super) fn put(self: &Arc<Self>, link: Box<Link>) {
         let timeout = link.max_idle().map_or(self.idle_timeout, |it| it.min(self.idle_timeout));
         let now = Instant::now();
-        let mut idle = self.lock();
+        let mut idle = self.idle.lock();
         let is_suspended = idle.suspended_until.is_some_and(|until| now < until);
         if timeout.is_zero() || is_suspended || idle.links.len() >= self.max_idle {
             // The lock is released before the connection is closed.
@@ -82,7 +83,7 @@ impl Pool {
     /// Closes all connections and keeps none for [`SUSPENSION`]. Returns whether it kept any before.
     pub(super) fn suspend(&self) -> bool {
         let now = Instant::now();
-        let mut idle = self.lock();
+        let mut idle = self.idle.lock();
         let was_suspended = idle.suspended_until.is_some_and(|until| now < until);
         idle.suspended_until = Some(now + SUSPENSION);
         let closed = std::mem::take(&mut idle.links);
@@ -94,7 +95,7 @@ impl Pool {
     /// Closes connections whose time is over. Returns whether any are left.
     fn sweep(&self) -> bool {
         let now = Instant::now();
-        let mut idle = self.lock();
+        let mut idle = self.idle.lock();
         let all = std::mem::take(&mut idle.links);
         let (kept, closed): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|(until, link)| now < *until && link.is_current());
@@ -104,10 +105,6 @@ impl Pool {
         drop(idle);
         drop(closed);
         has_more
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Idle> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -124,6 +121,6 @@ async fn sweeping(pool: Weak<Pool>, period: Duration) {
 
 impl fmt::Debug for Pool {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Pool").field("idle", &self.lock().links.len()).finish_non_exhaustive()
+        f.debug_struct("Pool").field("idle", &self.idle.lock().links.len()).finish_non_exhaustive()
     }
 }

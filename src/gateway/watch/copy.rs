@@ -2,7 +2,7 @@
 
 use std::{
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     task::{Context, Poll},
 };
 
@@ -13,6 +13,7 @@ use oncegate_tower::{
     arbiter::Quota,
     message::{BodyBuffer, Passed, Tap},
 };
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::gateway::proxy::RequestBody;
 
@@ -63,7 +64,7 @@ impl BodyCopy {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

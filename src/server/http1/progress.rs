@@ -3,13 +3,14 @@
 use std::{
     future::poll_fn,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicBool, AtomicU8, AtomicU32, Ordering::Relaxed},
     },
     task::Poll,
 };
 
 use oncegate_core::domain::UpgradeWatch;
+use parking_lot::Mutex;
 
 /// Shared by the parts of a connection: its wire, its service, and the body of its answer.
 ///
@@ -121,13 +122,13 @@ impl Progress {
 
     /// Serving -> Handed over.
     pub(super) fn hand_over(&self, upgrade: Option<UpgradeWatch>) {
-        *self.0.upgrade.lock().unwrap_or_else(PoisonError::into_inner) = upgrade;
+        *self.0.upgrade.lock() = upgrade;
         self.enter(Phase::HandedOver);
     }
 
     /// Resolves when the task that took over the connection is done with it.
     pub(super) async fn handed_back(&self) {
-        let upgrade = self.0.upgrade.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let upgrade = self.0.upgrade.lock().take();
         if let Some(mut upgrade) = upgrade {
             upgrade.released().await;
         }

@@ -1,10 +1,8 @@
 //! Decides when a connection of HTTP/2 has to end.
 
-use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use crate::server::Settings;
@@ -64,7 +62,7 @@ impl Activity {
             cancelled,
             is_stalled,
             ending_since,
-        } = *self.lock();
+        } = *self.0.lock();
         let header_timeout = settings.limits.header_timeout;
         // The last answer may still be on its way to a slow client.
         let is_idle = running == 0 && blocked_since.is_none();
@@ -88,17 +86,17 @@ impl Activity {
 
     /// Records that the client was asked to use another connection.
     pub(super) fn ending(&self) {
-        self.lock().ending_since.get_or_insert_with(Instant::now);
+        self.0.lock().ending_since.get_or_insert_with(Instant::now);
     }
 
     pub(super) fn is_ending(&self) -> bool {
-        self.lock().ending_since.is_some()
+        self.0.lock().ending_since.is_some()
     }
 
     /// Counts a stream. Returns false if it comes too late: some clients ignore that they were asked to
     /// use another connection.
     pub(super) fn stream_began(&self) -> bool {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         let is_late = state.ending_since.is_some_and(|since| since.elapsed() > LAST_REQUESTS);
         if !is_late {
             state.running += 1;
@@ -107,7 +105,7 @@ impl Activity {
     }
 
     pub(super) fn stream_ended(&self, is_answered: bool) {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         state.running = state.running.saturating_sub(1);
         if state.running == 0 {
             state.idle_since = Instant::now();
@@ -121,13 +119,13 @@ impl Activity {
 
     /// Ends the connection after its other requests.
     pub(super) fn stalled(&self) {
-        self.lock().is_stalled = true;
+        self.0.lock().is_stalled = true;
     }
 
     /// `passed_end` is whether a frame ended among the bytes that were read, and `is_inside` whether
     /// another one began.
     pub(super) fn read(&self, passed_end: bool, is_inside: bool) {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         if !is_inside {
             state.frame_since = None;
         } else if passed_end || state.frame_since.is_none() {
@@ -137,16 +135,12 @@ impl Activity {
 
     /// Records whether the socket accepted a write.
     pub(super) fn wrote(&self, is_accepted: bool) {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         if !is_accepted {
             state.blocked_since.get_or_insert_with(Instant::now);
         } else if state.blocked_since.take().is_some() {
             state.idle_since = Instant::now();
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

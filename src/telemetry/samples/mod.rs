@@ -9,11 +9,12 @@ mod totals;
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
 use oncegate_core::domain::{BootInstant, Clock, Timestamp};
+use parking_lot::{Mutex, MutexGuard};
 
 pub use self::histogram::Latency;
 use self::{
@@ -133,7 +134,7 @@ impl Samples {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

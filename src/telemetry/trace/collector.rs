@@ -5,13 +5,14 @@ use std::{
     future::Future,
     io::{self, Write},
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use bytes::Bytes;
 use flate2::{Compression, write::GzEncoder};
 use http::{HeaderMap, HeaderValue, Request, Response, header};
 use opentelemetry_http::{HttpClient, HttpError};
+use parking_lot::{Mutex, MutexGuard};
 use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{sync::watch, task::spawn_blocking};
 
@@ -55,11 +56,11 @@ impl Collector {
 
     /// Replaces the headers of all later requests.
     pub(crate) fn set_headers(&self, headers: HeaderMap) {
-        self.state().headers = headers;
+        self.state.lock().headers = headers;
     }
 
     pub(super) fn take_failure(&self) -> Option<String> {
-        self.state().failure.take()
+        self.state.lock().failure.take()
     }
 
     async fn send(&self, mut request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
@@ -77,7 +78,7 @@ impl Collector {
                 .insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
         }
         let pool = {
-            let mut state = self.state();
+            let mut state = self.state.lock();
             request.headers_mut().extend(state.headers.clone());
             state.pool()
         };
@@ -85,12 +86,9 @@ impl Collector {
             Some(pool) => pool.send(request, MAX_ANSWER).await,
             None => client::send(request, MAX_ANSWER).await,
         };
-        self.state().failure = response.as_ref().err().map(|error| explained(error.to_string()));
+        self.state.lock().failure =
+            response.as_ref().err().map(|error| explained(error.to_string()));
         response
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

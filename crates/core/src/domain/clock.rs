@@ -6,8 +6,10 @@ use std::{
 };
 
 #[cfg(any(test, feature = "testing"))]
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+#[cfg(any(test, feature = "testing"))]
+use parking_lot::Mutex;
 use rustix::time::{ClockId, clock_gettime};
 use time::UtcDateTime;
 
@@ -181,17 +183,16 @@ impl ClockControl {
     /// Lets time pass, on both clocks.
     pub fn advance(&self, duration: Duration) {
         let (wall, boot) = self.read();
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) =
-            (wall.after(duration), boot.after(duration));
+        *self.0.lock() = (wall.after(duration), boot.after(duration));
     }
 
     /// Steps wall time alone, as an operator or NTP does.
     pub fn step_wall(&self, wall: Timestamp) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).0 = wall;
+        self.0.lock().0 = wall;
     }
 
     fn read(&self) -> (Timestamp, BootInstant) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.0.lock()
     }
 }
 

@@ -6,8 +6,10 @@
 use std::{
     collections::BTreeMap,
     fmt::Write,
-    sync::{Arc, Mutex, PoisonError, Weak},
+    sync::{Arc, Weak},
 };
+
+use parking_lot::Mutex;
 
 use super::names;
 
@@ -32,14 +34,14 @@ static REPORTED: Mutex<Vec<(Place, Weak<dyn Health>)>> = Mutex::new(Vec::new());
 
 /// Adds `address` to the metrics until it is dropped.
 pub fn report_health(upstream: Arc<str>, endpoint: String, address: Weak<dyn Health>) {
-    let mut reported = REPORTED.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut reported = REPORTED.lock();
     reported.retain(|(_, address)| address.strong_count() > 0);
     reported.push(((upstream, endpoint), address));
 }
 
 /// The addresses of all upstreams, in order.
 pub fn addresses() -> BTreeMap<Place, AddressState> {
-    let reported = REPORTED.lock().unwrap_or_else(PoisonError::into_inner);
+    let reported = REPORTED.lock();
     // After a reload, an address can exist twice for a while. The later one counts.
     let state = |(place, address): &(Place, Weak<dyn Health>)| {
         Some((place.clone(), address.upgrade()?.state()?))

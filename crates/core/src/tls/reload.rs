@@ -1,11 +1,8 @@
 //! Reloads certificates and keys when their files change.
 
-use std::{
-    fmt,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{fmt, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::{sync::watch, time::sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -63,7 +60,7 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
 
     /// When the first certificate in each file expires, if that can be read.
     pub fn expiries(&self) -> Vec<(String, Option<Timestamp>)> {
-        self.contents.lock().unwrap_or_else(PoisonError::into_inner).expiries()
+        self.contents.lock().expiries()
     }
 
     /// Reloads the files whenever they change, until `closing` is cancelled. All files change
@@ -104,7 +101,7 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
     /// Returns whether the files had changed.
     fn reload(&self) -> Result<bool, Mistake> {
         let contents = self.files.load()?;
-        let mut current = self.contents.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.contents.lock();
         if contents == *current {
             return Ok(false);
         }

@@ -1,10 +1,8 @@
 //! The TLS settings of connections that clients open.
 
-use std::{
-    fmt,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{fmt, sync::Arc};
 
+use parking_lot::Mutex;
 use rustls::{
     ServerConfig,
     crypto::aws_lc_rs::Ticketer,
@@ -105,7 +103,7 @@ impl Reloaded<Acceptance> {
         let trusted = Mutex::new((contents.ca_pem().map(str::to_owned), CancellationToken::new()));
         Self::new(contents, move |contents| {
             let config = Arc::new(server_config(contents, rules)?);
-            let mut trusted = trusted.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut trusted = trusted.lock();
             if trusted.0.as_deref() != contents.ca_pem() {
                 let changed = (contents.ca_pem().map(str::to_owned), CancellationToken::new());
                 std::mem::replace(&mut *trusted, changed).1.cancel();

@@ -4,12 +4,12 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
     ops::ControlFlow,
-    sync::{Mutex, MutexGuard, PoisonError},
 };
 
 use bytes::Bytes;
 use foldhash::HashMap;
 use oncegate_core::domain::KeyId;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{
     Change, Expired, Found, Kind, MAX_BETWEEN, Mark, Place, Row, Store, StoreError, Totals, Walk,
@@ -35,15 +35,11 @@ impl MemoryStore {
     pub(crate) fn with_rules(rules: Vec<u8>) -> Self {
         Self(Mutex::new(Maps { rules, ..Maps::default() }))
     }
-
-    fn maps(&self) -> MutexGuard<'_, Maps> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Store for MemoryStore {
     fn find(&self, key: &KeyId) -> Result<Found, StoreError> {
-        let maps = self.maps();
+        let maps = self.0.lock();
         Ok(match (maps.held.get(key), maps.settled.get(key)) {
             (Some(intent), _) => Found::Held(intent.clone()),
             (None, Some((place, _, value))) => Found::Settled(*place, value.clone()),
@@ -52,7 +48,7 @@ impl Store for MemoryStore {
     }
 
     fn between(&self, first: &KeyId, last: &KeyId) -> Result<Vec<KeyId>, StoreError> {
-        let maps = self.maps();
+        let maps = self.0.lock();
         let keys = maps.held.keys().chain(maps.settled.keys());
         let found: BTreeSet<KeyId> =
             keys.filter(|key| (first..=last).contains(key)).copied().collect();
@@ -64,7 +60,7 @@ impl Store for MemoryStore {
         changes: &mut dyn Iterator<Item = &Change>,
         _mark: Mark,
     ) -> Result<(), StoreError> {
-        let mut maps = self.maps();
+        let mut maps = self.0.lock();
         for change in changes {
             maps.apply(change);
         }
@@ -72,7 +68,7 @@ impl Store for MemoryStore {
     }
 
     fn sweep(&self, expired: &Expired, _mark: Mark) -> Result<(), StoreError> {
-        let mut maps = self.maps();
+        let mut maps = self.0.lock();
         let range = maps.expiry.range(expired.places(|place| place));
         let rows: Vec<_> = range.map(|(place, key)| (*place, *key)).collect();
         for (place, key) in rows.iter().filter(|(place, _)| !expired.kept.contains(place)) {
@@ -87,7 +83,7 @@ impl Store for MemoryStore {
         walk: Walk,
         visit: &mut dyn FnMut(Row<'_>) -> ControlFlow<()>,
     ) -> Result<bool, StoreError> {
-        let maps = self.maps();
+        let maps = self.0.lock();
         let mut range = maps.expiry.range(walk.places(|place| place));
         while let Some((place, key)) = walk.next(&mut range) {
             let Some((at, kind, value)) = maps.settled.get(key) else { continue };
@@ -100,11 +96,11 @@ impl Store for MemoryStore {
     }
 
     fn rules(&self) -> Result<Vec<u8>, StoreError> {
-        Ok(self.maps().rules.clone())
+        Ok(self.0.lock().rules.clone())
     }
 
     fn note(&self, place: Place) -> Result<Bytes, StoreError> {
-        Ok(self.maps().notes.get(&place).cloned().unwrap_or_default())
+        Ok(self.0.lock().notes.get(&place).cloned().unwrap_or_default())
     }
 
     fn reopen(&self) -> Result<(), StoreError> {
@@ -114,7 +110,7 @@ impl Store for MemoryStore {
     fn close(&self) {}
 
     fn totals(&self) -> Totals {
-        self.maps().totals
+        self.0.lock().totals
     }
 }
 

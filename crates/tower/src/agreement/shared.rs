@@ -3,13 +3,11 @@
 //! Another gateway can begin to protect requests that this one forwards. This one then keeps its
 //! ledger, and refuses only those requests.
 
-use std::{
-    collections::HashSet,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::HashSet, sync::Arc};
 
 use oncegate_core::domain::Timestamp;
 use oncegate_ledger::{Basis, Finding, Generation, KeyRules};
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{
     Agreement, Conflict,
@@ -52,10 +50,6 @@ impl SharedRules {
             && (stored.history.contains(&digest(own))
                 || conflicts.iter().all(|conflict| accepted.contains(conflict)))
     }
-
-    fn lock(&self) -> MutexGuard<'_, Option<Vec<String>>> {
-        self.conflicts.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl KeyRules for SharedRules {
@@ -75,7 +69,7 @@ impl KeyRules for SharedRules {
         let agrees = conflicts.is_empty() || Self::is_rollback(&own, &stored, &conflicts);
         if !agrees || !of_switches.is_empty() {
             conflicts.extend(of_switches);
-            let keeps_running = self.lock().is_some() && stored.sample == own.sample;
+            let keeps_running = self.conflicts.lock().is_some() && stored.sample == own.sample;
             return if keeps_running { Ok(text.to_vec()) } else { Err(conflicts) };
         }
         let mut history = stored.history.clone();
@@ -98,13 +92,13 @@ impl KeyRules for SharedRules {
                 disputes[*heir].extend(disputes_at(&own.routes[*heir], &conflict));
             }
         }
-        let mut conflicts = self.lock();
+        let mut conflicts = self.conflicts.lock();
         self.disputes.set(disputes);
         *conflicts = Some([stored.conflicts(&own), self.own.switch_conflicts(&stored)].concat());
     }
 
     fn open_conflicts(&self) -> Vec<String> {
-        self.lock().clone().unwrap_or_default()
+        self.conflicts.lock().clone().unwrap_or_default()
     }
 
     fn announcement(&self) -> Vec<u8> {

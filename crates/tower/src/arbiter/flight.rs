@@ -1,12 +1,10 @@
 //! Lets one request per key of this process go to the ledger. Equal requests wait for its result.
 
-use std::{
-    collections::hash_map::Entry,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::hash_map::Entry, sync::Arc};
 
 use foldhash::HashMap;
 use oncegate_core::domain::{Fingerprint, KeyId, Record, StoredResponse};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::{Notify, futures::Notified},
     time::Instant,
@@ -135,7 +133,7 @@ impl Flights {
 
     /// The keys whose lock this process holds, and since when.
     pub(super) fn owned(&self) -> Vec<(KeyId, Instant)> {
-        let shards = self.shards.iter().map(|it| it.lock().unwrap_or_else(PoisonError::into_inner));
+        let shards = self.shards.iter().map(|it| it.lock());
         let owned = |(key, flight): (&KeyId, &Arc<Flight>)| {
             let state = flight.state();
             Some((state.stored.unwrap_or(*key), state.owned_since?))
@@ -145,7 +143,7 @@ impl Flights {
 
     fn shard(&self, key: &KeyId) -> MutexGuard<'_, HashMap<KeyId, Arc<Flight>>> {
         let shard = usize::from(key.as_bytes()[0]) % SHARDS;
-        self.shards[shard].lock().unwrap_or_else(PoisonError::into_inner)
+        self.shards[shard].lock()
     }
 }
 
@@ -153,7 +151,7 @@ impl Flights {
 
 impl Flight {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn enter(&self, phase: Phase) {

@@ -1,12 +1,10 @@
 //! Measures and logs how long a request waits in the ledger's queue for a key.
 
-use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use oncegate_core::telemetry::{GaugeGuard, Happened, Transition};
 use oncegate_ledger::{LockPlace, Observer};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use super::Call;
@@ -33,17 +31,13 @@ impl QueueWait {
 
     /// Ends the wait. Returns how long it took, and where; `None` if there was none.
     pub(super) fn finish(&self) -> Option<(Duration, LockPlace)> {
-        self.waits().take().map(|wait| (wait.since.elapsed(), wait.place))
-    }
-
-    fn waits(&self) -> MutexGuard<'_, Option<Wait>> {
-        self.waits.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waits.lock().take().map(|wait| (wait.since.elapsed(), wait.place))
     }
 }
 
 impl Observer for QueueWait {
     fn queued(&self, place: &LockPlace) {
-        *self.waits() = Some(Wait {
+        *self.waits.lock() = Some(Wait {
             since: Instant::now(),
             place: place.clone(),
             _waiter: self.call.metrics.waiter(),
@@ -59,6 +53,8 @@ impl Observer for QueueWait {
 
 impl std::fmt::Debug for QueueWait {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("QueueWait").field("waits", &self.waits().is_some()).finish_non_exhaustive()
+        f.debug_struct("QueueWait")
+            .field("waits", &self.waits.lock().is_some())
+            .finish_non_exhaustive()
     }
 }

@@ -3,13 +3,14 @@
 use std::{
     fmt,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, Weak,
+        Arc, Weak,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
 };
 
 use foldhash::HashMap;
 use oncegate_core::domain::Scope;
+use parking_lot::{Mutex, MutexGuard};
 
 /// A bound on something that requests hold, such as bytes of bodies. Clones share it.
 #[derive(Clone)]
@@ -147,7 +148,7 @@ impl Callers {
 
     fn shard(&self, scope: &Scope) -> MutexGuard<'_, HashMap<Scope, Weak<Caller>>> {
         let shard = usize::from(scope.as_bytes()[0]) % SHARDS;
-        self.0[shard].lock().unwrap_or_else(PoisonError::into_inner)
+        self.0[shard].lock()
     }
 }
 
@@ -245,7 +246,7 @@ mod tests {
         assert_eq!(quota.held(), 6);
         drop(share);
         assert_eq!(quota.held(), 0);
-        assert!(quota.0.callers.0.iter().all(|shard| shard.lock().unwrap().is_empty()));
+        assert!(quota.0.callers.0.iter().all(|shard| shard.lock().is_empty()));
     }
 
     #[test]
@@ -255,7 +256,7 @@ mod tests {
             assert!(quota.take(Some(scope("a")), amount).is_err());
         }
         assert_eq!(quota.held(), 0);
-        assert!(quota.0.callers.0.iter().all(|shard| shard.lock().unwrap().is_empty()));
+        assert!(quota.0.callers.0.iter().all(|shard| shard.lock().is_empty()));
     }
 
     #[test]

@@ -1,16 +1,12 @@
 //! Bounds the bytes of answers in the ledger, in total and for each caller.
 
-use std::{
-    collections::BTreeMap,
-    fmt,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, fmt, time::Duration};
 
 use oncegate_core::{
     domain::{BootInstant, Clock, Scope},
     telemetry::AnswerDropped,
 };
+use parking_lot::{Mutex, MutexGuard};
 
 /// Bounds on the answers in the ledger, in bytes. `None` is no bound.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -100,7 +96,7 @@ impl StoredBytes {
 
     /// Locks the state and subtracts what has expired.
     fn state(&self) -> MutexGuard<'_, State> {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         if state.expiring.is_empty() {
             return state;
         }

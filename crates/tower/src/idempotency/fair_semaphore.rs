@@ -4,11 +4,12 @@ use std::{
     collections::{HashMap, VecDeque},
     fmt,
     num::NonZero,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     thread::available_parallelism,
 };
 
 use oncegate_core::domain::Scope;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{sync::oneshot, task::spawn_blocking};
 
 /// Lets a few requests at a time do work that takes long. Callers that have to wait take turns, however
@@ -73,7 +74,7 @@ impl FairSemaphore {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

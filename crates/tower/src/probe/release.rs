@@ -3,16 +3,12 @@
 //! A control is a later request of the same kind that has succeeded. If the search finds it, then it
 //! would also find the operation of an unknown key, if there were one.
 
-use std::{
-    collections::VecDeque,
-    fmt,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::VecDeque, fmt, sync::Arc, time::Duration};
 
 use http::HeaderValue;
 use oncegate_core::domain::{Cause, KeyId, Scope, Sighting, Timestamp};
 use oncegate_ledger::Entry;
+use parking_lot::Mutex;
 use quick_cache::sync::Cache;
 
 use crate::routing::{path, pattern::PathPattern};
@@ -106,7 +102,7 @@ impl Release {
     pub fn add(&self, kind: &Kind, control: Control) {
         let controls = self.controls.get_or_insert_with(kind, || Ok::<_, ()>(Arc::default()));
         let Ok(controls) = controls else { return };
-        let mut controls = controls.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut controls = controls.lock();
         let mut newest = controls.iter().rev().map(|it| it.begun_at);
         if let (Some(last), Some(before)) = (newest.next(), newest.next()) {
             if control.begun_at < last {
@@ -125,7 +121,7 @@ impl Release {
     /// The oldest and the newest control that began at `since` or later.
     pub fn controls(&self, kind: &Kind, since: Timestamp) -> Vec<Control> {
         let Some(controls) = self.controls.get(kind) else { return Vec::new() };
-        let controls = controls.lock().unwrap_or_else(PoisonError::into_inner);
+        let controls = controls.lock();
         let mut later = controls.iter().filter(|it| it.begun_at >= since).cloned();
         [later.next(), later.next_back()].into_iter().flatten().collect()
     }

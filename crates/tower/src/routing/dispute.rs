@@ -3,12 +3,13 @@
 //! Such a request may be the retry of one that another gateway has run, so it must not be sent.
 
 use std::sync::{
-    Arc, PoisonError, RwLock,
+    Arc,
     atomic::{AtomicBool, Ordering},
 };
 
 use http::Request;
 use oncegate_core::domain::Code;
+use parking_lot::RwLock;
 
 use super::route::{Matcher, Target};
 use crate::message::problem::{KnownOutcome, Problem};
@@ -57,7 +58,7 @@ impl Disputes {
 
     pub fn set(&self, by_route: Vec<Vec<Dispute>>) {
         for (route, disputes) in self.0.iter().zip(by_route) {
-            let mut all = route.all.write().unwrap_or_else(PoisonError::into_inner);
+            let mut all = route.all.write();
             route.has_any.store(!disputes.is_empty(), Ordering::Release);
             *all = disputes;
         }
@@ -80,7 +81,7 @@ impl RouteDisputes {
             return false;
         }
         let target = Target::of(request);
-        self.all.read().unwrap_or_else(PoisonError::into_inner).iter().any(|dispute| {
+        self.all.read().iter().any(|dispute| {
             let has_header = request.headers().contains_key(&dispute.header);
             let may_have_key = match dispute.place {
                 KeyPlace::Header => has_header,

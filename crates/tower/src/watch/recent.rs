@@ -3,14 +3,11 @@
 //! That is a retry with a renewed credential, or another caller who chose the same key and body. Nothing
 //! tells them apart, so no answer may depend on this.
 
-use std::{
-    hash::BuildHasher,
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::{hash::BuildHasher, time::Duration};
 
 use foldhash::{HashMap, quality::RandomState};
 use oncegate_core::domain::{Fingerprint, IdempotencyKey, KeyId, Scope};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// They take less than 8 MiB.
@@ -62,7 +59,7 @@ impl RecentRuns {
     }
 
     pub(super) fn add(&self, run: RunDigest) -> Option<Earlier> {
-        let mut ring = self.ring.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut ring = self.ring.lock();
         let earlier = ring.push(run).filter(|earlier| earlier.scope != run.scope)?;
         let may_log = ring.logged_at.is_none_or(|at| at.elapsed() >= LOG_INTERVAL);
         if may_log {
@@ -110,7 +107,7 @@ mod tests {
         for request in 0..=MAX_RUNS {
             assert_eq!(recent.add(run(request, 1)), None);
         }
-        assert_eq!(recent.ring.lock().unwrap().places.len(), MAX_RUNS);
+        assert_eq!(recent.ring.lock().places.len(), MAX_RUNS);
         assert!(recent.add(run(1, 2)).is_some());
         assert!(recent.add(run(3, 2)).is_some());
         // This overwrites the first run of request 3, but not its second one.

@@ -1,17 +1,13 @@
 //! Counts what protection would have done and what it may have missed, and stores the counts.
 
-use std::{
-    collections::BTreeMap,
-    fmt,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 use oncegate_core::{
     domain::{Clock, Fingerprint, KeyId, Scope},
     telemetry::{Chain, possible_duplicates},
 };
 use oncegate_ledger::{Counts, Day, LedgerError, RouteCounts, Watch, WatchedRequest};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::{Notify, OwnedSemaphorePermit, Semaphore},
     time::sleep,
@@ -82,7 +78,7 @@ impl Tally {
 
     pub fn count(&self, route: &str, add: impl FnOnce(&mut RouteCounts)) {
         let today = Day::of(self.0.clock.wall());
-        add(self.days().entry(today).or_default().0.entry(route.to_owned()).or_default());
+        add(self.0.days.lock().entry(today).or_default().0.entry(route.to_owned()).or_default());
         self.0.changed.notify_one();
     }
 
@@ -122,12 +118,12 @@ impl Tally {
     ///
     /// Cancel safe: a write replaces the one before.
     pub async fn store(&self) {
-        let days = self.days().clone();
+        let days = self.0.days.lock().clone();
         let today = Day::of(self.0.clock.wall());
         for (day, counts) in days {
             match self.0.ledger.store_counts(day.clone(), &self.0.gateway, &counts).await {
                 Ok(()) => {
-                    let mut days = self.days();
+                    let mut days = self.0.days.lock();
                     if day < today && days.get(&day) == Some(&counts) {
                         days.remove(&day);
                     }
@@ -142,10 +138,6 @@ impl Tally {
                 }
             }
         }
-    }
-
-    fn days(&self) -> MutexGuard<'_, BTreeMap<Day, Counts>> {
-        self.0.days.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

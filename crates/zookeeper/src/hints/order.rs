@@ -1,11 +1,9 @@
 //! Remembers since when keys are unknown, so that a page of them reads only its own keys.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use oncegate_core::domain::{KeyId, Timestamp};
+use parking_lot::{Mutex, MutexGuard};
 
 /// The ids of keys have no order in time, and their hints don't say when they were left.
 ///
@@ -22,7 +20,7 @@ pub(crate) type Place = (Timestamp, KeyId);
 impl UnknownSince {
     /// Forgets all keys but `listed`, and returns those of them that are not known.
     pub(crate) fn missing(&self, listed: &[KeyId]) -> Vec<KeyId> {
-        let mut known = self.known();
+        let mut known = self.0.lock();
         let listed: BTreeSet<KeyId> = listed.iter().copied().collect();
         known.retain(|key, _| listed.contains(key));
         listed.into_iter().filter(|key| !known.contains_key(key)).collect()
@@ -31,21 +29,17 @@ impl UnknownSince {
     /// `None` if the key isn't unknown.
     pub(crate) fn learn(&self, key: KeyId, since: Option<Timestamp>) {
         match since {
-            Some(since) => drop(self.known().insert(key, since)),
-            None => drop(self.known().remove(&key)),
+            Some(since) => drop(self.0.lock().insert(key, since)),
+            None => drop(self.0.lock().remove(&key)),
         }
     }
 
     /// The oldest first.
     pub(crate) fn places(&self) -> Vec<Place> {
         let mut places: Vec<Place> =
-            self.known().iter().map(|(key, since)| (*since, *key)).collect();
+            self.0.lock().iter().map(|(key, since)| (*since, *key)).collect();
         places.sort_unstable();
         places
-    }
-
-    fn known(&self) -> MutexGuard<'_, BTreeMap<KeyId, Timestamp>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -2,16 +2,14 @@
 
 use std::{
     collections::HashMap,
-    sync::{
-        Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
-    },
+    sync::atomic::{AtomicBool, AtomicUsize, Ordering},
     time::Duration,
 };
 
 use bytes::Bytes;
 use oncegate_core::domain::{AttemptId, KeyId, Timestamp};
 use oncegate_ledger::{BoxFuture, Finding};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::{oneshot, watch},
     time::timeout,
@@ -64,7 +62,7 @@ impl Memory {
     }
 
     pub(crate) fn lose_bodies(&self) {
-        self.bodies.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.bodies.lock().clear();
     }
 
     /// Lets looks ask a server that has only the first commits.
@@ -75,7 +73,7 @@ impl Memory {
     /// Pauses the next look once it has its answer, until the sender is dropped.
     pub(crate) fn pause_next_look(&self) -> oneshot::Sender<()> {
         let (release, held) = oneshot::channel();
-        *self.held.lock().unwrap_or_else(PoisonError::into_inner) = Some(held);
+        *self.held.lock() = Some(held);
         release
     }
 
@@ -91,7 +89,7 @@ impl Memory {
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<Commit>> {
-        self.commits.lock().unwrap_or_else(PoisonError::into_inner)
+        self.commits.lock()
     }
 
     fn find(
@@ -143,7 +141,7 @@ impl RecordStore for Memory {
     ) -> BoxFuture<'_, Result<Option<Bytes>, StoreError>> {
         Box::pin(async move {
             let found = self.find(key, now, mark);
-            let held = self.held.lock().unwrap_or_else(PoisonError::into_inner).take();
+            let held = self.held.lock().take();
             self.answered.send_modify(|number| *number += 1);
             if let Some(held) = held {
                 drop(held.await);
@@ -172,15 +170,13 @@ impl RecordStore for Memory {
     ) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(async move {
             self.written()?;
-            self.bodies.lock().unwrap_or_else(PoisonError::into_inner).insert(id, body);
+            self.bodies.lock().insert(id, body);
             Ok(())
         })
     }
 
     fn body(&self, id: AttemptId) -> BoxFuture<'_, Result<Option<Bytes>, StoreError>> {
-        Box::pin(async move {
-            Ok(self.bodies.lock().unwrap_or_else(PoisonError::into_inner).get(&id).cloned())
-        })
+        Box::pin(async move { Ok(self.bodies.lock().get(&id).cloned()) })
     }
 
     fn erase<'a>(
@@ -197,7 +193,7 @@ impl RecordStore for Memory {
                 }
             }
             commits.push(Commit { mark: Uuid::new_v4(), records: vec![tombstone.clone()] });
-            let mut stored = self.bodies.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut stored = self.bodies.lock();
             stored.retain(|id, _| !bodies.contains(id));
             Ok(true)
         })

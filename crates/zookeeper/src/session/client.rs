@@ -3,12 +3,10 @@
 //! A caller waits for [`REQUEST_TIMEOUT`] at most, but a request cannot be taken back: the library
 //! sends it anyway. Until its outcome is known, it counts as one in flight.
 
-use std::{
-    future::Future,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{future::Future, sync::Arc};
 
 use oncegate_core::telemetry::ensemble::{Operation, OperationMetrics};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     time::{Instant, sleep, timeout},
@@ -83,18 +81,18 @@ impl Client {
 
     /// Drops every clone, which closes the session. Requests in flight are in doubt.
     pub(crate) fn close(&self) -> Option<StateWatcher> {
-        let library = self.lock().take();
+        let library = self.library.lock().take();
         self.closed.cancel();
         library.map(|library| library.state_watcher())
     }
 
     pub(super) fn state(&self) -> SessionState {
-        self.lock().as_ref().map_or(SessionState::Closed, zookeeper_client::Client::state)
+        self.library.lock().as_ref().map_or(SessionState::Closed, zookeeper_client::Client::state)
     }
 
     /// Watches the state of the session. `None` once it is closed.
     pub(super) fn watcher(&self) -> Option<StateWatcher> {
-        self.lock().as_ref().map(zookeeper_client::Client::state_watcher)
+        self.library.lock().as_ref().map(zookeeper_client::Client::state_watcher)
     }
 
     /// Reads a node, if it exists.
@@ -188,7 +186,7 @@ impl Client {
         let permits = self.permits(3).await?;
         let started = Instant::now();
         let (first, children, second) = {
-            let client = self.lock();
+            let client = self.library.lock();
             let client = client.as_ref().ok_or(RequestError::NotSent(CLOSED))?;
             (client.get_data(record), client.get_children(node), client.get_data(record))
         };
@@ -285,7 +283,7 @@ impl Client {
 
     /// Applies all of `ops` or none, without a fence. For a move, which has no witness.
     pub(crate) async fn apply(&self, ops: &[Op]) -> Result<(), RequestError> {
-        let library = self.lock().clone().ok_or(RequestError::NotSent(CLOSED))?;
+        let library = self.library.lock().clone().ok_or(RequestError::NotSent(CLOSED))?;
         let mut writer = library.new_multi_writer();
         for op in ops {
             op.add_to(&mut writer, Acls::new(&self.acls))?;
@@ -297,7 +295,7 @@ impl Client {
 
     fn servers(&self, fence: &Arc<Fence>) -> Result<Servers, RequestError> {
         Ok(Servers {
-            library: self.lock().clone().ok_or(RequestError::NotSent(CLOSED))?,
+            library: self.library.lock().clone().ok_or(RequestError::NotSent(CLOSED))?,
             acls: Arc::clone(&self.acls),
             closed: self.closed.clone(),
             fence: Arc::clone(fence),
@@ -317,7 +315,7 @@ impl Client {
         let permit = self.permits(1).await?;
         let started = Instant::now();
         let reply = {
-            let client = self.lock();
+            let client = self.library.lock();
             request(client.as_ref().ok_or(RequestError::NotSent(CLOSED))?)
         };
         let reply = self.finish(reply, permit).await?;
@@ -360,10 +358,6 @@ impl Client {
                 Err(RequestError::InDoubt(Arc::new(Overdue)))
             }
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<zookeeper_client::Client>> {
-        self.library.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

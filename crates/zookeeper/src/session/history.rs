@@ -2,13 +2,14 @@
 
 use std::{
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicI64, AtomicU64, Ordering},
     },
     time::Duration,
 };
 
 use oncegate_core::telemetry;
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -253,7 +254,7 @@ impl History {
 
     /// Notes if `head` is stopped. Returns the latest generation that was.
     fn remember_stop(&self, head: &Head) -> Option<u64> {
-        let mut stopped = self.stopped.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut stopped = self.stopped.lock();
         *stopped = (*stopped).max(head.stopped.is_some().then_some(head.generation));
         *stopped
     }
@@ -277,7 +278,7 @@ impl History {
     }
 
     fn lock(&self) -> MutexGuard<'_, Arc<Witness>> {
-        self.witness.lock().unwrap_or_else(PoisonError::into_inner)
+        self.witness.lock()
     }
 }
 

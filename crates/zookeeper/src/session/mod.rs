@@ -31,7 +31,7 @@ use std::{
     collections::HashMap,
     fmt,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicU64, AtomicUsize, Ordering},
     },
     time::Duration,
@@ -42,6 +42,7 @@ use oncegate_core::{
     telemetry::ensemble::Operation,
 };
 use oncegate_ledger::{Lease, LedgerError};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 use zookeeper_client::{MultiWriteResult, SessionState};
@@ -183,13 +184,13 @@ impl Session {
 
     pub(crate) fn lease_left(&self) -> Duration {
         // Reads the clock under the lock, like `record_write`. So no renewal follows a result of zero.
-        let beats = lock(&self.beats);
+        let beats = self.beats.lock();
         beats.lease_until().since(self.clock.boot())
     }
 
     /// Shortens the lease if it relies on a longer session timeout. Returns whether it did.
     pub(super) fn limit_timeout(&self, timeout: Duration) -> bool {
-        lock(&self.beats).limit_timeout(timeout)
+        self.beats.lock().limit_timeout(timeout)
     }
 
     /// The generation of the ledger in which it was opened.
@@ -249,7 +250,7 @@ impl Session {
     pub(crate) fn register(self: &Arc<Self>, attempt: AttemptId) -> AttemptGuard {
         let entry = Attempt::default();
         let lock_gone = entry.lock_gone.clone();
-        lock(&self.attempts).insert(attempt, entry);
+        self.attempts.lock().insert(attempt, entry);
         AttemptGuard { session: Arc::clone(self), attempt, lock_gone }
     }
 
@@ -273,23 +274,23 @@ impl Session {
     }
 
     pub(crate) fn attempts(&self) -> Vec<AttemptId> {
-        lock(&self.attempts).keys().copied().collect()
+        self.attempts.lock().keys().copied().collect()
     }
 
     /// The attempts whose lock nodes must exist.
     pub(crate) fn attempts_with_lock(&self) -> Vec<AttemptId> {
-        let attempts = lock(&self.attempts);
+        let attempts = self.attempts.lock();
         attempts.iter().filter(|(_, entry)| entry.has_lock).map(|(attempt, _)| *attempt).collect()
     }
 
     pub(crate) fn attempt_count(&self) -> usize {
-        lock(&self.attempts).len()
+        self.attempts.lock().len()
     }
 
     /// The lock node of this attempt does not exist anymore. If it must, the attempt is aborted.
     pub(crate) fn lock_vanished(&self, attempt: AttemptId) {
         // An attempt that has ended by now deleted the node itself.
-        if let Some(entry) = lock(&self.attempts).get(&attempt)
+        if let Some(entry) = self.attempts.lock().get(&attempt)
             && entry.has_lock
         {
             entry.lock_gone.cancel();
@@ -308,7 +309,7 @@ impl Session {
     }
 
     fn record_write(&self, sent: BootInstant) {
-        let mut beats = lock(&self.beats);
+        let mut beats = self.beats.lock();
         beats.acknowledged(sent, self.clock.boot());
     }
 }
@@ -342,7 +343,7 @@ impl AttemptGuard {
 
     /// Records whether the attempt's lock node must exist. Say false before deleting it.
     pub(crate) fn set_lock(&self, exists: bool) {
-        if let Some(entry) = lock(&self.session.attempts).get_mut(&self.attempt) {
+        if let Some(entry) = self.session.attempts.lock().get_mut(&self.attempt) {
             entry.has_lock = exists;
         }
     }
@@ -373,7 +374,7 @@ impl AttemptGuard {
 
 impl Drop for AttemptGuard {
     fn drop(&mut self) {
-        lock(&self.session.attempts).remove(&self.attempt);
+        self.session.attempts.lock().remove(&self.attempt);
         self.session.left.notify_waiters();
     }
 }
@@ -391,8 +392,4 @@ impl Lease for LockLease {
     fn is_running(&self) -> bool {
         self.session.is_leased() && !self.lock_gone.is_cancelled()
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,12 +1,10 @@
 //! Tells the servers' time, from the stamps of this gateway's own writes.
 
-use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
 
 use oncegate_core::domain::{BootInstant, Clock, Timestamp};
 use oncegate_ledger::lifecycle::expiry;
+use parking_lot::{Mutex, MutexGuard};
 
 /// Starts from the newest stamp of a server, and goes on by boot time. A gateway's wall clock has
 /// no influence on it.
@@ -43,7 +41,7 @@ impl ServerTime {
     /// Takes the stamp of a write that was acknowledged just now.
     pub(crate) fn observe(&self, mtime: i64) {
         let (mtime, now) = (stamp(mtime), self.clock.boot());
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         // Acknowledgements can arrive out of order. If the stamp is much older, the leader's clock
         // was set back, or another server leads.
         let is_newer = |newest: Timestamp| newest <= mtime || newest.since(mtime) > MAX_DISORDER;
@@ -54,7 +52,7 @@ impl ServerTime {
 
     /// The time now. It lags behind the servers by one round trip at most.
     pub(crate) fn now(&self) -> Timestamp {
-        let state = self.lock();
+        let state = self.state.lock();
         state.now(self.real(&state))
     }
 
@@ -65,7 +63,7 @@ impl ServerTime {
 
     /// The moment of a server's stamp.
     pub(crate) fn at(&self, mtime: i64) -> Timestamp {
-        self.lock().shown(stamp(mtime))
+        self.state.lock().shown(stamp(mtime))
     }
 
     /// Whether `moment` has certainly passed.
@@ -90,7 +88,7 @@ impl ServerTime {
 
     /// The difference between this machine's wall clock and the servers'.
     pub(crate) fn drift(&self) -> Duration {
-        let (wall, now) = (self.clock.wall(), self.real(&self.lock()));
+        let (wall, now) = (self.clock.wall(), self.real(&self.state.lock()));
         now.since(wall).max(wall.since(now))
     }
 
@@ -99,24 +97,20 @@ impl ServerTime {
         newest.after(self.clock.boot().since(at))
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Skips `duration`. The servers of a test share this machine's clock.
     #[cfg(test)]
     pub(crate) fn pass(&self, duration: Duration) {
-        self.lock().passed.push((self.clock.wall(), duration));
+        self.state.lock().passed.push((self.clock.wall(), duration));
     }
 
     #[cfg(test)]
     pub(crate) fn passed(&self) -> Vec<(Timestamp, Duration)> {
-        self.lock().passed.clone()
+        self.state.lock().passed.clone()
     }
 
     #[cfg(test)]
     pub(crate) fn set_passed(&self, passed: Vec<(Timestamp, Duration)>) {
-        self.lock().passed = passed;
+        self.state.lock().passed = passed;
     }
 }
 

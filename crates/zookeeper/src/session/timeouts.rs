@@ -3,12 +3,9 @@
 //! A session that moves to another server gets that server's timeout, but the library reports only
 //! the first one. So no lease relies on more than the shortest.
 
-use std::{
-    slice,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{slice, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::{
     sync::Notify,
     time::{sleep, timeout},
@@ -42,7 +39,7 @@ impl ShortestTimeout {
     }
 
     pub(super) fn get(&self) -> Option<Duration> {
-        *self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.known.lock()
     }
 
     /// Asks every server for a session whenever one of ours has connected, and from time to time.
@@ -82,7 +79,7 @@ impl ShortestTimeout {
     }
 
     fn set(&self, shortest: Duration) {
-        *self.known.lock().unwrap_or_else(PoisonError::into_inner) = Some(shortest);
+        *self.known.lock() = Some(shortest);
     }
 }
 

@@ -5,10 +5,11 @@
 //! of that node. Servers lose writes from the end of their log, so a loss sets the version back.
 
 use std::sync::{
-    Arc, Mutex, MutexGuard, PoisonError,
+    Arc,
     atomic::{AtomicBool, Ordering},
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio_util::sync::CancellationToken;
 use zookeeper_client::{MultiWriteResult, Stat};
 
@@ -55,11 +56,11 @@ impl Witness {
 
     /// The newest acknowledged write. Compare it only with requests that are sent after this call.
     pub(super) fn newest(&self) -> Option<Written> {
-        *self.lock()
+        *self.newest.lock()
     }
 
     pub(super) fn record(&self, stat: &Stat) {
-        let mut newest = self.lock();
+        let mut newest = self.newest.lock();
         if newest.is_none_or(|newest| newest.zxid < stat.mzxid) {
             *newest = Some(Written { version: stat.version, zxid: stat.mzxid });
         }
@@ -67,10 +68,6 @@ impl Witness {
 
     pub(super) fn went_back(&self) -> bool {
         self.went_back.load(Ordering::SeqCst)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<Written>> {
-        self.newest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

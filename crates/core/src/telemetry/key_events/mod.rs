@@ -5,9 +5,10 @@
 
 mod memory;
 
-use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock};
 
 use http::StatusCode;
+use parking_lot::Mutex;
 
 use self::memory::Memory;
 use super::decision::{Audit, Decision};
@@ -103,7 +104,7 @@ pub(super) fn remember_decision(audit: Audit) {
 
 fn with_memory<T>(key: &KeyId, use_it: impl FnOnce(&mut Memory) -> T) -> T {
     let memory = &MEMORIES[usize::from(key.as_bytes()[0]) % MEMORIES.len()];
-    use_it(&mut memory.lock().unwrap_or_else(PoisonError::into_inner))
+    use_it(&mut memory.lock())
 }
 
 // === impl KeyEvent ===

@@ -5,8 +5,9 @@ use std::{
     io,
     os::unix::fs::{FileExt, MetadataExt},
     path::Path,
-    sync::{Mutex, MutexGuard, PoisonError},
 };
+
+use parking_lot::{Mutex, MutexGuard};
 
 /// A lock on the file. The storage engine's own lock would end whenever the file is reopened after
 /// an error, and a waiting process would take it, although attempts still run here.
@@ -43,7 +44,7 @@ impl FileLock {
     /// Locks `file`, or fails with `WouldBlock` if another process has it. A file that this lock has
     /// already stays locked all the time.
     pub(super) fn take(&self, file: &File) -> io::Result<()> {
-        let mut locked = self.locked();
+        let mut locked = self.0.lock();
         if let Some(locked) = &*locked
             && identity(locked)? == identity(file)?
         {
@@ -57,7 +58,7 @@ impl FileLock {
 
     /// Whether `path` no longer leads to the locked file.
     pub(super) fn is_displaced(&self, path: &Path) -> bool {
-        let Some(Ok(locked)) = self.locked().as_ref().map(identity) else { return false };
+        let Some(Ok(locked)) = self.0.lock().as_ref().map(identity) else { return false };
         match fs::metadata(path) {
             Ok(found) => (found.dev(), found.ino()) != locked,
             Err(error) => {
@@ -68,7 +69,7 @@ impl FileLock {
 
     /// `None` if no file is locked, or if it can't be read.
     pub(super) fn seal(&self) -> Option<Seal> {
-        let locked = self.locked();
+        let locked = self.0.lock();
         let file = locked.as_ref()?;
         let mut seal = Seal { length: file.metadata().ok()?.len(), header: [0; HEADER_BYTES] };
         if seal.length >= HEADER_BYTES as u64 {
@@ -78,11 +79,7 @@ impl FileLock {
     }
 
     pub(super) fn release(&self) {
-        drop(self.locked().take());
-    }
-
-    fn locked(&self) -> MutexGuard<'_, Option<File>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        drop(self.0.lock().take());
     }
 }
 

@@ -13,13 +13,14 @@ use std::{
     ops::ControlFlow,
     panic::{AssertUnwindSafe, catch_unwind},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, RwLock,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
 };
 
 use bytes::Bytes;
 use oncegate_core::domain::{KeyId, Timestamp};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use redb::{Database, ReadOnlyTable, ReadableDatabase, ReadableTable, WriteTransaction};
 
 use self::lock::Seal;
@@ -80,7 +81,7 @@ impl FileStore {
     }
 
     fn writer(&self) -> MutexGuard<'_, Writer> {
-        self.writer.lock().unwrap_or_else(PoisonError::into_inner)
+        self.writer.lock()
     }
 
     /// Fails if another program has written the file. Writing on would mix two ledgers.
@@ -93,12 +94,12 @@ impl FileStore {
 
     fn publish(&self, snapshot: Option<Snapshot>) {
         let snapshot = snapshot.map(Arc::new);
-        *self.snapshot.write().unwrap_or_else(PoisonError::into_inner) = snapshot;
+        *self.snapshot.write() = snapshot;
     }
 
     /// For long reads, which must not make the writer wait.
     fn snapshot(&self) -> Option<Arc<Snapshot>> {
-        self.snapshot.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.snapshot.read().clone()
     }
 
     /// Runs `work` in one durable transaction, then lets `find` see the result.
@@ -140,7 +141,7 @@ fn catch_panic<T>(work: impl FnOnce() -> Result<T, redb::Error>) -> Result<T, St
 
 impl Store for FileStore {
     fn find(&self, key: &KeyId) -> Result<Found, StoreError> {
-        let snapshot = self.snapshot.read().unwrap_or_else(PoisonError::into_inner);
+        let snapshot = self.snapshot.read();
         let snapshot = snapshot.as_ref().ok_or(StoreError::Closed)?;
         catch_panic(|| snapshot.find(key))
     }
@@ -264,9 +265,9 @@ impl Store for FileStore {
         }
         // A busy writer checks the seal itself.
         match self.writer.try_lock() {
-            Ok(writer) => self.ensure_sealed(&writer),
-            Err(_) if self.is_overwritten.load(Ordering::SeqCst) => Err(StoreError::Replaced),
-            Err(_) => Ok(()),
+            Some(writer) => self.ensure_sealed(&writer),
+            None if self.is_overwritten.load(Ordering::SeqCst) => Err(StoreError::Replaced),
+            None => Ok(()),
         }
     }
 
@@ -324,7 +325,7 @@ impl Store for FileStore {
 
     fn totals(&self) -> Totals {
         // Does not ask the writer, because that is locked during a commit.
-        let snapshot = self.snapshot.read().unwrap_or_else(PoisonError::into_inner);
+        let snapshot = self.snapshot.read();
         snapshot.as_ref().map_or_else(Totals::default, |snapshot| snapshot.totals)
     }
 }

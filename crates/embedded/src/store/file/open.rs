@@ -7,10 +7,11 @@ use std::{
     os::unix::fs::OpenOptionsExt,
     panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, RwLock},
+    sync::Arc,
 };
 
 use bytes::Bytes;
+use parking_lot::{Mutex, RwLock};
 use redb::{
     Database, DatabaseError, ReadableDatabase, ReadableTable, StorageBackend, backends::FileBackend,
 };

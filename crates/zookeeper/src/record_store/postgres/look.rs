@@ -1,15 +1,13 @@
 //! Looks for a key over one connection, and decides whether its absence counts.
 
 use std::{
-    sync::{
-        Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::atomic::{AtomicBool, Ordering},
     time::SystemTime,
 };
 
 use bytes::Bytes;
 use oncegate_core::domain::Timestamp;
+use parking_lot::Mutex;
 use tokio_postgres::{
     Client, Error, Row, Statement,
     error::SqlState,
@@ -17,10 +15,7 @@ use tokio_postgres::{
 };
 use uuid::Uuid;
 
-use super::{
-    lock,
-    marks::{LOOK, LOOK_AND_VERIFY},
-};
+use super::marks::{LOOK, LOOK_AND_VERIFY};
 
 /// A key, the time after which its value must expire, and the mark that the server must have.
 pub(super) type Wanted<'a> = (&'a [u8], Timestamp, Option<Uuid>);
@@ -74,7 +69,7 @@ impl Looks {
     pub(super) async fn look(&self, client: &Client, wanted: Wanted<'_>) -> Result<Reply, Error> {
         loop {
             // Read first: a later verification says nothing about this look's snapshot.
-            let verified = *lock(&self.verified);
+            let verified = *self.verified.lock();
             let reply = self.ask(client, wanted).await?;
             let (_, _, Some(mark)) = wanted else { return Ok(reply) };
             let proof = Some((mark, reply.server));
@@ -82,12 +77,12 @@ impl Looks {
                 return Ok(reply);
             }
             let _turn = self.verifying.lock().await;
-            if lock(&self.verified).contains(&proof) {
+            if self.verified.lock().contains(&proof) {
                 continue;
             }
             let reply = ask_unprepared(client, LOOK_AND_VERIFY, wanted).await?;
             if reply.is_complete {
-                let mut verified = lock(&self.verified);
+                let mut verified = self.verified.lock();
                 verified.rotate_right(1);
                 verified[0] = Some((mark, reply.server));
             }

@@ -18,7 +18,7 @@ use std::{
     collections::HashSet,
     fmt,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicUsize, Ordering},
     },
     time::Duration,
@@ -31,6 +31,7 @@ use oncegate_core::{
     tls::NameCheck,
 };
 use oncegate_ledger::{BoxFuture, Finding, Password};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::{Instant, timeout};
 use tokio_postgres::{error::SqlState, types::Type};
 use uuid::Uuid;
@@ -110,7 +111,7 @@ impl Postgres {
     }
 
     fn expected(&self) -> Expected {
-        *lock(&self.expected)
+        *self.expected.lock()
     }
 
     /// Asks one server. Returns its value, and the connection to it.
@@ -187,14 +188,14 @@ impl Postgres {
 
     /// Creates the partition of this day, unless it is known to exist.
     async fn add_day(&self, day: String) -> Result<(), StoreError> {
-        if lock(&self.days).contains(&day) {
+        if self.days.lock().contains(&day) {
             return Ok(());
         }
         let add = async |connection: &Connection| {
             connection.client.query_typed(ADD_DAY, &[(&day, Type::TEXT)]).await
         };
         self.write(Operation::Partition, add).await?;
-        lock(&self.days).insert(day);
+        self.days.lock().insert(day);
         Ok(())
     }
 }
@@ -210,14 +211,10 @@ fn day(moment: Timestamp) -> String {
     day
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl RecordStore for Postgres {
     fn claim(&self, deployment: Uuid) -> BoxFuture<'_, Result<Uuid, StoreError>> {
         let is_bound = {
-            let mut expected = lock(&self.expected);
+            let mut expected = self.expected.lock();
             let is_bound = expected.store.is_some() && expected.deployment != Some(deployment);
             if !is_bound {
                 expected.deployment = Some(deployment);
@@ -238,7 +235,7 @@ impl RecordStore for Postgres {
     }
 
     fn expect(&self, Binding { deployment, store }: Binding) {
-        *lock(&self.expected) = Expected { deployment: Some(deployment), store: Some(store) };
+        *self.expected.lock() = Expected { deployment: Some(deployment), store: Some(store) };
     }
 
     fn look(
@@ -281,7 +278,7 @@ impl RecordStore for Postgres {
             });
             if let Err(error) = copied.await {
                 // A failover may have lost a partition.
-                lock(&self.days).clear();
+                self.days.lock().clear();
                 return Err(error);
             }
             Ok(())
