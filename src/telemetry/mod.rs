@@ -1,5 +1,6 @@
 //! Exports metrics, logs and traces. `oncegate-core` names and records them.
 
+mod buckets;
 pub mod log;
 mod process;
 mod queue;

@@ -7,7 +7,7 @@ use metrics_exporter_prometheus::{
 };
 use oncegate_core::{
     domain::{Clock, Timestamp},
-    telemetry::{describe, health, key_events, metrics, names},
+    telemetry::{health, key_events, metrics, names},
 };
 
 use super::{RecentCalls, Sample, log::DroppedLines, process::Process, samples::Samples};
@@ -34,7 +34,7 @@ pub fn install(dropped: DroppedLines) -> Result<Metrics, InstallError> {
     let recorder = recorder();
     let handle = recorder.handle();
     ::metrics::set_global_recorder(recorder).map_err(|_| InstallError::AlreadyInstalled)?;
-    describe::describe();
+    names::describe();
     metrics::register();
     key_events::start();
     Ok(Metrics::new(handle, dropped))
@@ -42,11 +42,11 @@ pub fn install(dropped: DroppedLines) -> Result<Metrics, InstallError> {
 
 pub(super) fn recorder() -> PrometheusRecorder {
     PrometheusBuilder::new()
-        .set_buckets(&describe::BUCKETS)
+        .set_buckets(&super::buckets::BUCKETS)
         .expect("the list of buckets is not empty")
         .set_buckets_for_metric(
             Matcher::Full(names::ZK_OPERATION_LATENCY.to_owned()),
-            &describe::MILLISECONDS,
+            &super::buckets::MILLISECONDS,
         )
         .expect("the list of buckets is not empty")
         .build_recorder()

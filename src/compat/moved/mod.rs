@@ -89,7 +89,7 @@ pub mod ensemble {
     };
 }
 
-/// The name of every metric. No other file contains one, and a test compares `docs/metrics.md`.
+/// The names of metrics.
 pub mod names {
     pub use oncegate_core::telemetry::names::{
         ACCEPT_ERRORS, ANSWERS_DROPPED, BUFFERED_BYTES, BUILD_INFO, CERTIFICATE_EXPIRY,

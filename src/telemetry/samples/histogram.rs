@@ -2,7 +2,7 @@
 
 use std::ops::AddAssign;
 
-use oncegate_core::telemetry::BUCKETS;
+use crate::telemetry::buckets::BUCKETS;
 
 /// How many values are up to each bound of [`BUCKETS`]. The last number counts all values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use oncegate_core::telemetry::{
-    Census, IgnoredKeys, Verifications, describe, ledger_created, metrics, record_census,
-    setting_suspended, shared,
+    Census, IgnoredKeys, Verifications, ledger_created, metrics, record_census, setting_suspended,
+    shared,
 };
 
 use super::*;
@@ -41,7 +41,7 @@ fn rendered() -> String {
     let recorder = recorder::recorder();
     let metrics = Metrics::new(recorder.handle(), log::DroppedLines::default());
     ::metrics::with_local_recorder(&recorder, || {
-        describe::describe();
+        oncegate_core::telemetry::names::describe();
         metrics::register();
         let route = RouteMetrics::new("charges");
         route.request_ended(Outcome::Executed, Duration::from_millis(3));
@@ -118,8 +118,8 @@ fn the_documentation_lists_every_metric_with_its_kind_and_labels() {
 #[test]
 fn every_name_is_documented() {
     let source = include_str!("../../../crates/core/src/telemetry/names.rs");
-    let names = source.lines().filter_map(|line| line.strip_suffix("\";")?.split_once(" = \""));
-    let names: BTreeSet<_> = names.map(|(_, name)| name.to_owned()).collect();
+    let names = source.lines().filter_map(|line| line.split_once(" = \"")?.1.split('"').next());
+    let names: BTreeSet<_> = names.map(str::to_owned).collect();
     assert_eq!(names, documented().into_keys().collect());
 }
 

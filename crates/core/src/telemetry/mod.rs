@@ -12,7 +12,6 @@ mod bypass;
 pub mod capture;
 mod chain;
 mod decision;
-pub mod describe;
 pub mod ensemble;
 mod handshake;
 pub mod health;
@@ -37,7 +36,6 @@ pub use self::{
     bypass::{Bypass, BypassMetrics, IgnoredKeys},
     chain::Chain,
     decision::{Act, Action, Audit, Decision},
-    describe::BUCKETS,
     handshake::{Handshake, handshake_ended},
     health::{AddressState, Health, addresses, report_health},
     key_events::{Happened, KeyEvent, Noted, Remembered, noted, remembered},
