@@ -7,6 +7,7 @@ pub mod backend;
 pub mod codec;
 mod error;
 mod finding;
+mod forward;
 mod gate;
 mod hold;
 mod id;

@@ -84,8 +84,16 @@ impl Sealing {
 
 // === impl SealingOperator ===
 
+impl SealingOperator {
+    fn ask<'a, T>(&'a self, ask: impl FnOnce(&'a dyn Operator) -> T) -> T {
+        ask(&*self.inner)
+    }
+}
+
 #[warn(clippy::missing_trait_methods, reason = "a default would hide the ledger's own method")]
 impl Operator for SealingOperator {
+    crate::forward_operator!();
+
     fn resolve(
         &self,
         key: KeyId,
@@ -96,67 +104,8 @@ impl Operator for SealingOperator {
         self.inner.resolve(key, attempt, answer)
     }
 
-    fn list(&self, query: Query) -> BoxFuture<'_, Result<Page, ListError>> {
-        self.inner.list(query)
-    }
-
-    fn show(&self, key: KeyId) -> BoxFuture<'_, Result<Option<Entry>, LedgerError>> {
-        self.inner.show(key)
-    }
-
-    fn between(&self, first: KeyId, last: KeyId) -> BoxFuture<'_, Result<Vec<KeyId>, LedgerError>> {
-        self.inner.between(first, last)
-    }
-
-    fn release(&self, key: KeyId, attempt: FencingToken) -> BoxFuture<'_, Result<(), DecideError>> {
-        self.inner.release(key, attempt)
-    }
-
-    fn force(
-        &self,
-        key: KeyId,
-        attempt: Option<FencingToken>,
-        longest_call: Duration,
-    ) -> BoxFuture<'_, Result<(), DecideError>> {
-        self.inner.force(key, attempt, longest_call)
-    }
-
-    fn erase(&self, key: KeyId) -> BoxFuture<'_, Result<Entry, EraseError>> {
-        self.inner.erase(key)
-    }
-
-    fn amend(
-        &self,
-        key: KeyId,
-        attempt: FencingToken,
-        amendment: Amendment,
-    ) -> BoxFuture<'_, Result<(), EraseError>> {
-        self.inner.amend(key, attempt, amendment)
-    }
-
-    fn note(
-        &self,
-        key: KeyId,
-        attempt: FencingToken,
-        probed: Probed,
-    ) -> BoxFuture<'_, Result<(), DecideError>> {
-        self.inner.note(key, attempt, probed)
-    }
-
-    fn unsettled(&self) -> BoxFuture<'_, Result<Vec<KeyId>, LedgerError>> {
-        self.inner.unsettled()
-    }
-
-    fn count_unknown(&self) -> BoxFuture<'_, Result<u64, LedgerError>> {
-        self.inner.count_unknown()
-    }
-
     fn znode_path(&self, key: &KeyId) -> Option<String> {
         self.inner.znode_path(key)
-    }
-
-    fn watched(&self, days: u32) -> BoxFuture<'_, Result<Vec<Counts>, LedgerError>> {
-        self.inner.watched(days)
     }
 
     fn describe(&self) -> BoxFuture<'_, LedgerStatus> {

@@ -12,17 +12,7 @@ use super::Awaited;
 use crate::operator::status;
 
 impl Operator for Awaited {
-    fn list(&self, query: Query) -> BoxFuture<'_, Result<Page, ListError>> {
-        self.ask(|ledger| ledger.list(query))
-    }
-
-    fn show(&self, key: KeyId) -> BoxFuture<'_, Result<Option<Entry>, LedgerError>> {
-        self.ask(|ledger| ledger.show(key))
-    }
-
-    fn between(&self, first: KeyId, last: KeyId) -> BoxFuture<'_, Result<Vec<KeyId>, LedgerError>> {
-        self.ask(|ledger| ledger.between(first, last))
-    }
+    oncegate_ledger::forward_operator!();
 
     fn resolve(
         &self,
@@ -31,53 +21,6 @@ impl Operator for Awaited {
         answer: StoredResponse,
     ) -> BoxFuture<'_, Result<Arc<Record>, DecideError>> {
         self.ask(|ledger| ledger.resolve(key, attempt, answer))
-    }
-
-    fn release(&self, key: KeyId, attempt: FencingToken) -> BoxFuture<'_, Result<(), DecideError>> {
-        self.ask(|ledger| ledger.release(key, attempt))
-    }
-
-    fn force(
-        &self,
-        key: KeyId,
-        attempt: Option<FencingToken>,
-        longest_call: Duration,
-    ) -> BoxFuture<'_, Result<(), DecideError>> {
-        self.ask(|ledger| ledger.force(key, attempt, longest_call))
-    }
-
-    fn erase(&self, key: KeyId) -> BoxFuture<'_, Result<Entry, EraseError>> {
-        self.ask(|ledger| ledger.erase(key))
-    }
-
-    fn amend(
-        &self,
-        key: KeyId,
-        attempt: FencingToken,
-        amendment: Amendment,
-    ) -> BoxFuture<'_, Result<(), EraseError>> {
-        self.ask(|ledger| ledger.amend(key, attempt, amendment))
-    }
-
-    fn note(
-        &self,
-        key: KeyId,
-        attempt: FencingToken,
-        probed: Probed,
-    ) -> BoxFuture<'_, Result<(), DecideError>> {
-        self.ask(|ledger| ledger.note(key, attempt, probed))
-    }
-
-    fn unsettled(&self) -> BoxFuture<'_, Result<Vec<KeyId>, LedgerError>> {
-        self.ask(Operator::unsettled)
-    }
-
-    fn count_unknown(&self) -> BoxFuture<'_, Result<u64, LedgerError>> {
-        self.ask(Operator::count_unknown)
-    }
-
-    fn watched(&self, days: u32) -> BoxFuture<'_, Result<Vec<Counts>, LedgerError>> {
-        self.ask(|ledger| ledger.watched(days))
     }
 
     fn describe(&self) -> BoxFuture<'_, LedgerStatus> {
