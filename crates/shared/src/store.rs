@@ -260,3 +260,15 @@ impl Expect {
         row.map_or(Self::Absent, |row| Self::Version { version: row.version, rank: row.rank })
     }
 }
+
+// === impl StoreError ===
+
+impl StoreError {
+    /// What `doctor` says about a server with this error. It fails only if waiting doesn't help.
+    pub(crate) fn into_finding(self, subject: String) -> Finding {
+        if let Self::Unusable(text) = self {
+            return Finding::fail(subject, text);
+        }
+        Finding::warn(subject, self.to_string())
+    }
+}

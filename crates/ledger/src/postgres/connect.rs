@@ -35,6 +35,17 @@ pub enum Address {
     Primary,
 }
 
+impl Address {
+    /// Asks the first address of a name. If that is a standby, another one may be the primary.
+    pub async fn ask_best<T, E, F: Future<Output = Result<T, E>>>(
+        ask: impl Fn(Self) -> F,
+        takes_writes: fn(&T) -> bool,
+    ) -> Result<T, E> {
+        let first = ask(Self::First).await?;
+        if takes_writes(&first) { Ok(first) } else { Ok(ask(Self::Primary).await.unwrap_or(first)) }
+    }
+}
+
 /// The task that reads and writes a connection. Ends after this is dropped, even if a statement
 /// never returns.
 pub struct Task {

@@ -25,8 +25,7 @@ pub(super) async fn examine(settings: &Settings) -> Vec<Finding> {
                 findings.push(member(subject, &status));
                 members.push((link, status));
             }
-            Err(StoreError::Unusable(error)) => findings.push(Finding::fail(subject, error)),
-            Err(error) => findings.push(Finding::warn(subject, error.to_string())),
+            Err(error) => findings.push(error.into_finding(subject)),
         }
     }
     if members.windows(2).any(|pair| pair[0].0.server() != pair[1].0.server()) {

@@ -66,14 +66,7 @@ pub(super) async fn examine(login: &Login) -> Vec<Finding> {
     let mut primaries: Vec<(&str, SystemTime)> = Vec::new();
     for host in &login.hosts {
         let subject = format!("postgres {host}");
-        let answer = async {
-            let first = ask(login, host, Address::First).await?;
-            if first.takes_writes {
-                return Ok::<_, StoreError>(first);
-            }
-            // Another address of the name may be the primary.
-            Ok(ask(login, host, Address::Primary).await.unwrap_or(first))
-        };
+        let answer = Address::ask_best(|address| ask(login, host, address), |it| it.takes_writes);
         match timeout(TIMEOUT, answer).await {
             Ok(Ok(server)) => {
                 if server.takes_writes && primaries.iter().all(|(_, it)| *it != server.started) {
@@ -81,8 +74,7 @@ pub(super) async fn examine(login: &Login) -> Vec<Finding> {
                 }
                 findings.extend(server.findings(login, &subject));
             }
-            Ok(Err(StoreError::Unusable(text))) => findings.push(Finding::fail(subject, text)),
-            Ok(Err(error)) => findings.push(Finding::warn(subject, error.to_string())),
+            Ok(Err(error)) => findings.push(error.into_finding(subject)),
             Err(_elapsed) => findings.push(Finding::warn(subject, "does not answer")),
         }
     }

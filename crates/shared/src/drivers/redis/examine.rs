@@ -18,8 +18,7 @@ pub(super) async fn examine(settings: &Settings) -> Vec<Finding> {
                 primaries.push(info);
             }
             Ok((info, unsafe_settings)) => findings.push(replica(subject, &info, &unsafe_settings)),
-            Err(StoreError::Unusable(error)) => findings.push(Finding::fail(subject, error)),
-            Err(error) => findings.push(Finding::warn(subject, error.to_string())),
+            Err(error) => findings.push(error.into_finding(subject)),
         }
     }
     match primaries.as_slice() {

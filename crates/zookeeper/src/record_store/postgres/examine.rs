@@ -17,14 +17,8 @@ pub(super) async fn examine(
     for host in &settings.login.hosts {
         let subject = format!("record store {host}");
         let started = Instant::now();
-        let answer = async {
-            let first = ask(settings, host, Address::First, question.mark).await?;
-            if first.takes_writes {
-                return Ok(first);
-            }
-            // Another address of the name may be the primary.
-            Ok(ask(settings, host, Address::Primary, question.mark).await.unwrap_or(first))
-        };
+        let ask = |address| ask(settings, host, address, question.mark);
+        let answer = Address::ask_best(ask, |server| server.takes_writes);
         let answer = timeout(WRITE_TIMEOUT, answer).await;
         let answer = answer.unwrap_or_else(|_elapsed| {
             Err(StoreError::Unavailable(format!("{host} does not answer")))
