@@ -16,8 +16,6 @@ use super::{
     lifecycle::expiry::UnknownRetention,
 };
 
-const TARGET: &str = "oncegate::ledger::key_rules";
-
 /// The rules by which this gateway gives requests their keys.
 pub trait KeyRules: fmt::Debug + Send + Sync {
     /// Returns the rules as stored in a ledger without keys.
@@ -125,21 +123,6 @@ pub fn disagreement(conflicts: &str) -> String {
          or {}run `oncegate keys rebind --config FILE`: retries then run again",
         safe_way(conflicts)
     )
-}
-
-/// Reports a change of the conflicts that make this gateway refuse requests.
-pub fn report_conflicts(conflicts: &[String]) {
-    ensemble::rule_conflicts(conflicts.len());
-    if conflicts.is_empty() {
-        tracing::info!(target: TARGET, "the routes agree with the ledger again");
-    } else {
-        let conflicts = conflicts.join(", ");
-        tracing::error!(
-            target: TARGET,
-            conflicts,
-            "refusing requests that the ledger protects under other routes"
-        );
-    }
 }
 
 /// What `oncegate doctor` shows about the `text` that a gateway with `rules` would store.

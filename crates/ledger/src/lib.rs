@@ -7,6 +7,7 @@ pub mod backend;
 pub mod codec;
 mod error;
 mod finding;
+mod following;
 mod forward;
 mod gate;
 mod hold;
@@ -46,12 +47,13 @@ pub use self::{
     amendment::Amendment,
     error::{Effect, EndError, LedgerError},
     finding::{Finding, Severity},
+    following::Following,
     gate::{Gate, Lapsed, Lease},
     hold::{End, Ended, Held, Hold, LockPlace, Observer},
     id::{IdGuard, WrongLedger},
     key_rules::{
         CurrentRules, Inventory, KEYS_WITHOUT_RULES, KeyRules, MAX_RULES_BYTES, RULES_SUBJECT,
-        disagreement, report_conflicts, rule_findings, safe_way,
+        disagreement, rule_findings, safe_way,
     },
     lifecycle::expiry::UnknownRetention,
     operator::{Answer, DecideError, Entry, EraseError, ListError, Operator, Page, Query},

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_ledger::{KeyRules, report_conflicts};
+use oncegate_ledger::{Following, KeyRules};
 use tokio::time::{Instant, sleep};
 
 use super::{
@@ -15,21 +15,14 @@ use super::{
 
 const TARGET: &str = "oncegate::ledger::shared::follow";
 
-const INTERVAL: Duration = Duration::from_secs(1);
-
-/// A gateway stores its rules again this often. So the ledger remembers a route as long as any gateway
-/// has it, and forgets it once its keys have expired.
-const RENEWAL_INTERVAL: Duration = Duration::from_hours(1);
-
 /// Changes the rules of a running gateway, for a reload. Without a session, the next one checks them
 /// before it gives out any key.
 pub(super) async fn change(core: &Core, rules: Arc<dyn KeyRules>) -> Result<(), Trouble> {
     match (core.usable(), core.settings.key_rules.get()) {
         (Ok(view), _) => agree(core, &view, &*rules).await?,
-        // Only the stored rules show which requests the gateway would have to refuse.
         (Err(trouble), Some(current)) => {
-            let replaced = rules.replace(&current.text(), core.time.earliest(), core.time.latest());
-            if !current.open_conflicts().is_empty() || replaced.is_err() {
+            let (past, now) = (core.time.earliest(), core.time.latest());
+            if !Following::may_change_alone(&*current, &*rules, past, now) {
                 return Err(trouble);
             }
         }
@@ -46,20 +39,16 @@ async fn agree(core: &Core, view: &View, rules: &dyn KeyRules) -> Result<(), Tro
 
 /// Cancel safe: each write replaces the rules as a whole.
 pub(super) async fn run(core: Arc<Core>) {
-    let (mut renewed, mut renewed_at) = (core.settings.key_rules.get(), Instant::now());
-    let (mut reported, mut awaited) = (Vec::new(), String::new());
+    let mut following = Following::new(&core.settings.key_rules);
+    let mut awaited = String::new();
     // The last view that needs no switch.
     let mut settled = None;
     loop {
-        sleep(INTERVAL).await;
-        let (Some(rules), Ok(view)) = (core.settings.key_rules.get(), core.usable()) else {
-            continue;
-        };
-        // A session that opened during a reload may have stored the rules from before it.
-        let is_reloaded = !renewed.as_ref().is_some_and(|it| Arc::ptr_eq(it, &rules));
-        if is_reloaded || renewed_at.elapsed() >= RENEWAL_INTERVAL {
+        let rules = following.next().await;
+        let Ok(view) = core.usable() else { continue };
+        if following.is_due(&rules) {
             if !agree(&core, &view, &*rules).await.is_err_and(|trouble| trouble.is_brief()) {
-                (renewed, renewed_at) = (Some(Arc::clone(&rules)), Instant::now());
+                following.set_renewed(&rules);
             }
         } else if core.seen().is_sweeper
             && !settled.as_ref().is_some_and(|it| Arc::ptr_eq(it, &view))
@@ -73,11 +62,7 @@ pub(super) async fn run(core: Arc<Core>) {
                 ),
             }
         }
-        let conflicts = rules.open_conflicts();
-        if conflicts != reported {
-            report_conflicts(&conflicts);
-            reported = conflicts;
-        }
+        following.report(&*rules);
     }
 }
 

@@ -2,17 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_ledger::{KeyRules, report_conflicts};
+use oncegate_ledger::{Following, KeyRules};
 use tokio::time::{Instant, sleep};
 
 use super::{agreement::agree, core::Core, session::error::OpenError, switch::Switch};
-
-/// Between two looks at the version of the root.
-const INTERVAL: Duration = Duration::from_secs(1);
-
-/// A gateway stores its rules again this often. So the ledger remembers a route as long as any gateway
-/// has it, and forgets it once its keys have expired.
-const RENEWAL_INTERVAL: Duration = Duration::from_hours(1);
 
 /// The transaction that wrote the root, and the sessions. Each new session reads the root, too, maybe at
 /// a server that lags.
@@ -29,11 +22,8 @@ pub(super) async fn change(core: &Core, rules: Arc<dyn KeyRules>) -> Result<(), 
     if let Some(session) = core.sessions.any() {
         agree(&session.client, &core.layout, &*rules, core.time()).await?;
     } else if let Some(current) = core.settings.key_rules.get() {
-        // Only the stored rules show which requests the gateway would have to refuse.
         let (past, now) = (core.time().last_expiry(), core.time().now());
-        if !current.open_conflicts().is_empty()
-            || rules.replace(&current.text(), past, now).is_err()
-        {
+        if !Following::may_change_alone(&*current, &*rules, past, now) {
             return Err(OpenError::Overdue);
         }
     }
@@ -46,29 +36,22 @@ pub(super) async fn change(core: &Core, rules: Arc<dyn KeyRules>) -> Result<(), 
 
 /// Cancel safe: each write replaces the rules or an announcement as a whole.
 async fn run(core: Arc<Core>) {
-    let (mut renewed, mut renewed_at) = (core.settings.key_rules.get(), Instant::now());
-    let (mut seen, mut reported) = (None, Vec::new());
-    let mut switch = Switch::default();
+    let mut following = Following::new(&core.settings.key_rules);
+    let (mut seen, mut switch) = (None, Switch::default());
     loop {
-        sleep(INTERVAL).await;
-        let Some(rules) = core.settings.key_rules.get() else { continue };
-        // A session that opened during a reload may have stored the rules from before it.
-        let is_reloaded = !renewed.as_ref().is_some_and(|it| Arc::ptr_eq(it, &rules));
-        if (is_reloaded || renewed_at.elapsed() >= RENEWAL_INTERVAL)
+        let rules = following.next().await;
+        if following.is_due(&rules)
             && let Some(session) = core.sessions.any()
         {
             let agreed = agree(&session.client, &core.layout, &*rules, core.time()).await;
             if !matches!(agreed, Err(OpenError::Root { is_final: false, .. })) {
-                (renewed, renewed_at, seen) = (Some(Arc::clone(&rules)), Instant::now(), None);
+                following.set_renewed(&rules);
+                seen = None;
             }
         }
         seen = look(&core, &*rules, seen, &mut switch).await;
         switch.advance(&core, &*rules).await;
-        let conflicts = rules.open_conflicts();
-        if conflicts != reported {
-            report_conflicts(&conflicts);
-            reported = conflicts;
-        }
+        following.report(&*rules);
     }
 }
 
