@@ -17,7 +17,6 @@ mod tests;
 
 pub(crate) use self::{
     access::{ADMIN, Access, Account, Operators, Role, Sso},
-    api::MAX_ANSWER_BODY,
     health::check_health,
 };
 pub use self::{

@@ -35,6 +35,7 @@ mod key_sources;
 mod keys;
 mod layer;
 mod layer_claims;
+mod layer_settle;
 mod ledger;
 mod ledger_file;
 mod ledger_id;

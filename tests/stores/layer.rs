@@ -18,7 +18,7 @@ fn builder(store: &Store) -> Builder {
         Kind::Etcd => builder.etcd([host], "/payments"),
         Kind::ZooKeeper => panic!("tests/zookeeper has this test"),
     };
-    builder.set("ledger.timeout", "1m")
+    builder.set("ledger.timeout", "1m").set("idempotency.store_key", true)
 }
 
 async fn two_services_create_one_ledger_and_run_a_key_once(kind: Kind) {
@@ -44,5 +44,6 @@ async fn two_services_create_one_ledger_and_run_a_key_once(kind: Kind) {
     assert_eq!((retry.body, service.count()), (first.body, 1));
     let error = builder.scope(["x-tenant"]).build().await.unwrap_err().to_string();
     assert!(error.contains("another `scope`"), "{error}");
+    service.settles_unknown_keys(&restarted).await;
     restarted.shutdown().await.unwrap();
 }

@@ -16,6 +16,7 @@ async fn a_key_runs_once_in_two_services_that_agree_on_their_rules() {
     let builder = IdempotencyLayer::builder("payments")
         .scope(["x-api-key"])
         .zookeeper(ensemble.servers().iter().map(ToString::to_string), &root)
+        .set("idempotency.store_key", true)
         .set("ledger.timeout", "1m")
         .set("ledger.zookeeper.tick_time", "500ms");
     let old = builder.clone().build().await.unwrap();
@@ -36,6 +37,7 @@ async fn a_key_runs_once_in_two_services_that_agree_on_their_rules() {
     })
     .await;
     assert!(ask(axum, &request).await.is_replay());
+    service.settles_unknown_keys(&new).await;
     old.shutdown().await.unwrap();
     new.shutdown().await.unwrap();
 }

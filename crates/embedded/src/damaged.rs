@@ -7,7 +7,7 @@ use std::{
 };
 
 use oncegate_core::domain::KeyId;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// How long a key is refused without reading it. After a read of a bad sector, the file has to be

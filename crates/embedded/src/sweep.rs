@@ -4,7 +4,7 @@ use std::{ops::ControlFlow, time::Duration};
 
 use oncegate_core::{domain::Timestamp, telemetry};
 use oncegate_ledger::CurrentRules;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 use super::{
     retention::is_row_expired,

@@ -4,10 +4,7 @@
 
 use std::{fmt, sync::Arc};
 
-use oncegate_core::{
-    domain::{Intent, Timestamp},
-    telemetry::ensemble,
-};
+use oncegate_core::domain::{Intent, Timestamp};
 use parking_lot::Mutex;
 use uuid::Uuid;
 

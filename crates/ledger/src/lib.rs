@@ -22,7 +22,7 @@ pub mod section;
 mod status;
 pub mod stored_rules;
 #[cfg(any(test, feature = "testing"))]
-#[allow(clippy::panic, clippy::unwrap_used, clippy::missing_panics_doc, reason = "tests may panic")]
+#[allow(clippy::panic, clippy::unwrap_used, reason = "tests may panic")]
 pub mod suite;
 mod switch;
 pub mod transfer;

@@ -14,10 +14,7 @@ use oncegate_core::{
 };
 use parking_lot::RwLock;
 
-use super::{
-    Amendment, BoxFuture, Counts, DecideError, Entry, EraseError, LedgerError, LedgerStatus,
-    ListError, Operator, Page, Query, codec::AnswerSecrets,
-};
+use super::{BoxFuture, DecideError, LedgerError, LedgerStatus, Operator, codec::AnswerSecrets};
 
 const TARGET: &str = "oncegate::ledger::sealing";
 

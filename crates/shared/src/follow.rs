@@ -1,9 +1,8 @@
 //! Keeps the stored key rules in step with this gateway's: reloads, renewals and switches of key ids.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use oncegate_ledger::{Following, KeyRules};
-use tokio::time::{Instant, sleep};
 
 use super::{
     core::Core,

@@ -10,7 +10,7 @@ use std::{
 
 use bytes::Bytes;
 use oncegate_ledger::{Lease, stored_rules::StoredRules};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot, watch};
 
 use super::{

@@ -7,7 +7,7 @@ use oncegate_core::{
     telemetry,
 };
 use oncegate_ledger::Lease;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use oncegate_core::domain::{BootInstant, Clock, Timestamp};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 /// The ledger's time.
 #[derive(Debug)]

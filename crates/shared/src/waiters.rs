@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use oncegate_core::domain::KeyId;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
 use super::rows::SessionId;

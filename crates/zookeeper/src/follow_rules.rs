@@ -1,9 +1,8 @@
 //! Follows changes of the key rules, by a reload or by another gateway, and reports conflicts.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use oncegate_ledger::{Following, KeyRules};
-use tokio::time::{Instant, sleep};
 
 use super::{agreement::agree, core::Core, session::error::OpenError, switch::Switch};
 

@@ -3,13 +3,13 @@
 use axum::extract::{Request, State};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
-use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header::WARNING};
+use http::{HeaderMap, HeaderName, HeaderValue, header::WARNING};
 use oncegate_core::{
-    domain::{DecidedBy, FencingToken, KeyId, StoredBody, StoredResponse},
+    domain::{DecidedBy, FencingToken, KeyId, StoredResponse},
     telemetry::{Act, Audit},
 };
 use oncegate_ledger::{Amendment, DecideError, Entry, EraseError};
-use oncegate_tower::message::headers::storable;
+use oncegate_tower::message::decided;
 use serde::Deserialize;
 
 use super::{
@@ -67,9 +67,6 @@ impl From<Option<u64>> for LookedAt {
 const NO_TOKEN: HeaderValue = HeaderValue::from_static(
     "299 oncegate \"send fencing_token, or the decision can apply to an attempt that you have not seen\"",
 );
-
-/// Bytes of an answer's body: what every ledger can store.
-pub(crate) const MAX_ANSWER_BODY: usize = 512 * 1024;
 
 pub(super) async fn resolve(
     State(api): State<Api>,
@@ -218,10 +215,7 @@ fn body(text: Option<String>, base64: Option<String>) -> Result<Bytes, Problem> 
             .map_err(|error| Problem::bad_request(format_args!("body_base64: {error}")))?,
         (None, None) => Bytes::new(),
     };
-    if body.len() > MAX_ANSWER_BODY {
-        let detail = format!("the answer's body is over {MAX_ANSWER_BODY} bytes");
-        return Err(Problem::new(Code::RequestTooLarge, detail));
-    }
+    decided::check_size(&body).map_err(|detail| Problem::new(Code::RequestTooLarge, detail))?;
     Ok(body)
 }
 
@@ -230,16 +224,6 @@ fn response(
     lines: Vec<(String, String)>,
     body: Bytes,
 ) -> Result<StoredResponse, Problem> {
-    let status = StatusCode::from_u16(status).ok().filter(|status| {
-        let status = status.as_u16();
-        (200..600).contains(&status)
-    });
-    let status = status.ok_or_else(|| Problem::bad_request("status: write 200 to 599"))?;
-    let has_no_body = matches!(status, StatusCode::NO_CONTENT | StatusCode::NOT_MODIFIED);
-    if has_no_body && !body.is_empty() {
-        let detail = format!("an answer with status {} has no body", status.as_u16());
-        return Err(Problem::bad_request(detail));
-    }
     let mut headers = HeaderMap::new();
     for (name, value) in lines {
         let parsed = (name.parse::<HeaderName>(), HeaderValue::from_str(&value));
@@ -250,14 +234,5 @@ fn response(
         };
         headers.append(name, value);
     }
-    let kept = storable(headers.clone(), &REPLAYED, &[]);
-    if let Some(name) = headers.keys().find(|name| !kept.contains_key(*name)) {
-        let detail =
-            format!("headers: {name} belongs to one message or caller and is never stored");
-        return Err(Problem::bad_request(detail));
-    }
-    Ok(StoredResponse { status, reason: None, headers, body: StoredBody::Kept(body) }.compact())
+    decided::response(status, headers, body).map_err(Problem::bad_request)
 }
-
-/// The gateway sets it, even if a route gives it another name.
-const REPLAYED: HeaderName = HeaderName::from_static("idempotent-replayed");

@@ -33,7 +33,6 @@ use http::{HeaderValue, header};
 use oncegate_core::domain::Secret;
 use oncegate_ledger::Operator;
 
-pub(crate) use self::decide::MAX_ANSWER_BODY;
 use self::guard::Guard;
 use super::{
     Directory, Readiness,

@@ -29,9 +29,6 @@ pub(super) struct Visitor {
     pub(super) signs: bool,
 }
 
-/// Bytes of `reason` and of `actor`, which the audit log holds.
-const MAX_TEXT: usize = 1000;
-
 // === impl Visitor ===
 
 impl Visitor {
@@ -43,17 +40,8 @@ impl Visitor {
         reason: String,
         actor: Option<String>,
     ) -> Result<Audit, Problem> {
-        if reason.trim().is_empty() {
-            return Err(Problem::bad_request("reason: give a reason, for the audit log"));
-        }
-        for (name, text) in [("reason", Some(&reason)), ("actor", actor.as_ref())] {
-            if text.is_some_and(|text| text.len() > MAX_TEXT || text.chars().any(char::is_control))
-            {
-                let detail =
-                    format!("{name}: write at most {MAX_TEXT} bytes without control characters");
-                return Err(Problem::bad_request(detail));
-            }
-        }
+        oncegate_tower::message::decided::check_reason(&reason, actor.as_deref())
+            .map_err(Problem::bad_request)?;
         let (operator, peer) = (self.operator.clone(), self.peer);
         Ok(Audit { action, key, attempt: None, operator, actor, peer, reason, status: None })
     }

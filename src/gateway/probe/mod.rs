@@ -36,7 +36,7 @@ use oncegate_tower::{
     probe::Missing,
     routing::Matcher,
 };
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::{runtime::Handle, sync::watch};
 
 pub use self::judge::{Condition, Judgement};

@@ -139,7 +139,7 @@ impl Question {
     async fn release(&self, route: &ProbedRoute, entry: &Entry) -> bool {
         let Inner { operator, sighted, .. } = &*self.prober.0;
         let may_be_sighted = {
-            let sighted = lock(sighted);
+            let sighted = sighted.lock();
             sighted.len() >= MAX_SIGHTED || sighted.contains(&self.key)
         };
         let Some(release) = route.release().filter(|_| !may_be_sighted) else { return false };
@@ -166,11 +166,11 @@ impl Question {
     async fn store_sighting(&self, entry: &Entry, is_sighted: bool) {
         let Inner { operator, sighted, .. } = &*self.prober.0;
         if !matches!(entry.annex().sighting, Some(Sighting::Unseen(_))) {
-            lock(sighted).remove(&self.key);
+            sighted.lock().remove(&self.key);
             return;
         }
         {
-            let mut sighted = lock(sighted);
+            let mut sighted = sighted.lock();
             if is_sighted && sighted.len() < MAX_SIGHTED {
                 sighted.insert(self.key);
             }
@@ -179,7 +179,7 @@ impl Question {
             }
         }
         match operator.amend(self.key, entry.token, Amendment::Sighted).await {
-            Ok(()) => drop(lock(sighted).remove(&self.key)),
+            Ok(()) => drop(sighted.lock().remove(&self.key)),
             Err(error) => {
                 tracing::warn!(key_id = %self.key, %error, "could not store a sighting yet");
             }

@@ -92,7 +92,6 @@ pub fn read<T>(
 }
 
 /// Reads `server_name` and `verify` of a store. Returns `Some(None)` if it has neither.
-#[expect(clippy::option_option, reason = "the outer one means that there are errors")]
 pub fn read_name_check(tls: &Value<'_>) -> Option<Option<NameCheck>> {
     let checks_name = tls.word("verify", &[("full", true), ("ca", false)]);
     let Some(field) = tls.get("server_name") else {

@@ -4,8 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use oncegate_core::domain::{FencingToken, Fingerprint, KeyId, Probed, Record, StoredResponse};
 use oncegate_ledger::{
-    Amendment, BoxFuture, Counts, Day, DecideError, Entry, EraseError, LedgerError, LedgerStatus,
-    ListError, Operator, Page, Query, Watch, WatchedRequest,
+    BoxFuture, Counts, Day, DecideError, LedgerError, LedgerStatus, Operator, Watch, WatchedRequest,
 };
 
 use super::Awaited;

@@ -9,7 +9,7 @@ use std::{
 use bytes::Bytes;
 use foldhash::HashMap;
 use oncegate_core::domain::KeyId;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 use super::{
     Change, Expired, Found, Kind, MAX_BETWEEN, Mark, Place, Row, Store, StoreError, Totals, Walk,

@@ -121,7 +121,6 @@ impl Codec {
     }
 }
 
-#[expect(clippy::unused_self, reason = "ledgers must not know which steps depend on the codec")]
 impl Codec {
     /// Reads a value in any of the encodings. A stored body shares the memory of `bytes`.
     pub fn decode(&self, _key: &KeyId, bytes: &Bytes) -> Result<Stored, DecodeError> {

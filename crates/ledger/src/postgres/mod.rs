@@ -6,7 +6,7 @@ mod connect;
 mod error;
 mod login;
 #[cfg(all(feature = "postgres", any(test, feature = "testing")))]
-#[allow(clippy::unwrap_used, clippy::missing_panics_doc, reason = "tests may panic")]
+#[allow(clippy::unwrap_used, reason = "tests may panic")]
 pub mod servers;
 mod url;
 

@@ -8,7 +8,8 @@ pub mod etcd;
 mod fields;
 #[cfg(any(feature = "redis", feature = "etcd"))]
 mod index;
-#[cfg(all(test, any(feature = "redis", feature = "etcd")))]
+#[cfg(test)]
+#[cfg(any(feature = "redis", feature = "etcd"))]
 mod own_servers;
 #[cfg(feature = "postgres")]
 pub mod postgres;

@@ -7,7 +7,7 @@ use std::{collections::HashSet, sync::Arc};
 
 use oncegate_core::domain::Timestamp;
 use oncegate_ledger::{Basis, Finding, Generation, KeyRules};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 use super::{
     Agreement, Conflict,

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use oncegate_core::telemetry::{GaugeGuard, Happened, Transition};
 use oncegate_ledger::{LockPlace, Observer};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::Call;

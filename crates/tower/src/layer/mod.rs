@@ -4,9 +4,11 @@ mod builder;
 mod options;
 mod section;
 mod service;
+mod settle;
 
 pub use self::{
     builder::Builder,
     options::Error,
     service::{Idempotency, IdempotencyLayer},
+    settle::{SettleError, UnknownKey, UnknownKeys, UnknownPage},
 };

@@ -17,7 +17,7 @@ use oncegate_ledger::{
 use tokio::time::{Instant, timeout_at};
 use tower::{Layer, Service};
 
-use super::{options::Error, section::LayerSettings};
+use super::{options::Error, section::LayerSettings, settle::UnknownKeys};
 use crate::{
     arbiter::Arbiter,
     common::Deadlines,
@@ -38,6 +38,7 @@ pub struct IdempotencyLayer {
     ledger: Arc<dyn Ledger>,
     rules: CurrentRules,
     limits: Deadlines,
+    unknown: UnknownKeys,
 }
 
 /// A service inside an [`IdempotencyLayer`]. It accepts any body, and passes on a [`RequestBody`].
@@ -57,13 +58,18 @@ impl IdempotencyLayer {
         let protection = Protection { basis, ..settings.protection().clone() };
         let id = plan.new_gateway_id();
         let opened = plan.open(&id, IfInUse::Fail).await;
-        let (Opened { ledger, rules, .. }, disputes) = opened.map_err(|error| {
+        let (Opened { ledger, operator, rules, .. }, disputes) = opened.map_err(|error| {
             // A program with a layer has no file to pass to the command.
             let Error(text) = Error::of(&error);
             Error(text.replace("oncegate keys rebind --config FILE", "Builder::rebind"))
         })?;
         let arbiter = plan.arbiter(Arc::clone(&ledger), &rules);
         let shared = plan.shared(arbiter.clone(), id);
+        let unknown = UnknownKeys {
+            operator,
+            secret: shared.secret.clone(),
+            rules: Arc::new(protection.clone()),
+        };
         let layer = idempotency::IdempotencyLayer::protecting(shared, protection);
         Ok(Self {
             layer,
@@ -72,12 +78,18 @@ impl IdempotencyLayer {
             ledger,
             rules,
             limits: plan.deadlines(),
+            unknown,
         })
     }
 
     /// The id of the ledger. `None` in memory, and before the first session of a shared ledger.
     pub fn ledger_id(&self) -> Option<String> {
         self.rules.id.opened().map(|id| id.to_string())
+    }
+
+    /// Lists, resolves and releases the keys whose outcome is unknown.
+    pub fn unknown_keys(&self) -> &UnknownKeys {
+        &self.unknown
     }
 
     /// Refuses new keys, waits until running requests have stored their responses, and closes the ledger.

@@ -3,6 +3,7 @@
 mod body;
 mod buffer;
 pub mod content;
+pub mod decided;
 mod document;
 pub mod headers;
 pub mod problem;

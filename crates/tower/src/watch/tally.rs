@@ -7,7 +7,7 @@ use oncegate_core::{
     telemetry::{Chain, possible_duplicates},
 };
 use oncegate_ledger::{Counts, Day, LedgerError, RouteCounts, Watch, WatchedRequest};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, OwnedSemaphorePermit, Semaphore},
     time::sleep,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use oncegate_core::domain::{KeyId, Timestamp};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 /// The ids of keys have no order in time, and their hints don't say when they were left.
 ///

@@ -42,7 +42,7 @@ pub(crate) async fn put(core: &Core, key: &KeyId, record: &mut Record) -> Option
                 target: TARGET,
                 %error,
                 "could not store a large body"
-            )
+            );
         })
         .ok()?;
     Some(body)

@@ -6,7 +6,7 @@
 use std::{future::Future, sync::Arc};
 
 use oncegate_core::telemetry::ensemble::{Operation, OperationMetrics};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     time::{Instant, sleep, timeout},

@@ -42,7 +42,7 @@ use oncegate_core::{
     telemetry::ensemble::Operation,
 };
 use oncegate_ledger::{Lease, LedgerError};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 use zookeeper_client::{MultiWriteResult, SessionState};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use oncegate_core::domain::{BootInstant, Clock, Timestamp};
 use oncegate_ledger::lifecycle::expiry;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 /// Starts from the newest stamp of a server, and goes on by boot time. A gateway's wall clock has
 /// no influence on it.

@@ -4,7 +4,7 @@ use csv::{Reader, ReaderBuilder, StringRecord, Trim};
 use oncegate_core::domain::{FencingToken, KeyId};
 use serde::de::IgnoredAny;
 
-use crate::admin::MAX_ANSWER_BODY;
+use oncegate_tower::message::decided::MAX_ANSWER_BODY;
 
 /// What a file must have for each key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

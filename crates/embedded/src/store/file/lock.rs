@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 /// A lock on the file. The storage engine's own lock would end whenever the file is reopened after
 /// an error, and a waiting process would take it, although attempts still run here.

@@ -31,7 +31,7 @@ use oncegate_core::{
     tls::NameCheck,
 };
 use oncegate_ledger::{BoxFuture, Finding, Password};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 use tokio_postgres::{error::SqlState, types::Type};
 use uuid::Uuid;

@@ -152,7 +152,7 @@ impl fmt::Display for Json {
 #[cfg(any(test, feature = "testing"))]
 impl From<serde_json::Value> for Json {
     fn from(value: serde_json::Value) -> Self {
-        Self::parse(value.to_string().as_bytes()).unwrap()
+        Self::parse(value.to_string().as_bytes()).expect("a value is written as JSON")
     }
 }
 
