@@ -216,7 +216,7 @@ fn each_alert_leads_to_its_own_section_of_the_runbook() {
 
 #[test]
 fn the_runbook_asks_for_metrics_that_exist() {
-    let names = read("src/telemetry/names.rs");
+    let names = read("crates/core/src/telemetry/names.rs");
     let is_word = |c: char| c.is_ascii_alphanumeric() || c == '_';
     let text = RUNBOOK.map(read).concat();
     // The servers' own counters have such names, too.
@@ -282,6 +282,7 @@ fn the_runbook_searches_logs_for_messages_that_are_written() {
     }
     let mut all = String::new();
     sources(&root().join("src"), &mut all);
+    sources(&root().join("crates"), &mut all);
     let messages = between(&RUNBOOK, ".message == \"", "\"");
     assert!(messages.len() >= 2, "{messages:?}");
     for message in messages {

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034 # used by those who source it
-# Functions for chart.sh, console.sh, image.sh, kerberos.sh, package.sh and sdk.sh.
+# Functions for chart.sh, console.sh, image.sh, install.sh, kerberos.sh, package.sh and sdk.sh.
 
 # `work` is deleted at the end. Downloaded programs stay in cargo's build folder.
 work=$(mktemp -d)

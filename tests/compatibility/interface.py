@@ -26,8 +26,6 @@ MESSAGES = (
     "lock changed",
 )
 
-# All events of these files have a target of their own, which `telemetry` sees.
-OWN_TARGETS = {"telemetry/access", "telemetry/audit", "telemetry/lock_event"}
 
 
 def commands(binary, *words):
@@ -62,8 +60,12 @@ def targets(binary: str) -> Iterator[str]:
     with Path(binary).open("rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as data:
         # `tracing` names each event by its place in the source.
         files = {name.decode() for name in re.findall(rb"event src/([\w/]+)\.rs:", data)}
-    for name in files - OWN_TARGETS:
+    for name in files:
         yield "target oncegate::" + name.removesuffix("/mod").replace("/", "::")
+    # The other crates name their targets.
+    for source in Path(__file__).parents[2].glob("crates/*/src/**/*.rs"):
+        for name in re.findall(r'TARGET: &str = "(oncegate::[\w:]+)"', source.read_text()):
+            yield f"target {name}"
 
 
 def present(binary: str, expected: set[str]) -> Iterator[str]:

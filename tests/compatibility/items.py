@@ -1,8 +1,8 @@
 """Prints a Rust module that uses every public item of a release.
 
-items.py oncegate.json [EARLIER.rs ...]
+items.py FOLDER [EARLIER.rs ...]
 
-The input is rustdoc's JSON. The module stops compiling if a path, a field, a variant or a
+The folder has rustdoc's JSON for all our crates. The module stops compiling if a path, a field, a variant or a
 signature changes. cargo-semver-checks doesn't compare types. It leaves out the lines of the
 modules of earlier releases, which are compiled anyway.
 """
@@ -10,8 +10,9 @@ modules of earlier releases, which are compiled anyway.
 import json
 import sys
 from pathlib import Path
+from typing import Any
 
-CRATE = json.loads(Path(sys.argv[1]).read_text())
+CRATE: dict[str, Any] = {"index": {}, "paths": {}}
 PUBLIC = {}
 
 # How many parts of its inner path a foreign type has in its public one, by crate or by name.
@@ -24,6 +25,28 @@ CRATES |= {"rustls_pki_types": "rustls::pki_types"}
 
 class UnnamedError(Exception):
     """A type that the module can't write down."""
+
+
+def renamed(node: Any, names: dict[str, str], crate: str, key: str = "") -> Any:
+    """Gives each item the same id in all crates. Rustdoc numbers them in each."""
+    if isinstance(node, dict):
+        return {key: renamed(value, names, crate, key) for key, value in node.items()}
+    if isinstance(node, list):
+        return [renamed(value, names, crate, key) for value in node]
+    if type(node) is int and key in {"fields", "id", "impls", "items", "tuple", "variants"}:
+        return names.get(str(node), f"{crate} {node}")
+    return node
+
+
+def load(folder: Path) -> None:
+    """Joins all crates into one."""
+    for file in folder.glob("oncegate*.json"):
+        crate = json.loads(file.read_text())
+        names = {n: f"{'::'.join(it['path'])} {it['kind']}" for n, it in crate["paths"].items()}
+        CRATE["paths"] |= {names[number]: it for number, it in crate["paths"].items()}
+        for found in renamed(list(crate["index"].values()), names, file.stem):
+            if found["crate_id"] == 0:
+                CRATE["index"][found["id"]] = found
 
 
 def item(number):
@@ -47,7 +70,7 @@ def named(path, own):
     parts = CRATE["paths"].get(str(path["id"]), {"path": ["oncegate"]})["path"]
     if path["id"] in PUBLIC:
         name = PUBLIC[path["id"]]
-    elif parts[0] == "oncegate":
+    elif parts[0].startswith("oncegate"):
         raise UnnamedError
     else:
         modules = parts[1 : DEPTHS.get(parts[-1], DEPTHS.get(parts[0], 1))]
@@ -151,7 +174,8 @@ def uses(number, path):
 
 
 def main():
-    paths = sorted(walk(CRATE["root"], "oncegate"), key=lambda pair: pair[1])
+    load(Path(sys.argv[1]))
+    paths = sorted(walk("oncegate module", "oncegate"), key=lambda pair: pair[1])
     PUBLIC.update((n, p.removeprefix("oncegate::")) for n, p in paths)
     earlier = {n.strip() for name in sys.argv[2:] for n in Path(name).read_text().splitlines()}
     which = "the public items that are new in" if earlier else "every public item of"
@@ -163,7 +187,9 @@ def main():
     for index, (number, path) in enumerate(paths):
         if f"use {path} as _;" not in earlier:
             print(f"use {path} as _;")
-        if str(number) in CRATE["index"]:
+        # In hidden modules, new members of another crate's types are `pub` for our own crates.
+        is_internal = earlier and number.startswith("oncegate_") and path.count("::") > 1
+        if number in CRATE["index"] and not is_internal:
             lines = [n for n in uses(number, path.removeprefix("oncegate::")) if n not in earlier]
             if lines:
                 print(f"async fn item_{index}() {{", *lines, sep="\n    ", end="\n}\n")
