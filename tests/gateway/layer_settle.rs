@@ -61,7 +61,9 @@ async fn a_decision_with_bad_arguments_or_about_another_attempt_changes_nothing(
     let first = unknown(&layer).await.remove(0);
     keys.release(&first.id, first.fencing_token, "not found").await.unwrap();
     ask(address, &lost).await;
-    let UnknownKey { id, fencing_token: token, .. } = unknown(&layer).await.remove(0);
+    let UnknownKey { id, fencing_token: token, attempt, .. } = unknown(&layer).await.remove(0);
+    assert_eq!((first.attempt, attempt), (1, 2));
+    assert!(!first.earlier_attempt_may_have_run && first.expires_at > Some(first.since));
 
     let with = |status, size| Response::builder().status(status).body(vec![b'x'; size]).unwrap();
     for (result, code) in [
@@ -73,7 +75,7 @@ async fn a_decision_with_bad_arguments_or_about_another_attempt_changes_nothing(
         (keys.release(&id, token, "two\nlines").await, "bad-request"),
         (keys.resolve(&id, token, with(100, 0), "not final").await, "bad-request"),
         (keys.resolve(&id, token, with(204, 1), "no body").await, "bad-request"),
-        (keys.resolve(&id, token, with(200, 512 * 1024 + 1), "large").await, "bad-request"),
+        (keys.resolve(&id, token, with(200, 512 * 1024 + 1), "large").await, "request-too-large"),
         (keys.list(Some("elsewhere")).await.map(drop), "bad-request"),
     ] {
         assert_eq!(result.unwrap_err().code(), code);

@@ -10,7 +10,8 @@
 //! use axum::{Router, routing::post};
 //! use oncegate_tower::IdempotencyLayer;
 //!
-//! # #[tokio::main]
+//! # #[cfg(not(feature = "embedded"))] fn main() {}
+//! # #[cfg(feature = "embedded")] #[tokio::main]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! # let folder = tempfile::tempdir()?;
 //! # let (path, stop) = (folder.path().join("keys.redb"), async {});
@@ -26,8 +27,8 @@
 //!
 //! # With hyper and ZooKeeper
 //!
-//! A file serves one process. Several processes must share a ledger, in ZooKeeper,
-//! [PostgreSQL](Builder::postgres), [Redis](Builder::redis) or [etcd](Builder::etcd):
+//! A file serves one process. Several processes must share a ledger, which the builder's method
+//! `zookeeper`, `postgres`, `redis` or `etcd` names:
 //!
 //! ```no_run
 //! use hyper::{Request, Response, server::conn::http1};
@@ -39,7 +40,8 @@
 //!     Ok(Response::new("paid".to_owned()))
 //! }
 //!
-//! # #[tokio::main]
+//! # #[cfg(not(feature = "zookeeper"))] fn main() {}
+//! # #[cfg(feature = "zookeeper")] #[tokio::main]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! # let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
 //! let once = IdempotencyLayer::builder("payments")

@@ -1,6 +1,6 @@
 //! Collects the options of a layer.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{
     options::{Error, Options},
@@ -57,7 +57,7 @@ impl Builder {
     #[cfg(feature = "embedded")]
     pub fn file(self, path: impl AsRef<std::path::Path>) -> Self {
         self.set("ledger.kind", "embedded")
-            .set("ledger.embedded", json!({ "path": path.as_ref().to_str() }))
+            .set("ledger.embedded", serde_json::json!({ "path": path.as_ref().to_str() }))
     }
 
     /// Stores keys in ZooKeeper below `root`, for any number of processes. Each server is `host:port`.
@@ -97,7 +97,7 @@ impl Builder {
     #[cfg(feature = "embedded")]
     pub fn memory(self) -> Self {
         self.set("ledger.kind", "embedded")
-            .set("ledger.embedded", json!({ "durability": "memory" }))
+            .set("ledger.embedded", serde_json::json!({ "durability": "memory" }))
     }
 
     /// Uses only the ledger with this [id](IdempotencyLayer::ledger_id), and never creates one. Set it

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::SystemTime};
 use bytes::Bytes;
 use http::Response;
 use oncegate_core::{
-    domain::{FencingToken, KeyId, References, Secret, StoredKey},
+    domain::{FencingToken, KeyId, References, Secret, StoredKey, Timestamp},
     telemetry::{Act, Audit, Chain},
 };
 use oncegate_ledger::{BoxFuture, DecideError, Entry, KeyState, ListError, Operator, Query};
@@ -17,18 +17,28 @@ use crate::{
 
 /// The keys of a layer whose requests may have run, but whose responses are lost.
 ///
-/// Their retries get 409 until you decide, or until `idempotency.retention.unknown` ends. Each decision
-/// is logged with the target `audit`. Any process that shares the ledger can make it.
+/// By default, their retries get 409 until you decide, or until `idempotency.retention.unknown` ends.
+/// Each decision is logged with the target `audit`. Any process that shares the ledger can make it.
+///
+/// The list has the keys of all layers and gateways that share the ledger. This example needs
+/// `idempotency.store_key` and `idempotency.references.order`:
 ///
 /// ```no_run
 /// # async fn find_payment(_: &str) -> Option<String> { None }
 /// # async fn settle(once: oncegate_tower::IdempotencyLayer) -> Result<(), Box<dyn std::error::Error>> {
-/// let unknown = once.unknown_keys();
-/// for key in unknown.list(None).await?.keys {
-///     let Some(order) = key.references.get("order") else { continue };
-///     if let Some(payment) = find_payment(order).await {
+/// let (unknown, mut after) = (once.unknown_keys(), None);
+/// loop {
+///     let page = unknown.list(after.as_deref()).await?;
+///     // A refund has the same order as its payment.
+///     for key in page.keys.iter().filter(|key| key.path.as_deref() == Some("/payments")) {
+///         let Some(order) = key.references.get("order") else { continue };
+///         let Some(payment) = find_payment(order).await else { continue };
 ///         let response = http::Response::builder().status(201).body(payment)?;
 ///         unknown.resolve(&key.id, key.fencing_token, response, "found in the database").await?;
+///     }
+///     after = page.next;
+///     if after.is_none() {
+///         break;
 ///     }
 /// }
 /// # Ok(())
@@ -60,13 +70,19 @@ pub struct UnknownKey {
     pub id: String,
     /// Your service got it as `Idempotency-Fencing-Token`. It names the attempt in a decision.
     pub fencing_token: u64,
+    /// The first attempt is 1.
+    pub attempt: u32,
+    /// If so, look for the work of earlier attempts too, before you release the key.
+    pub earlier_attempt_may_have_run: bool,
     /// The name of the layer that has stored the key.
     pub route: String,
     /// The `X-Request-Id` of the request, or else the layer's own id for it.
     pub request_id: String,
     /// When the outcome became unknown. If the process died, it can be when the attempt began.
     pub since: SystemTime,
-    /// Why, like `holder-gone`.
+    /// After this time, a retry runs again. `None` if the key waits for a decision.
+    pub expires_at: Option<SystemTime>,
+    /// Why the outcome is unknown, like `holder-gone`.
     pub cause: Option<String>,
     /// Needs `idempotency.store_key`, like `path` and `key`.
     pub method: Option<String>,
@@ -126,7 +142,7 @@ impl UnknownKeys {
     ) -> Result<(), SettleError> {
         let audit = audit(Act::Resolve, id, fencing_token, reason)?;
         let (head, body) = response.map(Into::into).into_parts();
-        decided::check_size(&body).map_err(SettleError::invalid)?;
+        decided::check_size(&body).map_err(|text| SettleError { code: "request-too-large", text })?;
         let headers = storable(head.headers, &self.rules.replay_header, &self.rules.drop_headers);
         let (key, status) = (audit.key, head.status.as_u16());
         let stored = decided::response(status, headers, body).map_err(SettleError::invalid)?;
@@ -186,9 +202,12 @@ impl UnknownKeys {
         UnknownKey {
             id: entry.key.to_string(),
             fencing_token: entry.token.get(),
+            attempt: entry.attempt,
+            earlier_attempt_may_have_run: entry.may_have_run,
             route: entry.origin.route.to_string(),
             request_id: entry.origin.request_id.to_string(),
             since: entry.since.to_system_time(),
+            expires_at: entry.expires_at.map(Timestamp::to_system_time),
             cause: entry.cause.map(|cause| cause.code().into_owned()),
             method: line.map(|(method, ..)| method.to_owned()),
             path: line.map(|(_, path, _)| path.to_owned()),
@@ -224,7 +243,7 @@ fn audit(action: Act, id: &str, fencing_token: u64, reason: &str) -> Result<Audi
 impl SettleError {
     /// The same code as the gateway's admin API would give.
     ///
-    /// - `bad-request`: an argument is invalid.
+    /// - `bad-request`, `request-too-large`: an argument is invalid.
     /// - `key-absent`, `key-in-progress`, `key-completed`, `key-changed`: somebody else was first.
     /// - `ledger-unavailable`, `record-unreadable`, `call-open`: nothing was decided.
     /// - `decision-not-stored`: it may still be stored. List the keys again.
