@@ -21,6 +21,10 @@ pub struct Metrics {
     samples: Samples,
 }
 
+// Released programs may rely on these, which the locks inside lack.
+impl std::panic::UnwindSafe for Metrics {}
+impl std::panic::RefUnwindSafe for Metrics {}
+
 /// Why metrics could not be installed.
 #[derive(Debug, thiserror::Error)]
 pub enum InstallError {

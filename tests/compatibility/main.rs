@@ -110,3 +110,13 @@ fn configurations_of_releases_are_valid_unless_they_let_a_key_run_twice() {
         }
     }
 }
+
+/// `items.rs` doesn't record auto traits. These types contain locks, which decide about them.
+#[test]
+fn released_types_can_cross_catch_unwind() {
+    use oncegate::{admin, arbiter, domain, gateway, ledger, telemetry};
+    fn crosses<T: std::panic::UnwindSafe + std::panic::RefUnwindSafe>() {}
+    crosses::<(admin::Starting, telemetry::Metrics, domain::Clock)>();
+    crosses::<(arbiter::Quota, arbiter::Share, gateway::idempotency::FairSemaphore)>();
+    crosses::<(ledger::CurrentRules, ledger::embedded::Settings, ledger::records::Postgres)>();
+}

@@ -148,6 +148,10 @@ pub struct CurrentRules {
     pub password: Option<super::Password>,
 }
 
+// Released programs may rely on these, which the locks inside lack.
+impl std::panic::UnwindSafe for CurrentRules {}
+impl std::panic::RefUnwindSafe for CurrentRules {}
+
 // === impl CurrentRules ===
 
 impl CurrentRules {

@@ -16,6 +16,10 @@ use parking_lot::{Mutex, MutexGuard};
 #[derive(Clone)]
 pub struct Quota(Arc<Inner>);
 
+// Released programs may rely on these, which the locks inside lack.
+impl std::panic::UnwindSafe for Quota {}
+impl std::panic::RefUnwindSafe for Quota {}
+
 struct Inner {
     max: AtomicU64,
     max_per_scope: AtomicU64,
@@ -43,6 +47,10 @@ pub struct Share {
     caller: Option<Arc<Caller>>,
     amount: AtomicU64,
 }
+
+// Released programs may rely on these, which the locks inside lack.
+impl std::panic::UnwindSafe for Share {}
+impl std::panic::RefUnwindSafe for Share {}
 
 /// Which bound is reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -17,6 +17,10 @@ use tokio::{sync::oneshot, task::spawn_blocking};
 #[derive(Clone)]
 pub struct FairSemaphore(Arc<Mutex<State>>);
 
+// Released programs may rely on these, which the locks inside lack.
+impl std::panic::UnwindSafe for FairSemaphore {}
+impl std::panic::RefUnwindSafe for FairSemaphore {}
+
 struct State {
     free: usize,
     /// Callers that wait, the next one first.

@@ -142,7 +142,8 @@ impl UnknownKeys {
     ) -> Result<(), SettleError> {
         let audit = audit(Act::Resolve, id, fencing_token, reason)?;
         let (head, body) = response.map(Into::into).into_parts();
-        decided::check_size(&body).map_err(|text| SettleError { code: "request-too-large", text })?;
+        decided::check_size(&body)
+            .map_err(|text| SettleError { code: "request-too-large", text })?;
         let headers = storable(head.headers, &self.rules.replay_header, &self.rules.drop_headers);
         let (key, status) = (audit.key, head.status.as_u16());
         let stored = decided::response(status, headers, body).map_err(SettleError::invalid)?;
