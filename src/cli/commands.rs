@@ -59,7 +59,11 @@ pub(super) fn init(arguments: &Init) -> Exit {
         Ok(text) => print(text),
         Err(error) => {
             say(io::stderr(), format_args!("oncegate: {}\n", Chain(&error)));
-            if let InitError::Unwritable { .. } = error { Exit::Failure } else { Exit::Usage }
+            if let InitError::Unwritable { .. } | InitError::NoRandomness = error {
+                Exit::Failure
+            } else {
+                Exit::Usage
+            }
         }
     }
 }

@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use oncegate_core::settings::Environment;
+use oncegate_tower::routing::pattern::PathPattern;
 
-use super::{first_verifier::FirstVerifier, path_pattern, setup::Setup};
+use super::{first_site::FirstSite, first_verifier::FirstVerifier, path_pattern, setup::Setup};
 
 /// What a first configuration needs to know.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,41 +23,13 @@ pub struct FirstConfig {
 impl FirstConfig {
     /// The text of the file, with a ledger in the folder from which the gateway starts.
     pub fn text(&self) -> String {
-        self.text_in(Path::new("."), None)
+        self.text_in(FirstSite::embedded(Path::new(".")), None)
     }
 
-    /// The file up to its routes, with more `settings` for the upstream.
-    pub(super) fn head(&self, folder: &Path, settings: &str) -> String {
-        // If the folder can't be named, the path stays relative and gets a warning.
-        let ledger = Some(folder.join("oncegate.redb")).filter(|path| path.is_absolute());
-        let ledger = ledger.as_deref().and_then(Path::to_str);
-        let ledger = ledger.map_or_else(|| "./oncegate.redb".to_owned(), literal);
-        let upstream = quoted(&self.upstream);
-        format!(
-            "\
-# Runs each Idempotency-Key at most once. After a change, run `oncegate check --config FILE`.
-
-allow: [ledger-embedded] # no warning that this ledger is for one gateway
-
-listen: {{ address: 127.0.0.1:8080 }} # for clients; 0.0.0.0 lets other machines connect
-admin: {{ address: 127.0.0.1:9090 }} # metrics, health checks and `oncegate keys`
-
-ledger:
-  kind: embedded # keys and answers are in a file; several gateways need a shared store
-  embedded: {{ path: {ledger} }}
-
-upstreams:
-  api: {{ endpoints: [{upstream}]{settings} }}
-
-routes:
-"
-        )
-    }
-
-    /// The text of the file, with a ledger in `folder`.
-    pub(crate) fn text_in(&self, folder: &Path, verifier: Option<&FirstVerifier>) -> String {
-        let (head, name) = (self.head(folder, ""), self.route());
-        let path = quoted(&self.path);
+    /// The text of the file, for this `site`.
+    pub(crate) fn text_in(&self, site: FirstSite<'_>, verifier: Option<&FirstVerifier>) -> String {
+        let (head, name) = (site.head(&self.upstream, ""), self.route());
+        let matching = self.matching();
         let (caller, usage, verifiers) = match verifier {
             Some(it) => (self.scope(), format!("{}\n      ", FirstVerifier::USE), it.text()),
             None => (quoted(&self.caller), String::new(), String::new()),
@@ -66,7 +39,7 @@ routes:
             "{head}  \
   # Each POST and PATCH needs an Idempotency-Key. A retry gets the answer of the first request.
   - name: {name}
-    match: {{ path_prefix: {path} }}
+    match: {{ {matching} }}
     upstream: api
     idempotency:
       {usage}scope: [{caller}] # each caller has keys of its own
@@ -83,26 +56,36 @@ routes:
 
     /// What is wrong with the answers, and what to write.
     pub fn mistake(&self, environment: &dyn Environment) -> Option<String> {
-        self.mistake_with(None, environment)
+        self.mistake_with(FirstSite::embedded(Path::new(".")), None, environment)
     }
 
     pub(crate) fn mistake_with(
         &self,
+        site: FirstSite<'_>,
         verifier: Option<&FirstVerifier>,
         environment: &dyn Environment,
     ) -> Option<String> {
-        match Setup::parse("", self.text_in(Path::new("."), verifier).as_bytes(), environment) {
+        match Setup::parse("", self.text_in(site, verifier).as_bytes(), environment) {
             Ok(loaded) => {
-                let prefix = loaded.config.routes.first()?.matching.paths.first()?.text();
-                path_pattern::is_pattern(prefix).then(|| path_pattern::ADVICE.to_owned())
+                let path = loaded.config.routes.first()?.matching.paths.first()?;
+                let advice =
+                    if path.is_prefix() { path_pattern::ADVICE } else { path_pattern::IN_TEMPLATE };
+                path_pattern::is_pattern(&path.filled("1")).then(|| advice.to_owned())
             }
             Err(errors) => errors.first().map(|error| error.text().to_owned()),
         }
     }
 
-    /// The last part of the path, if it can be the name of a route.
+    /// The field of `match`. A path without placeholders also takes everything below it.
+    pub(super) fn matching(&self) -> String {
+        let is_template = PathPattern::template(&self.path).is_ok_and(|it| it.has_placeholder());
+        format!("{}: {}", if is_template { "path" } else { "path_prefix" }, quoted(&self.path))
+    }
+
+    /// The last fixed part of the path, if it can be the name of a route.
     fn route(&self) -> &str {
-        let last = self.path.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
+        let mut parts = self.path.trim_end_matches('/').rsplit('/');
+        let last = parts.find(|part| !part.starts_with(['{', ':'])).unwrap_or_default();
         let is_name = last.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
         let is_free = !matches!(last, "" | "everything-else") && !last.starts_with('-');
         if is_name && is_free && last.len() <= 64 { last } else { "protected" }
@@ -147,7 +130,7 @@ mod tests {
     }
 
     fn load(first: &FirstConfig) -> Setup {
-        let text = first.text_in(Path::new(FOLDER), None);
+        let text = first.text_in(FirstSite::embedded(Path::new(FOLDER)), None);
         let loaded = Setup::parse("x.yaml", text.as_bytes(), &BTreeMap::new());
         loaded.unwrap_or_else(|errors| panic!("{}\n{}", render_errors(&errors), first.text()))
     }
@@ -162,6 +145,8 @@ mod tests {
             ("/a/everything-else", "protected"),
             ("/true", "true"),
             ("/2024", "2024"),
+            ("/v1/payments/{id}/refund", "refund"),
+            ("/v1/orders/:id", "orders"),
         ] {
             let Setup { config, warnings, .. } =
                 load(&first(["https://api.example.com:8443", path, "X-Api-Key"]));
@@ -183,6 +168,7 @@ mod tests {
             (0, ""),
             (1, "v1/charges"),
             (1, "/v1/*"),
+            (1, "/v1/{id}/[kind]"),
             (1, "/a }\n    upstream: b"),
             (2, "X Api Key"),
             (2, "X-Api-Key, none"),

@@ -1,8 +1,9 @@
 //! Writes a first configuration file for the handler of a webhook.
 
-use std::path::Path;
-
-use super::first::{FirstConfig, OTHERS, quoted};
+use super::{
+    first::{FirstConfig, OTHERS},
+    first_site::FirstSite,
+};
 
 const HMAC_SIGNATURE: &str = "      \
       signature: { header: X-Signature, encoding: hex } # as your sender writes it; also takes `prefix`\n";
@@ -19,8 +20,9 @@ const SECRETS: &str = "      \
 
 impl FirstConfig {
     /// The text of the file, if the caller is the `sender` of a webhook.
-    pub(crate) fn webhook_text_in(&self, folder: &Path) -> String {
-        let (head, path, sender) = (self.head(folder, ""), quoted(&self.path), &self.caller);
+    pub(crate) fn webhook_text_in(&self, site: FirstSite<'_>) -> String {
+        let (head, matching, sender) =
+            (site.head(&self.upstream, ""), self.matching(), &self.caller);
         // Its first sentence is the promise of other routes.
         let head =
             head.replacen("each Idempotency-Key at most once", "each event until it succeeds", 1);
@@ -40,7 +42,7 @@ impl FirstConfig {
             "{head}  \
   # {check}. After a 2xx, the event no longer reaches the handler.
   - name: {sender}
-    match: {{ path_prefix: {path} }}
+    match: {{ {matching} }}
     upstream: api
     idempotency:
       verifier: {sender}

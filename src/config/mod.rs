@@ -4,6 +4,7 @@ mod effective;
 mod extra;
 mod fields;
 mod first;
+mod first_site;
 mod first_verifier;
 mod first_webhook;
 mod model;
@@ -21,6 +22,7 @@ mod warnings;
 
 pub(crate) use self::{
     fields::webhook::SENDERS,
+    first_site::{FirstSite, FirstStore},
     first_verifier::{FirstVerifier, WithClientSecret},
     model::{CollectorUrl, Model, RouteModel, TracingModel, UpstreamModel},
     otel::Otlp,

@@ -16,7 +16,8 @@ async fn init_refuses_a_pattern_and_check_doctor_and_the_start_warn() {
     let (upstream, home) = (Upstream::start(), Home::new());
     let (file, url) = (home.file(), format!("http://{}", upstream.address));
     let file = file.to_str().unwrap();
-    let init = ["init", "--config", file, "--upstream", &url, "--path", PATTERN, "--caller", "A"];
+    let path = "/v1/payments/<id>/refund";
+    let init = ["init", "--config", file, "--upstream", &url, "--path", path, "--caller", "A"];
     let refused = run(&init).await;
     assert!(format!("{refused:?}").contains("--path: the path looks like"), "{refused:?}");
     assert!(!home.file().exists());

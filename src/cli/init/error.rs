@@ -24,6 +24,12 @@ pub(in crate::cli) enum InitError {
     Invalid(String),
     #[error("{0} exists already; name another file with --config")]
     Exists(String),
+    #[error(
+        "{0} exists already, and a ledger may need it; name a file in another folder with --config"
+    )]
+    SecretExists(String),
+    #[error("the system gives no random bytes for a secret")]
+    NoRandomness,
     #[error("could not write {file}")]
     Unwritable { file: String, source: io::Error },
 }

@@ -1,6 +1,8 @@
 //! Writes a first configuration file, from a few answers or from an OpenAPI file.
 
 mod error;
+mod files;
+mod ledger;
 mod login;
 mod outcome;
 mod question;
@@ -10,8 +12,6 @@ mod tests;
 use std::{
     cell::Cell,
     env,
-    fs::File,
-    io::{self, Write},
     path::{Path, PathBuf},
 };
 
@@ -20,22 +20,27 @@ use oncegate_core::settings::Environment;
 
 pub(super) use self::error::InitError;
 use self::{
+    files::NewFiles,
+    ledger::Ledger,
     login::Login,
     outcome::Outcome,
     question::{Ask, Question},
 };
 use super::openapi::OpenApi;
 use crate::config::{
-    self, FirstConfig, FirstVerifier, Setup, WithClientSecret,
+    self, FirstConfig, FirstSite, FirstVerifier, Setup, WithClientSecret,
     openapi::{Api, Callers},
 };
 
 #[derive(Args, Debug)]
 pub(super) struct Init {
-    /// The URL of your API, like `http://127.0.0.1:9000`.
+    /// The URL of your API, like `http://127.0.0.1:9000`. Repeat it for each server.
     #[arg(long, value_name = "URL")]
-    upstream: Option<String>,
-    /// The path of the requests that must not run twice, like `/v1/charges`.
+    upstream: Vec<String>,
+    /// The path of its health check, like `/healthz`. Protected requests then go only to healthy servers.
+    #[arg(long, value_name = "PATH")]
+    health: Option<String>,
+    /// The path of the requests that must not run twice, like `/v1/charges` or `/v1/payments/{id}/refund`.
     #[arg(long, value_name = "PATH", conflicts_with = "openapi")]
     path: Option<String>,
     /// The header that identifies the caller, like `X-Api-Key`, or a verified claim, like `claim:sub`.
@@ -55,6 +60,8 @@ pub(super) struct Init {
     login: Login,
     #[command(flatten)]
     outcome: Outcome,
+    #[command(flatten)]
+    ledger: Ledger,
 }
 
 const ALL_WRITES: &str = "No operation declares a key. Require an Idempotency-Key in each POST and PATCH? [y/optional/N] ";
@@ -93,21 +100,26 @@ pub(super) fn run(
     }
     let environment = &WithClientSecret(environment);
     let (answers, verifier) = answers(arguments, api.as_ref(), environment, ask)?;
+    let store = arguments.ledger.store(environment, ask)?;
     // A command line that has all other answers must not wait for this one.
     let is_dialogue = has_asked.get() && arguments.webhook.is_none();
     let outcome = if is_dialogue { arguments.outcome.asked(ask) } else { arguments.outcome };
     let folder = env::current_dir().unwrap_or_default();
+    let site = FirstSite { folder: &folder, store: store.as_ref(), ..arguments.site() };
     let text = match &api {
-        Some(api) => api.configuration(&answers, verifier.as_ref(), &folder)?,
-        None if arguments.webhook.is_some() => answers.webhook_text_in(&folder),
-        None => answers.text_in(&folder, verifier.as_ref()),
+        Some(api) => api.configuration(&answers, verifier.as_ref(), site)?,
+        None if arguments.webhook.is_some() => answers.webhook_text_in(site),
+        None => answers.text_in(site, verifier.as_ref()),
     };
     let text = outcome.add_to(&text);
+    let mut files = NewFiles::next_to(file);
+    store.as_ref().map_or(Ok(()), |store| ledger::create_secrets(store, &mut files))?;
     let mut loaded = Setup::parse(&file.display().to_string(), text.as_bytes(), environment)
         .map_err(|errors| {
             InitError::Invalid(errors.iter().take(1).map(ToString::to_string).collect())
         })?;
-    write(file, &text)?;
+    let private = files.private();
+    files.finish(&text)?;
     // All routes have the same scope, and so the same warnings.
     loaded.warnings.dedup_by(|one, other| one.text() == other.text());
     let mut report = config::render_warnings(&loaded.warnings);
@@ -138,7 +150,34 @@ pub(super) fn run(
         }
         report.extend([format!("note: `{program} doctor --config {file}` tries the verifier\n")]);
     }
-    Ok(format!("{report}wrote {file}; start the gateway:\n\n  {program} serve --config {file}\n"))
+    let next = if store.is_some() {
+        format!(
+            "wrote {file}, and its secrets into {}; back them up, and give each gateway a copy
+create the ledger, write the id that this prints into `ledger.id`, and start the gateways:
+
+  {program} ledger init --config {file}
+  {program} doctor --config {file}
+",
+            private.display()
+        )
+    } else {
+        format!("wrote {file}; start the gateway:\n\n")
+    };
+    Ok(format!("{report}{next}  {program} serve --config {file}\n"))
+}
+
+// === impl Init ===
+
+impl Init {
+    /// With an embedded ledger, which needs no other file.
+    fn site(&self) -> FirstSite<'_> {
+        let more_upstreams = self.upstream.get(1..).unwrap_or_default();
+        FirstSite {
+            more_upstreams,
+            health: self.health.as_deref(),
+            ..FirstSite::embedded(Path::new("."))
+        }
+    }
 }
 
 /// Refuses to go on with a file that would protect nothing.
@@ -162,14 +201,23 @@ fn answers(
     environment: &dyn Environment,
     ask: Ask<'_>,
 ) -> Result<(FirstConfig, Option<FirstVerifier>), InitError> {
+    let site = arguments.site();
     let mistake = |upstream: &str, path: &str, caller: &str, verifier: Option<&FirstVerifier>| {
         FirstConfig { upstream: upstream.into(), path: path.into(), caller: caller.into() }
-            .mistake_with(verifier, environment)
+            .mistake_with(FirstSite { health: None, ..site }, verifier, environment)
     };
-    let upstream = UPSTREAM.answer(arguments.upstream.as_deref(), ask, |url| {
+    let upstream = UPSTREAM.answer(arguments.upstream.first().map(String::as_str), ask, |url| {
         api.and_then(|api| api.upstream_mistake(url))
             .or_else(|| mistake(url, PATH.example, CALLER.example, None))
     })?;
+    let example = FirstConfig {
+        upstream: upstream.clone(),
+        path: PATH.example.into(),
+        caller: CALLER.example.into(),
+    };
+    if let Some(mistake) = site.health.and_then(|_| example.mistake_with(site, None, environment)) {
+        return Err(InitError::Mistake { flag: "--health", mistake });
+    }
     if let Some(sender) = &arguments.webhook {
         let example = &format!("/webhooks/{sender}");
         let path = Question { text: "Which path gets the events?", example, ..PATH }.answer(
@@ -228,17 +276,4 @@ fn suggested_caller(
 /// The program as it was called, because it may not be in `PATH`.
 fn program() -> String {
     env::args_os().next().map_or_else(|| "oncegate".into(), |name| name.display().to_string())
-}
-
-/// Never replaces a file, even if it appeared just now.
-fn write(file: &Path, text: &str) -> Result<(), InitError> {
-    let written = File::create_new(file).and_then(|mut new| new.write_all(text.as_bytes()));
-    written.map_err(|source| {
-        let file = file.display().to_string();
-        if source.kind() == io::ErrorKind::AlreadyExists {
-            InitError::Exists(file)
-        } else {
-            InitError::Unwritable { file, source }
-        }
-    })
 }

@@ -1,10 +1,11 @@
 //! The dialogue of `init`.
 
-use std::{cell::RefCell, collections::BTreeMap, fs};
+use std::{cell::RefCell, collections::BTreeMap, fs, os::unix::fs::PermissionsExt, path::Path};
 
 use clap::Parser;
 
-use super::{Init, run};
+use super::{Init, InitError, run};
+use crate::config::Setup;
 
 #[derive(Parser)]
 struct Command {
@@ -85,4 +86,96 @@ fn the_choice_for_lost_responses_reaches_each_protected_route() {
             assert_eq!(text.matches(setting).count(), if is_set { routes } else { 0 }, "{text}");
         }
     }
+}
+
+/// Runs without a terminal, with a `DATABASE_URL`.
+fn init_in(folder: &Path, flags: &str) -> Result<String, InitError> {
+    let file = folder.join("new.yaml");
+    let start = "init --upstream http://127.0.0.1:9000 --path /pay --caller X-Api-Key --config";
+    let words = start.split(' ').chain(file.to_str()).chain(flags.split(' '));
+    let url = "postgres://shop:horse%24@127.0.0.1/payments";
+    let environment = BTreeMap::from([("DATABASE_URL".to_owned(), url.to_owned())]);
+    run(&Command::try_parse_from(words).unwrap().init, &environment, &|_| None)
+}
+
+fn names_in(folder: &Path) -> Vec<String> {
+    let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name());
+    let mut names: Vec<_> = entries.map(|name| name.into_string().unwrap()).collect();
+    names.sort();
+    names
+}
+
+#[test]
+fn a_shared_ledger_gets_private_secrets_and_a_file_without_warnings() {
+    let mut secrets = Vec::new();
+    for (flags, place, own) in [
+        ("postgres", "postgres payments", Some("ledger-url")),
+        ("postgres --store 127.0.0.1:5432", "postgres oncegate", None),
+        ("redis --store redis://:horse@127.0.0.1/2", "redis 2/oncegate", Some("ledger-url")),
+        ("etcd --store 127.0.0.1:1,127.0.0.1:2", "etcd /oncegate", None),
+        (
+            "zookeeper --store a:1,b:1,c:1/pay",
+            "ZooKeeper below /pay/dedup/",
+            Some("zookeeper-login"),
+        ),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let flags =
+            format!("--receipts --upstream http://127.0.0.1:9001 --health /up --ledger {flags}");
+        let printed = init_in(folder.path(), &flags).unwrap();
+        assert!(
+            printed.contains("ledger init --config") && !printed.contains("horse"),
+            "{printed}"
+        );
+
+        let (file, private) = (folder.path().join("new.yaml"), folder.path().join("private"));
+        let setup = Setup::load(&file, &BTreeMap::new()).unwrap();
+        assert_eq!((setup.plan().backend().place(), &*setup.warnings), (place.to_owned(), &[][..]));
+        assert_eq!(setup.upstreams[0].endpoints.len(), 2);
+        assert_eq!(setup.upstreams[0].health.as_ref().unwrap().path, "/up");
+        assert!(
+            setup.answer_secrets.is_sealing()
+                && !fs::read_to_string(file).unwrap().contains("horse")
+        );
+
+        let names: Vec<_> =
+            [".gitignore", "answers-1", "key-secret"].into_iter().chain(own).collect();
+        assert_eq!(names_in(&private), names);
+        for path in names.iter().map(|name| private.join(name)).chain([private.clone()]) {
+            assert_eq!(path.metadata().unwrap().permissions().mode() & 0o077, 0, "{path:?}");
+        }
+        let secret = setup.key_secret.clone().unwrap();
+        assert!(!secrets.contains(&secret));
+        secrets.push(secret);
+    }
+}
+
+#[test]
+fn a_mistake_names_its_flag_and_leaves_no_file() {
+    for (flags, wanted) in [
+        ("--store a:1", "--store: needs a `--ledger`"),
+        ("--ledger etcd", "--store is missing"),
+        ("--ledger etcd --store http://me:horse@a:1", "--store: is a URL"),
+        ("--ledger zookeeper --store zk", "--store: `zk` is not a server"),
+        ("--ledger postgres --store mysql://me:horse@db/a", "--store: "),
+        ("--ledger postgres --upstream https://api.test", "--upstream: mix `http` and `https`"),
+        ("--ledger postgres --health up", "--health: `up` is not a path"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let error = init_in(folder.path(), flags).unwrap_err().to_string();
+        assert!(error.starts_with(wanted) && !error.contains("horse"), "{flags}: {error}");
+        assert_eq!(names_in(folder.path()), [""; 0]);
+    }
+}
+
+#[test]
+fn an_existing_secret_is_kept_and_no_other_file_stays() {
+    let folder = tempfile::tempdir().unwrap();
+    let private = folder.path().join("private");
+    fs::create_dir(&private).unwrap();
+    fs::write(private.join("ledger-url"), "in use").unwrap();
+    let error = init_in(folder.path(), "--ledger postgres").unwrap_err();
+    assert!(matches!(error, InitError::SecretExists(_)), "{error}");
+    assert_eq!([names_in(folder.path()), names_in(&private)], [["private"], ["ledger-url"]]);
+    assert_eq!(fs::read_to_string(private.join("ledger-url")).unwrap(), "in use");
 }

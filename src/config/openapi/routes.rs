@@ -40,12 +40,12 @@ struct Group<'a> {
 // === impl Api ===
 
 impl Api {
-    /// A configuration with a ledger in `folder`. Commas separate the parts of the caller.
+    /// A configuration for this `site`. Commas separate the parts of the caller.
     pub(crate) fn configuration(
         &self,
         answers: &FirstConfig,
         verifier: Option<&FirstVerifier>,
-        folder: &Path,
+        site: crate::config::FirstSite<'_>,
     ) -> Result<String, OpenApiError> {
         let mut caller = Vec::from_iter(verifier.map(|_| FirstVerifier::USE.to_owned()));
         caller.push(format!("scope: [{}]", answers.scope()));
@@ -54,7 +54,7 @@ impl Api {
         let is_public = url.scheme_str() == Some("https")
             && url.host().is_some_and(|host| self.hosts.contains(&host.to_lowercase()));
         let settings = if is_public { ", host_header: endpoint" } else { "" };
-        let mut text = answers.head(folder, settings) + INTRODUCTION;
+        let mut text = site.head(&answers.upstream, settings) + INTRODUCTION;
         for advice in self.callers().advice(&answers.caller) {
             text.extend([
                 "  # Note: ",

@@ -27,7 +27,8 @@ fn read(text: &str) -> Api {
 fn written(api: &Api) -> String {
     let (upstream, caller) = ("https://eu.shop.example".into(), "X-Api-Key".into());
     let answers = FirstConfig { upstream, path: String::new(), caller };
-    api.configuration(&answers, None, Path::new("/srv")).unwrap()
+    api.configuration(&answers, None, crate::config::FirstSite::embedded(Path::new("/srv")))
+        .unwrap()
 }
 
 fn load(text: &str) -> Setup {

@@ -1,0 +1,84 @@
+//! Creates all files of `init`, or none.
+
+use std::{
+    fs::{self, DirBuilder, File},
+    io::{self, Write},
+    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
+    path::{Path, PathBuf},
+};
+
+use super::error::InitError;
+use crate::config::FirstStore;
+
+/// Removes what it has created when it is dropped before it has [finished](Self::finish).
+pub(super) struct NewFiles<'a> {
+    configuration: &'a Path,
+    /// A folder comes before its files.
+    created: Vec<PathBuf>,
+}
+
+// === impl NewFiles ===
+
+impl<'a> NewFiles<'a> {
+    pub(super) fn next_to(configuration: &'a Path) -> Self {
+        Self { configuration, created: Vec::new() }
+    }
+
+    pub(super) fn private(&self) -> PathBuf {
+        self.configuration.with_file_name(FirstStore::PRIVATE)
+    }
+
+    /// Only its owner can read it.
+    pub(super) fn secret(&mut self, name: &str, value: &str) -> Result<(), InitError> {
+        let folder = self.private();
+        if !folder.is_dir() {
+            let created = DirBuilder::new().mode(0o700).create(&folder);
+            created.map_err(|source| failed(&folder, source, InitError::SecretExists))?;
+            self.created.push(folder.clone());
+            self.create(&folder.join(".gitignore"), "*\n", 0o600, InitError::SecretExists)?;
+        }
+        self.create(&folder.join(name), &format!("{value}\n"), 0o600, InitError::SecretExists)
+    }
+
+    /// Writes the configuration, and keeps all files.
+    pub(super) fn finish(mut self, text: &str) -> Result<(), InitError> {
+        self.create(self.configuration, text, 0o666, InitError::Exists)?;
+        self.created.clear();
+        Ok(())
+    }
+
+    /// Never replaces a file, even if it appeared just now.
+    fn create(
+        &mut self,
+        path: &Path,
+        text: &str,
+        mode: u32,
+        exists: fn(String) -> InitError,
+    ) -> Result<(), InitError> {
+        let file = File::options().write(true).create_new(true).mode(mode).open(path);
+        let written = file.and_then(|mut file| {
+            self.created.push(path.to_owned());
+            file.write_all(text.as_bytes())?;
+            // After a power cut, no ledger must have keys whose secret is gone.
+            file.sync_all()
+        });
+        written.map_err(|source| failed(path, source, exists))
+    }
+}
+
+impl Drop for NewFiles<'_> {
+    fn drop(&mut self) {
+        for path in self.created.iter().rev() {
+            drop(fs::remove_file(path).or_else(|_| fs::remove_dir(path)));
+        }
+    }
+}
+
+fn failed(path: &Path, source: io::Error, exists: fn(String) -> InitError) -> InitError {
+    let file = path.display().to_string();
+    if source.kind() == io::ErrorKind::AlreadyExists {
+        exists(file)
+    } else {
+        InitError::Unwritable { file, source }
+    }
+}

@@ -1,0 +1,96 @@
+//! Asks for the store of a shared ledger, and creates its secret files.
+
+use std::collections::BTreeMap;
+
+use base64::{Engine, prelude::BASE64_STANDARD};
+use clap::Args;
+use oncegate_core::settings::Environment;
+
+use super::{
+    error::InitError,
+    files::NewFiles,
+    question::{Ask, Question},
+};
+use crate::config::{FirstStore, Setup};
+
+#[derive(Args, Debug)]
+#[command(next_help_heading = "Several gateways")]
+pub(super) struct Ledger {
+    /// Where keys are stored. Any kind but `embedded` also gets secret files, in `private` next to the new file.
+    #[arg(long, value_name = "KIND", default_value = "embedded")]
+    #[arg(value_parser = ["embedded", "zookeeper", "postgres", "redis", "etcd"])]
+    ledger: String,
+    /// Its servers, like `zk1:2181,zk2:2181`, or a URL of PostgreSQL or Redis. By default `DATABASE_URL`
+    /// or `REDIS_URL`.
+    #[arg(long, value_name = "ADDRESS")]
+    store: Option<String>,
+}
+
+/// Each kind, the variable that usually has its URL, and an address.
+const STORES: [(&str, Option<&str>, &str); 4] = [
+    ("zookeeper", None, "127.0.0.1:2181"),
+    ("postgres", Some("DATABASE_URL"), "postgres://oncegate@127.0.0.1:5432/oncegate"),
+    ("redis", Some("REDIS_URL"), "redis://127.0.0.1:6379"),
+    ("etcd", None, "127.0.0.1:2379"),
+];
+
+/// The rest of a file, to check a ledger in.
+const TRIAL: &str = "
+listen: { address: '127.0.0.1:0' }
+admin: { address: '127.0.0.1:0' }
+upstreams: { api: { endpoints: 'http://127.0.0.1' } }
+routes: [{ name: all, match: { path_prefix: / }, upstream: api }]
+";
+
+// === impl Ledger ===
+
+impl Ledger {
+    /// `None` for an embedded ledger.
+    pub(super) fn store(
+        &self,
+        environment: &dyn Environment,
+        ask: Ask<'_>,
+    ) -> Result<Option<FirstStore>, InitError> {
+        let Some((kind, variable, example)) = STORES.into_iter().find(|it| it.0 == self.ledger)
+        else {
+            let mistake = "needs a `--ledger` like `postgres`".to_owned();
+            let error = InitError::Mistake { flag: "--store", mistake };
+            return if self.store.is_some() { Err(error) } else { Ok(None) };
+        };
+        let usual = variable.and_then(|name| Some((name, environment.variable(name).ok()?)));
+        let (flag, given) = match (&self.store, &usual) {
+            (None, Some((name, url))) => (*name, Some(url)),
+            (given, _) => ("--store", given.as_ref()),
+        };
+        let store = |address: &str| FirstStore { kind, address: address.trim().to_owned() };
+        let question = Question { text: "Where is the store?", flag, example };
+        let address = question.answer(given.map(String::as_str), ask, |address| {
+            let file = store(address).trial() + TRIAL;
+            let errors = Setup::parse("", file.as_bytes(), &BTreeMap::new()).err()?;
+            errors.first().map(|error| error.text().to_owned())
+        })?;
+        Ok(Some(store(&address)))
+    }
+}
+
+pub(super) fn create_secrets(
+    store: &FirstStore,
+    files: &mut NewFiles<'_>,
+) -> Result<(), InitError> {
+    files.secret(FirstStore::KEY_SECRET, &random()?)?;
+    files.secret(FirstStore::ANSWER_SECRET, &random()?)?;
+    if store.has_url() {
+        files.secret(FirstStore::URL, &store.address)?;
+    }
+    if store.kind == "zookeeper" {
+        files.secret(FirstStore::LOGIN, &format!("oncegate:{}", random()?))?;
+    }
+    Ok(())
+}
+
+/// 32 bytes as base64.
+fn random() -> Result<String, InitError> {
+    let mut bytes = [0; 32];
+    aws_lc_rs::rand::fill(&mut bytes).map_err(|_| InitError::NoRandomness)?;
+    Ok(BASE64_STANDARD.encode(bytes))
+}

@@ -1,0 +1,143 @@
+//! Writes the part of a first configuration file that says where its keys and its API are.
+
+use std::path::Path;
+
+use super::first::{literal, quoted};
+
+/// What a first configuration needs beside its routes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FirstSite<'a> {
+    /// For the file of an embedded ledger.
+    pub(crate) folder: &'a Path,
+    /// `None` for an embedded ledger.
+    pub(crate) store: Option<&'a FirstStore>,
+    /// The servers of the API after the first.
+    pub(crate) more_upstreams: &'a [String],
+    pub(crate) health: Option<&'a str>,
+}
+
+/// The servers of a shared ledger.
+#[derive(Clone)]
+pub(crate) struct FirstStore {
+    /// Its word in `ledger.kind`.
+    pub(crate) kind: &'static str,
+    /// A URL, which can have a password, or servers with commas between them.
+    pub(crate) address: String,
+}
+
+// === impl FirstSite ===
+
+impl<'a> FirstSite<'a> {
+    pub(crate) fn embedded(folder: &'a Path) -> Self {
+        Self { folder, store: None, more_upstreams: &[], health: None }
+    }
+
+    /// The file up to its routes, with more `settings` for the upstream.
+    pub(super) fn head(&self, upstream: &str, settings: &str) -> String {
+        let ledger = self.store.map_or_else(|| embedded(self.folder), FirstStore::text);
+        let urls = [upstream].into_iter().chain(self.more_upstreams.iter().map(String::as_str));
+        let urls = urls.map(quoted).collect::<Vec<_>>().join(", ");
+        let health = self.health.map(|path| format!(", health: {{ path: {} }}", quoted(path)));
+        let health = health.unwrap_or_default();
+        format!(
+            "\
+# Runs each Idempotency-Key at most once. After a change, run `oncegate check --config FILE`.
+
+{ledger}
+upstreams:
+  api: {{ endpoints: [{urls}]{settings}{health} }}
+
+routes:
+"
+        )
+    }
+}
+
+fn embedded(folder: &Path) -> String {
+    // If the folder can't be named, the path stays relative and gets a warning.
+    let ledger = Some(folder.join("oncegate.redb")).filter(|path| path.is_absolute());
+    let ledger = ledger.as_deref().and_then(Path::to_str);
+    let ledger = ledger.map_or_else(|| "./oncegate.redb".to_owned(), literal);
+    format!(
+        "\
+allow: [ledger-embedded] # no warning that this ledger is for one gateway
+
+listen: {{ address: 127.0.0.1:8080 }} # for clients; 0.0.0.0 lets other machines connect
+admin: {{ address: 127.0.0.1:9090 }} # metrics, health checks and `oncegate keys`
+
+ledger:
+  kind: embedded # keys and answers are in a file; several gateways need a shared store
+  embedded: {{ path: {ledger} }}
+"
+    )
+}
+
+// === impl FirstStore ===
+
+impl FirstStore {
+    /// The folder of the secret files, next to the configuration.
+    pub(crate) const PRIVATE: &str = "private";
+
+    pub(crate) const KEY_SECRET: &str = "key-secret";
+    pub(crate) const ANSWER_SECRET: &str = "answers-1";
+    pub(crate) const URL: &str = "ledger-url";
+    pub(crate) const LOGIN: &str = "zookeeper-login";
+
+    /// Whether the address belongs into the file [`URL`](Self::URL).
+    pub(crate) fn has_url(&self) -> bool {
+        matches!(self.kind, "postgres" | "redis") && self.address.contains("://")
+    }
+
+    /// The section `ledger` with the address itself, so that it can be checked before any file exists.
+    pub(crate) fn trial(&self) -> String {
+        let kind = self.kind;
+        format!(
+            "ledger: {{ kind: {kind}, {kind}: {{ {} }} }}",
+            self.access(&literal(&self.address))
+        )
+    }
+
+    fn access(&self, url: &str) -> String {
+        if self.has_url() {
+            return format!("url: {url}");
+        }
+        let servers: Vec<_> = self.address.split(',').map(|it| literal(it.trim())).collect();
+        let field = if self.kind == "zookeeper" { "servers" } else { "hosts" };
+        format!("{field}: [{}]", servers.join(", "))
+    }
+
+    fn text(&self) -> String {
+        let file = |name| format!("\"${{file:{}/{name}}}\"", Self::PRIVATE);
+        let (kind, access) = (self.kind, self.access(&file(Self::URL)));
+        let login = if kind == "zookeeper" {
+            format!("    auth: [{{ scheme: digest, credentials: {} }}]\n", file(Self::LOGIN))
+        } else {
+            String::new()
+        };
+        let (key_secret, answer_secret) = (file(Self::KEY_SECRET), file(Self::ANSWER_SECRET));
+        format!(
+            "\
+listen: {{ address: \"${{LISTEN:-127.0.0.1:8080}}\" }} # for clients; 0.0.0.0 lets other machines connect
+admin: {{ address: \"${{ADMIN:-127.0.0.1:9090}}\" }} # metrics, health checks and `oncegate keys`
+
+ledger:
+  kind: {kind}
+  # With the id that `oncegate ledger init` prints, no gateway starts on an empty or wrong ledger.
+  # id: ID
+  {kind}:
+    {access}
+{login}
+# All gateways need the same secrets. Back them up: without them, the stored keys are lost.
+key_secret: {key_secret} # keeps others from guessing keys
+answer_secrets: [{answer_secret}] # encrypts stored responses
+"
+        )
+    }
+}
+
+/// Leaves out the address.
+impl std::fmt::Debug for FirstStore {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("FirstStore").field("kind", &self.kind).finish_non_exhaustive()
+    }
+}
