@@ -37,7 +37,7 @@ use serde_json::json;
 use tokio::{net::TcpListener, time::sleep};
 
 /// How long `slow` takes.
-const SLOW: Duration = Duration::from_secs(3);
+pub(super) const SLOW: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Debug, Default)]
 struct Charges(Arc<Mutex<Vec<Charge>>>);

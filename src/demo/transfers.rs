@@ -1,7 +1,8 @@
 //! The part of the sample API that keeps receipts. Its lock plays the part of a database's transaction.
 //!
 //! `X-Demo: crash-before` breaks the connection before the commit, and `crash-after` after it. Each does so
-//! once for a receipt. `GET` shows what happened to each request.
+//! once for a receipt. With `slow`, a transfer responds three seconds after its commit.
+//! `GET` shows what happened to each request.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -20,7 +21,7 @@ use oncegate_core::domain::Receipt;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-use super::api::{Order, cut, json};
+use super::api::{Order, SLOW, cut, json};
 
 #[derive(Default)]
 struct Database {
@@ -47,6 +48,10 @@ async fn transfer(State(database): State<Shared>, headers: HeaderMap, body: Byte
         }
         Err(refusal) => refusal.into_response(),
     };
+    let is_new = !response.headers().contains_key(Receipt::REPLAYED);
+    if is_new && headers.get("x-demo").is_some_and(|it| it == "slow") {
+        tokio::time::sleep(SLOW).await;
+    }
     response.headers_mut().insert(Receipt::HEADER, receipt.clone());
     response
 }

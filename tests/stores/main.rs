@@ -38,3 +38,4 @@ mod operators;
 mod outcomes;
 mod refusals;
 mod rotation;
+mod tutorial;
