@@ -19,7 +19,8 @@
 #                      the same with `receipts`, or with three `references`
 # reading, reading-expect
 #                      like fresh, with an upstream that waits for the body; the second with `expect_continue`
-# CASE-before          any case of oncegate, with the program in BEFORE
+# CASE-before          any case of oncegate, with the program in BEFORE. Name it right after CASE,
+#                      and a second table compares their rounds in pairs.
 #
 # `floor` is the smallest proxy on the same HTTP library, in benches/floor. The column `× floor`
 # compares the processor time of each proxy with it.
@@ -48,7 +49,6 @@ all=(direct direct-post nginx nginx-post haproxy haproxy-post floor floor-post
 cases=("${@:-${all[@]}}")
 oncegate=18080 admin=18081 nginx=18082 haproxy=18083 floor=18084
 memory='{ kind: embedded, embedded: { durability: memory } }'
-tick=$(getconf CLK_TCK)
 
 . benches/tools.sh
 
@@ -117,22 +117,6 @@ start_proxy() {
   esac
   proxy_pid=$!
   await "$proxy_pid" "$port" "$scheme"
-}
-
-# ticks PID: prints the processor time of a process and its children, in clock ticks.
-ticks() {
-  [ -n "$1" ] || {
-    echo 0
-    return
-  }
-  local pid sum=0 stat
-  for pid in "$1" $(cat "/proc/$1/task/$1/children"); do
-    stat=$(cat "/proc/$pid/stat")
-    # Fields 14 and 15. Starts after the name, because the name can contain spaces.
-    read -ra stat <<<"${stat##*) }"
-    sum=$((sum + stat[11] + stat[12]))
-  done
-  echo "$sum"
 }
 
 load() {
@@ -270,3 +254,7 @@ echo "$connections connections, $threads threads of wrk, medians of $rounds roun
   "$(nproc) processors, ledger on $(stat -f -c %T "$dir"); $("$program" --version)"
 echo
 awk -F '\t' -f benches/compare/median.awk -f benches/compare/report.awk "$dir/figures"
+awk -F '\t' -v OFS='\t' -v cases=" ${cases[*]} " '
+  { build = sub(/-before$/, "", $1) ? "old" : "new" }
+  index(cases, " " $1 "-before ") && index(cases, " " $1 " ") { print $1, build, $3, $6 }' "$dir/figures" |
+  awk -F '\t' -f benches/compare/median.awk -f benches/compare/versus.awk

@@ -107,7 +107,7 @@ settled() {
 
 # through NUMBER CONNECTIONS MODE: measures NUMBER gateways, with CONNECTIONS in total, for `duration`
 # seconds. Their keys begin with `nonce`. Writes the file `figures`, and sets `gateway_kib` to the peak
-# memory of the first.
+# memory of the first, and `gateway_ticks` to its processor time.
 through() {
   local number=$1 connections=$2 mode=$3 which pids=() before ran requests errors least most
   start_gateways "$number"
@@ -118,12 +118,14 @@ through() {
   wait "${pids[@]}"
   pids=()
   before=$(settled)
+  gateway_ticks=$(ticks "${gateways[0]}")
   for ((which = 0; which < number; which++)); do
     load $((first_port + 2 * which)) "$duration" $((connections / number)) "$mode" \
       "$nonce-$which" >"$dir/figures-$which" &
     pids+=($!)
   done
   wait "${pids[@]}"
+  gateway_ticks=$(($(ticks "${gateways[0]}") - gateway_ticks))
   sleep 0.2
   ran=$(($(executed) - before - 1))
   gateway_kib=$(awk '$1 == "VmHWM:" { print $2 }' "/proc/${gateways[0]}/status")

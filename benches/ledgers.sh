@@ -11,6 +11,8 @@
 #        The export also has the keys of the rounds.
 # write-back  the rate and the memory of one gateway with and without `ledger.write_back`, in PostgreSQL
 #        and Redis. Then a failover loses at least LOST keys, and the time runs until the next payment.
+# versus the rate and the processor time per key of one gateway, against those of BEFORE. The builds take
+#        turns, and each runs first in half of the rounds, so choose an even number of them.
 #
 # The ledgers are embedded, zookeeper, postgres, redis and etcd. ZooKeeper and etcd have three servers,
 # PostgreSQL and Redis one. Each rate is the median of several rounds. ZooKeeper first runs for WARM
@@ -18,7 +20,7 @@
 #
 # ROUNDS=3 DURATION=4 IN_FLIGHT=64 WARM=20 KEYS=100000 LOST=10000
 # ONCEGATE=FILE      the program; by default the script builds it
-# BEFORE=FILE        an earlier program, for `write-back`
+# BEFORE=FILE        an earlier program, for `versus` and `write-back`
 # FIRST_PORT=18080   the first of 140 ports on loopback
 # ONCEGATE_PG_SERVERS, ONCEGATE_ZK_HEAP, ...   see the scripts of the servers in tests/
 #
@@ -42,7 +44,7 @@ export ONCEGATE_ETCD_FLAGS=${ONCEGATE_ETCD_FLAGS:---quota-backend-bytes $((8 << 
 parts=() kinds=()
 for word in "$@"; do
   case $word in
-  rate | size | write-back) parts+=("$word") ;;
+  rate | size | versus | write-back) parts+=("$word") ;;
   embedded | zookeeper | postgres | redis | etcd) kinds+=("$word") ;;
   *) fail "unknown part or ledger $word; see the first lines of $0" ;;
   esac
@@ -122,6 +124,26 @@ part_rate() {
     done
   done
   destroy_servers
+}
+
+part_versus() {
+  local kind round build nonce
+  local -A programs=([old]=${BEFORE:?name the earlier program} [new]=$program)
+  for kind in "${kinds[@]}"; do
+    start_store "$kind"
+    use "$kind"
+    quietly "$BEFORE" ledger init --config "$config" >/dev/null
+    warm_up "$kind"
+    for round in $(seq "$rounds"); do
+      for build in $( ((round % 2)) && echo old new || echo new old); do
+        nonce=$((++measurements))
+        program=${programs[$build]} through 1 "$in_flight" fresh
+        awk -v OFS='\t' -v kind="$kind" -v build="$build" -v us=$((gateway_ticks * 1000000 / tick)) \
+          '{ print kind, build, $2 * 1e6 / $3, us / $2 }' "$dir/figures" | tee -a "$dir/all" >&2
+      done
+    done
+    destroy_servers
+  done
 }
 
 # fill KEYS: lets the ledger `template` grow to this size, or a little more. An embedded ledger is the
@@ -228,6 +250,7 @@ for part in "${parts[@]}"; do
   echo "$in_flight in flight, medians of $rounds rounds of $duration s; $(nproc) processors for everything;" \
     "$("$program" --version)"
   echo
+  [[ $part == versus ]] && report=versus || report=ledgers
   awk -F '\t' -v part="$part" -v kinds="${kinds[*]}" -f benches/compare/median.awk \
-    -f benches/compare/ledgers.awk "$dir/all"
+    -f "benches/compare/$report.awk" "$dir/all"
 done

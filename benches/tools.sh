@@ -40,3 +40,21 @@ build_gateway() {
   fi
   [ -x "$program" ] || fail "$program does not exist"
 }
+
+tick=$(getconf CLK_TCK)
+
+# ticks PID: prints the processor time of a process and its children, in clock ticks.
+ticks() {
+  [ -n "$1" ] || {
+    echo 0
+    return
+  }
+  local pid sum=0 stat
+  for pid in "$1" $(cat "/proc/$1/task/$1/children"); do
+    stat=$(cat "/proc/$pid/stat")
+    # Fields 14 and 15. Starts after the name, because the name can contain spaces.
+    read -ra stat <<<"${stat##*) }"
+    sum=$((sum + stat[11] + stat[12]))
+  done
+  echo "$sum"
+}
