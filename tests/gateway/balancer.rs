@@ -1,5 +1,5 @@
 //! Payments through real load balancers between the gateway and the API. Their settings are those in
-//! `docs/load-balancer.md`.
+//! `docs/upstreams.md`.
 
 use std::{net::SocketAddr, path::PathBuf};
 
@@ -42,7 +42,7 @@ impl Recipe {
             Self::Caddy => "```caddyfile\n",
             Self::Traefik(_) => "```yaml\n# Traefik's dynamic configuration\n",
         };
-        let (_, block) = include_str!("../../docs/load-balancer.md").split_once(start).unwrap();
+        let (_, block) = include_str!("../../docs/upstreams.md").split_once(start).unwrap();
         block.split_once("```").unwrap().0
     }
 
