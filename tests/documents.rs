@@ -101,17 +101,25 @@ fn each_link_leads_to_what_it_names() {
 
 #[test]
 fn the_readme_is_a_front_page() {
-    assert!(read("README.md").lines().count() <= 200);
+    assert!(read("README.md").lines().count() <= 130);
 }
 
 #[test]
-fn the_readme_links_to_each_page() {
-    let index = links(&read("README.md"));
-    let listed: BTreeSet<_> = index.iter().map(|(_, target)| root().join(target)).collect();
-    for path in documents().into_keys() {
-        let is_page = path.parent() == Some(&root().join("docs"));
-        assert!(!is_page || listed.contains(&path), "{} is not in the README", path.display());
+fn the_index_links_to_each_page() {
+    let (folder, index) = (root().join("docs"), links(&read("docs/README.md")));
+    let listed: BTreeSet<_> = index.iter().map(|(_, target)| folder.join(target)).collect();
+    for (path, text) in documents() {
+        // A page that has moved keeps a pointer, for the links in released programs.
+        let is_pointer = text.lines().count() <= 4;
+        let is_page = path.parent() == Some(&folder) && !path.ends_with("README.md") && !is_pointer;
+        assert!(!is_page || listed.contains(&path), "{} is not in the index", path.display());
     }
+}
+
+#[test]
+fn the_tutorial_of_the_layer_shows_the_example_that_is_compiled() {
+    let (page, example) = (read("docs/tutorial-layer.md"), read("crates/tower/examples/postgres.rs"));
+    assert!(example.trim_end().ends_with(fenced(&page, "rust")[0]));
 }
 
 /// The parts of a document that are fenced as this language.
