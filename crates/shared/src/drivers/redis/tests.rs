@@ -52,7 +52,7 @@ fn last_by_rank(limit: usize) -> Scan {
 
 /// The rights that the documentation tells people to give.
 fn documented_rights() -> &'static str {
-    let page = include_str!("../../../../../docs/redis.md");
+    let page = include_str!("../../../../../docs/ledgers.md");
     page.lines().find_map(|line| line.strip_prefix("ACL SETUSER oncegate on >PASSWORD ")).unwrap()
 }
 
