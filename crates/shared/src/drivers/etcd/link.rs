@@ -242,7 +242,7 @@ impl Refusal {
         let remedies = [
             ("authentication failed", login),
             ("user name is empty", login),
-            ("permission denied", "give the user the role that docs/etcd.md describes"),
+            ("permission denied", "give the user the role that docs/ledgers.md describes"),
             // This is not `Full`, because etcd can apply a transaction and still report it.
             ("database space exceeded", NO_SPACE_REMEDY),
             ("too many operations", limits),

@@ -202,7 +202,7 @@ async fn the_documented_rights_suffice_and_a_missing_one_damages_nothing() {
     with("sesame").repair().await.unwrap();
 
     servers.run("cli 1 ACL SETUSER oncegate -zadd");
-    assert_unusable(write(&mut *store, vec![insert("new", 0, 1)], true).await, "docs/redis.md");
+    assert_unusable(write(&mut *store, vec![insert("new", 0, 1)], true).await, "docs/ledgers.md");
     assert_eq!(store.scan(&last_by_rank(9)).await.unwrap().len(), 1);
 
     servers.run("cli 1 CONFIG SET requirepass sesame");
