@@ -65,7 +65,7 @@ same_as "$schema" "$work/schema.json"
 ok "the schema contains the gateway's schema"
 
 "$python" -m yamllint --strict --config-file "$expected/yamllint.yaml" \
-  "$chart/Chart.yaml" "$chart/values.yaml" "$expected"/*.yaml
+  "$chart/Chart.yaml" "$chart/values.yaml" "$chart"/examples/*.yaml "$expected"/*.yaml
 ok "yamllint finds nothing"
 
 # Leaves out the alert rules and the dashboard. validate.py compares them.
@@ -79,10 +79,11 @@ version=$("$oncegate" --version | cut -d' ' -f2)
 grep -qx "appVersion: $version" "$chart/Chart.yaml" || fail "the chart's appVersion is not $version"
 
 # The Secrets of the cases, in a folder that stands for /etc/oncegate.
-mkdir "$work/secrets" "$work/admin"
-for key in admin-token on-call support key-secret answers-1 answers-2; do
+mkdir -p "$work/secrets" "$work/admin" "$work/vault/keys"
+for key in admin-token on-call support key-secret answers-1 answers-2 {postgres,redis,etcd}-password; do
   openssl rand -base64 32 >"$work/secrets/$key"
 done
+cp "$work/secrets/key-secret" "$work/vault/keys"
 printf 'oncegate:%s' "$(openssl rand -hex 32)" >"$work/secrets/zookeeper-auth"
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -days 365 -subj /CN=localhost \
   -addext basicConstraints=CA:FALSE -keyout "$work/admin/tls.key" -out "$work/admin/tls.crt" 2>/dev/null
@@ -119,7 +120,18 @@ for kind in redis etcd; do
   grep -q 'path: /readyz$' "$work/$kind.yaml" && fail "a probe waits for the ledger during a move"
 done
 awk '/^```yaml/ { on = 1; next } /^```/ && on { exit } on' "$chart/README.md" >"$work/values.yaml"
-takes readme --values "$work/values.yaml"
+takes readme --values "$chart/examples/postgres.yaml" --values "$work/values.yaml"
+sidecar=(--values "$chart/examples/postgres.yaml" --values "$expected/sidecar.yaml")
+takes sidecar "${sidecar[@]}"
+for kind in embedded zookeeper postgres redis etcd; do
+  example=$chart/examples/$kind.yaml
+  takes "example-$kind" --values "$example"
+  "$python" "$expected/complete.py" "$example" "$work/example-$kind.yaml"
+  "$helm" install api "$chart" --dry-run=client --values "$example" >"$work/notes"
+  grep -q 'forwards requests to api\.' "$work/notes" || fail "$example: the notes name other upstreams"
+  grep ZK_AUTH "$work/notes" && fail "$example: the pods need a key that they don't use"
+  ok "$example is complete"
+done
 takes spellings --values "$expected/spellings.yaml"
 verifiers=(--values "$expected/verifiers.yaml")
 takes verifiers "${verifiers[@]}"
@@ -147,7 +159,26 @@ for case in embedded postgres files; do
   shortened "$work/$case.yaml" | diff -U1 "$work/default.golden" - | sed 1,2d >"$work/$case.golden" || true
   same_as "$expected/$case.golden" "$work/$case.golden"
 done
+shortened "$work/sidecar.yaml" | diff -U1 <(shortened "$work/example-postgres.yaml") - |
+  sed 1,2d >"$work/sidecar.golden" || true
+same_as "$expected/sidecar.golden" "$work/sidecar.golden"
 ok "the output is as expected"
+
+# Releases rely on the defaults that they don't set. If a default or partial.golden changes, an
+# upgrade can give them another ledger, or their keys other ids.
+while read -r values; do
+  echo "# $values"
+  render --set "$values" >"$work/partial.yaml"
+  diff "$work/default.yaml" "$work/partial.yaml" | grep '^[<>]' | grep -v checksum/config || true
+done <"$expected/partial.txt" >"$work/partial.golden"
+same_as "$expected/partial.golden" "$work/partial.golden"
+for case in embedded postgres; do
+  sed '/zookeeper: null/d; /ZK_AUTH: null/d' "$expected/$case.yaml" | render --values - |
+    diff -u "$work/$case.yaml" - || fail "$case: the result depends on the nulls"
+done
+sed '/payments: null/d' "$expected/full.yaml" | render --values - |
+  diff -u "$work/full.yaml" - || fail "full: the result depends on the null"
+ok "partial values keep the defaults that they use, and need no null for the others"
 
 # refuses WANTED ARGUMENTS...: Helm fails, and its message contains WANTED.
 refuses() {
@@ -175,8 +206,10 @@ refuses 'config.ledger.embedded.path: `/tmp/oncegate.redb` is not on the volume;
 refuses "persistence.enabled: the volume is for an embedded ledger" --set persistence.enabled=true
 
 refuses "config.ledger.redis: is missing" --set config.ledger.kind=redis
-refuses 'config.ledger.zookeeper: does not work with `kind: etcd`; set it to null, and secretEnvironment.ZK_AUTH too' \
-  --set config.ledger.kind=etcd,config.ledger.etcd.hosts=etcd:2379
+refuses "config.ledger.zookeeper: is missing" --set config.ledger.zookeeper=null
+refuses 'config.ledger.zookeeper: does not work with `kind: etcd`; remove it from your values' \
+  --set config.ledger.kind=etcd,config.ledger.etcd.hosts=etcd:2379,config.ledger.zookeeper.root=/payments
+refuses "config.upstreams: is missing" --set 'config.routes[0].name=all,config.routes[0].match.path_prefix=/,config.routes[0].upstream=api'
 refuses 'config.ledger.redis: does not work with `kind: zookeeper`' --set config.ledger.redis.hosts=redis:6379
 refuses "initLedger: during a move it could create an empty, open ledger" "${postgres[@]}" --set movingLedger=true
 for field in postgres.url postgres.password redis.password etcd.password records.postgres.url; do
@@ -227,6 +260,30 @@ refuses 'config: nothing sets `${ZK_AUTH}`; name its Secret in secretEnvironment
 refuses "at '/secretEnvironment/ZK_AUTH': missing property 'key'" --set secretEnvironment.ZK_AUTH.key=null
 refuses "invalid propertyName 'ZK-AUTH'" \
   --set secretEnvironment.ZK-AUTH.secret=a,secretEnvironment.ZK-AUTH.key=b
+
+for path in /var/lib/oncegate/ /var/lib//oncegate/oncegate.redb /etc/oncegate/oncegate.yaml /etc/oncegate/secrets/key-secret; do
+  refuses "extraVolumeMounts[0].mountPath: would hide what the chart mounts" --values "$chart/examples/embedded.yaml" \
+    --set "extraVolumes[0].name=a,extraVolumeMounts[0].name=a,extraVolumeMounts[0].mountPath=$path"
+done
+# refuses_sidecar WANTED VALUES
+refuses_sidecar() { refuses "$1" "${sidecar[@]}" --set "$2"; }
+refuses_sidecar 'config: nothing mounts `/etc/oncegate/vault/keys/key-secret`' 'extraVolumeMounts[0].mountPath=/etc/oncegate/vau'
+refuses_sidecar "at '/extraVolumeMounts/0/mountPath': 'var/lib' does not match" 'extraVolumeMounts[0].mountPath=var/lib'
+refuses_sidecar 'extraVolumeMounts[0].name: the pod has no volume `a`' 'extraVolumeMounts[0].name=a'
+refuses_sidecar 'initContainers[1].volumeMounts[0].name: the pod has no volume `proxy`' 'extraVolumes[1].name=a'
+refuses_sidecar 'extraVolumes[1].name: the pod already has a volume `config`' 'extraVolumes[1].name=config'
+refuses_sidecar 'initContainers[0].name: the pod already has a container `oncegate`' 'initContainers[0].name=oncegate'
+refuses_sidecar "at '/initContainers/1/restartPolicy': value must be" 'initContainers[1].restartPolicy=always'
+refuses_sidecar "extraEnv[0]: POD is also in env" env.POD=a
+refuses_sidecar "extraEnv[2]: POD is also in extraEnv" 'extraEnv[2].name=POD'
+refuses_sidecar "extraEnv[2]: ONCEGATE_ADMIN_TOKEN is also in secretEnvironment" 'extraEnv[2].name=ONCEGATE_ADMIN_TOKEN'
+refuses_sidecar 'extraEnv[0]: has `value` and `valueFrom`' 'extraEnv[0].value=a'
+refuses "initContainers[1].restartPolicy: a sidecar needs Kubernetes 1.29" "${sidecar[@]}" --kube-version 1.28.9
+refuses "at '/extraEnv': got object, want array" --set extraEnv.A=b
+secret=(--set 'config.key_secret=${KEY},extraEnv[0].name=KEY')
+refuses "config.key_secret: don't write a secret into a ConfigMap" "${secret[@]}" --set 'extraEnv[0].value=hunter2'
+render "${secret[@]}" --set 'extraEnv[0].value=$(ZK_AUTH),config.ledger.zookeeper.auth=null' >"$work/expanded.yaml"
+grep -q 'name: ZK_AUTH' "$work/expanded.yaml" || fail "extraEnv lacks a variable that it uses"
 
 refuses "at '/config/drain_timeout': '\${DRAIN}' does not match" --set 'config.drain_timeout=${DRAIN}'
 refuses "at '/config/drain_delay': got number, want string" --set config.drain_delay=5

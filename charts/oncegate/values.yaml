@@ -1,6 +1,6 @@
 # Gateways in front of one API, which share their keys through an existing ZooKeeper ensemble. These
 # defaults need a Secret `oncegate` with the keys `admin-token` and `zookeeper-auth`. README.md
-# shows how to create it, and how to use PostgreSQL, Redis or etcd instead.
+# shows how to create it, and examples/ has a complete values file for each kind of ledger.
 
 # The number of gateways. If `autoscaling` is enabled, it decides.
 replicas: 2
@@ -31,6 +31,7 @@ config:
     # After the first start, set this to `ledger_id` from the log. Then no gateway starts with an
     # empty or wrong ledger, where retries would run again.
     # id: 6f1c2a9e-4b7d-4e0a-9c35-d81f0b62a7e4
+    # Left out with another `kind`.
     zookeeper:
       servers: [zk-0.zk-hs:2181, zk-1.zk-hs:2181, zk-2.zk-hs:2181]
       # Gateways with the same root share their keys.
@@ -47,7 +48,7 @@ config:
   # Encrypts the stored responses.
   # answer_secrets: ["${file:secrets/answers-1}"]
   upstreams:
-    # If you choose another name, also write `payments: null`.
+    # Left out if no route names it.
     payments:
       endpoints: [http://payments]
       request_timeout: 30s
@@ -91,6 +92,7 @@ env: {}
 # Environment variables from the keys of existing Secrets. Only new pods see a change.
 secretEnvironment:
   ONCEGATE_ADMIN_TOKEN: { secret: oncegate, key: admin-token }
+  # Left out if `config` doesn't use it.
   ZK_AUTH: { secret: oncegate, key: zookeeper-auth }
 
 # Secrets and certificates for `config`. Each folder contains the keys of an existing Secret.
@@ -98,6 +100,14 @@ secretEnvironment:
 secretFiles: []
 #  - { secret: oncegate, path: /etc/oncegate/secrets }
 #  - { secret: oncegate-tls, path: /etc/oncegate/tls }
+
+# These four are lists as in a pod's spec. With `restartPolicy: Always`, an init container runs
+# beside the gateway, like a database's proxy: see README.md.
+initContainers: []
+extraVolumes: []
+# For the gateway's container.
+extraVolumeMounts: []
+extraEnv: []
 
 service:
   type: ClusterIP

@@ -15,6 +15,7 @@ from cloudcoil.models.prometheus_operator import v1 as prometheus_operator
 
 # The oldest version that the chart supports, and the newest one with schemas.
 VERSIONS = ["1.27", kubernetes_validate.latest_version()]
+FIRST_WITH_SIDECARS: str = "1.29"
 CHART = Path("charts/oncegate")
 
 wrong = []
@@ -36,7 +37,7 @@ def validate(document):
         known = model.model_dump(by_alias=True, exclude_unset=True, mode="json")
         expect(known == document, f"{name(document)}: has fields that the operator does not know")
         return
-    for version in VERSIONS:
+    for version in versions:
         kubernetes_validate.validate(document, version, strict=True)
 
 
@@ -45,6 +46,10 @@ def is_part(selector, labels):
 
 
 documents = [it for it in yaml.safe_load_all(Path(sys.argv[1]).read_text()) if it]
+pods = [it["spec"]["template"]["spec"] for it in documents if it["kind"] == "Deployment"]
+init_containers: list[dict] = [it for pod in pods for it in pod.get("initContainers", [])]
+has_sidecar: bool = any("restartPolicy" in it for it in init_containers)
+versions: list[str] = [FIRST_WITH_SIDECARS, *VERSIONS[1:]] if has_sidecar else VERSIONS
 for document in documents:
     try:
         validate(document)
@@ -98,7 +103,7 @@ for scaler in kinds.get("HorizontalPodAutoscaler", []):
     expect(scaler["spec"]["scaleTargetRef"]["name"] == deployment["metadata"]["name"], "scales nothing")
 
 volumes = {volume["name"]: volume for volume in pod["volumes"]}
-mounts = [mount["name"] for mount in container["volumeMounts"]]
+mounts = [mount["name"] for it in [container, *init_containers] for mount in it.get("volumeMounts", [])]
 expect(set(mounts) == set(volumes), "a volume is not mounted, or a mount has no volume")
 configured = by_name[f"ConfigMap/{volumes['config']['configMap']['name']}"]
 for claim in kinds.get("PersistentVolumeClaim", []):
@@ -125,4 +130,4 @@ if wrong:
     sys.exit(1)
 Path(sys.argv[2]).write_text(configured["data"]["oncegate.yaml"])
 Path(sys.argv[3]).write_text("".join(f"{it['name']}\n" for it in container.get("env", []) if "valueFrom" in it))
-print(f"{len(documents)} manifests are valid in Kubernetes {' and '.join(VERSIONS)}")
+print(f"{len(documents)} manifests are valid in Kubernetes {' and '.join(versions)}")

@@ -1,7 +1,7 @@
 {{/* Finds the mistakes that the schema can't find, and fails with a list of them. */}}
 {{- define "oncegate.checks" -}}
 {{- $wrong := list -}}
-{{- $config := .Values.config -}}
+{{- $config := include "oncegate.config" . | fromYaml -}}
 
 {{- if eq $config.ledger.kind "embedded" -}}
   {{- $embedded := $config.ledger.embedded | default dict -}}
@@ -24,14 +24,16 @@
 
 {{- $stores := list "postgres" "redis" "etcd" -}}
 {{- $kind := $config.ledger.kind -}}
-{{- if and (has $kind $stores) (not (get $config.ledger $kind)) -}}
+{{- if and (ne $kind "embedded") (not (get $config.ledger $kind)) -}}
   {{- $wrong = append $wrong (printf "config.ledger.%s: is missing; write the section that config.ledger.kind names" $kind) -}}
 {{- end -}}
 {{- range $section := has $kind $stores | ternary (list "embedded" "zookeeper" "records") list | concat $stores -}}
   {{- if and (ne $section $kind) (get $config.ledger $section) -}}
-    {{- $default := eq $section "zookeeper" | ternary ", and secretEnvironment.ZK_AUTH too" "" -}}
-    {{- $wrong = append $wrong (printf "config.ledger.%s: does not work with `kind: %s`; set it to null%s" $section $kind $default) -}}
+    {{- $wrong = append $wrong (printf "config.ledger.%s: does not work with `kind: %s`; remove it from your values, or change config.ledger.kind" $section $kind) -}}
   {{- end -}}
+{{- end -}}
+{{- if not $config.upstreams -}}
+  {{- $wrong = append $wrong "config.upstreams: is missing; write the upstreams that config.routes name" -}}
 {{- end -}}
 {{- if and .Values.initLedger .Values.movingLedger -}}
   {{- $wrong = append $wrong "initLedger: during a move it could create an empty, open ledger, where retries run again; set it to false, and run `oncegate ledger init --importing`" -}}
@@ -53,9 +55,80 @@
   {{- end -}}
 {{- end -}}
 
+{{- /* The chart's own volumes, and where the gateway has them. */ -}}
+{{- $volumes := dict "config" "/etc/oncegate/oncegate.yaml" -}}
+{{- if eq $kind "embedded" -}}
+  {{- $_ := set $volumes "data" (include "oncegate.data" .) -}}
+{{- end -}}
+{{- /* Patterns for the files that the gateway can find. */ -}}
 {{- $mounted := list -}}
-{{- range .Values.secretFiles -}}
-  {{- $mounted = append $mounted (clean .path) -}}
+{{- range $index, $files := .Values.secretFiles -}}
+  {{- $_ := set $volumes (printf "secret-%d" $index) (clean .path) -}}
+  {{- $mounted = append $mounted (printf "%s/[^/]+" (clean .path | regexQuoteMeta)) -}}
+{{- end -}}
+{{- /* Such a mount could replace the ledger, or the secret from which keys get their ids. */ -}}
+{{- range $index, $mount := .Values.extraVolumeMounts -}}
+  {{- range $path := values $volumes | sortAlpha -}}
+    {{- if hasPrefix (print $path "/") (print (clean $mount.mountPath) "/") -}}
+      {{- $wrong = append $wrong (printf "extraVolumeMounts[%d].mountPath: would hide what the chart mounts at %s; write another" $index $path) -}}
+    {{- end -}}
+  {{- end -}}
+  {{- $mounted = append $mounted (printf "%s(/.+)?" (clean .mountPath | regexQuoteMeta)) -}}
+{{- end -}}
+{{- $mounted = printf "^(%s)$" (join "|" $mounted) -}}
+{{- $volumeNames := keys $volumes -}}
+{{- range $index, $volume := .Values.extraVolumes -}}
+  {{- if has .name $volumeNames -}}
+    {{- $wrong = append $wrong (printf "extraVolumes[%d].name: the pod already has a volume `%s`; write another" $index .name) -}}
+  {{- end -}}
+  {{- $volumeNames = append $volumeNames .name -}}
+{{- end -}}
+
+{{- $mounts := dict "extraVolumeMounts" .Values.extraVolumeMounts -}}
+{{- $containers := list "oncegate" -}}
+{{- range $index, $container := .Values.initContainers -}}
+  {{- if has .name $containers -}}
+    {{- $wrong = append $wrong (printf "initContainers[%d].name: the pod already has a container `%s`; write another" $index .name) -}}
+  {{- end -}}
+  {{- if and .restartPolicy (semverCompare "<1.29.0-0" $.Capabilities.KubeVersion.Version) -}}
+    {{- $wrong = append $wrong (printf "initContainers[%d].restartPolicy: a sidecar needs Kubernetes 1.29, and this is %s" $index $.Capabilities.KubeVersion.Version) -}}
+  {{- end -}}
+  {{- $containers = append $containers .name -}}
+  {{- $_ := set $mounts (printf "initContainers[%d].volumeMounts" $index) .volumeMounts -}}
+{{- end -}}
+{{- range $field, $list := $mounts -}}
+  {{- range $index, $mount := $list -}}
+    {{- if not (has .name $volumeNames) -}}
+      {{- $wrong = append $wrong (printf "%s[%d].name: the pod has no volume `%s`; add it to extraVolumes" $field $index .name) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+
+{{- /* Where each variable is set. Of two with one name, Kubernetes silently takes the last. */ -}}
+{{- $variables := dict -}}
+{{- range $name, $_ := include "oncegate.secretEnvironment" . | fromYaml -}}
+  {{- $_ := set $variables $name "secretEnvironment" -}}
+{{- end -}}
+{{- /* These values are as public as the ConfigMap. */ -}}
+{{- $public := list -}}
+{{- range $name, $_ := .Values.env -}}
+  {{- if hasKey $variables $name -}}
+    {{- $wrong = append $wrong (printf "env.%s: is also in secretEnvironment; keep one of them" $name) -}}
+  {{- end -}}
+  {{- $_ := set $variables $name "env" -}}
+  {{- $public = append $public $name -}}
+{{- end -}}
+{{- range $index, $variable := .Values.extraEnv -}}
+  {{- if hasKey $variables .name -}}
+    {{- $wrong = append $wrong (printf "extraEnv[%d]: %s is also in %s; keep one of them" $index .name (get $variables .name)) -}}
+  {{- end -}}
+  {{- if and .value .valueFrom -}}
+    {{- $wrong = append $wrong (printf "extraEnv[%d]: has `value` and `valueFrom`; keep one of them" $index) -}}
+  {{- end -}}
+  {{- $_ := set $variables .name "extraEnv" -}}
+  {{- if not (or (.valueFrom).secretKeyRef (contains "$(" (.value | default ""))) -}}
+    {{- $public = append $public .name -}}
+  {{- end -}}
 {{- end -}}
 
 {{- /* A pod gets ready without its keys, so a rollout would not stop at this mistake. */ -}}
@@ -63,7 +136,7 @@
   {{- $jwks := (($verifier).jwt).jwks | default "" -}}
   {{- $found := regexMatch "^$|://|\\$\\{" $jwks -}}
   {{- $file := isAbs $jwks | ternary $jwks (printf "/etc/oncegate/%s" $jwks) -}}
-  {{- if not (or $found (has (dir $file) $mounted)) -}}
+  {{- if not (or $found (regexMatch $mounted (clean $file))) -}}
     {{- $wrong = append $wrong (printf "config.verifiers.%s.jwt.jwks: nothing mounts `%s`; write a URL, or add its folder to secretFiles" $name $jwks) -}}
   {{- end -}}
 {{- end -}}
@@ -108,17 +181,11 @@
 {{- end -}}
 {{- range $field, $secret := $secrets -}}
   {{- $written := toString $secret -}}
-  {{- /* The values of `env` are as public as the ConfigMap. */ -}}
-  {{- range $name, $_ := $.Values.env -}}
+  {{- range $name := $public -}}
     {{- $written = replace (printf "${%s}" $name) "" $written -}}
   {{- end -}}
   {{- if and $secret (not (regexMatch "\\$\\{([A-Za-z_][A-Za-z0-9_]*|file:[^-}][^}]*)\\}" $written)) -}}
     {{- $wrong = append $wrong (printf "%s: don't write a secret into a ConfigMap; write ${file:PATH} for a file of secretFiles, or ${NAME} for a variable of secretEnvironment" $field) -}}
-  {{- end -}}
-{{- end -}}
-{{- range $name, $_ := .Values.env -}}
-  {{- if hasKey ($.Values.secretEnvironment | default dict) $name -}}
-    {{- $wrong = append $wrong (printf "env.%s: is also in secretEnvironment; keep one of them" $name) -}}
   {{- end -}}
 {{- end -}}
 
@@ -126,7 +193,7 @@
 {{- $text := include "oncegate.config" . | replace "$${" "" -}}
 {{- range $reference := regexFindAll "\\$\\{[A-Za-z0-9_]+\\}" $text -1 | uniq -}}
   {{- $name := $reference | trimPrefix "${" | trimSuffix "}" -}}
-  {{- if not (or (eq $name "HOSTNAME") (hasKey $.Values.secretEnvironment $name) (hasKey ($.Values.env | default dict) $name)) -}}
+  {{- if not (or (eq $name "HOSTNAME") (hasKey $variables $name)) -}}
     {{- $wrong = append $wrong (printf "config: nothing sets `%s`; name its Secret in secretEnvironment.%s" $reference $name) -}}
   {{- end -}}
 {{- end -}}
@@ -134,7 +201,7 @@
 {{- range $reference := regexFindAll "\\$\\{file:[^-}][^}]*\\}" $text -1 | uniq -}}
   {{- $path := $reference | trimPrefix "${file:" | trimSuffix "}" -}}
   {{- $file := isAbs $path | ternary $path (printf "/etc/oncegate/%s" $path) | clean -}}
-  {{- if and (hasPrefix "/etc/oncegate/" $file) (not (has (dir $file) $mounted)) -}}
+  {{- if and (hasPrefix "/etc/oncegate/" $file) (not (regexMatch $mounted $file)) -}}
     {{- $wrong = append $wrong (printf "config: nothing mounts `%s`; put it into a folder of secretFiles" $file) -}}
   {{- end -}}
 {{- end -}}

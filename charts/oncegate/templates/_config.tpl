@@ -1,12 +1,46 @@
-{{/* The gateway's configuration, and the values that the manifests take from it. */}}
+{{/*
+The gateway's configuration, and the values that the manifests take from it.
+
+Helm merges the samples of values.yaml into everybody's values, and releases rely on them. So a
+sample is left out only if it is unchanged and nothing can use it. A template can't read
+values.yaml, so this file repeats the samples.
+*/}}
 {{- define "oncegate.config" -}}
 {{- $config := dict -}}
-{{- range $key, $value := .Values.config -}}
+{{- range $key, $value := deepCopy .Values.config -}}
   {{- if not (hasPrefix "x-" $key) -}}
     {{- $_ := set $config $key $value -}}
   {{- end -}}
 {{- end -}}
+
+{{- $zookeeper := dict
+  "servers" (list "zk-0.zk-hs:2181" "zk-1.zk-hs:2181" "zk-2.zk-hs:2181")
+  "root" "/dedup" "session_timeout" "12s" "tick_time" "2s"
+  "auth" (list (dict "scheme" "digest" "credentials" "${ZK_AUTH}")) -}}
+{{- if and (ne $config.ledger.kind "zookeeper") (deepEqual $config.ledger.zookeeper $zookeeper) -}}
+  {{- $_ := unset $config.ledger "zookeeper" -}}
+{{- end -}}
+
+{{- $payments := dict "endpoints" (list "http://payments") "request_timeout" "30s" -}}
+{{- $used := false -}}
+{{- range kindIs "slice" $config.routes | ternary $config.routes (list $config.routes) -}}
+  {{- /* A reference can stand for any name. */ -}}
+  {{- $used = or $used (regexMatch "^payments$|\\$\\{" (toString .upstream)) -}}
+{{- end -}}
+{{- if and (not $used) (deepEqual $config.upstreams.payments $payments) -}}
+  {{- $_ := unset $config.upstreams "payments" -}}
+{{- end -}}
 {{- toYaml $config -}}
+{{- end }}
+
+{{/* `secretEnvironment` without an unused sample: a pod doesn't start if its Secret lacks the key. */}}
+{{- define "oncegate.secretEnvironment" -}}
+{{- $variables := .Values.secretEnvironment | default dict -}}
+{{- $used := print (include "oncegate.config" .) (toJson .Values.extraEnv) | contains "ZK_AUTH" -}}
+{{- if and (not $used) (deepEqual $variables.ZK_AUTH (dict "secret" "oncegate" "key" "zookeeper-auth")) -}}
+  {{- $variables = omit $variables "ZK_AUTH" -}}
+{{- end -}}
+{{- toYaml $variables -}}
 {{- end }}
 
 {{/* The port of `IP:PORT`. */}}

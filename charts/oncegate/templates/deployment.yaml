@@ -1,5 +1,6 @@
 {{- include "oncegate.checks" . -}}
 {{- $embedded := eq .Values.config.ledger.kind "embedded" -}}
+{{- $secretEnvironment := include "oncegate.secretEnvironment" . | fromYaml -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -69,23 +70,31 @@ spec:
           matchLabelKeys: [pod-template-hash]
         {{- end }}
       {{- end }}
+      {{- with .Values.initContainers }}
+      initContainers:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
       containers:
         - name: oncegate
           image: {{ include "oncegate.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [serve, {{ if .Values.initLedger }}--init, {{ end }}--config, /etc/oncegate/oncegate.yaml]
-          {{- if or .Values.env .Values.secretEnvironment }}
+          {{- if or .Values.env $secretEnvironment .Values.extraEnv }}
           env:
             {{- range $name, $value := .Values.env }}
             - name: {{ $name }}
               value: {{ quote $value }}
             {{- end }}
-            {{- range $name, $source := .Values.secretEnvironment }}
+            {{- range $name, $source := $secretEnvironment }}
             - name: {{ $name }}
               valueFrom:
                 secretKeyRef:
                   name: {{ $source.secret }}
                   key: {{ $source.key }}
+            {{- end }}
+            {{- /* Last, because $(NAME) only finds earlier variables. */}}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
             {{- end }}
           {{- end }}
           ports:
@@ -144,6 +153,9 @@ spec:
               mountPath: {{ .path }}
               readOnly: true
             {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
         - name: config
           configMap:
@@ -159,6 +171,9 @@ spec:
             secretName: {{ .secret | quote }}
             # 0440: readable for the gateway's group.
             defaultMode: 288
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
       {{- with .Values.nodeSelector }}
       nodeSelector:

@@ -1,0 +1,34 @@
+# Two gateways, with their keys in etcd.
+# The Secret `oncegate` needs the keys admin-token, key-secret, answers-1 and etcd-password.
+image:
+  repository: registry.example.com/oncegate
+# The first pod creates the ledger. Then remove this line, or set `config.ledger.id`: a wiped store
+# looks like a new one, and retries would run again.
+initLedger: true
+secretFiles:
+  - { secret: oncegate, path: /etc/oncegate/secrets }
+config:
+  admin:
+    token: ${file:secrets/admin-token}
+  key_secret: ${file:secrets/key-secret}
+  answer_secrets: ["${file:secrets/answers-1}"]
+  ledger:
+    kind: etcd
+    etcd:
+      hosts: [etcd-0.etcd:2379, etcd-1.etcd:2379, etcd-2.etcd:2379]
+      user: oncegate
+      password: ${file:secrets/etcd-password}
+      tls: {}
+  upstreams:
+    api:
+      endpoints: [http://api:8080]
+  routes:
+    - name: charges
+      match: { path_prefix: /v1/charges }
+      upstream: api
+      idempotency:
+        scope: [X-Api-Key]
+        namespace: charges
+    - name: everything-else
+      match: { path_prefix: / }
+      upstream: api
