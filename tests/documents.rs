@@ -118,7 +118,8 @@ fn the_index_links_to_each_page() {
 
 #[test]
 fn the_tutorial_of_the_layer_shows_the_example_that_is_compiled() {
-    let (page, example) = (read("docs/tutorial-layer.md"), read("crates/tower/examples/postgres.rs"));
+    let (page, example) =
+        (read("docs/tutorial-layer.md"), read("crates/tower/examples/postgres.rs"));
     assert!(example.trim_end().ends_with(fenced(&page, "rust")[0]));
 }
 

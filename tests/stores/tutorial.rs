@@ -29,13 +29,13 @@ async fn the_tutorial_ends_with_a_kill_that_charges_once() {
         };
         let choice = format!("LEDGER={} STORE={address}", kind.word());
         let commands = blocks("sh").filter(|block| !block.starts_with("LEDGER="));
-        let script: Vec<_> = [START, &choice].into_iter().chain(commands).collect();
+        let script = [START, &choice, &commands.collect::<Vec<_>>().join("\n")].join("\n");
 
         let binaries = Path::new(env!("CARGO_BIN_EXE_oncegate")).parent().unwrap();
         let path = format!("{}:{}", binaries.display(), env::var("PATH").unwrap());
         let mut bash = Command::new("timeout");
         // It signals the whole process group.
-        bash.args(["240", "bash", "-c", &script.join("\n")]).env("PATH", path);
+        bash.args(["240", "bash", "-c", &script]).env("PATH", path);
         let ran = bash.current_dir(&folder).stdin(Stdio::null()).output();
         let output = timeout(Duration::from_mins(5), ran).await.unwrap().unwrap();
         let printed = String::from_utf8_lossy(&output.stdout);

@@ -10,12 +10,10 @@ mod login;
 pub mod servers;
 mod url;
 
-#[cfg(all(feature = "postgres", any(test, feature = "testing")))]
-pub use self::connect::config;
 pub use self::login::Login;
 pub(crate) use self::url::Beside;
 #[cfg(feature = "postgres")]
 pub use self::{
-    connect::{Address, CONNECT_TIMEOUT, Task, connect},
+    connect::{Address, CONNECT_TIMEOUT, Task, config, connect},
     error::{Failure, Purpose, explained},
 };
