@@ -27,7 +27,6 @@ MESSAGES = (
 )
 
 
-
 def commands(binary, *words):
     text = run(binary, *words, "--help")
     name = " ".join(("command oncegate", *words))
