@@ -5,7 +5,10 @@ use std::path::Path;
 use oncegate_core::settings::Environment;
 use oncegate_tower::routing::pattern::PathPattern;
 
-use super::{first_site::FirstSite, first_verifier::FirstVerifier, path_pattern, setup::Setup};
+use super::{
+    first_site::FirstSite, first_value::quoted, first_verifier::FirstVerifier, path_pattern,
+    setup::Setup,
+};
 
 /// What a first configuration needs to know.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -98,23 +101,6 @@ pub(super) const OTHERS: &str = "  \
     match: { path_prefix: / }
     upstream: api
 ";
-
-/// Like [`quoted`], for a text in which `${` is no reference.
-pub(super) fn literal(text: &str) -> String {
-    quoted(&text.replace("${", "$${"))
-}
-
-/// A value for the file, in quotes if YAML could take it for something else.
-pub(super) fn quoted(text: &str) -> String {
-    let is_plain =
-        |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'/' | b'-' | b'_' | b'.');
-    if text.starts_with(|first: char| first.is_ascii_alphabetic() || first == '/')
-        && text.bytes().all(is_plain)
-    {
-        return text.to_owned();
-    }
-    serde_json::Value::from(text).to_string()
-}
 
 #[cfg(test)]
 mod tests {

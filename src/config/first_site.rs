@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::first::{literal, quoted};
+use super::first_value::{literal, quoted};
 
 /// What a first configuration needs beside its routes.
 #[derive(Clone, Copy, Debug)]

@@ -5,6 +5,7 @@ mod extra;
 mod fields;
 mod first;
 mod first_site;
+mod first_value;
 mod first_verifier;
 mod first_webhook;
 mod model;

@@ -70,7 +70,10 @@ async fn options_that_would_run_a_key_again_are_errors() {
         (stored().set("idempotency.retension", "1h"), "did you mean `retention`"),
         (stored().set("idempotency.on_session_loss", "settle"), "need the gateway"),
         (stored().scope(["certificate:uri"]), "which only the gateway sees"),
-        (stored().set("idempotency", 7), "idempotency: is a single value"),
+        (
+            IdempotencyLayer::builder("a").memory().set("idempotency", 7),
+            "idempotency: is a single value",
+        ),
         (stored().set("limits.buffered_bodies", "64KiB"), "over `limits.buffered_bodies`"),
         (stored().set("name", "charges"), "not a setting of the layer"),
         (

@@ -10,7 +10,7 @@ const PAGE: &str = include_str!("../../docs/tutorial.md");
 
 /// Ends the tutorial's background jobs, also after a failure.
 const START: &str =
-    "set -e; exec 2>&1; trap 'jobs -rp | xargs -r kill -9; tail -n 20 ./*.log' EXIT";
+    "set -e; exec 2>&1; trap 'set +e; jobs -rp | xargs -r kill -9; tail -n 20 ./*.log' EXIT";
 
 fn blocks(language: &str) -> impl Iterator<Item = &'static str> {
     let blocks = PAGE.split("\n```").skip(1).step_by(2);

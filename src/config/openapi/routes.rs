@@ -14,7 +14,8 @@ use super::{
     key::{DEFAULT_HEADER, Key},
 };
 use crate::config::{
-    first::{self, FirstConfig, literal},
+    first::{self, FirstConfig},
+    first_value::literal,
     first_verifier::FirstVerifier,
     setup::MAX_FILE,
 };

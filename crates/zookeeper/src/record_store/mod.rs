@@ -20,6 +20,12 @@ use uuid::Uuid;
 pub use self::postgres::{ERASE_SCHEMA, Postgres, SCHEMA_VERSION, schema};
 pub use self::settings::Settings as PostgresSettings;
 
+// Released programs may rely on these, which the locks inside lack.
+#[cfg(feature = "record-store")]
+impl std::panic::UnwindSafe for Postgres {}
+#[cfg(feature = "record-store")]
+impl std::panic::RefUnwindSafe for Postgres {}
+
 /// A store of completed records.
 ///
 /// # Contract

@@ -69,10 +69,6 @@ pub struct Postgres {
     days: Mutex<HashSet<String>>,
 }
 
-// Released programs may rely on these, which the locks inside lack.
-impl std::panic::UnwindSafe for Postgres {}
-impl std::panic::RefUnwindSafe for Postgres {}
-
 /// How long a statement of the mover may take. It may write some megabytes, and wait for a standby.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 

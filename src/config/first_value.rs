@@ -1,0 +1,18 @@
+//! Writes a text as a value of a first configuration file.
+
+/// Like [`quoted`], for a text in which `${` is no reference.
+pub(super) fn literal(text: &str) -> String {
+    quoted(&text.replace("${", "$${"))
+}
+
+/// A value for the file, in quotes if YAML could take it for something else.
+pub(super) fn quoted(text: &str) -> String {
+    let is_plain =
+        |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'/' | b'-' | b'_' | b'.');
+    if text.starts_with(|first: char| first.is_ascii_alphabetic() || first == '/')
+        && text.bytes().all(is_plain)
+    {
+        return text.to_owned();
+    }
+    serde_json::Value::from(text).to_string()
+}
