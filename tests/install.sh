@@ -9,6 +9,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 trap 'rm -rf -- "$work"' EXIT
 reserve_ports port
 export CARGO_TARGET_DIR=$target/install CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0
+quickly=(--locked --debug --config 'profile.dev.package."*".opt-level=0')
 
 # replays ROOT: the binary below ROOT runs the demo, which replays a charge.
 replays() {
@@ -27,7 +28,7 @@ replays() {
   return "$replayed"
 }
 
-cargo install --locked --debug --root "$work/git" --git "file://$PWD" oncegate
+cargo install "${quickly[@]}" --root "$work/git" --git "file://$PWD" oncegate
 replays "$work/git"
 
 git clone --quiet . "$work/clone"
@@ -41,6 +42,6 @@ for package in "$CARGO_TARGET_DIR"/package/*.crate; do
   # No registry has these versions yet.
   [[ $name == oncegate ]] || patches+=(--config "patch.crates-io.$name.path='$work/crates/$name'")
 done
-cargo install --locked --debug --root "$work/packaged" --path "$work/crates/oncegate" "${patches[@]}"
+cargo install "${quickly[@]}" --root "$work/packaged" --path "$work/crates/oncegate" "${patches[@]}"
 replays "$work/packaged"
 echo "install: ok"
