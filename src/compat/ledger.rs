@@ -15,7 +15,7 @@ pub struct Ledger {
 }
 
 /// The kind of the ledger, with its settings. For PostgreSQL, Redis and etcd, use the
-/// [`Builder`](oncegate_tower::layer::Builder) of a layer or `oncegate serve`.
+/// [`Builder`](crate::Builder) of a layer or `oncegate serve`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LedgerKind {
     /// For one gateway process.

@@ -1,6 +1,6 @@
 //! Runs each keyed request once and gives every retry the first answer.
 //!
-//! Prefer [`crate::layer::IdempotencyLayer`], which also stores the key rules. The layer here wraps a service
+//! Prefer [`crate::IdempotencyLayer`], which also stores the key rules. The layer here wraps a service
 //! whose request body is `From<Bytes>`:
 //!
 //! ```
