@@ -143,7 +143,7 @@ impl Section for Configured {
     }
 
     fn warn(&self, warnings: &mut Warnings<'_>, ssl_mode: &str) {
-        let store: &dyn StoreSection = each!(&self.database, settings => settings);
+        let store: &dyn StoreSection = each!(&self.database, settings => settings as _);
         let (kind, is_remote) = (store.kind(), !are_local(store.servers()));
         if is_remote && store.tls().is_none() {
             let right = store.tls_remedy();
