@@ -1,6 +1,6 @@
 //! Quotes lines of the file in messages, with secrets masked.
 
-use std::ops::Range;
+use std::{fmt, ops::Range, sync::OnceLock};
 
 use super::{secrets, words::visible_character};
 
@@ -19,10 +19,13 @@ pub struct Span {
 }
 
 /// The lines of a file, with secrets masked.
-#[derive(Debug)]
 pub struct Source {
     file: String,
-    lines: Vec<String>,
+    /// Still has the secrets.
+    text: String,
+    hidden: Vec<Vec<Span>>,
+    /// Masking is slow, so it waits for the first message.
+    lines: OnceLock<Vec<String>>,
 }
 
 /// Characters of a line that are shown.
@@ -41,7 +44,8 @@ impl Span {
 impl Source {
     /// The lines of `text` must end with line feeds only.
     pub fn new(file: &str, text: &str) -> Self {
-        Self { file: file.to_owned(), lines: secrets::mask_lines(text) }
+        let (file, text) = (file.to_owned(), text.to_owned());
+        Self { file, text, hidden: Vec::new(), lines: OnceLock::new() }
     }
 
     /// Also masks the characters in `spans`.
@@ -49,16 +53,18 @@ impl Source {
         // An alias repeats the places of its anchor.
         spans.sort_by_key(|span| (span.start, span.end));
         spans.dedup();
-        let mut rest = &spans[..];
-        for (line, text) in (1..).zip(&mut self.lines) {
-            rest = &rest[rest.partition_point(|span| span.end.line < line)..];
-            *text = secrets::stars(text, |at| {
-                let place = Place { line, column: at + 1 };
-                let before = &rest[..rest.partition_point(|span| span.start <= place)];
-                before.last().is_some_and(|span| place < span.end)
-            });
-        }
-        self
+        self.hidden.push(spans);
+        Self { lines: OnceLock::new(), ..self }
+    }
+
+    fn lines(&self) -> &[String] {
+        self.lines.get_or_init(|| {
+            let mut lines = secrets::mask_lines(&self.text);
+            for spans in &self.hidden {
+                hide(&mut lines, spans);
+            }
+            lines
+        })
     }
 
     pub(super) fn file(&self) -> &str {
@@ -68,7 +74,8 @@ impl Source {
     /// The line on which `span` starts, and a line with carets below it.
     pub(super) fn excerpt(&self, span: Span) -> String {
         let Place { line: number, column } = span.start;
-        let line: Vec<char> = match number.checked_sub(1).and_then(|index| self.lines.get(index)) {
+        let line: Vec<char> = match number.checked_sub(1).and_then(|index| self.lines().get(index))
+        {
             Some(line) => line.chars().map(|c| if c == '\t' { ' ' } else { c }).collect(),
             None => Vec::new(),
         };
@@ -93,6 +100,24 @@ impl Source {
     }
 }
 
+impl fmt::Debug for Source {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Source").field("file", &self.file).finish_non_exhaustive()
+    }
+}
+
+/// `spans` must be sorted.
+fn hide(lines: &mut [String], mut spans: &[Span]) {
+    for (line, text) in (1..).zip(lines) {
+        spans = &spans[spans.partition_point(|span| span.end.line < line)..];
+        *text = secrets::stars(text, |at| {
+            let place = Place { line, column: at + 1 };
+            let before = &spans[..spans.partition_point(|span| span.start <= place)];
+            before.last().is_some_and(|span| place < span.end)
+        });
+    }
+}
+
 /// The part of a long line around `start`.
 fn window(length: usize, start: usize) -> Range<usize> {
     let from = if length <= MAX_EXCERPT { 0 } else { start.saturating_sub(MAX_EXCERPT / 3) };
@@ -113,6 +138,16 @@ mod tests {
         let caret = lines[1].iter().position(|&c| c == '^').unwrap();
         assert_eq!(lines[0][caret], '🦀');
         assert!(lines[0].len() < 130);
+    }
+
+    #[test]
+    fn what_is_hidden_after_a_message_is_missing_in_the_next() {
+        let place = |column| Place { line: 1, column };
+        let value = Span { start: place(4), end: place(9) };
+        let source = Source::new("x.yaml", "a: plain");
+        assert!(source.excerpt(value).contains("plain"));
+        let source = source.hiding(vec![value]);
+        assert!(!format!("{} {source:?}", source.excerpt(value)).contains("plain"));
     }
 
     #[test]
