@@ -69,26 +69,27 @@ BEGIN
 
   -- Drawn before the locks, it could be lower than a version that a name already had.
   next_version := nextval('oncegate_ledger.revision');
-  -- A join is hardly faster, and one that was planned on a small table reads all rows for ever.
-  FOR i IN 1..cardinality(names) LOOP
-    SELECT version, rank, CASE WHEN version <> versions[i] THEN value END
-    INTO its_version, its_rank, its_value FROM oncegate_ledger.entry WHERE name = names[i];
-    IF names[i] = ANY (busy) THEN
-      outcome := 'busy';
-    ELSIF coalesce(its_version, 0) <> versions[i] THEN
-      outcome := 'found';
-    ELSE
-      IF new_values[i] IS NULL THEN
-        DELETE FROM oncegate_ledger.entry WHERE name = names[i];
-      ELSIF its_version IS NULL THEN
-        INSERT INTO oncegate_ledger.entry VALUES (names[i], next_version, ranks[i], new_values[i]);
-      ELSE
-        UPDATE oncegate_ledger.entry SET version = next_version, rank = ranks[i], value = new_values[i]
-        WHERE name = names[i];
-      END IF;
-      outcome := 'done';
-      its_version := next_version;
-    END IF;
-    RETURN NEXT;
-  END LOOP;
+  -- Each name is looked up alone, which OFFSET enforces. A join that was planned on a small table would
+  -- read all rows for ever. For the same reason, an upsert replaces the rows that exist.
+  RETURN QUERY WITH change AS (
+    SELECT c.*, stored.*, CASE WHEN c.name = ANY (busy) THEN 'busy'
+      WHEN coalesce(old_version, 0) <> c.expected THEN 'found' ELSE 'done' END AS result
+    FROM unnest(names, versions, ranks, new_values) WITH ORDINALITY c (name, expected, rank, value, place)
+    LEFT JOIN LATERAL (
+      SELECT version, rank, CASE WHEN version <> c.expected THEN value END
+      FROM oncegate_ledger.entry WHERE name = c.name OFFSET 0
+    ) stored (old_version, old_rank, old_value) ON true
+  ), deleted AS (
+    DELETE FROM oncegate_ledger.entry
+    WHERE name = ANY (ARRAY(SELECT name FROM change WHERE result = 'done' AND value IS NULL))
+  ), inserted AS (
+    INSERT INTO oncegate_ledger.entry SELECT name, next_version, rank, value FROM change
+    WHERE result = 'done' AND value IS NOT NULL AND old_version IS NULL
+  ), replaced AS (
+    INSERT INTO oncegate_ledger.entry SELECT name, next_version, rank, value FROM change
+    WHERE result = 'done' AND value IS NOT NULL AND old_version IS NOT NULL
+    ON CONFLICT (name) DO UPDATE SET version = excluded.version, rank = excluded.rank, value = excluded.value
+  )
+  SELECT result, CASE result WHEN 'done' THEN next_version ELSE old_version END, old_rank, old_value
+  FROM change ORDER BY place;
 END $$;
