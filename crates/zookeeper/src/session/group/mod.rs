@@ -4,6 +4,7 @@
 //! The servers apply a transaction as a whole or not at all. If they refuse one of its steps, the
 //! others are sent again without it.
 
+mod merged;
 #[cfg(test)]
 mod tests;
 mod transactor;

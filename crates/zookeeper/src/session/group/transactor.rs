@@ -6,7 +6,7 @@ use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 use zookeeper_client::{Acl, Acls, MultiWriteError, SessionState};
 
-use super::{Ops, Reply};
+use super::{Ops, Reply, merged::Merged};
 use crate::session::{
     request_error::{Closed, RequestError},
     witness::Fence,
@@ -47,10 +47,11 @@ impl Transactor for Servers {
         if self.closed.is_cancelled() {
             return Err(RequestError::NotSent("the session is closed"));
         }
+        let merged = Merged::new(&steps);
         let reply = async {
             let mut writer = self.library.new_multi_writer();
             let fence = self.fence.ops();
-            for (index, op) in steps.iter().flat_map(|ops| ops.iter()).chain(&fence).enumerate() {
+            for (index, op) in merged.ops().chain(&fence).enumerate() {
                 let added = op.add_to(&mut writer, Acls::new(&self.acls));
                 added.map_err(|source| MultiWriteError::OperationFailed { index, source })?;
             }
@@ -60,10 +61,10 @@ impl Transactor for Servers {
             // The library queues a request when it is called, not when it is awaited.
             let reply = writer.commit();
             drop(turn);
-            let count = steps.iter().map(|ops| ops.len()).sum();
+            let count = merged.ops().count();
             self.fence.verify(before, count, reply.await.map_err(RequestError::from))
         };
         let reply = self.closed.run_until_cancelled(reply).await;
-        reply.unwrap_or_else(|| Err(RequestError::InDoubt(Arc::new(Closed))))
+        merged.spread(reply.unwrap_or_else(|| Err(RequestError::InDoubt(Arc::new(Closed)))))
     }
 }
