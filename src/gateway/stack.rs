@@ -14,7 +14,7 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderName, Method, Request, Response};
 use http_body::Body;
 use oncegate_core::{
-    BoxError,
+    BoxError, boxed,
     domain::{Code, Connection, Peer},
     telemetry::{Access, KeyedAccess, Outcome, RouteMetrics},
 };
@@ -319,6 +319,6 @@ where
     fn call(&mut self, request: Request<B>) -> Self::Future {
         let gateway = self.clone();
         let mut request = request.map(RequestBody::stream);
-        Box::pin(async move { Ok(gateway.answer(&mut request).await) })
+        boxed(|| async move { Ok(gateway.answer(&mut request).await) })
     }
 }

@@ -4,6 +4,7 @@
 
 #![expect(missing_debug_implementations, reason = "some internal types hold keys or passwords")]
 
+mod boxed;
 pub mod domain;
 mod error;
 pub mod settings;
@@ -11,4 +12,4 @@ pub mod telemetry;
 pub mod text;
 pub mod tls;
 
-pub use self::error::BoxError;
+pub use self::{boxed::boxed, error::BoxError};

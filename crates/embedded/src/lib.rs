@@ -40,7 +40,7 @@ use std::{io, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use oncegate_core::{
-    BoxError,
+    BoxError, boxed,
     domain::{Clock, FencingToken, KeyId, Record, Timestamp},
     telemetry,
 };
@@ -272,7 +272,7 @@ impl Ledger for Embedded {
     }
 
     fn begin_either(&self, ids: Candidates) -> BoxFuture<'_, Result<(Side, Begun), LedgerError>> {
-        Box::pin(begin::begin(&self.core, ids))
+        boxed(|| begin::begin(&self.core, ids))
     }
 
     fn completed(&self, key: KeyId) -> BoxFuture<'_, Result<Option<Arc<Record>>, LedgerError>> {

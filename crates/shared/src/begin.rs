@@ -2,7 +2,10 @@
 
 use std::sync::{Arc, Weak};
 
-use oncegate_core::domain::{AttemptId, FencingToken};
+use oncegate_core::{
+    boxed,
+    domain::{AttemptId, FencingToken},
+};
 use oncegate_ledger::{
     Begin, Begun, Candidates, Hold, LedgerError, LockPlace, Side,
     lifecycle::begin::{KeyStatus, Opening, Stamp, judge},
@@ -45,7 +48,8 @@ pub(super) async fn begin(core: &Arc<Core>, ids: Candidates) -> Result<(Side, Be
     let (now, slot, caller) = (Instant::now(), core.slot(&ids.current.key), Arc::new(()));
     let deadline =
         ids.current.wait_until.map_or(now, |until| until.max(now)) + core.settings.timeout;
-    let task = core.spawn(run(Arc::clone(core), slot, ids, Arc::downgrade(&caller)));
+    let (owner, waiting) = (Arc::clone(core), Arc::downgrade(&caller));
+    let task = core.spawn(boxed(|| run(owner, slot, ids, waiting)));
     match timeout_at(deadline, task).await {
         Ok(begun) => begun.unwrap_or_else(|_stopped| Err(closed())),
         Err(_elapsed) => Err(core.unavailable(slot)),

@@ -7,7 +7,10 @@ use std::{
 };
 
 use bytes::Bytes;
-use oncegate_core::domain::{Cause, Intent, KeyId};
+use oncegate_core::{
+    boxed,
+    domain::{Cause, Intent, KeyId},
+};
 use oncegate_ledger::{
     BoxFuture, End, EndError, Ended, Gate, Held, Hold, LockPlace,
     codec::Stored,
@@ -200,7 +203,7 @@ impl Held for HeldKey {
         let ending = Ending::of(end, self.intent.clone(), self.earlier_cause, core.time.latest());
         let (is_answer, is_free) =
             (matches!(ending, Ending::Complete(_)), matches!(ending, Ending::Free));
-        let stored = core.spawn(self.store(ending));
+        let stored = core.spawn(boxed(|| self.store(ending)));
         // Long enough for a restart of the store and its roll call.
         let patience = core.settings.timeout.max(core.settings.options.session_timeout);
         Box::pin(async move {

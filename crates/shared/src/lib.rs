@@ -57,7 +57,7 @@ mod witness;
 use std::{sync::Arc, time::Duration};
 
 use oncegate_core::{
-    BoxError,
+    BoxError, boxed,
     domain::{KeyId, Record},
     telemetry,
 };
@@ -195,7 +195,7 @@ impl Ledger for Shared {
     }
 
     fn begin_either(&self, ids: Candidates) -> BoxFuture<'_, Result<(Side, Begun), LedgerError>> {
-        Box::pin(begin::begin(&self.core, ids))
+        boxed(|| begin::begin(&self.core, ids))
     }
 
     fn completed(&self, key: KeyId) -> BoxFuture<'_, Result<Option<Arc<Record>>, LedgerError>> {

@@ -36,7 +36,7 @@ mod watch;
 use std::{sync::Arc, time::Duration};
 
 use oncegate_core::{
-    BoxError,
+    BoxError, boxed,
     domain::{KeyId, Record},
 };
 use oncegate_ledger::{Begin, Begun, BoxFuture, Candidates, KeyRules, Ledger, LedgerError, Side};
@@ -164,7 +164,7 @@ impl Ledger for ZooKeeper {
     }
 
     fn begin_either(&self, ids: Candidates) -> BoxFuture<'_, Result<(Side, Begun), LedgerError>> {
-        Box::pin(begin::begin(&self.core, ids))
+        boxed(|| begin::begin(&self.core, ids))
     }
 
     fn completed(&self, key: KeyId) -> BoxFuture<'_, Result<Option<Arc<Record>>, LedgerError>> {

@@ -11,6 +11,7 @@ use std::{
 use http::{Request, Response, StatusCode, Version, header::UPGRADE};
 use hyper::{body::Incoming, upgrade::OnUpgrade};
 use oncegate_core::{
+    boxed,
     telemetry::{Chain, ConnectionEvent, UpstreamMetrics, trace::Trace},
     tls,
 };
@@ -101,7 +102,7 @@ impl Service<Request<RequestBody>> for Forward {
 
     fn call(&mut self, mut request: Request<RequestBody>) -> Self::Future {
         let forward = self.clone();
-        Box::pin(async move { forward.send(&mut request).await })
+        boxed(|| async move { forward.send(&mut request).await })
     }
 }
 

@@ -7,6 +7,7 @@ use std::{
 };
 
 use oncegate_core::{
+    boxed,
     domain::{KeyId, Record, StoredBody},
     telemetry::{self, Happened, RouteMetrics, trace::Step},
 };
@@ -80,9 +81,8 @@ impl Arbiter {
                 Role::Leader(leader) => {
                     let (reply, response) = oneshot::channel();
                     let can_settle = call.inquiry.is_some();
-                    let attempt = self.clone().lead((call, ids.clone()), leader, execute, reply);
-                    // Boxed, because its way into a task would copy it several times.
-                    self.0.attempts.spawn(Box::pin(attempt));
+                    let (arbiter, call) = (self.clone(), (call, ids.clone()));
+                    self.0.attempts.spawn(boxed(|| arbiter.lead(call, leader, execute, reply)));
                     // If the task panicked, the request may have been sent or not. The answer must
                     // assume that it was.
                     let reason = Unanswered::Interrupted;

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use http::{Request, Response};
 use http_body::Body;
 use oncegate_core::{
-    BoxError,
+    BoxError, boxed,
     domain::{IdempotencyKey, RequestPermit},
     telemetry::{KeyedAccess, Outcome},
 };
@@ -187,7 +187,7 @@ where
                 let clone = self.inner.clone();
                 let ready = std::mem::replace(&mut self.inner, clone);
                 let route = Arc::clone(&self.route);
-                Kind::Keyed(Box::pin(Self { inner: ready, route }.keyed(request, key)))
+                Kind::Keyed(boxed(|| Self { inner: ready, route }.keyed(request, key)))
             }
             Err(problem) => {
                 let errors = self.route.settings.errors;

@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use oncegate_core::{
+    boxed,
     domain::{Cause, Intent, KeyId, Record, jitter},
     telemetry::ensemble::{self, Operation},
 };
@@ -254,7 +255,7 @@ impl Held for HeldKey {
         self.lock.guard.set_lock(false);
         // An answer that comes after the lease is over comes too late: the key may be another's.
         let can_move = matches!(change, Ending::Complete(_)) && self.lock.guard.is_leased();
-        core.spawn_end(async move {
+        core.spawn_end(boxed(|| async move {
             let body = match &mut change {
                 Ending::Complete(record) => records::body::put(&self.core, &self.key, record).await,
                 Ending::Abandon(_) | Ending::Free => None,
@@ -284,7 +285,7 @@ impl Held for HeldKey {
                 drop(self);
             }
             drop(reply.send(ended.map(|ended| records::body::restore(ended, body.as_ref()))));
-        });
+        }));
         Box::pin(async move {
             let response = tokio::select! {
                 biased;

@@ -11,7 +11,10 @@ mod visits;
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_core::domain::{AttemptId, Cause, Intent, KeyId};
+use oncegate_core::{
+    boxed,
+    domain::{AttemptId, Cause, Intent, KeyId},
+};
 use oncegate_ledger::{
     Begin, Begun, Candidates, LedgerError, Side,
     lifecycle::begin::{Opening, Stamp},
@@ -77,11 +80,11 @@ pub(crate) async fn begin(core: &Arc<Core>, ids: Candidates) -> Result<(Side, Be
     let deadline =
         ids.current.wait_until.map_or(now, |until| until.max(now)) + core.settings.timeout;
     let task = Arc::clone(core);
-    core.spawn(async move {
+    core.spawn(boxed(|| async move {
         let begun = visits::run(&task, &ids, &mut caller).await;
         // A hold that nobody takes is dropped here or in the channel, which releases the key.
         drop(caller.send(begun));
-    });
+    }));
     tokio::select! {
         biased;
         begun = begun => begun.unwrap_or_else(|_dropped| Err(closed())),
