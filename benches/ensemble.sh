@@ -67,12 +67,7 @@ run() {
 
 tests/packages.sh wrk curl nginx-light=nginx
 build_gateway
-bare=${BARE:-}
-if [ -z "$bare" ]; then
-  bare=$(cargo bench --locked --no-run --bench bare --message-format json 2>/dev/null |
-    sed -n 's/.*"executable":"\([^"]*\/bare-[^"]*\)".*/\1/p')
-fi
-[ -x "$bare" ] || fail "$bare does not exist"
+build_bare_client
 run=$(date +%s)-$$
 start_servers
 ledger="{ kind: zookeeper, zookeeper: { servers: [$servers] } }"

@@ -14,6 +14,8 @@ export ONCEGATE_ZK_TIER=${ONCEGATE_ZK_TIER:-4} ONCEGATE_ZK_HEAP=${ONCEGATE_ZK_HE
 
 # The processes that this script has started.
 upstream_pid='' gateways=() ledger=''
+# The folder in `dir` with the servers of the ledger.
+store=''
 stop_gateways() {
   local pid
   for pid in "${gateways[@]}"; do stop "$pid"; done
@@ -105,9 +107,25 @@ settled() {
   echo "$now"
 }
 
+# Prints the processor time of the ledger's servers.
+ticks_of_store() {
+  local file sum=0
+  for file in "$dir/$store"/[0-9]/{pid,postmaster.pid}; do
+    [ ! -f "$file" ] || sum=$((sum + $(ticks "$(head -n 1 "$file")")))
+  done
+  echo "$sum"
+}
+
+# Sets `bare` to BARE, or builds ZooKeeper's bare client.
+build_bare_client() {
+  bare=${BARE:-$(cargo bench --locked --no-run --bench bare --message-format json 2>/dev/null |
+    sed -n 's/.*"executable":"\([^"]*\/bare-[^"]*\)".*/\1/p')}
+  [ -x "$bare" ] || fail "the bare client $bare does not exist"
+}
+
 # through NUMBER CONNECTIONS MODE: measures NUMBER gateways, with CONNECTIONS in total, for `duration`
 # seconds. Their keys begin with `nonce`. Writes the file `figures`, and sets `gateway_kib` to the peak
-# memory of the first, and `gateway_ticks` to its processor time.
+# memory of the first, `gateway_ticks` to its processor time, and `store_ticks` to that of the servers.
 through() {
   local number=$1 connections=$2 mode=$3 which pids=() before ran requests errors least most
   start_gateways "$number"
@@ -118,14 +136,14 @@ through() {
   wait "${pids[@]}"
   pids=()
   before=$(settled)
-  gateway_ticks=$(ticks "${gateways[0]}")
+  gateway_ticks=$(ticks "${gateways[0]}") store_ticks=$(ticks_of_store)
   for ((which = 0; which < number; which++)); do
     load $((first_port + 2 * which)) "$duration" $((connections / number)) "$mode" \
       "$nonce-$which" >"$dir/figures-$which" &
     pids+=($!)
   done
   wait "${pids[@]}"
-  gateway_ticks=$(($(ticks "${gateways[0]}") - gateway_ticks))
+  gateway_ticks=$(($(ticks "${gateways[0]}") - gateway_ticks)) store_ticks=$(($(ticks_of_store) - store_ticks))
   sleep 0.2
   ran=$(($(executed) - before - 1))
   gateway_kib=$(awk '$1 == "VmHWM:" { print $2 }' "/proc/${gateways[0]}/status")

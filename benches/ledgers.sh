@@ -4,23 +4,26 @@
 #   benches/ledgers.sh                        the part `rate`, with all ledgers (5 minutes)
 #   benches/ledgers.sh rate size redis etcd   some parts, with some ledgers
 #
-# rate   new keys per second, through one gateway and through three. The *bare client* is pgbench. It
-#        sends one INSERT and one UPDATE for each key, as a middleware does, and has no HTTP to do.
+# rate   new keys per second through one gateway and through three, the processor time per key, and the
+#        latency over one connection. A *bare client* has no HTTP to do. For PostgreSQL, it is pgbench
+#        with one INSERT and one UPDATE for each key, as a middleware sends them. For ZooKeeper, see bare.rs.
 # size   the rate and the memory of one gateway with KEYS stored keys, and with ten times as many. An
 #        import fills each ledger, and an export ends it, so this also measures both sides of a move.
 #        The export also has the keys of the rounds.
 # write-back  the rate and the memory of one gateway with and without `ledger.write_back`, in PostgreSQL
 #        and Redis. Then a failover loses at least LOST keys, and the time runs until the next payment.
-# versus the rate and the processor time per key of one gateway, against those of BEFORE. The builds take
-#        turns, and each runs first in half of the rounds, so choose an even number of them.
+# versus the rate and the processor time per key of one gateway with its store, against those of BEFORE. The
+#        builds take turns, and each runs first in half of the rounds, so choose an even number of them.
+#        Each build creates its own ledger.
 #
 # The ledgers are embedded, zookeeper, postgres, redis and etcd. ZooKeeper and etcd have three servers,
 # PostgreSQL and Redis one. Each rate is the median of several rounds. ZooKeeper first runs for WARM
-# seconds, because Java is slow at the start.
+# seconds, because Java compiles its code meanwhile. On two slow cores, that takes two minutes.
 #
 # ROUNDS=3 DURATION=4 IN_FLIGHT=64 WARM=20 KEYS=100000 LOST=10000
 # ONCEGATE=FILE      the program; by default the script builds it
 # BEFORE=FILE        an earlier program, for `versus` and `write-back`
+# BARE=FILE          the bare client of ZooKeeper; by default the script builds it
 # FIRST_PORT=18080   the first of 140 ports on loopback
 # ONCEGATE_PG_SERVERS, ONCEGATE_ZK_HEAP, ...   see the scripts of the servers in tests/
 #
@@ -54,22 +57,23 @@ done
 
 start_store() {
   case $1 in
-  embedded) rm -f "$dir/ledger.redb" ;;
+  embedded) rm -f "$dir/oncegate.redb" ;;
   zookeeper) tests/ensemble.sh start ;;
   *) "tests/$1.sh" start ;;
   esac
   [ "$1" != postgres ] || tests/postgres.sh sql 1 "CREATE DATABASE oncegate"
 }
 
-# use KIND [FILE]: sets `ledger` to its section, and `config` to a file with it.
+# use KIND [NAME]: sets `ledger` to its section, and `config` to a file with it.
 use() {
-  local fields
+  local fields name=${2:-oncegate}
+  store=${1/zookeeper/ensemble}
   case $1 in
-  embedded) fields="path: $dir/${2:-ledger}.redb" ;;
-  zookeeper) fields="servers: [$(tests/ensemble.sh servers)]" ;;
-  postgres) fields="hosts: [$(tests/postgres.sh servers)], database: oncegate, user: postgres" ;;
-  redis) fields="hosts: [$(tests/redis.sh servers)]" ;;
-  etcd) fields="hosts: [$(tests/etcd.sh servers)], quota: 8GiB" ;;
+  embedded) fields="path: $dir/$name.redb" ;;
+  zookeeper) fields="servers: [$(tests/ensemble.sh servers)], root: /$name" ;;
+  postgres) fields="hosts: [$(tests/postgres.sh servers)], database: $name, user: postgres" ;;
+  redis) fields="hosts: [$(tests/redis.sh servers)], prefix: $name" ;;
+  etcd) fields="hosts: [$(tests/etcd.sh servers)], prefix: /$name, quota: 8GiB" ;;
   esac
   ledger="{ ${more:-}kind: $1, $1: { $fields } }"
   config=$dir/${2:-$1}.yaml
@@ -87,7 +91,8 @@ quietly() {
 measure() {
   local nonce=$((++measurements))
   through "$2" "$in_flight" fresh
-  awk -v OFS='\t' -v case="$1" -v kib="$gateway_kib" '{ print case, $2 * 1e6 / $3, $5, $6, kib }' \
+  awk -v OFS='\t' -v case="$1" -v kib="$gateway_kib" -v us=$((1000000 / tick)) -v own="$gateway_ticks" \
+    -v store="$store_ticks" '{ print case, $2 * 1e6 / $3, $5, $6, kib, own * us / $2, store * us / $2 }' \
     "$dir/figures" | note
 }
 
@@ -95,7 +100,12 @@ note() { tee -a "$dir/all" | awk -F '\t' '{ printf "  %s: %.0f/s\n", $1, $2 }' >
 
 warm_up() { [ "$1" != zookeeper ] || duration=${WARM:-20} measure warm-up 1; }
 
-bare_client() {
+bare_zookeeper() {
+  "$bare" "$(tests/ensemble.sh servers)" "$in_flight" "$duration" |
+    awk -v OFS='\t' '{ print "zookeeper bare", $2 * 1e6 / $3 }' | note
+}
+
+bare_postgres() {
   sql "CREATE TABLE IF NOT EXISTS bare (key bytea PRIMARY KEY, value bytea NOT NULL)" 2>/dev/null
   local seconds
   for seconds in 1 "$duration"; do
@@ -103,12 +113,13 @@ bare_client() {
       --file benches/compare/bare.sql -h 127.0.0.1 -p $((ONCEGATE_PG_PORT + 1)) -U postgres oncegate \
       >"$dir/figures"
   done
-  awk -v OFS='\t' '$1 == "tps" { print "bare", $3 }' "$dir/figures" | note
+  awk -v OFS='\t' '$1 == "tps" { print "postgres bare", $3 }' "$dir/figures" | note
 }
 
 part_rate() {
   local kind round
   for kind in "${kinds[@]}"; do
+    [ "$kind" != zookeeper ] || build_bare_client
     start_store "$kind"
     use "$kind"
     quietly "$program" ledger init --config "$config" >/dev/null
@@ -119,8 +130,9 @@ part_rate() {
     for kind in "${kinds[@]}"; do
       use "$kind"
       measure "$kind 1" 1
+      [[ $kind != postgres && $kind != zookeeper ]] || "bare_$kind"
       [ "$kind" = embedded ] || measure "$kind 3" 3
-      [ "$kind" != postgres ] || bare_client
+      in_flight=1 measure "$kind alone" 1
     done
   done
   destroy_servers
@@ -131,14 +143,18 @@ part_versus() {
   local -A programs=([old]=${BEFORE:?name the earlier program} [new]=$program)
   for kind in "${kinds[@]}"; do
     start_store "$kind"
-    use "$kind"
-    quietly "$BEFORE" ledger init --config "$config" >/dev/null
+    for build in old new; do
+      [ "$kind" != postgres ] || sql "CREATE DATABASE $build"
+      use "$kind" "$build"
+      quietly "${programs[$build]}" ledger init --config "$config" >/dev/null
+    done
     warm_up "$kind"
     for round in $(seq "$rounds"); do
       for build in $( ((round % 2)) && echo old new || echo new old); do
         nonce=$((++measurements))
+        use "$kind" "$build"
         program=${programs[$build]} through 1 "$in_flight" fresh
-        awk -v OFS='\t' -v kind="$kind" -v build="$build" -v us=$((gateway_ticks * 1000000 / tick)) \
+        awk -v OFS='\t' -v kind="$kind" -v build="$build" -v us=$(((gateway_ticks + store_ticks) * 1000000 / tick)) \
           '{ print kind, build, $2 * 1e6 / $3, us / $2 }' "$dir/figures" | tee -a "$dir/all" >&2
       done
     done

@@ -51,10 +51,10 @@ ticks() {
   }
   local pid sum=0 stat
   for pid in "$1" $(cat "/proc/$1/task/$1/children"); do
-    stat=$(cat "/proc/$pid/stat")
-    # Fields 14 and 15. Starts after the name, because the name can contain spaces.
+    stat=$(cat "/proc/$pid/stat" 2>/dev/null) || continue
+    # Fields 14 to 17, with the children that have ended. Starts after the name, because the name can contain spaces.
     read -ra stat <<<"${stat##*) }"
-    sum=$((sum + stat[11] + stat[12]))
+    sum=$((sum + stat[11] + stat[12] + stat[13] + stat[14]))
   done
   echo "$sum"
 }

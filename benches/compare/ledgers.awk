@@ -1,5 +1,5 @@
-# Prints the table of one part of ledgers.sh. Fields: case, keys/s, p50, p99 (µs), memory (KiB). A move
-# and a failover have their seconds and their keys in place of p50 and p99.
+# Prints the table of one part of ledgers.sh. Fields: case, keys/s, p50, p99 (µs), memory (KiB), CPU time per
+# key of the gateway and of the store (µs). A move and a failover have their seconds and their keys in place of p50 and p99.
 
 function figure(format, case, field, unit) {
     return case in rounds ? sprintf(format, median(case, field) / unit) : "–"
@@ -11,9 +11,9 @@ function ratio(case, other) {
 
 function rates(kind,    one) {
     one = kind " 1"
-    printf "| %s | %s | %s | %s | %s | %s | %s | %s |\n", kind, figure("%.0f", one, 2, 1),
-        figure("%.1f", one, 3, 1000), figure("%.1f", one, 4, 1000), ratio(one, "zookeeper 1"),
-        kind == "postgres" ? ratio(one, "bare") : "–", figure("%.0f", kind " 3", 2, 1), ratio(kind " 3", one)
+    printf "| %s | %s | %s | %s | %s | %s | %s | %s | %s |\n", kind, figure("%.0f", one, 2, 1),
+        figure("%.1f", one, 3, 1000), figure("%.1f", one, 4, 1000), figure("%.2f", kind " alone", 3, 1000),
+        ratio(one, kind " bare"), ratio(kind " 3", one), figure("%.0f", one, 6, 1), figure("%.0f", one, 7, 1)
 }
 
 function sizes(kind, size,    case) {
@@ -41,10 +41,9 @@ function write_back(kind,    on, off) {
 END {
     count = split(kinds, names, " ")
     if (part == "rate") {
-        print "| ledger | keys/s | p50 ms | p99 ms | × ZooKeeper | × bare client | three gateways | × one |"
-        print "|---|--:|--:|--:|--:|--:|--:|--:|"
+        print "| ledger | keys/s | p50 ms | p99 ms | p50 ms alone | × bare client | three gateways × one | gateway µs | store µs |"
+        print "|---|--:|--:|--:|--:|--:|--:|--:|--:|"
         for (row = 1; row <= count; row++) rates(names[row])
-        if ("bare" in rounds) printf "| bare client | %.0f | – | – | – | 1.00 | – | – |\n", median("bare", 2)
     } else if (part == "write-back") {
         print "| ledger | keys/s | × off | × before | gateway MiB | MiB if off | lost keys | seconds to the next payment |"
         print "|---|--:|--:|--:|--:|--:|--:|--:|"
