@@ -1,0 +1,266 @@
+"""Replaces the binaries of three gateways while clients pay. upgrade.sh starts the ledger.
+
+upgrade.py OLD NEW KIND SETTINGS PORT FOLDER
+"""
+
+import collections
+import contextlib
+import filecmp
+import http.client
+import http.server
+import os
+import random
+import signal
+import subprocess
+import sys
+import threading
+import time
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import NamedTuple
+
+from harness import FRESH_HEADERS, PATIENCE, ask, run, until
+
+CLIENTS = 8
+
+# Seconds of load before and after each replacement.
+PAUSE = 3
+
+# Only replays have the second header.
+UNEQUAL_HEADERS = FRESH_HEADERS | {"idempotency-expires", "idempotent-replayed"}
+
+CONFIG = """\
+listen: {{ address: "127.0.0.1:{port}" }}
+admin: {{ address: "{admin}" }}
+ledger: {ledger}
+upstreams:
+  payments: {{ endpoints: ["http://127.0.0.1:{api}"] }}
+routes:
+  - name: charges
+    match: {{ path_prefix: /v1/charges }}
+    upstream: payments
+    idempotency: {{ scope: [X-Api-Key], namespace: charges }}
+"""
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    """Each execution has another response."""
+
+    server: "Api"
+
+    def do_POST(self) -> None:
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.server.runs.append((self.headers["Idempotency-Key"], self.headers["X-Request-Id"]))
+        time.sleep(random.uniform(0.02, 0.06))
+        charge = str(uuid.uuid4())
+        self.send_response_only(201)
+        self.send_header("Location", f"/v1/charges/{charge}")
+        self.send_header("Content-Length", str(len(charge)))
+        self.end_headers()
+        self.wfile.write(charge.encode())
+
+
+class Api(http.server.ThreadingHTTPServer):
+    request_queue_size = 128
+
+    def __init__(self, port: int) -> None:
+        super().__init__(("127.0.0.1", port), Handler)
+        # The key and the request id of each execution.
+        self.runs: list[tuple[str, str]] = []
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+
+class Gateway:
+    def __init__(self, folder: Path, port: int, ledger: str, api: Api) -> None:
+        folder.mkdir()
+        self.port, self.admin = port, f"127.0.0.1:{port + 10}"
+        self.binary, self.config = str(folder / "oncegate"), folder / "oncegate.yaml"
+        self.log = folder / "gateway.log"
+        self.config.write_text(
+            CONFIG.format(port=port, admin=self.admin, ledger=ledger, api=api.server_port)
+        )
+        # `old` or `new`, and empty during a replacement.
+        self.version = ""
+
+    def processes(self) -> list[int]:
+        """A hot restart starts a process that is no child of this one."""
+        pids = []
+        for path in Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                if str(path.joinpath("exe").readlink()).removesuffix(" (deleted)") == self.binary:
+                    pids.append(int(path.name))
+        return pids
+
+    def is_ready(self) -> bool:
+        assert self.processes(), f"the gateway has ended; see {self.log}"
+        with contextlib.suppress(ConnectionError):
+            return bool(ask(self.admin, "GET", "/readyz")[0].status == 200)
+        return False
+
+    def install(self, version: str, binary: str) -> None:
+        """Starts the gateway with this binary, by a hot restart if it runs."""
+        run(binary, "check", "--config", self.config)
+        before = self.processes()
+        run("install", "-m", "755", binary, self.binary)
+        self.version = ""
+        if before:
+            os.kill(before[0], signal.SIGUSR2)
+            # Until then, the old process can answer /readyz.
+            until("the end of the old process", lambda: before[0] not in self.processes())
+        else:
+            with self.log.open("w") as log:
+                subprocess.Popen([self.binary, "serve", "--config", self.config], stderr=log)
+        until("readiness", self.is_ready)
+        [pid] = self.processes()
+        assert filecmp.cmp(f"/proc/{pid}/exe", binary, shallow=False), f"{binary} doesn't run"
+        self.version = version
+
+    def kill(self) -> None:
+        for pid in self.processes():
+            os.kill(pid, signal.SIGKILL)
+        until("the end of the gateway", lambda: not self.processes())
+
+
+class Answer(NamedTuple):
+    key: str
+    request_id: str
+    # Empty if the gateway was being replaced.
+    version: str
+    content: tuple[int, tuple[tuple[str, str], ...], bytes]
+
+
+class Results:
+    def __init__(self) -> None:
+        self.answers: list[Answer] = []
+        self.failures: list[str] = []
+        # The ids of the requests that met a closed idle connection.
+        self.resent: list[str] = []
+
+
+class Connection:
+    def __init__(self, gateway: Gateway, results: Results, keeps_alive: bool) -> None:
+        self.gateway, self.results, self.keeps_alive = gateway, results, keeps_alive
+        self.http = http.client.HTTPConnection("127.0.0.1", gateway.port, timeout=PATIENCE)
+
+    def pay(self, key: str) -> None:
+        try:
+            self.results.answers.append(self.send(key))
+        except (OSError, http.client.HTTPException) as error:
+            self.results.failures.append(f"port {self.gateway.port}, key {key}: {error!r}")
+            self.http.close()
+        if not self.keeps_alive:
+            self.http.close()
+
+    def send(self, key: str) -> Answer:
+        request_id, version = str(uuid.uuid4()), self.gateway.version
+        headers = {"Host": "api.example.com", "X-Api-Key": "shop-1"}
+        headers |= {"Idempotency-Key": key, "X-Request-Id": request_id}
+        is_reused = self.http.sock is not None
+        try:
+            self.http.request("POST", "/v1/charges", b'{"amount": 5}', headers)
+            response = self.http.getresponse()
+        except ConnectionError:
+            if not is_reused:
+                raise
+            # A server may close an idle connection at any time (RFC 9112, section 9.5).
+            self.results.resent.append(request_id)
+            self.http.close()
+            return self.send(key)
+        body = response.read()
+        if response.status != 201:
+            raise http.client.HTTPException(response.status, body)
+        lines = sorted((name.lower(), value) for name, value in response.getheaders())
+        lasting = tuple(line for line in lines if line[0] not in UNEQUAL_HEADERS)
+        version = version if version == self.gateway.version else ""
+        return Answer(key, request_id, version, (response.status, lasting, body))
+
+
+def client(
+    gateways: list[Gateway], results: Results, keeps_alive: bool, end: threading.Event
+) -> None:
+    """Sends each key to two gateways at once, and an earlier key to the third."""
+    connections = [Connection(gateway, results, keeps_alive) for gateway in gateways]
+    keys = []
+    with ThreadPoolExecutor(len(connections)) as pool:
+        while not end.is_set():
+            keys.append(str(uuid.uuid4()))
+            random.shuffle(connections)
+            list(pool.map(Connection.pay, connections, [keys[-1], keys[-1], random.choice(keys)]))
+
+
+def replay_all(gateway: Gateway, results: Results, keys: set[str]) -> None:
+    connection = Connection(gateway, results, keeps_alive=True)
+    for key in keys:
+        connection.pay(key)
+
+
+def upgrade(gateways: list[Gateway], old: str, new: str, api: Api) -> Results:
+    results, end = Results(), threading.Event()
+    steps = [(gateway, "new", new) for gateway in gateways] + [(gateways[0], "old", old)]
+    with ThreadPoolExecutor(CLIENTS) as pool:
+        # Clients without keep-alive show whether the port is ever closed.
+        work = [pool.submit(client, gateways, results, n % 2 == 0, end) for n in range(CLIENTS)]
+        try:
+            time.sleep(PAUSE)
+            for gateway, version, binary in steps:
+                gateway.install(version, binary)
+                time.sleep(PAUSE)
+        finally:
+            end.set()
+        for task in work:
+            task.result()
+        keys = {key for key, _ in api.runs}
+        list(pool.map(lambda gateway: replay_all(gateway, results, keys), gateways))
+    return results
+
+
+def judge(kind: str, results: Results, api: Api) -> bool:
+    """Prints the counts. Returns whether all is well."""
+    runs = collections.Counter(key for key, _ in api.runs)
+    executed = {request_id for _, request_id in api.runs}
+    # Such a connection was not idle.
+    failures = [f"request {lost} ran, and got no response" for lost in executed & {*results.resent}]
+    failures += results.failures
+    writers = {a.key: a.version for a in results.answers if a.request_id in executed}
+    contents = collections.defaultdict(set)
+    replayed = collections.defaultdict(set)
+    for answer in results.answers:
+        contents[answer.key].add(answer.content)
+        replayed[writers.get(answer.key), answer.version].add(answer.key)
+    needed = {
+        "keys": len(runs),
+        "answers": len(results.answers),
+        "answers during a replacement": sum(not answer.version for answer in results.answers),
+        "keys of OLD replayed by NEW": len(replayed["old", "new"]),
+        "keys of NEW replayed by OLD": len(replayed["new", "old"]),
+    }
+    forbidden = {
+        "failed": len(failures),
+        "ran twice": sum(count > 1 for count in runs.values()),
+        "with unequal answers": sum(len(seen) > 1 for seen in contents.values()),
+    }
+    is_well = all(needed.values()) and not any(forbidden.values())
+    counts = needed | forbidden | {"resent after a closed idle connection": len(results.resent)}
+    line = ", ".join(f"{count} {name}" for name, count in counts.items())
+    print(f"{'ok  ' if is_well else 'FAIL'}  {kind}: {line}", *failures[:10], sep="\n")
+    return is_well
+
+
+def main(old: str, new: str, kind: str, settings: str, port: str, folder: str) -> bool:
+    assert not filecmp.cmp(old, new, shallow=False), "OLD and NEW are the same binary"
+    api, ledger = Api(int(port)), f"{{ kind: {kind}, {kind}: {{ {settings} }} }}"
+    work = Path(folder).resolve()
+    gateways = [Gateway(work / f"{kind}-{n}", int(port) + n, ledger, api) for n in (1, 2, 3)]
+    if kind == "postgres":
+        run(old, "ledger", "init", "--config", gateways[0].config)
+    with contextlib.ExitStack() as stack:
+        for gateway in gateways:
+            stack.callback(gateway.kill)
+            gateway.install("old", old)
+        return judge(kind, upgrade(gateways, old, new, api), api)
+
+
+if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    sys.exit(not main(*sys.argv[1:]))

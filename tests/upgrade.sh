@@ -1,0 +1,68 @@
+#!/usr/bin/env bash
+# Upgrades three gateways one by one under load, as docs/upgrading.md says, and takes one back. Run it
+# before a release, with the binary of the previous one.
+#
+#   tests/upgrade.sh OLD NEW [zookeeper] [postgres]      by default, with both ledgers
+#
+# It prints a line of counts for each ledger. After a failure, it keeps the gateways' logs.
+#
+# ONCEGATE_UPGRADE_PORT is the first of a hundred ports on loopback. By default, it finds free ones.
+set -euo pipefail
+
+if (($# < 2)); then
+  sed -n '2,/^set -/{/^#/s/^# \{0,1\}//p}' "$0" >&2
+  exit 2
+fi
+old=$(realpath -e "$1")
+new=$(realpath -e "$2")
+shift 2
+(($#)) || set -- zookeeper postgres
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+# shellcheck source=tests/ports.sh
+. tests/ports.sh
+[[ -n ${ONCEGATE_UPGRADE_PORT:-} ]] || reserve_ports ONCEGATE_UPGRADE_PORT
+port=$ONCEGATE_UPGRADE_PORT
+work=$(mktemp -d)
+export ONCEGATE_ZK_DIR=$work/zookeeper ONCEGATE_ZK_PORT=$((port + 30))
+export ONCEGATE_PG_DIR=$work/postgres ONCEGATE_PG_PORT=$((port + 90))
+export ONCEGATE_ZK_SERVERS=3 ONCEGATE_ZK_TICK=2000 ONCEGATE_PG_SERVERS=1
+export PYTHONPATH=tests/compatibility PYTHONDONTWRITEBYTECODE=1
+# PostgreSQL can run as another user, who must reach its folder.
+chmod go+x "$work"
+
+clean_up() {
+  local status=$?
+  tests/ensemble.sh destroy
+  tests/postgres.sh destroy
+  if ((status != 0)) && compgen -G "$work/*/gateway.log" >/dev/null; then
+    echo "FAIL  tests/upgrade.sh: the logs are in $work" >&2
+  else
+    rm -rf -- "$work"
+  fi
+}
+trap clean_up EXIT
+trap 'exit 130' INT
+trap 'exit 143' TERM HUP
+
+for kind in "$@"; do
+  case $kind in
+  zookeeper)
+    servers=tests/ensemble.sh
+    $servers start
+    settings="servers: [$($servers servers)]"
+    ;;
+  postgres)
+    servers=tests/postgres.sh
+    $servers start
+    $servers sql 1 'CREATE ROLE oncegate LOGIN; CREATE DATABASE oncegate OWNER oncegate'
+    settings="hosts: [$($servers servers)]"
+    ;;
+  *)
+    echo "upgrade: the kinds are zookeeper and postgres, not $kind" >&2
+    exit 2
+    ;;
+  esac
+  python3 tests/upgrade.py "$old" "$new" "$kind" "$settings" "$port" "$work"
+  $servers destroy
+done
