@@ -147,8 +147,8 @@ part_versus() {
       [ "$kind" != postgres ] || sql "CREATE DATABASE $build"
       use "$kind" "$build"
       quietly "${programs[$build]}" ledger init --config "$config" >/dev/null
+      program=${programs[$build]} WARM=$((${WARM:-20} / 2)) warm_up "$kind"
     done
-    warm_up "$kind"
     for round in $(seq "$rounds"); do
       for build in $( ((round % 2)) && echo old new || echo new old); do
         nonce=$((++measurements))

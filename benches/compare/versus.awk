@@ -23,6 +23,8 @@ function spread(name, field) {
 
 function if_first(name) { return name in rounds ? sprintf("%.2f", median(name, "ratio")) : "–" }
 
+$1 == "warm-up" { next }
+
 {
     rate[$1, $2] = $3
     cpu[$1, $2] = $4
