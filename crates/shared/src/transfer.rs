@@ -209,10 +209,13 @@ impl Source for Exporter {
 
 impl Importer {
     async fn apply_all(&mut self, changes: Vec<Change>) -> Result<(), BoxError> {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let (mut batch, mut bytes) = (Vec::<Change>::new(), 0);
         for change in changes {
             let size = change.put.as_ref().map_or(0, |(_, value)| value.len());
-            if batch.len() == MAX_CHANGES || (!batch.is_empty() && bytes + size > MAX_BATCH_BYTES) {
+            if batch.len() == MAX_CHANGES
+                || (!batch.is_empty() && bytes + size > MAX_BATCH_BYTES)
+                || batch.iter().any(|other| other.name == change.name)
+            {
                 self.apply(std::mem::take(&mut batch)).await?;
                 bytes = 0;
             }

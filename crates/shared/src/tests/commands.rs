@@ -125,6 +125,20 @@ async fn a_move_stops_the_source_and_opens_the_target_with_higher_tokens() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_export_with_a_key_twice_in_one_page_is_refused() {
+    let (source, target) = (World::new().await, World::empty());
+    let id = init(&target.settings(), true).await.unwrap();
+    let gateway = source.gateway().await;
+    executing(&gateway.ledger, request(1)).await.commit(answer("receipt")).await.unwrap();
+    let (mut items, _) = export(&source, id).await;
+    items.extend(export(&source, id).await.0);
+
+    let refused = target.settings().import(id).await.unwrap().write(items).await.unwrap_err();
+
+    assert!(refused.to_string().contains("an item twice"), "{refused}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_second_import_clears_and_fences_the_first() {
     let (source, target) = (World::new().await, World::empty());
     let id = init(&target.settings(), true).await.unwrap();

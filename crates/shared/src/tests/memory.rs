@@ -1,7 +1,7 @@
 //! A store in memory whose servers and links fail when a test says so.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
@@ -129,6 +129,8 @@ impl Server {
     }
 
     fn apply(&mut self, batch: &Batch, is_busy: bool) -> Result<Applied, StoreError> {
+        let names: BTreeSet<_> = batch.changes.iter().map(|change| &change.name).collect();
+        assert_eq!(names.len(), batch.changes.len(), "a batch has a name twice");
         let value = |name| self.rows.get(name).map(|row| row.value.clone());
         let guards: Vec<_> = batch.guards.iter().map(|(name, _)| value(name)).collect();
         if batch.server != self.status.server
