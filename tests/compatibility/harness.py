@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import hashlib
+import hmac
 import http.client
 import http.server
 import json
@@ -18,8 +19,15 @@ ROOT = Path(__file__).resolve().parents[2]
 # Seconds. Anything slower is a hang.
 PATIENCE = 120
 
+AMOUNT = 5
+
+WEBHOOK_SECRET = b"the-secret-of-this-webhook"
+
 # These differ between two replays of one response.
 FRESH_HEADERS = {"date", "x-request-id", "connection", "traceresponse"}
+
+# The API loses its responses to these keys. Its search then shows a payment in this state.
+FOUND = {"seen": "pending", "found": "succeeded"}
 
 
 def until(what, condition):
@@ -53,26 +61,68 @@ def ending(key: str) -> str:
     return key.rpartition(".")[2]
 
 
+def content(route: str, key: str, amount: int) -> tuple[str, str]:
+    """The type and the body of a payment."""
+    if route == "form":
+        return "application/x-www-form-urlencoded", f"b[]=2&a={amount}&b[]=1"
+    if route == "multipart":
+        part = f'Content-Disposition: form-data; name="amount"\r\n\r\n{amount}'
+        return "multipart/form-data; boundary=x", f"--x\r\n{part}\r\n--x--"
+    members = {"ref": key, "amount": amount}
+    if key.startswith("event."):
+        members["event"] = "capture"
+    return "application/json", json.dumps(members)
+
+
+def whole_key(route: str, key: str) -> str:
+    """The key with the parts that its route adds."""
+    if route == "optional":
+        return f"{key}/capture" if key.startswith("event.") else f"{key}/"
+    if route == "unverified":
+        return f"{key}/{hashlib.sha256(content(route, key, AMOUNT)[1].encode()).hexdigest()}"
+    return key
+
+
 class Handler(http.server.BaseHTTPRequestHandler):
     """The ending of a request's key says how the API responds."""
 
     def do_POST(self):
         self.rfile.read(int(self.headers["Content-Length"]))
-        key = self.headers.get("Idempotency-Key", "")
+        key = self.headers.get("Idempotency-Key", self.headers.get("X-Order", ""))
+        name = self.path.partition("?")[0], key
         # Without a key, the request has spans for the collector.
         if key:
-            self.server.executions[self.path.partition("?")[0], key] += 1
-        key = ending(key)
+            self.server.executions[name] += 1
+        if receipt := self.headers["Idempotency-Receipt"]:
+            self.server.receipts[name].add(receipt)
+        key = "paid" if self.server.pays_all else ending(key)
         if key == "killed":
             self.rfile.read(1)
-        if key in ("killed", "broken", "resolved"):
+        if key in ("killed", "broken", "resolved", *FOUND):
             return
         size = {"apart": 257, "large": 600, "too-large": 1200}.get(key, 1)
         body = bytes(range(256)) * size
         statuses = {"declined": (402,), "phrase": (299, "Charged Later")}
+        statuses |= {"failed": (500,), "failed-phrase": (599, "Bank Away")}
         self.send_response(*statuses.get(key, (201,)))
+        if receipt:
+            self.send_header("Idempotency-Receipt", receipt)
         for line in ("first", "second"):
             self.send_header("X-Receipt", line)
+        self.finish_with(body)
+
+    def do_GET(self):
+        """Searches for a probe. It finds only what this API has run, and nothing of a recording."""
+        path, _, key = self.path.partition("?key=")
+        payments = []
+        if ending(key) in FOUND and (path, key) in self.server.executions:
+            payment = {"key": key, "account": "shop-1", "created": int(time.time())}
+            payments.append(payment | {"status": FOUND[ending(key)]})
+        self.send_response(200)
+        self.send_header("Content-Type", "application/json")
+        self.finish_with(json.dumps({"data": payments}).encode())
+
+    def finish_with(self, body: bytes) -> None:
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
@@ -87,6 +137,9 @@ class Api(http.server.ThreadingHTTPServer):
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Handler)
         self.executions = collections.Counter()
+        self.receipts = collections.defaultdict(set)
+        # Whether it ignores the endings of keys.
+        self.pays_all = False
         self.url = f"http://127.0.0.1:{self.server_port}"
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -137,18 +190,15 @@ class Gateway:
         return response.status, json.loads(content) if is_json else content.decode()
 
     def lookup(self, route, key):
-        question = {"route": route, "key": key, "scope": {"X-Api-Key": "shop-1"}}
+        scope = {} if route == "unverified" else {"X-Api-Key": "shop-1"}
+        question = {"route": route, "key": whole_key(route, key), "scope": scope}
         status, entry = self.operate("/api/v1/keys/lookup", question)
         assert status == 200, (route, key, entry)
         return entry
 
-    def pay(self, route, key, amount=5):
+    def pay(self, route, key, amount=AMOUNT):
         """Sends a payment. Returns the parts of the response that must last."""
-        part = f'Content-Disposition: form-data; name="amount"\r\n\r\n{amount}'
-        kind, body = {
-            "form": ("application/x-www-form-urlencoded", f"b[]=2&a={amount}&b[]=1"),
-            "multipart": ("multipart/form-data; boundary=x", f"--x\r\n{part}\r\n--x--"),
-        }.get(route, ("application/json", json.dumps({"ref": key, "amount": amount})))
+        kind, body = content(route, key, amount)
         headers = {
             "Host": "api.example.com",
             "X-Api-Key": "shop-1",
@@ -158,6 +208,14 @@ class Gateway:
         path = f"/{route}"
         if route == "ignoring":
             path += f"?currency=eur&sent_at={uuid.uuid4()}"
+        if route == "optional":
+            # A key header would have to equal the whole key.
+            headers["X-Order"] = headers.pop("Idempotency-Key")
+        if route == "signed":
+            headers["X-Signature"] = hmac.new(WEBHOOK_SECRET, body.encode(), "sha256").hexdigest()
+        if route == "unverified":
+            # Another body would be another key.
+            path, body = f"{path}?amount={amount}", content(route, key, AMOUNT)[1]
         if ending(key) == "bom":
             body = f"\ufeff{body}".encode()
         response, body = ask(self.address, "POST", path, headers, body)

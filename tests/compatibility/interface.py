@@ -62,9 +62,13 @@ def targets(binary: str) -> Iterator[str]:
     for name in files:
         yield "target oncegate::" + name.removesuffix("/mod").replace("/", "::")
     # The other crates name their targets.
-    for source in Path(__file__).parents[2].glob("crates/*/src/**/*.rs"):
-        for name in re.findall(r'TARGET: &str = "(oncegate::[\w:]+)"', source.read_text()):
-            yield f"target {name}"
+    named = {
+        f"target {name}"
+        for source in Path(__file__).parents[2].glob("crates/*/src/**/*.rs")
+        for name in re.findall(r'TARGET: &str = "(oncegate::[\w:]+)"', source.read_text())
+    }
+    # The binary lacks the code that only the layer uses.
+    yield from present(binary, named)
 
 
 def present(binary: str, expected: set[str]) -> Iterator[str]:
@@ -147,7 +151,7 @@ def observe(binary, folder, expected):
             try:
                 until("all metrics and log lines", are_there)
             finally:
-                print(*sorted(late - names), sep="\n")
+                sys.stdout.writelines(f"{name}\n" for name in sorted(late - names))
     return names
 
 

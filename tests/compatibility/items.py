@@ -143,9 +143,14 @@ def call(path, function, own):
         yield f"let _: {output} = {path}({arguments}){wait};"
 
 
+def is_hidden(found):
+    return {"other": "#[doc(hidden)]"} in found["attrs"]
+
+
 def methods(path, numbers, own):
     for found, kind, inner in map(item, numbers):
-        if kind == "function":
+        # A hidden method is public only for our own code.
+        if kind == "function" and not is_hidden(found):
             yield from call(f"{path}::{found['name']}", inner, own)
 
 
@@ -168,9 +173,23 @@ def uses(number, path):
                     yield literal(name, fields)
         elif is_closed and (fields := fields_of(inner["kind"])) is not None:
             yield literal(path, fields)
+        elif kind == "struct" and "::" not in path and "plain" in inner["kind"]:
+            for field, _, type_ in map(item, inner["kind"]["plain"]["fields"]):
+                yield f"let _: {or_any(type_, path)} = any::<{path}>().{field['name']};"
         for _, _, block in map(item, inner["impls"]):
             if block["trait"] is None:
                 yield from methods(path, block["items"], path)
+
+
+def layer():
+    """The documented items of `oncegate-tower`. Each is the same type as in `oncegate`."""
+    for found, kind, inner in map(item, item("oncegate_tower module")[2]["items"]):
+        if not is_hidden(found):
+            assert kind == "use" and inner["id"] in PUBLIC, f"oncegate lacks {found}"
+            name = inner["name"]
+            yield f"use oncegate_tower::{name} as _;"
+            if inner["id"] not in CRATE["index"] or not is_generic(item(inner["id"])[2]):
+                yield f"const _: fn(oncegate_tower::{name}) -> {PUBLIC[inner['id']]} = |same| same;"
 
 
 def main():
@@ -193,6 +212,9 @@ def main():
             lines = [n for n in uses(number, path.removeprefix("oncegate::")) if n not in earlier]
             if lines:
                 print(f"async fn item_{index}() {{", *lines, sep="\n    ", end="\n}\n")
+    for line in layer():
+        if line not in earlier:
+            print(line)
 
 
 main()

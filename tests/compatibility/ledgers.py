@@ -13,13 +13,30 @@ import uuid
 from pathlib import Path
 
 import exports
-from harness import PATIENCE, Api, Gateway, ending, run, until
+from harness import FOUND, PATIENCE, Api, Gateway, ending, run, until
 from stores import Embedded, RecordStore, pack, store_of, unpack
 
-KEYS = ["paid", "declined", "phrase", "large", "too-large", "broken", "resolved"]
+# The keys of a route, unless it has its own. Each route also gets `killed`.
+KEYS = ["paid", "broken"]
+
+OWN_KEYS = {
+    "raw": ["paid", "declined", "phrase", "large", "too-large", "broken", "resolved"],
+    "stored-key": ["paid", "broken", "resolved"],
+    "receipts": ["paid", "declined", "broken", "failed", "twice.failed"],
+    "references": ["paid", "broken", "resolved", "failed", "failed-phrase"],
+    "probed": ["broken", "seen", "found"],
+    "searched": ["broken", "seen"],
+    "optional": ["paid", "event.paid", "broken"],
+    "signed": ["paid"],
+    "unverified": ["paid"],
+}
 
 # What operators see of a key, whichever server and root it is restored to.
 LASTING = ["id", "state", "route", "gateway", "attempt", "request", "trace_id"]
+LASTING += ["references", "awaits_retry_until"]
+
+# The probe's mark, by what `release_after` lacks. With any other condition, it is "not seen".
+MARKS = {"sighting": "seen", "untracked": "none"}
 
 # The keys that come from another ledger. The last two are resolved after the move.
 IMPORTED = ["imported.paid", "imported.broken", "traced.resolved", "untraced.resolved"]
@@ -42,6 +59,7 @@ class Ledger:
         self.variables = self.store.variables | {"API": api.url}
         # The release that added this setting also added erasures, moves and `oncegate ledger`.
         self.is_recent = "answer_secrets" in self.config.read_text()
+        self.has_references = "references:" in self.config.read_text()
 
     def another(self) -> "Ledger":
         return Ledger(self.binary, self.folder, self.work, self.api)
@@ -49,9 +67,18 @@ class Ledger:
     def start(self, is_open: bool = True, **variables: str) -> Gateway:
         return Gateway(self.binary, self.config, self.variables | variables, self.work, is_open)
 
-    def attempt(self, *words: str, export: bytes = b"") -> subprocess.CompletedProcess[bytes]:
+    def stays_closed(self, reason: str) -> None:
+        """A gateway names this reason, and refuses a payment."""
+        # A request would wait for the ledger to open.
+        with self.start(is_open=False, WAIT="100ms", TIMEOUT="1s") as gateway:
+            until(reason, lambda: reason in str(gateway.operate("/readyz")))
+            assert gateway.pay("raw", "new") == {"status": 503, "code": "ledger-unavailable"}
+
+    def attempt(
+        self, *words: str, export: bytes = b"", **variables: str
+    ) -> subprocess.CompletedProcess[bytes]:
         command = [self.binary, "ledger", *words, "--config", self.config]
-        options = {"input": export, "env": self.variables, "timeout": PATIENCE}
+        options = {"input": export, "env": self.variables | variables, "timeout": PATIENCE}
         return subprocess.run(command, capture_output=True, check=False, **options)
 
     def command(self, *words: str, export: bytes = b"") -> bytes:
@@ -97,8 +124,12 @@ def erase(gateway: Gateway, route: str, key: str) -> None:
 
 
 def observe(gateway, route, key):
-    retry, entry = gateway.pay(route, key), gateway.lookup(route, key)
+    # A retry would take such a key over.
+    is_awaited = route == "receipts" and gateway.lookup(route, key)["state"] == "unknown"
+    retry, entry = {} if is_awaited else gateway.pay(route, key), gateway.lookup(route, key)
     shown = {name: entry[name] for name in LASTING if entry.get(name) is not None}
+    if condition := entry.get("release_after"):
+        shown["mark"] = MARKS.get(condition["missing"], "not seen")
     return {"route": route, "key": key, "retry": retry, "shown": shown}
 
 
@@ -109,6 +140,9 @@ def write(ledger: Ledger, gateway: Gateway, names: list[Name]) -> list[Name]:
             resolve(ledger.binary, gateway, route, key)
         if ending(key) == "erased":
             erase(gateway, route, key)
+        # A second attempt, or a retry that waits for the probe.
+        if key.startswith("twice.") or ending(key) in FOUND:
+            gateway.pay(route, key)
     return names
 
 
@@ -156,6 +190,23 @@ def record_recent(ledger: Ledger) -> list[Name]:
     return names
 
 
+def record_references(ledger: Ledger) -> list[Name]:
+    """Writes the record versions with references that need other settings."""
+    untraced = {"OTEL_SDK_DISABLED": "true"}
+    names = []
+    for variables, keys in (
+        ({}, ["encrypted.failed"]),
+        (untraced, ["encrypted.untraced.failed"]),
+        (
+            untraced | {"FIRST_SECRET": "none"},
+            ["untraced.broken", "untraced.failed", "untraced.failed-phrase"],
+        ),
+    ):
+        with ledger.start(**variables) as gateway:
+            names += write(ledger, gateway, [("references", key) for key in keys])
+    return names
+
+
 def record(ledger):
     folder, api = ledger.folder, ledger.api
     routes = re.findall(r"name: ([\w-]+)", ledger.config.read_text())
@@ -165,6 +216,8 @@ def record(ledger):
     else:
         ledger.create()
         names = []
+    if ledger.has_references:
+        names += record_references(ledger)
     pool = concurrent.futures.ThreadPoolExecutor(len(routes))
     with pool, ledger.start(FIRST_SECRET="none") as gateway:
         if ledger.is_recent:
@@ -174,7 +227,8 @@ def record(ledger):
                 lambda: '"requests": 1' in json.dumps(gateway.operate("/api/v1/report")),
             )
             del api.executions["/watched", "paid"]
-        names += write(ledger, gateway, [(route, key) for route in routes for key in KEYS])
+        for route in routes:
+            names += write(ledger, gateway, [(route, key) for key in OWN_KEYS.get(route, KEYS)])
         ledger.store.settle()
         for route in routes:
             pool.submit(gateway.pay, route, "killed")
@@ -189,7 +243,12 @@ def record(ledger):
 
         until("the end of the killed gateway's locks", are_unknown)
         cases = [observe(gateway, route, key) for route, key in names]
-    assert set(api.executions.values()) == {1}
+    assert {n for name, n in api.executions.items() if name not in api.receipts} == {1}
+    for case in cases:
+        if not case["retry"]:
+            [case["receipt"]] = api.receipts[f"/{case['route']}", case["key"]]
+        if ending(case["key"]) in FOUND:
+            assert case["shown"].get("mark") != "not seen", case
     lines = (json.dumps(case) + "\n" for case in cases)
     pack(folder / "expected.jsonl.gz", "".join(lines).encode())
     if ledger.is_recent and isinstance(ledger.store, Embedded):
@@ -212,15 +271,29 @@ def contains(seen, expected):
 
 def compare(gateway, case):
     seen = observe(gateway, case["route"], case["key"])
-    # In ZooKeeper, retention counts from the writing of a node, so from the restore.
-    assert seen["retry"].get("expires", 0) >= case["retry"].get("expires", 0), seen
+    # In ZooKeeper, retention counts from the writing of a node, so from the restore. But a node with a
+    # transaction id below that of the recorded import has the gateway's time, which is a moment earlier.
+    assert seen["retry"].get("expires", 0) + 1 >= case["retry"].get("expires", 0), seen
     seen["retry"]["expires"] = case["retry"].get("expires")
-    assert contains(seen, case), (case, seen)
+    # Only the API sees the receipt.
+    assert contains(seen, case | {"receipt": None}), (case, seen)
     assert gateway.pay(case["route"], case["key"], amount=6)["status"] == 422, case
 
 
+def take_over(ledger: Ledger, gateway: Gateway) -> None:
+    """Each key that awaits a retry runs once more, with the receipt that the release sent."""
+    api = ledger.api
+    api.pays_all = True
+    for case in (case for case in cases_of(ledger.folder) if "receipt" in case):
+        route, key = case["route"], case["key"]
+        assert [gateway.pay(route, key)["status"] for _ in range(2)] == [201, 201], case
+        assert api.receipts[f"/{route}", key] == {case["receipt"]}, (case, api.receipts)
+        assert api.executions[f"/{route}", key] == 1, case
+        assert gateway.lookup(route, key)["attempt"] == case["shown"]["attempt"] + 1, case
+
+
 def go_on(ledger: Ledger, gateway: Gateway) -> None:
-    """Changes old keys and adds a new one, which is the only request that has run."""
+    """Changes old keys and adds a new one, which is the first request that runs."""
     resolve(ledger.binary, gateway, "raw", "broken")
     assert gateway.pay("raw", "broken")["status"] == 202
     assert [gateway.pay("raw", "new")["status"] for _ in range(2)] == [201, 201]
@@ -229,6 +302,7 @@ def go_on(ledger: Ledger, gateway: Gateway) -> None:
         erase(gateway, "raw", "encrypted.paid")
         assert gateway.pay("raw", "encrypted.paid") == {"status": 409, "code": "not-replayable"}
     assert ledger.api.executions == {("/raw", "new"): 1}, ledger.api.executions
+    take_over(ledger, gateway)
 
 
 def check(ledger):
@@ -260,11 +334,8 @@ def check_move(target: Ledger) -> None:
     folder, source = target.folder, target.another()
     source.store.restore(folder / "sealed")
     target.store.restore(folder / "importing")
-    for ledger, reason in ((source, "is sealed"), (target, "waits for an import")):
-        # A request would wait for the ledger to open.
-        with ledger.start(is_open=False, WAIT="100ms", TIMEOUT="1s") as gateway:
-            until(reason, lambda it=gateway, text=reason: text in str(it.operate("/readyz")))
-            assert gateway.pay("raw", "new") == {"status": 503, "code": "ledger-unavailable"}
+    source.stays_closed("is sealed")
+    target.stays_closed("waits for an import")
     target_id = (folder / "sealed/target.txt").read_text().strip()
     refused = source.attempt("export", "--seal-for", str(uuid.uuid4()))
     assert refused.returncode and target_id in refused.stderr.decode(), refused

@@ -17,6 +17,14 @@ mod e9ff9d30 {
     mod program;
 }
 
+#[path = "releases/0.2.0"]
+mod v0_2_0 {
+    #[rustfmt::skip]
+    mod items;
+    mod names;
+    mod program;
+}
+
 use std::{
     path::{Path, PathBuf},
     process::Command,
@@ -91,6 +99,11 @@ fn exports_of_releases_are_imported_whole_and_no_key_runs_again() {
 #[test]
 fn a_move_that_a_release_began_keeps_both_ledgers_closed_and_can_be_finished() {
     check_with("ledgers.py", "check-move", "sealed");
+}
+
+#[test]
+fn ledgers_that_a_release_stopped_stay_closed_and_keep_what_it_wrote_back() {
+    check_with("failovers.py", "check", "stopped");
 }
 
 #[test]

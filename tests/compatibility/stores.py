@@ -22,8 +22,12 @@ def unpack(file):
     return gzip.decompress(file.read_bytes())
 
 
+def servers(kind: str) -> list[str]:
+    return os.environ[f"ONCEGATE_TEST_{kind}"].split(",")
+
+
 def first_server(kind: str) -> str:
-    return os.environ[f"ONCEGATE_TEST_{kind}"].split(",")[0]
+    return servers(kind)[0]
 
 
 class Store:
@@ -84,13 +88,30 @@ class ZooKeeper(Store):
 
 class Postgres(Store):
     DUMP = "rows.gz"
+    KIND, SCRIPT = "PG", ROOT / "tests/postgres.sh"
 
     def __init__(self, work: Path) -> None:
         server, database = first_server("PG"), f"test_{uuid.uuid4().hex}"
         self.work = work
-        self.url = f"postgres://postgres@{server}/{database}"
         self.variables = {"POSTGRES": server, "DATABASE": database}
-        run(ROOT / "tests/postgres.sh", "sql", "1", f"CREATE DATABASE {database}")
+        run(self.SCRIPT, "sql", "1", f"CREATE DATABASE {database}")
+        self.connect(server)
+
+    def connect(self, server: str) -> None:
+        self.url = f"postgres://postgres@{server}/{self.variables['DATABASE']}"
+
+    def rows(self) -> dict[bytes, bytes]:
+        query = "SELECT encode(name, 'hex'), encode(value, 'hex') FROM oncegate_ledger.entry"
+        lines = run("psql", "-XAt", "-c", query, self.url).splitlines()
+        return dict(map(bytes.fromhex, line.split("|")) for line in lines)
+
+    def back_up(self) -> None:
+        self.execute(b"CREATE TABLE backup AS TABLE oncegate_ledger.entry")
+
+    def go_back(self) -> None:
+        """Loses the writes since `back_up`. The server keeps its id."""
+        self.execute(b"""BEGIN; LOCK oncegate_ledger.entry; DELETE FROM oncegate_ledger.entry;
+            INSERT INTO oncegate_ledger.entry TABLE backup; DROP TABLE backup; COMMIT;""")
 
     def execute(self, script: bytes) -> None:
         file = self.work / "script.sql"
@@ -137,12 +158,18 @@ class RecordStore(ZooKeeper):
 
 
 class Redis(Store):
+    KIND, SCRIPT = "REDIS", ROOT / "tests/redis.sh"
+
     # The other stores have `after_restart: trust`.
     needs_accepted_loss = True
 
     def __init__(self, _work: Path) -> None:
         server, self.prefix = first_server("REDIS"), f"compatibility-{uuid.uuid4().hex}"
         self.variables = {"REDIS": server, "PREFIX": self.prefix}
+        self.keys = [f"{self.prefix}:{name}".encode() for name in ("rows", "names", "ranks")]
+        self.connect(server)
+
+    def connect(self, server: str) -> None:
         host, port = server.split(":")
         self.stream = socket.create_connection((host, int(port)), PATIENCE).makefile("rwb")
 
@@ -161,6 +188,22 @@ class Redis(Store):
             return self.stream.read(int(rest) + 2)[:-2]
         assert kind in (b"+", b":"), line
         return rest
+
+    def rows(self) -> dict[bytes, bytes]:
+        words = self.call(b"HGETALL", self.keys[0])
+        # A value follows its version and its rank.
+        return {name: row[24:] for name, row in zip(words[::2], words[1::2], strict=True)}
+
+    def back_up(self) -> None:
+        self.for_each_key(b"redis.call('COPY', key, 'backup-' .. key)")
+
+    def go_back(self) -> None:
+        """Loses the writes since `back_up`. The server keeps its id."""
+        self.for_each_key(b"redis.call('RENAME', 'backup-' .. key, key)")
+
+    def for_each_key(self, lua: bytes) -> None:
+        """Runs as one step, so that no batch comes between two keys."""
+        self.call(b"EVAL", b"for _, key in ipairs(KEYS) do %s end return 1" % lua, b"3", *self.keys)
 
     def save(self, folder: Path) -> None:
         """Saves the commands that write the keys. DUMP would tie them to a version of Redis."""

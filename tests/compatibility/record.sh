@@ -1,0 +1,60 @@
+#!/usr/bin/env bash
+# Records what a release stores and offers, with servers of its own on free ports.
+#
+#   tests/compatibility/record.sh BINARY FOLDER
+#
+# FOLDER has a folder with an oncegate.yaml for each ledger. An earlier recording in it is replaced.
+# The example configurations and some log targets come from this source, so BINARY must be its build.
+set -euo pipefail
+
+if (($# != 2)); then
+  echo "usage: $0 BINARY FOLDER" >&2
+  exit 2
+fi
+binary=$(realpath -e "$1")
+folder=$(realpath -e "$2")
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+
+. tests/ports.sh
+
+started=()
+destroy() { for script in "${started[@]}"; do "$script" destroy; done; }
+trap destroy EXIT
+trap 'exit 130' INT
+trap 'exit 143' TERM HUP
+
+# start X SCRIPT PORT SERVERS: X is the name in the script's variables.
+start() {
+  local data servers
+  data=$(mktemp -d "${TMPDIR:-/tmp}/oncegate-${1,,}.XXXXXX")
+  export "ONCEGATE_$1_DIR=$data" "ONCEGATE_$1_PORT=$3" "ONCEGATE_$1_SERVERS=$4"
+  started+=("$2")
+  "$2" start
+  servers=$("$2" servers)
+  export "ONCEGATE_TEST_$1=$servers"
+}
+
+# record SCRIPT LEDGER...: records three ledgers at once, because each mostly waits.
+record() {
+  echo "$1: ${*:2}"
+  # Needs Debian's Python, because kazoo is a package of Debian.
+  printf '%s\0' "${@:2}" |
+    xargs -0 -P 3 -I {} /usr/bin/python3 -B "tests/compatibility/$1" record "$binary" "$folder/{}"
+}
+
+reserve_ports ONCEGATE_ZK_PORT
+start ZK tests/ensemble.sh "$ONCEGATE_ZK_PORT" 1
+start PG tests/postgres.sh $((ONCEGATE_ZK_PORT + 40)) 2
+start REDIS tests/redis.sh $((ONCEGATE_ZK_PORT + 50)) 2
+start ETCD tests/etcd.sh $((ONCEGATE_ZK_PORT + 60)) 1
+
+record ledgers.py zookeeper-records zookeeper postgres redis etcd embedded
+# A move takes long to check, and these ledgers store it as they did in e9ff9d30.
+rm -r -- "$folder"/{zookeeper-records,zookeeper,postgres,redis,etcd}/{sealed,importing}
+record interface.py embedded zookeeper-records postgres
+# These kill servers, so they come last.
+record failovers.py postgres redis
+
+rm -rf -- "$folder/config"
+mkdir "$folder/config"
+for file in config/*.yaml; do grep -vE '^ *(#|$)' "$file" >"$folder/$file"; done
