@@ -228,7 +228,7 @@ async fn a_full_store_refuses_new_keys_and_replays_the_others(kind: Kind) {
 /// Raises the error of a full disk for each new row. The driver's own tests limit real files.
 const FULL_DISK: &str = "
     CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE disk_full; END $$;
-    CREATE TRIGGER refuse BEFORE INSERT ON oncegate_ledger.entry
+    CREATE TRIGGER refuse AFTER INSERT ON oncegate_ledger.entry
       FOR EACH ROW EXECUTE FUNCTION refuse()";
 
 /// Bytes that no store can compress.
