@@ -83,6 +83,7 @@ impl Configured {
 
     /// Reading has refused its settings.
     #[cfg(not(feature = "record-store"))]
+    #[expect(clippy::unused_self, reason = "with the feature, it reads the settings")]
     fn record_store(&self) -> Option<(Arc<dyn RecordStore>, Pace)> {
         None
     }
