@@ -125,6 +125,7 @@ impl<L: Link> Servers<L> {
 // === impl Transport ===
 
 impl Transport<'_> {
+    #[cfg(feature = "etcd")]
     pub(super) async fn open(self, host: &str) -> Result<Stream, StoreError> {
         self.open_at(host, &resolve(host).await?).await
     }
