@@ -152,6 +152,7 @@ class Gateway:
 
     def __init__(self, binary, config, variables, folder, is_open: bool = True):
         self.readiness = "/readyz" if is_open else "/readyz?exclude=ledger"
+        self.has_zookeeper = "kind: zookeeper" in Path(config).read_text()
         self.log = folder / "gateway.log"
         with self.log.open("w") as log:
             command = [binary, "serve", "--config", config]

@@ -273,7 +273,8 @@ def compare(gateway, case):
     seen = observe(gateway, case["route"], case["key"])
     # In ZooKeeper, retention counts from the writing of a node, so from the restore. But a node with a
     # transaction id below that of the recorded import has the gateway's time, which is a moment earlier.
-    assert seen["retry"].get("expires", 0) + 1 >= case["retry"].get("expires", 0), seen
+    slack = 1 if gateway.has_zookeeper else 0
+    assert seen["retry"].get("expires", 0) + slack >= case["retry"].get("expires", 0), seen
     seen["retry"]["expires"] = case["retry"].get("expires")
     # Only the API sees the receipt.
     assert contains(seen, case | {"receipt": None}), (case, seen)
