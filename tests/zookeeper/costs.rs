@@ -1,12 +1,6 @@
 //! What requests cost the servers, by the servers' own counters.
 
-use std::{
-    ops::Range,
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering},
-    },
-};
+use std::ops::Range;
 
 use tokio::{task::JoinSet, time::Instant};
 
@@ -216,10 +210,10 @@ async fn a_thousand_waiters_over_three_gateways_cost_one_notification_for_each_r
 // CURATOR-107: watches on deleted nodes stayed on the servers.
 #[tokio::test]
 async fn thousands_of_locks_that_were_waited_for_leave_no_watch_and_no_node() {
-    const WORKERS: usize = 16;
+    const AT_ONCE: usize = 16;
     let cycles = std::env::var("ONCEGATE_TEST_CYCLES");
     let cycles: usize = cycles.map_or(1000, |cycles| cycles.parse().unwrap());
-    let upstream = Upstream::start();
+    let upstream = Upstream::holding();
     let deployment =
         Deployment::alone(upstream.address).await.sessions(2).rules("in_progress: { wait: 20s }");
     let gateways =
@@ -232,26 +226,30 @@ async fn thousands_of_locks_that_were_waited_for_leave_no_watch_and_no_node() {
         ensemble.sum_is("zk_watch_count", |now| now == 0).await;
     };
     at_rest().await;
-    let next = Arc::<AtomicUsize>::default();
-    let mut workers = JoinSet::new();
-    for _ in 0..WORKERS {
-        let next = Arc::clone(&next);
-        workers.spawn(async move {
-            loop {
-                let number = next.fetch_add(1, Ordering::Relaxed);
-                if number >= cycles {
-                    break;
-                }
+    let mut held = 0;
+    for (round, first) in (0..cycles).step_by(AT_ONCE).enumerate() {
+        let keys = first..cycles.min(first + AT_ONCE);
+        let mut requests = JoinSet::new();
+        for number in keys.clone() {
+            requests.spawn(async move {
                 let request = post(&format!("k-{number}"));
                 let [one, two, three] = addresses.map(|address| ask(address, &request));
                 let answers = <[_; 3]>::from(tokio::join!(one, two, three));
                 assert!(answers.iter().all(|answer| answer.status == 201), "{answers:?}");
                 assert_eq!(answers.iter().filter(|answer| !answer.is_replay()).count(), 1);
-            }
-        });
+            });
+        }
+        // In every other round, both duplicates of each key have set their watch before the holder
+        // ends. In the rest, they race with it.
+        if round % 2 == 0 {
+            let watches = i64::try_from(2 * keys.len()).unwrap();
+            ensemble.sum_is("zk_watch_count", |now| now >= watches).await;
+            held += keys.len();
+        }
+        keys.for_each(|_| upstream.go());
+        // Each answer has its own time limit.
+        requests.join_all().await;
     }
-    // Each answer has its own time limit.
-    workers.join_all().await;
 
     assert_eq!(upstream.count(), cycles);
     let mut notified = 0.0;
@@ -259,8 +257,7 @@ async fn thousands_of_locks_that_were_waited_for_leave_no_watch_and_no_node() {
         notified += gateway.metric("zk_watch_notifications_total", &[]).await;
     }
     show(&format!("{cycles} keys at three gateways each: {notified} notifications"));
-    let some = f64::from(u32::try_from(cycles / 50).unwrap());
-    assert!(notified >= some, "{notified}: hardly anybody waited");
+    assert!(notified >= f64::from(u32::try_from(held).unwrap()), "{notified} for {held} keys");
     at_rest().await;
     let mut peer = KazooClient::of(ensemble);
     assert_eq!(deployment.locks(&mut peer).await, <[String; 0]>::default());
