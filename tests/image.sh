@@ -101,6 +101,7 @@ ok "the image builds: $(podman image inspect --format '{{.Size}}' localhost/once
 # Break a source file, and make it look old. Cargo must still compile it.
 mkdir "$work/context"
 cp -r Dockerfile .dockerignore Cargo.toml Cargo.lock LICENSE-* benches config crates src "$work/context"
+[[ ! -e oncegate.profdata ]] || cp oncegate.profdata "$work/context"
 echo 'compile_error!("seen");' >>"$work/context/src/lib.rs"
 find "$work/context" -exec touch --date=2000-01-01 {} +
 if build "$work/context" >"$work/again.log" 2>&1; then
