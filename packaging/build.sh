@@ -2,9 +2,9 @@
 # Builds the program as it is released, with Kerberos, and prints its path.
 #
 # The compiler arranges the program by a profile, which says how often each part runs under load. This makes
-# it up to 30 % faster. If there is no oncegate.profdata, the script first builds a program that counts, and
-# runs the benchmarks with it. That takes 15 minutes on two processors. A profile is only useful for the
-# compiler that made it, and for similar code.
+# it faster. If there is no oncegate.profdata, the script first builds a program that counts, and runs the
+# benchmarks with it. Each of the two builds takes about 20 minutes on two processors. A profile is only useful
+# for the compiler that made it, and for similar code.
 #
 # Needs libkrb5-dev, libclang-dev and llvm-profdata (`rustup component add llvm-tools`). As root on Debian, the
 # script installs them.
@@ -28,6 +28,8 @@ measure() {
   benches/compare.sh plain plain-post plain-tls plain-h2 replay replays fresh durable
   # The servers need no warm-up.
   BARE=$(type -P true) benches/ensemble.sh gateway gateway-hot gateway-records
+  # The compiler optimizes code that never ran for size, so each ledger must run.
+  benches/ledgers.sh rate postgres redis etcd
 }
 
 if [[ ! -e $profile ]]; then
