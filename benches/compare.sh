@@ -162,11 +162,11 @@ run() {
   esac
   [[ $case != *-receipts ]] || path=/v1/charges/echo
   start_proxy "$case" "$ledger"
-  local before_proxy before_upstream before_executed profiler=''
+  local before_proxy before_upstream before_executed warm profiler=''
   while true; do
     before_executed=$(executed)
-    load 1 "$mode" "$nonce-warm" "$load_keys" "${tokens[@]}" >/dev/null
-    # Wait for the last requests, so that they don't count.
+    warm=$(load 1 "$mode" "$nonce-warm" "$load_keys" "${tokens[@]}" | awk '$1 == "figures" { print $2 }')
+    # A pause for the last requests. They can still run later, so the count includes the warm-up.
     sleep 0.2
     # For replays, repeat this until every key has an answer.
     [ $mode = replay ] || break
@@ -181,8 +181,8 @@ run() {
       -- sleep "$duration" &
     profiler=$!
   fi
-  before_executed=$(executed) before_proxy=$(ticks "$proxy_pid")
-  before_upstream=$(ticks "$upstream_pid")
+  [ "$mode" != replay ] || before_executed=$(executed)
+  before_proxy=$(ticks "$proxy_pid") before_upstream=$(ticks "$upstream_pid")
   local times requests micros errors p50 p99 _
   exec 3>&1
   times=$({
@@ -192,11 +192,10 @@ run() {
   exec 3>&-
   local ticks_proxy=$(($(ticks "$proxy_pid") - before_proxy))
   local ticks_upstream=$(($(ticks "$upstream_pid") - before_upstream))
-  sleep 0.2
-  local ran=$(($(executed) - before_executed - 1))
   [ -z "$profiler" ] || wait "$profiler"
   stop "$proxy_pid"
   proxy_pid=''
+  local ran=$(($(executed) - before_executed - 1))
 
   read -r _ requests micros errors p50 p99 < <(grep '^figures' "$dir/wrk") || fail "$case: no figures"
   [ "$errors" = 0 ] || {
@@ -206,8 +205,8 @@ run() {
   ! grep -q 'contradicts a setting' "$dir/log" || fail "$case: its setting was suspended"
   if [ "$mode" = replay ]; then
     [ "$ran" = 0 ] || fail "$case: the upstream ran $ran requests that should have been replayed"
-  elif [ "$ran" -lt "$requests" ] || [ "$ran" -gt $((requests + load_connections)) ]; then
-    fail "$case: the upstream ran $ran times for $requests requests"
+  elif ((ran < warm + requests || ran > warm + requests + 2 * load_connections)); then
+    fail "$case: the upstream ran $ran times for $((warm + requests)) requests"
   fi
   awk -v OFS='\t' -v case="$name" -v base=$base -v n="$requests" -v us="$micros" -v p50="$p50" \
     -v p99="$p99" -v tick="$tick" -v proxy="$ticks_proxy" -v upstream="$ticks_upstream" -v wrk="$times" '

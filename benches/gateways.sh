@@ -94,19 +94,6 @@ load() {
     "http://127.0.0.1:$1/v1/charges" -- "$4" "$5" 0 | grep '^figures'
 }
 
-# settled: counts executions like `executed`, once there are no new ones. wrk leaves requests behind, which
-# slow servers let run seconds later. Each count is a request, too.
-settled() {
-  local before=0 now
-  now=$(executed)
-  while ((now != before + 1)); do
-    before=$now
-    sleep 0.5
-    now=$(executed)
-  done
-  echo "$now"
-}
-
 # Prints the processor time of the ledger's servers.
 ticks_of_store() {
   local file sum=0
@@ -129,13 +116,17 @@ build_bare_client() {
 through() {
   local number=$1 connections=$2 mode=$3 which pids=() before ran requests errors least most
   start_gateways "$number"
+  # wrk leaves a request behind on each connection, which slow servers let run seconds later. So the count
+  # begins before the warm-up, and ends when the gateways have stopped.
+  before=$(executed)
   for ((which = 0; which < number; which++)); do
-    load $((first_port + 2 * which)) 1 $((connections / number)) "$mode" "$nonce-warm-$which" >/dev/null &
+    load $((first_port + 2 * which)) 1 $((connections / number)) "$mode" "$nonce-warm-$which" >"$dir/warm-$which" &
     pids+=($!)
   done
   wait "${pids[@]}"
   pids=()
-  before=$(settled)
+  # A pause for the last requests, so that they take no measured time.
+  sleep 0.5
   gateway_ticks=$(ticks "${gateways[0]}") store_ticks=$(ticks_of_store)
   for ((which = 0; which < number; which++)); do
     load $((first_port + 2 * which)) "$duration" $((connections / number)) "$mode" \
@@ -144,23 +135,22 @@ through() {
   done
   wait "${pids[@]}"
   gateway_ticks=$(($(ticks "${gateways[0]}") - gateway_ticks)) store_ticks=$(($(ticks_of_store) - store_ticks))
-  sleep 0.2
-  ran=$(($(executed) - before - 1))
   gateway_kib=$(awk '$1 == "VmHWM:" { print $2 }' "/proc/${gateways[0]}/status")
   stop_gateways
+  ran=$(($(executed) - before - 1))
   awk '{ n += $2; us = $3 > us ? $3 : us; bad += $4; p50 += $5; p99 = $6 > p99 ? $6 : p99 }
     END { print "figures", n, us, bad, p50 / NR, p99 }' "$dir"/figures-? >"$dir/figures"
-  rm "$dir"/figures-?
-  read -r _ requests _ errors _ <"$dir/figures"
+  read -r requests errors < <(awk '{ n += $2; bad += $4 } END { print n, bad }' "$dir"/{warm,figures}-?)
+  rm "$dir"/{warm,figures}-?
   [ "$errors" = 0 ] || {
     cat "$dir"/log* >&2
     fail "$errors requests failed"
   }
-  least=$requests most=$((requests + connections))
+  least=$requests most=$((requests + 2 * connections))
   if [ "$mode" = hot ]; then
     # There are 50 hot keys per second.
-    least=$((requests - (requests + connections) / 10))
-    most=$((least + 2 * connections + 50 * (duration + 1)))
+    least=$((requests - (requests + 2 * connections) / 10))
+    most=$((least + 4 * connections + 50 * (duration + 3)))
   fi
   if [ "$ran" -lt "$least" ] || [ "$ran" -gt "$most" ]; then
     fail "the upstream ran $ran times for $requests requests, instead of $least to $most times"
