@@ -1,6 +1,6 @@
 //! A client that gives tests control of every byte.
 
-use std::net::SocketAddr;
+use std::{fmt, net::SocketAddr};
 
 use serde_json::Value;
 use tokio::{
@@ -20,7 +20,7 @@ pub(crate) struct Request {
 }
 
 /// An answer, unchanged.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct Answer {
     pub(crate) status: u16,
     /// The phrase behind the status.
@@ -299,5 +299,16 @@ impl Answer {
         // Lines of one name keep their order; names may come in any order.
         lines.sort_by_key(|(name, _)| *name);
         (self.status, lines, &self.body)
+    }
+}
+
+/// Text, with the body first, so that a shortened message still says why a request failed.
+impl fmt::Debug for Answer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}: {}", self.status, self.reason, String::from_utf8_lossy(&self.body))?;
+        for (name, value) in &self.headers {
+            write!(f, "; {name}: {}", value.escape_ascii())?;
+        }
+        write!(f, "; interim: {:?}", self.interim)
     }
 }
