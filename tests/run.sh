@@ -9,6 +9,8 @@
 # ensemble.sh, postgres.sh, redis.sh and etcd.sh list the settings of the servers. To use servers that
 # are already running, set ONCEGATE_TEST_X to their addresses, and ONCEGATE_X_DIR and ONCEGATE_X_PORT as
 # for their start. X is ZK, PG, REDIS or ETCD.
+#
+# Unless you set TMPDIR, all data is in /dev/shm, if that has 8 GiB free and may hold programs.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -26,9 +28,20 @@ if [[ ${1:-} == --times ]]; then
   set -- --config "target.'cfg(unix)'.runner = ['sh', '-c', '$timed']" "${@:2}"
 fi
 
+# On a busy disk, each fsync can take seconds, so that elections outlast the leases. No test needs a
+# disk: what a killed process has written stays in memory, too.
+memory=
+if [[ -z ${TMPDIR:-} && -w /dev/shm ]] && ! grep -q ' /dev/shm .*noexec' /proc/mounts &&
+  (($(df -k --output=avail /dev/shm | tail -n 1) >= 8 << 20)); then
+  memory=$(mktemp -d /dev/shm/oncegate.XXXXXX)
+  # PostgreSQL can run as another user, who must reach its folder.
+  chmod 1777 "$memory"
+  export TMPDIR=$memory
+fi
+
 started=()
 destroy() { for script in "${started[@]}"; do "$script" destroy; done; }
-trap destroy EXIT
+trap 'destroy; [[ -z $memory ]] || rm -rf -- "$memory"' EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 
