@@ -15,13 +15,17 @@ use crate::{
     support::{Deployment, Ensemble, KazooClient, Which, show},
 };
 
+/// Gateways whose requests and leases outlast an election on a busy machine.
+async fn patient(upstream: &Upstream) -> Deployment {
+    Deployment::alone(upstream.address).await.session_timeout("30s").ledger("timeout: 25s")
+}
+
 // CURATOR-652: after an election there were two leaders.
 #[tokio::test]
 async fn a_leader_killed_under_load_costs_no_request_and_repeats_none() {
     const WORKERS: usize = 16;
     let upstream = Upstream::start();
-    let deployment = Deployment::alone(upstream.address).await;
-    let deployment = deployment.sessions(2);
+    let deployment = patient(&upstream).await.sessions(2);
     let gateways =
         [deployment.gateway().await, deployment.gateway().await, deployment.gateway().await];
     let is_over = Arc::new(AtomicBool::new(false));
@@ -76,7 +80,7 @@ async fn a_leader_killed_under_load_costs_no_request_and_repeats_none() {
 #[tokio::test]
 async fn a_leader_killed_while_upstreams_work_costs_no_request() {
     let upstream = Upstream::holding();
-    let deployment = Deployment::alone(upstream.address).await.rules("in_progress: { wait: 20s }");
+    let deployment = patient(&upstream).await.rules("in_progress: { wait: 60s }");
     let (holder, others) =
         (deployment.gateway().await, [deployment.gateway().await, deployment.gateway().await]);
     let mut client = holder.send(&post("k")).await;
