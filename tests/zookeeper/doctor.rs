@@ -337,7 +337,7 @@ async fn a_read_only_server_is_reported_as_unusable() {
     assert_eq!(report.code, Some(1), "{}", report.text);
     report.says(&format!("server {server}"), "FAIL", &["read-only", "cut off from its quorum"]);
 
-    let gateway = deployment.plan().at(&[server]).start().await;
+    let gateway = deployment.plan().at(&[server]).start_without_session().await;
     assert_eq!(gateway.ask(&post("k")).await.code(), "ledger-unavailable");
     gateway
         .logged_where("why there is no session", |event| {

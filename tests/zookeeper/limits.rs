@@ -60,7 +60,7 @@ async fn a_reached_limit_of_connections_is_named() {
         peer.create(&format!("/connected-{number}")).await.unwrap();
     }
 
-    let gateway = deployment.gateway().await;
+    let gateway = deployment.plan().start_without_session().await;
 
     fails_at(&gateway, "maxClientCnxns is probably reached").await;
     let reported = async {

@@ -97,7 +97,8 @@ async fn a_restore_under_load_stops_all_gateways_until_the_loss_is_accepted() {
     let endless = |gateway, name| load(gateway, name, 0..usize::MAX, &done);
     join!(Box::pin(incident), endless(&a, "a"), endless(&b, "b"));
 
-    let (new, ()) = join!(deployment.gateway(), command(&deployment, &["doctor"], 1, WHY));
+    let starting = deployment.plan().start_without_session();
+    let (new, ()) = join!(starting, command(&deployment, &["doctor"], 1, WHY));
     stops(&new).await;
     let keys: HashSet<_> = upstream.all().iter().map(|it| it.key().to_owned()).collect();
     assert_eq!(keys.len(), upstream.count(), "a key ran twice");
@@ -150,7 +151,7 @@ async fn a_gateway_that_has_only_read_the_stop_keeps_it_through_another_restore(
         deployment.ensemble.restore().await;
         stops(&gateway).await;
         gateway.kill();
-        gateway = deployment.gateway().await;
+        gateway = deployment.plan().start_without_session().await;
         stops(&gateway).await;
 
         deployment.ensemble.restore().await;

@@ -113,7 +113,8 @@ async fn gateways_export_every_series_that_is_queried() {
     told.extend(of_records.filter(|name| name.starts_with("oncegate_records_")));
     let ca = Authority::new();
     let line = tls(&ca.certificate(), None);
-    let secured = deployment.ledger("timeout: 1s").zookeeper(&line).gateway().await;
+    let secured =
+        deployment.ledger("timeout: 1s").zookeeper(&line).plan().start_without_session().await;
     told.extend(told_by(&secured).await.into_iter().filter(|name| name == of_files));
     // Only a route with a verifier counts verifications.
     let verified = Deployment::to(upstream.address).await.rules("verifier: shops");

@@ -13,7 +13,7 @@ use crate::{
 async fn stays_closed(servers: &[SocketAddr], advice: &str) {
     let upstream = Upstream::start();
     let deployment = Deployment::to(upstream.address).await.ledger("timeout: 1s");
-    let gateway = deployment.plan().at(servers).start().await;
+    let gateway = deployment.plan().at(servers).start_without_session().await;
 
     let answer = gateway.ask(&post("k")).await;
 
@@ -125,7 +125,7 @@ async fn an_ensemble_that_comes_later_is_used() {
     let upstream = Upstream::start();
     let deployment = Deployment::alone(upstream.address).await.ledger("timeout: 3s");
     deployment.ensemble.kill(Which::All).await;
-    let gateway = deployment.gateway().await;
+    let gateway = deployment.plan().start_without_session().await;
     let answer = gateway.ask(&post("k")).await;
     assert_eq!((answer.status, answer.code()), (503, "ledger-unavailable".into()));
     assert_eq!(answer.json()["outcome"], "not_sent");

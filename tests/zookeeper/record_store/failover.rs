@@ -1,6 +1,6 @@
 //! A standby that lacks commits answers, and later replaces the primary.
 
-use super::{deployment, moved, pay, refused, repeat};
+use super::{deployment, elected, moved, pay, refused, repeat};
 use crate::{
     shared::Upstream,
     support::{Database, Ensemble},
@@ -10,7 +10,7 @@ pub(super) async fn loses_and_repeats_nothing(ensemble: &Ensemble) {
     let (database, upstream) = (Database::alone(1).await, Upstream::start());
     // The standby is asked first.
     let deployment = deployment(ensemble, &upstream, &database.records(&[2, 1], ""));
-    let (first, second) = (deployment.gateway().await, deployment.gateway().await);
+    let (first, second) = (elected(deployment.gateway().await).await, deployment.gateway().await);
     let both = [&first, &second];
 
     database.sql_on_standby("SELECT pg_wal_replay_pause()").await;

@@ -15,7 +15,7 @@ use tokio::{join, time::timeout};
 
 use self::restore::Lost;
 use crate::{
-    shared::{Gateway, Home, Upstream, answer, post, run},
+    shared::{Gateway, Home, Upstream, answer, eventually, post, run},
     support::{Database, Deployment, Ensemble, KazooClient, Which},
 };
 
@@ -25,6 +25,13 @@ const LONG: Duration = Duration::from_mins(4);
 /// Gateways with a record store. The answers of the first one's clients are in its own cache.
 fn deployment(ensemble: &Ensemble, upstream: &Upstream, records: &str) -> Deployment {
     Deployment::on(ensemble.lend(), upstream.address).ledger(format!("timeout: 4s\n  {records}"))
+}
+
+/// Waits until this gateway is elected to move answers. Gateways that start later don't replace it.
+async fn elected(gateway: Gateway) -> Gateway {
+    let reports = async || gateway.metric("oncegate_records_max_waiting", &[]).await > 0.0;
+    eventually("the election of a gateway", reports).await;
+    gateway
 }
 
 /// Sends new payments, whose keys are `name` and a number.

@@ -1,6 +1,6 @@
 //! All servers of the record store hang for more than 10 s.
 
-use super::{deployment, moved, refused, repeat};
+use super::{deployment, elected, moved, refused, repeat};
 use crate::{
     shared::{Upstream, post},
     support::{Database, Ensemble},
@@ -9,7 +9,7 @@ use crate::{
 pub(super) async fn stores_fail_no_request_in_flight(ensemble: &Ensemble) {
     let (database, upstream) = (Database::alone(2).await, Upstream::holding());
     let deployment = deployment(ensemble, &upstream, &database.records(&[1, 2], ""));
-    let (first, second) = (deployment.gateway().await, deployment.gateway().await);
+    let (first, second) = (elected(deployment.gateway().await).await, deployment.gateway().await);
     let requests: Vec<_> = (0..5).map(|number| post(&format!("paid-{number}"))).collect();
     let mut clients = Vec::new();
     for request in &requests {

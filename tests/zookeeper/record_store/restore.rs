@@ -1,6 +1,6 @@
 //! Somebody restores a backup of the database that lacks answers.
 
-use super::{command, deployment, moved, pay, refused, repeat};
+use super::{command, deployment, elected, moved, pay, refused, repeat};
 use crate::{
     shared::{Step, Upstream, answer, post},
     support::{Database, Ensemble},
@@ -23,7 +23,7 @@ pub(super) async fn stops_new_keys_until_the_loss_is_accepted(ensemble: &Ensembl
         script
     });
     let deployment = deployment(ensemble, &upstream, &database.records(&[1], ""));
-    let (first, second) = (deployment.gateway().await, deployment.gateway().await);
+    let (first, second) = (elected(deployment.gateway().await).await, deployment.gateway().await);
     if matches!(lost, Lost::LatestCommits) {
         database.database("backup").await;
     }

@@ -2,7 +2,7 @@
 
 use rustix::process::Signal;
 
-use super::{deployment, moved, pay, repeat};
+use super::{deployment, elected, moved, pay, repeat};
 use crate::{
     shared::{Gateway, Upstream},
     support::{Database, Ensemble, Fate, Kind, Link},
@@ -28,7 +28,7 @@ pub(super) async fn keeps_answers_where_all_gateways_find_them(ensemble: &Ensemb
     let deployment = deployment(ensemble, &upstream, &database.records(&[1, 2], ""));
     let without_store = || deployment.plan().ledger("timeout: 4s");
     let link = Link::to(&deployment.ensemble).await;
-    let mover = deployment.gateway_via(&link).await;
+    let mover = elected(deployment.gateway_via(&link).await).await;
     let before = without_store().start().await;
     pay(&mover, "paid", 0..5).await;
     let name = finds(&mover, "").await;

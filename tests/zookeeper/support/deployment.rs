@@ -215,7 +215,16 @@ impl Plan<'_> {
         Self { environment: clock.environment(), ..self }
     }
 
+    /// Waits for the first session, because a gateway listens without one after `ledger.timeout`. So
+    /// gateways get their sessions in the order of their starts.
     pub(crate) async fn start(self) -> Gateway {
+        let gateway = self.start_without_session().await;
+        gateway.logged("session opened").await;
+        gateway
+    }
+
+    /// Starts a gateway that the servers may give no session.
+    pub(crate) async fn start_without_session(self) -> Gateway {
         let home = Home::new();
         let gateway = home.start_under(&self.text(), &self.environment).await;
         self.deployment.homes.lock().unwrap().push(home);
