@@ -85,9 +85,10 @@ async fn command(deployment: &Deployment, arguments: &[&str]) -> String {
 }
 
 /// Each failure takes a minute or more. Most of that is waiting, so they happen at the same time.
-#[tokio::test]
+/// One that ends blocks this thread while its servers stop, so the links of the others need their own.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_failure_of_the_record_store_runs_a_payment_twice() {
-    let ensemble = Ensemble::single("").await;
+    let ensemble = Ensemble::single("maxSessionTimeout=30000").await;
     join!(
         Box::pin(failover::loses_and_repeats_nothing(&ensemble)),
         Box::pin(killed::movers_lose_and_repeat_nothing(&ensemble)),

@@ -25,7 +25,9 @@ async fn stop(gateway: Gateway) {
 
 pub(super) async fn keeps_answers_where_all_gateways_find_them(ensemble: &Ensemble) {
     let (database, upstream) = (Database::new().await, Upstream::start());
-    let deployment = deployment(ensemble, &upstream, &database.records(&[1, 2], ""));
+    // If the mover lost its session, a gateway without the store would be elected, and log nothing.
+    let records = database.records(&[1, 2], "").replace("overlap: 20s", "overlap: 60s");
+    let deployment = deployment(ensemble, &upstream, &records).session_timeout("30s");
     let without_store = || deployment.plan().ledger("timeout: 4s");
     let link = Link::to(&deployment.ensemble).await;
     let mover = elected(deployment.gateway_via(&link).await).await;
