@@ -83,11 +83,19 @@ async fn servers_that_speak_tls_only_are_examined_and_counted() {
     let line = tls(&ca.certificate(), Some(&own));
     let deployment = Deployment::on(server(&ca).await, upstream.address).zookeeper(&line);
 
-    let report = examine(&deployment.plan().text()).await;
+    let server = format!("server {}", deployment.ensemble.servers()[0]);
+    // The first handshakes of a new server can take longer than `doctor` waits.
+    let answered = async {
+        loop {
+            let report = examine(&deployment.plan().text()).await;
+            if report.line(&server).contains("answers in") {
+                return report;
+            }
+        }
+    };
+    let report = soon("an answer of the server", answered).await;
     report.says("certificate ledger.zookeeper.tls.ca", "warn", &["expires", "replace the file"]);
     report.says("certificate ledger.zookeeper.tls.certificate", "ok", &["expires"]);
-    let server = format!("server {}", deployment.ensemble.servers()[0]);
-    assert!(report.line(&server).contains("answers in"));
     report.says("root", "ok", &["the first gateway can create it"]);
 
     let gateway = deployment.gateway().await;
