@@ -57,9 +57,10 @@ launch() {
     clients+=,https://$(address $((6 + $1)))
     flags+=(--cert-file "$dir/tls/certificate" --key-file "$dir/tls/key")
   fi
+  # With the default cost, a few logins at once can take a busy machine longer than a gateway waits.
   in_background "$1" etcd "${member[@]}" --initial-cluster-token "$dir" \
     --listen-peer-urls "$(peer "$1")" --listen-client-urls "$clients" --advertise-client-urls "$clients" \
-    --auto-compaction-mode periodic --auto-compaction-retention 30s "${flags[@]}"
+    --auto-compaction-mode periodic --auto-compaction-retention 30s --bcrypt-cost 4 "${flags[@]}"
 }
 
 create() {
