@@ -124,9 +124,12 @@ configure() {
   echo "$server" >"$dir/$server/data/myid"
   {
     echo "tickTime=$tick"
+    # In ticks. If the only follower fails to join a new leader, nobody serves for this long.
+    echo "initLimit=10"
     # In ticks. Long enough that a short pause of a server causes no election.
-    echo "initLimit=40"
     echo "syncLimit=20"
+    # A follower of 3.8.0 can fail to join if it gets single transactions (ZOOKEEPER-4685).
+    echo "forceSnapshotSync=true"
     echo "dataDir=$dir/$server/data"
     echo "clientPort=$((base + server))"
     echo "clientPortAddress=127.0.0.1"

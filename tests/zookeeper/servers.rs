@@ -15,9 +15,9 @@ use crate::{
     support::{Deployment, Ensemble, KazooClient, Which, show},
 };
 
-/// Gateways whose requests and leases outlast an election on a busy machine.
+/// Gateways whose requests and leases outlast several failed elections.
 async fn patient(upstream: &Upstream) -> Deployment {
-    Deployment::alone(upstream.address).await.session_timeout("30s").ledger("timeout: 25s")
+    Deployment::alone(upstream.address).await.session_timeout("1m").ledger("timeout: 50s")
 }
 
 // CURATOR-652: after an election there were two leaders.

@@ -68,7 +68,7 @@ impl Ensemble {
 
     /// Starts three more servers, which the test may break.
     pub(crate) async fn alone() -> Self {
-        Self::start(Ports::reserve().await, 3, "maxSessionTimeout=30000", Vec::new()).await
+        Self::start(Ports::reserve().await, 3, "maxSessionTimeout=60000", Vec::new()).await
     }
 
     /// Starts three more servers that are connected through `Wires`.
