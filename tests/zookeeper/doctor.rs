@@ -315,7 +315,7 @@ async fn servers_that_are_too_old_are_reported() {
     link.next(Kind::Write, Fate::Unknown);
     let report = examine(&deployment.plan().via(&link).text()).await;
     assert_eq!(report.code, Some(1), "{}", report.text);
-    report.says("root", "FAIL", &["too old", "3.8.4"]);
+    report.says("root", "FAIL", &["too old", "upgrade them"]);
 }
 
 #[tokio::test]

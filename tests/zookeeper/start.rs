@@ -107,7 +107,7 @@ async fn servers_too_old_for_the_protocol_are_refused() {
     link.next(Kind::Write, Fate::Unknown);
     let (code, log) = deployment.plan().via(&link).fail().await;
     assert_eq!(code, 1, "{log}");
-    assert!(log.contains("too old") && log.contains("3.8.4"), "{log}");
+    assert!(log.contains("too old") && log.contains("upgrade them"), "{log}");
 }
 
 #[tokio::test]

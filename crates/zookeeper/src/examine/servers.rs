@@ -14,6 +14,8 @@ use crate::{
 /// The first version with `getEphemerals`.
 const MIN_VERSION: (u32, u32, u32) = (3, 6, 0);
 
+const UPGRADE: &str = "upgrade it to 3.8.5, 3.9.4 or later";
+
 // === impl Examination ===
 
 impl Examination<'_> {
@@ -106,11 +108,11 @@ fn judge(server: &Server) -> (Severity, String) {
     };
     let after = server.round_trip.unwrap_or_default().as_secs_f64() * 1000.0;
     let state = format!("{mode}, version {version}, answers in {after:.1} ms");
-    match release(version) {
-        Some(old) if old < MIN_VERSION => (
-            Severity::Fail,
-            format!("{state}; versions before 3.6 do not work: upgrade it to 3.8.4 or later"),
-        ),
+    let release = release(version);
+    match release.and_then(|release| known_bug(release, mode)) {
+        _ if release.is_some_and(|release| release < MIN_VERSION) => {
+            (Severity::Fail, format!("{state}; versions before 3.6 do not work: {UPGRADE}"))
+        }
         _ if is_observer(server) => (
             Severity::Warn,
             format!(
@@ -118,14 +120,23 @@ fn judge(server: &Server) -> (Severity, String) {
                  too late: list only servers that vote in ledger.zookeeper.servers"
             ),
         ),
-        Some((3, 8, 0)) => (
-            Severity::Warn,
-            format!(
-                "{state}; 3.8.0 can leave a single write unanswered for seconds (ZOOKEEPER-4537, \
-                 see also ZOOKEEPER-4026): upgrade it to 3.8.4 or later"
-            ),
+        Some(bug) => (Severity::Warn, format!("{state}; this version can {bug}: {UPGRADE}")),
+        None => (Severity::Ok, state),
+    }
+}
+
+/// The worst that a server is known to do. Writes are lost only while a follower catches up.
+fn known_bug(release: (u32, u32, u32), mode: &str) -> Option<&'static str> {
+    let has_peers = mode != "standalone";
+    match release {
+        (3, 0..=7, _) | (3, 8, 0..=4) | (3, 9, 0..=1) if has_peers => {
+            Some("lose acknowledged writes in an election (ZOOKEEPER-4785)")
+        }
+        (3, 9, 3) if has_peers => Some("lose acknowledged writes in an election (ZOOKEEPER-4925)"),
+        (3, 8, 0) => Some(
+            "leave a single write unanswered for seconds (ZOOKEEPER-4537, see also ZOOKEEPER-4026)",
         ),
-        Some(_) | None => (Severity::Ok, state),
+        _ => None,
     }
 }
 
@@ -172,9 +183,19 @@ mod tests {
     #[test]
     fn versions_with_known_bugs_are_reported() {
         assert_eq!(severity_of("3.5.10"), Severity::Fail);
-        assert_eq!(severity_of("3.8.0"), Severity::Warn);
-        for good in ["3.6.0", "3.8.4", "3.9.3", "3.10.0", "4.0"] {
+        assert_eq!(judge(&server("standalone", "3.8.0")).0, Severity::Warn);
+        for good in ["3.8.5", "3.9.2", "3.9.4", "3.10.0", "4.0"] {
             assert_eq!(severity_of(good), Severity::Ok, "{good}");
+        }
+    }
+
+    #[test]
+    fn versions_that_can_lose_writes_in_an_election_are_reported() {
+        for version in ["3.6.0", "3.7.2", "3.8.0", "3.8.4", "3.9.0", "3.9.1", "3.9.3"] {
+            let (severity, detail) = judge(&server("follower", version));
+            assert_eq!(severity, Severity::Warn, "{version}");
+            assert!(detail.contains("lose acknowledged writes"), "{detail}");
+            assert!(!judge(&server("standalone", version)).1.contains("lose"), "{version}");
         }
     }
 }

@@ -124,7 +124,7 @@ impl RequestError {
             ),
             Error::InvalidAcl => ("no credentials of ledger.zookeeper.auth can own nodes", true),
             Error::Unimplemented => {
-                ("the servers are too old: upgrade them to 3.8.4 or later", true)
+                ("the servers are too old: upgrade them to the latest release", true)
             }
             Error::NotReadOnly => ("the servers are cut off from their quorum", true),
             Error::QuotaExceeded => (
