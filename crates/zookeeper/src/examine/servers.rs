@@ -14,7 +14,7 @@ use crate::{
 /// The first version with `getEphemerals`.
 const MIN_VERSION: (u32, u32, u32) = (3, 6, 0);
 
-const UPGRADE: &str = "upgrade it to 3.8.5, 3.9.4 or later";
+const UPGRADE: &str = "upgrade it to 3.9.4 or later, or within 3.8 to 3.8.5 or later";
 
 // === impl Examination ===
 
@@ -109,7 +109,7 @@ fn judge(server: &Server) -> (Severity, String) {
     let after = server.round_trip.unwrap_or_default().as_secs_f64() * 1000.0;
     let state = format!("{mode}, version {version}, answers in {after:.1} ms");
     let release = release(version);
-    match release.and_then(|release| known_bug(release, mode)) {
+    match release.and_then(known_loss) {
         _ if release.is_some_and(|release| release < MIN_VERSION) => {
             (Severity::Fail, format!("{state}; versions before 3.6 do not work: {UPGRADE}"))
         }
@@ -120,22 +120,22 @@ fn judge(server: &Server) -> (Severity, String) {
                  too late: list only servers that vote in ledger.zookeeper.servers"
             ),
         ),
-        Some(bug) => (Severity::Warn, format!("{state}; this version can {bug}: {UPGRADE}")),
-        None => (Severity::Ok, state),
+        Some(bug) if mode != "standalone" => (
+            Severity::Warn,
+            format!(
+                "{state}; this version can lose acknowledged writes in an election ({bug}): \
+                 {UPGRADE}"
+            ),
+        ),
+        Some(_) | None => (Severity::Ok, state),
     }
 }
 
-/// The worst that a server is known to do. Writes are lost only while a follower catches up.
-fn known_bug(release: (u32, u32, u32), mode: &str) -> Option<&'static str> {
-    let has_peers = mode != "standalone";
+/// The bug by which this release can lose acknowledged writes, while a follower catches up.
+fn known_loss(release: (u32, u32, u32)) -> Option<&'static str> {
     match release {
-        (3, 0..=7, _) | (3, 8, 0..=4) | (3, 9, 0..=1) if has_peers => {
-            Some("lose acknowledged writes in an election (ZOOKEEPER-4785)")
-        }
-        (3, 9, 3) if has_peers => Some("lose acknowledged writes in an election (ZOOKEEPER-4925)"),
-        (3, 8, 0) => Some(
-            "leave a single write unanswered for seconds (ZOOKEEPER-4537, see also ZOOKEEPER-4026)",
-        ),
+        (3, 0..=7, _) | (3, 8, 0..=4) | (3, 9, 0..=1) => Some("ZOOKEEPER-4785"),
+        (3, 9, 3) => Some("ZOOKEEPER-4925"),
         _ => None,
     }
 }
@@ -183,7 +183,6 @@ mod tests {
     #[test]
     fn versions_with_known_bugs_are_reported() {
         assert_eq!(severity_of("3.5.10"), Severity::Fail);
-        assert_eq!(judge(&server("standalone", "3.8.0")).0, Severity::Warn);
         for good in ["3.8.5", "3.9.2", "3.9.4", "3.10.0", "4.0"] {
             assert_eq!(severity_of(good), Severity::Ok, "{good}");
         }
@@ -195,7 +194,7 @@ mod tests {
             let (severity, detail) = judge(&server("follower", version));
             assert_eq!(severity, Severity::Warn, "{version}");
             assert!(detail.contains("lose acknowledged writes"), "{detail}");
-            assert!(!judge(&server("standalone", version)).1.contains("lose"), "{version}");
+            assert_eq!(judge(&server("standalone", version)).0, Severity::Ok, "{version}");
         }
     }
 }
