@@ -10,6 +10,7 @@ use super::{
     Settings,
     layout::{self, Layout},
     link::Link,
+    logins::Logins,
     messages::{MemberStatus, Txn},
     pager::{Pager, Span},
 };
@@ -21,6 +22,7 @@ use crate::{
 #[derive(Debug)]
 pub(super) struct Connection {
     servers: Servers<Link>,
+    logins: Logins,
     keys: Keys,
 }
 
@@ -56,12 +58,12 @@ impl Connection {
             pager: Pager::default(),
             was_full: None,
         };
-        Self { servers: Servers::new(&settings.hosts), keys }
+        Self { servers: Servers::new(&settings.hosts), logins: Logins::default(), keys }
     }
 
     async fn link(&mut self) -> Result<(&mut Link, &mut Keys), StoreError> {
         let settings = &self.keys.settings;
-        let link = self.servers.link(|host| Link::open_voter(settings, host)).await?;
+        let link = self.servers.link(|host| self.logins.open(settings, host)).await?;
         Ok((link, &mut self.keys))
     }
 }

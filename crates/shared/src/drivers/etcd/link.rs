@@ -62,6 +62,13 @@ impl Link {
         settings: &Settings,
         host: String,
     ) -> Result<(Self, StatusReply), StoreError> {
+        let mut link = Self::reach(settings, host).await?;
+        let status = link.enter().await?;
+        Ok((link, status))
+    }
+
+    /// Connects to a member, and waits for a first answer. A refusal counts as one.
+    pub(super) async fn reach(settings: &Settings, host: String) -> Result<Self, StoreError> {
         let transport = Transport {
             section: "ledger.etcd",
             tls: settings.tls.as_ref(),
@@ -85,25 +92,31 @@ impl Link {
             token: None,
             needs_leader: false,
         };
-        link.log_in().await?;
-        let status = link.call(&MemberStatus {}).await?;
+        drop(link.exchange(&MemberStatus {}).await?);
+        Ok(link)
+    }
+
+    /// Logs in, and checks the member's release.
+    async fn enter(&mut self) -> Result<StatusReply, StoreError> {
+        self.log_in().await?;
+        let status = self.call(&MemberStatus {}).await?;
         if dial::is_older(&status.version, OLDEST_RELEASE) {
-            let (host, release) = (&link.host, &status.version);
+            let (host, release) = (&self.host, &status.version);
             let text = format!("{host} runs etcd {release}; upgrade it to 3.4 or later");
             return Err(StoreError::Unusable(text));
         }
-        Ok((link, status))
+        Ok(status)
     }
 
-    /// Connects to a member that takes writes.
-    pub(super) async fn open_voter(settings: &Settings, host: String) -> Result<Self, StoreError> {
-        let (mut link, status) = Self::open(settings, host).await?;
+    /// Logs in, and fails unless the member takes writes.
+    pub(super) async fn into_voter(mut self) -> Result<Self, StoreError> {
+        let status = self.enter().await?;
         if status.leader == 0 || status.is_learner {
             let state = if status.is_learner { "is a learner" } else { "has no leader" };
-            return Err(StoreError::Unavailable(format!("{} {state}", link.host)));
+            return Err(StoreError::Unavailable(format!("{} {state}", self.host)));
         }
-        link.needs_leader = true;
-        Ok(link)
+        self.needs_leader = true;
+        Ok(self)
     }
 
     /// The id of the cluster, as `etcdctl` shows it.

@@ -4,6 +4,7 @@ mod connection;
 mod examine;
 mod layout;
 mod link;
+mod logins;
 mod messages;
 mod pager;
 mod section;

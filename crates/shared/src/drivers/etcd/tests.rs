@@ -5,6 +5,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use oncegate_core::domain::Secret;
 use oncegate_ledger::{Password, Severity};
+use tokio::{
+    io::{self, AsyncReadExt, AsyncWriteExt},
+    net::{TcpListener, TcpStream},
+    sync::{mpsc, oneshot},
+};
 use uuid::Uuid;
 
 use super::{
@@ -159,7 +164,7 @@ async fn new_keys_stop_before_the_quota_and_return_after_a_compaction() {
 #[tokio::test]
 async fn the_alarm_of_an_exceeded_quota_stops_new_keys() {
     let (_servers, settings) = own(1, "--quota-backend-bytes 400000").await;
-    let mut other_program = Link::open_voter(&settings, settings.hosts[0].clone()).await.unwrap();
+    let (mut other_program, _) = Link::open(&settings, settings.hosts[0].clone()).await.unwrap();
     let success = vec![Operation::put(b"/other".to_vec(), vec![0; 500_000])];
     let too_much = other_program.call(&Txn { success, ..Txn::default() }).await;
     assert_unusable(too_much, "etcdctl alarm disarm");
@@ -241,6 +246,60 @@ async fn a_user_needs_only_its_prefix_and_logs_in_again_when_its_token_ends() {
     assert_unusable(settings.connect().read(&row).await, "ledger.etcd.user and password");
     let elsewhere = Settings { prefix: "/other".to_owned(), ..with("sesame") };
     assert_unusable(elsewhere.connect().read(&row).await, "docs/ledgers.md");
+}
+
+/// Settings with a proxy that holds each login, until the test sends on its channel.
+async fn with_held_logins() -> (Settings, mpsc::UnboundedReceiver<oneshot::Sender<()>>) {
+    const PASSWORD: &[u8] = b"sesame";
+    let direct = shared(format!("/{}", Uuid::new_v4()));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let hosts = vec![listener.local_addr().unwrap().to_string()];
+    let (member, (held, logins)) = (direct.hosts[0].clone(), mpsc::unbounded_channel());
+    tokio::spawn(async move {
+        while let Ok((client, _)) = listener.accept().await {
+            let (mut from, mut to) = client.into_split();
+            let (mut replies, mut server) = TcpStream::connect(&member).await.unwrap().into_split();
+            tokio::spawn(async move { io::copy(&mut replies, &mut to).await });
+            let held = held.clone();
+            tokio::spawn(async move {
+                let mut buffer = vec![0; 4096];
+                while let Ok(length @ 1..) = from.read(&mut buffer).await {
+                    if buffer[..length].windows(PASSWORD.len()).any(|it| it == PASSWORD) {
+                        let (release, released) = oneshot::channel();
+                        held.send(release).ok()?;
+                        released.await.ok()?;
+                    }
+                    server.write_all(&buffer[..length]).await.ok()?;
+                }
+                Some(())
+            });
+        }
+    });
+    let password = Some(Password::new(Secret::new(PASSWORD)));
+    (Settings { hosts, user: Some("oncegate".to_owned()), password, ..direct }, logins)
+}
+
+/// Holds all logins for three calls, and then lets one of them through.
+async fn connects_with_the_login(number: usize) {
+    let (settings, mut logins) = with_held_logins().await;
+    let mut store = settings.connect();
+    eventually("two logins", async || store.status().await.is_err() && logins.len() == 2).await;
+    store.status().await.unwrap_err();
+    let mut held: Vec<_> = std::iter::from_fn(|| logins.try_recv().ok()).collect();
+    assert_eq!(held.len(), 2, "each further login would keep the member busy");
+
+    held.remove(number).send(()).unwrap();
+    eventually("the login is used", async || store.status().await.is_ok()).await;
+}
+
+#[tokio::test]
+async fn a_login_that_a_busy_member_answers_late_is_used() {
+    connects_with_the_login(0).await;
+}
+
+#[tokio::test]
+async fn a_second_login_replaces_a_lost_one() {
+    connects_with_the_login(1).await;
 }
 
 #[tokio::test]
