@@ -11,6 +11,7 @@ mod attempt;
 mod backend;
 mod contention;
 mod core;
+mod election;
 mod entry;
 mod erasures;
 mod examine;

@@ -11,9 +11,9 @@ use zookeeper_client::CreateMode;
 
 use super::{
     core::Core,
+    election::elected,
     paths::{Sequence, name_of},
     session::{Session, prepare, request_error::RequestError},
-    sweep::elected,
 };
 
 const TARGET: &str = "oncegate::ledger::zookeeper::switch";

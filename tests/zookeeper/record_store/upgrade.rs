@@ -25,13 +25,13 @@ async fn stop(gateway: Gateway) {
 
 pub(super) async fn keeps_answers_where_all_gateways_find_them(ensemble: &Ensemble) {
     let (database, upstream) = (Database::new().await, Upstream::start());
-    // If the mover lost its session, a gateway without the store would be elected, and log nothing.
     let records = database.records(&[1, 2], "").replace("overlap: 20s", "overlap: 60s");
     let deployment = deployment(ensemble, &upstream, &records).session_timeout("30s");
     let without_store = || deployment.plan().ledger("timeout: 4s");
     let link = Link::to(&deployment.ensemble).await;
-    let mover = elected(deployment.gateway_via(&link).await).await;
+    // As in a rolling restart, the oldest gateway, which is elected to sweep, lacks the store.
     let before = without_store().start().await;
+    let mover = elected(deployment.gateway_via(&link).await).await;
     pay(&mover, "paid", 0..5).await;
     let name = finds(&mover, "").await;
     repeat(&before, "paid", 0..1).await;

@@ -9,8 +9,8 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use super::{BATCH, BATCH_INTERVAL, keys, read};
 use crate::{
     core::Core,
+    election::elected,
     session::{Session, join::join_all, request_error::RequestError},
-    sweep::elected,
 };
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);

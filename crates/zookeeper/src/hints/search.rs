@@ -16,9 +16,9 @@ use tokio::time::{MissedTickBehavior, interval, sleep};
 use super::{BATCH, BATCH_INTERVAL, count, create};
 use crate::{
     core::Core,
+    election::elected,
     paths::{self, Layout},
     session::{Session, join::join_all, request_error::RequestError},
-    sweep::elected,
 };
 
 const TARGET: &str = "oncegate::ledger::zookeeper::hints::search";

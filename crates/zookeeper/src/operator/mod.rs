@@ -22,11 +22,11 @@ use self::decide::{Decision, LockedKey};
 use super::{
     ZooKeeper,
     core::{Core, closed},
+    election::elected,
     entry::{read, unavailable},
     examine::server_status,
     hints, records,
     session::Session,
-    sweep::elected,
     watch,
 };
 

@@ -1,8 +1,8 @@
 //! Copies completed records to the store, and deletes them from ZooKeeper a while later.
 //!
-//! Only the gateway that is elected to sweep does this. If two of them believe that they are, or if
-//! one is paused at any step, nothing is lost: a copy changes nothing that exists, and a deletion
-//! fails if any record has left since its copy was verified.
+//! Only one elected gateway does this. If two of them believe that they are elected, or if one is
+//! paused at any step, nothing is lost: a copy changes nothing that exists, and a deletion fails if
+//! any record has left since its copy was verified.
 
 use std::{
     collections::{HashMap, HashSet, VecDeque},
@@ -25,10 +25,10 @@ use super::{
 use crate::{
     attempt::stored::Found,
     core::Core,
+    election::elected_to_move,
     paths::Layout,
     record_store::{Copied, StoreError},
     session::{Session, client::Node, request_error::RequestError},
-    sweep::elected,
 };
 
 const TARGET: &str = "oncegate::ledger::zookeeper::records::mover";
@@ -90,7 +90,7 @@ async fn run(core: &Core) {
     let (mut mover, mut generation) = (None, 0);
     loop {
         sleep(records.pace.interval).await;
-        let Some(session) = elected(core).await else {
+        let Some(session) = elected_to_move(core).await else {
             if mover.take().is_some() {
                 // Another gateway reports these now.
                 telemetry::records::waiting(0, 0, Duration::ZERO);

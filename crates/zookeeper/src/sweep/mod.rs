@@ -12,7 +12,8 @@ use tokio::{
 
 use super::{
     core::Core,
-    paths::{self, Layout, Sequence},
+    election::elected,
+    paths::Layout,
     session::{Session, request_error::RequestError, time::MAX_DRIFT},
 };
 
@@ -93,36 +94,6 @@ async fn run(core: &Arc<Core>) {
         }
         was_elected = elected.is_some();
     }
-}
-
-/// The session of this gateway's candidate, if that is elected.
-pub(super) async fn elected(core: &Core) -> Option<Arc<Session>> {
-    let candidate = core.sessions.all().into_iter().find(|session| session.candidate.is_some());
-    let session = candidate.filter(|session| session.is_leased())?;
-    let node = session.candidate.clone()?;
-    match is_elected(core, &session, &node).await {
-        Ok(is_elected) => is_elected.then_some(session),
-        Err(error) => {
-            tracing::debug!(
-                target: TARGET,
-                fault = %error,
-                "could not read the election of the sweeper"
-            );
-            None
-        }
-    }
-}
-
-/// Whether our node is the lowest.
-async fn is_elected(core: &Core, session: &Session, node: &str) -> Result<bool, RequestError> {
-    let gateways = session.client.children(&core.layout.gateways()).await?.unwrap_or_default();
-    let own = paths::name_of(node);
-    let Some(sequence) = Sequence::of_candidate(own).filter(|_| gateways.iter().any(|n| n == own))
-    else {
-        return Ok(false);
-    };
-    let mut candidates = gateways.iter().filter_map(|name| Sequence::of_candidate(name));
-    Ok(!candidates.any(|other| sequence.is_behind(other)))
 }
 
 /// Sweeps every key once.
