@@ -110,12 +110,13 @@ impl Link {
 
     /// Logs in, and fails unless the member takes writes.
     pub(super) async fn into_voter(mut self) -> Result<Self, StoreError> {
+        // Otherwise a member without a leader holds the login for seconds.
+        self.needs_leader = true;
         let status = self.enter().await?;
         if status.leader == 0 || status.is_learner {
             let state = if status.is_learner { "is a learner" } else { "has no leader" };
             return Err(StoreError::Unavailable(format!("{} {state}", self.host)));
         }
-        self.needs_leader = true;
         Ok(self)
     }
 

@@ -189,8 +189,13 @@ async fn a_connection_moves_to_another_member_and_needs_a_majority() {
 
     servers.run("kill 2");
     let has_no_leader =
-        async || store.status().await.is_err_and(|it| it.to_string().contains("has no leader"));
+        async || store.status().await.is_err_and(|it| it.to_string().contains("no leader"));
     eventually("the last member gives up", has_no_leader).await;
+    let password = Some(Password::new(Secret::new(&b"sesame"[..])));
+    let with_login = Settings { user: Some("oncegate".to_owned()), password, ..settings.clone() };
+    let member = Link::reach(&with_login, settings.hosts[2].clone()).await.unwrap();
+    let refusal = member.into_voter().await.unwrap_err().to_string();
+    assert!(refusal.contains("no leader"), "a login doesn't wait for a leader: {refusal}");
     assert!(matches!(store.read(&["before".into()]).await, Err(StoreError::Unavailable(_))));
     assert_finds(&settings, Severity::Fail, "start a majority").await;
 }
