@@ -341,7 +341,7 @@ groups:
             with new keys get 503.
           steps: >-
             1. `oncegate doctor` shows why PostgreSQL accepts no writes. 2. Check its disk, and
-            whether there is a primary. 3. The gateway then continues by itself.
+            whether there is a primary. 3. Restart any gateway that lacks `ledger.records` with it.
           runbook_url: docs/runbook.md#oncegaterecordswait
 
       - alert: OncegateRecordsLate
@@ -352,7 +352,7 @@ groups:
           description: >-
             They should leave for PostgreSQL after a minute. ZooKeeper needs more and more memory.
           steps: >-
-            1. The log of the elected gateway says why they stay. 2. Usually a gateway without
+            1. One gateway's log says why they stay. 2. Usually a gateway without
             `ledger.records` is still running, or PostgreSQL accepts no writes.
           runbook_url: docs/runbook.md#oncegaterecordslate
 

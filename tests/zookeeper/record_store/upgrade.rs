@@ -26,6 +26,7 @@ async fn stop(gateway: Gateway) {
 pub(super) async fn keeps_answers_where_all_gateways_find_them(ensemble: &Ensemble) {
     let (database, upstream) = (Database::new().await, Upstream::start());
     let records = database.records(&[1, 2], "").replace("overlap: 20s", "overlap: 60s");
+    // The mover must keep its session while the link holds a request.
     let deployment = deployment(ensemble, &upstream, &records).session_timeout("30s");
     let without_store = || deployment.plan().ledger("timeout: 4s");
     let link = Link::to(&deployment.ensemble).await;

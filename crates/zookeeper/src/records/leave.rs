@@ -151,7 +151,7 @@ impl Departures {
     }
 
     /// Whether every session of every gateway names this store.
-    async fn all_use_the_store(
+    pub(super) async fn all_use_the_store(
         &mut self,
         records: &Records,
         session: &Session,

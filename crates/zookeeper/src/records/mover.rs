@@ -272,8 +272,10 @@ impl Mover {
             oldest = oldest.max(seen.since.elapsed());
         }
         telemetry::records::waiting(number, records.pace.max_waiting, oldest);
-        let is_full = number > records.pace.max_waiting;
         let node = records.refresh(session).await?;
+        // Nothing can leave before a rolling restart has ended, and payments must not wait for that.
+        let is_full = number > records.pace.max_waiting
+            && self.departures.all_use_the_store(records, session, &node).await?;
         let is_due = self.reported_at.is_none_or(|at| at.elapsed() >= REPORT_INTERVAL);
         let is_news = is_full != node.moved.is_full || (is_due && number != node.moved.waiting);
         if is_news {

@@ -250,6 +250,18 @@ async fn new_keys_are_refused_when_too_many_answers_wait() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn new_keys_run_while_answers_wait_for_a_gateway_without_the_store() {
+    let (root, store) = (new_root(), Arc::new(Memory::new()));
+    let _before = start(settings(&root)).await;
+    let mut gateway = start(with_records(&root, &store, Pace { max_waiting: 1, ..BY_HAND })).await;
+    gateway.complete(1).await;
+    gateway.complete(2).await;
+    gateway.round().await;
+    assert_eq!(gateway.moved().await.moved.waiting, 2);
+    gateway.complete(3).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_the_store_only_keys_that_zookeeper_knows_are_answered() {
     let store = Arc::new(Memory::new());
     let settings = with_records(&new_root(), &store, BY_HAND);
