@@ -14,7 +14,7 @@ from pathlib import Path
 
 import exports
 from harness import FOUND, PATIENCE, Api, Gateway, ending, run, until
-from stores import Embedded, RecordStore, pack, store_of, unpack
+from stores import Embedded, Postgres, RecordStore, pack, store_of, unpack
 
 # The keys of a route, unless it has its own. Each route also gets `killed`.
 KEYS = ["paid", "broken"]
@@ -306,6 +306,16 @@ def go_on(ledger: Ledger, gateway: Gateway) -> None:
     take_over(ledger, gateway)
 
 
+def replace_function(ledger: Ledger, gateway: Gateway) -> None:
+    """The owner of a database may install today's `apply` while a gateway runs."""
+    schema = run(ledger.binary, "ledger", "schema")
+    [statement] = re.findall(r"(?s)CREATE OR REPLACE FUNCTION \S+apply\(.*?\$\$;", schema)
+    ledger.store.execute(statement.encode())
+    for key in ("new", "newer", "newer"):
+        assert gateway.pay("raw", key)["status"] == 201
+        assert ledger.api.executions["/raw", key] == 1
+
+
 def check(ledger):
     cases = cases_of(ledger.folder)
     ledger.store.restore(ledger.folder)
@@ -318,6 +328,8 @@ def check(ledger):
                 compare(gateway, case)
             if is_second:
                 go_on(ledger, gateway)
+            if is_second and isinstance(ledger.store, Postgres):
+                replace_function(ledger, gateway)
 
 
 def check_export(ledger: Ledger) -> None:
