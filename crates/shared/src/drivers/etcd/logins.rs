@@ -28,7 +28,7 @@ impl Logins {
         let late = StoreError::Unavailable(format!("{host} did not finish the login"));
         let mut hosts = self.0.lock().await;
         let running = hosts.entry(host.clone()).or_default();
-        // Errors that nobody has waited for can be outdated.
+        // Skip logins that failed in the meantime: the member may have recovered since.
         let mut ended = std::iter::from_fn(|| running.try_join_next()).flatten().flatten();
         let link = if let Some(link) = ended.find(|link| !link.is_closed()) {
             link
