@@ -19,7 +19,7 @@
 #
 # ROUNDS=3 DURATION=5 IN_FLIGHT=64 WARM=20
 # ONCEGATE=FILE BARE=FILE   the programs; by default the script builds them
-# ONCEGATE_ZK_TICK, ONCEGATE_ZK_CLASSPATH, ...   see tests/ensemble.sh
+# ONCEGATE_ZK_TICK, ONCEGATE_ZK_CLASSPATH, ...   see tests/servers/ensemble.sh
 #
 # Uses the ports 18080 to 18090 and 18160 to 18199 on loopback. Needs wrk, curl and nginx; as root
 # on Debian it installs them. Fails if a request fails, or if the upstream runs requests too often

@@ -24,7 +24,7 @@ stop_gateways() {
 destroy_servers() {
   local script
   for script in ensemble postgres redis etcd; do
-    [ ! -d "$dir/$script" ] || "tests/$script.sh" destroy
+    [ ! -d "$dir/$script" ] || "tests/servers/$script.sh" destroy
   done
 }
 clean_up() {
@@ -74,18 +74,18 @@ start_upstream() {
 # Starts the upstream and the ensemble. Sets `servers` to the addresses of the ensemble.
 start_servers() {
   start_upstream
-  tests/ensemble.sh start
-  servers=$(tests/ensemble.sh servers)
+  tests/servers/ensemble.sh start
+  servers=$(tests/servers/ensemble.sh servers)
 }
 
-sql() { tests/postgres.sh sql 1 "$1" oncegate; }
+sql() { tests/servers/postgres.sh sql 1 "$1" oncegate; }
 
 # Starts PostgreSQL. Sets `postgres` to its address.
 start_record_store() {
-  tests/postgres.sh start
-  tests/postgres.sh sql 1 "CREATE DATABASE oncegate"
+  tests/servers/postgres.sh start
+  tests/servers/postgres.sh sql 1 "CREATE DATABASE oncegate"
   sql "$("$program" records schema)"
-  postgres=$(tests/postgres.sh servers)
+  postgres=$(tests/servers/postgres.sh servers)
 }
 
 # load PORT SECONDS CONNECTIONS MODE NONCE: sends requests and prints the figures.

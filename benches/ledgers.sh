@@ -58,10 +58,10 @@ done
 start_store() {
   case $1 in
   embedded) rm -f "$dir/oncegate.redb" ;;
-  zookeeper) tests/ensemble.sh start ;;
-  *) "tests/$1.sh" start ;;
+  zookeeper) tests/servers/ensemble.sh start ;;
+  *) "tests/servers/$1.sh" start ;;
   esac
-  [ "$1" != postgres ] || tests/postgres.sh sql 1 "CREATE DATABASE oncegate"
+  [ "$1" != postgres ] || tests/servers/postgres.sh sql 1 "CREATE DATABASE oncegate"
 }
 
 # use KIND [NAME]: sets `ledger` to its section, and `config` to a file with it.
@@ -70,10 +70,10 @@ use() {
   store=${1/zookeeper/ensemble}
   case $1 in
   embedded) fields="path: $dir/$name.redb" ;;
-  zookeeper) fields="servers: [$(tests/ensemble.sh servers)], root: /$name" ;;
-  postgres) fields="hosts: [$(tests/postgres.sh servers)], database: $name, user: postgres" ;;
-  redis) fields="hosts: [$(tests/redis.sh servers)], prefix: $name" ;;
-  etcd) fields="hosts: [$(tests/etcd.sh servers)], prefix: /$name, quota: 8GiB" ;;
+  zookeeper) fields="servers: [$(tests/servers/ensemble.sh servers)], root: /$name" ;;
+  postgres) fields="hosts: [$(tests/servers/postgres.sh servers)], database: $name, user: postgres" ;;
+  redis) fields="hosts: [$(tests/servers/redis.sh servers)], prefix: $name" ;;
+  etcd) fields="hosts: [$(tests/servers/etcd.sh servers)], prefix: /$name, quota: 8GiB" ;;
   esac
   ledger="{ ${more:-}kind: $1, $1: { $fields } }"
   config=$dir/${2:-$1}.yaml
@@ -101,7 +101,7 @@ note() { tee -a "$dir/all" | awk -F '\t' '{ printf "  %s: %.0f/s\n", $1, $2 }' >
 warm_up() { [ "$1" != zookeeper ] || duration=${WARM:-20} measure warm-up 1; }
 
 bare_zookeeper() {
-  "$bare" "$(tests/ensemble.sh servers)" "$in_flight" "$duration" |
+  "$bare" "$(tests/servers/ensemble.sh servers)" "$in_flight" "$duration" |
     awk -v OFS='\t' '{ print "zookeeper bare", $2 * 1e6 / $3 }' | note
 }
 
@@ -219,14 +219,14 @@ fail_over() {
   use "$1"
   quietly "$program" ledger init --config "$config" >/dev/null
   start_gateways 1
-  "tests/$1.sh" replicated 2
-  "tests/$1.sh" detach 2
+  "tests/servers/$1.sh" replicated 2
+  "tests/servers/$1.sh" detach 2
   before=$(executed)
   while (($(executed) - before < ${LOST:-10000} + 100)); do
     load "$first_port" 1 "$in_flight" fresh "lost-$2-$((++measurements))" >/dev/null
   done
-  "tests/$1.sh" kill 1
-  "tests/$1.sh" promote 2
+  "tests/servers/$1.sh" kill 1
+  "tests/servers/$1.sh" promote 2
   began=$EPOCHREALTIME
   until pays "after-$2"; do ((${EPOCHREALTIME%.*} - ${began%.*} < 60)) || fail "no payment: $(cat "$dir/log-0")"; done
   restored=$(curl -fs "127.0.0.1:$((first_port + 1))/metrics" | awk '$1 == "oncegate_store_restored_keys_total" { print $2 }')

@@ -23,10 +23,10 @@ dir=$(mktemp -d) pid=''
 export ONCEGATE_ZK_PORT=${ONCEGATE_ZK_PORT:-18160} ONCEGATE_ZK_SERVERS=1 ONCEGATE_ZK_TICK=2000
 export ONCEGATE_ZK_DIR=$dir/zookeeper
 public=127.0.0.1:$((ONCEGATE_ZK_PORT + 28)) admin=127.0.0.1:$((ONCEGATE_ZK_PORT + 29))
-trap 'stop "$pid"; tests/ensemble.sh destroy; rm -rf "$dir"' EXIT
+trap 'stop "$pid"; tests/servers/ensemble.sh destroy; rm -rf "$dir"' EXIT
 trap 'exit 130' INT TERM
-tests/ensemble.sh start >/dev/null
-servers=$(tests/ensemble.sh servers)
+tests/servers/ensemble.sh start >/dev/null
+servers=$(tests/servers/ensemble.sh servers)
 mkfifo "$dir/events"
 
 # configuration ROUTES HOURS: prints a file for `ledger` and `shape` with this retention.

@@ -6,7 +6,7 @@
 #
 # MINUTES=10 RATE=500 CONNECTIONS=64   RATE is the number of new keys per second
 # ONCEGATE=FILE                        the program; by default the script builds it
-# ONCEGATE_ZK_HEAP, ...                see tests/ensemble.sh
+# ONCEGATE_ZK_HEAP, ...                see tests/servers/ensemble.sh
 #
 # The columns: new keys since the start; nodes in ZooKeeper; their data, and the heap of a server after a
 # garbage collection (needs jcmd); rows in PostgreSQL; their size with the index; the size of its log.
@@ -34,7 +34,7 @@ heap() {
 }
 
 # counter NAME: prints a counter of server 1.
-counter() { tests/ensemble.sh mntr 1 | awk -v name="$1" '$1 == name { print $2 }'; }
+counter() { tests/servers/ensemble.sh mntr 1 | awk -v name="$1" '$1 == name { print $2 }'; }
 
 # Prints the columns of one line, without the minute.
 sample() {

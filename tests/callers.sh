@@ -9,7 +9,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/callers"
 {
   flock 9
   if ! command -v node || ! cmp -s package-lock.json node_modules/.installed; then
-    ../packages.sh nodejs=node npm openssl 9<&-
+    ../servers/install.sh languages 9<&-
     npm ci --loglevel=error --ignore-scripts --no-audit --no-fund
     cp package-lock.json node_modules/.installed
   fi

@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 . tests/tools.sh
-. tests/ports.sh
+. tests/servers/ports.sh
 trap 'rm -rf -- "$work"' EXIT
 reserve_ports port
 export CARGO_TARGET_DIR=$target/install CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0

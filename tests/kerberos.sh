@@ -11,15 +11,15 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # shellcheck source-path=SCRIPTDIR source=tools.sh
 source tests/tools.sh
-# shellcheck source-path=SCRIPTDIR source=ports.sh
-source tests/ports.sh
+# shellcheck source-path=SCRIPTDIR source=servers/ports.sh
+source tests/servers/ports.sh
 
 export ONCEGATE_ZK_DIR=$work/zookeeper ONCEGATE_ZK_SERVERS=1
 pids=()
 clean_up() {
   ((${#pids[@]} == 0)) || kill -KILL "${pids[@]}" 2>/dev/null || true
   wait 2>/dev/null || true
-  [[ ! -d $ONCEGATE_ZK_DIR ]] || tests/ensemble.sh destroy
+  [[ ! -d $ONCEGATE_ZK_DIR ]] || tests/servers/ensemble.sh destroy
   rm -rf -- "$work"
 }
 trap clean_up EXIT
@@ -96,7 +96,7 @@ END
 export JDK_JAVA_OPTIONS="-Djava.security.auth.login.config=$work/jaas.conf -Djava.security.krb5.conf=$KRB5_CONFIG"
 ONCEGATE_ZK_CONFIG="authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider
 sessionRequireClientSASLAuth=true
-maxSessionTimeout=20000" tests/ensemble.sh start
+maxSessionTimeout=20000" tests/servers/ensemble.sh start
 
 "$program" demo --api "$api" --listen "127.0.0.1:$(port 54)" --admin "127.0.0.1:$(port 55)" >/dev/null 2>&1 &
 pids+=($!)
@@ -182,7 +182,7 @@ fi
 
 outlast_tickets
 before=$(tickets)
-tests/ensemble.sh restart 1
+tests/servers/ensemble.sh restart 1
 within 30 "the reconnection" logged 'session connected'
 charge second 201 2
 charge first 201 2
@@ -192,7 +192,7 @@ ok "after its ticket has expired, a session reconnects with a new one"
 
 outlast_tickets
 kill -STOP "$kdc"
-tests/ensemble.sh restart 1
+tests/servers/ensemble.sh restart 1
 within 60 "the end of the lease" logged 'session lost'
 # The client library logs this when GSSAPI gives up.
 ! logged 'fail to open sasl session' || fail "the lease waited for the KDC: $(cat "$work/gateway.log")"

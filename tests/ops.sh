@@ -22,8 +22,8 @@ work=$(mktemp -d "${TMPDIR:-/tmp}/oncegate-ops.XXXXXX")
 finish() {
   ((${#pids[@]} == 0)) || kill "${pids[@]}" 2>/dev/null || true
   wait
-  [[ -z ${ONCEGATE_ZK_DIR:-} ]] || tests/ensemble.sh destroy
-  [[ -z ${third:-} ]] || tests/postgres.sh destroy
+  [[ -z ${ONCEGATE_ZK_DIR:-} ]] || tests/servers/ensemble.sh destroy
+  [[ -z ${third:-} ]] || tests/servers/postgres.sh destroy
   rm -rf "$work"
 }
 trap finish EXIT
@@ -128,7 +128,7 @@ start() {
   program=$program/debug/oncegate
   # The same build as in the step `test` of .ci/run.
   cargo test --locked --no-run --quiet --test config
-  tests/ensemble.sh start
+  tests/servers/ensemble.sh start
   sed "s/22181/$((base + 1))/; s/22182/$((base + 2))/; s/22183/$((base + 3))/" \
     config/local-ensemble.yaml >"$work/gateway.yaml"
   cat >>"$work/gateway.yaml" <<ROUTE
@@ -155,8 +155,8 @@ ROUTE
   third=$((base + 70))
   # The server runs as a user of its own.
   chmod o+x "$work"
-  tests/postgres.sh start
-  tests/postgres.sh sql 1 "CREATE ROLE oncegate LOGIN; CREATE DATABASE oncegate OWNER oncegate"
+  tests/servers/postgres.sh start
+  tests/servers/postgres.sh sql 1 "CREATE ROLE oncegate LOGIN; CREATE DATABASE oncegate OWNER oncegate"
   DATABASE_URL=postgres://oncegate@127.0.0.1:$((base + 61))/oncegate LISTEN=127.0.0.1:$third \
     ADMIN=127.0.0.1:$((third + 5)) UPSTREAM=http://127.0.0.1:$api \
     background "gateway-$third" "$program" serve --init --config config/postgres.yaml
@@ -252,8 +252,8 @@ check_live() {
   echo "ops: two alerts fired, $asked queries returned data, and each of $keys keys ran once"
 }
 
-# shellcheck source=tests/ports.sh
-. tests/ports.sh
+# shellcheck source=tests/servers/ports.sh
+. tests/servers/ports.sh
 tests/packages.sh prometheus=promtool jq curl
 case ${1:-all} in
 files) check_files ;;

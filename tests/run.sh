@@ -14,7 +14,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-. tests/ports.sh
+. tests/servers/ports.sh
 
 # Most tests wait for servers, so two cores are enough for four at once.
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-4}
@@ -61,11 +61,11 @@ provide() {
 # A hundred ports are for ensembles and PostgreSQL, and a hundred for the other stores.
 [[ -n ${ONCEGATE_ZK_PORT:-} ]] || reserve_ports ONCEGATE_ZK_PORT
 [[ -n ${ONCEGATE_STORES_PORT:-} ]] || reserve_ports ONCEGATE_STORES_PORT
-provide ZK tests/ensemble.sh "$ONCEGATE_ZK_PORT"
-provide PG tests/postgres.sh $((ONCEGATE_ZK_PORT + 90))
-provide REDIS tests/redis.sh "$ONCEGATE_STORES_PORT"
-provide ETCD tests/etcd.sh $((ONCEGATE_STORES_PORT + 10))
-tests/packages.sh pgbouncer=/usr/sbin/pgbouncer
+provide ZK tests/servers/ensemble.sh "$ONCEGATE_ZK_PORT"
+provide PG tests/servers/postgres.sh $((ONCEGATE_ZK_PORT + 90))
+provide REDIS tests/servers/redis.sh "$ONCEGATE_STORES_PORT"
+provide ETCD tests/servers/etcd.sh $((ONCEGATE_STORES_PORT + 10))
+tests/servers/install.sh
 
 cargo test --locked "$@"
 

@@ -19,8 +19,8 @@ shift 2
 (($#)) || set -- zookeeper postgres
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# shellcheck source=tests/ports.sh
-. tests/ports.sh
+# shellcheck source=tests/servers/ports.sh
+. tests/servers/ports.sh
 [[ -n ${ONCEGATE_UPGRADE_PORT:-} ]] || reserve_ports ONCEGATE_UPGRADE_PORT
 port=$ONCEGATE_UPGRADE_PORT
 work=$(mktemp -d)
@@ -33,8 +33,8 @@ chmod go+x "$work"
 
 clean_up() {
   local status=$?
-  tests/ensemble.sh destroy
-  tests/postgres.sh destroy
+  tests/servers/ensemble.sh destroy
+  tests/servers/postgres.sh destroy
   if ((status != 0)) && compgen -G "$work/*/gateway.log" >/dev/null; then
     echo "FAIL  tests/upgrade.sh: the logs are in $work" >&2
   else
@@ -48,12 +48,12 @@ trap 'exit 143' TERM HUP
 for kind in "$@"; do
   case $kind in
   zookeeper)
-    servers=tests/ensemble.sh
+    servers=tests/servers/ensemble.sh
     $servers start
     settings="servers: [$($servers servers)]"
     ;;
   postgres)
-    servers=tests/postgres.sh
+    servers=tests/servers/postgres.sh
     $servers start
     $servers sql 1 'CREATE ROLE oncegate LOGIN; CREATE DATABASE oncegate OWNER oncegate'
     settings="hosts: [$($servers servers)]"

@@ -18,8 +18,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # shellcheck source=tests/week/install.sh
 . tests/week/install.sh
-# shellcheck source=tests/ports.sh
-. tests/ports.sh
+# shellcheck source=tests/servers/ports.sh
+. tests/servers/ports.sh
 
 # Only the tests of the middlewares need the example.
 [[ $# != 0 && $1 != middlewares ]] && needs_example= || needs_example=yes
@@ -45,19 +45,19 @@ clean_up() {
     cp "$work"/*.log "$target/week-logs"
     echo "FAIL  tests/week.sh: the logs are in $target/week-logs" >&2
   fi
-  tests/ensemble.sh destroy
-  tests/postgres.sh destroy
+  tests/servers/ensemble.sh destroy
+  tests/servers/postgres.sh destroy
   rm -rf -- "$work"
 }
 trap clean_up EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 
-tests/postgres.sh start
+tests/servers/postgres.sh start
 if [[ -n $needs_example ]]; then
   "$python" tests/week/middlewares.py "${@:2}"
 fi
 if [[ ${1:-} != middlewares ]]; then
-  tests/ensemble.sh start
-  ONCEGATE_TEST_ZK=$(tests/ensemble.sh servers) "$python" tests/week/week.py "$@"
+  tests/servers/ensemble.sh start
+  ONCEGATE_TEST_ZK=$(tests/servers/ensemble.sh servers) "$python" tests/week/week.py "$@"
 fi

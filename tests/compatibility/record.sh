@@ -15,7 +15,7 @@ binary=$(realpath -e "$1")
 folder=$(realpath -e "$2")
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-. tests/ports.sh
+. tests/servers/ports.sh
 
 started=()
 destroy() { for script in "${started[@]}"; do "$script" destroy; done; }
@@ -43,10 +43,10 @@ record() {
 }
 
 reserve_ports ONCEGATE_ZK_PORT
-start ZK tests/ensemble.sh "$ONCEGATE_ZK_PORT" 1
-start PG tests/postgres.sh $((ONCEGATE_ZK_PORT + 40)) 2
-start REDIS tests/redis.sh $((ONCEGATE_ZK_PORT + 50)) 2
-start ETCD tests/etcd.sh $((ONCEGATE_ZK_PORT + 60)) 1
+start ZK tests/servers/ensemble.sh "$ONCEGATE_ZK_PORT" 1
+start PG tests/servers/postgres.sh $((ONCEGATE_ZK_PORT + 40)) 2
+start REDIS tests/servers/redis.sh $((ONCEGATE_ZK_PORT + 50)) 2
+start ETCD tests/servers/etcd.sh $((ONCEGATE_ZK_PORT + 60)) 1
 
 record ledgers.py zookeeper-records zookeeper postgres redis etcd embedded
 # A move takes long to check, and these ledgers store it as they did in e9ff9d30.

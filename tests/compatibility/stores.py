@@ -88,7 +88,7 @@ class ZooKeeper(Store):
 
 class Postgres(Store):
     DUMP = "rows.gz"
-    KIND, SCRIPT = "PG", ROOT / "tests/postgres.sh"
+    KIND, SCRIPT = "PG", ROOT / "tests/servers/postgres.sh"
 
     def __init__(self, work: Path) -> None:
         server, database = first_server("PG"), f"test_{uuid.uuid4().hex}"
@@ -158,7 +158,7 @@ class RecordStore(ZooKeeper):
 
 
 class Redis(Store):
-    KIND, SCRIPT = "REDIS", ROOT / "tests/redis.sh"
+    KIND, SCRIPT = "REDIS", ROOT / "tests/servers/redis.sh"
 
     # The other stores have `after_restart: trust`.
     needs_accepted_loss = True

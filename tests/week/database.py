@@ -22,7 +22,7 @@ def connect(name: str) -> psycopg.Connection[Any]:
 
 
 def control(command: Literal["stop", "restart"]) -> None:
-    subprocess.run([ROOT / "tests/postgres.sh", command, "1"], check=True)
+    subprocess.run([ROOT / "tests/servers/postgres.sh", command, "1"], check=True)
 
 
 class Database:

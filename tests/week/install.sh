@@ -15,8 +15,7 @@ install_packages() {
     (cd python && pip --require-hashes --requirement "$locks/requirements.txt")
 }
 
-tests/packages.sh python3 nodejs=node npm
-python3 -c 'import ensurepip' 2>/dev/null || tests/packages.sh python3-venv
+tests/servers/install.sh languages
 name=week-$(cat "$locks/package-lock.json" "$locks/requirements.txt" | sha256sum | cut -c1-12)
 fetch "$name" install_packages
 python=$tools/$name/python/bin/python

@@ -51,10 +51,10 @@ impl Kind {
     /// Its script, and the beginning of the script's variables.
     fn script(self) -> (&'static str, &'static str) {
         match self {
-            Self::Postgres => ("tests/postgres.sh", "ONCEGATE_PG"),
-            Self::Redis => ("tests/redis.sh", "ONCEGATE_REDIS"),
-            Self::Etcd => ("tests/etcd.sh", "ONCEGATE_ETCD"),
-            Self::ZooKeeper => ("tests/ensemble.sh", "ONCEGATE_ZK"),
+            Self::Postgres => ("tests/servers/postgres.sh", "ONCEGATE_PG"),
+            Self::Redis => ("tests/servers/redis.sh", "ONCEGATE_REDIS"),
+            Self::Etcd => ("tests/servers/etcd.sh", "ONCEGATE_ETCD"),
+            Self::ZooKeeper => ("tests/servers/ensemble.sh", "ONCEGATE_ZK"),
         }
     }
 }

@@ -39,7 +39,7 @@ pub(crate) enum Which {
     Number(usize),
 }
 
-const SCRIPT: &str = "tests/ensemble.sh";
+const SCRIPT: &str = "tests/servers/ensemble.sh";
 
 fn control(arguments: &[&str], environment: &[(&'static str, String)]) -> String {
     super::script::run(SCRIPT, arguments, environment)

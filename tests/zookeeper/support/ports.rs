@@ -1,4 +1,4 @@
-//! Reserves ports for the servers that a test starts, among the hundreds of `tests/ports.sh`.
+//! Reserves ports for the servers that a test starts, among the hundreds of `tests/servers/ports.sh`.
 
 use std::{
     collections::VecDeque,

@@ -24,7 +24,7 @@ struct Servers {
     folder: Option<TempDir>,
 }
 
-const SCRIPT: &str = "tests/postgres.sh";
+const SCRIPT: &str = "tests/servers/postgres.sh";
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 

@@ -33,7 +33,7 @@ pub fn hosts() -> Vec<String> {
 }
 
 pub fn script() -> Command {
-    Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/postgres.sh"))
+    Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/servers/postgres.sh"))
 }
 
 pub fn control(arguments: &[&str]) -> String {

@@ -128,7 +128,7 @@ impl OwnServers {
     }
 
     fn script(&self) -> Command {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests");
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/servers");
         let mut command = Command::new(folder.join(format!("{}.sh", self.kind)));
         let name = |end: &str| format!("ONCEGATE_{}_{end}", self.kind.to_uppercase());
         command

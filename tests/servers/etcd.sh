@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs an etcd cluster on loopback, for tests. It keeps 30 seconds of history.
 #
-# It has the commands that servers.sh lists, and these:
+# It has the commands that common.sh lists, and these:
 #
 #   etcd.sh cli N ARGUMENT...    runs etcdctl at member N
 #   etcd.sh password USER WORD   requires this password of USER, and ends its tokens
@@ -21,8 +21,8 @@ base=${ONCEGATE_ETCD_PORT:-22290}
 size=${ONCEGATE_ETCD_SERVERS:-3}
 pid_file=pid
 stop_signal=TERM
-# shellcheck source=tests/servers.sh
-. "$(dirname "${BASH_SOURCE[0]}")/servers.sh"
+# shellcheck source=tests/servers/common.sh
+. "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 export ETCDCTL_API=3
 
@@ -64,7 +64,7 @@ launch() {
 }
 
 create() {
-  "$here/packages.sh" etcd-server=etcd etcd-client=etcdctl
+  "$here/install.sh" etcd
   local server
   for server in "${all[@]}"; do mkdir "$dir/$server"; done
   start_servers "${all[@]}"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs a Redis primary and a replica on loopback, for tests. Both sync each write to the disk.
 #
-# It has the commands that servers.sh lists, and these:
+# It has the commands that common.sh lists, and these:
 #
 #   redis.sh cli N ARGUMENT...   runs redis-cli at server N
 #   redis.sh replicated N        waits until server N has what the primary has now
@@ -26,8 +26,8 @@ base=${ONCEGATE_REDIS_PORT:-22280}
 size=${ONCEGATE_REDIS_SERVERS:-2}
 pid_file=pid
 stop_signal=TERM
-# shellcheck source=tests/servers.sh
-. "$(dirname "${BASH_SOURCE[0]}")/servers.sh"
+# shellcheck source=tests/servers/common.sh
+. "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 cli() { timeout "$patience" redis-cli -e -h 127.0.0.1 -p $((base + $1)) "${@:2}"; }
 
@@ -59,7 +59,7 @@ offset() { cli "$1" INFO replication | sed -n 's/^master_repl_offset:\([0-9]*\).
 has_reached() { reports "$1" master_link_status:up && (($(offset "$1") >= $2)); }
 
 create() {
-  "$here/packages.sh" redis-server redis-tools=redis-cli
+  "$here/install.sh" redis
   local server
   for server in "${all[@]}"; do
     mkdir "$dir/$server"

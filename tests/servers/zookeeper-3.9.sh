@@ -2,7 +2,7 @@
 # Downloads ZooKeeper 3.9 from Debian 13 and prints its class path. Debian 12 has only 3.8.0, which
 # can block a single write for seconds (ZOOKEEPER-4537).
 #
-#   ONCEGATE_ZK_CLASSPATH=$(tests/zookeeper-3.9.sh [FOLDER]) tests/run.sh --test zookeeper
+#   ONCEGATE_ZK_CLASSPATH=$(tests/servers/zookeeper-3.9.sh [FOLDER]) tests/run.sh --test zookeeper
 #
 # It does not change the package lists of the machine. Debian 12's package `zookeeper` must be
 # installed, because the other jars come from there.

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs a PostgreSQL primary and a standby on loopback, for tests.
 #
-# It has the commands that servers.sh lists, and these:
+# It has the commands that common.sh lists, and these:
 #
 #   postgres.sh sql N SQL [NAME]   runs SQL at server N as its owner, in the database NAME
 #   postgres.sh replicated N       waits until server N has what the primary has now
@@ -28,22 +28,13 @@ base=${ONCEGATE_PG_PORT:-22270}
 size=${ONCEGATE_PG_SERVERS:-2}
 pid_file=postmaster.pid
 stop_signal=INT
-# shellcheck source=tests/servers.sh
-. "$(dirname "${BASH_SOURCE[0]}")/servers.sh"
+# shellcheck source=tests/servers/common.sh
+. "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 programs() {
   local newest
   newest=$(find /usr/lib/postgresql -path '*/bin/postgres' 2>/dev/null | sort -V | tail -n 1)
   dirname "${newest:-/}"
-}
-
-install_packages() {
-  [[ -x $(programs)/initdb ]] && return
-  "$here/packages.sh" postgresql-common=/etc/postgresql-common/createcluster.conf
-  # Otherwise the next package creates a server of its own.
-  ((EUID != 0)) || sed -i 's/^#\? *create_main_cluster.*/create_main_cluster = false/' \
-    /etc/postgresql-common/createcluster.conf
-  "$here/packages.sh" postgresql=/usr/share/doc/postgresql/copyright
 }
 
 # PostgreSQL refuses to run as root.
@@ -91,7 +82,7 @@ follow() {
 }
 
 create() {
-  install_packages
+  "$here/install.sh" postgres
   bin=$(programs)
   ((EUID != 0)) || chown postgres "$dir"
   # With small segments of the log, `fill` can limit the size of all files.
@@ -141,7 +132,6 @@ password() {
 
 # pooler PORT
 pooler() {
-  "$here/packages.sh" pgbouncer=/usr/sbin/pgbouncer </dev/null
   local file=$dir/pooler-$1.ini user=()
   ((EUID != 0)) || user=(-u postgres)
   cat >"$file" <<END

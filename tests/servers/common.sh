@@ -21,7 +21,7 @@
 # shellcheck shell=bash disable=SC2154 # set by those who source it
 
 here=$(dirname "${BASH_SOURCE[0]}")
-# shellcheck source=tests/ports.sh
+# shellcheck source=tests/servers/ports.sh
 . "$here/ports.sh"
 
 patience=60 # seconds, of every wait
