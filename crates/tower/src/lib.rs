@@ -3,6 +3,7 @@
 //!
 //! Turn on the feature for your ledger: `embedded`, `zookeeper`, `postgres`, `redis` or `etcd`. Then start
 //! with [`IdempotencyLayer::builder`]. Hidden modules are internal, and can change with each release.
+//! Only Linux is tested.
 //!
 //! # With axum
 //!

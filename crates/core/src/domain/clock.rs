@@ -13,6 +13,16 @@ use parking_lot::Mutex;
 use rustix::time::{ClockId, clock_gettime};
 use time::UtcDateTime;
 
+/// A clock that counts while the machine is suspended, so that no lease outlasts a sleep.
+#[cfg(not(target_vendor = "apple"))]
+const BOOT_CLOCK: ClockId = ClockId::Boottime;
+#[cfg(target_vendor = "apple")]
+const BOOT_CLOCK: ClockId = POSIX_CLOCK;
+
+/// It counts a sleep on macOS, but not on every system. So a system without either clock doesn't build.
+#[cfg(any(test, target_vendor = "apple"))]
+const POSIX_CLOCK: ClockId = ClockId::Monotonic;
+
 /// Wall time in milliseconds since the Unix epoch.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize,
@@ -117,6 +127,13 @@ impl fmt::Display for Timestamp {
 // === impl BootInstant ===
 
 impl BootInstant {
+    fn read(clock: ClockId) -> Self {
+        let now = clock_gettime(clock);
+        let seconds = u64::try_from(now.tv_sec).unwrap_or_default();
+        let nanos = u32::try_from(now.tv_nsec).unwrap_or_default();
+        Self(Duration::new(seconds, nanos))
+    }
+
     #[must_use]
     pub fn after(self, duration: Duration) -> Self {
         Self(self.0.saturating_add(duration))
@@ -165,13 +182,7 @@ impl Clock {
 
     pub fn boot(&self) -> BootInstant {
         match &self.0 {
-            Source::System => {
-                // It also counts the time while the machine is suspended.
-                let now = clock_gettime(ClockId::Boottime);
-                let seconds = u64::try_from(now.tv_sec).unwrap_or_default();
-                let nanos = u32::try_from(now.tv_nsec).unwrap_or_default();
-                BootInstant(Duration::new(seconds, nanos))
-            }
+            Source::System => BootInstant::read(BOOT_CLOCK),
             #[cfg(any(test, feature = "testing"))]
             Source::Tokio { start, .. } => BootInstant(start.elapsed()),
             #[cfg(any(test, feature = "testing"))]
@@ -220,6 +231,16 @@ mod tests {
         let first = clock.boot();
         assert!(clock.boot() >= first);
         assert!(clock.wall() > Timestamp::from_millis(1_577_836_800_000));
+    }
+
+    #[tokio::test]
+    async fn the_clock_of_each_system_counts_a_wait() {
+        let wait = Duration::from_millis(2);
+        for clock in [BOOT_CLOCK, POSIX_CLOCK] {
+            let start = BootInstant::read(clock);
+            tokio::time::sleep(wait).await;
+            assert!(BootInstant::read(clock).since(start) >= wait);
+        }
     }
 
     #[test]

@@ -6,6 +6,7 @@ pub(crate) mod id;
 mod lock;
 mod moving;
 mod open;
+mod page_cache;
 
 use std::{
     collections::BTreeSet,

@@ -18,10 +18,11 @@ use redb::{
 
 use oncegate_core::domain::{FencingToken, KeyId, Timestamp};
 use oncegate_ledger::{IdGuard, WrongLedger, transfer::Refusal};
-use rustix::fs::{Advice, fadvise};
 use uuid::Uuid;
 
-use super::{FileStore, Snapshot, Writer, boxed::Boxed, id::write_label, lock::FileLock};
+use super::{
+    FileStore, Snapshot, Writer, boxed::Boxed, id::write_label, lock::FileLock, page_cache,
+};
 use crate::store::{
     Kind, Mark, Place, Row, StoreError,
     layout::{FORMAT, FileKind, HELD, INDEX, Identity, created_at},
@@ -198,10 +199,7 @@ fn open_file(path: &Path, purpose: Purpose) -> io::Result<File> {
             options().open(path)
         }
         (Ok(file), Purpose::Recovery) => {
-            // After a failed fsync, the kernel treats pages that it could not write as clean, and
-            // the next fsync skips them. Dropping them from the cache lets the engine read what is
-            // really on the disk.
-            fadvise(&file, 0, None, Advice::DontNeed)?;
+            page_cache::match_disk(&file)?;
             Ok(file)
         }
         (opened, Purpose::Start | Purpose::Recovery) => opened,
