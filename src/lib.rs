@@ -29,9 +29,6 @@
 pub mod admin;
 #[doc(hidden)]
 pub mod app;
-#[cfg(test)]
-#[path = "../tests/certificates.rs"]
-mod certificates;
 #[doc(hidden)]
 pub mod cli;
 mod client;

@@ -8,8 +8,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tests/servers/ports.sh
 trap 'rm -rf -- "$work"' EXIT
 reserve_ports port
-export CARGO_TARGET_DIR=$target/install CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0
-quickly=(--locked --debug --config 'profile.dev.package."*".opt-level=0')
+export CARGO_TARGET_DIR=$target/install CARGO_INCREMENTAL=0
+quickly=(--locked --debug)
 
 # replays ROOT: the binary below ROOT runs the demo, which replays a charge.
 replays() {
@@ -32,7 +32,7 @@ cargo install "${quickly[@]}" --root "$work/git" --git "file://$PWD" oncegate
 replays "$work/git"
 
 git clone --quiet . "$work/clone"
-(cd "$work/clone" && cargo package --workspace --locked --no-verify)
+(cd "$work/clone" && cargo package --workspace --exclude oncegate-testing --locked --no-verify)
 mkdir "$work/crates"
 patches=()
 for package in "$CARGO_TARGET_DIR"/package/*.crate; do

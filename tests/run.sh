@@ -1,12 +1,16 @@
 #!/usr/bin/env bash
-# Runs all tests. Starts ZooKeeper, PostgreSQL, Redis and etcd on free ports before, and stops them
-# afterwards. Without arguments for cargo, it then runs week.sh, which has its own servers.
+# Runs all tests, also those that plain `cargo test` leaves out. Starts ZooKeeper, PostgreSQL, Redis and
+# etcd on free ports before, and stops them afterwards. Without arguments for cargo, it then runs week.sh.
 #
 #   tests/run.sh                                  all tests
 #   tests/run.sh --test zookeeper lost_replies    some tests; the arguments go to `cargo test`
+#   tests/run.sh --remaining                      only cargo's tests that plain `cargo test` leaves out
 #   tests/run.sh --times [ARGUMENTS]              also prints the time of each test
 #
-# ensemble.sh, postgres.sh, redis.sh and etcd.sh list the settings of the servers. To use servers that
+# As root on Debian, it installs the packages of servers/install.sh. The tests of Traefik need `traefik`
+# or `micromamba` on the PATH.
+#
+# The scripts in tests/servers list the settings of the servers. To use servers that
 # are already running, set ONCEGATE_TEST_X to their addresses, and ONCEGATE_X_DIR and ONCEGATE_X_PORT as
 # for their start. X is ZK, PG, REDIS or ETCD.
 #
@@ -16,32 +20,45 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 . tests/servers/ports.sh
 
-# Most tests wait for servers, so two cores are enough for four at once.
-export RUST_TEST_THREADS=${RUST_TEST_THREADS:-4}
+# Most tests wait for servers, so two cores are enough for six at once.
+export RUST_TEST_THREADS=${RUST_TEST_THREADS:-6}
 
-[[ $# == 0 || $* == --times ]] && runs_all=yes || runs_all=
+tests/servers/install.sh
+tests/callers.sh
+export ONCEGATE_TEST_INSTALLED=yes
+
+# The tests `program::record` write the recording of a release.
+options=(--locked --no-fail-fast) skipped=(--skip program::record)
+if traefik=$(tests/conda.sh traefik); then PATH+=:$traefik; else skipped+=(--skip traefik); fi
 
 if [[ ${1:-} == --times ]]; then
   # The option is unstable. Only the test programs get RUSTC_BOOTSTRAP, so nothing is compiled again.
   # shellcheck disable=SC2016 # the inner shell expands its own arguments
   timed='RUSTC_BOOTSTRAP=1 exec "$0" -Zunstable-options --report-time "$@"'
-  set -- --config "target.'cfg(unix)'.runner = ['sh', '-c', '$timed']" "${@:2}"
+  options+=(--config "target.'cfg(unix)'.runner = ['sh', '-c', '$timed']")
+  shift
 fi
 
-# On a busy disk, each fsync can take seconds, so that elections outlast the leases. No test needs a
-# disk: what a killed process has written stays in memory, too.
-memory=
-if [[ -z ${TMPDIR:-} && -w /dev/shm ]] && ! grep -q ' /dev/shm .*noexec' /proc/mounts &&
-  (($(df -k --output=avail /dev/shm | tail -n 1) >= 8 << 20)); then
-  memory=$(mktemp -d /dev/shm/oncegate.XXXXXX)
-  # PostgreSQL can run as another user, who must reach its folder.
-  chmod 1777 "$memory"
-  export TMPDIR=$memory
-fi
+. tests/servers/memory.sh
+data=$(mktemp -d "${TMPDIR:-/tmp}/oncegate.XXXXXX")
+# PostgreSQL can run as another user, who must reach its folder.
+chmod 1777 "$data"
+export TMPDIR=$data
 
 started=()
 destroy() { for script in "${started[@]}"; do "$script" destroy; done; }
-trap 'destroy; [[ -z $memory ]] || rm -rf -- "$memory"' EXIT
+
+# A test that was killed leaves its own servers behind. The command line of each names its folder.
+clean_up() {
+  local file pid
+  destroy || true
+  for file in "$data"/{*,.tmp*}/[1-9]/{pid,postmaster.pid}; do
+    pid=$(head -n 1 "$file" 2>/dev/null) || continue
+    if grep -qsaF "${file%/*}" "/proc/$pid/cmdline"; then kill -KILL "$pid" || true; fi
+  done
+  rm -rf -- "$data"
+}
+trap clean_up EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 
@@ -49,7 +66,7 @@ trap 'exit 143' TERM HUP
 provide() {
   local -n servers=ONCEGATE_TEST_$1 folder=ONCEGATE_$1_DIR port=ONCEGATE_$1_PORT
   [[ -z ${servers:-} ]] || return 0
-  folder=$(mktemp -d "${TMPDIR:-/tmp}/oncegate-${1,,}.XXXXXX")
+  folder=$(mktemp -d "$data/oncegate-${1,,}.XXXXXX")
   port=${port:-$3}
   export "${!folder}" "${!port}"
   started+=("$2")
@@ -65,12 +82,34 @@ provide ZK tests/servers/ensemble.sh "$ONCEGATE_ZK_PORT"
 provide PG tests/servers/postgres.sh $((ONCEGATE_ZK_PORT + 90))
 provide REDIS tests/servers/redis.sh "$ONCEGATE_STORES_PORT"
 provide ETCD tests/servers/etcd.sh $((ONCEGATE_STORES_PORT + 10))
-tests/servers/install.sh
 
-cargo test --locked "$@"
+code=0
+# run ARGUMENTS: they must contain `--`. A failure doesn't hide the later tests.
+run() { cargo test "${options[@]}" "$@" "${skipped[@]}" || code=1; }
 
-if [[ -n $runs_all ]]; then
+# These programs have `test = false`.
+programs=(--test compatibility --test stores --test zookeeper)
+case $* in
+'')
+  run -- --include-ignored
+  run "${programs[@]}" --
   destroy
   started=()
-  tests/week.sh
+  tests/week.sh || code=1
+  ;;
+--remaining)
+  run --tests -- --ignored
+  run "${programs[@]}" --
+  ;;
+*)
+  [[ " $* " =~ \ (--test|--lib|--doc|--package|-p)[\ =] ]] || set -- --tests "${programs[@]}" "$@"
+  [[ " $* " == *' -- '* ]] || set -- "$@" --
+  run "$@" --include-ignored
+  ;;
+esac
+
+if [[ -z $traefik ]]; then
+  echo "did not run: the tests of Traefik" >&2
+  [[ $code != 0 || $* != --remaining ]] || code=77
 fi
+((code == 0)) || exit "$code"

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034 # used by those who source it
-# Functions for chart.sh, console.sh, image.sh, install.sh, kerberos.sh, package.sh and sdk.sh.
+# Functions for the scripts in this folder.
 
 # `work` is deleted at the end. Downloaded programs stay in cargo's build folder.
 work=$(mktemp -d)
@@ -11,6 +11,12 @@ tools=$target/tools
 fail() {
   echo "FAIL  $*" >&2
   exit 1
+}
+
+# Ends a check that this machine can't do. .ci/run knows the exit code.
+cannot_run() {
+  echo "did not run: $*" >&2
+  exit 77
 }
 
 ok() { echo "ok    $*"; }

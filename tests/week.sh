@@ -16,6 +16,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
+. tests/servers/memory.sh
 # shellcheck source=tests/week/install.sh
 . tests/week/install.sh
 # shellcheck source=tests/servers/ports.sh

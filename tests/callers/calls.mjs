@@ -1,5 +1,5 @@
 // @ts-check
-// The other end of `NodeScript` in tests/gateway/support/node.rs.
+// The other end of `NodeScript` in tests/support/src/node.rs.
 
 import { createInterface } from "node:readline";
 

@@ -102,6 +102,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(400) })]
 
     #[test]
+    #[ignore = "is slow: run tests/run.sh"]
     fn a_file_is_refused_if_and_only_if_a_request_can_get_past_its_keyed_route(
         routes in any_routes(),
     ) {

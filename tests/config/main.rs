@@ -5,8 +5,6 @@
 #![expect(clippy::panic, clippy::unwrap_used, reason = "a test may panic")]
 
 mod bypass;
-#[path = "../certificates.rs"]
-mod certificates;
 mod many_routes;
 mod meaning;
 mod mutations;

@@ -25,12 +25,14 @@ fn in_zookeeper(text: &str) -> String {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn too_many_protected_routes_are_refused() {
     let errors = errors(&with_more_routes(5000, ""));
     assert!(errors.contains("has 5001 protected routes, and the limit is 5000"), "{errors}");
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn routes_that_do_not_fit_into_zookeeper_are_refused_only_there() {
     let text = with_more_routes(100, &"x".repeat(10_300));
     assert_eq!(errors(&text), "");

@@ -67,6 +67,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(1000) })]
 
     #[test]
+    #[ignore = "is slow: run tests/run.sh"]
     fn a_changed_example_is_read_or_explained(
         changes in proptest::collection::vec(change(), 1..6),
     ) {

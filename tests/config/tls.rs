@@ -3,8 +3,9 @@
 use std::{collections::BTreeMap, fs, path::Path, process::Command};
 
 use oncegate::config;
+use oncegate_testing::certificates::Authority;
 
-use crate::{certificates::Authority, support};
+use crate::support;
 
 const PLAIN: &str = "{ kind: embedded, embedded: { path: ledger.redb } }";
 

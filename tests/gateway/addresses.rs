@@ -8,9 +8,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use oncegate_testing::{Config, Gateway, Home, Refusing, Step, Upstream, answer, post};
 use serde_json::Value;
-
-use crate::support::{Config, Gateway, Home, Refusing, Step, Upstream, answer, post};
 
 /// Writes the addresses of `payments.test`.
 fn write(hosts: &Path, upstreams: &[Upstream]) {
@@ -30,6 +29,7 @@ async fn start(upstreams: &[Upstream]) -> (Gateway, Home, PathBuf) {
 }
 
 #[tokio::test]
+#[ignore = "needs user namespaces: run tests/run.sh"]
 async fn each_address_of_a_name_gets_a_third_and_a_failed_lookup_changes_nothing() {
     let upstreams: Vec<_> = Refusing::several(3).into_iter().map(Refusing::listen).collect();
     let (gateway, _home, hosts) = start(&upstreams).await;
@@ -49,6 +49,7 @@ async fn each_address_of_a_name_gets_a_third_and_a_failed_lookup_changes_nothing
 }
 
 #[tokio::test]
+#[ignore = "needs user namespaces: run tests/run.sh"]
 async fn a_call_ends_well_although_its_address_has_left_the_name() {
     let mut staying: Vec<_> = Refusing::several(2).into_iter().map(Refusing::listen).collect();
     let (gateway, _home, hosts) = start(&staying[..1]).await;

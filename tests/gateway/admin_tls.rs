@@ -2,13 +2,14 @@
 
 use std::{fs, net::TcpListener, path::Path};
 
+use oncegate_testing::{
+    Config, Curl, Gateway, Home, Upstream,
+    certificates::{Authority, Signed},
+    post,
+};
 use serde_json::json;
 
-use crate::{
-    certificates::{Authority, Signed},
-    keys::{CommandOutput, command},
-    support::{Config, Curl, Gateway, Home, Upstream, post},
-};
+use crate::keys::{CommandOutput, command};
 
 const HERE: &str = "IP:127.0.0.1";
 const TOKEN: &str = "the-token-of-the-admin";
@@ -54,6 +55,7 @@ async fn commands_trust_only_the_given_ca_and_never_fall_back_to_clear_text() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_new_certificate_needs_no_restart_and_its_expiry_is_reported() {
     let (old, new, upstream) = (Authority::new(), Authority::named("new"), Upstream::start());
     let own = old.sign("admin", HERE);

@@ -5,9 +5,8 @@ use std::{
     process::{Command, Stdio},
 };
 
+use oncegate_testing::{Config, Gateway, Home, Step, Upstream, post, run};
 use rustix::process::Signal;
-
-use crate::support::{Config, Gateway, Home, Step, Upstream, post, run};
 
 async fn stop(gateway: Gateway) {
     gateway.signal(Signal::TERM);

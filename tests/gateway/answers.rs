@@ -1,6 +1,6 @@
 //! The answers of the gateway itself: status, code, members and headers of each.
 
-use crate::support::{
+use oncegate_testing::{
     Answer, Client, Config, Gateway, Home, Refusing, Request, Step, Upstream, answer, get, post,
 };
 

@@ -1,17 +1,16 @@
 //! Payments through real load balancers between the gateway and the API. Their settings are those in
 //! `docs/upstreams.md`.
 
-use std::{net::SocketAddr, path::PathBuf};
+use std::net::SocketAddr;
 
+use oncegate_testing::{
+    Answer, Balancer, Config, Gateway, Home, Refusing, Request, Script, Step, Upstream, answer,
+    ask, eventually, post, soon,
+};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpListener,
     task::JoinSet,
-};
-
-use crate::support::{
-    Answer, Balancer, Config, Gateway, Home, Refusing, Request, Script, Step, Upstream, answer,
-    ask, eventually, post, soon,
 };
 
 /// The address of the load balancer in the documentation.
@@ -22,25 +21,16 @@ enum Recipe {
     Haproxy,
     Nginx,
     Caddy,
-    Traefik(PathBuf),
+    Traefik,
 }
 
 impl Recipe {
-    #[expect(clippy::print_stderr, reason = "the test runner can't show that a test was skipped")]
-    fn traefik() -> Option<Self> {
-        let binary = Balancer::find_traefik();
-        if binary.is_none() {
-            eprintln!("skipped: put traefik on the PATH, or set ONCEGATE_TEST_TRAEFIK");
-        }
-        binary.map(Self::Traefik)
-    }
-
     fn settings(&self) -> &'static str {
         let start = match self {
             Self::Haproxy => "```haproxy\n",
             Self::Nginx => "```nginx\n",
             Self::Caddy => "```caddyfile\n",
-            Self::Traefik(_) => "```yaml\n# Traefik's dynamic configuration\n",
+            Self::Traefik => "```yaml\n# Traefik's dynamic configuration\n",
         };
         let (_, block) = include_str!("../../docs/upstreams.md").split_once(start).unwrap();
         block.split_once("```").unwrap().0
@@ -54,10 +44,10 @@ impl Recipe {
             Self::Haproxy => Balancer::haproxy(self.settings(), SHOWN, &changes),
             Self::Nginx => Balancer::nginx(self.settings(), SHOWN, &changes),
             Self::Caddy => Balancer::caddy(self.settings(), SHOWN, &changes).await,
-            Self::Traefik(binary) => {
+            Self::Traefik => {
                 // A busy machine must not fail a health check.
                 changes.push(("timeout: 1s", "timeout: 30s".to_owned()));
-                Balancer::traefik(binary, self.settings(), &changes).await
+                Balancer::traefik(self.settings(), &changes).await
             }
         }
     }
@@ -66,7 +56,7 @@ impl Recipe {
     fn short_timeout(&self) -> (&'static str, &'static str) {
         match self {
             Self::Haproxy => ("server 60s", "server 200ms"),
-            Self::Nginx | Self::Caddy | Self::Traefik(_) => ("60s", "200ms"),
+            Self::Nginx | Self::Caddy | Self::Traefik => ("60s", "200ms"),
         }
     }
 }
@@ -130,7 +120,7 @@ async fn payments_during_an_outage_run_once_afterwards(recipe: &Recipe) {
     let down = Refusing::new();
     let balancer = recipe.start(down.address, &[]).await;
     let (gateway, _home) = gateway_before(&balancer).await;
-    if matches!(recipe, Recipe::Traefik(_)) {
+    if matches!(recipe, Recipe::Traefik) {
         eventually("a failed health check", async || balancer.health().await == 503).await;
     }
 
@@ -229,59 +219,68 @@ async fn an_empty_post_is_repeated_only_with_its_key(recipe: &Recipe, keep_alive
 }
 
 #[tokio::test]
+#[ignore = "needs haproxy: run tests/run.sh"]
 async fn payments_during_an_outage_behind_haproxy_run_once_afterwards() {
     payments_during_an_outage_run_once_afterwards(&Recipe::Haproxy).await;
 }
 
 #[tokio::test]
+#[ignore = "needs haproxy: run tests/run.sh"]
 async fn haproxy_never_frees_a_payment_that_reached_the_api() {
     a_payment_that_reached_the_api_stays_unknown(&Recipe::Haproxy).await;
 }
 
 #[tokio::test]
+#[ignore = "needs nginx: run tests/run.sh"]
 async fn payments_during_an_outage_behind_nginx_run_once_afterwards() {
     payments_during_an_outage_run_once_afterwards(&Recipe::Nginx).await;
 }
 
 #[tokio::test]
+#[ignore = "needs nginx: run tests/run.sh"]
 async fn nginx_never_frees_a_payment_that_reached_the_api() {
     a_payment_that_reached_the_api_stays_unknown(&Recipe::Nginx).await;
 }
 
 #[tokio::test]
+#[ignore = "needs caddy: run tests/run.sh"]
 async fn payments_during_an_outage_behind_caddy_run_once_afterwards() {
     payments_during_an_outage_run_once_afterwards(&Recipe::Caddy).await;
 }
 
 #[tokio::test]
+#[ignore = "needs caddy: run tests/run.sh"]
 async fn caddy_never_frees_a_payment_that_reached_the_api() {
     a_payment_that_reached_the_api_stays_unknown(&Recipe::Caddy).await;
 }
 
 #[tokio::test]
+#[ignore = "needs traefik: run tests/run.sh"]
 async fn payments_during_an_outage_behind_traefik_run_once_afterwards() {
-    let Some(traefik) = Recipe::traefik() else { return };
-    payments_during_an_outage_run_once_afterwards(&traefik).await;
+    payments_during_an_outage_run_once_afterwards(&Recipe::Traefik).await;
 }
 
 #[tokio::test]
+#[ignore = "needs traefik: run tests/run.sh"]
 async fn traefik_never_frees_a_payment_that_reached_the_api() {
-    let Some(traefik) = Recipe::traefik() else { return };
-    a_payment_that_reached_the_api_stays_unknown(&traefik).await;
+    a_payment_that_reached_the_api_stays_unknown(&Recipe::Traefik).await;
 }
 
 #[tokio::test]
+#[ignore = "needs caddy: run tests/run.sh"]
 async fn caddy_with_keep_alive_repeats_an_empty_post_unless_the_key_is_stripped() {
     an_empty_post_is_repeated_only_with_its_key(&Recipe::Caddy, ("keepalive off", "")).await;
 }
 
 #[tokio::test]
+#[ignore = "needs traefik: run tests/run.sh"]
 async fn traefik_with_keep_alive_repeats_an_empty_post_unless_the_key_is_stripped() {
-    let Some(traefik) = Recipe::traefik() else { return };
-    an_empty_post_is_repeated_only_with_its_key(&traefik, ("PerHost: -1", "PerHost: 9")).await;
+    an_empty_post_is_repeated_only_with_its_key(&Recipe::Traefik, ("PerHost: -1", "PerHost: 9"))
+        .await;
 }
 
 #[tokio::test]
+#[ignore = "needs haproxy: run tests/run.sh"]
 async fn without_the_header_the_same_outage_leaves_each_key_unknown() {
     let down = Refusing::new();
     let balancer = Recipe::Haproxy.start(down.address, &[]).await;

@@ -1,8 +1,7 @@
 //! Keys in JSON bodies, as the libraries of Square send them.
 
+use oncegate_testing::{Config, Gateway, Home, PaymentApi, Request, Upstream, post, run_with};
 use serde_json::json;
-
-use crate::support::{Config, Gateway, Home, PaymentApi, Request, Upstream, post, run_with};
 
 const FROM: &str = "key: { from: /idempotency_key }";
 

@@ -6,12 +6,11 @@ use std::{
     sync::atomic::{AtomicUsize, Ordering},
 };
 
-use tokio::{io::AsyncWriteExt, task::JoinSet};
-
-use crate::support::{
+use oncegate_testing::{
     Answer, Client, Config, Dice, Gateway, Received, Request, Step, Upstream, answer, get, post,
     soon,
 };
+use tokio::{io::AsyncWriteExt, task::JoinSet};
 
 const CONNECTIONS: usize = 8;
 const ROUNDS: usize = 60;

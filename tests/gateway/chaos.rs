@@ -2,13 +2,12 @@
 
 use std::net::SocketAddr;
 
-use rustix::process::Signal;
-use tokio::{net::TcpStream, task::JoinSet};
-
-use crate::support::{
+use oncegate_testing::{
     Answer, Client, Config, Gateway, KnownAnswers, Load, Step, Upstream, answer, ask, eventually,
     post, soon,
 };
+use rustix::process::Signal;
+use tokio::{net::TcpStream, task::JoinSet};
 
 /// Asserts that no key ran twice and that retries get the answer that was given.
 async fn holds(gateway: &Gateway, upstream: &Upstream, known: &KnownAnswers) {
@@ -110,6 +109,7 @@ async fn a_drain_while_clients_connect_leaves_no_key_in_doubt() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_disk_that_fills_again_and_again_under_load_runs_nothing_twice() {
     let upstream = Upstream::start();
     let config = Config::to(upstream.address).durable().ledger("timeout: 50ms");

@@ -1,6 +1,6 @@
 //! The commands and their exit codes, which scripts rely on.
 
-use crate::support::{Config, Gateway, Home, Refusing, Upstream, post, run};
+use oncegate_testing::{Config, Gateway, Home, Refusing, Upstream, post, run};
 
 #[tokio::test]
 async fn check_passes_a_file_that_can_be_used_and_warns() {

@@ -2,12 +2,12 @@
 
 use std::fs;
 
-use rustls::pki_types::{CertificateDer, pem::PemObject};
-
-use crate::{
+use oncegate_testing::{
+    Config, Curl, Gateway, Home, Upstream,
     certificates::{Authority, Signed},
-    support::{Config, Curl, Gateway, Home, Upstream, run_with},
+    run_with,
 };
+use rustls::pki_types::{CertificateDer, pem::PemObject};
 
 const SHOP: &str = "URI:spiffe://example.org/shop";
 
@@ -130,6 +130,7 @@ async fn an_operator_finds_a_key_by_the_name_in_the_certificate() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn after_a_change_of_the_authorities_connections_end_with_their_request() {
     let (old, new) = (Authority::named("old"), Authority::named("new"));
     let upstream = Upstream::holding();

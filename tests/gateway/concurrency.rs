@@ -1,8 +1,7 @@
 //! Concurrent duplicates, and clients that disconnect at any moment.
 
+use oncegate_testing::{Client, Config, Gateway, Home, Step, Upstream, answer, ask, post, soon};
 use tokio::{io::AsyncWriteExt, task::JoinSet};
-
-use crate::support::{Client, Config, Gateway, Home, Step, Upstream, answer, ask, post, soon};
 
 async fn start(upstream: &Upstream) -> (Gateway, Home) {
     Gateway::start(&Config::to(upstream.address)).await

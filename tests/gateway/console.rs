@@ -1,8 +1,7 @@
 //! What the console shows: the story of a key.
 
+use oncegate_testing::{Gateway, PaymentApi, Request, ask, payments_found as found, post};
 use serde_json::Value;
-
-use crate::support::{Gateway, PaymentApi, Request, ask, payments_found as found, post};
 
 /// A request as a browser on this machine sends it.
 fn admin(gateway: &Gateway, method: &str, target: &str) -> Request {

@@ -1,6 +1,6 @@
 //! The CORS headers of a route. `tests/console/cors.test.mjs` shows what a browser makes of them.
 
-use crate::support::{Answer, Config, Gateway, Home, Request, Step, Upstream, answer, get, post};
+use oncegate_testing::{Answer, Config, Gateway, Home, Request, Step, Upstream, answer, get, post};
 
 const SHOP: &str = "https://shop.example";
 const APP: &str = "https://app.example";

@@ -2,9 +2,8 @@
 
 use std::io::ErrorKind;
 
+use oncegate_testing::{Answer, Client, Config, Gateway, Home, Load, Step, Upstream, post, soon};
 use tokio::{io::AsyncReadExt, net::TcpListener};
-
-use crate::support::{Answer, Client, Config, Gateway, Home, Load, Step, Upstream, post, soon};
 
 async fn start(upstream: &Upstream) -> (Gateway, Home, Config) {
     let config = Config::to(upstream.address).durable();

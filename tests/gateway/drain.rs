@@ -1,9 +1,8 @@
 //! A gateway that gets SIGTERM finishes the requests in flight.
 
+use oncegate_testing::{Client, Config, Gateway, Home, Step, Upstream, eventually, get, post};
 use rustix::process::Signal;
 use tokio::net::TcpStream;
-
-use crate::support::{Client, Config, Gateway, Home, Step, Upstream, eventually, get, post};
 
 const STOPS: &str = "shutting down, draining requests in flight";
 

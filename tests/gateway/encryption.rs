@@ -1,11 +1,11 @@
 //! Stored responses are encrypted, their secrets rotate, and operators erase them.
 
+use oncegate_testing::{Config, Gateway, Home, Step, Upstream, answer, post};
 use serde_json::Value;
 
 use crate::{
     keys::{keys, start},
     redirects::moved,
-    support::{Config, Gateway, Home, Step, Upstream, answer, post},
 };
 
 const OLD: &str = "b2xkIHNlY3JldCBvZiB0aGlydHktdHdvIGJ5dGVzISE=";

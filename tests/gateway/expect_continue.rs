@@ -1,6 +1,6 @@
 //! With `expect_continue`, a request whose body never left goes to another server, or its key is free.
 
-use crate::support::{Config, Gateway, Script, Step, Upstream, answer, post};
+use oncegate_testing::{Config, Gateway, Script, Step, Upstream, answer, post};
 
 const SUSPENDED: &str = "oncegate_setting_suspended";
 

@@ -1,8 +1,7 @@
 //! When a retry is the same request, and when a caller is a different one.
 
+use oncegate_testing::{Answer, Config, Gateway, Home, Request, Upstream, post};
 use serde_json::Value;
-
-use crate::support::{Answer, Config, Gateway, Home, Request, Upstream, post};
 
 async fn start(rules: &str) -> (Upstream, Gateway, Home) {
     let upstream = Upstream::start();

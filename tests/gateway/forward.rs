@@ -1,6 +1,6 @@
 //! Which parts of a request reach the upstream, and which parts of an answer the client.
 
-use crate::support::{Client, Config, Gateway, Home, Step, Upstream, answer, get, post};
+use oncegate_testing::{Client, Config, Gateway, Home, Step, Upstream, answer, get, post};
 
 async fn start() -> (Upstream, Gateway, Home) {
     let upstream = Upstream::start();

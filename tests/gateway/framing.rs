@@ -1,13 +1,12 @@
 //! However a request is framed, the upstream gets it once and with its own body, or not at all.
 
-#[path = "../../src/server/tests/framings.rs"]
-mod framings;
-
+use oncegate_testing::{
+    Client, Config, Gateway, Upstream,
+    framings::{Framing, Reading, framings},
+    get, post,
+};
 use serde_json::Value;
 use tokio::io::AsyncWriteExt;
-
-use self::framings::{Framing, Reading, framings};
-use crate::support::{Client, Config, Gateway, Upstream, get, post};
 
 #[tokio::test]
 async fn no_request_reaches_the_upstream_inside_another() {

@@ -1,6 +1,6 @@
 //! Ordinary requests that must not get past their key.
 
-use crate::support::{Config, Gateway, Upstream, post};
+use oncegate_testing::{Config, Gateway, Upstream, post};
 
 #[tokio::test]
 async fn an_optional_key_in_a_misspelled_header_is_refused() {

@@ -5,11 +5,10 @@ use std::sync::{
     atomic::{AtomicBool, AtomicUsize, Ordering},
 };
 
-use rustix::process::Signal;
-
-use crate::support::{
+use oncegate_testing::{
     Config, Gateway, Home, Received, Refusing, Step, Upstream, answer, get, post, run, soon,
 };
+use rustix::process::Signal;
 
 const HEALTHY: &str = "oncegate_upstream_healthy";
 
@@ -73,6 +72,7 @@ async fn the_doctor_does_not_warn_of_a_server_that_announces_the_end_of_each_con
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn neither_some_failed_checks_nor_a_hundred_errors_take_a_server_out() {
     let checks = Arc::new(AtomicUsize::new(0));
     let count = Arc::clone(&checks);

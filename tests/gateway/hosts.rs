@@ -1,6 +1,6 @@
 //! No `Host`, path or method leads a request past its keyed route.
 
-use crate::support::{Config, Gateway, Home, Upstream, post};
+use oncegate_testing::{Config, Gateway, Home, Upstream, post};
 
 /// Names under which people reach a gateway besides its public one.
 const OTHER_HOSTS: [&str; 5] =

@@ -2,6 +2,11 @@
 
 use std::{fs, os::unix::fs::symlink, process::Stdio, sync::Arc, time::Duration};
 
+use oncegate_testing::{
+    Config, Curl, Gateway, Home, Request, Step, Upstream,
+    certificates::{Authority, Signed},
+    get, post, run_with, soon,
+};
 use rustls::{
     ClientConfig, RootCertStore,
     pki_types::{CertificateDer, ServerName, pem::PemObject},
@@ -12,11 +17,6 @@ use tokio::{
     process::Command,
 };
 use tokio_rustls::{TlsConnector, client::TlsStream};
-
-use crate::{
-    certificates::{Authority, Signed},
-    support::{Config, Curl, Gateway, Home, Request, Step, Upstream, get, post, run_with, soon},
-};
 
 const HANDSHAKES: &str = "oncegate_tls_handshakes_total";
 
@@ -175,6 +175,7 @@ async fn sessions_are_resumed_but_nothing_runs_as_early_data() {
 
 /// See kubernetes/kubernetes#112677.
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_new_certificate_is_used_within_seconds_and_ends_older_sessions() {
     let ca = Authority::new();
     let upstream = Upstream::start();

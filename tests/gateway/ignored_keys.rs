@@ -1,6 +1,6 @@
 //! A route that protects less than its author meant does not go unnoticed.
 
-use crate::support::{Config, Gateway, Home, Upstream, post, run};
+use oncegate_testing::{Config, Gateway, Home, Upstream, post, run};
 
 const PATTERN: &str = "/v1/payments/:id/refund";
 

@@ -1,11 +1,11 @@
 //! Tokens, keys and responses as real issuers and proxies write them.
 
+use oncegate_testing::{
+    Config, Gateway, Home, Upstream, answer, json_answer, post, run, unix_time,
+};
 use serde_json::{Value, json};
 
-use crate::{
-    jwt::{Issuer, pay},
-    support::{Config, Gateway, Home, Upstream, answer, json_answer, post, run, unix_time},
-};
+use crate::jwt::{Issuer, pay};
 
 fn verified(api: &Upstream, scope: &str, verifier: &str) -> Config {
     Config { rules: format!("verifier: shops, scope: [{scope}]"), ..Config::to(api.address) }
@@ -87,8 +87,9 @@ async fn a_scope_that_does_not_tell_callers_apart_gets_a_warning() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn each_spelling_of_the_issuer_and_each_audience_is_the_same_caller() {
-    let (mut issuer, api) = (Issuer::start().await, Upstream::start());
+    let (mut issuer, api) = (Issuer::start(), Upstream::start());
     let first = issuer.sign(json!({}), json!({})).await;
     let second = issuer.sign(json!({}), json!({ "iss": "id.test", "aud": "app" })).await;
     let foreign = issuer.sign(json!({}), json!({ "iss": "http://id.test" })).await;
@@ -111,8 +112,9 @@ async fn each_spelling_of_the_issuer_and_each_audience_is_the_same_caller() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn empty_members_of_a_key_count_as_absent_and_bearer_is_skipped_in_any_header() {
-    let (mut issuer, api) = (Issuer::start().await, Upstream::start());
+    let (mut issuer, api) = (Issuer::start(), Upstream::start());
     let token = issuer.sign(json!({}), json!({})).await;
     (issuer.keys[0]["alg"], issuer.keys[0]["key_ops"]) = (json!(null), json!([]));
     issuer.publish();
@@ -124,8 +126,9 @@ async fn empty_members_of_a_key_count_as_absent_and_bearer_is_skipped_in_any_hea
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn a_file_of_keys_is_read_in_any_encoding_and_again_at_a_reload() {
-    let (mut issuer, api, home) = (Issuer::start().await, Upstream::start(), Home::new());
+    let (mut issuer, api, home) = (Issuer::start(), Upstream::start(), Home::new());
     let old = issuer.sign(json!({ "alg": "ES256", "kid": "old" }), json!({})).await;
     let new = issuer.sign(json!({ "alg": "ES256", "kid": "new" }), json!({})).await;
     let text = format!("\u{feff}{}", json!({ "keys": issuer.keys }));
@@ -144,8 +147,9 @@ async fn a_file_of_keys_is_read_in_any_encoding_and_again_at_a_reload() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn a_shared_secret_checks_only_tokens_that_it_has_signed() {
-    let (mut issuer, api) = (Issuer::start().await, Upstream::start());
+    let (mut issuer, api) = (Issuer::start(), Upstream::start());
     let [old, new, foreign] = ["old", "new", "foreign"].map(|it| format!("{it:-<32}"));
     let jwt = json!({ "issuer": "https://id.test", "audience": "payments", "secrets": [old, new] });
     let (gateway, _home) =

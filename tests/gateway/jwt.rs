@@ -1,17 +1,13 @@
 //! The rules for JWTs, with tokens that `jose` signs.
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
+use oncegate_testing::{
+    Client, Config, Curl, Gateway, NodeScript, Request, Step, Upstream, certificates::Authority,
+    json_answer, post, unix_time,
+};
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
-
-use crate::{
-    certificates::Authority,
-    support::{
-        Client, Config, Curl, Gateway, NodeScript, Request, Step, Upstream, json_answer, post,
-        unix_time,
-    },
-};
 
 pub(crate) struct Issuer {
     jose: NodeScript,
@@ -33,8 +29,8 @@ pub(crate) fn pay(token: &str) -> Request {
 }
 
 impl Issuer {
-    pub(crate) async fn start() -> Self {
-        let jose = NodeScript::start("tokens.mjs").await;
+    pub(crate) fn start() -> Self {
+        let jose = NodeScript::start("tokens.mjs");
         Self { jose, jwks: Upstream::always(vec![Step::UntilAborted]), keys: Vec::new() }
     }
 
@@ -76,8 +72,9 @@ impl Issuer {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn tokens_of_every_algorithm_and_form_are_the_same_caller() {
-    let (mut issuer, api, mut tokens) = (Issuer::start().await, Upstream::start(), Vec::new());
+    let (mut issuer, api, mut tokens) = (Issuer::start(), Upstream::start(), Vec::new());
     for alg in ["RS384", "RS512", "PS256", "PS384", "PS512"] {
         tokens.push(issuer.sign(json!({ "alg": alg, "kid": alg }), json!({})).await);
         issuer.keys.last_mut().unwrap()["alg"] = alg.into();
@@ -106,8 +103,9 @@ async fn tokens_of_every_algorithm_and_form_are_the_same_caller() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn a_token_that_breaks_a_rule_gets_no_replay_and_no_token_is_logged() {
-    let (mut issuer, api) = (Issuer::start().await, Upstream::start());
+    let (mut issuer, api) = (Issuer::start(), Upstream::start());
     let good = issuer.sign(json!({}), json!({})).await;
     issuer.sign(json!({ "alg": "ES256", "kid": "ec" }), json!({})).await;
     issuer.publish();
@@ -166,8 +164,9 @@ async fn a_token_that_breaks_a_rule_gets_no_replay_and_no_token_is_logged() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn a_thousand_unknown_keys_cause_one_read() {
-    let (mut issuer, api) = (Issuer::start().await, Upstream::start());
+    let (mut issuer, api) = (Issuer::start(), Upstream::start());
     let good = issuer.sign(json!({}), json!({})).await;
     issuer.publish();
     let (gateway, _home) = Gateway::start(&issuer.config(&api, "")).await;
@@ -190,8 +189,9 @@ async fn a_thousand_unknown_keys_cause_one_read() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn the_gateway_is_ready_before_its_keys_and_a_request_waits_for_them() {
-    let (mut issuer, api) = (Issuer::start().await, Upstream::start());
+    let (mut issuer, api) = (Issuer::start(), Upstream::start());
     let token = issuer.sign(json!({}), json!({})).await;
     let set = json!({ "keys": issuer.keys });
     issuer.jwks.now(move |_| [vec![Step::Wait], json_answer(&set)].concat());
@@ -204,8 +204,9 @@ async fn the_gateway_is_ready_before_its_keys_and_a_request_waits_for_them() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn a_bound_token_needs_its_certificate_also_after_it_was_seen() {
-    let (mut issuer, api, ca) = (Issuer::start().await, Upstream::start(), Authority::new());
+    let (mut issuer, api, ca) = (Issuer::start(), Upstream::start(), Authority::new());
     let [own, holder, other] = ["own", "holder", "other"].map(|it| ca.sign(it, "IP:127.0.0.1"));
     let digest = Sha256::digest(CertificateDer::from_pem_file(&holder.certificate).unwrap());
     let claims = json!({ "cnf": { "x5t#S256": BASE64.encode(digest) } });
@@ -224,8 +225,9 @@ async fn a_bound_token_needs_its_certificate_also_after_it_was_seen() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn the_api_gets_no_second_token_in_another_spelling_of_the_header() {
-    let (mut issuer, api) = (Issuer::start().await, Upstream::start());
+    let (mut issuer, api) = (Issuer::start(), Upstream::start());
     let token = issuer.sign(json!({}), json!({})).await;
     issuer.publish();
     let (gateway, _home) = Gateway::start(&issuer.config(&api, "header: X-Signed")).await;

@@ -1,14 +1,12 @@
 //! Keys in queries, forms, integers, lists and `X-Request-Id`, and scopes with optional parts.
 
 use oncegate::IdempotencyLayer;
-
-use crate::{
-    support::{
-        Config, Gateway, Home, PaymentApi, Request, Upstream, answer, ask, post, run_with,
-        service::Service,
-    },
-    watch::counted,
+use oncegate_testing::{
+    Config, Gateway, Home, PaymentApi, Request, Upstream, answer, ask, post, run_with,
+    service::Service,
 };
+
+use crate::watch::counted;
 
 const CONNECT: &str = "[X-Api-Key, \"optional:Stripe-Account\"]";
 
@@ -109,6 +107,7 @@ async fn a_key_in_a_header_that_the_route_does_not_read_is_reported() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_watched_route_counts_keys_from_each_source() {
     for (rules, request, _, unclear) in sources() {
         let (upstream, gateway, _home) =

@@ -2,13 +2,12 @@
 
 use std::io::Write;
 
-use rustix::process::Signal;
-use serde_json::{Value, json};
-
-use crate::support::{
+use oncegate_testing::{
     Answer, Client, Config, Gateway, Home, Request, Step, Upstream, answer, ask, post, run_with,
     soon,
 };
+use rustix::process::Signal;
+use serde_json::{Value, json};
 
 const TOKEN: &str = "operator-token";
 

@@ -1,8 +1,7 @@
 //! The library's layer with an embedded ledger, in axum and hyper.
 
 use oncegate::{Builder, IdempotencyLayer};
-
-use crate::support::{Client, Home, ask, get, post, service::Service};
+use oncegate_testing::{Client, Home, ask, get, post, service::Service};
 
 fn payments() -> Builder {
     IdempotencyLayer::builder("payments").scope(["x-api-key"])

@@ -2,9 +2,8 @@
 
 use axum::{Router, extract::Request, middleware::map_request, routing::any};
 use oncegate::{Claims, IdempotencyLayer};
+use oncegate_testing::{Home, ask, post};
 use tokio::{net::TcpListener, sync::watch};
-
-use crate::support::{Home, ask, post};
 
 /// An API key is an account, a dash and a number.
 async fn authenticate(mut request: Request) -> Request {

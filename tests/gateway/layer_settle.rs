@@ -2,8 +2,7 @@
 
 use http::Response;
 use oncegate::{Builder, IdempotencyLayer, UnknownKey};
-
-use crate::support::{Home, ask, post, service::Service};
+use oncegate_testing::{Home, ask, post, service::Service};
 
 const SECRET: &str = "dGhlIG5ld2VyIHNlY3JldCwgb25seSBmb3IgdGVzdHM=";
 

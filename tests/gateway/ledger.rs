@@ -1,10 +1,9 @@
 //! The ledger's file: who may use it, and what happens when it can't be read or written.
 
-use rustix::process::Signal;
-
-use crate::support::{
+use oncegate_testing::{
     Config, Gateway, Home, Step, Upstream, answer, eventually, get, poll_interval, post, soon,
 };
+use rustix::process::Signal;
 
 #[tokio::test]
 async fn a_second_process_on_the_same_file_is_refused_and_disturbs_nothing() {
@@ -220,6 +219,7 @@ async fn keys_are_found_again_without_storing_who_called() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_gateway_with_a_full_disk_can_be_stopped() {
     let upstream = Upstream::holding();
     let config =

@@ -2,9 +2,8 @@
 
 use std::{fs, path::Path};
 
+use oncegate_testing::{Config, Gateway, Home, Upstream, post};
 use rustix::process::Signal;
-
-use crate::support::{Config, Gateway, Home, Upstream, post};
 
 #[tokio::test]
 async fn a_start_warns_if_it_creates_a_ledger() {

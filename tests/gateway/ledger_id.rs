@@ -3,9 +3,8 @@
 use std::{collections::BTreeMap, fs};
 
 use oncegate::config;
+use oncegate_testing::{Config, Gateway, Home, Upstream, ask, get, post, run};
 use rustix::process::Signal;
-
-use crate::support::{Config, Gateway, Home, Upstream, ask, get, post, run};
 
 const OTHER: &str = "6f1c2a9e-4b7d-4e0a-9c35-d81f0b62a7e4";
 

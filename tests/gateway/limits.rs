@@ -1,9 +1,8 @@
 //! Every limit: requests just within it, and the answers to requests beyond it.
 
+use oncegate_testing::{Client, Config, Gateway, Home, Step, Upstream, answer, get, post, soon};
 use rustix::process::{Resource, getrlimit};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-
-use crate::support::{Client, Config, Gateway, Home, Step, Upstream, answer, get, post, soon};
 
 async fn start(change: impl FnOnce(Config) -> Config) -> (Upstream, Gateway, Home) {
     let upstream = Upstream::start();
@@ -237,7 +236,7 @@ async fn an_answer_of_exactly_the_bound_is_kept_and_one_byte_more_is_given_once(
             let chunks: Vec<_> = body.as_bytes().chunks(1000).collect();
             let chunks: Vec<_> =
                 chunks.iter().map(|chunk| std::str::from_utf8(chunk).unwrap()).collect();
-            let chunked = crate::support::chunked("201 Created", "X-Part: 1\r\n", &chunks);
+            let chunked = oncegate_testing::chunked("201 Created", "X-Part: 1\r\n", &chunks);
             for script in [whole, chunked] {
                 let upstream = Upstream::always(script);
                 let mut config = Config::to(upstream.address).rules("max_stored_body: 1KiB");

@@ -8,8 +8,6 @@ mod answers;
 mod balancer;
 mod body_keys;
 mod callers;
-#[path = "../certificates.rs"]
-mod certificates;
 mod chaos;
 mod cli;
 mod client_certificates;
@@ -69,7 +67,6 @@ mod secret_files;
 mod sso;
 mod stored_failures;
 mod streaming;
-mod support;
 mod switch;
 mod tracing;
 mod upstream;

@@ -2,12 +2,10 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use oncegate_testing::{Home, Received, Script, Step, Upstream, answer, post};
 use serde_json::{Value, json};
 
-use crate::{
-    keys::{CommandOutput, command, keys, left_unknown, start},
-    support::{Home, Received, Script, Step, Upstream, answer, post},
-};
+use crate::keys::{CommandOutput, command, keys, left_unknown, start};
 
 /// Writes a file for a command, and returns its name.
 fn file(home: &Home, lines: &[String]) -> String {

@@ -2,7 +2,7 @@
 
 use std::{env, fs};
 
-use crate::support::{Gateway, Home, Issuer, Upstream, run, run_with};
+use oncegate_testing::{Gateway, Home, Issuer, Upstream, run, run_with};
 
 const VARIABLE: &str = "ONCEGATE_CLIENT_SECRET";
 const SECRET: &str = "gate:+ secret";
@@ -34,6 +34,7 @@ async fn doctor(home: &Home, secret: &str) -> String {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn a_renewed_jwt_gets_the_replay_while_keys_rotate_and_the_issuer_stops() {
     let (mut issuer, upstream) = (Issuer::start().await, Upstream::start());
     let flags = format!("--issuer {0} --jwks {0}/jwks --caller claim:sub", issuer.url);
@@ -61,6 +62,7 @@ async fn a_renewed_jwt_gets_the_replay_while_keys_rotate_and_the_issuer_stops() 
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn the_issuer_alone_is_enough_to_find_its_keys() {
     let (mut issuer, upstream) = (Issuer::start().await, Upstream::start());
     let flags = format!("--issuer {} --caller claim:sub", issuer.url);
@@ -77,6 +79,7 @@ async fn the_issuer_alone_is_enough_to_find_its_keys() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn a_revoked_opaque_token_gets_no_replay_but_a_renewed_one_does() {
     let (mut issuer, upstream) = (Issuer::start().await, Upstream::start());
     let url = format!("{}/token/introspection", issuer.url);

@@ -1,9 +1,8 @@
 //! What operators see: one access event per request, the events of keys, and counters.
 
+use oncegate_testing::{Client, Config, Gateway, Request, Step, Upstream, answer, get, post};
 use rustix::process::Signal;
 use serde_json::Value;
-
-use crate::support::{self, Client, Config, Gateway, Request, Step, Upstream, answer, get, post};
 
 fn accesses(gateway: &Gateway) -> Vec<Value> {
     gateway.events().into_iter().filter(|event| event["message"] == "request ended").collect()
@@ -186,7 +185,7 @@ async fn no_secret_is_in_the_log_or_in_an_answer_of_the_gateway() {
     }
     for target in ["/readyz", "/metrics", "/api/v1/config", "/api/v1/keys", "/api/v1/ensemble"] {
         let request = get(target).header("Authorization", "Bearer admin-token");
-        let answer = support::ask(gateway.admin, &request).await;
+        let answer = oncegate_testing::ask(gateway.admin, &request).await;
         assert_eq!(answer.status, 200, "{target}");
         assert_no_secrets(&answer.body);
     }

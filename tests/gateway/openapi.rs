@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{Gateway, Home, Request, Upstream, run};
+use oncegate_testing::{Gateway, Home, Request, Upstream, run};
 
 const SHOP: &str = include_str!("../openapi/shop.yaml");
 const BANK: &str = include_str!("../openapi/bank.json");

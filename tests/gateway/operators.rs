@@ -1,14 +1,12 @@
 //! Named operators: what each role may do, who is named for a decision, and how tokens change.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
+use oncegate_testing::{
+    Answer, Config, Gateway, Home, Request, Upstream, answer, ask, eventually, get, post,
+};
 use serde_json::{Value, json};
 
-use crate::{
-    keys::{command, keys_as, left_unknown, start},
-    support::{
-        Answer, Config, Gateway, Home, Request, Upstream, answer, ask, eventually, get, post,
-    },
-};
+use crate::keys::{command, keys_as, left_unknown, start};
 
 const VIEWER: &str = "token-of-the-support";
 const DECIDER: &str = "token-of-who-is-on-call";

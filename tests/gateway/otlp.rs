@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use rustix::process::Signal;
-
-use crate::{
+use oncegate_testing::{
+    Collector, Config, Gateway, Home, Upstream,
     certificates::{Authority, Signed},
-    support::{Collector, Config, Gateway, Home, Upstream, post},
+    post,
 };
+use rustix::process::Signal;
 
 const DROPPED: &str = "could not send spans, dropping them";
 

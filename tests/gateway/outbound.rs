@@ -2,15 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use oncegate_testing::{
+    Config, Gateway, Home, PaymentApi, Refusing, Step, Upstream, answer, get, payments_found, post,
+    run,
+};
 use rustix::process::Signal;
 
-use crate::{
-    redirects::moved,
-    support::{
-        Config, Gateway, Home, PaymentApi, Refusing, Step, Upstream, answer, get, payments_found,
-        post, run,
-    },
-};
+use crate::redirects::moved;
 
 const OUTBOUND: &str = "host_header: endpoint, forwarded_headers: false";
 

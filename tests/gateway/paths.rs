@@ -1,8 +1,7 @@
 //! Templates and lists protect exactly the paths that they name.
 
+use oncegate_testing::{Config, Gateway, Home, Upstream, post, run};
 use rustix::process::Signal;
-
-use crate::support::{Config, Gateway, Home, Upstream, post, run};
 
 const RULES: &str = "idempotency: { scope: [X-Api-Key], namespace: shop }";
 

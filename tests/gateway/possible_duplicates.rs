@@ -2,12 +2,10 @@
 
 use std::time::Duration;
 
+use oncegate_testing::{Config, Gateway, Upstream, answer, ask, get, post, run, soon};
 use rustix::process::Signal;
 
-use crate::{
-    support::{Config, Gateway, Upstream, answer, ask, get, post, run, soon},
-    watch::counted,
-};
+use crate::watch::counted;
 
 const LOGGED: &str = "an equal request with this key ran under another scope";
 

@@ -3,14 +3,13 @@
 use std::io::Write;
 
 use flate2::{Compression, write::GzEncoder};
-use rustix::process::Signal;
-use serde_json::{Value, json};
-use tokio::task::JoinSet;
-
-use crate::support::{
+use oncegate_testing::{
     Answer, Config, Gateway, Home, PaymentApi, Script, Step, answer, ask, json_answer,
     payments_found as found, post, run, run_with, soon, unix_time as now,
 };
+use rustix::process::Signal;
+use serde_json::{Value, json};
+use tokio::task::JoinSet;
 
 /// Sends a payment whose answer gets lost.
 pub(crate) async fn lose(gateway: &Gateway, key: &str) {
@@ -240,6 +239,7 @@ async fn an_answer_about_an_earlier_attempt_decides_nothing() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn an_outage_with_1500_payments_settles_within_a_minute_and_floods_nobody() {
     const PAYMENTS: usize = 1500;
     let api = PaymentApi::start();

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use oncegate_testing::{
+    Config, Gateway, PaymentApi, answer, eventually, json_answer, payments_found, post,
+};
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::{
-    probe::{assert_still_asking, lose, reload},
-    support::{Config, Gateway, PaymentApi, answer, eventually, json_answer, payments_found, post},
-};
+use crate::probe::{assert_still_asking, lose, reload};
 
 #[tokio::test]
 async fn an_api_that_asks_for_a_pause_gets_no_question_even_after_a_reload() {

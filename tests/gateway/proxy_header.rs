@@ -1,11 +1,9 @@
 //! Load balancers that name their client in a PROXY header.
 
-use tokio::io::AsyncWriteExt;
-
-use crate::{
-    certificates::Authority,
-    support::{Client, Config, Curl, Gateway, Home, Upstream, get},
+use oncegate_testing::{
+    Client, Config, Curl, Gateway, Home, Upstream, certificates::Authority, get,
 };
+use tokio::io::AsyncWriteExt;
 
 const V1: &[u8] = b"PROXY TCP4 203.0.113.7 10.0.0.1 40000 443\r\n";
 const V1_UNKNOWN: &[u8] = b"PROXY UNKNOWN ffff::1 ffff::2 1 2\r\n";

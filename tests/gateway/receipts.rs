@@ -3,11 +3,10 @@
 use std::{collections::HashSet, iter::repeat_n};
 
 use oncegate::IdempotencyLayer;
-use tower::{Layer, ServiceExt, service_fn};
-
-use crate::support::{
+use oncegate_testing::{
     Answer, Config, Fault, Gateway, ReceiptApi, Step, Upstream, answer, eventually, get, post,
 };
+use tower::{Layer, ServiceExt, service_fn};
 
 const AWAITING: &str = "oncegate_keys_awaiting_retry";
 const UNKNOWN: &str = "oncegate_keys_unknown";

@@ -9,7 +9,7 @@ use std::{
     },
 };
 
-use crate::support::{Fault, Home, ReceiptApi, Received, Script, Upstream, answer, run};
+use oncegate_testing::{Fault, Home, ReceiptApi, Received, Script, Upstream, answer, run};
 
 async fn verify(api: SocketAddr, flags: &[&str]) -> (i32, String) {
     let home = Home::new();

@@ -1,8 +1,7 @@
 //! Each configuration in `docs/recipes.md` does what the page says.
 
+use oncegate_testing::{Gateway, Home, Request, Upstream, answer, post};
 use serde_json::json;
-
-use crate::support::{Gateway, Home, Request, Upstream, answer, post};
 
 const JSON: &str = "Content-Type: application/json\r\n";
 

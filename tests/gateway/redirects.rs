@@ -1,11 +1,9 @@
 //! Payments that the API redirects: across restarts and routes, for operators and for the probe.
 
+use oncegate_testing::{Config, Gateway, PaymentApi, Script, Step, Upstream, answer, post};
 use serde_json::Value;
 
-use crate::{
-    keys::{keys, start},
-    support::{Config, Gateway, PaymentApi, Script, Step, Upstream, answer, post},
-};
+use crate::keys::{keys, start};
 
 pub(crate) fn moved(location: &str) -> Script {
     answer("307 Temporary Redirect", &format!("Location: {location}\r\n"), "")
@@ -70,7 +68,7 @@ async fn the_probe_settles_an_unknown_hop() {
     api.answers(moved("/v1/charges/"));
     gateway.ask(&post("k")).await;
     // This API stores a payment for each request, also for the redirected one.
-    api.finds(|found| crate::support::payments_found(found.into_iter().skip(1).collect()));
+    api.finds(|found| oncegate_testing::payments_found(found.into_iter().skip(1).collect()));
     api.answers(vec![Step::Close]);
     let hop = post("k").to("/v1/charges/");
     assert_eq!(gateway.ask(&hop).await.code(), "upstream-interrupted");

@@ -1,8 +1,7 @@
 //! References show an operator which payment a key is. Only operators see them.
 
+use oncegate_testing::{Config, Gateway, Step, Upstream, answer, post};
 use serde_json::json;
-
-use crate::support::{Config, Gateway, Step, Upstream, answer, post};
 
 const REFERENCES: &str = "references: { order: /order, amount: /amount, shop: 'header:X-Shop' }";
 

@@ -5,13 +5,11 @@ use std::{
     process::{ChildStdout, Command, Stdio},
 };
 
-use crate::{
-    probe::{assert_still_asking, lose, shown},
-    support::{
-        Config, Gateway, PaymentApi, answer, eventually, payments_found as found, post, run_with,
-        soon,
-    },
+use oncegate_testing::{
+    Config, Gateway, PaymentApi, answer, eventually, payments_found as found, post, run_with, soon,
 };
+
+use crate::probe::{assert_still_asking, lose, shown};
 
 /// Releases what the API doesn't know. Returns what the command prints.
 async fn release_not_found(gateway: &Gateway) -> String {

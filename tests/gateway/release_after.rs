@@ -2,13 +2,12 @@
 
 use std::sync::{Arc, Mutex};
 
-use serde_json::{Value, json};
-use time::{OffsetDateTime, format_description::well_known::Rfc3339};
-
-use crate::support::{
+use oncegate_testing::{
     Config, Gateway, Received, Request, Script, Step, Upstream, answer, eventually, payments_found,
     post, run, unix_time,
 };
+use serde_json::{Value, json};
+use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 
 /// The API doesn't know the key, and can only be searched by the order.
 const RULES: &str = "forward_key: strip, references: { order: 'form:order' }, probe: { \

@@ -1,8 +1,7 @@
 //! SIGHUP applies the whole file or nothing.
 
+use oncegate_testing::{Client, Config, Gateway, Upstream, answer, ask, get, post};
 use rustix::process::Signal;
-
-use crate::support::{Client, Config, Gateway, Upstream, answer, ask, get, post};
 
 const REFUSED: &str = "reload refused, the old configuration stays in effect";
 

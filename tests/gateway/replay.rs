@@ -1,6 +1,6 @@
 //! Retries get the first answer byte for byte.
 
-use crate::support::{Answer, Config, Gateway, Request, Upstream, answer, chunked, get, post};
+use oncegate_testing::{Answer, Config, Gateway, Request, Upstream, answer, chunked, get, post};
 
 /// Returns the first answer and a replay, which may differ only in the replay header.
 async fn twice(upstream: &Upstream, rules: &str) -> (Answer, Answer) {
@@ -20,7 +20,7 @@ async fn a_replay_has_the_status_the_lines_and_the_bytes_of_the_first_answer() {
     let mut bytes = b"HTTP/1.1 201 Created\r\nLocation: /v1/charges/1\r\nETag: \"a\"\r\n".to_vec();
     bytes.extend_from_slice(b"Link: <a>\r\nLink: <b>\r\nX-Name: J\xf6rg \xff\r\n");
     bytes.extend_from_slice(b"Content-Encoding: gzip\r\nContent-Length: 5\r\n\r\n\x1f\x8b\0\n\r");
-    let upstream = Upstream::always(vec![crate::support::Step::Write(bytes)]);
+    let upstream = Upstream::always(vec![oncegate_testing::Step::Write(bytes)]);
 
     let (first, replay) = twice(&upstream, "").await;
 
@@ -58,7 +58,7 @@ async fn answers_without_a_body_are_replayed_with_their_framing() {
 async fn a_connection_is_usable_after_answers_without_a_body() {
     let upstream = Upstream::always(answer("204 No Content", "", ""));
     let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
-    let mut client = crate::support::Client::connect(gateway.address).await;
+    let mut client = oncegate_testing::Client::connect(gateway.address).await;
     for _ in 0..3 {
         client.send(&post("k")).await;
         assert_eq!(client.answer().await.status, 204);
@@ -81,9 +81,9 @@ async fn an_answer_in_chunks_is_replayed_with_its_length() {
 #[tokio::test]
 async fn the_head_of_an_unkeyed_answer_keeps_its_length_without_a_body() {
     let head = b"HTTP/1.1 200 OK\r\nContent-Length: 42\r\n\r\n".to_vec();
-    let upstream = Upstream::always(vec![crate::support::Step::Write(head)]);
+    let upstream = Upstream::always(vec![oncegate_testing::Step::Write(head)]);
     let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
-    let mut client = crate::support::Client::connect(gateway.address).await;
+    let mut client = oncegate_testing::Client::connect(gateway.address).await;
     for target in ["/v1/charges/1", "/elsewhere"] {
         let request = Request::new("HEAD", target);
         client.send(&request).await;

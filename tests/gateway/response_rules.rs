@@ -3,11 +3,11 @@
 use std::io::Write;
 
 use flate2::{Compression, write::GzEncoder};
-
-use crate::{
-    support::{Config, Gateway, Home, PaymentApi, Script, Upstream, answer, chunked, post, run},
-    watch::counted,
+use oncegate_testing::{
+    Config, Gateway, Home, PaymentApi, Script, Upstream, answer, chunked, post, run,
 };
+
+use crate::watch::counted;
 
 const THROTTLED: &str = r#"{"errors":[{"code":"THROTTLED"}],"data":null}"#;
 const PENDING: &str = r#"{"state":7,"final":false}"#;

@@ -3,8 +3,7 @@
 use std::io::Write;
 
 use flate2::{Compression, write::GzEncoder};
-
-use crate::support::{Config, Gateway, Step, Upstream, answer, post};
+use oncegate_testing::{Config, Gateway, Step, Upstream, answer, post};
 
 /// Sends a request and a retry, for which the upstream has a different answer. Returns whether the
 /// first answer was stored, the key was released or its outcome is unknown.

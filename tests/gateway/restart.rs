@@ -9,14 +9,14 @@ use std::{
     },
 };
 
+use oncegate_testing::{
+    Answer, Client, Config, Gateway, Home, Received, Request, Step, Upstream, answer, eventually,
+    get, poll_interval, post, soon,
+};
 use rustix::process::Signal;
 use tokio::task::JoinSet;
 
 use crate::operators::who_is;
-use crate::support::{
-    Answer, Client, Config, Gateway, Home, Received, Request, Step, Upstream, answer, eventually,
-    get, poll_interval, post, soon,
-};
 
 /// Holds the answers to the key `slow` and to `/slow`, and answers all others.
 fn upstream() -> Upstream {
@@ -283,6 +283,7 @@ async fn a_signal_to_stop_reaches_both_processes_without_harm() {
 
 /// Like systemd with `oncegate.socket`.
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn two_gateways_on_one_socket_and_one_file_never_decide_at_once() {
     let upstream = upstream();
     let socket = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -1,11 +1,9 @@
 //! Scripts and files with which operators decide about keys.
 
+use oncegate_testing::{Request, ask, post};
 use serde_json::json;
 
-use crate::{
-    keys::{keys, left_unknown, start},
-    support::{Request, ask, post},
-};
+use crate::keys::{keys, left_unknown, start};
 
 const JSON: [&str; 5] = ["--header", "Content-Type: application/json", "--reason", "r", "--yes"];
 

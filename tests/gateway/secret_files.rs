@@ -4,13 +4,11 @@ use std::{collections::BTreeMap, fs, os::unix::fs::symlink};
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use oncegate::config;
+use oncegate_testing::{Config, Home, PaymentApi, Upstream, ask, get, json_answer, post};
 use rustix::fs::{CWD, Mode, mkfifoat};
 use serde_json::json;
 
-use crate::{
-    probe::lose,
-    support::{Config, Home, PaymentApi, Upstream, ask, get, json_answer, post},
-};
+use crate::probe::lose;
 
 const SECRET: &str = "correct-horse-battery-staple-0123456789";
 const FROM_FILE: &str = "key_secret: '${file:key}'";

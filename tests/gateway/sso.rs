@@ -1,14 +1,14 @@
 //! Operators who sign in with a JWT that `jose` signs, directly and through nginx.
 
+use oncegate_testing::{
+    Balancer, Config, Gateway, Home, NodeScript, Request, Step, Upstream, ask, eventually, get,
+    json_answer, post, unix_time,
+};
 use serde_json::{Value, json};
 
 use crate::{
     keys::{keys, left_unknown, start},
     operators::{ask_as, decision, who_is},
-    support::{
-        Balancer, Config, Gateway, Home, NodeScript, Request, Step, Upstream, ask, eventually, get,
-        json_answer, post, unix_time,
-    },
 };
 
 /// Adds the JWT of a session, as a proxy does after its login page.
@@ -37,9 +37,9 @@ struct Issuer {
 
 impl Issuer {
     /// It publishes no key before its first token.
-    async fn start() -> Self {
+    fn start() -> Self {
         let jwks = Upstream::always(vec![Step::Close]);
-        Self { jose: NodeScript::start("tokens.mjs").await, jwks }
+        Self { jose: NodeScript::start("tokens.mjs"), jwks }
     }
 
     /// Signs a valid token of `ann` after these changes.
@@ -69,8 +69,9 @@ impl Issuer {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn the_claims_of_a_valid_jwt_name_the_operator_and_choose_the_role() {
-    let mut issuer = Issuer::start().await;
+    let mut issuer = Issuer::start();
     let decider = issuer.sign(json!({ "groups": ["support", "payments"] })).await;
     let (upstream, gateway, home) = issuer.gateway("").await;
     let id = left_unknown(&gateway, "k").await;
@@ -115,16 +116,18 @@ async fn the_claims_of_a_valid_jwt_name_the_operator_and_choose_the_role() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn tokens_work_while_the_issuer_fails() {
-    let (failing, mut other) = (Issuer::start().await, Issuer::start().await);
+    let (failing, mut other) = (Issuer::start(), Issuer::start());
     let (_upstream, gateway, _home) = failing.gateway("").await;
     assert_eq!(who_is(&gateway, &other.sign(json!({})).await).await, "503 verifier-unavailable");
     assert_eq!(who_is(&gateway, "operator-token").await, "admin decider");
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn behind_nginx_a_viewer_looks_and_a_foreign_page_can_use_no_cookie() {
-    let mut issuer = Issuer::start().await;
+    let mut issuer = Issuer::start();
     let viewer = issuer.sign(json!({})).await;
     let decider = issuer.sign(json!({ "groups": "payments" })).await;
     let (upstream, gateway, _home) = issuer.gateway("header: X-Staff-Jwt").await;

@@ -1,6 +1,6 @@
 //! `keys release --completed` lets a stored 5xx run again, and no other response of a payment.
 
-use crate::support::{Config, Gateway, Upstream, answer, post};
+use oncegate_testing::{Config, Gateway, Upstream, answer, post};
 
 /// The key is the status.
 fn upstream() -> Upstream {

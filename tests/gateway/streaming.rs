@@ -2,13 +2,12 @@
 
 use std::net::SocketAddr;
 
+use oncegate_testing::{Client, Config, Gateway, Step, Upstream, get, soon};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpSocket, TcpStream},
     task::JoinSet,
 };
-
-use crate::support::{Client, Config, Gateway, Step, Upstream, get, soon};
 
 const LENGTH: usize = 2 * 1024 * 1024 * 1024;
 const MEBIBYTE: usize = 1024 * 1024;
@@ -66,6 +65,7 @@ pub(crate) fn memory_of(pid: u32, field: &str) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn two_gibibytes_pass_both_ways_in_constant_memory() {
     let listener = TcpListener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await.unwrap();
     let config = Config::to(listener.local_addr().unwrap());
@@ -104,6 +104,7 @@ async fn connect_with_small_buffer(address: SocketAddr) -> TcpStream {
 
 /// The bound is documented in docs/deploying.md.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_stalled_connection_takes_less_than_256_kib() {
     const CONNECTIONS: usize = 200;
     let head = format!("Host: a\r\nContent-Length: {LENGTH}\r\n\r\n");

@@ -1,5 +1,9 @@
 //! A scope or `key_secret` changes while the gateway runs, and no key runs twice.
 
+use oncegate_testing::{
+    Client, Config, Gateway, Home, PaymentApi, Request, Step, Upstream, answer, eventually,
+    payments_found, post,
+};
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -7,10 +11,6 @@ use crate::{
     keys::{command, keys, left_unknown},
     probe::lose,
     redirects::moved,
-    support::{
-        Client, Config, Gateway, Home, PaymentApi, Request, Step, Upstream, answer, eventually,
-        payments_found, post,
-    },
     verified_callers::{accounts, by_account},
 };
 

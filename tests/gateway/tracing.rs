@@ -1,11 +1,10 @@
 //! Spans as a collector receives them.
 
-use opentelemetry_proto::tonic::trace::v1::Span;
-use rustix::process::Signal;
-
-use crate::support::{
+use oncegate_testing::{
     Client, Collector, Config, Gateway, Home, Refusing, Upstream, attribute, get, post, soon,
 };
+use opentelemetry_proto::tonic::trace::v1::Span;
+use rustix::process::Signal;
 
 const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 const CALLER: &str = "00f067aa0ba902b7";
@@ -170,6 +169,7 @@ async fn a_collector_that_is_down_affects_no_request_and_lost_spans_are_counted(
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_collector_that_never_answers_costs_little_memory_and_delays_nothing_for_long() {
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let upstream = Upstream::start();

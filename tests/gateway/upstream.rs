@@ -2,14 +2,13 @@
 
 use std::{future::pending, net::SocketAddr};
 
+use oncegate_testing::{
+    Answer, Client, Config, Gateway, Home, Refusing, Script, Step, Upstream, answer, get, post,
+};
 use rustix::process::Signal;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpListener,
-};
-
-use crate::support::{
-    Answer, Client, Config, Gateway, Home, Refusing, Script, Step, Upstream, answer, get, post,
 };
 
 async fn start(upstream: &Upstream) -> (Gateway, Home) {
@@ -158,6 +157,7 @@ async fn interim_answers_are_not_the_answer() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn an_upstream_that_closes_after_each_answer_makes_no_key_unknown() {
     let mut script = answer("201 Created", "", "done");
     script.push(Step::CloseAndReport);

@@ -1,7 +1,7 @@
 //! Which connection a protected request uses, so that no answer reaches another request and no
 //! request disappears on a connection that its upstream is closing.
 
-use crate::support::{Client, Config, Gateway, Step, Upstream, answer, get, post};
+use oncegate_testing::{Client, Config, Gateway, Step, Upstream, answer, get, post};
 
 const CONNECTIONS: &str = "oncegate_upstream_connections_total";
 

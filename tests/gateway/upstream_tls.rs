@@ -2,17 +2,17 @@
 
 use std::{fs, path::Path, sync::Arc};
 
+use oncegate_testing::{
+    Answer, Client, Config, Gateway, Home, Step, Upstream, answer,
+    certificates::{Authority, Signed},
+    post, run,
+};
 use rustls::{
     RootCertStore, ServerConfig,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
     server::WebPkiClientVerifier,
 };
 use tokio::net::TcpListener;
-
-use crate::{
-    certificates::{Authority, Signed},
-    support::{Answer, Client, Config, Gateway, Home, Step, Upstream, answer, post, run},
-};
 
 const CONNECTIONS: &str = "oncegate_upstream_connections_total";
 
@@ -181,6 +181,7 @@ async fn an_endpoint_that_never_answers_a_handshake_is_left_for_the_next_one() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn the_next_request_uses_a_renewed_certificate_and_no_call_is_cut() {
     let (ca, clients) = (Authority::new(), Authority::named("clients"));
     let [old, new] = ["old", "new"].map(|name| clients.sign(name, "DNS:gateway"));

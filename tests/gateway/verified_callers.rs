@@ -2,16 +2,13 @@
 
 use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
+use oncegate_testing::{
+    Config, Gateway, PaymentApi, Request, Step, Upstream, answer, json_answer, post, run, run_with,
+    unix_time,
+};
 use serde_json::{Value, json};
 
-use crate::{
-    probe::reload,
-    support::{
-        Config, Gateway, PaymentApi, Request, Step, Upstream, answer, json_answer, post, run,
-        run_with, unix_time,
-    },
-    watch::counted,
-};
+use crate::{probe::reload, watch::counted};
 
 /// Accepts credentials like `alice-1`, and names the account before the dash.
 pub(crate) fn accounts() -> Upstream {

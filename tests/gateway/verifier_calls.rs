@@ -3,16 +3,13 @@
 use std::net::SocketAddr;
 
 use base64::{Engine, prelude::BASE64_STANDARD};
+use oncegate_testing::{
+    Answer, Balancer, Config, Gateway, Refusing, Script, Step, Upstream, answer,
+    certificates::Authority, json_answer, post,
+};
 use serde_json::json;
 
-use crate::{
-    certificates::Authority,
-    support::{
-        Answer, Balancer, Config, Gateway, Refusing, Script, Step, Upstream, answer, json_answer,
-        post,
-    },
-    upstream_tls::server,
-};
+use crate::upstream_tls::server;
 
 /// Believes an `X-Account-Id` in the request, as a service that echoes headers does.
 const NGINX: &str = r#"
@@ -54,6 +51,7 @@ fn assert_unavailable(refused: &Answer) {
 }
 
 #[tokio::test]
+#[ignore = "needs nginx: run tests/run.sh"]
 async fn nginx_maps_two_api_keys_to_one_account_that_no_client_can_choose() {
     let nginx = Balancer::start("nginx", &["-p", ".", "-c"], &[], |address| {
         (NGINX.into(), "listen 80;".into(), format!("listen {address};"))

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use oncegate_testing::{
+    Answer, Config, Gateway, Home, Upstream, answer, ask, get, post, run, soon,
+};
 use rustix::process::Signal;
-
-use crate::support::{Answer, Config, Gateway, Home, Upstream, answer, ask, get, post, run, soon};
 
 fn watching(upstream: &Upstream) -> Config {
     Config::to(upstream.address).rules("mode: watch")

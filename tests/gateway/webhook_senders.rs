@@ -1,16 +1,14 @@
 //! Senders with other names, other ids or no signature that the gateway knows.
 
+use oncegate_testing::{Config, Gateway, Request, Step, Upstream, answer, run};
 use serde_json::json;
 
-use crate::{
-    support::{Config, Gateway, Request, Step, Upstream, answer, run},
-    webhooks::{Event, SECRET, STRIPE, Signer, config, start, unsigned},
-};
+use crate::webhooks::{Event, SECRET, STRIPE, Signer, config, start, unsigned};
 
 const PAGE: &str = include_str!("../../docs/webhooks.md");
 
 /// A gateway with the recipe for this sender in the manual.
-async fn recipe(handler: &Upstream, sender: &str) -> (Gateway, crate::support::Home) {
+async fn recipe(handler: &Upstream, sender: &str) -> (Gateway, oncegate_testing::Home) {
     let row = PAGE.lines().find(|line| line.starts_with(&format!("| {sender} | `"))).unwrap();
     let rules = format!("verifier: events, {}", row.split('`').nth(1).unwrap());
     let config = Config { rules, ..Config::to(handler.address) }
@@ -66,9 +64,9 @@ async fn an_operator_finds_an_unverified_event_by_its_id_and_the_digest_of_its_b
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn svix_and_the_standard_names_are_the_same_event() {
-    let (mut signer, (handler, gateway, _home)) =
-        (Signer::start().await, start("standard", "").await);
+    let (mut signer, (handler, gateway, _home)) = (Signer::start(), start("standard", "").await);
     let svix = signer.sign(Event { sender: "svix", ..STRIPE }).await;
     let standard = signer.sign(Event { sender: "standard", ..STRIPE }).await;
     assert_eq!(gateway.ask(&svix).await.status, 201);
@@ -83,19 +81,21 @@ async fn svix_and_the_standard_names_are_the_same_event() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn a_secret_with_spare_bits_is_decoded_like_the_reference_library() {
     let (handler, secret) = (Upstream::start(), "whsec_dGhlIHNlY3JldCBvZiB0ZXN0cz");
     let usual = config(&handler, "standard", "");
     let (gateway, _home) =
         Gateway::start(&Config { top: usual.top.replace(SECRET, secret), ..usual }).await;
-    let event = Signer::start().await.sign(Event { sender: "svix", secret, ..STRIPE }).await;
+    let event = Signer::start().sign(Event { sender: "svix", secret, ..STRIPE }).await;
     assert_eq!(gateway.ask(&event).await.status, 201);
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn shopifys_headers_count_with_and_without_their_prefix() {
     let (handler, gateway, _home) = start("shopify", "").await;
-    let event = Signer::start().await.sign(Event { sender: "shopify", ..STRIPE }).await;
+    let event = Signer::start().sign(Event { sender: "shopify", ..STRIPE }).await;
     assert_eq!(gateway.ask(&event).await.status, 201);
     let signature = handler.last().header("x-shopify-hmac-sha256").unwrap().to_owned();
     let newer = event.clone().without("X-Shopify-Hmac-Sha256").without("X-Shopify-Webhook-Id");
@@ -111,8 +111,9 @@ async fn shopifys_headers_count_with_and_without_their_prefix() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn a_delivery_without_an_id_is_passed_on_only_if_it_is_signed() {
-    let mut signer = Signer::start().await;
+    let mut signer = Signer::start();
     for rules in ["key: { from: /messages/0/id }", "header: X-Event-Id"] {
         let (handler, gateway, _home) = start("hmac", &format!("required: false, {rules}")).await;
         let event = Event { sender: "hmac", ..STRIPE };
@@ -129,10 +130,11 @@ async fn a_delivery_without_an_id_is_passed_on_only_if_it_is_signed() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn two_apps_with_one_delivery_id_are_two_callers() {
     const APP: &str = "X-GitHub-Hook-Installation-Target-ID";
     let (handler, gateway, _home) = start("github", &format!("scope: [{APP}]")).await;
-    let mut signer = Signer::start().await;
+    let mut signer = Signer::start();
     for (app, executions) in [("1", 1), ("2", 2), ("1", 2)] {
         let event = signer.sign(Event { sender: "github", note: app, ..STRIPE }).await;
         assert_eq!(

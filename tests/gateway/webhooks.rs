@@ -1,11 +1,13 @@
 //! Deliveries that the senders' own libraries have signed.
 
-use serde_json::json;
-
-use crate::support::{
+use base64::{Engine, prelude::BASE64_STANDARD};
+use hmac::{Hmac, KeyInit, Mac};
+use oncegate_testing::{
     Config, Gateway, Home, NodeScript, Request, Step, Upstream, answer, ask, eventually, get, post,
     run,
 };
+use serde_json::json;
+use sha2::Sha256;
 
 const SENDERS: [&str; 5] = ["standard", "stripe", "github", "shopify", "hmac"];
 pub(crate) const SECRET: &str = "whsec_dGhlIHNlY3JldCBvZiB0ZXN0cw==";
@@ -26,8 +28,8 @@ pub(crate) const STRIPE: Event<'_> =
 pub(crate) struct Signer(NodeScript);
 
 impl Signer {
-    pub(crate) async fn start() -> Self {
-        Self(NodeScript::start("webhooks.mjs").await)
+    pub(crate) fn start() -> Self {
+        Self(NodeScript::start("webhooks.mjs"))
     }
 
     pub(crate) async fn sign(&mut self, event @ Event { id, note, .. }: Event<'_>) -> Request {
@@ -64,8 +66,9 @@ pub(crate) async fn start(sender: &str, rules: &str) -> (Upstream, Gateway, Home
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn an_event_whose_handler_fails_once_is_handled_on_its_redelivery_and_never_again() {
-    let mut signer = Signer::start().await;
+    let mut signer = Signer::start();
     for sender in SENDERS {
         let (handler, gateway, _home) = start(sender, "").await;
         let mut seen = Vec::new();
@@ -82,9 +85,39 @@ async fn an_event_whose_handler_fails_once_is_handled_on_its_redelivery_and_neve
     }
 }
 
+/// It signs without a sender's library, so that plain `cargo test` holds the promise.
 #[tokio::test]
+async fn an_event_runs_one_attempt_at_a_time_until_its_success_is_stored() {
+    let (now, body) = (oncegate::domain::Clock::system().wall().as_millis() / 1000, "{}");
+    let secret = BASE64_STANDARD.decode(SECRET.strip_prefix("whsec_").unwrap()).unwrap();
+    let mac = Hmac::<Sha256>::new_from_slice(&secret).unwrap();
+    let signature = mac.chain_update(format!("evt_1.{now}.{body}")).finalize().into_bytes();
+    let event = unsigned()
+        .header("Webhook-Id", "evt_1")
+        .header("Webhook-Timestamp", now.to_string())
+        .header("Webhook-Signature", format!("v1,{}", BASE64_STANDARD.encode(signature)))
+        .body(body);
+    let (handler, gateway, _home) = start("standard", "in_progress: { wait: 60s }").await;
+
+    handler.now(|_| answer("500 Error", "", ""));
+    assert_eq!(gateway.ask(&event).await.status, 500);
+    handler.now(|_| [vec![Step::Wait], answer("200 OK", "", "")].concat());
+    let mut second = gateway.send(&event).await;
+    handler.received(2).await;
+    let mut third = gateway.send(&event).await;
+    gateway.waiters(1).await;
+    handler.go();
+
+    assert_eq!((second.answer().await.status, third.answer().await.status), (200, 200));
+    assert!(gateway.ask(&event).await.is_replay());
+    assert_eq!(gateway.ask(&event.body("[]")).await.code(), "signature-invalid");
+    assert_eq!(handler.count(), 2);
+}
+
+#[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn a_forged_event_stores_nothing_and_gets_no_replay() {
-    let mut signer = Signer::start().await;
+    let mut signer = Signer::start();
     for sender in SENDERS {
         let (handler, gateway, _home) = start(sender, "").await;
         let event = Event { sender, ..STRIPE };
@@ -112,8 +145,9 @@ async fn a_forged_event_stores_nothing_and_gets_no_replay() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn bodies_are_compared_only_if_the_id_is_not_signed() {
-    let mut signer = Signer::start().await;
+    let mut signer = Signer::start();
     let large = "x".repeat(100_000);
     for (sender, rules, status) in [
         ("standard", "", 201),
@@ -132,9 +166,10 @@ async fn bodies_are_compared_only_if_the_id_is_not_signed() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn no_failure_is_stored_and_no_header_makes_an_event_new() {
     let (handler, gateway, _home) = start("stripe", "max_stored_body: 1KiB").await;
-    let event = Signer::start().await.sign(STRIPE).await;
+    let event = Signer::start().sign(STRIPE).await;
     let failures = ["307 Moved", "400 Bad", "409 Conflict", "504 Timeout", "500 Error"];
     let failures = failures.map(|status| answer(status, "Location: /v1/charges/\r\n", ""));
     for script in failures.into_iter().chain([vec![Step::Close]]) {
@@ -151,11 +186,12 @@ async fn no_failure_is_stored_and_no_header_makes_an_event_new() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn deliveries_of_one_event_never_overlap() {
     let handler = Upstream::holding();
     let config = config(&handler, "stripe", "in_progress: { wait: 60s }");
     let (gateway, _home) = Gateway::start(&config).await;
-    let event = Signer::start().await.sign(STRIPE).await;
+    let event = Signer::start().sign(STRIPE).await;
     let mut first = gateway.send(&event).await;
     handler.received(1).await;
     let mut second = gateway.send(&event).await;
@@ -166,10 +202,11 @@ async fn deliveries_of_one_event_never_overlap() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn a_handler_that_must_never_run_twice_waits_for_an_operator() {
     let rules = "unknown_outcome: reject, responses: { 5xx: unknown }";
     let (handler, gateway, _home) = start("stripe", rules).await;
-    let event = Signer::start().await.sign(STRIPE).await;
+    let event = Signer::start().sign(STRIPE).await;
     handler.now(|_| answer("500 Error", "", ""));
     assert_eq!(gateway.ask(&event).await.status, 500);
     assert_eq!((&*gateway.ask(&event).await.code(), handler.count()), ("outcome-unknown", 1));
@@ -180,8 +217,9 @@ async fn a_handler_that_must_never_run_twice_waits_for_an_operator() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn an_event_stays_handled_after_a_crash_and_with_a_new_secret() {
-    let (handler, mut signer) = (Upstream::start(), Signer::start().await);
+    let (handler, mut signer) = (Upstream::start(), Signer::start());
     let old = config(&handler, "stripe", "").durable();
     let (gateway, home) = Gateway::start(&old).await;
     let event = signer.sign(STRIPE).await;
@@ -195,9 +233,10 @@ async fn an_event_stays_handled_after_a_crash_and_with_a_new_secret() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn a_watched_route_forwards_everything_and_counts_forgeries_and_duplicates() {
     let (handler, gateway, _home) = start("stripe", "mode: watch").await;
-    let real = Signer::start().await.sign(STRIPE).await;
+    let real = Signer::start().sign(STRIPE).await;
     for (request, status) in
         [(&real, "500 Error"), (&real, "200 OK"), (&real, "200 OK"), (&unsigned(), "400 Bad")]
     {
@@ -215,6 +254,7 @@ async fn a_watched_route_forwards_everything_and_counts_forgeries_and_duplicates
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn init_writes_a_route_that_handles_an_event_once_in_each_version() {
     let (handler, home) = (Upstream::start(), Home::new());
     let (url, file) = (format!("http://{}", handler.address), home.path().join("new.yaml"));
@@ -230,7 +270,7 @@ async fn init_writes_a_route_that_handles_an_event_once_in_each_version() {
         .replace(":8080 ", ":0 ")
         .replace(":9090 ", ":0 ");
     let gateway = home.start_with(&text).await;
-    let mut signer = Signer::start().await;
+    let mut signer = Signer::start();
     for (version, executions) in
         [(json!(null), 1), (json!("2024-06-20"), 2), (json!("2025-03-31.basil"), 3)]
     {
@@ -245,9 +285,10 @@ async fn init_writes_a_route_that_handles_an_event_once_in_each_version() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: run tests/run.sh"]
 async fn an_event_that_an_operator_has_released_is_handled_once_more() {
     let (handler, gateway, _home) = start("stripe", "").await;
-    let delivery = Signer::start().await.sign(STRIPE).await;
+    let delivery = Signer::start().sign(STRIPE).await;
     gateway.ask(&delivery).await;
 
     let (code, text) = gateway.keys("release --completed --status 2xx --reason r --yes").await;

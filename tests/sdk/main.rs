@@ -4,25 +4,19 @@
 //! Run them with `tests/sdk.sh`, which installs what they need.
 #![expect(clippy::panic, clippy::unwrap_used, reason = "a test may panic")]
 
-#[expect(dead_code, reason = "the tests of one gateway use more of it")]
-#[path = "../certificates.rs"]
-mod certificates;
 mod payments;
 mod refusals;
 mod sdk;
 mod square;
-#[expect(dead_code, unused_imports, reason = "the tests of one gateway use more of this folder")]
-#[path = "../gateway/support/mod.rs"]
-mod support;
 
 use std::net::SocketAddr;
 
 use oncegate::domain::Code;
+use oncegate_testing::{Config, Gateway, Refusing, Script, Step, Upstream, answer};
 
 use self::{
     refusals::refused,
     sdk::{Library, Outcome, Payment, Sdk},
-    support::{Config, Gateway, Refusing, Script, Step, Upstream, answer},
 };
 
 /// A gateway that knows its callers by the credential that SDKs send.

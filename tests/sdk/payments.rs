@@ -7,7 +7,7 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-use crate::support::{Config, Gateway, PaymentApi, ask, get, post};
+use oncegate_testing::{Config, Gateway, PaymentApi, ask, get, post};
 
 /// `api.py` in a process of its own.
 struct Api {

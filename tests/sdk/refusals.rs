@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use oncegate::domain::Code;
+use oncegate_testing::{Client, Config, Gateway, Home, Refusing, Script, Step, Upstream};
 use redb::{Database, ReadableTable, TableDefinition};
 use rustix::process::Signal;
 use tokio::{
@@ -13,7 +14,6 @@ use tokio::{
 use crate::{
     charged,
     sdk::{Outcome, Payment, Sdk},
-    support::{Client, Config, Gateway, Home, Refusing, Script, Step, Upstream},
 };
 
 /// What `sdk` makes of a refusal with this code.

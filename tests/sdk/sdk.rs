@@ -2,13 +2,12 @@
 
 use std::{net::SocketAddr, path::Path, process::Stdio};
 
+use oncegate_testing::soon;
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines},
     process::{Child, ChildStdin, ChildStdout, Command},
 };
-
-use crate::support::soon;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Library {

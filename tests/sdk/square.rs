@@ -1,9 +1,10 @@
 //! Square's SDK works through the configuration in `docs/recipes.md`.
 
+use oncegate_testing::{Gateway, Step, Upstream, answer};
+
 use crate::{
     raised,
     sdk::{Library, Outcome, Payment, Sdk},
-    support::{Gateway, Step, Upstream, answer},
 };
 
 fn targets(upstream: &Upstream) -> Vec<String> {

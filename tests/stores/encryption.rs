@@ -1,11 +1,9 @@
 //! No file of a store shows an encrypted response, and no gateway replays an erased one.
 
+use oncegate_testing::{eventually, post, run};
 use tokio::{join, process::Command};
 
-use crate::{
-    shared::{eventually, post, run},
-    support::{Kind, Plan, Store, api, is_error, pay, settle, upstream},
-};
+use crate::support::{Kind, Plan, Store, api, is_error, pay, settle, upstream};
 
 on_each_store!(
     responses_are_encrypted_in_all_files_and_erased_on_all_gateways:

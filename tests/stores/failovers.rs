@@ -1,12 +1,10 @@
 //! Failovers of PostgreSQL and Redis that need no person, although they lose writes or leave two primaries.
 
+use oncegate_testing::{eventually, post};
 use rustix::process::Signal;
 use tokio::join;
 
-use crate::{
-    shared::{eventually, post},
-    support::{Kind, Plan, Relay, Store, is_error, pay, settle, token, upstream},
-};
+use crate::support::{Kind, Plan, Relay, Store, is_error, pay, settle, token, upstream};
 
 on_each_store!(gateways_write_back_what_a_failover_has_lost: postgres Postgres, redis Redis);
 on_each_store!(a_new_gateway_passes_over_an_old_primary_that_returns: postgres Postgres, redis Redis);

@@ -1,12 +1,10 @@
 //! Failures that lose no writes: of the network, of the store and of gateways.
 
+use oncegate_testing::{Config, Upstream, answer, eventually, post};
 use tokio::join;
 
-use crate::{
-    shared::{Config, Upstream, answer, eventually, post},
-    support::{
-        Fate, Full, Kind, Plan, Relay, Store, api, is_error, pay, receipt, settle, upstream,
-    },
+use crate::support::{
+    Fate, Full, Kind, Plan, Relay, Store, api, is_error, pay, receipt, settle, upstream,
 };
 
 on_each_store!(

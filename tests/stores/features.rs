@@ -1,13 +1,10 @@
 //! What gateways do with every ledger: watch, change a scope, restart, and use TLS.
 
+use oncegate_testing::{Config, Load, Request, certificates::Authority, eventually, post};
 use rustix::process::Signal;
 use tokio::join;
 
-use crate::{
-    certificates::Authority,
-    shared::{Config, Load, Request, eventually, post},
-    support::{Kind, Plan, Running, Store, api, pay, upstream},
-};
+use crate::support::{Kind, Plan, Running, Store, api, pay, upstream};
 
 on_each_store!(
     a_watched_route_counts_a_duplicate_at_another_gateway,

@@ -1,11 +1,9 @@
 //! Services with the library's layer share their keys through a store.
 
 use oncegate::{Builder, IdempotencyLayer};
+use oncegate_testing::{ask, post, service::Service};
 
-use crate::{
-    shared::{ask, post, service::Service},
-    support::{DATABASE, Kind, Store},
-};
+use crate::support::{DATABASE, Kind, Store};
 
 on_each_store!(two_services_create_one_ledger_and_run_a_key_once);
 

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use oncegate_testing::{Gateway, Upstream, eventually, post};
 use rustix::process::Signal;
 use tokio::{join, time::Instant};
 
-use crate::{
-    shared::{Gateway, Upstream, eventually, post},
-    support::{Kind, Plan, RETRY_AFTER, Relay, Store, api, is_error, pay, settle, token, upstream},
+use crate::support::{
+    Kind, Plan, RETRY_AFTER, Relay, Store, api, is_error, pay, settle, token, upstream,
 };
 
 on_each_store!(

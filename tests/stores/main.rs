@@ -16,13 +16,6 @@ macro_rules! on_each_store {
     };
 }
 
-#[path = "../certificates.rs"]
-mod certificates;
-#[expect(dead_code, unused_imports, reason = "the tests of one gateway use more of this folder")]
-#[path = "../gateway/support/mod.rs"]
-mod shared;
-#[path = "../store_certificates.rs"]
-mod store_certificates;
 mod support;
 
 mod chaos;

@@ -1,11 +1,9 @@
 //! Local servers of Redis that behave as the documentation of managed services says.
 
+use oncegate_testing::eventually;
 use tokio::join;
 
-use crate::{
-    shared::eventually,
-    support::{Kind, Plan, Store, api, pay, upstream},
-};
+use crate::support::{Kind, Plan, Store, api, pay, upstream};
 
 #[tokio::test]
 async fn a_cluster_with_one_shard_holds_a_ledger_with_a_hash_tag() {

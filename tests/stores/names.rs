@@ -1,13 +1,9 @@
 //! Servers whose certificates don't have the host as a subject alternative name.
 
+use oncegate_testing::{certificates::Authority, run, store_certificates::Recipe};
 use tokio::join;
 
-use crate::{
-    certificates::Authority,
-    shared::run,
-    store_certificates::Recipe,
-    support::{Kind, Plan, Store, pay, upstream},
-};
+use crate::support::{Kind, Plan, Store, pay, upstream};
 
 on_each_store!(server_name_replaces_the_host_in_the_check_of_a_certificate);
 

@@ -1,12 +1,10 @@
 //! What operators see of a ledger, and how they and probes settle the keys of a killed gateway.
 
+use oncegate_testing::{Gateway, PaymentApi, Step, eventually, post, run_with};
 use serde_json::Value;
 use tokio::join;
 
-use crate::{
-    shared::{Gateway, PaymentApi, Step, eventually, post, run_with},
-    support::{Kind, Plan, Store, api, is_error, pay, settle, token, upstream},
-};
+use crate::support::{Kind, Plan, Store, api, is_error, pay, settle, token, upstream};
 
 on_each_store!(
     the_keys_of_a_killed_gateway_are_in_progress_and_then_unknown_until_an_operator_decides,

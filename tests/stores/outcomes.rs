@@ -1,11 +1,9 @@
 //! With every shared ledger, a lost response and a stored failure are settled through another gateway.
 
+use oncegate_testing::{Fault, ReceiptApi, Step, Upstream, answer, eventually, post};
 use tokio::join;
 
-use crate::{
-    shared::{Fault, ReceiptApi, Step, Upstream, answer, eventually, post},
-    support::{Kind, Plan, Store, api, pay, settle},
-};
+use crate::support::{Kind, Plan, Store, api, pay, settle};
 
 on_each_store!(
     a_payment_whose_gateway_was_killed_is_paid_once_by_its_receipt:

@@ -1,14 +1,12 @@
 //! Stores that a gateway must not use. It sends no protected request, and names the remedy.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use oncegate_testing::{Request, ask, post};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use tokio::join;
 
-use crate::{
-    shared::{Request, ask, post},
-    support::{Kind, Plan, Store, is_error, pay, upstream},
-};
+use crate::support::{Kind, Plan, Store, is_error, pay, upstream};
 
 on_each_store!(no_ledger_another_ledger_and_a_newer_format_get_no_request);
 

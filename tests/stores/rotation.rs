@@ -4,12 +4,10 @@ use std::{fmt::Write as _, net::SocketAddr};
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use hmac::{Hmac, KeyInit, Mac};
+use oncegate_testing::{Gateway, Home, Load, Request, Upstream, ask, eventually, get, post, run};
 use sha2::Sha256;
 
-use crate::{
-    shared::{Gateway, Home, Load, Request, Upstream, ask, eventually, get, post, run},
-    support::{DATABASE, Kind, Plan, Store, upstream},
-};
+use crate::support::{DATABASE, Kind, Plan, Store, upstream};
 
 on_each_store!(a_new_password_reaches_the_gateway_before_or_after_the_server);
 

@@ -1,10 +1,10 @@
 //! Gateways that would give the same request different keys can't share a ledger.
 
+use oncegate_testing::{Gateway, Home, Upstream, post};
 use rustix::process::Signal;
 
 use crate::{
     doctor::examine,
-    shared::{Gateway, Home, Upstream, post},
     support::{Deployment, KazooClient, Link, lapse},
 };
 

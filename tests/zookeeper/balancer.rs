@@ -2,13 +2,11 @@
 
 use std::net::SocketAddr;
 
+use oncegate_testing::{Balancer, Gateway, Upstream, ask, post};
 use rustix::process::Signal;
 use tokio::task::JoinSet;
 
-use crate::{
-    shared::{Balancer, Gateway, Upstream, ask, post},
-    support::Deployment,
-};
+use crate::support::Deployment;
 
 const SHOWN: [&str; 2] = ["10.0.0.11:8080", "10.0.0.12:8080"];
 

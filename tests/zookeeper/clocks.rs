@@ -3,13 +3,11 @@
 use std::{sync::Arc, time::Duration};
 
 use oncegate::domain::Clock;
+use oncegate_testing::{Answer, Gateway, Upstream, answer, ask, eventually, post};
 use rustix::process::Signal;
 use tokio::{sync::Semaphore, task::JoinSet};
 
-use crate::{
-    shared::{Answer, Gateway, Upstream, answer, ask, eventually, post},
-    support::{Deployment, Ensemble, KazooClient, WallClock},
-};
+use crate::support::{Deployment, Ensemble, KazooClient, WallClock};
 
 /// Checks that a new key's answer has its expiry by the machine's clock.
 async fn ask_new(gateway: &Gateway, key: &str, retention: Duration) -> Answer {

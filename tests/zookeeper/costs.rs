@@ -2,11 +2,11 @@
 
 use std::ops::Range;
 
+use oncegate_testing::{Client, Gateway, Upstream, ask, post, soon};
 use tokio::{task::JoinSet, time::Instant};
 
 use crate::{
     duplicates::wait_together,
-    shared::{Client, Gateway, Upstream, ask, post, soon},
     support::{Deployment, Ensemble, KazooClient, Kind, Link, show},
 };
 

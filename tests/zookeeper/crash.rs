@@ -2,14 +2,12 @@
 
 use std::net::SocketAddr;
 
+use oncegate_testing::{
+    Answer, Client, Gateway, Request, Step, Upstream, answer, ask, poll_interval, post, soon,
+};
 use rustix::process::Signal;
 
-use crate::{
-    shared::{
-        Answer, Client, Gateway, Request, Step, Upstream, answer, ask, poll_interval, post, soon,
-    },
-    support::{Deployment, Fate, Full, KazooClient, Kind, Link},
-};
+use crate::support::{Deployment, Fate, Full, KazooClient, Kind, Link};
 
 fn is_unknown(answer: &Answer) {
     assert_eq!((answer.status, answer.code()), (409, "outcome-unknown".into()), "{answer:?}");
@@ -157,7 +155,7 @@ async fn with_retry_a_killed_gateways_key_runs_again_under_a_higher_token() {
 
 #[tokio::test]
 async fn a_takeover_whose_upstream_refuses_does_not_free_what_may_have_run() {
-    let (upstream, nobody) = (Upstream::holding(), crate::shared::Refusing::new());
+    let (upstream, nobody) = (Upstream::holding(), oncegate_testing::Refusing::new());
     let deployment = deployment(upstream.address).await.rules("unknown_outcome: retry");
     let holder = deployment.gateway().await;
     let other = deployment.plan().to(nobody.address).start().await;

@@ -5,13 +5,11 @@ use std::{
     process::{Output, Stdio},
 };
 
+use oncegate_testing::{Home, Refusing, Upstream, eventually, post, run, soon};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 
-use crate::{
-    shared::{Home, Refusing, Upstream, eventually, post, run, soon},
-    support::{Deployment, Ensemble, Fate, KazooClient, Kind, Link, Which, word},
-};
+use crate::support::{Deployment, Ensemble, Fate, KazooClient, Kind, Link, Which, word};
 
 /// A report: its exit code and its lines.
 pub(crate) struct Report {

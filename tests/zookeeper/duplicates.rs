@@ -1,11 +1,9 @@
 //! Duplicates over several gateways.
 
+use oncegate_testing::{Gateway, Upstream, answer, ask, poll_interval, post, soon};
 use tokio::task::JoinSet;
 
-use crate::{
-    shared::{Gateway, Upstream, answer, ask, poll_interval, post, soon},
-    support::{Deployment, KazooClient, hang_up},
-};
+use crate::support::{Deployment, KazooClient, hang_up};
 
 /// Waits until this many requests wait in these gateways.
 pub(crate) async fn wait_together(gateways: &[Gateway], count: u32) {

@@ -2,11 +2,11 @@
 
 use std::net::SocketAddr;
 
+use oncegate_testing::{Answer, Upstream, ask, eventually, post, soon};
 use tokio::task::JoinSet;
 
 use crate::{
     costs::received_from,
-    shared::{Answer, Upstream, ask, eventually, post, soon},
     support::{Deployment, Fate, Kind, Link},
 };
 

@@ -3,11 +3,9 @@
 use std::time::Duration;
 
 use oncegate::IdempotencyLayer;
+use oncegate_testing::{ask, post, service::Service, soon};
 
-use crate::{
-    shared::{ask, post, service::Service, soon},
-    support::Ensemble,
-};
+use crate::support::Ensemble;
 
 #[tokio::test]
 async fn a_key_runs_once_in_two_services_that_agree_on_their_rules() {

@@ -1,8 +1,9 @@
 //! A gateway with `ledger.id` uses that ledger and no other.
 
+use oncegate_testing::{Home, Upstream, post};
+
 use crate::{
     doctor::examine,
-    shared::{Home, Upstream, post},
     support::{Deployment, KazooClient},
 };
 

@@ -1,8 +1,9 @@
 //! Limits of the servers: when one is reached, the log and `oncegate doctor` name it.
 
+use oncegate_testing::{Gateway, Upstream, eventually, poll_interval, post, soon};
+
 use crate::{
     doctor::examine,
-    shared::{Gateway, Upstream, eventually, poll_interval, post, soon},
     support::{Deployment, Ensemble, KazooClient},
 };
 

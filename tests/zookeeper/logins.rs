@@ -5,13 +5,16 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use oncegate_testing::{
+    Gateway, Home, Upstream, answer,
+    certificates::{Authority, Signed},
+    eventually, poll_interval, post, run, soon,
+};
 use rustix::process::Signal;
 use tokio::process::Command;
 
 use crate::{
-    certificates::{Authority, Signed},
     doctor::examine,
-    shared::{Gateway, Home, Upstream, answer, eventually, poll_interval, post, run, soon},
     support::{Deployment, Ensemble, Which},
     tls::{in_one_file, tls},
 };

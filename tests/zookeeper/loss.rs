@@ -2,15 +2,13 @@
 
 use std::{collections::HashSet, ops::Range, time::Duration};
 
+use oncegate_testing::{Gateway, Home, Upstream, answer, ask, get, post, run, soon};
 use rustix::process::Signal;
 use tokio::{join, time::sleep};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-use crate::{
-    shared::{Gateway, Home, Upstream, answer, ask, get, post, run, soon},
-    support::{Database, Deployment, Ensemble, Which},
-};
+use crate::support::{Database, Deployment, Ensemble, Which};
 
 const ACCEPT: &[&str] = &["ledger", "accept-loss", "--reason", "the backup of 04:00"];
 const CREATED: &str = "oncegate_ledger_created_timestamp_seconds";

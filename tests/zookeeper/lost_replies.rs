@@ -1,9 +1,8 @@
 //! Requests to the servers whose replies are lost, applied or not.
 
-use crate::{
-    shared::{Gateway, Upstream, answer, poll_interval, post},
-    support::{Deployment, Fate, KazooClient, Kind, Link, hang_up},
-};
+use oncegate_testing::{Gateway, Upstream, answer, poll_interval, post};
+
+use crate::support::{Deployment, Fate, KazooClient, Kind, Link, hang_up};
 
 /// A gateway behind a link, another one without, and their deployment.
 struct Two {
@@ -33,7 +32,7 @@ impl Two {
                 poll_interval().await;
             }
         };
-        crate::shared::soon("no lock to be left", free).await;
+        oncegate_testing::soon("no lock to be left", free).await;
     }
 }
 

@@ -1,11 +1,6 @@
 //! Tests real gateways with a real ensemble of three servers. The upstream counts executions.
 #![expect(clippy::panic, clippy::unwrap_used, reason = "a test may panic")]
 
-#[path = "../certificates.rs"]
-mod certificates;
-#[expect(dead_code, unused_imports, reason = "the tests of one gateway use more of this folder")]
-#[path = "../gateway/support/mod.rs"]
-mod shared;
 mod support;
 
 mod agreement;

@@ -2,12 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use oncegate_testing::{Home, Issuer, Upstream, answer};
 use tokio::task::JoinSet;
 
-use crate::{
-    shared::{Home, Issuer, Upstream, answer},
-    support::Deployment,
-};
+use crate::support::Deployment;
 
 const PAYMENTS: usize = 1_000;
 const AT_ONCE: usize = 16;

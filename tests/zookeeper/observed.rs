@@ -2,12 +2,10 @@
 
 use std::time::Duration;
 
+use oncegate_testing::{Collector, Gateway, Home, Step, Upstream, attribute, eventually, post};
 use serde_json::Value;
 
-use crate::{
-    shared::{Collector, Gateway, Home, Step, Upstream, attribute, eventually, post},
-    support::{Deployment, KazooClient, Link},
-};
+use crate::support::{Deployment, KazooClient, Link};
 
 /// The fields of every event about a lock.
 const FIELDS: [&str; 9] = [

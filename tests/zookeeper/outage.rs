@@ -2,12 +2,10 @@
 
 use std::time::Duration;
 
+use oncegate_testing::{Step, Upstream, answer, post};
 use tokio::time::Instant;
 
-use crate::{
-    shared::{Step, Upstream, answer, post},
-    support::{Deployment, Ensemble, Which, lapse, show},
-};
+use crate::support::{Deployment, Ensemble, Which, lapse, show};
 
 /// How long all servers are down.
 const OUTAGE: Duration = Duration::from_mins(1);

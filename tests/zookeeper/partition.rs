@@ -3,13 +3,11 @@
 
 use std::time::Duration;
 
+use oncegate_testing::{Answer, Client, Gateway, Step, Upstream, post};
 use rustix::process::Signal;
 use tokio::time::Instant;
 
-use crate::{
-    shared::{Answer, Client, Gateway, Step, Upstream, post},
-    support::{Deployment, Ensemble, KazooClient, Kind, Link, Which, Wires, lapse, show},
-};
+use crate::support::{Deployment, Ensemble, KazooClient, Kind, Link, Which, Wires, lapse, show};
 
 /// A gateway that is connected to a follower and holds a key, and another client at the leader.
 struct Cut {

@@ -1,9 +1,8 @@
 //! Services in other languages take the same locks. kazoo plays their part.
 
-use crate::{
-    shared::{Upstream, eventually, post},
-    support::{Deployment, Fate, KazooClient, Kind, Link},
-};
+use oncegate_testing::{Upstream, eventually, post};
+
+use crate::support::{Deployment, Fate, KazooClient, Kind, Link};
 
 #[tokio::test]
 async fn a_foreign_client_waits_until_the_answer_is_stored() {
@@ -96,7 +95,7 @@ async fn a_foreign_lock_that_never_ends_is_waited_for_as_long_as_configured() {
 
 #[tokio::test]
 async fn a_key_node_that_was_reaped_is_created_again() {
-    let upstream = Upstream::always(crate::shared::answer("429 Slow Down", "", "later"));
+    let upstream = Upstream::always(oncegate_testing::answer("429 Slow Down", "", "later"));
     let deployment = Deployment::to(upstream.address).await;
     let gateway = deployment.gateway().await;
     let key = post("k");
@@ -115,8 +114,8 @@ async fn a_key_node_that_was_reaped_is_created_again() {
 #[tokio::test]
 async fn a_key_node_that_vanishes_before_a_waiter_can_queue_is_created_again() {
     let upstream = Upstream::scripted(|_| {
-        let mut script = vec![crate::shared::Step::Wait];
-        script.extend(crate::shared::answer("429 Slow Down", "", "later"));
+        let mut script = vec![oncegate_testing::Step::Wait];
+        script.extend(oncegate_testing::answer("429 Slow Down", "", "later"));
         script
     });
     let deployment = Deployment::to(upstream.address).await.rules("in_progress: { wait: 20s }");

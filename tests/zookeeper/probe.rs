@@ -2,13 +2,11 @@
 
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
+use oncegate_testing::{Gateway, PaymentApi, Step, payments_found, post, run_with, soon};
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::{
-    shared::{Gateway, PaymentApi, Step, payments_found, post, run_with, soon},
-    support::Deployment,
-};
+use crate::support::Deployment;
 
 async fn deployment(api: &PaymentApi) -> Deployment {
     Deployment::to(api.upstream.address).await.rules(PaymentApi::PROBE)

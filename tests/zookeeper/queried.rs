@@ -2,9 +2,12 @@
 
 use std::{collections::BTreeSet, fs, path::Path};
 
+use oncegate_testing::{
+    Client, Config, Gateway, Home, Upstream, certificates::Authority, eventually, poll_interval,
+    post, soon,
+};
+
 use crate::{
-    certificates::Authority,
-    shared::{Client, Config, Gateway, Home, Upstream, eventually, poll_interval, post, soon},
     support::{Database, Deployment, KazooClient},
     tls::tls,
 };

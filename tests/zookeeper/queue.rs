@@ -1,10 +1,10 @@
 //! The queue for a key's lock, and nodes that vanish from it.
 
+use oncegate_testing::{Step, Upstream, answer, poll_interval, post, soon};
 use rustix::process::Signal;
 
 use crate::{
     crash::pause,
-    shared::{Step, Upstream, answer, poll_interval, post, soon},
     support::{Deployment, Fate, KazooClient, Kind, Link},
 };
 

@@ -1,9 +1,8 @@
 //! Records that cannot be read.
 
-use crate::{
-    shared::{Upstream, post},
-    support::{Deployment, Ensemble, KazooClient},
-};
+use oncegate_testing::{Upstream, post};
+
+use crate::support::{Deployment, Ensemble, KazooClient};
 
 #[tokio::test]
 async fn a_record_that_cannot_be_read_refuses_its_key_and_is_not_touched() {
@@ -42,7 +41,7 @@ async fn a_record_that_cannot_be_read_refuses_its_key_and_is_not_touched() {
 
 #[tokio::test]
 async fn an_answer_too_large_to_keep_leaves_a_tombstone_for_every_gateway() {
-    let upstream = Upstream::always(crate::shared::answer("200 OK", "", "x".repeat(2000)));
+    let upstream = Upstream::always(oncegate_testing::answer("200 OK", "", "x".repeat(2000)));
     let deployment = Deployment::to(upstream.address).await.rules("max_stored_body: 1KiB");
     let (first, other) = (deployment.gateway().await, deployment.gateway().await);
 
@@ -57,7 +56,7 @@ async fn an_answer_too_large_to_keep_leaves_a_tombstone_for_every_gateway() {
 /// The servers end the connection, and with it the requests of all other keys.
 #[tokio::test]
 async fn an_answer_that_the_servers_refuse_leaves_a_tombstone() {
-    let upstream = Upstream::always(crate::shared::answer("200 OK", "", "x".repeat(300_000)));
+    let upstream = Upstream::always(oncegate_testing::answer("200 OK", "", "x".repeat(300_000)));
     let limit = ("JAVA_TOOL_OPTIONS", "-Djute.maxbuffer=200000".to_owned());
     let (ensemble, _wires) = Ensemble::own_with("", &[limit]).await;
     let deployment = Deployment::on(ensemble, upstream.address).rules("max_stored_body: 512KiB");
@@ -77,7 +76,7 @@ async fn an_answer_that_the_servers_refuse_leaves_a_tombstone() {
 #[tokio::test]
 async fn the_largest_answer_that_may_be_kept_is_replayed_by_every_gateway() {
     let body = "x".repeat(512 * 1024);
-    let upstream = Upstream::always(crate::shared::answer("200 OK", "", &body));
+    let upstream = Upstream::always(oncegate_testing::answer("200 OK", "", &body));
     let deployment = Deployment::to(upstream.address).await.rules("max_stored_body: 512KiB");
     let (first, other) = (deployment.gateway().await, deployment.gateway().await);
 

@@ -1,11 +1,9 @@
 //! Secrets are in no log, no metric, no answer of the admin API and no error.
 
+use oncegate_testing::{Client, Gateway, Step, Upstream, answer, ask, get, post, run_with};
 use rustix::process::Signal;
 
-use crate::{
-    shared::{Client, Gateway, Step, Upstream, answer, ask, get, post, run_with},
-    support::{Deployment, Link},
-};
+use crate::support::{Deployment, Link};
 
 /// Secrets of callers, of requests and answers, and of the gateways themselves.
 const SECRETS: [&str; 11] = [

@@ -1,9 +1,8 @@
 //! Access to the stored data needs credentials.
 
-use crate::{
-    shared::{Upstream, post},
-    support::{Deployment, KazooClient},
-};
+use oncegate_testing::{Upstream, post};
+
+use crate::support::{Deployment, KazooClient};
 
 const AUTH: &str = "auth: [ { scheme: digest, credentials: 'oncegate:of-alice' } ]";
 

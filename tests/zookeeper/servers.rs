@@ -8,12 +8,10 @@ use std::{
     time::Duration,
 };
 
+use oncegate_testing::{Upstream, ask, eventually, post, soon};
 use tokio::{sync::watch, task::JoinSet, time::Instant};
 
-use crate::{
-    shared::{Upstream, ask, eventually, post, soon},
-    support::{Deployment, Ensemble, KazooClient, Which, show},
-};
+use crate::support::{Deployment, Ensemble, KazooClient, Which, show};
 
 /// Gateways whose requests and leases outlast several failed elections.
 async fn patient(upstream: &Upstream) -> Deployment {
@@ -170,8 +168,8 @@ async fn nothing_is_sent_without_servers_and_everything_works_when_they_return()
     assert_eq!((answer.status, answer.code()), (503, "ledger-unavailable".into()));
     assert_eq!(answer.json()["outcome"], "not_sent");
     assert_eq!(gateway.ask_admin("/readyz").await.status, 503);
-    upstream.now(|_| crate::shared::answer("201 Created", "", "new"));
-    assert_eq!(gateway.ask(&crate::shared::get("/plain")).await.status, 201);
+    upstream.now(|_| oncegate_testing::answer("201 Created", "", "new"));
+    assert_eq!(gateway.ask(&oncegate_testing::get("/plain")).await.status, 201);
 
     deployment.ensemble.restart(Which::All).await;
     gateway.ready().await;

@@ -2,13 +2,11 @@
 
 use std::time::Duration;
 
+use oncegate_testing::{Answer, Client, Upstream, ask, eventually, poll_interval, post, soon};
 use tokio::time::Instant;
 
-use crate::{
-    shared::{Answer, Client, Upstream, ask, eventually, poll_interval, post, soon},
-    support::{
-        Deployment, Ensemble, Fate, Full, KazooClient, Kind, Link, SlowLink, hang_up, lost_sessions,
-    },
+use crate::support::{
+    Deployment, Ensemble, Fate, Full, KazooClient, Kind, Link, SlowLink, hang_up, lost_sessions,
 };
 
 /// Waits until no node of a key is left.
@@ -374,7 +372,7 @@ async fn a_gateway_that_stops_while_a_request_waits_takes_its_node_along() {
 // CURATOR-504: reconnections created millions of nodes.
 #[tokio::test]
 async fn a_hundred_cut_connections_leave_no_node_and_no_watch_and_fail_no_request() {
-    let upstream = Upstream::always(crate::shared::answer("429 Too Many Requests", "", "later"));
+    let upstream = Upstream::always(oncegate_testing::answer("429 Too Many Requests", "", "later"));
     let deployment = Deployment::alone(upstream.address).await;
     let counters = ["zk_znode_count", "zk_ephemerals_count", "zk_watch_count"];
     let link = Link::to(&deployment.ensemble).await;

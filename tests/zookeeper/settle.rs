@@ -1,11 +1,9 @@
 //! Calls that finish although the session of their lock was lost.
 
+use oncegate_testing::{Gateway, Request, Upstream, ask, eventually, poll_interval, post, soon};
 use serde_json::{Value, json};
 
-use crate::{
-    shared::{Gateway, Request, Upstream, ask, eventually, poll_interval, post, soon},
-    support::{Deployment, KazooClient, Link, lost_sessions},
-};
+use crate::support::{Deployment, KazooClient, Link, lost_sessions};
 
 async fn deployment(upstream: &Upstream) -> Deployment {
     let rules = "in_progress: { wait: 20s }, on_session_loss: settle";

@@ -1,10 +1,10 @@
 //! A gateway that stops during an attempt leaves no nodes of its sessions.
 
+use oncegate_testing::{Gateway, Step, Upstream, answer, eventually, post};
 use rustix::process::Signal;
 
 use crate::{
     limits::set_quota,
-    shared::{Gateway, Step, Upstream, answer, eventually, post},
     support::{Deployment, Fate, Full, KazooClient, Kind, Link},
 };
 

@@ -2,12 +2,10 @@
 
 use std::net::SocketAddr;
 
+use oncegate_testing::{Home, Refusing, Upstream, ask, get, post};
 use rustix::process::Signal;
 
-use crate::{
-    shared::{Home, Refusing, Upstream, ask, get, post},
-    support::{Deployment, Ensemble, Fate, Kind, Link, Which},
-};
+use crate::support::{Deployment, Ensemble, Fate, Kind, Link, Which};
 
 /// Checks what a gateway does when these servers give no session.
 async fn stays_closed(servers: &[SocketAddr], advice: &str) {

@@ -2,13 +2,11 @@
 
 use std::cell::Cell;
 
+use oncegate_testing::{Gateway, Home, Request, Upstream, eventually, poll_interval, post, run};
 use rustix::process::Signal;
 use tokio::join;
 
-use crate::{
-    shared::{Gateway, Home, Request, Upstream, eventually, poll_interval, post, run},
-    support::{Database, Deployment, KazooClient},
-};
+use crate::support::{Database, Deployment, KazooClient};
 
 const SWITCHED: &str = "key ids switched";
 const WAITS: &str = "switch of key ids waits for gateways to be reloaded or upgraded";

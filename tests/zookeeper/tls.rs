@@ -7,10 +7,14 @@ use std::{
     process::Command,
 };
 
-use crate::{
+use oncegate_testing::{
+    Gateway, Home, Upstream,
     certificates::{Authority, Signed},
+    poll_interval, post, soon,
+};
+
+use crate::{
     doctor::examine,
-    shared::{Gateway, Home, Upstream, poll_interval, post, soon},
     support::{Deployment, Ensemble, Which},
 };
 

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use crate::{
-    shared::{Gateway, Home, Upstream, ask, eventually, get, post, soon},
-    support::{Deployment, KazooClient},
-};
+use oncegate_testing::{Gateway, Home, Upstream, ask, eventually, get, post, soon};
+
+use crate::support::{Deployment, KazooClient};
 
 const SCOPE: &str = "scope: [X-Api-Key]";
 

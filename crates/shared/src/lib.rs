@@ -10,9 +10,6 @@
 mod admin;
 mod backend;
 mod begin;
-#[cfg(test)]
-#[path = "../../../tests/certificates.rs"]
-mod certificates;
 mod choice;
 mod connection;
 mod core;

@@ -1,15 +1,12 @@
 //! What the router and the checks conclude about routes is what trying every request shows.
 
-#[path = "../../../crates/tower/src/routing/pattern/samples.rs"]
-mod samples;
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use http::Method;
+use oncegate_testing::patterns::{PATHS, pattern, seeded};
 use oncegate_tower::routing::{Matcher, pattern::PathPattern};
 use proptest::{collection::vec, prelude::*, sample::select};
 
-use self::samples::{PATHS, pattern, seeded};
 use super::Model;
 use crate::config::{self, Setup};
 
@@ -38,7 +35,9 @@ fn read(routes: &[(&str, Option<&str>)]) -> Model {
 /// Any routes, also those that the reader would refuse.
 fn model(name: &'static str) -> impl Strategy<Value = Model> {
     let kinds = read(&[("path: /a", None), ("path: /b", Some("b")), ("path: /c", Some("c"))]);
-    let paths = any::<bool>().prop_flat_map(|is_prefix| vec(pattern(is_prefix), 1..3));
+    let paths = any::<bool>().prop_flat_map(|is_prefix| {
+        vec(pattern(is_prefix, PathPattern::prefix, PathPattern::template), 1..3)
+    });
     let host = select(&[None, None, Some("one"), Some("two")][..]);
     vec((0..3_usize, host, paths, 0..4_usize), 1..6).prop_map(move |routes| {
         let routes = routes.into_iter().enumerate().map(|(index, (kind, host, paths, method))| {

@@ -122,6 +122,7 @@ fn a_credential_in_a_url_is_hidden_from_viewers() {
 
 /// A pass over the rest of the line for each piece would take hours.
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn a_line_of_a_megabyte_is_masked() {
     for piece in [" ", "\"", "token: ", "token: ${", "redis://", "?key=${", "a: |", "&a"] {
         let line = piece.repeat((1 << 20) / piece.len());

@@ -2,7 +2,6 @@
 
 mod deadlines;
 mod drain;
-mod framings;
 mod http2;
 mod protocol;
 mod refusals;

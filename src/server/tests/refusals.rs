@@ -1,11 +1,9 @@
 //! Bytes that are not HTTP/1.1, or that two parsers could read differently, reach no service.
 
+use oncegate_testing::framings::{Framing, Reading, framings};
 use tokio::io::AsyncWriteExt;
 
-use super::{
-    framings::{Framing, Reading, framings},
-    support::{Running, read_to_end, read_until, settings, start},
-};
+use super::support::{Running, read_to_end, read_until, settings, start};
 use crate::server::Settings;
 
 fn text(answer: &[u8]) -> String {

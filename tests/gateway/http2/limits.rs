@@ -1,10 +1,9 @@
 //! Clients that ask for too much, and connections that get too old.
 
+use oncegate_testing::{Config, Gateway, Upstream, answer, get};
+
 use super::peer::{Peer, command};
-use crate::{
-    streaming::memory_of,
-    support::{Config, Gateway, Upstream, answer, get},
-};
+use crate::streaming::memory_of;
 
 /// More than a flood may cost, and much less than it sends.
 const FLAT_KIB: u64 = 16 << 10;
@@ -14,6 +13,7 @@ fn memory(gateway: &Gateway) -> u64 {
 }
 
 #[tokio::test]
+#[ignore = "needs HTTP/2 clients: run tests/run.sh"]
 async fn a_head_over_the_limits_gets_a_431() {
     let upstream = Upstream::start();
     let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
@@ -30,6 +30,7 @@ async fn a_head_over_the_limits_gets_a_431() {
 }
 
 #[tokio::test]
+#[ignore = "needs HTTP/2 clients: run tests/run.sh"]
 async fn floods_end_their_connection_and_use_no_memory() {
     let upstream = Upstream::start();
     let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
@@ -51,6 +52,7 @@ async fn floods_end_their_connection_and_use_no_memory() {
 }
 
 #[tokio::test]
+#[ignore = "needs HTTP/2 clients: run tests/run.sh"]
 async fn a_connection_runs_at_most_a_hundred_requests_even_if_it_resets_them() {
     let upstream = Upstream::holding();
     let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
@@ -75,6 +77,7 @@ async fn a_connection_runs_at_most_a_hundred_requests_even_if_it_resets_them() {
 }
 
 #[tokio::test]
+#[ignore = "needs HTTP/2 clients: run tests/run.sh"]
 async fn big_answers_that_no_client_takes_use_little_memory() {
     let large = vec![b'x'; 4 << 20];
     let upstream = Upstream::always(answer("200 OK", "", &large));
@@ -89,6 +92,7 @@ async fn big_answers_that_no_client_takes_use_little_memory() {
 }
 
 #[tokio::test]
+#[ignore = "needs HTTP/2 clients: run tests/run.sh"]
 async fn no_request_is_lost_when_connections_reach_their_maximum_age() {
     let upstream = Upstream::start();
     let config = Config::to(upstream.address).listen("max_connection_age: 1s");

@@ -3,11 +3,11 @@
 mod limits;
 mod peer;
 
+use oncegate_testing::{Config, Gateway, Upstream, post};
 use rustix::process::Signal;
 use serde_json::Value;
 
 use self::peer::{Peer, command};
-use crate::support::{Config, Gateway, Upstream, post};
 
 async fn curl(gateway: &Gateway, arguments: &[&str]) -> String {
     let url = format!("http://{}/v1/charges", gateway.address);
@@ -16,6 +16,7 @@ async fn curl(gateway: &Gateway, arguments: &[&str]) -> String {
 }
 
 #[tokio::test]
+#[ignore = "needs HTTP/2 clients: run tests/run.sh"]
 async fn a_payment_over_http_1_1_is_the_same_over_http_2() {
     let upstream = Upstream::start();
     let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
@@ -32,6 +33,7 @@ async fn a_payment_over_http_1_1_is_the_same_over_http_2() {
 }
 
 #[tokio::test]
+#[ignore = "needs HTTP/2 clients: run tests/run.sh"]
 async fn an_error_for_a_head_request_has_no_body() {
     let upstream = Upstream::start();
     let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
@@ -42,6 +44,7 @@ async fn an_error_for_a_head_request_has_no_body() {
 }
 
 #[tokio::test]
+#[ignore = "needs HTTP/2 clients: run tests/run.sh"]
 async fn a_cookie_in_two_parts_is_the_same_caller() {
     let upstream = Upstream::start();
     let mut config = Config::to(upstream.address);
@@ -62,6 +65,7 @@ async fn a_cookie_in_two_parts_is_the_same_caller() {
 }
 
 #[tokio::test]
+#[ignore = "needs HTTP/2 clients: run tests/run.sh"]
 async fn a_request_that_two_servers_could_read_differently_is_refused() {
     let upstream = Upstream::start();
     let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
@@ -106,6 +110,7 @@ async fn a_request_that_two_servers_could_read_differently_is_refused() {
 }
 
 #[tokio::test]
+#[ignore = "needs HTTP/2 clients: run tests/run.sh"]
 async fn a_request_whose_stream_is_reset_after_its_body_runs_once() {
     let upstream = Upstream::holding();
     let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
@@ -127,6 +132,7 @@ async fn a_request_whose_stream_is_reset_after_its_body_runs_once() {
 }
 
 #[tokio::test]
+#[ignore = "needs HTTP/2 clients: run tests/run.sh"]
 async fn a_request_whose_stream_is_reset_in_the_middle_of_its_body_does_not_run() {
     let upstream = Upstream::start();
     let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
@@ -151,6 +157,7 @@ async fn a_request_whose_stream_is_reset_in_the_middle_of_its_body_does_not_run(
 }
 
 #[tokio::test]
+#[ignore = "needs HTTP/2 clients: run tests/run.sh"]
 async fn a_drain_answers_all_requests_under_way() {
     let upstream = Upstream::holding();
     let config = Config::to(upstream.address).top("drain_timeout: 30s");
@@ -178,6 +185,7 @@ async fn a_drain_answers_all_requests_under_way() {
 }
 
 #[tokio::test]
+#[ignore = "needs HTTP/2 clients: run tests/run.sh"]
 async fn requests_that_outlast_the_drain_are_told_so() {
     let upstream = Upstream::holding();
     let config = Config::to(upstream.address).top("drain_timeout: 100ms");

@@ -6,14 +6,12 @@ use std::{
     time::Duration,
 };
 
+use oncegate_testing::{Answer, Client, Dice, Step, Upstream, answer, post};
 use tokio::{net::TcpStream, task::JoinSet, time::sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::book::Book;
-use crate::{
-    shared::{Answer, Client, Dice, Step, Upstream, answer, post},
-    support::{RETRY_AFTER, token},
-};
+use crate::support::{RETRY_AFTER, token};
 
 /// The time between two new keys.
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -96,7 +94,7 @@ impl Clients {
                 );
             });
         }
-        crate::shared::soon("the final answers", open.join_all()).await;
+        oncegate_testing::soon("the final answers", open.join_all()).await;
     }
 
     /// Asks one gateway after the other until the answer is final. Returns whether it is a response.

@@ -15,6 +15,7 @@ mod failovers;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use oncegate_testing::{Config, Dice, eventually, soon};
 use rustix::process::Signal;
 use tokio::{
     join,
@@ -23,10 +24,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use self::clients::Clients;
-use crate::{
-    shared::{Config, Dice, eventually, soon},
-    support::{Fate, Kind, Plan, RETRY_AFTER, Relay, Running, Store, api},
-};
+use crate::support::{Fate, Kind, Plan, RETRY_AFTER, Relay, Running, Store, api};
 
 on_each_store!(
     whatever_fails_no_key_runs_twice_and_no_answer_changes:

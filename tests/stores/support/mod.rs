@@ -1,27 +1,22 @@
 //! Helpers for tests with a store: its servers, its gateways, and the network between them.
 
-#[path = "../../zookeeper/support/full.rs"]
-mod full;
 mod plan;
-#[path = "../../zookeeper/support/ports.rs"]
-mod ports;
 mod relay;
-#[path = "../../zookeeper/support/script.rs"]
-mod script;
 mod store;
 
 use std::time::Duration;
 
+use oncegate_testing::{
+    Answer, Gateway, Received, Script, Step, Upstream, answer, ask, get, post, soon,
+};
 use serde_json::Value;
 
+pub(crate) use oncegate_testing::Full;
+
 pub(crate) use self::{
-    full::Full,
     plan::{Plan, Running},
     relay::{Fate, Relay},
     store::{DATABASE, Kind, Store},
-};
-use crate::shared::{
-    Answer, Gateway, Received, Script, Step, Upstream, answer, ask, get, post, soon,
 };
 
 /// How long a client waits before its retry.

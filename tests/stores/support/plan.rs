@@ -2,8 +2,9 @@
 
 use std::{net::SocketAddr, ops::Deref, time::Duration};
 
+use oncegate_testing::{Config, Gateway, Home, eventually, post, run};
+
 use super::{Kind, Relay, Store, is_error, store::DATABASE};
-use crate::shared::{Config, Gateway, Home, eventually, post, run};
 
 /// A gateway that has not started yet. Each change returns a new plan.
 #[derive(Clone, Debug)]

@@ -4,6 +4,7 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use oncegate_testing::soon;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
@@ -11,8 +12,6 @@ use tokio::{
     task::JoinSet,
     time::timeout,
 };
-
-use crate::shared::soon;
 
 /// What happens to a batch. Its connection ends in each case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

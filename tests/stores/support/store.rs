@@ -2,13 +2,12 @@
 
 use std::{net::SocketAddr, sync::LazyLock};
 
-use tempfile::TempDir;
-
-use super::{
+use oncegate_testing::{
+    certificates::Signed,
     ports::{Pool, Ports},
     script,
 };
-use crate::certificates::Signed;
+use tempfile::TempDir;
 
 /// A `ledger.kind`. Most tests of ZooKeeper have a folder of their own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

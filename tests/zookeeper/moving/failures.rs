@@ -1,5 +1,6 @@
 //! A move that fails or is misused never opens two ledgers, and the source keeps all keys.
 
+use oncegate_testing::{Config, PaymentApi, eventually, payments_found, post, run};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use uuid::Uuid;
 
@@ -8,10 +9,7 @@ use super::{
     site::{Kind, Site, finish},
     stop, upstream,
 };
-use crate::{
-    shared::{Config, PaymentApi, eventually, payments_found, post, run},
-    support::{self, Ensemble, Fate, Link},
-};
+use crate::support::{self, Ensemble, Fate, Link};
 
 /// Makes a test from each function, with each kind as the source and as the target.
 macro_rules! on_each_kind {

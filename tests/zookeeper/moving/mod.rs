@@ -5,16 +5,16 @@ mod site;
 
 use std::{cell::RefCell, collections::BTreeMap, net::SocketAddr, time::Duration};
 
+use oncegate_testing::{
+    Answer, Config, Gateway, Step, Upstream, answer, ask, eventually, get, poll_interval, post,
+    run, soon,
+};
 use rustix::process::Signal;
 use serde_json::Value;
 use tokio::{sync::watch, task::JoinSet};
 use uuid::Uuid;
 
 use self::site::{Kind, Site};
-use crate::shared::{
-    Answer, Config, Gateway, Step, Upstream, answer, ask, eventually, get, poll_interval, post,
-    run, soon,
-};
 
 /// The first response of each key. `None` for one whose outcome is unknown.
 #[derive(Default)]

@@ -2,16 +2,14 @@
 
 use std::process::{Output, Stdio};
 
+use oncegate_testing::{Config, Gateway, Home, post, soon};
 use tokio::{
     io::AsyncWriteExt,
     process::{Child, Command},
 };
 use uuid::Uuid;
 
-use crate::{
-    shared::{Config, Gateway, Home, post, soon},
-    support::Database,
-};
+use crate::support::Database;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -114,7 +112,7 @@ impl Site {
         let has_reason = async || {
             String::from_utf8(gateway.ask_admin("/readyz").await.body).unwrap().contains(words)
         };
-        crate::shared::eventually(words, has_reason).await;
+        oncegate_testing::eventually(words, has_reason).await;
         assert_eq!(gateway.ask_admin("/readyz?exclude=ledger").await.status, 200);
         let answer = gateway.ask(&post("too-early")).await;
         assert_eq!((answer.status, answer.code()), (503, "ledger-unavailable".into()));

@@ -1,12 +1,10 @@
 //! Responses in the record store are encrypted, and are erased wherever they are at that moment.
 
+use oncegate_testing::{Gateway, Upstream, answer, eventually, post, run};
 use tokio::join;
 
 use super::{deployment, moved};
-use crate::{
-    shared::{Gateway, Upstream, answer, eventually, post, run},
-    support::{Database, Deployment, Ensemble},
-};
+use crate::support::{Database, Deployment, Ensemble};
 
 /// Counts the rows that show a response, and those of large bodies.
 const ROWS: &str = "SELECT count(*) FILTER (WHERE position('marker' IN value) > 0), \

@@ -1,10 +1,9 @@
 //! A standby that lacks commits answers, and later replaces the primary.
 
+use oncegate_testing::Upstream;
+
 use super::{deployment, elected, moved, pay, refused, repeat};
-use crate::{
-    shared::Upstream,
-    support::{Database, Ensemble},
-};
+use crate::support::{Database, Ensemble};
 
 pub(super) async fn loses_and_repeats_nothing(ensemble: &Ensemble) {
     let (database, upstream) = (Database::alone(1).await, Upstream::start());

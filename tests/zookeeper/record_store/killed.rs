@@ -1,12 +1,10 @@
 //! The gateway that moves answers is killed, and another one takes over.
 
+use oncegate_testing::Upstream;
 use tokio::join;
 
 use super::{deployment, moved, pay, repeat};
-use crate::{
-    shared::Upstream,
-    support::{Database, Ensemble, Fate, Kind, Link},
-};
+use crate::support::{Database, Ensemble, Fate, Kind, Link};
 
 /// The last thing that the killed gateway has done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,13 +11,11 @@ mod writes;
 
 use std::{ops::Range, time::Duration};
 
+use oncegate_testing::{Gateway, Home, Upstream, answer, eventually, post, run};
 use tokio::{join, time::timeout};
 
 use self::restore::Lost;
-use crate::{
-    shared::{Gateway, Home, Upstream, answer, eventually, post, run},
-    support::{Database, Deployment, Ensemble, KazooClient, Which},
-};
+use crate::support::{Database, Deployment, Ensemble, KazooClient, Which};
 
 /// A few times as long as an answer usually needs to leave ZooKeeper.
 const LONG: Duration = Duration::from_mins(4);
@@ -84,24 +82,26 @@ async fn command(deployment: &Deployment, arguments: &[&str]) -> String {
     String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
 }
 
-/// Each failure takes a minute or more. Most of that is waiting, so they happen at the same time.
-/// One that ends blocks this thread while its servers stop, so the links of the others need their own.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_failure_of_the_record_store_runs_a_payment_twice() {
-    let ensemble = Ensemble::single("maxSessionTimeout=30000").await;
-    join!(
-        Box::pin(failover::loses_and_repeats_nothing(&ensemble)),
-        Box::pin(killed::movers_lose_and_repeat_nothing(&ensemble)),
-        Box::pin(paused::stores_fail_no_request_in_flight(&ensemble)),
-        Box::pin(restore::stops_new_keys_until_the_loss_is_accepted(
-            &ensemble,
-            Lost::LatestCommits
-        )),
-        Box::pin(restore::stops_new_keys_until_the_loss_is_accepted(&ensemble, Lost::Partitions)),
-        Box::pin(upgrade::keeps_answers_where_all_gateways_find_them(&ensemble)),
-        Box::pin(writes::refused_for_lack_of_space(&ensemble)),
-        Box::pin(writes::refused_for_lack_of_rights(&ensemble)),
-    );
+/// Makes a test of each failure, with a server of its own.
+macro_rules! failures {
+    ($($name:ident: $failure:path $(, $argument:expr)?;)+) => {$(
+        #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+        async fn $name() {
+            let ensemble = Ensemble::single("maxSessionTimeout=30000").await;
+            Box::pin($failure(&ensemble $(, $argument)?)).await;
+        }
+    )+};
+}
+
+failures! {
+    a_failover_loses_and_repeats_nothing: failover::loses_and_repeats_nothing;
+    killed_movers_lose_and_repeat_nothing: killed::movers_lose_and_repeat_nothing;
+    paused_stores_fail_no_request_in_flight: paused::stores_fail_no_request_in_flight;
+    lost_commits_stop_new_keys: restore::stops_new_keys_until_the_loss_is_accepted, Lost::LatestCommits;
+    lost_partitions_stop_new_keys: restore::stops_new_keys_until_the_loss_is_accepted, Lost::Partitions;
+    an_upgrade_hides_no_answer: upgrade::keeps_answers_where_all_gateways_find_them;
+    a_full_store_runs_no_payment_twice: writes::refused_for_lack_of_space;
+    a_store_that_denies_writes_runs_no_payment_twice: writes::refused_for_lack_of_rights;
 }
 
 #[tokio::test]
@@ -116,8 +116,10 @@ async fn answers_in_postgresql_are_replayed_also_without_zookeeper() {
         }
     });
     let database = Database::new().await;
+    // The default timeout is for small answers. A debug build can need longer for 5 MiB.
+    let records = database.records(&[1, 2], "").replace("overlap", "timeout: 5s, overlap");
     let deployment = Deployment::on(Ensemble::single("").await, upstream.address)
-        .ledger(database.records(&[1, 2], ""))
+        .ledger(&records)
         .rules("max_stored_body: 16MiB");
     let gateways = [&deployment.gateway().await, &deployment.gateway().await];
     // As many as may wait for the store.
@@ -137,7 +139,7 @@ async fn answers_in_postgresql_are_replayed_also_without_zookeeper() {
         assert!(answer.body == large, "{} bytes", answer.body.len());
     }
     // While the store is being switched off, all answers stay in ZooKeeper that fit there.
-    let records = database.records(&[1, 2], "").replace("overlap", "move: false, overlap");
+    let records = records.replace("overlap", "move: false, overlap");
     let leaving = deployment.plan().ledger(records).start().await;
     assert_eq!(leaving.ask(&post("leaving")).await.status, 201);
     let record = KazooClient::of(&deployment.ensemble).get(&deployment.record("leaving")).await;

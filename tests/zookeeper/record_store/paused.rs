@@ -1,10 +1,9 @@
 //! All servers of the record store hang for more than 10 s.
 
+use oncegate_testing::{Upstream, post};
+
 use super::{deployment, elected, moved, refused, repeat};
-use crate::{
-    shared::{Upstream, post},
-    support::{Database, Ensemble},
-};
+use crate::support::{Database, Ensemble};
 
 pub(super) async fn stores_fail_no_request_in_flight(ensemble: &Ensemble) {
     let (database, upstream) = (Database::alone(2).await, Upstream::holding());

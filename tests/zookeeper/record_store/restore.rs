@@ -1,10 +1,9 @@
 //! Somebody restores a backup of the database that lacks answers.
 
+use oncegate_testing::{Step, Upstream, answer, post};
+
 use super::{command, deployment, elected, moved, pay, refused, repeat};
-use crate::{
-    shared::{Step, Upstream, answer, post},
-    support::{Database, Ensemble},
-};
+use crate::support::{Database, Ensemble};
 
 /// What the restored database lacks.
 pub(super) enum Lost {

@@ -1,9 +1,9 @@
 //! PostgreSQL over TLS, with a private authority.
 
+use oncegate_testing::{Upstream, certificates::Authority, post};
+
 use crate::{
-    certificates::Authority,
     doctor::examine,
-    shared::{Upstream, post},
     support::{Database, Deployment},
     tls::tls,
 };

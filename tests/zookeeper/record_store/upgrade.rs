@@ -1,12 +1,10 @@
 //! Some gateways have a record store already, and others don't.
 
+use oncegate_testing::{Gateway, Upstream};
 use rustix::process::Signal;
 
 use super::{deployment, elected, moved, pay, repeat};
-use crate::{
-    shared::{Gateway, Upstream},
-    support::{Database, Ensemble, Fate, Kind, Link},
-};
+use crate::support::{Database, Ensemble, Fate, Kind, Link};
 
 /// Waits until the gateway finds another one without a store, but not `known`. Returns its name.
 async fn finds(mover: &Gateway, known: &str) -> String {

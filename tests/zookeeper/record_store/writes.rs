@@ -2,13 +2,11 @@
 
 use std::time::Duration;
 
+use oncegate_testing::{Gateway, Step, Upstream, answer, post, soon};
 use tokio::time::sleep;
 
 use super::{deployment, pay, repeat};
-use crate::{
-    shared::{Gateway, Step, Upstream, answer, post, soon},
-    support::{Database, Ensemble},
-};
+use crate::support::{Database, Ensemble};
 
 /// As many answers as `max_waiting` allows.
 const ROOM: usize = 20;

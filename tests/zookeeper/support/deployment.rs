@@ -4,9 +4,9 @@ use std::{collections::BTreeMap, net::SocketAddr, sync::Mutex};
 
 use http::{HeaderMap, HeaderName};
 use oncegate::domain::{IdempotencyKey, KeyFormat, KeyId, KeyRules, Scope, ScopeRule, ScopeSource};
+use oncegate_testing::{Gateway, Home};
 
 use super::{Ensemble, KazooClient, Link, Node, WallClock};
-use crate::shared::{Gateway, Home};
 
 /// A root, and the configuration of all its gateways.
 pub(crate) struct Deployment {

@@ -2,6 +2,7 @@
 
 use std::{collections::HashMap, net::SocketAddr, path::Path};
 
+use oncegate_testing::{poll_interval, ports::Ports, soon};
 use tempfile::TempDir;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -9,8 +10,7 @@ use tokio::{
     sync::Mutex,
 };
 
-use super::{Wires, ports::Ports};
-use crate::shared::{poll_interval, soon};
+use super::Wires;
 
 /// A JVM that starts takes a whole core, so only one ensemble starts at a time.
 static STARTING: Mutex<()> = Mutex::const_new(());
@@ -42,7 +42,7 @@ pub(crate) enum Which {
 const SCRIPT: &str = "tests/servers/ensemble.sh";
 
 fn control(arguments: &[&str], environment: &[(&'static str, String)]) -> String {
-    super::script::run(SCRIPT, arguments, environment)
+    oncegate_testing::script::run(SCRIPT, arguments, environment)
 }
 
 fn users(jaas: &Path) -> (&'static str, String) {

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, net::SocketAddr, process::Stdio};
 
+use oncegate_testing::soon;
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines},
@@ -9,7 +10,6 @@ use tokio::{
 };
 
 use super::Ensemble;
-use crate::shared::soon;
 
 /// A client with its own session, which ends with the test.
 #[derive(Debug)]

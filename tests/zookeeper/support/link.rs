@@ -6,6 +6,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use oncegate_testing::soon;
 use tokio::{
     net::{
         TcpListener, TcpStream,
@@ -19,7 +20,6 @@ use super::{
     Ensemble,
     jute::{Kind, kind, read_packet, unimplemented, write_packet, xid},
 };
-use crate::shared::soon;
 
 /// What happens to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

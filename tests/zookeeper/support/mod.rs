@@ -2,21 +2,19 @@
 
 mod deployment;
 mod ensemble;
-mod full;
 mod jute;
 mod kazoo;
 mod link;
-mod ports;
 mod postgres;
-mod script;
 mod slow_link;
 mod wall_clock;
 mod wires;
 
+pub(crate) use oncegate_testing::Full;
+
 pub(crate) use self::{
     deployment::Deployment,
     ensemble::{Ensemble, Which, word},
-    full::Full,
     jute::Kind,
     kazoo::{KazooClient, Node},
     link::{Fate, Link},
@@ -33,20 +31,20 @@ pub(crate) fn show(figure: &str) {
 }
 
 /// Waits until this gateway logs that its session is lost, which it does as soon as the lease ends.
-pub(crate) async fn lapse(gateway: &crate::shared::Gateway) -> tokio::time::Instant {
+pub(crate) async fn lapse(gateway: &oncegate_testing::Gateway) -> tokio::time::Instant {
     gateway.logged("session lost").await;
     tokio::time::Instant::now()
 }
 
 /// Waits until this gateway has lost this number of sessions.
-pub(crate) async fn lost_sessions(gateway: &crate::shared::Gateway, number: usize) {
+pub(crate) async fn lost_sessions(gateway: &oncegate_testing::Gateway, number: usize) {
     let is_loss = |event: &serde_json::Value| event["message"] == "session lost";
     let lost = async || gateway.events().into_iter().filter(is_loss).count() >= number;
-    crate::shared::eventually("the end of a session", lost).await;
+    oncegate_testing::eventually("the end of a session", lost).await;
 }
 
 /// Resets a client's connection. Closing it could look like the end of the request only.
-pub(crate) fn hang_up(client: crate::shared::Client) {
+pub(crate) fn hang_up(client: oncegate_testing::Client) {
     socket2::SockRef::from(&client.stream).set_linger(Some(std::time::Duration::ZERO)).unwrap();
     drop(client);
 }

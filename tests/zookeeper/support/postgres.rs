@@ -2,10 +2,9 @@
 
 use std::{path::Path, time::Duration};
 
+use oncegate_testing::{run, soon};
 use tempfile::TempDir;
 use tokio_postgres::{Client, NoTls};
-
-use crate::shared::{run, soon};
 
 /// A database with the schema of the record store.
 #[derive(Debug)]
@@ -29,7 +28,7 @@ const SCRIPT: &str = "tests/servers/postgres.sh";
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 fn control(arguments: &[&str], environment: &[(&'static str, String)]) -> String {
-    super::script::run(SCRIPT, arguments, environment)
+    oncegate_testing::script::run(SCRIPT, arguments, environment)
 }
 
 // === impl Database ===

@@ -1,8 +1,5 @@
 //! Reads the certificates and keys of the configuration, and reloads them while the gateway runs.
 
-#[cfg(test)]
-#[path = "../../../../tests/certificates.rs"]
-mod certificates;
 mod client;
 mod direct;
 mod expiry;
@@ -15,9 +12,6 @@ mod pem;
 mod reload;
 mod server;
 mod store;
-#[cfg(test)]
-#[path = "../../../../tests/store_certificates.rs"]
-mod store_certificates;
 #[cfg(test)]
 mod tests;
 

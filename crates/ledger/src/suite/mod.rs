@@ -57,17 +57,17 @@ pub async fn must_end(case: impl Future<Output = ()>) {
     }
 }
 
-/// The tests of the contract. `$test` are the arguments of `tokio::test`.
+/// The tests of the contract. Each gets the attributes, and `$test` are the arguments of `tokio::test`.
 #[macro_export]
 macro_rules! ledger_suite {
-    ($name:ident, $harness:ty $(, $($test:tt)+)?) => {
+    ($(#[$attribute:meta])* $name:ident, $harness:ty $(, $($test:tt)+)?) => {
         mod $name {
             use super::*;
             use $crate::suite::{
                 cancel, durable, exclusive, replay, switch, unknown,
             };
 
-            $crate::ledger_cases!($harness, ($($($test)+)?), exclusive: [
+            $crate::ledger_cases!($harness, [#[tokio::test($($($test)+)?)] $(#[$attribute])*], exclusive: [
                 at_most_one_of_a_hundred_begins_owns_the_key,
                 keys_are_independent,
                 tokens_grow_from_attempt_to_attempt,
@@ -78,7 +78,7 @@ macro_rules! ledger_suite {
                 a_waiter_is_refused_after_its_wait,
                 only_one_of_many_waiters_owns_a_released_key,
             ]);
-            $crate::ledger_cases!($harness, ($($($test)+)?), durable: [
+            $crate::ledger_cases!($harness, [#[tokio::test($($($test)+)?)] $(#[$attribute])*], durable: [
                 an_open_intent_is_unknown_after_a_crash,
                 an_answer_outlives_a_crash,
                 a_release_outlives_a_crash,
@@ -87,14 +87,14 @@ macro_rules! ledger_suite {
                 closing_waits_for_the_ends_that_were_asked_for,
                 a_hold_is_lost_when_the_ledger_is_closed,
             ]);
-            $crate::ledger_cases!($harness, ($($($test)+)?), replay: [
+            $crate::ledger_cases!($harness, [#[tokio::test($($($test)+)?)] $(#[$attribute])*], replay: [
                 an_answer_is_replayed_byte_for_byte,
                 a_tombstone_is_replayed_as_one,
                 an_answer_is_replayed_until_its_retention_ends,
                 another_request_is_refused_by_a_completed_key,
                 a_key_can_begin_again_after_its_retention,
             ]);
-            $crate::ledger_cases!($harness, ($($($test)+)?), unknown: [
+            $crate::ledger_cases!($harness, [#[tokio::test($($($test)+)?)] $(#[$attribute])*], unknown: [
                 a_hold_dropped_before_its_gate_frees_the_key,
                 a_hold_dropped_after_its_gate_leaves_the_key_unknown,
                 an_unknown_key_is_granted_after_its_retention_only,
@@ -106,7 +106,7 @@ macro_rules! ledger_suite {
                 a_takeover_that_commits_completes_the_key,
                 a_release_frees_an_unknown_key_if_each_request_runs,
             ]);
-            $crate::ledger_cases!($harness, ($($($test)+)?), switch: [
+            $crate::ledger_cases!($harness, [#[tokio::test($($($test)+)?)] $(#[$attribute])*], switch: [
                 keys_of_both_ids_are_found_after_a_switch_and_after_going_back,
                 a_request_without_the_active_id_creates_no_key,
                 a_waiter_from_before_a_switch_never_creates_the_old_key,
@@ -114,7 +114,7 @@ macro_rules! ledger_suite {
                 an_expired_old_key_begins_again_under_the_new_id,
                 equal_ids_are_one_key,
             ]);
-            $crate::ledger_cases!($harness, ($($($test)+)?), cancel: [
+            $crate::ledger_cases!($harness, [#[tokio::test($($($test)+)?)] $(#[$attribute])*], cancel: [
                 a_begin_that_was_dropped_leaves_no_hold,
                 a_takeover_that_was_dropped_leaves_the_key_unknown,
                 a_waiter_that_was_dropped_leaves_nothing,
@@ -127,12 +127,12 @@ macro_rules! ledger_suite {
 /// The tests of the operator's side, with an [`OperatorHarness`](operator::OperatorHarness).
 #[macro_export]
 macro_rules! operator_suite {
-    ($name:ident, $harness:ty $(, $($test:tt)+)?) => {
+    ($(#[$attribute:meta])* $name:ident, $harness:ty $(, $($test:tt)+)?) => {
         mod $name {
             use super::*;
             use $crate::suite::{amend, erase, operator, shown};
 
-            $crate::ledger_cases!($harness, ($($($test)+)?), operator: [
+            $crate::ledger_cases!($harness, [#[tokio::test($($($test)+)?)] $(#[$attribute])*], operator: [
                 a_resolved_key_gives_the_operators_answer,
                 a_resolved_key_is_kept_from_the_decision_on,
                 a_released_key_begins_a_new_life,
@@ -149,19 +149,19 @@ macro_rules! operator_suite {
                 decisions_outlive_a_crash,
                 a_key_whose_holder_crashed_can_be_released,
             ]);
-            $crate::ledger_cases!($harness, ($($($test)+)?), amend: [
+            $crate::ledger_cases!($harness, [#[tokio::test($($($test)+)?)] $(#[$attribute])*], amend: [
                 a_receipt_is_retried_for_the_retention_of_its_first_attempt,
                 an_unseen_key_is_released_after_its_time_only,
                 a_sighting_outlives_a_crash_and_keeps_the_key,
                 only_a_stored_failure_or_an_event_is_released,
             ]);
-            $crate::ledger_cases!($harness, ($($($test)+)?), erase: [
+            $crate::ledger_cases!($harness, [#[tokio::test($($($test)+)?)] $(#[$attribute])*], erase: [
                 an_erased_key_stays_used_as_long_as_before,
                 an_erasure_outlives_a_crash,
                 a_key_without_a_response_is_not_erased,
                 an_encrypted_response_can_be_opened,
             ]);
-            $crate::ledger_cases!($harness, ($($($test)+)?), shown: [
+            $crate::ledger_cases!($harness, [#[tokio::test($($($test)+)?)] $(#[$attribute])*], shown: [
                 a_key_is_shown_as_it_is,
                 what_the_upstream_said_is_shown_with_its_attempt_only,
                 every_key_is_listed_once_over_all_pages,
@@ -176,12 +176,13 @@ macro_rules! operator_suite {
 /// One test for each case of a module.
 #[macro_export]
 macro_rules! ledger_cases {
-    ($harness:ty, $arguments:tt, $room:ident: [$($case:ident),* $(,)?]) => {
-        $(
-            #[tokio::test $arguments]
-            async fn $case() {
-                $crate::suite::must_end($room::$case::<$harness>()).await;
-            }
-        )*
+    ($harness:ty, $attributes:tt, $room:ident: [$($case:ident),* $(,)?]) => {
+        $($crate::ledger_cases!($harness, $attributes, $room::$case);)*
+    };
+    ($harness:ty, [$($attributes:tt)+], $room:ident::$case:ident) => {
+        $($attributes)+
+        async fn $case() {
+            $crate::suite::must_end($room::$case::<$harness>()).await;
+        }
     };
 }

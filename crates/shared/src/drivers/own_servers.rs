@@ -5,13 +5,11 @@ use std::{env, fmt::Debug, path::Path, process::Command, time::Duration};
 use bytes::Bytes;
 use oncegate_core::tls::{self};
 use oncegate_ledger::Severity;
+use oncegate_testing::certificates::Authority;
 use tempfile::TempDir;
 use tokio::sync::{Mutex, MutexGuard};
 
-use crate::{
-    certificates::Authority,
-    store::{Applied, Batch, Change, Driver, Expect, Store, StoreError},
-};
+use crate::store::{Applied, Batch, Change, Driver, Expect, Store, StoreError};
 
 /// Destroys the servers when it is dropped.
 pub(super) struct OwnServers {

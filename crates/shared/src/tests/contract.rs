@@ -40,7 +40,7 @@ operator_suite!(faulty_operator, StoreHarness<Memory<true>>, start_paused = true
 mod store {
     use super::*;
 
-    crate::drivers::suite::contract!(fresh);
+    crate::drivers::suite::contract!(fresh, []);
 
     async fn fresh() -> Arc<dyn Driver> {
         Memory::<false>::fresh().await

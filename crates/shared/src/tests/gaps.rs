@@ -94,6 +94,7 @@ async fn trust_does_not_pass_over_the_gateways_since_a_backup() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_late_gateway_whose_link_breaks_after_its_write_back_stops_nothing() {
     for millis in 0..40 {
         let world = World::new().await;

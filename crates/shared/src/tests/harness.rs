@@ -36,12 +36,14 @@ macro_rules! ledger_contract {
 
         type RealHarness = $crate::tests::StoreHarness<RealStore>;
         oncegate_ledger::ledger_suite!(
+            #[ignore = "needs a store: run tests/run.sh"]
             ledger,
             RealHarness,
             flavor = "multi_thread",
             worker_threads = 2
         );
         oncegate_ledger::operator_suite!(
+            #[ignore = "needs a store: run tests/run.sh"]
             operator,
             RealHarness,
             flavor = "multi_thread",

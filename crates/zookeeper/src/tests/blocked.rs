@@ -27,6 +27,7 @@ async fn hide(key: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_gateway_that_may_not_read_a_key_anymore_does_not_keep_the_operator_out() {
     let root = new_root();
     let ledger = open(&root).await;
@@ -54,6 +55,7 @@ async fn a_gateway_that_may_not_read_a_key_anymore_does_not_keep_the_operator_ou
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn an_operator_learns_that_an_unknown_key_is_unavailable_and_not_in_progress() {
     let root = new_root();
     let ledger = open(&root).await;

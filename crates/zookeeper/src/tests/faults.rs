@@ -39,6 +39,7 @@ fn session_of(ledger: &ZooKeeper, key: u8) -> Arc<Session> {
 
 // helix#641: a holder used a session that had just been replaced.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_hold_is_lost_with_its_session_and_its_key_is_unknown() {
     let (ledger, first, second) = ledgers().await;
     let hold = executing(&first, request(1)).await;
@@ -55,6 +56,7 @@ async fn a_hold_is_lost_with_its_session_and_its_key_is_unknown() {
 
 // ZOOKEEPER-2355: a server kept a lock node after its session had ended.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_lock_that_outlived_every_call_is_taken_by_force_and_leaves_the_key_unknown() {
     let (ledger, first, second) = ledgers().await;
     let hold = executing(&first, request(1)).await;
@@ -74,6 +76,7 @@ async fn a_lock_that_outlived_every_call_is_taken_by_force_and_leaves_the_key_un
 
 /// Its gateway has no session anymore, but its upstream still works.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_key_is_released_only_once_a_call_without_its_lock_has_ended() {
     let (ledger, first, _second) = ledgers().await;
     let settling = Begin { settles_within: Some(CALL), ..request(1) };
@@ -102,6 +105,7 @@ async fn a_key_is_released_only_once_a_call_without_its_lock_has_ended() {
 
 /// Its lock node is as old as its wait, but its call is younger.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn the_lock_of_a_promoted_waiter_is_not_taken_while_its_call_may_be_open() {
     let (ledger, first, second) = ledgers().await;
     let hold = executing(&first, request(1)).await;
@@ -128,6 +132,7 @@ async fn the_lock_of_a_promoted_waiter_is_not_taken_while_its_call_may_be_open()
 
 /// The client gets the stored answer, like every retry.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_commit_that_comes_after_an_operators_decision_returns_that() {
     let (ledger, first, second) = ledgers().await;
     let hold = executing(&first, request(1)).await;
@@ -145,6 +150,7 @@ async fn a_commit_that_comes_after_an_operators_decision_returns_that() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn an_attempt_that_sent_nothing_is_undone_when_its_session_is_lost() {
     let (ledger, first, second) = ledgers().await;
     let hold = owner(begin(&first, request(1)).await);
@@ -165,6 +171,7 @@ async fn an_attempt_that_sent_nothing_is_undone_when_its_session_is_lost() {
 
 // kazoo#732: a waiter that failed left its node in the queue.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_waiter_fails_when_its_session_is_lost() {
     let (ledger, first, second) = ledgers().await;
     let hold = executing(&second, request(1)).await;
@@ -184,6 +191,7 @@ async fn a_waiter_fails_when_its_session_is_lost() {
 
 // CURATOR-498: a client found its own node of a session that was about to end.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_lock_node_of_another_session_is_not_found_as_our_own() {
     let (ledger, _first, second) = ledgers().await;
     let former = owner(begin(&second, request(1)).await);
@@ -214,6 +222,7 @@ async fn a_lock_node_of_another_session_is_not_found_as_our_own() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_stray_lock_node_is_deleted() {
     let (ledger, first, _second) = ledgers().await;
     let hold = executing(&first, request(1)).await;
@@ -230,6 +239,7 @@ async fn a_stray_lock_node_is_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_vanished_lock_ends_its_own_hold_only() {
     let (ledger, first, _second) = ledgers().await;
     let hold = executing(&first, request(1)).await;
@@ -247,6 +257,7 @@ async fn a_vanished_lock_ends_its_own_hold_only() {
 
 // CURATOR-180: the parent was reaped before the lock node was created.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_key_can_begin_again_after_its_node_was_reaped() {
     let (ledger, first, _second) = ledgers().await;
     owner(begin(&first, request(1)).await).release().await.unwrap();
@@ -258,6 +269,7 @@ async fn a_key_can_begin_again_after_its_node_was_reaped() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_record_that_cannot_be_read_is_refused_and_stays() {
     let (ledger, first, _second) = ledgers().await;
     let session = session_of(&ledger, 1);

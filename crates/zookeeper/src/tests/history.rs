@@ -9,6 +9,7 @@ use super::harness::{new_root, open};
 use crate::session::{connect::connect, join::join_all, prepare::create};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_nested_root_needs_rights_on_its_nearest_parent_only() {
     let top = new_root();
     let neighbour = open(&format!("{top}/apps/neighbour")).await;
@@ -20,6 +21,7 @@ async fn a_nested_root_needs_rights_on_its_nearest_parent_only() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn only_witnesses_that_were_idle_for_a_month_are_deleted() {
     let ledger = open(&new_root()).await;
     let (core, session) = (&ledger.core, ledger.core.sessions.any().unwrap());

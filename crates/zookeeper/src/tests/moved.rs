@@ -19,6 +19,7 @@ use crate::{
 
 /// Only `moved` names the mark that a server of the store must have.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn nothing_runs_after_somebody_deleted_moved_until_it_is_repaired() {
     let (root, store) = (new_root(), Arc::new(Memory::new()));
     let settings = with_records(&root, &store, BY_HAND);
@@ -46,6 +47,7 @@ async fn nothing_runs_after_somebody_deleted_moved_until_it_is_repaired() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_store_is_left_once_all_its_answers_have_expired() {
     let (root, store) = (new_root(), Arc::new(Memory::new()));
     let settings = with_records(&root, &store, BY_HAND);
@@ -61,6 +63,7 @@ async fn a_store_is_left_once_all_its_answers_have_expired() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_gateway_does_not_start_if_it_cannot_read_what_has_moved() {
     let root = new_root();
     let before = open(&root).await;

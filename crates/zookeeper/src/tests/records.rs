@@ -94,6 +94,7 @@ pub(super) async fn begin_failed(gateway: &Gateway, request: Begin) -> LedgerErr
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn an_answer_that_left_zookeeper_is_replayed_until_its_retention_ends() {
     let store = Arc::new(Memory::new());
     let mut gateway = start(with_records(&new_root(), &store, BY_HAND)).await;
@@ -114,6 +115,7 @@ async fn an_answer_that_left_zookeeper_is_replayed_until_its_retention_ends() {
 
 /// The request must notice that the answer came and went after it asked the store.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_request_that_was_paused_while_its_answer_left_gets_the_answer() {
     let (root, store) = (new_root(), Arc::new(Memory::new()));
     let paused = start(with_records(&root, &store, BY_HAND)).await;
@@ -134,6 +136,7 @@ async fn a_request_that_was_paused_while_its_answer_left_gets_the_answer() {
 /// The answer leaves while a request waits in the queue, so the request finds nothing in ZooKeeper.
 /// The servers that it asks first lag behind.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_waiter_whose_answer_left_gets_the_answer() {
     let store = Arc::new(Memory::new());
     let mut gateway = start(with_records(&new_root(), &store, BY_HAND)).await;
@@ -158,6 +161,7 @@ async fn a_waiter_whose_answer_left_gets_the_answer() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn copies_that_a_failover_lost_are_made_again() {
     let store = Arc::new(Memory::new());
     let mut gateway = start(with_records(&new_root(), &store, BY_HAND)).await;
@@ -172,6 +176,7 @@ async fn copies_that_a_failover_lost_are_made_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn nothing_runs_while_the_store_lacks_answers_that_had_left() {
     let (root, store) = (new_root(), Arc::new(Memory::new()));
     let settings = Settings { timeout: PATIENCE, ..with_records(&root, &store, BY_HAND) };
@@ -200,6 +205,7 @@ async fn nothing_runs_while_the_store_lacks_answers_that_had_left() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn nothing_leaves_while_a_gateway_does_not_use_the_store() {
     let (root, store) = (new_root(), Arc::new(Memory::new()));
     let mut gateway = start(with_records(&root, &store, BY_HAND)).await;
@@ -220,6 +226,7 @@ async fn nothing_leaves_while_a_gateway_does_not_use_the_store() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn new_keys_are_refused_when_too_many_answers_wait() {
     let store = Arc::new(Memory::new());
     let pace = Pace { max_waiting: 1, ..BY_HAND };
@@ -250,6 +257,7 @@ async fn new_keys_are_refused_when_too_many_answers_wait() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn new_keys_run_while_answers_wait_for_a_gateway_without_the_store() {
     let (root, store) = (new_root(), Arc::new(Memory::new()));
     let _before = start(settings(&root)).await;
@@ -262,6 +270,7 @@ async fn new_keys_run_while_answers_wait_for_a_gateway_without_the_store() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn without_the_store_only_keys_that_zookeeper_knows_are_answered() {
     let store = Arc::new(Memory::new());
     let settings = with_records(&new_root(), &store, BY_HAND);
@@ -280,6 +289,7 @@ async fn without_the_store_only_keys_that_zookeeper_knows_are_answered() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn answers_that_left_are_replayed_without_a_session() {
     let store = Arc::new(Memory::new());
     let mut gateway = start(with_records(&new_root(), &store, BY_HAND)).await;
@@ -292,6 +302,7 @@ async fn answers_that_left_are_replayed_without_a_session() {
 
 /// A mover that was paused must not delete the next life of a key.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_large_answer_is_replayed_byte_for_byte() {
     let (root, store) = (new_root(), Arc::new(Memory::new()));
     let mut gateway = start(with_records(&root, &store, BY_HAND)).await;
@@ -325,6 +336,7 @@ async fn a_large_answer_is_replayed_byte_for_byte() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn an_expired_answer_changes_moved_when_it_goes() {
     let store = Arc::new(Memory::new());
     let mut gateway = start(with_records(&new_root(), &store, BY_HAND)).await;
@@ -349,6 +361,7 @@ async fn an_expired_answer_changes_moved_when_it_goes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn operators_see_keys_that_left_and_cannot_decide_about_them() {
     let store = Arc::new(Memory::new());
     let mut gateway = start(with_records(&new_root(), &store, BY_HAND)).await;

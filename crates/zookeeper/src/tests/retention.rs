@@ -29,6 +29,7 @@ async fn let_pass(ledger: &ZooKeeper, duration: Duration) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn expired_keys_are_swept_after_their_grace_and_leave_no_node() {
     let ledger = open(&new_root()).await;
     let any = std::sync::Arc::clone(&ledger) as std::sync::Arc<dyn Ledger>;
@@ -63,6 +64,7 @@ async fn expired_keys_are_swept_after_their_grace_and_leave_no_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_raised_retention_keeps_an_unknown_key_from_retries_and_the_sweeper() {
     let ledger = open(&new_root()).await;
     let any = std::sync::Arc::clone(&ledger) as std::sync::Arc<dyn Ledger>;
@@ -78,6 +80,7 @@ async fn a_raised_retention_keeps_an_unknown_key_from_retries_and_the_sweeper() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn the_session_of_a_killed_holder_does_not_count_against_the_retention() {
     let root = new_root();
     let killed = open(&root).await;
@@ -94,6 +97,7 @@ async fn the_session_of_a_killed_holder_does_not_count_against_the_retention() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn servers_whose_clock_was_behind_shorten_no_retention() {
     let (root, lag) = (new_root(), 2 * UNKNOWN);
     let clock = Clock::following_tokio(Clock::system().wall().after(lag));
@@ -119,6 +123,7 @@ async fn servers_whose_clock_was_behind_shorten_no_retention() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_removed_route_is_remembered_by_the_later_clock_and_forgotten_by_the_earlier() {
     let wall = Clock::system().wall().after(UNKNOWN);
     let clock = Clock::following_tokio(wall);
@@ -130,6 +135,7 @@ async fn a_removed_route_is_remembered_by_the_later_clock_and_forgotten_by_the_e
 
 // pulsar#21059: the servers reaped containers more slowly than they were created.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn hundreds_of_expired_keys_are_swept_in_one_pass_at_a_bounded_rate() {
     const KEYS: u8 = 200;
     const RATE: u32 = 40;

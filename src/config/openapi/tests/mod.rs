@@ -217,6 +217,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 64, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
+    #[ignore = "is slow: run tests/run.sh"]
     fn a_request_gets_the_settings_of_the_most_precise_path(
         operations in prop::collection::btree_map([0..3usize, 0..3usize], 0..3usize, 1..9),
     ) {

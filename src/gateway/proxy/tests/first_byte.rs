@@ -18,6 +18,7 @@ use http_body::SizeHint;
 use hyper::rt::Write as _;
 use oncegate_core::tls::{Files, Side, Version, client_config};
 use oncegate_ledger::Gate;
+use oncegate_testing::certificates::{Authority, Signed};
 use rustix::net::sockopt::set_socket_linger;
 use rustls::{
     ServerConfig, ServerConnection,
@@ -26,12 +27,9 @@ use rustls::{
 use tokio::sync::watch;
 
 use super::support::*;
-use crate::{
-    certificates::{Authority, Signed},
-    gateway::proxy::{
-        exchange::{Exchange, Stage},
-        wire::Wire,
-    },
+use crate::gateway::proxy::{
+    exchange::{Exchange, Stage},
+    wire::Wire,
 };
 
 /// What an upstream does before the request.

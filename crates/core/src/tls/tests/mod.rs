@@ -6,15 +6,14 @@ mod stores;
 
 use std::{fs, path::Path, sync::Arc};
 
+use oncegate_testing::certificates::{Authority, Signed};
 use rustls::{CertificateError, pki_types::UnixTime};
 use tempfile::TempDir;
 use tokio::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    Advice, Contents, Files, IdentityFiles, Mistake, Reloaded, Side, Version,
-    certificates::{Authority, Signed},
-    client_config,
+    Advice, Contents, Files, IdentityFiles, Mistake, Reloaded, Side, Version, client_config,
 };
 
 /// The files that a gateway was given, in a folder of their own.

@@ -2,6 +2,7 @@
 
 use std::{process::Command, sync::Arc};
 
+use oncegate_testing::certificates::{Authority, Signed};
 use rustls::{
     ServerConfig,
     crypto::aws_lc_rs::sign::any_supported_type,
@@ -11,9 +12,7 @@ use rustls::{
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use crate::tls::{
-    Advice, Contents, Files, Side, Version,
-    certificates::{Authority, Signed},
-    client_config, explain, ignored_revocations,
+    Advice, Contents, Files, Side, Version, client_config, explain, ignored_revocations,
 };
 
 /// Runs shell commands in the folder of the CA.

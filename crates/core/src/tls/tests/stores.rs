@@ -2,6 +2,10 @@
 
 use std::{path::Path, sync::Arc, time::Duration};
 
+use oncegate_testing::{
+    certificates::{Authority, Signed},
+    store_certificates::Recipe,
+};
 use rustls::{
     ServerConfig,
     crypto::aws_lc_rs::sign::any_supported_type,
@@ -12,13 +16,7 @@ use rustls::{
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use crate::tls::{
-    Advice, Files, NameCheck, Side,
-    certificates::{Authority, Signed},
-    rustls_error,
-    store_certificates::Recipe,
-    store_config,
-};
+use crate::tls::{Advice, Files, NameCheck, Side, rustls_error, store_config};
 
 /// A clock that is this many days ahead.
 #[derive(Debug)]

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use oncegate_core::domain::Secret;
 use oncegate_ledger::{Password, Severity};
+use oncegate_testing::certificates::Authority;
 use tokio::{
     io::{self, AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
@@ -18,7 +19,6 @@ use super::{
     messages::{Operation, Txn},
 };
 use crate::{
-    certificates::Authority,
     drivers::own_servers::{
         OwnServers, assert_finds, assert_unusable, eventually, has, insert, shared_hosts, trusting,
         write,
@@ -86,6 +86,7 @@ fn all_ranges() -> [Range; 3] {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd: run tests/run.sh"]
 async fn pages_of_a_crowded_range_have_each_row_once_and_in_order() {
     let mut store = fresh().await.connect();
     // Half of the rows share a rank, so that some cuts fall between names.
@@ -106,6 +107,7 @@ async fn pages_of_a_crowded_range_have_each_row_once_and_in_order() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd: run tests/run.sh"]
 async fn a_ledger_does_not_see_one_whose_prefix_starts_with_its_own() {
     let base = Uuid::new_v4();
     let prefixes = ["", "/", "/n", "/r", "n"].map(|end| format!("/{base}{end}"));
@@ -122,6 +124,7 @@ async fn a_ledger_does_not_see_one_whose_prefix_starts_with_its_own() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd: run tests/run.sh"]
 async fn a_guard_matches_its_exact_value_at_any_rank() {
     let mut store = fresh().await.connect();
     let server = store.status().await.unwrap().server;
@@ -137,6 +140,7 @@ async fn a_guard_matches_its_exact_value_at_any_rank() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd: run tests/run.sh"]
 async fn new_keys_stop_before_the_quota_and_return_after_a_compaction() {
     let (_servers, settings) = own(1, "--auto-compaction-retention 1s").await;
     let settings = Settings { quota: 500_000, ..settings };
@@ -162,6 +166,7 @@ async fn new_keys_stop_before_the_quota_and_return_after_a_compaction() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd: run tests/run.sh"]
 async fn the_alarm_of_an_exceeded_quota_stops_new_keys() {
     let (_servers, settings) = own(1, "--quota-backend-bytes 400000").await;
     let (mut other_program, _) = Link::open(&settings, settings.hosts[0].clone()).await.unwrap();
@@ -175,6 +180,7 @@ async fn the_alarm_of_an_exceeded_quota_stops_new_keys() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd: run tests/run.sh"]
 async fn a_connection_moves_to_another_member_and_needs_a_majority() {
     let (servers, settings) = own(3, "").await;
     let mut store = settings.connect();
@@ -201,6 +207,7 @@ async fn a_connection_moves_to_another_member_and_needs_a_majority() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd: run tests/run.sh"]
 async fn a_restored_cluster_refuses_the_batches_for_the_old_one() {
     let (servers, settings) = own(1, "").await;
     let mut store = settings.connect();
@@ -217,6 +224,7 @@ async fn a_restored_cluster_refuses_the_batches_for_the_old_one() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd: run tests/run.sh"]
 async fn a_user_needs_only_its_prefix_and_logs_in_again_when_its_token_ends() {
     let (servers, settings) = own(1, "--bcrypt-cost 4").await;
     let with = |password: &str| Settings {
@@ -298,16 +306,19 @@ async fn connects_with_the_login(number: usize) {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd: run tests/run.sh"]
 async fn a_login_that_a_busy_member_answers_late_is_used() {
     connects_with_the_login(0).await;
 }
 
 #[tokio::test]
+#[ignore = "needs etcd: run tests/run.sh"]
 async fn a_second_login_replaces_a_lost_one() {
     connects_with_the_login(1).await;
 }
 
 #[tokio::test]
+#[ignore = "needs etcd: run tests/run.sh"]
 async fn tls_verifies_the_member_and_presents_the_certificate_of_the_gateway() {
     let authority = Authority::new();
     let flags =

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use oncegate_core::domain::Secret;
 use oncegate_ledger::{Password, Severity};
+use oncegate_testing::certificates::Authority;
 use uuid::Uuid;
 
 use super::{Durability, Settings, info::Info, link::Link};
 use crate::{
-    certificates::Authority,
     drivers::own_servers::{
         OwnServers, assert_finds, assert_unusable, eventually, has, insert, shared_hosts, trusting,
         write,
@@ -57,6 +57,7 @@ fn documented_rights() -> &'static str {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis: run tests/run.sh"]
 async fn an_eviction_stops_batches_and_scans_until_the_repair() {
     let (servers, settings) = own(1).await;
     let mut store = settings.connect();
@@ -81,6 +82,7 @@ async fn an_eviction_stops_batches_and_scans_until_the_repair() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis: run tests/run.sh"]
 async fn a_full_server_refuses_only_new_keys() {
     let (servers, settings) = own(1).await;
     servers.run("cli 1 CONFIG SET maxmemory 1");
@@ -95,6 +97,7 @@ async fn a_full_server_refuses_only_new_keys() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis: run tests/run.sh"]
 async fn a_restart_keeps_the_rows_and_the_lineage_but_not_the_server_id() {
     let (servers, settings) = own(1).await;
     let mut store = settings.connect();
@@ -115,6 +118,7 @@ async fn a_restart_keeps_the_rows_and_the_lineage_but_not_the_server_id() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis: run tests/run.sh"]
 async fn a_connection_follows_a_failover_to_a_new_id_and_lineage() {
     let (servers, settings) = own(2).await;
     let settings = Settings { min_replicas: 1, ..settings };
@@ -136,6 +140,7 @@ async fn a_connection_follows_a_failover_to_a_new_id_and_lineage() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis: run tests/run.sh"]
 async fn a_batch_that_too_few_replicas_confirm_is_a_lost_reply() {
     let (servers, settings) = own(2).await;
     servers.run("replicated 2");
@@ -156,6 +161,7 @@ async fn a_batch_that_too_few_replicas_confirm_is_a_lost_reply() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis: run tests/run.sh"]
 async fn each_unsafe_setting_is_named_with_its_remedy() {
     let (servers, settings) = own(1).await;
     let unchecked = Settings { durability: Durability::Unchecked, ..settings.clone() };
@@ -183,6 +189,7 @@ async fn each_unsafe_setting_is_named_with_its_remedy() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis: run tests/run.sh"]
 async fn the_documented_rights_suffice_and_a_missing_one_damages_nothing() {
     let (servers, settings) = own(1).await;
     servers.run(&format!("cli 1 ACL SETUSER oncegate on >sesame {}", documented_rights()));
@@ -211,6 +218,7 @@ async fn the_documented_rights_suffice_and_a_missing_one_damages_nothing() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis: run tests/run.sh"]
 async fn tls_verifies_the_server_and_presents_the_certificate_of_the_gateway() {
     let (servers, settings) = own(1).await;
     let authority = Authority::new();
@@ -243,6 +251,7 @@ fn a_sentinel_and_an_old_release_are_refused() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis: run tests/run.sh"]
 async fn a_server_whose_scripts_may_not_run_info_is_named_as_such() {
     // No setting of Redis forbids it only there, so the script calls a command that scripts never may.
     let script = redis::Script::new(
@@ -255,6 +264,7 @@ async fn a_server_whose_scripts_may_not_run_info_is_named_as_such() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis: run tests/run.sh"]
 async fn each_database_has_its_own_rows() {
     let first =
         Settings { prefix: Uuid::new_v4().to_string(), ..at(shared_hosts("ONCEGATE_TEST_REDIS")) };

@@ -14,7 +14,10 @@ use crate::store::{Applied, Batch, Change, Driver, Expect, Outcome, Row, Store, 
 /// The tests of the contract.
 macro_rules! contract {
     ($fresh:path) => {
-        $crate::drivers::suite::contract!($fresh, batches: [
+        $crate::drivers::suite::contract!($fresh, [#[ignore = "needs a store: run tests/run.sh"]]);
+    };
+    ($fresh:path, $attributes:tt) => {
+        $crate::drivers::suite::contract!($fresh, $attributes, batches: [
             a_row_is_inserted_only_if_it_is_absent,
             a_row_is_replaced_or_deleted_only_at_its_version,
             a_change_that_expects_anything_always_succeeds,
@@ -28,14 +31,14 @@ macro_rules! contract {
             the_largest_values_are_stored_and_guarded,
             a_full_batch_is_stored_and_read,
         ]);
-        $crate::drivers::suite::contract!($fresh, scans: [
+        $crate::drivers::suite::contract!($fresh, $attributes, scans: [
             names_are_scanned_in_the_order_of_their_bytes,
             ranks_are_scanned_in_both_directions,
             a_range_includes_its_start_and_excludes_its_end,
             pages_have_each_row_once,
             scans_follow_new_ranks_and_deletes,
         ]);
-        $crate::drivers::suite::contract!($fresh, connections: [
+        $crate::drivers::suite::contract!($fresh, $attributes, connections: [
             all_connections_see_one_server_and_its_rows,
             preparing_again_keeps_the_rows,
             a_cancelled_call_does_not_answer_the_next,
@@ -43,14 +46,18 @@ macro_rules! contract {
             six_connections_never_pass_one_guard_together,
         ]);
     };
-    ($fresh:path, $module:ident: [$($case:ident,)+]) => {$(
+    ($fresh:path, $attributes:tt, $module:ident: [$($case:ident,)+]) => {
+        $($crate::drivers::suite::contract!($fresh, $attributes, $module::$case);)+
+    };
+    ($fresh:path, [$($attributes:tt)*], $module:ident::$case:ident) => {
         #[tokio::test]
+        $($attributes)*
         async fn $case() {
             let driver = $fresh().await;
             let case = $crate::drivers::suite::$module::$case(&*driver);
             oncegate_ledger::suite::must_end(case).await;
         }
-    )+};
+    };
 }
 pub(crate) use contract;
 

@@ -1,7 +1,5 @@
 //! Describes sets of paths, and finds those that a request belongs to.
 
-#[cfg(test)]
-mod samples;
 mod template;
 #[cfg(test)]
 mod tests;

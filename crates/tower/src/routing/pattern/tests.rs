@@ -1,11 +1,9 @@
 //! Patterns and their tree agree with trying every path.
 
+use oncegate_testing::patterns::{PATHS, pattern, seeded};
 use proptest::{collection::vec, prelude::*};
 
-use super::{
-    samples::{PATHS, pattern, seeded},
-    *,
-};
+use super::*;
 
 #[test]
 fn a_prefix_is_whole_segments() {
@@ -50,7 +48,9 @@ proptest! {
 
     #[test]
     fn comparisons_and_the_tree_agree_with_trying_every_path(
-        patterns in vec(any::<bool>().prop_flat_map(pattern), 6),
+        patterns in vec(any::<bool>().prop_flat_map(|is_prefix| {
+            pattern(is_prefix, PathPattern::prefix, PathPattern::template)
+        }), 6),
     ) {
         let mut tree = PathTree::default();
         for (index, pattern) in patterns.iter().enumerate() {

@@ -13,6 +13,7 @@ fn has(findings: &[Finding], severity: Severity, text: &str) -> bool {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn each_server_is_listed_and_an_asynchronous_standby_is_a_warning() {
     let database = Database::empty().await;
     replicated().await;
@@ -30,6 +31,7 @@ async fn each_server_is_listed_and_an_asynchronous_standby_is_a_warning() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn two_addresses_of_one_server_are_one_primary() {
     let database = Database::prepared().await;
     let pooler = Pooler::start(3);
@@ -39,6 +41,7 @@ async fn two_addresses_of_one_server_are_one_primary() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn missing_rights_and_another_isolation_level_are_failures() {
     let database = Database::prepared().await;
     database.sql(&format!(
@@ -56,6 +59,7 @@ async fn missing_rights_and_another_isolation_level_are_failures() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn an_old_snapshot_is_a_warning_that_names_its_process() {
     let database = Database::alone().await;
     let (dump, _task) = database.administrator().await;

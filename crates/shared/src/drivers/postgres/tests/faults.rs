@@ -10,6 +10,7 @@ use crate::{
 };
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_commit_is_busy_while_it_waits_for_a_standby_and_a_lost_reply_if_that_is_cancelled() {
     let database = Database::alone().await;
     // The function must override both.
@@ -43,6 +44,7 @@ async fn a_commit_is_busy_while_it_waits_for_a_standby_and_a_lost_reply_if_that_
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_batch_never_waits_for_an_open_transaction() {
     let database = Database::prepared().await;
     let mut client = Client::new(&database).await;
@@ -68,6 +70,7 @@ async fn a_batch_never_waits_for_an_open_transaction() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_broken_connection_fails_one_call_and_then_opens_again() {
     let database = Database::prepared().await;
     let mut client = Client::new(&database).await;
@@ -84,6 +87,7 @@ async fn a_broken_connection_fails_one_call_and_then_opens_again() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_restart_keeps_the_lineage_and_a_restored_dump_does_not() {
     let database = Database::alone().await;
     let status = async || database.connect().status().await.unwrap();
@@ -109,6 +113,7 @@ async fn a_restart_keeps_the_lineage_and_a_restored_dump_does_not() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn settings_that_lose_writes_are_reported() {
     let database = Database::alone().await;
     let mut store = database.connect();
@@ -126,6 +131,7 @@ async fn settings_that_lose_writes_are_reported() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_table_that_cannot_grow_refuses_new_keys_and_allows_deletes() {
     let database = Database::prepared().await;
     let mut client = Client::new(&database).await;

@@ -33,6 +33,7 @@ fn fill(numbers: &str) -> String {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn six_connections_never_own_a_key_together_through_a_pooler() {
     let database = Database::empty().await;
     let pooler = Pooler::start(2);
@@ -42,6 +43,7 @@ async fn six_connections_never_own_a_key_together_through_a_pooler() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_scan_follows_an_index_even_if_the_statistics_expect_few_rows() {
     let database = Database::prepared().await;
     database.sql(&format!("{} ANALYZE; {}", fill("1, 1000"), fill("1001, 20000")));
@@ -58,6 +60,7 @@ async fn a_scan_follows_an_index_even_if_the_statistics_expect_few_rows() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_batch_reads_a_few_pages_even_if_it_was_planned_on_an_empty_table() {
     let database = Database::prepared().await;
     let batch = |name: &str| {

@@ -2,11 +2,11 @@
 
 use oncegate_core::tls::{Files, Side};
 use oncegate_ledger::postgres::servers::{hosts, replicated};
+use oncegate_testing::certificates::Authority;
 use tokio::task::JoinSet;
 
 use super::database::Database;
 use crate::{
-    certificates::Authority,
     drivers::{
         postgres::SCHEMA,
         suite::{Client, batches, put},
@@ -26,6 +26,7 @@ async fn of_another_owner() -> Database {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn calls_report_a_missing_schema_until_several_gateways_create_it_at_once() {
     let database = Database::empty().await;
     let mut store = database.connect();
@@ -42,6 +43,7 @@ async fn calls_report_a_missing_schema_until_several_gateways_create_it_at_once(
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn the_printed_schema_is_enough_for_a_role_that_may_create_nothing() {
     let database = of_another_owner().await;
     assert_unusable(&database.prepare().await, "run what `oncegate ledger schema` prints");
@@ -56,6 +58,7 @@ async fn the_printed_schema_is_enough_for_a_role_that_may_create_nothing() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn an_empty_schema_of_its_own_is_enough_for_a_role() {
     let database = of_another_owner().await;
     database.sql("CREATE SCHEMA oncegate_ledger AUTHORIZATION oncegate");
@@ -65,6 +68,7 @@ async fn an_empty_schema_of_its_own_is_enough_for_a_role() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_server_that_refuses_to_show_its_identifier_has_no_lineage() {
     let database = Database::prepared().await;
     database.sql("REVOKE EXECUTE ON FUNCTION pg_control_system FROM public");
@@ -72,6 +76,7 @@ async fn a_server_that_refuses_to_show_its_identifier_has_no_lineage() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn another_isolation_level_is_refused_until_it_is_corrected() {
     let database = Database::prepared().await;
     let alter = format!("ALTER DATABASE {}", database.name());
@@ -84,6 +89,7 @@ async fn another_isolation_level_is_refused_until_it_is_corrected() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_wrong_login_is_explained() {
     let database = Database::prepared().await;
     let mut driver = database.settings.clone();
@@ -95,6 +101,7 @@ async fn a_wrong_login_is_explained() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_server_without_a_trusted_certificate_is_not_used() {
     let database = Database::prepared().await;
     let (mut driver, authority) = (database.settings.clone(), Authority::new());
@@ -104,6 +111,7 @@ async fn a_server_without_a_trusted_certificate_is_not_used() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn hosts_are_tried_until_one_takes_writes() {
     let database = Database::prepared().await;
     replicated().await;

@@ -53,6 +53,7 @@ fn backends(count: usize, condition: &str) -> String {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn readers_follow_a_name_away_from_a_server_that_is_behind() {
     let database = Database::alone().await;
     let (name, switch) = name_for(&database.hosts[1]).await;
@@ -70,6 +71,7 @@ async fn readers_follow_a_name_away_from_a_server_that_is_behind() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn old_connections_are_replaced_and_no_look_fails() {
     let database = Database::shared().await;
     let (name, switch) = name_for(&database.hosts[0]).await;
@@ -85,6 +87,7 @@ async fn old_connections_are_replaced_and_no_look_fails() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn the_writer_finds_the_primary_among_several_addresses() {
     let database = Database::shared().await;
     let store = database.store(&[2]);
@@ -95,6 +98,7 @@ async fn the_writer_finds_the_primary_among_several_addresses() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_connection_that_times_out_while_it_opens_leaves_no_backend() {
     // An open transaction would delay the replication slots of other tests.
     let database = Database::alone().await;
@@ -112,6 +116,7 @@ async fn a_connection_that_times_out_while_it_opens_leaves_no_backend() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn writes_that_wait_for_a_missing_standby_leave_one_backend() {
     let database = Database::alone().await;
     let (store, first) = (database.store(&[1]), [record(1, DAY, b"answer")]);
@@ -136,6 +141,7 @@ async fn writes_that_wait_for_a_missing_standby_leave_one_backend() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn looks_work_through_a_pooler_that_loses_prepared_statements() {
     let database = Database::shared().await;
     let pooler = Pooler::start(-1);

@@ -46,6 +46,7 @@ async fn replicate(source: &Database, via_root: bool) -> (Database, Uuid) {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_day_that_logical_replication_skipped_is_a_loss_until_it_is_accepted() {
     let source = Database::shared().await;
     let (target, mark) = replicate(&source, false).await;
@@ -69,6 +70,7 @@ async fn a_day_that_logical_replication_skipped_is_a_loss_until_it_is_accepted()
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn replication_by_the_partition_root_brings_every_record() {
     let source = Database::shared().await;
     let (target, mark) = replicate(&source, true).await;
@@ -80,6 +82,7 @@ async fn replication_by_the_partition_root_brings_every_record() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn later_copies_never_hide_that_a_day_lacks_its_first_or_last_commit() {
     let database = Database::shared().await;
     let (store, first) = (database.store(&[1]), record(0, DAY, b"answer"));
@@ -106,6 +109,7 @@ async fn later_copies_never_hide_that_a_day_lacks_its_first_or_last_commit() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_day_that_has_expired_is_no_loss() {
     let database = Database::shared().await;
     let (store, mark) = (database.store(&[1]), Uuid::new_v4());
@@ -117,6 +121,7 @@ async fn a_day_that_has_expired_is_no_loss() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_record_that_never_expires_has_a_partition_and_is_no_loss() {
     let database = Database::shared().await;
     let (store, mark) = (database.store(&[1]), Uuid::new_v4());

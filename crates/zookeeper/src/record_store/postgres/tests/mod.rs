@@ -101,6 +101,7 @@ fn record(number: u8, expires_in: Duration, value: &[u8]) -> Copied {
 const DAY: Duration = Duration::from_hours(24);
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_copy_is_found_until_it_expires_and_never_changes() {
     let database = Database::shared().await;
     let store = database.store(&[1]);
@@ -127,6 +128,7 @@ async fn a_copy_is_found_until_it_expires_and_never_changes() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_large_body_is_found_by_its_attempt() {
     let database = Database::shared().await;
     let store = database.store(&[2, 1]);
@@ -139,6 +141,7 @@ async fn a_large_body_is_found_by_its_attempt() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn the_last_of_several_lives_counts() {
     let database = Database::shared().await;
     let store = database.store(&[1]);
@@ -148,6 +151,7 @@ async fn the_last_of_several_lives_counts() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_standby_that_lags_is_passed_over() {
     let database = Database::alone().await;
     let (both, standby) = (database.store(&[2, 1]), database.store(&[2]));
@@ -169,6 +173,7 @@ async fn a_standby_that_lags_is_passed_over() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn another_server_answers_for_one_that_hangs() {
     let database = Database::alone().await;
     let store = database.store(&[1, 2]);
@@ -183,6 +188,7 @@ async fn another_server_answers_for_one_that_hangs() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_store_belongs_to_one_deployment() {
     let database = Database::shared().await;
     let ours = Uuid::new_v4();
@@ -204,6 +210,7 @@ async fn a_store_belongs_to_one_deployment() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_missing_schema_is_explained() {
     // The role must exist, also if this test is the first.
     let database = Database::shared().await;
@@ -218,6 +225,7 @@ async fn a_missing_schema_is_explained() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn a_day_is_deleted_an_hour_after_its_end_if_the_clocks_agree() {
     let database = Database::shared().await;
     let store = database.store(&[1]);
@@ -239,6 +247,7 @@ async fn a_day_is_deleted_an_hour_after_its_end_if_the_clocks_agree() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn old_marks_are_deleted_except_the_one_that_is_named() {
     let database = Database::shared().await;
     let store = database.store(&[1]);
@@ -252,6 +261,7 @@ async fn old_marks_are_deleted_except_the_one_that_is_named() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn the_doctor_sees_both_servers_and_missing_rights() {
     let database = Database::shared().await;
     let store = database.store(&[1, 2]);
@@ -274,6 +284,7 @@ async fn the_doctor_sees_both_servers_and_missing_rights() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: run tests/run.sh"]
 async fn an_owner_who_may_not_create_roles_can_create_the_schema() {
     // The first schema has created the gateways' role.
     let database = Database::shared().await;

@@ -19,18 +19,18 @@ use tokio::sync::watch;
 use super::{Answer, Client, Config, Request, ask, eventually, get, poll_interval, soon};
 
 /// The folder of the configuration file and the ledger. It outlives its gateways.
-pub(crate) struct Home(TempDir);
+pub struct Home(TempDir);
 
 /// A running gateway. Dropping it kills the process, also when a test panics.
-pub(crate) struct Gateway {
+pub struct Gateway {
     child: Child,
     log: Log,
-    pub(crate) address: SocketAddr,
-    pub(crate) admin: SocketAddr,
+    pub address: SocketAddr,
+    pub admin: SocketAddr,
 }
 
 /// A process that has replaced a gateway. Dropping it kills the process.
-pub(crate) struct Replacement(Pid);
+pub struct Replacement(Pid);
 
 /// The lines that a process has written to standard error.
 #[derive(Clone)]
@@ -40,20 +40,21 @@ struct Log {
     count: watch::Receiver<usize>,
 }
 
-const BINARY: &str = env!("CARGO_BIN_EXE_oncegate");
+/// The table of all metrics.
+const METRICS: &str = include_str!("../../../crates/core/src/telemetry/names.rs");
+
+fn binary() -> String {
+    std::env::var("CARGO_BIN_EXE_oncegate").expect("cargo sets it for the tests of the gateway")
+}
 
 /// Runs a command until it ends.
-pub(crate) async fn run(arguments: &[&str]) -> Output {
+pub async fn run(arguments: &[&str]) -> Output {
     run_with(arguments, &[], "").await
 }
 
 /// Like [`run`], with environment variables and standard input.
-pub(crate) async fn run_with(
-    arguments: &[&str],
-    environment: &[(&str, &str)],
-    input: &str,
-) -> Output {
-    let mut command = Command::new(BINARY);
+pub async fn run_with(arguments: &[&str], environment: &[(&str, &str)], input: &str) -> Output {
+    let mut command = Command::new(binary());
     command.args(arguments).envs(environment.iter().copied());
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let input = input.to_owned();
@@ -69,60 +70,56 @@ pub(crate) async fn run_with(
 // === impl Home ===
 
 impl Home {
-    pub(crate) fn new() -> Self {
+    pub fn new() -> Self {
         Self(tempfile::tempdir().unwrap())
     }
 
-    pub(crate) fn path(&self) -> &Path {
+    pub fn path(&self) -> &Path {
         self.0.path()
     }
 
-    pub(crate) fn ledger(&self) -> PathBuf {
+    pub fn ledger(&self) -> PathBuf {
         self.path().join("ledger.redb")
     }
 
-    pub(crate) fn file(&self) -> PathBuf {
+    pub fn file(&self) -> PathBuf {
         self.path().join("oncegate.yaml")
     }
 
     /// Writes the file without starting a gateway.
-    pub(crate) fn write(&self, config: &Config) {
+    pub fn write(&self, config: &Config) {
         std::fs::write(self.file(), config.text(self.ledger().to_str().unwrap())).unwrap();
     }
 
     /// Writes a file next to the configuration.
-    pub(crate) fn save(&self, name: &str, contents: impl AsRef<[u8]>) {
+    pub fn save(&self, name: &str, contents: impl AsRef<[u8]>) {
         std::fs::write(self.path().join(name), contents).unwrap();
     }
 
     /// Replaces a part of the configuration file.
-    pub(crate) fn change(&self, from: &str, to: &str) {
+    pub fn change(&self, from: &str, to: &str) {
         let text = std::fs::read_to_string(self.file()).unwrap();
         assert!(text.contains(from), "{text}");
         std::fs::write(self.file(), text.replacen(from, to, 1)).unwrap();
     }
 
     /// Lets gateways with this home's file use its ledger. Returns the exit code and the errors.
-    pub(crate) async fn rebind(&self) -> (i32, String) {
+    pub async fn rebind(&self) -> (i32, String) {
         let output = run(&["keys", "rebind", "--config", self.file().to_str().unwrap()]).await;
         (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
     }
 
-    pub(crate) async fn start(&self, config: &Config) -> Gateway {
+    pub async fn start(&self, config: &Config) -> Gateway {
         self.start_with(&config.text(self.ledger().to_str().unwrap())).await
     }
 
     /// Starts a gateway with this file.
-    pub(crate) async fn start_with(&self, text: &str) -> Gateway {
+    pub async fn start_with(&self, text: &str) -> Gateway {
         self.start_under(text, &[]).await
     }
 
     /// Like [`start_with`](Self::start_with), with environment variables.
-    pub(crate) async fn start_under(
-        &self,
-        text: &str,
-        environment: &[(&'static str, String)],
-    ) -> Gateway {
+    pub async fn start_under(&self, text: &str, environment: &[(&'static str, String)]) -> Gateway {
         std::fs::write(self.file(), text).unwrap();
         let mut gateway = self.spawn(environment);
         gateway.learn_addresses().await;
@@ -130,12 +127,12 @@ impl Home {
     }
 
     /// Runs a gateway that must fail to start. Returns its exit code and its log.
-    pub(crate) async fn fail(&self, config: &Config) -> (i32, String) {
+    pub async fn fail(&self, config: &Config) -> (i32, String) {
         self.fail_with(&config.text(self.ledger().to_str().unwrap())).await
     }
 
     /// Like [`fail`](Self::fail), with this file.
-    pub(crate) async fn fail_with(&self, text: &str) -> (i32, String) {
+    pub async fn fail_with(&self, text: &str) -> (i32, String) {
         std::fs::write(self.file(), text).unwrap();
         let gateway = self.spawn(&[]);
         let log = gateway.log.clone();
@@ -144,7 +141,7 @@ impl Home {
     }
 
     /// Starts a gateway that gets its port as systemd passes it.
-    pub(crate) async fn start_on(&self, config: &Config, socket: &TcpListener) -> Gateway {
+    pub async fn start_on(&self, config: &Config, socket: &TcpListener) -> Gateway {
         self.write(config);
         let socket = OwnedFd::from(socket.try_clone().unwrap());
         let mut gateway = self.spawn_with(&[("SOCKET", "yes".into())], socket.into());
@@ -153,11 +150,14 @@ impl Home {
     }
 
     /// Starts a gateway with the file as it is, and does not wait for it.
-    pub(crate) fn spawn(&self, environment: &[(&'static str, String)]) -> Gateway {
+    pub fn spawn(&self, environment: &[(&'static str, String)]) -> Gateway {
         self.spawn_with(environment, Stdio::null())
     }
 
     fn spawn_with(&self, environment: &[(&'static str, String)], stdin: Stdio) -> Gateway {
+        if environment.iter().any(|(name, _)| *name == "HOSTS") {
+            crate::needs("user namespaces");
+        }
         // Tests simulate a full disk by a limit on the size of files, whose signal must not kill.
         // `LIMIT` holds arguments of `ulimit`. `HOSTS` is a file that replaces /etc/hosts.
         // With `SOCKET`, standard input is the port of the gateway. `FLAGS` follow `serve`.
@@ -169,7 +169,7 @@ impl Home {
                 sh -c 'mount --bind "$HOSTS" /etc/hosts && exec "$0" "$@"' "$0" "$@"
             exec "$0" "$@" $FLAGS"#;
         let mut child = Command::new("sh")
-            .args(["-c", script, BINARY, "serve", "--config"])
+            .args(["-c", script, &binary(), "serve", "--config"])
             .arg(self.file())
             .envs(environment.iter().map(|(name, value)| (name, value)))
             .stdin(stdin)
@@ -187,12 +187,12 @@ impl Home {
 
 impl Gateway {
     /// Starts a gateway in a new folder.
-    pub(crate) async fn start(config: &Config) -> (Self, Home) {
+    pub async fn start(config: &Config) -> (Self, Home) {
         let home = Home::new();
         (home.start(config).await, home)
     }
 
-    pub(crate) async fn learn_addresses(&mut self) {
+    pub async fn learn_addresses(&mut self) {
         let started = self.logged("gateway started").await;
         let address = |field: &str| started[field].as_str().unwrap().parse().unwrap();
         (self.address, self.admin) = (address("address"), address("admin"));
@@ -200,7 +200,7 @@ impl Gateway {
 
     /// Starts a process that replaces this one, and returns once it has taken over. Both have the same
     /// addresses and the same log.
-    pub(crate) async fn replace(&self) -> Replacement {
+    pub async fn replace(&self) -> Replacement {
         let first = self.logged("gateway started").await;
         self.signal(Signal::USR2);
         self.logged_where("the start of the new process", |event| {
@@ -214,7 +214,7 @@ impl Gateway {
 
     /// Waits until the first process ends by itself. Unlike [`exit_code`](Self::exit_code), this
     /// doesn't wait for the one that has replaced it.
-    pub(crate) async fn process_ended(&self) -> i32 {
+    pub async fn process_ended(&self) -> i32 {
         let pid = Pid::from_child(&self.child);
         let ended = tokio::task::spawn_blocking(move || {
             waitid(WaitId::Pid(pid), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT)
@@ -224,28 +224,28 @@ impl Gateway {
     }
 
     /// Sends `request` on a connection of its own and returns the answer.
-    pub(crate) async fn ask(&self, request: &Request) -> Answer {
+    pub async fn ask(&self, request: &Request) -> Answer {
         ask(self.address, request).await
     }
 
     /// Sends `request` on a connection of its own, on which the answer will arrive.
-    pub(crate) async fn send(&self, request: &Request) -> Client {
+    pub async fn send(&self, request: &Request) -> Client {
         let mut client = Client::connect(self.address).await;
         client.send(request).await;
         client
     }
 
-    pub(crate) async fn ask_admin(&self, target: &str) -> Answer {
+    pub async fn ask_admin(&self, target: &str) -> Answer {
         ask(self.admin, &get(target)).await
     }
 
     /// Reads from the admin API, which takes only local names as the host.
-    pub(crate) async fn ask_api(&self, target: &str) -> Value {
+    pub async fn ask_api(&self, target: &str) -> Value {
         ask(self.admin, &get(target).without("Host").header("Host", "localhost")).await.json()
     }
 
     /// Runs `oncegate keys` with these words. Returns its exit code and all that it prints.
-    pub(crate) async fn keys(&self, words: &str) -> (i32, String) {
+    pub async fn keys(&self, words: &str) -> (i32, String) {
         let admin = format!("http://{}", self.admin);
         let words: Vec<_> =
             ["keys"].into_iter().chain(words.split(' ')).chain(["--admin", &admin]).collect();
@@ -257,7 +257,7 @@ impl Gateway {
     }
 
     /// The admin API's view of a key of [`post`](super::post), or its error.
-    pub(crate) async fn look_up(&self, key: &str) -> Value {
+    pub async fn look_up(&self, key: &str) -> Value {
         let name = serde_json::json!({ "route": "charges", "key": key, "scope": { "X-Api-Key": "alice-secret" } });
         let request = Request::new("POST", "/api/v1/keys/lookup").without("Host");
         let request =
@@ -265,16 +265,16 @@ impl Gateway {
         ask(self.admin, &request.body(name.to_string())).await.json()
     }
 
-    pub(crate) fn pid(&self) -> u32 {
+    pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
-    pub(crate) fn signal(&self, signal: Signal) {
+    pub fn signal(&self, signal: Signal) {
         kill_process(Pid::from_child(&self.child), signal).unwrap();
     }
 
     /// Sends SIGHUP. Returns the log line that says whether the reload was applied.
-    pub(crate) async fn reload(&self) -> Value {
+    pub async fn reload(&self) -> Value {
         let before = self.log.lines.lock().unwrap().len();
         let result = || {
             let is_result = |line: &&String| {
@@ -288,38 +288,35 @@ impl Gateway {
     }
 
     /// Kills the process with SIGKILL and waits for its end.
-    pub(crate) fn kill(self) {
+    pub fn kill(self) {
         drop(self);
     }
 
     /// Waits until the process ends by itself.
-    pub(crate) async fn exit_code(mut self) -> i32 {
+    pub async fn exit_code(mut self) -> i32 {
         let mut count = self.log.count.clone();
         soon("the end of the gateway", async { while count.changed().await.is_ok() {} }).await;
         self.child.wait().unwrap().code().expect("it ended by itself")
     }
 
     /// Limits the size of files that the process may write; `None` removes the limit.
-    pub(crate) fn limit_files(&self, bytes: Option<u64>) {
+    pub fn limit_files(&self, bytes: Option<u64>) {
         let limit = Rlimit { current: bytes, maximum: None };
         prlimit(Some(Pid::from_child(&self.child)), Resource::Fsize, limit).unwrap();
     }
 
     /// Waits for the first event with this message.
-    pub(crate) async fn logged(&self, message: &str) -> Value {
+    pub async fn logged(&self, message: &str) -> Value {
         self.logged_where(message, |event| event["message"] == message).await
     }
 
-    pub(crate) async fn logged_where(
-        &self,
-        what: &str,
-        is_meant: impl Fn(&Value) -> bool,
-    ) -> Value {
+    pub async fn logged_where(&self, what: &str, is_meant: impl Fn(&Value) -> bool) -> Value {
         let mut count = self.log.count.clone();
         let found = async {
+            let mut read = 0;
             loop {
                 let ended = count.has_changed().is_err();
-                if let Some(event) = self.log.events().into_iter().find(&is_meant) {
+                if let Some(event) = self.log.events_after(&mut read).into_iter().find(&is_meant) {
                     return Ok(event);
                 }
                 if ended {
@@ -332,16 +329,19 @@ impl Gateway {
         soon(what, found).await.unwrap_or_else(|log| panic!("{what} is not in the log:\n{log}"))
     }
 
-    pub(crate) fn events(&self) -> Vec<Value> {
-        self.log.events()
+    pub fn events(&self) -> Vec<Value> {
+        self.log.events_after(&mut 0)
     }
 
-    pub(crate) fn log_text(&self) -> String {
+    pub fn log_text(&self) -> String {
         self.log.text()
     }
 
     /// The sum of all series of `name` with these labels; 0 if there is none.
-    pub(crate) async fn metric(&self, name: &str, labels: &[(&str, &str)]) -> f64 {
+    pub async fn metric(&self, name: &str, labels: &[(&str, &str)]) -> f64 {
+        let families = ["", "_bucket", "_count", "_sum"].map(|end| name.strip_suffix(end));
+        let exists = families.iter().flatten().any(|it| METRICS.contains(&format!("\"{it}\"")));
+        assert!(exists, "there is no metric {name}");
         let text = String::from_utf8(self.ask_admin("/metrics").await.body).unwrap();
         let labels: Vec<_> = labels.iter().map(|(name, is)| format!("{name}=\"{is}\"")).collect();
         let series = text.lines().filter(|line| {
@@ -353,12 +353,12 @@ impl Gateway {
     }
 
     /// Waits for the ledger. A gateway starts to listen without one after `ledger.timeout`.
-    pub(crate) async fn ready(&self) {
+    pub async fn ready(&self) {
         eventually("readiness", async || self.ask_admin("/readyz").await.status == 200).await;
     }
 
     /// Waits until the metric has this value.
-    pub(crate) async fn metric_is(&self, name: &str, labels: &[(&str, &str)], value: f64) {
+    pub async fn metric_is(&self, name: &str, labels: &[(&str, &str)], value: f64) {
         let reached = async {
             while (self.metric(name, labels).await - value).abs() > f64::EPSILON {
                 poll_interval().await;
@@ -368,13 +368,13 @@ impl Gateway {
     }
 
     /// Waits until `count` requests have ended with this outcome.
-    pub(crate) async fn counted(&self, outcome: &str, count: u32) {
+    pub async fn counted(&self, outcome: &str, count: u32) {
         let labels = [("outcome", outcome)];
         self.metric_is("oncegate_requests_total", &labels, f64::from(count)).await;
     }
 
     /// Waits until `count` requests are waiting for another one with their key.
-    pub(crate) async fn waiters(&self, count: u32) {
+    pub async fn waiters(&self, count: u32) {
         self.metric_is("oncegate_waiters", &[], f64::from(count)).await;
     }
 }
@@ -394,7 +394,7 @@ impl Drop for Gateway {
 // === impl Replacement ===
 
 impl Replacement {
-    pub(crate) fn signal(&self, signal: Signal) {
+    pub fn signal(&self, signal: Signal) {
         kill_process(self.0, signal).unwrap();
     }
 }
@@ -431,9 +431,10 @@ impl Log {
         lines[lines.len().saturating_sub(15)..].join("\n")
     }
 
-    /// The lines that are events.
-    fn events(&self) -> Vec<Value> {
+    /// The events in the lines after the first `read`, which it advances to the end.
+    fn events_after(&self, read: &mut usize) -> Vec<Value> {
         let lines = self.lines.lock().unwrap();
+        let lines = &lines[std::mem::replace(read, lines.len())..];
         lines.iter().filter_map(|line| serde_json::from_str(line).ok()).collect()
     }
 }

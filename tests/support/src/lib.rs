@@ -1,30 +1,45 @@
-//! Tools of the process tests: the real binary, a scripted upstream, and a client.
+//! Tools for tests: the real binary, a scripted upstream, a client, certificates and sample input.
+
+#![expect(clippy::panic, clippy::unwrap_used, reason = "a test may panic")]
+#![expect(missing_debug_implementations, clippy::new_without_default, reason = "only tests use it")]
 
 mod balancer;
+pub mod certificates;
 mod client;
 mod collector;
 mod config;
 mod curl;
 mod dice;
+pub mod framings;
+mod full;
 mod gateway;
 mod issuer;
 mod load;
 mod node;
+pub mod patterns;
 mod payments;
+pub mod ports;
 mod receipts;
 mod recipe;
-pub(crate) mod service;
+pub mod script;
+pub mod service;
+pub mod store_certificates;
 mod upstream;
 
-use std::{future::Future, time::Duration};
+use std::{
+    future::Future,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
-pub(crate) use self::{
+pub use self::{
     balancer::Balancer,
     client::{Answer, Client, Request, ask, get, post},
     collector::{Collector, attribute},
     config::Config,
     curl::Curl,
     dice::Dice,
+    full::Full,
     gateway::{Gateway, Home, run, run_with},
     issuer::Issuer,
     load::{KnownAnswers, Load},
@@ -37,14 +52,29 @@ pub(crate) use self::{
 /// Longer than any event of these tests takes on a busy machine; anything slower is a hang.
 const TIMEOUT: Duration = Duration::from_mins(3);
 
+/// Returns the path of a file in the repository.
+fn in_repository(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path)
+}
+
+/// Fails outside `tests/run.sh`, even if this machine has `what`. That keeps plain `cargo test` from
+/// depending on it unnoticed.
+#[track_caller]
+pub fn needs(what: &str) {
+    assert!(
+        std::env::var_os("ONCEGATE_TEST_INSTALLED").is_some(),
+        r#"this test must have #[ignore = "needs {what}: run tests/run.sh"]"#
+    );
+}
+
 /// Returns the outcome of `event`. If it hangs, the test fails with `what` in the message.
-pub(crate) async fn soon<T>(what: &str, event: impl Future<Output = T>) -> T {
+pub async fn soon<T>(what: &str, event: impl Future<Output = T>) -> T {
     let outcome = tokio::time::timeout(TIMEOUT, event).await;
     outcome.unwrap_or_else(|_| panic!("{what}: not within {TIMEOUT:?}"))
 }
 
 /// Polls until `has_happened`. If it never does, the test fails with `what` in the message.
-pub(crate) async fn eventually(what: &str, mut has_happened: impl AsyncFnMut() -> bool) {
+pub async fn eventually(what: &str, mut has_happened: impl AsyncFnMut() -> bool) {
     let happened = async {
         while !has_happened().await {
             poll_interval().await;
@@ -54,6 +84,6 @@ pub(crate) async fn eventually(what: &str, mut has_happened: impl AsyncFnMut() -
 }
 
 /// Waits between two polls, which leaves the CPU to the processes that the test waits for.
-pub(crate) async fn poll_interval() {
+pub async fn poll_interval() {
     tokio::time::sleep(Duration::from_millis(20)).await;
 }

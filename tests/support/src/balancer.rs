@@ -3,7 +3,6 @@
 use std::{
     net::{SocketAddr, TcpListener},
     os::fd::OwnedFd,
-    path::{Path, PathBuf},
     process::{Child, Command, Stdio},
 };
 
@@ -11,13 +10,13 @@ use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use tokio::net::{TcpSocket, TcpStream};
 
-use super::{ask, eventually, get};
+use super::{ask, eventually, get, needs};
 
 /// A running load balancer. Dropping it stops the process.
-pub(crate) struct Balancer {
+pub struct Balancer {
     process: Child,
     _folder: TempDir,
-    pub(crate) address: SocketAddr,
+    pub address: SocketAddr,
 }
 
 // === impl Balancer ===
@@ -25,14 +24,14 @@ pub(crate) struct Balancer {
 impl Balancer {
     /// Starts `haproxy`. `bind` is its own address in `settings`. Each pair of `others` has an address as it
     /// is shown there, and the real one.
-    pub(crate) fn haproxy(settings: &str, bind: &str, others: &[(&str, String)]) -> Self {
+    pub fn haproxy(settings: &str, bind: &str, others: &[(&str, String)]) -> Self {
         Self::start("haproxy", &["-db", "-f"], others, |_| {
             (settings.to_owned(), format!("bind {bind}"), "bind fd@0".to_owned())
         })
     }
 
     /// Starts `nginx` with a file for its folder `conf.d`. `listen` is its own address there.
-    pub(crate) fn nginx(settings: &str, listen: &str, others: &[(&str, String)]) -> Self {
+    pub fn nginx(settings: &str, listen: &str, others: &[(&str, String)]) -> Self {
         Self::start("nginx", &["-c"], others, |address| {
             let main = format!(
                 "daemon off; worker_processes 1; error_log stderr crit; pid pid; user root;\n\
@@ -45,8 +44,8 @@ impl Balancer {
     }
 
     /// Starts `caddy` with one site, which binds to the host and the port of `shown`.
-    pub(crate) async fn caddy(site: &str, shown: &str, others: &[(&str, String)]) -> Self {
-        install("caddy");
+    pub async fn caddy(site: &str, shown: &str, others: &[(&str, String)]) -> Self {
+        needs("caddy");
         let (_reserved, address) = Self::reserve_port();
         let (host, port) = shown.split_once(':').unwrap();
         let own = [
@@ -67,17 +66,9 @@ impl Balancer {
         Self { process, _folder: folder, address }.ready().await
     }
 
-    /// Returns Traefik's binary, if there is one. Debian has no package of it.
-    pub(crate) fn find_traefik() -> Option<PathBuf> {
-        std::env::var_os("ONCEGATE_TEST_TRAEFIK").map(PathBuf::from).or_else(|| {
-            let folders = std::env::var_os("PATH")?;
-            let mut paths = std::env::split_paths(&folders).map(|folder| folder.join("traefik"));
-            paths.find(|path| path.is_file())
-        })
-    }
-
     /// Starts Traefik with this dynamic configuration.
-    pub(crate) async fn traefik(binary: &Path, settings: &str, others: &[(&str, String)]) -> Self {
+    pub async fn traefik(settings: &str, others: &[(&str, String)]) -> Self {
+        needs("traefik");
         let (_reserved, address) = Self::reserve_port();
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("dynamic.yaml");
@@ -90,13 +81,13 @@ impl Balancer {
         );
         let main_file = folder.path().join("static.yaml");
         std::fs::write(&main_file, main).unwrap();
-        let process = Command::new(binary).arg("--configfile").arg(main_file).spawn().unwrap();
+        let process = Command::new("traefik").arg("--configfile").arg(main_file).spawn().unwrap();
         Self { process, _folder: folder, address }.ready().await
     }
 
     /// Returns an address on loopback that no other test gets while the socket lives. A server can
     /// still listen there, if it sets `SO_REUSEADDR`.
-    pub(crate) fn reserve_port() -> (TcpSocket, SocketAddr) {
+    pub fn reserve_port() -> (TcpSocket, SocketAddr) {
         let socket = TcpSocket::new_v4().unwrap();
         socket.set_reuseaddr(true).unwrap();
         socket.bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
@@ -114,7 +105,7 @@ impl Balancer {
     }
 
     /// Returns the status of `GET /healthz`.
-    pub(crate) async fn health(&self) -> u16 {
+    pub async fn health(&self) -> u16 {
         ask(self.address, &get("/healthz")).await.status
     }
 
@@ -122,14 +113,14 @@ impl Balancer {
     /// text for an address, and what to replace in it.
     ///
     /// It accepts connections on the socket that it inherits, so no other test can take the port.
-    pub(crate) fn start(
+    pub fn start(
         program: &str,
         arguments: &[&str],
         others: &[(&str, String)],
         settings: impl FnOnce(SocketAddr) -> (String, String, String),
     ) -> Self {
         let path = format!("/usr/sbin/{program}");
-        install(&format!("{program}={path}"));
+        needs(program);
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
         let (text, listen, real) = settings(address);
@@ -156,11 +147,6 @@ impl Drop for Balancer {
         kill_process(Pid::from_child(&self.process), Signal::TERM).ok();
         self.process.wait().ok();
     }
-}
-
-fn install(package: &str) {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/packages.sh");
-    assert!(Command::new(script).arg(package).status().unwrap().success());
 }
 
 /// Replaces the first text of each pair with the second. Panics if one is missing.

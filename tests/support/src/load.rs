@@ -14,10 +14,10 @@ use tokio::task::{JoinHandle, JoinSet};
 use super::{Answer, Client, poll_interval, post, soon};
 
 /// Every key that was sent, with its answer if a complete one arrived.
-pub(crate) type KnownAnswers = HashMap<String, Option<Answer>>;
+pub type KnownAnswers = HashMap<String, Option<Answer>>;
 
 /// Clients that are running.
-pub(crate) struct Load {
+pub struct Load {
     answered: Arc<AtomicUsize>,
     stop: Arc<AtomicBool>,
     clients: JoinHandle<KnownAnswers>,
@@ -27,7 +27,7 @@ const CLIENTS: usize = 8;
 
 impl Load {
     /// Starts clients that use one connection each until it breaks. Their keys begin with `name`.
-    pub(crate) fn start(address: SocketAddr, name: impl std::fmt::Display) -> Self {
+    pub fn start(address: SocketAddr, name: impl std::fmt::Display) -> Self {
         let answered = Arc::<AtomicUsize>::default();
         let stop = Arc::<AtomicBool>::default();
         let mut clients = JoinSet::new();
@@ -41,7 +41,7 @@ impl Load {
     }
 
     /// Waits until `count` requests have been answered in total.
-    pub(crate) async fn answered(&self, count: usize) {
+    pub async fn answered(&self, count: usize) {
         let reached = async {
             while self.answered.load(Ordering::Relaxed) < count {
                 poll_interval().await;
@@ -51,17 +51,17 @@ impl Load {
     }
 
     /// Waits until some more requests have been answered.
-    pub(crate) async fn goes_on(&self) {
+    pub async fn goes_on(&self) {
         self.answered(self.answered.load(Ordering::Relaxed) + 4 * CLIENTS).await;
     }
 
     /// Waits until every connection has broken. Returns all answers.
-    pub(crate) async fn broken(self) -> KnownAnswers {
+    pub async fn broken(self) -> KnownAnswers {
         soon("the end of the clients", self.clients).await.unwrap()
     }
 
     /// Stops the clients after their current requests. Returns all answers.
-    pub(crate) async fn stopped(self) -> KnownAnswers {
+    pub async fn stopped(self) -> KnownAnswers {
         self.stop.store(true, Ordering::Relaxed);
         self.broken().await
     }

@@ -12,7 +12,7 @@ use super::soon;
 
 /// A request as bytes. It is from the caller `alice` unless the test changes that.
 #[derive(Clone, Debug)]
-pub(crate) struct Request {
+pub struct Request {
     method: String,
     target: String,
     lines: Vec<(String, Vec<u8>)>,
@@ -21,15 +21,15 @@ pub(crate) struct Request {
 
 /// An answer, unchanged.
 #[derive(Clone)]
-pub(crate) struct Answer {
-    pub(crate) status: u16,
+pub struct Answer {
+    pub status: u16,
     /// The phrase behind the status.
-    pub(crate) reason: String,
+    pub reason: String,
     /// Names in lower case, lines in order.
-    pub(crate) headers: Vec<(String, Vec<u8>)>,
-    pub(crate) body: Vec<u8>,
+    pub headers: Vec<(String, Vec<u8>)>,
+    pub body: Vec<u8>,
     /// The statuses of interim answers before it.
-    pub(crate) interim: Vec<u16>,
+    pub interim: Vec<u16>,
 }
 
 /// Header lines by name.
@@ -37,22 +37,22 @@ type Lines<'a> = Vec<(&'a str, &'a [u8])>;
 
 /// One connection.
 #[derive(Debug)]
-pub(crate) struct Client {
-    pub(crate) stream: TcpStream,
+pub struct Client {
+    pub stream: TcpStream,
     read: Vec<u8>,
 }
 
-pub(crate) fn get(target: &str) -> Request {
+pub fn get(target: &str) -> Request {
     Request::new("GET", target)
 }
 
 /// A protected request of the caller `alice`.
-pub(crate) fn post(key: &str) -> Request {
+pub fn post(key: &str) -> Request {
     Request::new("POST", "/v1/charges").header("Idempotency-Key", key).body("amount=5")
 }
 
 /// Sends a request on a new connection and returns the answer.
-pub(crate) async fn ask(address: SocketAddr, request: &Request) -> Answer {
+pub async fn ask(address: SocketAddr, request: &Request) -> Answer {
     let mut client = Client::connect(address).await;
     client.send(request).await;
     client.answer_to(request).await
@@ -61,7 +61,7 @@ pub(crate) async fn ask(address: SocketAddr, request: &Request) -> Answer {
 // === impl Request ===
 
 impl Request {
-    pub(crate) fn new(method: &str, target: &str) -> Self {
+    pub fn new(method: &str, target: &str) -> Self {
         let line = |name: &str, value: &str| (name.to_owned(), value.as_bytes().to_vec());
         Self {
             method: method.into(),
@@ -72,33 +72,33 @@ impl Request {
     }
 
     /// Adds a header line.
-    pub(crate) fn header(mut self, name: &str, value: impl AsRef<[u8]>) -> Self {
+    pub fn header(mut self, name: &str, value: impl AsRef<[u8]>) -> Self {
         self.lines.push((name.into(), value.as_ref().to_vec()));
         self
     }
 
-    pub(crate) fn without(mut self, name: &str) -> Self {
+    pub fn without(mut self, name: &str) -> Self {
         self.lines.retain(|(line, _)| !line.eq_ignore_ascii_case(name));
         self
     }
 
-    pub(crate) fn caller(self, api_key: &str) -> Self {
+    pub fn caller(self, api_key: &str) -> Self {
         self.without("X-Api-Key").header("X-Api-Key", api_key)
     }
 
-    pub(crate) fn to(self, target: &str) -> Self {
+    pub fn to(self, target: &str) -> Self {
         Self { target: target.into(), ..self }
     }
 
-    pub(crate) fn method(self, method: &str) -> Self {
+    pub fn method(self, method: &str) -> Self {
         Self { method: method.into(), ..self }
     }
 
-    pub(crate) fn body(self, body: impl Into<Vec<u8>>) -> Self {
+    pub fn body(self, body: impl Into<Vec<u8>>) -> Self {
         Self { body: body.into(), ..self }
     }
 
-    pub(crate) fn head(&self) -> Vec<u8> {
+    pub fn head(&self) -> Vec<u8> {
         let mut bytes = format!("{} {} HTTP/1.1\r\n", self.method, self.target).into_bytes();
         for (name, value) in &self.lines {
             bytes.extend_from_slice(name.as_bytes());
@@ -113,7 +113,7 @@ impl Request {
         bytes
     }
 
-    pub(crate) fn bytes(&self) -> Vec<u8> {
+    pub fn bytes(&self) -> Vec<u8> {
         let mut bytes = self.head();
         bytes.extend_from_slice(&self.body);
         bytes
@@ -123,39 +123,39 @@ impl Request {
 // === impl Client ===
 
 impl Client {
-    pub(crate) async fn connect(address: SocketAddr) -> Self {
+    pub async fn connect(address: SocketAddr) -> Self {
         let stream = soon("a connection", TcpStream::connect(address)).await.unwrap();
         Self::over(stream)
     }
 
-    pub(crate) fn over(stream: TcpStream) -> Self {
+    pub fn over(stream: TcpStream) -> Self {
         Self { stream, read: Vec::new() }
     }
 
-    pub(crate) async fn send(&mut self, request: &Request) {
+    pub async fn send(&mut self, request: &Request) {
         self.send_bytes(&request.bytes()).await;
     }
 
     /// Returns false if the connection was closed before everything was written.
-    pub(crate) async fn try_send(&mut self, request: &Request) -> bool {
+    pub async fn try_send(&mut self, request: &Request) -> bool {
         soon("room to write", self.stream.write_all(&request.bytes())).await.is_ok()
     }
 
-    pub(crate) async fn send_bytes(&mut self, bytes: &[u8]) {
+    pub async fn send_bytes(&mut self, bytes: &[u8]) {
         soon("room to write", self.stream.write_all(bytes)).await.unwrap();
     }
 
-    pub(crate) async fn answer(&mut self) -> Answer {
+    pub async fn answer(&mut self) -> Answer {
         self.answer_to(&get("/")).await
     }
 
     /// The next answer, which must be whole.
-    pub(crate) async fn answer_to(&mut self, request: &Request) -> Answer {
+    pub async fn answer_to(&mut self, request: &Request) -> Answer {
         self.try_answer_to(request).await.expect("a whole answer")
     }
 
     /// The next answer; `None` if the connection ended before it was whole.
-    pub(crate) async fn try_answer_to(&mut self, request: &Request) -> Option<Answer> {
+    pub async fn try_answer_to(&mut self, request: &Request) -> Option<Answer> {
         let mut interim = Vec::new();
         let mut answer = loop {
             let answer = self.head().await?;
@@ -179,7 +179,7 @@ impl Client {
     }
 
     /// The next head.
-    pub(crate) async fn head(&mut self) -> Option<Answer> {
+    pub async fn head(&mut self) -> Option<Answer> {
         let head = self.until(b"\r\n\r\n").await?;
         let mut lines = head.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
         let mut status_line = str::from_utf8(lines.next().unwrap()).unwrap().splitn(3, ' ').skip(1);
@@ -199,17 +199,17 @@ impl Client {
     }
 
     /// All that comes until the other side closes.
-    pub(crate) async fn rest(&mut self) -> Vec<u8> {
+    pub async fn rest(&mut self) -> Vec<u8> {
         while self.more().await {}
         std::mem::take(&mut self.read)
     }
 
     /// Whether the other side closes without another byte.
-    pub(crate) async fn is_closed(&mut self) -> bool {
+    pub async fn is_closed(&mut self) -> bool {
         self.rest().await.is_empty()
     }
 
-    pub(crate) async fn exactly(&mut self, length: usize) -> Option<Vec<u8>> {
+    pub async fn exactly(&mut self, length: usize) -> Option<Vec<u8>> {
         while self.read.len() < length {
             if !self.more().await {
                 return None;
@@ -233,7 +233,7 @@ impl Client {
         }
     }
 
-    pub(crate) async fn until(&mut self, end: &[u8]) -> Option<Vec<u8>> {
+    pub async fn until(&mut self, end: &[u8]) -> Option<Vec<u8>> {
         loop {
             if let Some(at) = self.read.windows(end.len()).position(|window| window == end) {
                 return self.exactly(at + end.len()).await;
@@ -256,32 +256,32 @@ impl Client {
 
 impl Answer {
     /// The value of the only line of this name.
-    pub(crate) fn header(&self, name: &str) -> Option<&str> {
+    pub fn header(&self, name: &str) -> Option<&str> {
         let lines = self.lines(name);
         assert!(lines.len() < 2, "{name} once: {self:?}");
         lines.first().map(|value| std::str::from_utf8(value).unwrap())
     }
 
-    pub(crate) fn lines(&self, name: &str) -> Vec<&[u8]> {
+    pub fn lines(&self, name: &str) -> Vec<&[u8]> {
         let lines = self.headers.iter().filter(|(line, _)| line == name);
         lines.map(|(_, value)| &**value).collect()
     }
 
-    pub(crate) fn is_replay(&self) -> bool {
+    pub fn is_replay(&self) -> bool {
         self.header("idempotent-replayed") == Some("true")
     }
 
-    pub(crate) fn json(&self) -> Value {
+    pub fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or_else(|_| panic!("no JSON: {self:?}"))
     }
 
     /// The code of a problem of the gateway.
-    pub(crate) fn code(&self) -> String {
+    pub fn code(&self) -> String {
         self.json()["code"].as_str().unwrap_or_else(|| panic!("no code: {self:?}")).to_owned()
     }
 
     /// What every later answer must repeat: all but the lines about this one message.
-    pub(crate) fn lasting(&self) -> (u16, Lines<'_>, &[u8]) {
+    pub fn lasting(&self) -> (u16, Lines<'_>, &[u8]) {
         const OF_ONE_MESSAGE: [&str; 6] = [
             "date",
             "server",

@@ -10,8 +10,8 @@ ledger: { kind: embedded, embedded: { durability: memory } }";
 
 impl Gateway {
     /// Runs the recipe below this heading, with `upstream` in place of the real API.
-    pub(crate) async fn from_recipe(heading: &str, upstream: &Upstream) -> (Self, Home) {
-        let page = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/recipes.md");
+    pub async fn from_recipe(heading: &str, upstream: &Upstream) -> (Self, Home) {
+        let page = crate::in_repository("docs/recipes.md");
         let page = std::fs::read_to_string(page).unwrap();
         let (_, section) = page.split_once(&format!("\n## {heading}\n")).unwrap();
         let recipe = section.split("```").nth(1).unwrap().strip_prefix("yaml").unwrap();

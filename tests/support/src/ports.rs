@@ -15,14 +15,14 @@ static ENSEMBLES: LazyLock<Pool> =
 
 /// Bases for the ports of servers.
 #[derive(Debug)]
-pub(super) struct Pool {
+pub struct Pool {
     free: Mutex<VecDeque<u16>>,
     available: Semaphore,
 }
 
 /// The ports of one set of servers, until this is dropped.
 #[derive(Debug)]
-pub(super) struct Ports {
+pub struct Ports {
     base: u16,
     pool: &'static Pool,
     _permit: SemaphorePermit<'static>,
@@ -32,14 +32,14 @@ pub(super) struct Ports {
 
 impl Pool {
     /// Counts the offsets from the port in the environment variable, or else from `default`.
-    pub(super) fn new(variable: &str, default: u16, offsets: &[u16]) -> Self {
+    pub fn new(variable: &str, default: u16, offsets: &[u16]) -> Self {
         let first = std::env::var(variable).map_or(default, |port| port.parse().unwrap());
         let free = Mutex::new(offsets.iter().map(|offset| first + offset).collect());
         Self { free, available: Semaphore::new(offsets.len()) }
     }
 
     /// Takes the ports that have been free the longest.
-    pub(super) async fn reserve(&'static self) -> Ports {
+    pub async fn reserve(&'static self) -> Ports {
         let permit = self.available.acquire().await.unwrap();
         Ports { base: self.free.lock().unwrap().pop_front().unwrap(), pool: self, _permit: permit }
     }
@@ -49,16 +49,16 @@ impl Pool {
 
 impl Ports {
     /// Takes the ports for an ensemble.
-    pub(super) async fn reserve() -> Self {
+    pub async fn reserve() -> Self {
         ENSEMBLES.reserve().await
     }
 
-    pub(super) fn base(&self) -> u16 {
+    pub fn base(&self) -> u16 {
         self.base
     }
 
     /// Where clients reach the server with this number.
-    pub(super) fn server(&self, number: u16) -> SocketAddr {
+    pub fn server(&self, number: u16) -> SocketAddr {
         SocketAddr::from(([127, 0, 0, 1], self.base + number))
     }
 }

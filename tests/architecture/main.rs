@@ -2,11 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
-#[path = "architecture/dependencies.rs"]
 mod dependencies;
-#[path = "architecture/imports.rs"]
 mod imports;
-#[path = "architecture/tokens.rs"]
 mod tokens;
 
 use std::{

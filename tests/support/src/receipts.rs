@@ -8,14 +8,14 @@ use std::{
 use super::{Received, Script, Step, Upstream, answer};
 
 /// Stops when it is dropped.
-pub(crate) struct ReceiptApi {
-    pub(crate) upstream: Upstream,
+pub struct ReceiptApi {
+    pub upstream: Upstream,
     state: Arc<Mutex<State>>,
 }
 
 /// What happens to one request.
 #[derive(Clone, Debug)]
-pub(crate) enum Fault {
+pub enum Fault {
     None,
     /// The script runs in place of the middleware.
     Before(Script),
@@ -35,11 +35,11 @@ struct State {
 // === impl Fault ===
 
 impl Fault {
-    pub(crate) fn crash_before() -> Self {
+    pub fn crash_before() -> Self {
         Self::Before(vec![Step::Reset])
     }
 
-    pub(crate) fn crash_after() -> Self {
+    pub fn crash_after() -> Self {
         Self::After(vec![Step::Reset])
     }
 }
@@ -47,18 +47,18 @@ impl Fault {
 // === impl ReceiptApi ===
 
 impl ReceiptApi {
-    pub(crate) fn start() -> Self {
+    pub fn start() -> Self {
         let state = Arc::new(Mutex::new(State::default()));
         let shared = Arc::clone(&state);
         Self { upstream: Upstream::scripted(move |it| shared.lock().unwrap().handle(it)), state }
     }
 
     /// The next requests have these faults, one each.
-    pub(crate) fn fails(&self, faults: impl IntoIterator<Item = Fault>) {
+    pub fn fails(&self, faults: impl IntoIterator<Item = Fault>) {
         self.state.lock().unwrap().faults.extend(faults);
     }
 
-    pub(crate) fn rows(&self) -> usize {
+    pub fn rows(&self) -> usize {
         self.state.lock().unwrap().rows.len()
     }
 }

@@ -14,7 +14,7 @@ use http::{HeaderMap, Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
-use oncegate::tls::{
+use oncegate_core::tls::{
     ClientCertificates, Files, IdentityFiles, ServerRules, Side, Version, server_config,
 };
 use opentelemetry_proto::tonic::{
@@ -30,8 +30,8 @@ use tokio_util::either::Either;
 use super::soon;
 
 /// Stops when it is dropped.
-pub(crate) struct Collector {
-    pub(crate) address: SocketAddr,
+pub struct Collector {
+    pub address: SocketAddr,
     shared: Arc<Shared>,
     accepting: JoinHandle<()>,
 }
@@ -49,16 +49,12 @@ struct Shared {
 // === impl Collector ===
 
 impl Collector {
-    pub(crate) async fn start() -> Self {
+    pub async fn start() -> Self {
         Self::listen(None).await
     }
 
     /// Speaks HTTPS. With `client_ca`, it requires a certificate.
-    pub(crate) async fn start_secure(
-        certificate: &Path,
-        key: &Path,
-        client_ca: Option<&Path>,
-    ) -> Self {
+    pub async fn start_secure(certificate: &Path, key: &Path, client_ca: Option<&Path>) -> Self {
         let identity =
             Some(IdentityFiles { certificate: certificate.into(), private_key: key.into() });
         let ca = client_ca.map(Into::into);
@@ -94,12 +90,12 @@ impl Collector {
     }
 
     /// The configuration line that sends spans here.
-    pub(crate) fn line(&self) -> String {
+    pub fn line(&self) -> String {
         format!("tracing: {{ otlp_endpoint: 'http://{}' }}", self.address)
     }
 
     /// Waits for `count` spans and returns them.
-    pub(crate) async fn spans(&self, count: usize) -> Vec<Span> {
+    pub async fn spans(&self, count: usize) -> Vec<Span> {
         let mut spans = self.shared.spans.subscribe();
         let what = format!("{count} spans");
         soon(&what, spans.wait_for(|spans| *spans >= count)).await.unwrap();
@@ -109,7 +105,7 @@ impl Collector {
     }
 
     /// The attributes of the sender.
-    pub(crate) fn resource(&self, name: &str) -> Option<String> {
+    pub fn resource(&self, name: &str) -> Option<String> {
         let received = self.shared.received.lock().unwrap();
         let resource = received.first()?.resource.as_ref()?;
         let found = resource.attributes.iter().find(|attribute| attribute.key == name)?;
@@ -117,11 +113,11 @@ impl Collector {
     }
 
     /// Its path and its headers.
-    pub(crate) fn latest_request(&self) -> (String, HeaderMap) {
+    pub fn latest_request(&self) -> (String, HeaderMap) {
         self.shared.latest.lock().unwrap().clone()
     }
 
-    pub(crate) fn has_seen(&self, words: &str) -> bool {
+    pub fn has_seen(&self, words: &str) -> bool {
         let bytes = self.shared.bytes.lock().unwrap();
         bytes.windows(words.len()).any(|window| window == words.as_bytes())
     }
@@ -164,7 +160,7 @@ async fn receive(
 }
 
 /// An attribute of a span, as text.
-pub(crate) fn attribute(span: &Span, name: &str) -> Option<String> {
+pub fn attribute(span: &Span, name: &str) -> Option<String> {
     let found = span.attributes.iter().find(|attribute| attribute.key == name)?;
     text(found.value.as_ref()?.value.as_ref()?)
 }

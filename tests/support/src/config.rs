@@ -7,34 +7,34 @@ use std::{fmt::Write as _, net::SocketAddr};
 /// Each field except the endpoints is YAML that is inserted into the file: fields of a section,
 /// separated by commas, or whole lines for the top level and the list of routes.
 #[derive(Clone, Debug)]
-pub(crate) struct Config {
-    pub(crate) endpoints: Vec<SocketAddr>,
-    pub(crate) listen: String,
-    pub(crate) admin: String,
-    pub(crate) ledger: String,
-    pub(crate) durability: &'static str,
-    pub(crate) limits: String,
+pub struct Config {
+    pub endpoints: Vec<SocketAddr>,
+    pub listen: String,
+    pub admin: String,
+    pub ledger: String,
+    pub durability: &'static str,
+    pub limits: String,
     /// With `tls` among them, the endpoints are `https`.
-    pub(crate) upstream: String,
+    pub upstream: String,
     /// The format of the keyed route's errors.
-    pub(crate) errors: &'static str,
+    pub errors: &'static str,
     /// The `idempotency` of the protected route, including `scope`.
-    pub(crate) rules: String,
+    pub rules: String,
     /// Routes before the two above.
-    pub(crate) routes: String,
+    pub routes: String,
     /// Lines of the top level.
-    pub(crate) top: String,
+    pub top: String,
 }
 
 // === impl Config ===
 
 impl Config {
     /// With a ledger in memory.
-    pub(crate) fn to(endpoint: SocketAddr) -> Self {
+    pub fn to(endpoint: SocketAddr) -> Self {
         Self::to_all([endpoint])
     }
 
-    pub(crate) fn to_all(endpoints: impl IntoIterator<Item = SocketAddr>) -> Self {
+    pub fn to_all(endpoints: impl IntoIterator<Item = SocketAddr>) -> Self {
         Self {
             endpoints: endpoints.into_iter().collect(),
             listen: String::new(),
@@ -51,54 +51,54 @@ impl Config {
     }
 
     /// With a ledger in a file, which survives the process.
-    pub(crate) fn durable(self) -> Self {
+    pub fn durable(self) -> Self {
         Self { durability: "fsync", ..self }
     }
 
     /// Adds fields to the `idempotency` of the protected route.
-    pub(crate) fn rules(mut self, fields: &str) -> Self {
+    pub fn rules(mut self, fields: &str) -> Self {
         self.rules = format!("{}, {fields}", self.rules);
         self
     }
 
-    pub(crate) fn limits(self, fields: &str) -> Self {
+    pub fn limits(self, fields: &str) -> Self {
         Self { limits: fields.into(), ..self }
     }
 
-    pub(crate) fn listen(self, fields: &str) -> Self {
+    pub fn listen(self, fields: &str) -> Self {
         Self { listen: fields.into(), ..self }
     }
 
-    pub(crate) fn admin(self, fields: &str) -> Self {
+    pub fn admin(self, fields: &str) -> Self {
         Self { admin: format!(", {fields}"), ..self }
     }
 
-    pub(crate) fn upstream(self, fields: &str) -> Self {
+    pub fn upstream(self, fields: &str) -> Self {
         Self { upstream: fields.into(), ..self }
     }
 
-    pub(crate) fn errors(self, format: &'static str) -> Self {
+    pub fn errors(self, format: &'static str) -> Self {
         Self { errors: format, ..self }
     }
 
-    pub(crate) fn ledger(self, fields: &str) -> Self {
+    pub fn ledger(self, fields: &str) -> Self {
         Self { ledger: fields.into(), ..self }
     }
 
     /// Adds a route before the others.
-    pub(crate) fn route(mut self, fields: &str) -> Self {
+    pub fn route(mut self, fields: &str) -> Self {
         writeln!(self.routes, "  - {{ {fields}, upstream: payments }}").unwrap();
         self
     }
 
-    pub(crate) fn top(mut self, line: &str) -> Self {
+    pub fn top(mut self, line: &str) -> Self {
         self.top.push_str(line);
         self.top.push('\n');
         self
     }
 
     /// The text of the file, with the ledger at `path`.
-    pub(crate) fn text(&self, path: &str) -> String {
+    pub fn text(&self, path: &str) -> String {
         let scheme = if self.upstream.contains("tls: {") { "https" } else { "http" };
         let endpoints: Vec<_> =
             self.endpoints.iter().map(|endpoint| format!("'{scheme}://{endpoint}'")).collect();

@@ -21,21 +21,21 @@ use super::soon;
 
 /// A request that arrived completely, which counts as an execution.
 #[derive(Clone, Debug)]
-pub(crate) struct Received {
-    pub(crate) method: String,
-    pub(crate) target: String,
+pub struct Received {
+    pub method: String,
+    pub target: String,
     /// Names in lower case, lines in order.
-    pub(crate) headers: Vec<(String, Vec<u8>)>,
-    pub(crate) body: Vec<u8>,
+    pub headers: Vec<(String, Vec<u8>)>,
+    pub body: Vec<u8>,
     /// The certificate of the gateway, if the upstream asked for one.
-    pub(crate) certificate: Option<Vec<u8>>,
+    pub certificate: Option<Vec<u8>>,
 }
 
 /// What the upstream does after a request, in this order. Then it reads the next request.
-pub(crate) type Script = Vec<Step>;
+pub type Script = Vec<Step>;
 
 #[derive(Clone, Debug)]
-pub(crate) enum Step {
+pub enum Step {
     Write(Vec<u8>),
     /// Waits for [`Upstream::go`].
     Wait,
@@ -67,20 +67,20 @@ struct Shared {
 }
 
 /// Stops when it is dropped.
-pub(crate) struct Upstream {
-    pub(crate) address: SocketAddr,
+pub struct Upstream {
+    pub address: SocketAddr,
     shared: Arc<Shared>,
     accepting: JoinHandle<()>,
 }
 
 /// An address that refuses connections and that no other process can take.
-pub(crate) struct Refusing {
-    pub(crate) address: SocketAddr,
+pub struct Refusing {
+    pub address: SocketAddr,
     socket: TcpSocket,
 }
 
 /// An answer with this status, these header lines and a body with a `Content-Length`.
-pub(crate) fn answer(status: &str, lines: &str, body: impl AsRef<[u8]>) -> Script {
+pub fn answer(status: &str, lines: &str, body: impl AsRef<[u8]>) -> Script {
     let body = body.as_ref();
     let length = match status.get(..3) {
         Some("204" | "304") => String::new(),
@@ -92,7 +92,7 @@ pub(crate) fn answer(status: &str, lines: &str, body: impl AsRef<[u8]>) -> Scrip
 }
 
 /// An answer with a chunked body.
-pub(crate) fn chunked(status: &str, lines: &str, chunks: &[&str]) -> Script {
+pub fn chunked(status: &str, lines: &str, chunks: &[&str]) -> Script {
     let mut text = format!("HTTP/1.1 {status}\r\n{lines}Transfer-Encoding: chunked\r\n\r\n");
     for chunk in chunks {
         write!(text, "{:x}\r\n{chunk}\r\n", chunk.len()).unwrap();
@@ -104,12 +104,12 @@ pub(crate) fn chunked(status: &str, lines: &str, chunks: &[&str]) -> Script {
 // === impl Received ===
 
 impl Received {
-    pub(crate) fn header(&self, name: &str) -> Option<&str> {
+    pub fn header(&self, name: &str) -> Option<&str> {
         let found = self.headers.iter().find(|(line, _)| line == name);
         found.map(|(_, value)| std::str::from_utf8(value).unwrap())
     }
 
-    pub(crate) fn key(&self) -> &str {
+    pub fn key(&self) -> &str {
         self.header("idempotency-key").unwrap_or_default()
     }
 }
@@ -118,26 +118,24 @@ impl Received {
 
 impl Upstream {
     /// Answers each request with `201` and a receipt.
-    pub(crate) fn start() -> Self {
+    pub fn start() -> Self {
         Refusing::new().listen()
     }
 
     /// Calls `behaviour` for each request and runs the script that it returns.
-    pub(crate) fn scripted(
-        behaviour: impl Fn(&Received) -> Script + Send + Sync + 'static,
-    ) -> Self {
+    pub fn scripted(behaviour: impl Fn(&Received) -> Script + Send + Sync + 'static) -> Self {
         let upstream = Self::start();
         upstream.now(behaviour);
         upstream
     }
 
     /// Runs the same script for every request.
-    pub(crate) fn always(script: Script) -> Self {
+    pub fn always(script: Script) -> Self {
         Self::scripted(move |_| script.clone())
     }
 
     /// Holds each answer until [`go`](Self::go), and then sends a receipt.
-    pub(crate) fn holding() -> Self {
+    pub fn holding() -> Self {
         Self::scripted(|received| {
             let mut script = vec![Step::Wait];
             script.extend(receipt(received));
@@ -146,13 +144,13 @@ impl Upstream {
     }
 
     /// Speaks HTTPS from now on.
-    pub(crate) fn secure(self, tls: ServerConfig) -> Self {
+    pub fn secure(self, tls: ServerConfig) -> Self {
         self.renew(tls);
         self
     }
 
     /// Uses other certificates for new connections.
-    pub(crate) fn renew(&self, tls: ServerConfig) {
+    pub fn renew(&self, tls: ServerConfig) {
         *self.shared.tls.lock().unwrap() = Some(Arc::new(tls));
     }
 
@@ -174,58 +172,58 @@ impl Upstream {
     }
 
     /// Changes the behaviour for requests that arrive from now on.
-    pub(crate) fn now(&self, behaviour: impl Fn(&Received) -> Script + Send + Sync + 'static) {
+    pub fn now(&self, behaviour: impl Fn(&Received) -> Script + Send + Sync + 'static) {
         *self.shared.behaviour.lock().unwrap() = Box::new(behaviour);
     }
 
     /// Runs this script before it reads the body of a request with `Expect`, in place of a 100.
-    pub(crate) fn before_body(&self, script: Script) {
+    pub fn before_body(&self, script: Script) {
         *self.shared.expected.lock().unwrap() = script;
     }
 
     /// Ends one [`Step::Wait`].
-    pub(crate) fn go(&self) {
+    pub fn go(&self) {
         self.shared.gate.add_permits(1);
     }
 
     /// The number of executions.
-    pub(crate) fn count(&self) -> usize {
+    pub fn count(&self) -> usize {
         *self.shared.count.borrow()
     }
 
-    pub(crate) fn connections(&self) -> usize {
+    pub fn connections(&self) -> usize {
         *self.shared.connections.borrow()
     }
 
     /// The number of executions of this key.
-    pub(crate) fn executions(&self, key: &str) -> usize {
+    pub fn executions(&self, key: &str) -> usize {
         self.all().iter().filter(|received| received.key() == key).count()
     }
 
-    pub(crate) fn all(&self) -> Vec<Received> {
+    pub fn all(&self) -> Vec<Received> {
         self.shared.received.lock().unwrap().clone()
     }
 
-    pub(crate) fn last(&self) -> Received {
+    pub fn last(&self) -> Received {
         self.all().pop().expect("the upstream received a request")
     }
 
     /// Waits until `count` connections in total have been closed and the gateway's kernel knows.
-    pub(crate) async fn closed(&self, count: usize) {
+    pub async fn closed(&self, count: usize) {
         let mut counts = self.shared.closed.subscribe();
         let closed = counts.wait_for(|now| *now >= count);
         drop(soon("the end of a connection", closed).await.unwrap());
     }
 
     /// Waits until the gateway has aborted `count` calls in total.
-    pub(crate) async fn aborted(&self, count: usize) {
+    pub async fn aborted(&self, count: usize) {
         let mut counts = self.shared.aborted.subscribe();
         let aborted = counts.wait_for(|now| *now >= count);
         drop(soon("the abort of a call", aborted).await.unwrap());
     }
 
     /// Waits until `count` requests in total have been received.
-    pub(crate) async fn received(&self, count: usize) {
+    pub async fn received(&self, count: usize) {
         let mut counts = self.shared.count.subscribe();
         let arrived = counts.wait_for(|now| *now >= count);
         drop(soon("a request at the upstream", arrived).await.unwrap());
@@ -421,7 +419,7 @@ impl<T: Transport> Inbox<T> {
 // === impl Refusing ===
 
 impl Refusing {
-    pub(crate) fn new() -> Self {
+    pub fn new() -> Self {
         Self::at(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap()
     }
 
@@ -432,7 +430,7 @@ impl Refusing {
     }
 
     /// Addresses with the same port, as one name can have them: 127.0.0.1, 127.0.0.2 and so on.
-    pub(crate) fn several(count: u8) -> Vec<Self> {
+    pub fn several(count: u8) -> Vec<Self> {
         let rest = |port| (2..=count).map(move |last| ([127, 0, 0, last], port).into());
         loop {
             let first = Self::new();
@@ -445,7 +443,7 @@ impl Refusing {
     }
 
     /// Starts to accept connections.
-    pub(crate) fn listen(self) -> Upstream {
+    pub fn listen(self) -> Upstream {
         Upstream::on(self.socket.listen(1024).unwrap())
     }
 }

@@ -6,7 +6,7 @@ use axum::{Router, routing::any};
 use http::{Request, Response};
 use hyper::server::conn::http1;
 use hyper_util::{rt::TokioIo, service::TowerToHyperService};
-use oncegate::{IdempotencyLayer, RequestBody};
+use oncegate_tower::{IdempotencyLayer, RequestBody};
 use tokio::{net::TcpListener, sync::watch};
 use tokio_util::sync::CancellationToken;
 use tower::{Layer, service_fn};
@@ -15,19 +15,19 @@ use super::{ask, post};
 
 /// Echoes the body. A request with `X-Hold` waits for `go`, and one with `X-Lose` gets an unknown outcome.
 #[derive(Clone, Default)]
-pub(crate) struct Service {
-    pub(crate) runs: watch::Sender<usize>,
-    pub(crate) go: CancellationToken,
+pub struct Service {
+    pub runs: watch::Sender<usize>,
+    pub go: CancellationToken,
 }
 
 // === impl Service ===
 
 impl Service {
-    pub(crate) fn count(&self) -> usize {
+    pub fn count(&self) -> usize {
         *self.runs.borrow()
     }
 
-    pub(crate) async fn with_axum(&self, layer: &IdempotencyLayer) -> SocketAddr {
+    pub async fn with_axum(&self, layer: &IdempotencyLayer) -> SocketAddr {
         let ((listener, address), this) = (listen().await, self.clone());
         let pay = any(move |request: Request<RequestBody>| this.pay(request));
         let app = Router::new().route("/v1/charges", pay).layer(layer.clone());
@@ -35,7 +35,7 @@ impl Service {
         address
     }
 
-    pub(crate) async fn with_hyper(&self, layer: &IdempotencyLayer) -> SocketAddr {
+    pub async fn with_hyper(&self, layer: &IdempotencyLayer) -> SocketAddr {
         let ((listener, address), this) = (listen().await, self.clone());
         let service = layer.layer(service_fn(move |request| this.clone().pay(request)));
         tokio::spawn(async move {
@@ -48,7 +48,7 @@ impl Service {
     }
 
     /// Loses two responses, and settles their keys in both ways. The layer must store keys.
-    pub(crate) async fn settles_unknown_keys(&self, layer: &IdempotencyLayer) {
+    pub async fn settles_unknown_keys(&self, layer: &IdempotencyLayer) {
         let (address, before) = (self.with_axum(layer).await, self.count());
         for key in ["ran", "never-ran"] {
             ask(address, &post(key).header("X-Lose", "1")).await;

@@ -8,14 +8,14 @@ use std::{
 use tempfile::TempDir;
 
 /// One that signs others.
-pub(crate) struct Authority {
+pub struct Authority {
     folder: TempDir,
 }
 
 /// A signed certificate and its key.
-pub(crate) struct Signed {
-    pub(crate) certificate: PathBuf,
-    pub(crate) private_key: PathBuf,
+pub struct Signed {
+    pub certificate: PathBuf,
+    pub private_key: PathBuf,
 }
 
 const NEW_KEY: [&str; 5] = ["-nodes", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1"];
@@ -23,11 +23,11 @@ const NEW_KEY: [&str; 5] = ["-nodes", "-newkey", "ec", "-pkeyopt", "ec_paramgen_
 // === impl Authority ===
 
 impl Authority {
-    pub(crate) fn new() -> Self {
+    pub fn new() -> Self {
         Self::named("an authority")
     }
 
-    pub(crate) fn named(name: &str) -> Self {
+    pub fn named(name: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let (certificate, key) = (folder.path().join("ca.pem"), folder.path().join("ca.key"));
         let (subject, usage) = (format!("/CN={name}"), "keyUsage=critical,keyCertSign,cRLSign");
@@ -39,17 +39,17 @@ impl Authority {
         Self { folder }
     }
 
-    pub(crate) fn certificate(&self) -> PathBuf {
+    pub fn certificate(&self) -> PathBuf {
         self.path("ca.pem")
     }
 
     /// A certificate for these, like `IP:127.0.0.1` or `DNS:zk`.
-    pub(crate) fn sign(&self, name: &str, alternatives: &str) -> Signed {
+    pub fn sign(&self, name: &str, alternatives: &str) -> Signed {
         self.sign_for(2, name, alternatives)
     }
 
     /// With less than one day, the certificate has ended.
-    pub(crate) fn sign_for(&self, days: i32, name: &str, alternatives: &str) -> Signed {
+    pub fn sign_for(&self, days: i32, name: &str, alternatives: &str) -> Signed {
         let signed = Signed {
             certificate: self.path(&format!("{name}.pem")),
             private_key: self.path(&format!("{name}.key")),

@@ -7,39 +7,39 @@ use serde_json::json;
 use super::{Answer, NodeScript, ask, poll_interval, post, soon};
 
 /// Its tokens have the audience `payments` and the scope `charges`.
-pub(crate) struct Issuer {
-    pub(crate) url: String,
+pub struct Issuer {
+    pub url: String,
     script: NodeScript,
 }
 
 /// An access token.
 #[derive(Clone)]
-pub(crate) struct Token(pub(crate) String);
+pub struct Token(pub String);
 
 // === impl Issuer ===
 
 impl Issuer {
-    pub(crate) async fn start() -> Self {
-        let mut script = NodeScript::start("issuer.mjs").await;
+    pub async fn start() -> Self {
+        let mut script = NodeScript::start("issuer.mjs");
         Self { url: script.call(json!({ "call": "url" })).await.as_str().unwrap().into(), script }
     }
 
     /// A new token, whose `format` is `jwt` or `opaque`.
-    pub(crate) async fn token(&mut self, client: &str, format: &str) -> Token {
+    pub async fn token(&mut self, client: &str, format: &str) -> Token {
         let call = json!({ "call": "token", "client": client, "format": format });
         Token(self.script.call(call).await.as_str().unwrap().into())
     }
 
-    pub(crate) async fn revoke(&mut self, client: &str, token: &Token) {
+    pub async fn revoke(&mut self, client: &str, token: &Token) {
         self.script.call(json!({ "call": "revoke", "client": client, "token": token.0 })).await;
     }
 
     /// Signs with the key that it has published as the next one, and publishes another.
-    pub(crate) async fn rotate(&mut self) {
+    pub async fn rotate(&mut self) {
         self.script.call(json!({ "call": "rotate" })).await;
     }
 
-    pub(crate) async fn stop(&mut self) {
+    pub async fn stop(&mut self) {
         self.script.call(json!({ "call": "stop" })).await;
     }
 }
@@ -47,12 +47,12 @@ impl Issuer {
 // === impl Token ===
 
 impl Token {
-    pub(crate) async fn try_to_pay(&self, gateway: SocketAddr, key: &str) -> Answer {
+    pub async fn try_to_pay(&self, gateway: SocketAddr, key: &str) -> Answer {
         ask(gateway, &post(key).header("Authorization", format!("Bearer {}", self.0))).await
     }
 
     /// Retries after a 503, as a client must.
-    pub(crate) async fn pay(&self, gateway: SocketAddr, key: &str) -> Answer {
+    pub async fn pay(&self, gateway: SocketAddr, key: &str) -> Answer {
         let decided = async {
             loop {
                 let answer = self.try_to_pay(gateway, key).await;

@@ -1,14 +1,14 @@
 //! Random numbers that a seed repeats.
 
 /// Rolls the same numbers again for the same seed.
-pub(crate) struct Dice(u64);
+pub struct Dice(u64);
 
 // === impl Dice ===
 
 impl Dice {
     /// Uses the seed in `ONCEGATE_TEST_SEED`, or a new one. A failed test shows it.
     #[expect(clippy::print_stdout, reason = "a failed test shows its output")]
-    pub(crate) fn new() -> Self {
+    pub fn new() -> Self {
         let seed = std::env::var("ONCEGATE_TEST_SEED")
             .map_or_else(|_| uuid::Uuid::new_v4().as_u64_pair().0, |seed| seed.parse().unwrap());
         println!("ONCEGATE_TEST_SEED={seed}");
@@ -16,12 +16,12 @@ impl Dice {
     }
 
     /// Dice for a task of its own.
-    pub(crate) fn split(&mut self) -> Self {
+    pub fn split(&mut self) -> Self {
         self.roll(2);
         Self(self.0.rotate_left(32) | 1)
     }
 
-    pub(crate) fn roll(&mut self, sides: usize) -> usize {
+    pub fn roll(&mut self, sides: usize) -> usize {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;

@@ -4,16 +4,16 @@
 
 /// A way to frame a body. If it is misread, [`HIDDEN`] runs.
 #[derive(Debug)]
-pub(crate) struct Framing {
+pub struct Framing {
     /// The last header lines of the request.
-    pub(crate) lines: String,
+    pub lines: String,
     /// What follows the head.
-    pub(crate) bytes: String,
-    pub(crate) reading: Reading,
+    pub bytes: String,
+    pub reading: Reading,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Reading {
+pub enum Reading {
     /// This is the body.
     Body(&'static str),
     /// The request is refused as soon as its head is read.
@@ -85,7 +85,7 @@ const MALFORMED: [&str; 15] = [
     "3;a\rb\r\nabc\r\n",
 ];
 
-pub(crate) fn framings() -> Vec<Framing> {
+pub fn framings() -> Vec<Framing> {
     let chunked = "Transfer-Encoding: chunked";
     let length = HIDDEN.len();
     let one_chunk = |size: String| format!("{size}\r\n{HIDDEN}\r\n0\r\n\r\n");

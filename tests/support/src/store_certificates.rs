@@ -8,7 +8,7 @@ use super::certificates::Signed;
 
 /// How a certificate was made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Recipe {
+pub enum Recipe {
     /// The manual's first recipe: self-signed, with `CA:TRUE` and only a common name.
     SelfSigned,
     /// Its second one: X.509 version 1, signed by a root CA.
@@ -18,19 +18,19 @@ pub(crate) enum Recipe {
 }
 
 /// `root.crt`, `server.crt` and their keys.
-pub(crate) struct Issued(TempDir);
+pub struct Issued(TempDir);
 
 // === impl Recipe ===
 
 impl Recipe {
-    pub(crate) const ALL: [Self; 3] = [Self::SelfSigned, Self::Version1, Self::CloudSql];
+    pub const ALL: [Self; 3] = [Self::SelfSigned, Self::Version1, Self::CloudSql];
 
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         if self == Self::CloudSql { "shop-prod:payments" } else { "db.example.com" }
     }
 
     /// Each call makes new keys, with the same names.
-    pub(crate) fn issue(self) -> Issued {
+    pub fn issue(self) -> Issued {
         let issued = Issued(tempfile::tempdir().unwrap());
         let request =
             format!("openssl req -new -nodes -text -keyout server.key -subj /CN={}", self.name());
@@ -58,17 +58,17 @@ impl Recipe {
 // === impl Issued ===
 
 impl Issued {
-    pub(crate) fn ca(&self) -> PathBuf {
+    pub fn ca(&self) -> PathBuf {
         self.0.path().join("root.crt")
     }
 
-    pub(crate) fn server(&self) -> Signed {
+    pub fn server(&self) -> Signed {
         let path = |name| self.0.path().join(name);
         Signed { certificate: path("server.crt"), private_key: path("server.key") }
     }
 
     /// Runs shell commands in the folder of the files.
-    pub(crate) fn run(&self, commands: &str) {
+    pub fn run(&self, commands: &str) {
         let mut shell = Command::new("sh");
         let output = shell.args(["-ec", commands]).current_dir(self.0.path()).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

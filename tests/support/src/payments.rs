@@ -11,8 +11,8 @@ use tokio::time::Instant;
 use super::{Config, Received, Script, Step, Upstream, answer};
 
 /// Stops when it is dropped.
-pub(crate) struct PaymentApi {
-    pub(crate) upstream: Upstream,
+pub struct PaymentApi {
+    pub upstream: Upstream,
     state: Arc<State>,
 }
 
@@ -28,16 +28,16 @@ struct State {
     answers: Mutex<Script>,
 }
 
-pub(crate) fn payments_found(payments: Vec<Value>) -> Script {
+pub fn payments_found(payments: Vec<Value>) -> Script {
     json_answer(&json!({ "data": Value::from(payments) }))
 }
 
-pub(crate) fn json_answer(body: &Value) -> Script {
+pub fn json_answer(body: &Value) -> Script {
     answer("200 OK", "Content-Type: application/json\r\n", body.to_string())
 }
 
 /// Seconds since 1970.
-pub(crate) fn unix_time() -> u64 {
+pub fn unix_time() -> u64 {
     UNIX_EPOCH.elapsed().unwrap().as_secs()
 }
 
@@ -45,7 +45,7 @@ pub(crate) fn unix_time() -> u64 {
 
 impl PaymentApi {
     /// The rule of the route, in the words of the documentation.
-    pub(crate) const PROBE: &str = concat!(
+    pub const PROBE: &str = concat!(
         r#"probe: { request: "GET /v1/charges?idempotency_key={key}", host: api.example.com, "#,
         r#"headers: { Authorization: "Bearer ${PROBE_TOKEN:-probe-token}" }, "#,
         "list: /data, caller: /account, created: /created, answers: [",
@@ -54,7 +54,7 @@ impl PaymentApi {
     );
 
     /// Stores each payment, then breaks the connection without an answer.
-    pub(crate) fn start() -> Self {
+    pub fn start() -> Self {
         let state = Arc::new(State {
             payments: Mutex::default(),
             creates: Mutex::new(Box::new(|_| {})),
@@ -71,36 +71,36 @@ impl PaymentApi {
     }
 
     /// A gateway that asks this API.
-    pub(crate) fn config(&self) -> Config {
+    pub fn config(&self) -> Config {
         Config::to(self.upstream.address).rules(Self::PROBE)
     }
 
     /// From now on, payments are answered like this after they were stored.
-    pub(crate) fn answers(&self, script: Script) {
+    pub fn answers(&self, script: Script) {
         *self.state.answers.lock().unwrap() = script;
     }
 
     /// From now on, new payments are changed like this before they are stored.
-    pub(crate) fn creates(&self, change: impl Fn(&mut Value) + Send + 'static) {
+    pub fn creates(&self, change: impl Fn(&mut Value) + Send + 'static) {
         *self.state.creates.lock().unwrap() = Box::new(change);
     }
 
     /// From now on, searches are answered like this.
-    pub(crate) fn finds(&self, answer: impl Fn(Vec<Value>) -> Script + Send + 'static) {
+    pub fn finds(&self, answer: impl Fn(Vec<Value>) -> Script + Send + 'static) {
         *self.state.finds.lock().unwrap() = Box::new(answer);
     }
 
     /// Changes all stored payments.
-    pub(crate) fn change(&self, change: impl Fn(&mut Value)) {
+    pub fn change(&self, change: impl Fn(&mut Value)) {
         self.state.payments.lock().unwrap().iter_mut().for_each(change);
     }
 
-    pub(crate) fn payments(&self) -> usize {
+    pub fn payments(&self) -> usize {
         self.state.payments.lock().unwrap().len()
     }
 
     /// When each search arrived.
-    pub(crate) fn searches(&self) -> Vec<Instant> {
+    pub fn searches(&self) -> Vec<Instant> {
         self.state.searches.lock().unwrap().clone()
     }
 }

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use tokio::net::{TcpSocket, TcpStream};
 
 /// An address that neither accepts nor refuses connections, so a gateway holds a key and cannot send.
-pub(crate) struct Full {
-    pub(crate) address: SocketAddr,
+pub struct Full {
+    pub address: SocketAddr,
     _listener: tokio::net::TcpListener,
     _queued: TcpStream,
 }
@@ -14,7 +14,7 @@ pub(crate) struct Full {
 // === impl Full ===
 
 impl Full {
-    pub(crate) async fn new() -> Self {
+    pub async fn new() -> Self {
         let socket = TcpSocket::new_v4().unwrap();
         socket.bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
         // A backlog of zero takes one connection.

@@ -9,29 +9,29 @@ use crate::certificates::{Authority, Signed};
 
 /// A command. It trusts no authority until it is given one.
 #[derive(Clone, Debug)]
-pub(crate) struct Curl {
+pub struct Curl {
     address: SocketAddr,
     arguments: Vec<String>,
 }
 
 /// What it printed.
 #[derive(Debug)]
-pub(crate) struct Printed {
+pub struct Printed {
     /// 0 without an answer.
-    pub(crate) status: u16,
+    pub status: u16,
     /// Heads and body, or an error.
-    pub(crate) text: String,
+    pub text: String,
 }
 
 // === impl Curl ===
 
 impl Curl {
-    pub(crate) fn new(address: SocketAddr) -> Self {
+    pub fn new(address: SocketAddr) -> Self {
         let arguments = ["-sSi", "--max-time", "20", "-w", "\n%{http_code}"];
         Self { address, arguments: arguments.map(str::to_owned).to_vec() }
     }
 
-    pub(crate) fn with(mut self, arguments: &[&str]) -> Self {
+    pub fn with(mut self, arguments: &[&str]) -> Self {
         self.arguments.extend(arguments.iter().map(ToString::to_string));
         self
     }
@@ -40,22 +40,22 @@ impl Curl {
         self.with(&[option, path.to_str().unwrap()])
     }
 
-    pub(crate) fn trust(self, ca: &Authority) -> Self {
+    pub fn trust(self, ca: &Authority) -> Self {
         self.file("--cacert", &ca.certificate())
     }
 
-    pub(crate) fn identity(self, own: &Signed) -> Self {
+    pub fn identity(self, own: &Signed) -> Self {
         self.file("--cert", &own.certificate).file("--key", &own.private_key)
     }
 
     /// Sends a protected request of the caller `alice`.
-    pub(crate) async fn pay(&self, key: &str) -> Printed {
+    pub async fn pay(&self, key: &str) -> Printed {
         let key = format!("Idempotency-Key: {key}");
         let request = self.clone().with(&["-H", &key, "-H", "X-Api-Key: alice", "-d", "amount=5"]);
         request.ask("https", "/v1/charges").await
     }
 
-    pub(crate) async fn ask(&self, scheme: &str, target: &str) -> Printed {
+    pub async fn ask(&self, scheme: &str, target: &str) -> Printed {
         let url = format!("{scheme}://{}{target}", self.address);
         let command = Command::new("curl").args(&self.arguments).arg(url).output();
         let output = soon("the end of curl", command).await.unwrap();
@@ -69,7 +69,7 @@ impl Curl {
 // === impl Printed ===
 
 impl Printed {
-    pub(crate) fn is_replay(&self) -> bool {
+    pub fn is_replay(&self) -> bool {
         self.text.to_lowercase().contains("idempotent-replayed: true")
     }
 }
