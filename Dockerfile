@@ -33,18 +33,27 @@ RUN mkdir /kerberos && touch /features && { command -v apt-get || exit 0; } \
         && cp -L --parents "/usr/share/doc/$package/copyright" /kerberos || exit; \
     done
 WORKDIR /build
-# Builds only the dependencies and our libraries, so that Docker can reuse this layer until one of them
-# changes. Cargo needs the benches because the manifest names them.
+# Builds only the dependencies, with empty files in place of our code, so that Docker can reuse this
+# layer until a manifest changes. Cargo needs the benches because the manifest names them.
 # The pattern lets the profile be missing.
 COPY Cargo.toml Cargo.lock oncegate.profdat[a] ./
 COPY benches benches
-COPY crates crates
-RUN mkdir src && touch src/lib.rs && echo 'fn main() {}' >src/main.rs \
+COPY crates/core/Cargo.toml crates/core/
+COPY crates/embedded/Cargo.toml crates/embedded/
+COPY crates/ledger/Cargo.toml crates/ledger/
+COPY crates/shared/Cargo.toml crates/shared/
+COPY crates/tower/Cargo.toml crates/tower/
+COPY crates/zookeeper/Cargo.toml crates/zookeeper/
+COPY tests/support/Cargo.toml tests/support/
+RUN for crate in . crates/* tests/support; do mkdir "$crate/src" && touch "$crate/src/lib.rs" || exit; done \
+    && echo 'fn main() {}' >src/main.rs \
     && cargo build --release --locked --features "$(cat /features)"
 # `touch`, because Cargo compares times, and the files can be older than the build above.
 COPY config config
+COPY crates crates
 COPY src src
-RUN touch src/lib.rs src/main.rs && cargo build --release --locked --features "$(cat /features)" \
+RUN touch crates/*/src/lib.rs src/lib.rs src/main.rs \
+    && cargo build --release --locked --features "$(cat /features)" \
     && mkdir /data
 
 FROM ${RUNTIME}
