@@ -66,7 +66,6 @@ check_files() {
 
 # Checks the systemd unit. /bin/true replaces the program, which is not installed here.
 check_unit() {
-  command -v systemd-analyze >/dev/null || { echo "skipped the systemd unit: systemd is not installed" && return; }
   sed 's|=oncegate |=/bin/true |' config/oncegate.service >"$work/oncegate.service"
   cp config/oncegate.socket "$work"
   systemd-analyze verify "$work"/oncegate.{service,socket}
@@ -254,7 +253,7 @@ check_live() {
 
 # shellcheck source=tests/servers/ports.sh
 . tests/servers/ports.sh
-tests/packages.sh prometheus=promtool jq curl
+tests/packages.sh prometheus=promtool systemd=systemd-analyze jq curl
 case ${1:-all} in
 files) check_files ;;
 live) check_live ;;

@@ -33,7 +33,7 @@ trap clean_up EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 
-((EUID == 0)) || fail "run this as root, on Debian"
+((EUID == 0)) || cannot_run "it needs root on Debian"
 tests/packages.sh mmdebstrap curl jq binutils=objdump
 
 # --- build ---
@@ -75,10 +75,7 @@ else
   hierarchy=(-t cgroup -o "none,name=systemd" cgroup "$root/sys/fs/cgroup/systemd")
 fi
 for parent in "${parents[@]}"; do
-  if ! mkdir "$parent/oncegate-package-$$" 2>/dev/null; then
-    echo "skipped the service: this machine allows no new control group"
-    exit 0
-  fi
+  mkdir "$parent/oncegate-package-$$" 2>/dev/null || cannot_run "the service needs a new control group"
   groups+=("$parent/oncegate-package-$$")
 done
 
