@@ -8,9 +8,12 @@ set -euo pipefail
 
 page=$(dirname "${BASH_SOURCE[0]}")/../docs/promises.md
 awk -v wanted="$1" -v page="$page" '
-  # A test for several stores is a module, with one test for each.
+  # The output of a server can fall between a name and its result. So a test counts if it has begun, is
+  # not ignored, and its program passes. A test for several stores is a module, with one test for each.
   FILENAME != page {
-    if ($1 == "test" && $4 == "ok") for (n = split($2, parts, "::"); n; n--) passed[parts[n]] = 1
+    if (match($0, /test [A-Za-z0-9_:]+ \.\.\. /) && !/\.\.\. ignored/) begun = begun "::" substr($0, RSTART + 5, RLENGTH - 10)
+    if (/test result: ok/) for (n = split(begun, parts, "::"); n; n--) passed[parts[n]] = 1
+    if (/test result: /) begun = ""
     next
   }
   /^\*\*/ { promise = $0 }

@@ -8,7 +8,7 @@
 #   tests/run.sh --times [ARGUMENTS]              also prints the time of each test
 #
 # As root on Debian, it installs the packages of servers/install.sh. The tests of Traefik need `traefik`
-# or `micromamba` on the PATH.
+# or `micromamba` on the PATH; otherwise the last line says that they did not run.
 #
 # The scripts in tests/servers list the settings of the servers. To use servers that
 # are already running, set ONCEGATE_TEST_X to their addresses, and ONCEGATE_X_DIR and ONCEGATE_X_PORT as
@@ -29,7 +29,8 @@ export ONCEGATE_TEST_INSTALLED=yes
 
 # The tests `program::record` write the recording of a release.
 options=(--locked --no-fail-fast) skipped=(--skip program::record)
-if traefik=$(tests/conda.sh traefik); then PATH+=:$traefik; else skipped+=(--skip traefik); fi
+traefik=$(tests/conda.sh traefik) || (($? == 77))
+if [[ -n $traefik ]]; then PATH+=:$traefik; else skipped+=(--skip traefik); fi
 
 if [[ ${1:-} == --times ]]; then
   # The option is unstable. Only the test programs get RUSTC_BOOTSTRAP, so nothing is compiled again.
@@ -102,14 +103,14 @@ case $* in
   run "${programs[@]}" --
   ;;
 *)
-  [[ " $* " =~ \ (--test|--lib|--doc|--package|-p)[\ =] ]] || set -- --tests "${programs[@]}" "$@"
   [[ " $* " == *' -- '* ]] || set -- "$@" --
   run "$@" --include-ignored
+  [[ " $* " =~ \ (--test|--lib|--doc|--package|-p)[\ =] ]] || run "${programs[@]}" "$@"
   ;;
 esac
 
 if [[ -z $traefik ]]; then
   echo "did not run: the tests of Traefik" >&2
-  [[ $code != 0 || $* != --remaining ]] || code=77
+  if [[ $code == 0 && ($* == --remaining || $* == *traefik*) ]]; then code=77; fi
 fi
 ((code == 0)) || exit "$code"

@@ -10,11 +10,11 @@ set -euo pipefail
 java=/usr/share/java python=/usr/lib/python3/dist-packages
 declare -A groups=(
   [zookeeper]="zookeeper=$java/zookeeper.jar libslf4j-java=$java/slf4j-simple.jar python3-kazoo=$python/kazoo"
-  [postgres]="postgresql=/usr/lib/postgresql/*/bin/initdb pgbouncer=/usr/sbin/pgbouncer"
-  [redis]="redis-server redis-tools=redis-cli"
-  [etcd]="etcd-server=etcd etcd-client=etcdctl"
+  [postgres]="postgresql=/usr/lib/postgresql/*/bin/initdb pgbouncer=/usr/sbin/pgbouncer procps=ps"
+  [redis]="redis-server redis-tools=redis-cli procps=ps"
+  [etcd]="etcd-server=etcd etcd-client=etcdctl procps=ps"
   [balancers]="caddy haproxy=/usr/sbin/haproxy nginx=/usr/sbin/nginx"
-  [tools]="curl=/usr/bin/curl faketime jq nghttp2-client=/usr/bin/h2load openssl procps=ps python3-h2=$python/h2"
+  [tools]="curl=/usr/bin/curl faketime jq nghttp2-client=/usr/bin/h2load openssl python3-h2=$python/h2"
   [languages]="nodejs=node npm python3 python3-venv=/usr/lib/python3*/ensurepip"
 )
 

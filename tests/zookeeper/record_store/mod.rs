@@ -12,7 +12,7 @@ mod writes;
 use std::{ops::Range, time::Duration};
 
 use oncegate_testing::{Gateway, Home, Upstream, answer, eventually, post, run};
-use tokio::{join, time::timeout};
+use tokio::time::timeout;
 
 use self::restore::Lost;
 use crate::support::{Database, Deployment, Ensemble, KazooClient, Which};

@@ -11,7 +11,7 @@ pub(crate) struct WallClock {
     offset: NamedTempFile,
 }
 
-/// From Debian's package `faketime`, which the ensemble's script installs.
+/// From Debian's package `faketime`, which `tests/run.sh` installs.
 fn library() -> PathBuf {
     let folders = std::fs::read_dir("/usr/lib").unwrap();
     let library = |folder: PathBuf| folder.join("faketime/libfaketimeMT.so.1");
