@@ -1,4 +1,4 @@
-//! With `expect_continue`, a request whose body never left goes to another server, or its key is free.
+//! With `expect_continue`, a request that is turned away before a 100 goes to another server, or its key is free.
 
 use oncegate_testing::{Config, Gateway, Script, Step, Upstream, answer, post};
 
@@ -31,15 +31,15 @@ async fn a_request_that_is_reset_before_its_body_runs_once_at_another_server() {
 }
 
 #[tokio::test]
-async fn a_key_is_free_after_each_failure_before_the_body() {
+async fn a_key_is_free_if_the_api_turns_the_head_away() {
     let unread = |status| [answer(status, "", "down"), vec![Step::UntilAborted]].concat();
-    let cut = b"HTTP/1.1 500 Oops\r\nContent-Length: 9\r\n\r\n".to_vec();
+    let cut = b"HTTP/1.1 503 Down\r\nContent-Length: 9\r\n\r\n".to_vec();
     let upstream = Upstream::start();
     let (gateway, _home) = Gateway::start(&config(&[&upstream])).await;
     for (key, script, status) in [
         ("reset", vec![Step::Reset], 502),
-        ("408", unread("408 Request Timeout"), 408),
-        ("500", unread("500 Internal Server Error"), 500),
+        ("close", vec![Step::Close], 502),
+        ("502", unread("502 Bad Gateway"), 502),
         ("503", unread("503 Service Unavailable"), 503),
         ("cut", vec![Step::Write(cut), Step::Close], 502),
     ] {
@@ -51,21 +51,55 @@ async fn a_key_is_free_after_each_failure_before_the_body() {
         assert_eq!((gateway.ask(&post(key)).await.status, upstream.executions(key)), (201, 1));
     }
     // A connection with an unsent body is never used again.
-    upstream.aborted(3).await;
+    upstream.aborted(2).await;
 }
 
 #[tokio::test]
-async fn a_body_is_never_sent_unasked_and_the_timeout_says_why() {
+async fn a_server_that_never_asks_gets_the_body_and_suspends_the_setting() {
     let upstream = Upstream::start();
     upstream.before_body(Vec::new());
-    let config = config(&[&upstream]).upstream("connect_timeout: 1s, request_timeout: 2s");
+    let config = config(&[&upstream]).upstream("connect_timeout: 1s, request_timeout: 6s");
     let (gateway, _home) = Gateway::start(&config).await;
 
-    let problem = gateway.ask(&post("k")).await.json();
+    for (key, expect) in [("a", Some("100-continue")), ("b", None)] {
+        assert_eq!((gateway.ask(&post(key)).await.status, upstream.executions(key)), (201, 1));
+        assert_eq!(upstream.last().header("expect"), expect);
+    }
+    gateway.metric_is(SUSPENDED, &[], 1.0).await;
+}
 
-    assert_eq!((&problem["outcome"], upstream.count()), (&"not_sent".into(), 0));
-    assert!(problem["detail"].as_str().unwrap().contains("may not support Expect"), "{problem}");
-    assert_eq!(gateway.look_up("k").await["code"], "key-absent");
+#[tokio::test]
+async fn a_body_that_left_unasked_counts_as_sent_and_a_late_100_suspends_nothing() {
+    let upstream = Upstream::scripted(|received| match received.key() {
+        "reset" => vec![Step::Reset],
+        "503" => answer("503 Service Unavailable", "", ""),
+        _ => [asks(), answer("201 Created", "", "")].concat(),
+    });
+    upstream.before_body(Vec::new());
+    let config = config(&[&upstream]).upstream("connect_timeout: 1s, request_timeout: 6s");
+    let (gateway, _home) = Gateway::start(&config).await;
+    let retry = async |key| {
+        gateway.ask(&post(key)).await;
+        (gateway.ask(&post(key)).await.status, upstream.executions(key))
+    };
+
+    let retries = tokio::join!(retry("reset"), retry("503"), retry("late"));
+
+    assert_eq!(retries, ((409, 1), (409, 1), (201, 1)));
+    gateway.metric_is(SUSPENDED, &[], 0.0).await;
+}
+
+#[tokio::test]
+async fn only_a_body_with_content_is_held_back() {
+    let upstream = Upstream::start();
+    let (gateway, _home) = Gateway::start(&config(&[&upstream])).await;
+    let blank = ["{}", "[]", "null", " \t\r\n", " {\n}\n", "[ ]", "null\n", "\u{feff}{}"];
+    for (key, body) in blank.into_iter().chain(["[5]", r#"{"a":5}"#, "null=5", "{"]).enumerate() {
+        gateway.ask(&post(&key.to_string()).body(body)).await;
+
+        assert_eq!(upstream.last().body, body.as_bytes());
+        assert_eq!(upstream.last().header("expect").is_none(), blank.contains(&body), "{body}");
+    }
 }
 
 #[tokio::test]

@@ -18,6 +18,7 @@ mod crash;
 mod drain;
 mod encryption;
 mod expect_continue;
+mod expect_lenient;
 mod fingerprint;
 mod forward;
 mod framing;

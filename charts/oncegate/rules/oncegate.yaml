@@ -72,8 +72,8 @@ groups:
         annotations:
           summary: 'the API of the route {{ $labels.route }} contradicts `expect_continue`'
           description: >-
-            It acted before it had the body, or it answered 417. Until a reload, the gateway that
-            noticed sends bodies at once.
+            It acted or failed before it had the body, or it doesn't support `Expect`. Until a reload,
+            the gateway that noticed sends bodies at once.
           steps: >-
             1. Read the reason in the log: search for `contradicts a setting`. 2. Remove the setting
             from the route, and reload. 3. If the API acted without the body, look for duplicates.

@@ -10,7 +10,7 @@ pub(super) struct Outcome {
     /// Your API records each `Idempotency-Receipt` with its payment. Then payments run exactly once.
     #[arg(long)]
     receipts: bool,
-    /// Your API can't act on these routes without the body. Then its graceful restarts block no payment.
+    /// Your handlers fail if the body is missing or cut off. Then graceful restarts block no payment.
     #[arg(long)]
     expect_continue: bool,
     #[arg(skip)]
@@ -22,7 +22,7 @@ const QUESTION: Question<'_> = Question {
 If a response is lost, how can your API help? (docs/unknown.md)
   receipts  it has the receipt middleware: exactly once
   search    it can be searched for a payment
-  body      it does nothing without a request's body
+  body      it fails if a request's body is missing or cut off
   none      a person decides
 Which applies?",
     flag: "--receipts",
@@ -61,7 +61,7 @@ impl Outcome {
             ),
             (
                 self.expect_continue,
-                "      expect_continue: true # the API must not act without the body\n",
+                "      expect_continue: true # the handler must fail if the body is missing or cut off\n",
             ),
         ];
         let mut text = String::new();

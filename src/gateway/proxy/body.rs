@@ -39,6 +39,15 @@ struct Stream {
     taken: u64,
 }
 
+/// Whether a body has no content. A handler that accepts it is unlikely to need it.
+fn is_blank(body: &[u8]) -> bool {
+    let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body).trim_ascii();
+    match body {
+        [b'{', inner @ .., b'}'] | [b'[', inner @ .., b']'] => inner.trim_ascii().is_empty(),
+        _ => matches!(body, b"" | b"null"),
+    }
+}
+
 // === impl RequestBody ===
 
 impl RequestBody {
@@ -75,10 +84,10 @@ impl RequestBody {
         matches!(self.0, Kind::Held(_))
     }
 
-    /// A copy that waits for [`Exchange::invite`]. `None` unless it is in memory and has bytes.
+    /// A copy that waits for [`Exchange::invite`]. `None` unless it is in memory and has content.
     pub(super) fn held_by(&self, exchange: &Arc<Exchange>) -> Option<Self> {
         let Kind::Full(bytes) = &self.0 else { return None };
-        (!bytes.is_empty())
+        (!is_blank(bytes))
             .then(|| Self(Kind::Held(Box::new((bytes.clone(), Arc::clone(exchange))))))
     }
 

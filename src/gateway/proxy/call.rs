@@ -11,7 +11,6 @@ use tokio::time::Instant;
 
 use super::{
     body::RequestBody,
-    exchange::Stage,
     expect,
     link::{Failure, Link},
     upgrade::ClientUpgrade,
@@ -45,27 +44,12 @@ impl Call {
             && let Some(request) = &self.request
             && let Some(copy) = expect::holding_body(request, link.exchange())
         {
-            let sent = link.send(&mut Some(copy), gate, deadline, None).await;
-            let exchange = link.exchange();
-            return match (sent, exchange.stage()) {
-                (Ok(response), Stage::Held) => {
-                    let sent = self.request.as_ref().map(Request::headers);
-                    let receipt = sent.and_then(|it| it.get(Receipt::HEADER));
-                    let response = expect::answered_early(receipt, response, exchange, guarantee);
-                    self.is_repeated = response.is_none();
-                    response.ok_or_else(|| Failure::Unsent("the upstream answered 417".into()))
-                }
-                // The body can still leave.
-                (Ok(response), Stage::Invited) => {
-                    exchange.count_as_sent();
-                    Ok(response)
-                }
-                (sent @ Err(Failure::Final(_)), Stage::Held) => {
-                    delivery.set_unasked();
-                    sent
-                }
-                (sent, _) => sent,
-            };
+            let response = link.send(&mut Some(copy), gate, deadline, None).await?;
+            let sent = self.request.as_ref().map(Request::headers);
+            let receipt = sent.and_then(|it| it.get(Receipt::HEADER));
+            let response = expect::answered(receipt, response, link.exchange(), guarantee);
+            self.is_repeated = response.is_none();
+            return response.ok_or_else(|| Failure::Unsent("the upstream answered 417".into()));
         }
         let is_stream = self.request.as_ref().is_some_and(|request| request.body().is_stream());
         // The time for the answer starts after the upload.

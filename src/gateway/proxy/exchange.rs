@@ -5,7 +5,7 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-use oncegate_ledger::Gate;
+use oncegate_ledger::{Gate, Lapsed};
 use parking_lot::{Mutex, MutexGuard};
 
 /// How many bytes of a request's body may wait in memory until the upstream accepts them.
@@ -20,10 +20,12 @@ pub(super) struct Exchange(Mutex<Inner>);
 pub(super) struct Inner {
     pub(super) stage: Stage,
     pub(super) gate: Option<Gate>,
-    /// Whether the body waits for `100 Continue`. The gate then opens before the body's first byte.
+    /// Whether the body waits for `100 Continue`.
     pub(super) holds_body: bool,
-    /// Whether `100 Continue` has arrived, and nothing was done about it yet.
+    /// Whether `100 Continue` has arrived.
     is_asked: bool,
+    /// Whether any bytes arrived while the body was held.
+    is_heard: bool,
     /// Whether TLS has bytes of the request. Always false without TLS.
     pub(super) is_in_tls: bool,
     /// Whether a part of the answer has arrived.
@@ -52,11 +54,12 @@ pub(super) enum Stage {
     Checked,
     /// Nothing, and nothing will be: the lease has expired.
     Lapsed,
-    /// Bytes of the head. The body waits for `100 Continue`.
+    /// Bytes of the head. The body waits for `100 Continue`. If the gateway ends the call now, the
+    /// upstream can still run its handler.
     Held,
-    /// The head. The next byte belongs to the body.
-    Invited,
-    /// At least one byte. If the body was held, one of the body.
+    /// Bytes of the head, and the upstream has turned the request away without asking for the body.
+    Declined,
+    /// At least one byte, and the request may have run.
     Sent,
     /// The upstream has refused the gateway's certificate, so it has not read the request.
     Refused,
@@ -78,18 +81,19 @@ pub(super) fn surplus() -> io::Error {
 impl Stage {
     /// Whether the upstream may have bytes of the request, so that a response can belong to it.
     pub(super) fn has_begun(self) -> bool {
-        matches!(self, Self::Held | Self::Invited | Self::Sent)
+        matches!(self, Self::Held | Self::Declined | Self::Sent)
     }
 }
 
 // === impl Exchange ===
 
 impl Exchange {
-    /// Starts a request; `gate` must open right before its first byte, or that of a held body.
+    /// Starts a request; `gate` must open right before its first byte.
     pub(super) fn begin(&self, gate: Option<Gate>, holds_body: bool) {
         let mut inner = self.lock();
         inner.holds_body = holds_body;
         inner.is_asked = false;
+        inner.is_heard = false;
         inner.stage = Stage::Unsent;
         inner.gate = gate;
         inner.is_in_tls = false;
@@ -119,28 +123,31 @@ impl Exchange {
         self.lock().is_asked = true;
     }
 
-    /// Lets a held body go if the upstream has asked for it. Returns whether that happened just now.
-    pub(super) fn invite(&self) -> bool {
+    pub(super) fn is_asked(&self) -> bool {
+        self.lock().is_asked
+    }
+
+    /// Lets a held body go if the upstream has asked for it, or if it `is_overdue`. Returns whether
+    /// that happened just now. Fails if the body is due and the lease has expired.
+    pub(super) fn invite(&self, is_overdue: bool) -> Result<bool, Lapsed> {
         let mut inner = self.lock();
-        let is_due = inner.stage == Stage::Held && inner.is_asked;
+        let is_due = inner.stage == Stage::Held && (inner.is_asked || is_overdue);
         if is_due {
-            (inner.stage, inner.holds_body) = (Stage::Invited, false);
+            if inner.gate.as_ref().is_some_and(|gate| !gate.is_leased()) {
+                return Err(Lapsed);
+            }
+            (inner.stage, inner.holds_body) = (Stage::Sent, false);
         }
-        is_due
+        Ok(is_due)
     }
 
     pub(super) fn is_invited(&self) -> bool {
         !self.lock().holds_body
     }
 
-    /// Records that the attempt may have run without a byte of its body.
-    pub(super) fn count_as_sent(&self) {
-        let mut inner = self.lock();
-        inner.stage = Stage::Sent;
-        inner.is_last = true;
-        if let Some(gate) = &inner.gate {
-            gate.pass();
-        }
+    /// Records a response that turns the request away before its body.
+    pub(super) fn declined(&self) {
+        self.lock().stage = Stage::Declined;
     }
 
     /// Records that TLS has bytes of the request, and will write them soon.
@@ -158,20 +165,39 @@ impl Exchange {
         match inner.stage {
             Stage::Unsent | Stage::Checked if has_bytes => Err(surplus()),
             Stage::Unsent | Stage::Checked => Err(closed()),
+            Stage::Held if has_bytes => {
+                inner.is_heard = true;
+                Ok(())
+            }
+            // Even a part of a response can come from a handler that has run.
+            Stage::Held if !inner.is_heard => {
+                inner.stage = Stage::Declined;
+                Ok(())
+            }
             Stage::Idle
             | Stage::Held
-            | Stage::Invited
+            | Stage::Declined
             | Stage::Lapsed
             | Stage::Sent
             | Stage::Refused => Ok(()),
         }
     }
 
+    /// Records a failed read. Only an end that the upstream has caused declines a held request.
+    pub(super) fn read_failed(&self, error: &io::Error) {
+        use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
+        let is_by_peer = matches!(error.kind(), BrokenPipe | ConnectionReset | UnexpectedEof);
+        let mut inner = self.lock();
+        if is_by_peer && inner.stage == Stage::Held && !inner.is_heard {
+            inner.stage = Stage::Declined;
+        }
+    }
+
     /// Records that a write has failed. Returns whether a part of the request was sent before.
     pub(super) fn write_failed(&self) -> bool {
         let mut inner = self.lock();
-        inner.is_last |= inner.stage == Stage::Sent;
-        inner.stage == Stage::Sent
+        inner.is_last |= inner.stage.has_begun();
+        inner.stage.has_begun()
     }
 
     /// Records that the upstream has refused the gateway's certificate. Ignored if it has ever

@@ -1,11 +1,11 @@
 //! Holds a request's body back until the upstream asks for it with `100 Continue`.
 //!
-//! The user guarantees that the API can't act without the body. So the attempt counts as sent only from
-//! the first byte of the body.
+//! The user guarantees that the handler fails if the body is missing or cut off. The attempt still counts
+//! as sent from its head. Only the upstream can undo that, by turning it away before a 100 and the body.
 
 use std::sync::Arc;
 
-use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, header::EXPECT};
+use http::{HeaderMap, HeaderValue, Request, Response, header::EXPECT};
 use oncegate_core::domain::Receipt;
 use oncegate_tower::call::{Guarantee, NotSentByBalancer};
 
@@ -13,12 +13,17 @@ use super::{body::RequestBody, exchange::Exchange};
 
 const CONTINUE: HeaderValue = HeaderValue::from_static("100-continue");
 
-/// The error of a request whose time ran out while its body waited.
-pub(super) const UNASKED: &str =
-    "the upstream did not ask for the body in time; it may not support `Expect: 100-continue`";
+const UNSUPPORTED: &str =
+    "it answered 417, so it doesn't support `Expect: 100-continue`; remove the setting";
+const ACTED: &str = "it answered with success or a redirect before it had the body, so it can act \
+                     without one; remove the setting from this route";
+const FAILED: &str = "it answered 500 before it asked for the body, so its handler may run without \
+                      one; check the handler, or remove the setting from this route";
+const NEVER_ASKED: &str = "it answered with success or a redirect and never sent `100 Continue`, so \
+                           it ignores `Expect` or the body; remove the setting from this route";
 
 /// Copies a request for the connection of `exchange`. The original can still be sent on another one.
-/// `None` if it has no body in memory.
+/// `None` if its body is blank, or not in memory.
 pub(super) fn holding_body(
     request: &Request<RequestBody>,
     exchange: &Arc<Exchange>,
@@ -37,31 +42,37 @@ pub(super) fn holding_body(
     Some(copy)
 }
 
-/// Handles a final response that came before the body was sent. Returns `None` if the request must be
-/// sent again, without `Expect`.
-pub(super) fn answered_early<B>(
+/// Handles the final response to a request with `Expect`. Returns `None` if the request must be sent
+/// again, without `Expect`.
+pub(super) fn answered<B>(
     receipt: Option<&HeaderValue>,
     mut response: Response<B>,
     exchange: &Exchange,
     guarantee: &Guarantee,
 ) -> Option<Response<B>> {
-    exchange.set_last();
-    match Early::of(response.status()) {
-        Early::Unsupported => {
-            guarantee.suspend(
-                "it answered 417, so it doesn't support `Expect: 100-continue`; remove the setting",
-            );
-            return None;
+    let (is_early, is_asked) = (!exchange.is_invited(), exchange.is_asked());
+    if is_early {
+        exchange.set_last();
+    } else if is_asked {
+        return Some(response);
+    }
+    match response.status().as_u16() {
+        200..=306 | 309..=399 if !is_replay(receipt, response.headers()) => {
+            guarantee.suspend(if is_early { ACTED } else { NEVER_ASKED });
         }
-        Early::Failed => drop(response.extensions_mut().insert(NotSentByBalancer)),
-        Early::Acted if !is_replay(receipt, response.headers()) => {
-            exchange.count_as_sent();
-            guarantee.suspend(
-                "it answered with success or a redirect before it had the body, so it can act without \
-                 one; remove the setting from this route",
-            );
+        417 if !is_asked => {
+            guarantee.suspend(UNSUPPORTED);
+            if is_early {
+                exchange.declined();
+                return None;
+            }
         }
-        Early::Acted | Early::Refused => exchange.count_as_sent(),
+        500 if is_early && !is_asked => guarantee.suspend(FAILED),
+        502 | 503 if is_early && !is_asked => {
+            exchange.declined();
+            response.extensions_mut().insert(NotSentByBalancer);
+        }
+        _ => {}
     }
     Some(response)
 }
@@ -73,25 +84,60 @@ fn is_replay(receipt: Option<&HeaderValue>, response: &HeaderMap) -> bool {
         && response.contains_key(Receipt::REPLAYED)
 }
 
-/// What a final status before the body shows.
-enum Early {
-    Unsupported,
-    /// Nothing ran.
-    Failed,
-    Acted,
-    /// The route's rules decide.
-    Refused,
-}
+#[cfg(test)]
+mod tests {
+    use std::{
+        sync::atomic::{AtomicBool, Ordering},
+        time::Duration,
+    };
 
-// === impl Early ===
+    use oncegate_ledger::{Gate, Lease};
+    use tokio::{
+        io::{AsyncReadExt, AsyncWriteExt},
+        net::{TcpListener, TcpStream},
+        time::Instant,
+    };
 
-impl Early {
-    fn of(status: StatusCode) -> Self {
-        match status.as_u16() {
-            417 => Self::Unsupported,
-            408 | 500..=599 => Self::Failed,
-            200..=306 | 309..=399 => Self::Acted,
-            _ => Self::Refused,
+    use super::*;
+    use crate::gateway::proxy::{
+        UpstreamError,
+        link::{Failure, Link},
+        wire::Wire,
+    };
+
+    /// Expires after the first question.
+    #[derive(Debug, Default)]
+    struct Brief(AtomicBool);
+
+    impl Lease for Brief {
+        fn is_running(&self) -> bool {
+            !self.0.swap(true, Ordering::SeqCst)
+        }
+    }
+
+    #[tokio::test]
+    async fn without_its_lease_a_held_body_stays_and_the_head_counts_as_sent() {
+        for reply in ["", "HTTP/1.1 100 Continue\r\n\r\n"] {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+            let (mut server, _) = listener.accept().await.unwrap();
+            let mut link = Link::open(Wire::new(stream), 16 * 1024).await.unwrap();
+            let request = Request::post("/").body(RequestBody::full("a=5".into())).unwrap();
+            let mut copy = holding_body(&request, link.exchange());
+            let gate = Gate::new(Some(Arc::new(Brief::default())));
+            let deadline = Instant::now() + Duration::from_secs(1);
+            let mut read = Vec::new();
+
+            let (sent, ()) =
+                tokio::join!(link.send(&mut copy, Some(gate.clone()), deadline, None), async {
+                    server.read_buf(&mut read).await.unwrap();
+                    server.write_all(reply.as_bytes()).await.unwrap();
+                });
+            drop(link);
+            server.read_to_end(&mut read).await.ok();
+
+            assert!(matches!(sent, Err(Failure::Final(UpstreamError::Interrupted(_)))));
+            assert!(gate.is_passed() && read.ends_with(b"\r\n\r\n"));
         }
     }
 }

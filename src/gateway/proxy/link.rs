@@ -21,7 +21,7 @@ use hyper::{
     },
 };
 use oncegate_core::BoxError;
-use oncegate_ledger::Gate;
+use oncegate_ledger::{Gate, Lapsed};
 use oncegate_tower::call::UpstreamError;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{task::unconstrained, time::Instant};
@@ -31,7 +31,6 @@ use super::{
     body::RequestBody,
     deadline::Deadline,
     exchange::{Exchange, Stage},
-    expect::UNASKED,
     wire::{Certificates, Wire},
 };
 
@@ -63,7 +62,7 @@ const MAX_UNREAD: u64 = 16 * 1024;
 
 /// Why an exchange gave no answer.
 pub(super) enum Failure {
-    /// No byte was sent, or none of a held body. So the request may be sent on another connection.
+    /// No byte was sent, or the upstream declined the head. So another connection may be tried.
     Unsent(BoxError),
     /// The connection ended after a byte was sent and before any byte of an answer.
     Unanswered(BoxError),
@@ -77,6 +76,8 @@ enum Waited {
     Answered(Result<Response<Incoming>, TrySendError<Request<RequestBody>>>),
     Ended,
     TimedOut,
+    /// The lease expired between the head and a held body.
+    Lapsed,
 }
 
 /// Passes wake-ups on to the task that uses the connection, if there is one.
@@ -156,9 +157,11 @@ impl Link {
             return Err(Failure::Unsent("the request was given to another connection".into()));
         };
         sent.body_mut().send_on(&self.exchange);
-        let holds_body = sent.body().is_held();
+        let mut holds_body = sent.body().is_held();
         self.exchange.begin(gate, holds_body);
-        self.deadline.set(deadline);
+        // A held body leaves after half of the time, so that no timeout leaves a head without it.
+        let halfway = || deadline - deadline.saturating_duration_since(Instant::now()) / 2;
+        self.deadline.set(if holds_body { halfway() } else { deadline });
         let mut written = self.exchange.written();
         let mut answer = pin!(self.sender.try_send_request(sent));
         // Only `drive` makes the answer ready, so it is polled without a waker. Without a waker it
@@ -174,10 +177,19 @@ impl Link {
                 if self.end.is_some() {
                     return Poll::Ready(Waited::Ended);
                 }
-                // Only now, because a final response can follow the 100 in the same read.
-                if !(holds_body && self.exchange.invite()) {
+                if !holds_body {
                     break;
                 }
+                let is_overdue = self.deadline.poll(cx).is_ready();
+                // Only now, because a final response can follow the 100 in the same read.
+                match self.exchange.invite(is_overdue) {
+                    Ok(true) => holds_body = false,
+                    // Not even the head has left.
+                    Ok(false) if is_overdue => return Poll::Ready(Waited::TimedOut),
+                    Ok(false) => return Poll::Pending,
+                    Err(Lapsed) => return Poll::Ready(Waited::Lapsed),
+                }
+                self.deadline.set(deadline);
             }
             if let Some(extension) = extension {
                 let now_written = self.exchange.written();
@@ -204,11 +216,9 @@ impl Link {
                 Some(Err(error)) => Err(self.failure(error)),
                 Some(Ok(())) | None => Err(self.interrupted("the connection ended".into())),
             },
-            Waited::TimedOut if self.exchange.stage() == Stage::Sent => {
+            Waited::Lapsed => Err(self.interrupted(Lapsed.into())),
+            Waited::TimedOut if self.exchange.stage().has_begun() => {
                 Err(Failure::Final(UpstreamError::TimedOut))
-            }
-            Waited::TimedOut if self.exchange.stage() == Stage::Held => {
-                Err(Failure::Final(UpstreamError::NotSent(UNASKED.into())))
             }
             Waited::TimedOut => Err(Failure::Final(UpstreamError::NotSent(
                 "the upstream accepted no bytes in time".into(),
@@ -226,14 +236,12 @@ impl Link {
     /// Decides by what the wire has sent, because hyper's errors don't say it.
     fn interrupted(&self, error: BoxError) -> Failure {
         match self.exchange.stage() {
-            Stage::Idle | Stage::Unsent | Stage::Checked | Stage::Held | Stage::Invited => {
+            Stage::Idle | Stage::Unsent | Stage::Checked | Stage::Declined => {
                 Failure::Unsent(error)
             }
             Stage::Lapsed => Failure::Final(UpstreamError::Lapsed),
-            Stage::Sent if self.exchange.is_answered() => {
-                Failure::Final(UpstreamError::Interrupted(error))
-            }
-            Stage::Sent => Failure::Unanswered(error),
+            Stage::Sent if !self.exchange.is_answered() => Failure::Unanswered(error),
+            Stage::Held | Stage::Sent => Failure::Final(UpstreamError::Interrupted(error)),
             // Sending it again would only be refused again.
             Stage::Refused => Failure::Final(UpstreamError::NotSent(error)),
         }

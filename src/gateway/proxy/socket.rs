@@ -98,8 +98,7 @@ impl Socket {
         } else if inner.stage == Stage::Lapsed {
             return Poll::Ready(Err(io::Error::other(Lapsed)));
         }
-        let opens_gate = is_first && !inner.holds_body || inner.stage == Stage::Invited;
-        if opens_gate
+        if is_first
             && let Some(gate) = &inner.gate
             && let Err(lapsed) = gate.open()
         {
@@ -115,10 +114,8 @@ impl Socket {
         if let Poll::Ready(Ok(count @ 1..)) = written {
             inner.written = inner.written.saturating_add(u64::try_from(count).unwrap_or(u64::MAX));
             inner.is_last |= inner.is_answered;
-            if opens_gate {
-                inner.stage = Stage::Sent;
-            } else if is_first {
-                inner.stage = Stage::Held;
+            if is_first {
+                inner.stage = if inner.holds_body { Stage::Held } else { Stage::Sent };
             }
             if let Some(waiting) = inner.waiting.take() {
                 waiting.wake();
@@ -178,13 +175,10 @@ impl Drop for Socket {
         }
         let Some(gate) = &inner.gate else { return };
         match inner.stage {
-            Stage::Idle | Stage::Sent => {}
-            Stage::Unsent
-            | Stage::Checked
-            | Stage::Held
-            | Stage::Invited
-            | Stage::Lapsed
-            | Stage::Refused => gate.nothing_written(),
+            Stage::Idle | Stage::Held | Stage::Sent => {}
+            Stage::Unsent | Stage::Checked | Stage::Declined | Stage::Lapsed | Stage::Refused => {
+                gate.nothing_written()
+            }
         }
     }
 }

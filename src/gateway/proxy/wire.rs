@@ -282,6 +282,7 @@ impl Read for Wire {
         match &read {
             Poll::Ready(Ok(())) => self.exchange.read(has_bytes)?,
             Poll::Ready(Err(error)) => {
+                self.exchange.read_failed(error);
                 if let Stream::Tls(stream) = &self.stream
                     && is_refusal(stream, error)
                 {

@@ -1,9 +1,6 @@
 //! What the idempotency layer and the proxy share about the sends of one request.
 
-use std::sync::{
-    OnceLock,
-    atomic::{AtomicBool, Ordering},
-};
+use std::sync::OnceLock;
 
 use tokio::time::Instant;
 
@@ -13,7 +10,6 @@ use crate::call::guarantee::Guarantee;
 #[derive(Debug)]
 pub struct Delivery {
     expect_continue: Option<Guarantee>,
-    is_unasked: AtomicBool,
     /// Set by the first send. All sends together get one `request_timeout`.
     deadline: OnceLock<Instant>,
 }
@@ -22,7 +18,7 @@ pub struct Delivery {
 
 impl Delivery {
     pub(crate) fn new(expect_continue: Option<Guarantee>) -> Self {
-        Self { expect_continue, is_unasked: AtomicBool::new(false), deadline: OnceLock::new() }
+        Self { expect_continue, deadline: OnceLock::new() }
     }
 
     /// The deadline of the first send, which is `own` if there was none.
@@ -38,14 +34,5 @@ impl Delivery {
     /// The route's `expect_continue`, unless it is off or suspended.
     pub fn expect_continue(&self) -> Option<&Guarantee> {
         self.expect_continue.as_ref().filter(|it| it.holds())
-    }
-
-    /// Whether the time ran out while the body waited for `100 Continue`.
-    pub(crate) fn is_unasked(&self) -> bool {
-        self.is_unasked.load(Ordering::SeqCst)
-    }
-
-    pub fn set_unasked(&self) {
-        self.is_unasked.store(true, Ordering::SeqCst);
     }
 }

@@ -235,9 +235,8 @@ impl<S> Idempotency<S> {
         let previous = ids.previous.clone();
         let candidate = Candidate::of(&call, &ids, settings);
         let has_receipt = ids.annex.as_ref().is_some_and(|annex| annex.receipt.is_some());
-        let delivery = send::delivery(settings);
-        if let Some(delivery) = &delivery {
-            parts.extensions.insert(Arc::clone(delivery));
+        if let Some(delivery) = send::delivery(settings) {
+            parts.extensions.insert(delivery);
         }
         let Judged { mut verdict, returned } = shared
             .arbiter
@@ -281,11 +280,6 @@ impl<S> Idempotency<S> {
             && settings.receipt_retention().is_some()
         {
             *refusal = refusal.retried();
-        }
-        if let Verdict::Refused(refusal @ Refusal::NotSent { .. }) = verdict
-            && delivery.is_some_and(|it| it.is_unasked())
-        {
-            return refused(&Problem::unasked(refusal));
         }
         Handled::Answered(answer::answer(verdict, settings, &request_id, echoed, room))
     }

@@ -131,21 +131,6 @@ fn not_sent(reason: NotSent, may_have_run: bool) -> Problem {
 // === impl Problem ===
 
 impl Problem {
-    /// The `refusal` of a request whose time ran out while its body waited for `100 Continue`.
-    pub(crate) fn unasked(refusal: Refusal) -> Self {
-        let mut problem = Self::from(refusal);
-        let earlier = match problem.known {
-            Some(KnownOutcome::Unknown) => " An earlier attempt may have been executed.",
-            Some(_) | None => "",
-        };
-        problem.detail = format!(
-            "The upstream did not ask for the body in time, so this request was not sent. It may not \
-             support Expect: 100-continue.{earlier}"
-        )
-        .into();
-        problem
-    }
-
     /// The answer was given once and is not stored.
     pub(crate) fn not_replayable(record: &Record) -> Self {
         let status = record.response.status.as_u16();

@@ -160,11 +160,11 @@ section! {
             Shape::Map(&REFERENCE_NAME, &REFERENCE_SOURCE),
             "Up to 8 named values that show operators which payment a key is. Each comes from a JSON pointer, `query:NAME`, `form:NAME`, `claim:NAME` or `header:NAME`, and has up to 128 bytes. With `key_secret`, they are encrypted. First upgrade all gateways.",
         ).extra() => first.references.clone(),
-        /// Set if the API can't act without the body, which then waits for `100 Continue`.
+        /// Set if the handler fails without the whole body, which then waits for `100 Continue`.
         pub expect_continue: Option<Guarantee> = Field::optional(
             "expect_continue",
             Shape::Flag,
-            "If true, you guarantee that the API can't act on this route without the body. The body then waits for `100 Continue`. A request whose body never left goes to another server, or its key is free.",
+            "If true, you guarantee that the handler fails if the body is missing or cut off. Beware of optional fields. The body then waits for `100 Continue`. A request that the API turns away before that goes to another server, or its key is free.",
         ).extra() => Some(guarantee(rules, route.name, "expect_continue")),
         /// How to ask the upstream about unknown outcomes. Needs `store_key` and `forward_key`.
         pub probe: Option<Arc<probe::Rule>> = Field::optional(
