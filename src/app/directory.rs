@@ -113,8 +113,9 @@ impl admin::Directory for Directory {
     }
 
     fn release_condition(&self, entry: &Entry) -> Option<(&'static str, String)> {
-        let missing = (entry.state == KeyState::Unknown).then(|| self.prober.missing(entry))??;
-        Some((missing.code(), missing.to_string()))
+        let (missing, text) =
+            (entry.state == KeyState::Unknown).then(|| self.prober.missing(entry))??;
+        Some((missing.code(), text))
     }
 
     fn waiters(&self, key: &KeyId) -> usize {

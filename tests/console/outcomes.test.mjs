@@ -149,9 +149,9 @@ test("the page shows what release_after lacks, and a question can then free a ke
   await page.locator("#unknown").getByRole("button", { name: "order-1", exact: true }).click();
   await page.locator("#key").getByText(condition).waitFor();
 
-  await gateway.pay("control");
+  await gateway.pay("control-1");
   const payment = { account: "shop-1", created: Math.ceil(Date.now() / 1000), status: "succeeded" };
-  upstream.finds((/** @type {string} */ path) => (path.includes("control") ? [payment] : []));
+  upstream.finds((/** @type {string} */ path) => (path.includes("control-1") ? [payment] : []));
   await page.getByRole("button", { name: "Ask it now" }).click();
   await page.getByText("It is free now").waitFor();
   await page.getByText("The probe freed the key").waitFor();

@@ -1,5 +1,7 @@
 //! With `release_after`, the probe frees a key that never ran, and no other.
 
+mod searches;
+
 use std::sync::{Arc, Mutex};
 
 use oncegate_testing::{

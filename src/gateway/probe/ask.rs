@@ -10,7 +10,6 @@ use oncegate_core::{
 };
 use oncegate_tower::probe::Rule;
 use tokio::time::timeout;
-use uuid::Uuid;
 
 use super::{
     pace::{Account, Pace},
@@ -24,6 +23,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 const AGENT: HeaderValue =
     HeaderValue::from_static(concat!("oncegate-probe/", env!("CARGO_PKG_VERSION")));
+const NO_CACHE: HeaderValue = HeaderValue::from_static("no-cache");
 const IDENTITY: HeaderValue = HeaderValue::from_static("identity");
 
 /// Asks one upstream, by one rule.
@@ -53,13 +53,7 @@ impl Asker<'_> {
         Ok(())
     }
 
-    /// Asks about a key that doesn't exist. An upstream that ignores the key in the question answers it
-    /// like any other, and then its answers prove nothing.
-    pub(super) async fn ask_for_none(&self) -> Result<Reply, BoxError> {
-        self.ask_once(Uuid::new_v4().to_string().as_bytes()).await
-    }
-
-    async fn ask_once(&self, key: &[u8]) -> Result<Reply, BoxError> {
+    pub(super) async fn ask_once(&self, key: &[u8]) -> Result<Reply, BoxError> {
         let _turn = self.pace.turn(self.account).await?;
         timeout(ANSWER_TIMEOUT, self.exchange(key)).await?
     }
@@ -70,6 +64,7 @@ impl Asker<'_> {
         headers.insert(header::HOST, self.rule.host.clone());
         headers.insert(header::ACCEPT, JSON);
         headers.insert(header::ACCEPT_ENCODING, IDENTITY);
+        headers.insert(header::CACHE_CONTROL, NO_CACHE);
         headers.insert(header::USER_AGENT, AGENT);
         for (name, template) in &self.rule.headers {
             let (places, caller) = (template.scope_headers(), self.caller.into());

@@ -8,7 +8,9 @@
 //! looked at, and takes the key's lock. So it doesn't matter how long a question takes, how many
 //! gateways ask, or what else happens to the key meanwhile.
 
+mod absence;
 mod ask;
+mod filter;
 mod judge;
 mod pace;
 mod question;
@@ -37,10 +39,12 @@ use oncegate_tower::{
     routing::Matcher,
 };
 use parking_lot::Mutex;
+use quick_cache::sync::Cache;
 use tokio::{runtime::Handle, sync::watch};
 
 pub use self::judge::{Condition, Judgement};
 use self::{
+    absence::Doubt,
     pace::{Background, Pace},
     question::{Question, ended},
     route::ProbedRoute,
@@ -65,7 +69,12 @@ struct Inner {
     asking: Mutex<HashMap<KeyId, watch::Receiver<Option<Asked>>>>,
     /// Keys whose sighting the ledger has not stored yet.
     sighted: Mutex<HashSet<KeyId>>,
+    /// Why the last empty result didn't count. Only operators read this.
+    doubts: Cache<KeyId, Doubt>,
 }
+
+/// The keys for which a gateway remembers its doubt.
+const MAX_DOUBTS: usize = 4096;
 
 /// What became of a key after a question.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,6 +128,7 @@ impl Prober {
             routes: Mutex::default(),
             asking: Mutex::default(),
             sighted: Mutex::default(),
+            doubts: Cache::new(MAX_DOUBTS),
         }))
     }
 
@@ -145,14 +155,27 @@ impl Prober {
     }
 
     /// Why the probe doesn't free an unknown key now. `None` if its route has no `release_after`.
-    pub(crate) fn missing(&self, entry: &Entry) -> Option<Missing> {
+    pub(crate) fn missing(&self, entry: &Entry) -> Option<(Missing, String)> {
         let route = self.route(entry, None)?;
-        let is_not_found = entry.probed.is_some_and(|it| it.result == ProbeResult::NotFound);
-        Some(match route.due_since(entry, self.0.clock.wall(), self.secret().as_deref())? {
-            Err(missing) => missing,
-            Ok(_) if is_not_found => Missing::Control,
-            Ok(_) => Missing::NotFound,
-        })
+        let shape = match route.due_since(entry, self.0.clock.wall(), self.secret().as_deref())? {
+            Ok((_, shape)) => shape,
+            Err(held) => return Some(held),
+        };
+        let (missing, more) =
+            match (entry.probed.map(|it| it.result), self.0.doubts.get(&entry.key)) {
+                (Some(ProbeResult::NotFound), _) => {
+                    (Missing::Control, format!(", and whose value has {shape}"))
+                }
+                (Some(ProbeResult::Unusable), Some(doubt)) => {
+                    (Missing::NotFound, format!("; {doubt}"))
+                }
+                // Another gateway may have asked.
+                _ => (
+                    Missing::NotFound,
+                    ": an empty list or a 404, with no cursor and no `Age`".to_owned(),
+                ),
+            };
+        Some((missing, format!("{missing}{more}")))
     }
 
     /// Asks about a key at once, without waiting for its turn in the background.

@@ -35,7 +35,7 @@ impl Question {
         caller: Option<HeaderMap>,
         background: Option<Background>,
     ) -> Asked {
-        let Inner { operator, clock, .. } = &*self.prober.0;
+        let Inner { operator, clock, doubts, .. } = &*self.prober.0;
         let entry = match operator.show(self.key).await {
             Ok(Some(entry)) if entry.state == KeyState::Unknown => entry,
             // An attempt in progress can leave the key unknown again.
@@ -71,7 +71,11 @@ impl Question {
             examined = route.examine(&known, reference, secret).await;
         }
         let may_release = has_control && examined.is_absence();
-        let Examined { mut judgement, is_sighted } = examined;
+        let Examined { mut judgement, is_sighted, doubt } = examined;
+        match doubt {
+            Some(doubt) => doubts.insert(self.key, doubt),
+            None => drop(doubts.remove(&self.key)),
+        }
         let ended_at = entry.begun_at.map_or(entry.since, |begun| begun.max(entry.since));
         judgement.doubt_early_failure(known.now, ended_at.after(route.request_timeout()));
         drop(background);
@@ -109,12 +113,10 @@ impl Question {
     ) -> bool {
         let secret = self.prober.secret();
         let due = route.due_since(entry, known.now, secret.as_deref());
-        let (Some(release), Some(Ok(due)), Some(kind)) =
-            (route.release(), due, route.kind(entry, known.caller))
-        else {
-            return false;
-        };
-        for control in release.controls(&kind, due) {
+        let (Some(release), Some(Ok((due, shape)))) = (route.release(), due) else { return false };
+        let Some(kind) = route.kind(entry, shape) else { return false };
+        let controls = release.controls(&kind, route.same_caller(known, secret.as_deref()), due);
+        for control in controls {
             let begun_at = Some(control.begun_at);
             let wanted = KnownKey { id: Some(control.id), value: &control.key, begun_at, ..*known };
             let Examined { judgement, .. } =

@@ -62,12 +62,7 @@ pub(super) fn operations(
     let operations = match &rule.list {
         None => vec![body],
         Some(list) => {
-            let parent = list.rsplit_once('/').and_then(|(parent, _)| body.pointer(parent));
-            if content::has_link(&reply.headers, "next")
-                || more.and_then(|more| body.pointer(more)).is_some_and(announces_page)
-                || has_more(&body)
-                || parent.is_some_and(has_more)
-            {
+            if has_next_page(reply, &body, list, more) {
                 let detail = "the list has another page; narrow the search, or raise its limit";
                 return Err(unusable(detail.to_owned()));
             }
@@ -84,8 +79,17 @@ pub(super) fn operations(
     }
 }
 
+/// Whether a reply with this `body` has a known sign of another page.
+pub(super) fn has_next_page(reply: &Reply, body: &Json, list: &str, more: Option<&str>) -> bool {
+    let parent = list.rsplit_once('/').and_then(|(parent, _)| body.pointer(parent));
+    content::has_link(&reply.headers, "next")
+        || more.and_then(|more| body.pointer(more)).is_some_and(announces_page)
+        || has_more(body)
+        || parent.is_some_and(has_more)
+}
+
 /// Whether the value at `more` announces another page. In doubt it does.
-fn announces_page(value: &Json) -> bool {
+pub(super) fn announces_page(value: &Json) -> bool {
     match value {
         Json::Null => false,
         Json::Bool(flag) => *flag,

@@ -14,14 +14,16 @@ use oncegate_core::{
 use oncegate_ledger::Entry;
 use oncegate_tower::{
     idempotency::Protection,
-    probe::{Kind, Missing, Release, Rule},
+    probe::{Kind, Missing, Release, Rule, Shape},
 };
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::{
     KnownKey,
+    absence::{Doubt, is_blank},
     ask::Asker,
+    filter,
     judge::{Condition, Judgement, Wanted, judge, shows_operation},
     pace::Pace,
     reply::Reply,
@@ -44,7 +46,12 @@ pub(super) struct Examined {
     pub(super) judgement: Judgement,
     /// Whether the upstream has shown an operation, even one that proves nothing.
     pub(super) is_sighted: bool,
+    /// Why `release_after` doesn't trust an empty result.
+    pub(super) doubt: Option<Doubt>,
 }
+
+/// The condition that keeps the probe from freeing a key, and its text for operators.
+pub(super) type Held = (Missing, String);
 
 /// How long the upstream isn't asked again for a key that doesn't exist.
 const FILTER_TRUST: Duration = Duration::from_mins(1);
@@ -124,36 +131,65 @@ impl ProbedRoute {
         let (name, stored) = (self.rule.target.reference()?, entry.annex().references?);
         let bytes =
             self.id_rules(secret).find_map(|(_, secret)| stored.open(&entry.key, secret))?;
-        References(bytes).get(name).map(str::to_owned)
+        // Older gateways stored this character in place of bytes that are not UTF-8.
+        let is_intact = |value: &&str| !value.contains(char::REPLACEMENT_CHARACTER);
+        References(bytes).get(name).filter(is_intact).map(str::to_owned)
     }
 
     pub(super) fn release(&self) -> Option<&Release> {
         self.settings.probe_options.release.as_deref()
     }
 
-    /// When `release_after` has passed for an unknown key, or why no search can free it now. `None`
-    /// without the setting.
+    /// When `release_after` has passed for an unknown key, with the shape of its value, or why no search
+    /// can free it now. `None` without the setting.
     pub(super) fn due_since(
         &self,
         entry: &Entry,
         now: Timestamp,
         secret: Option<&Secret>,
-    ) -> Option<Result<Timestamp, Missing>> {
+    ) -> Option<Result<(Timestamp, Shape), Held>> {
         let due = self.release()?.due_since(entry, now);
-        let value = match self.rule.target.reference() {
-            Some(_) => self.reference(entry, secret),
-            None => self.stored_key(entry, secret).and_then(|stored| {
-                Some(self.key(&HeaderValue::from_bytes(&stored).ok()?)?.as_str().to_owned())
-            }),
+        let shape = match self.rule.target.reference() {
+            Some(_) => self.reference(entry, secret).map(|it| Shape::of_reference(&it)),
+            None => self.stored_key(entry, secret).map(|it| Shape::of_key(&it)),
         };
-        let is_carried = value.is_some_and(|value| self.rule.target.carries(value.as_bytes()));
-        Some(if is_carried { due } else { Err(Missing::Value) })
+        Some(match (shape, due) {
+            (None, _) => Err((Missing::Value, Missing::Value.to_string())),
+            (Some(Err(why)), Ok(_) | Err(Missing::Time(_))) => {
+                let text =
+                    format!("never, because the API may rewrite the value to search by: {why}");
+                Err((Missing::Value, text))
+            }
+            (Some(_), Err(missing)) => Err((missing, missing.to_string())),
+            (Some(Ok(shape)), Ok(due)) => Ok((due, shape)),
+        })
     }
 
-    /// The kind of request that `entry` is, if its `caller` sends these headers.
-    pub(super) fn kind(&self, entry: &Entry, caller: &HeaderMap) -> Option<Kind> {
+    /// The kind of request that `entry` is, if its value has this `shape`.
+    pub(super) fn kind(&self, entry: &Entry, shape: Shape) -> Option<Kind> {
         let (method, path, _) = entry.request.as_ref()?.line()?;
-        Some(self.release()?.kind(method, path, self.account(caller)))
+        Some(self.release()?.kind(method, path, shape))
+    }
+
+    /// Returns a test of whether a control's scope is that of the key's caller.
+    pub(super) fn same_caller(
+        &self,
+        known: &KnownKey<'_>,
+        secret: Option<&Secret>,
+    ) -> impl Fn(Option<Scope>) -> bool {
+        let (account, key, id) = (self.account(known.caller), self.key(known.value), known.id);
+        let anonymous = Self::scope(&self.settings.scope, None, &HeaderMap::new());
+        move |scope| match (scope.or(anonymous), account, key.as_ref().zip(id)) {
+            (Some(scope), Some(account), _) => scope == account,
+            (Some(scope), None, Some((key, id))) => self.id_rules(secret).any(|(_, secret)| {
+                KeyId::new(secret, &self.settings.namespace, &scope, key).leads_to(id)
+            }),
+            _ => false,
+        }
+    }
+
+    fn more(&self) -> Option<&str> {
+        self.settings.probe_options.more.as_deref()
     }
 
     /// The caller, if the rule asks with the caller's own credentials.
@@ -215,18 +251,27 @@ impl ProbedRoute {
             return unasked("the value to search by is a dot segment");
         }
         let mut replies = Vec::new();
-        let judgement = match asker.ask(spellings, &mut replies).await {
+        let answered = asker.ask(spellings, &mut replies).await;
+        let doubt =
+            self.release().and_then(|_| replies.iter().find_map(|it| Doubt::of(&self.rule, it)));
+        replies.retain(|reply| !is_blank(&self.rule, self.more(), reply));
+        let mut judgement = match answered {
             Ok(()) => {
-                self.verify(&asker, self.judge(known, (&key, spellings), secret, &replies)).await
+                let judgement = self.judge(known, (&key, spellings), secret, &replies);
+                self.verify(&asker, judgement, spellings[spellings.len() - 1]).await
             }
             Err(error) => unanswered(&error),
         };
         let is_sighted = replies.iter().any(|reply| shows_operation(&self.rule, reply, spellings));
-        Examined { judgement, is_sighted }
+        let doubt = doubt.filter(|_| judgement.result == Err(ProbeResult::NotFound));
+        if let Some(doubt) = &doubt {
+            judgement = failed(ProbeResult::Unusable, doubt.to_string());
+        }
+        Examined { judgement, is_sighted, doubt }
     }
 
     /// Checks the conditions that the replies alone don't show.
-    async fn verify(&self, asker: &Asker<'_>, judgement: Judgement) -> Judgement {
+    async fn verify(&self, asker: &Asker<'_>, judgement: Judgement, value: &[u8]) -> Judgement {
         let body = judgement.result.as_ref().map_or(0, |proven| proven.body().len());
         if body as u64 > self.settings.max_stored_body {
             return failed(
@@ -239,7 +284,7 @@ impl ProbedRoute {
         if judgement.conditions.iter().any(|condition| condition.holds == Some(false)) {
             return judgement;
         }
-        self.check_filter(asker, judgement).await
+        self.check_filter(asker, judgement, value).await
     }
 
     fn judge(
@@ -257,46 +302,33 @@ impl ProbedRoute {
             is_caller: &is_caller,
             begun_at: known.begun_at,
             now: known.now,
-            more: self.settings.probe_options.more.as_deref(),
+            more: self.more(),
         };
         judge(&self.rule, replies, &wanted)
     }
 
     /// Trusts the judgement only if the upstream finds nothing for a key that doesn't exist.
-    async fn check_filter(&self, asker: &Asker<'_>, mut judgement: Judgement) -> Judgement {
+    async fn check_filter(
+        &self,
+        asker: &Asker<'_>,
+        mut judgement: Judgement,
+        value: &[u8],
+    ) -> Judgement {
         let filtered_at = || self.filtered_at.lock();
         if filtered_at().is_some_and(|at| at.elapsed() < FILTER_TRUST) {
             return judgement;
         }
-        let reply = match asker.ask_for_none().await {
-            Ok(reply) => reply,
-            Err(error) => {
-                return failed(ProbeResult::Failed, format!("the API didn't answer: {error}"));
+        let (holds, detail) = match filter::check(asker, self.more(), value).await {
+            Ok(()) => {
+                *filtered_at() = Some(Instant::now());
+                (true, "the API finds nothing for a key that doesn't exist".to_owned())
+            }
+            Err((result, detail)) => {
+                judgement.result = Err(result);
+                (false, detail)
             }
         };
-        let (now, more) = (Timestamp::from_millis(0), self.settings.probe_options.more.as_deref());
-        let wanted = Wanted { keys: None, is_caller: &|_| None, begun_at: None, now, more };
-        // An upstream that calls the question invalid has read the key, too.
-        let refuses = matches!(reply.status.as_u16(), 400 | 422);
-        let finds_none = match judge(&self.rule, &[reply], &wanted).result {
-            Err(ProbeResult::Failed) if !refuses => {
-                return failed(ProbeResult::Failed, "the API didn't answer twice".to_owned());
-            }
-            result => refuses || result == Err(ProbeResult::NotFound),
-        };
-        let detail = if finds_none {
-            "the API finds nothing for a key that doesn't exist"
-        } else {
-            "the API finds something for a key that doesn't exist; does `request` filter by key?"
-        };
-        let condition =
-            Condition { name: "filter", holds: Some(finds_none), detail: detail.to_owned() };
-        judgement.conditions.push(condition);
-        if finds_none {
-            *filtered_at() = Some(Instant::now());
-        } else {
-            judgement.result = Err(ProbeResult::Unusable);
-        }
+        judgement.conditions.push(Condition { name: "filter", holds: Some(holds), detail });
         judgement
     }
 
@@ -318,7 +350,11 @@ impl ProbedRoute {
 }
 
 fn unasked(why: &str) -> Examined {
-    Examined { judgement: failed(ProbeResult::Unusable, why.to_owned()), is_sighted: false }
+    Examined {
+        judgement: failed(ProbeResult::Unusable, why.to_owned()),
+        is_sighted: false,
+        doubt: None,
+    }
 }
 
 fn unanswered(error: &BoxError) -> Judgement {

@@ -7,7 +7,7 @@ use oncegate_core::domain::{Clock, References, Scope, StoredKey, Subject};
 use super::Protection;
 use crate::{
     arbiter::{Call, Ids, Verdict},
-    probe::Control,
+    probe::{Control, Shape},
 };
 
 /// A request whose verdict is still open.
@@ -15,29 +15,36 @@ pub(super) struct Candidate {
     control: Control,
     subject: Arc<Subject>,
     caller: Option<Scope>,
+    shape: Shape,
 }
 
 // === impl Candidate ===
 
 impl Candidate {
-    /// `None` if the route has no `release_after`, or if the probe couldn't search for this request.
+    /// `None` if the route has no `release_after`, or if this request's value can vouch for no other.
     pub(super) fn of(call: &Call, ids: &Ids, settings: &Protection) -> Option<Box<Self>> {
         settings.probe_options.release.as_ref()?;
         let rule = settings.probe.as_ref()?;
-        let reference = match (rule.target.reference(), &ids.annex.as_ref()?.references) {
-            (None, _) => None,
-            (Some(name), Some(StoredKey::Plain(all))) => {
-                Some(References(all.to_vec()).get(name)?.into())
-            }
-            (Some(_), _) => return None,
-        };
+        let reference: Option<Box<str>> =
+            match (rule.target.reference(), &ids.annex.as_ref()?.references) {
+                (None, _) => None,
+                (Some(name), Some(StoredKey::Plain(all))) => {
+                    Some(References(all.to_vec()).get(name)?.into())
+                }
+                (Some(_), _) => return None,
+            };
         let (key, begun_at) = (call.stored_key.clone()?, Clock::system().wall());
+        let shape = reference
+            .as_deref()
+            .map_or_else(|| Shape::of_key(key.as_bytes()), Shape::of_reference)
+            .ok()?;
         // The header shares its memory with the connection's buffer.
         let key = http::HeaderValue::from_bytes(key.as_bytes()).ok()?;
         Some(Box::new(Self {
             control: Control { id: call.key, key, reference, begun_at },
             subject: Arc::clone(&call.subject),
-            caller: call.permit.scope().filter(|_| !rule.scope_headers().is_empty()),
+            caller: call.permit.scope(),
+            shape,
         }))
     }
 
@@ -48,8 +55,8 @@ impl Candidate {
             && record.response.status.is_success()
             && record.attempt == 1
         {
-            let kind = release.kind(self.subject.method.as_str(), &self.subject.path, self.caller);
-            release.add(&kind, self.control);
+            let kind = release.kind(self.subject.method.as_str(), &self.subject.path, self.shape);
+            release.add(kind, self.caller, self.control);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The conditions of `release_after`, and the controls that show that a search works.
 //!
-//! A control is a later request of the same kind that has succeeded. If the search finds it, then it
-//! would also find the operation of an unknown key, if there were one.
+//! A control is a later request of the same kind and caller that has succeeded. If the search finds it,
+//! then it would also find the operation of an unknown key, if there were one.
 
 use std::{collections::VecDeque, fmt, sync::Arc, time::Duration};
 
@@ -11,6 +11,7 @@ use oncegate_ledger::Entry;
 use parking_lot::Mutex;
 use quick_cache::sync::Cache;
 
+use super::Shape;
 use crate::routing::{path, pattern::PathPattern};
 
 /// A route's `release_after`, with its controls. A reload starts without any. Only settings are compared.
@@ -22,8 +23,11 @@ pub struct Release {
     longest_attempt: Duration,
     paths: Arc<[PathPattern]>,
     /// The oldest first.
-    controls: Cache<Kind, Arc<Mutex<VecDeque<Control>>>>,
+    controls: Cache<Arc<Group>, Arc<Mutex<VecDeque<Control>>>>,
 }
+
+/// A kind and a caller. A control only replaces those of its own group.
+type Group = (Kind, Option<Scope>);
 
 /// What a control and an unknown key must have in common.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -31,8 +35,7 @@ pub struct Kind {
     method: Box<str>,
     /// The template, or under a prefix the path itself.
     path: Box<str>,
-    /// Set if the probe asks with the caller's own credentials.
-    caller: Option<Scope>,
+    shape: Shape,
 }
 
 /// A request that has completed with a 2xx.
@@ -59,10 +62,10 @@ pub enum Missing {
     NotFound,
 }
 
-/// The kinds of requests for which one route keeps controls.
-const MAX_KINDS: usize = 1024;
+/// The groups for which one route keeps controls.
+const MAX_GROUPS: usize = 4096;
 
-/// The controls of one kind. They are spread over `release_after`, because the newest ones can be
+/// The controls of one group. They are spread over `release_after`, because the newest ones can be
 /// missing from an index that lags.
 const MAX_CONTROLS: u32 = 8;
 
@@ -80,7 +83,7 @@ impl Release {
             source: source.into(),
             longest_attempt,
             paths,
-            controls: Cache::new(MAX_KINDS),
+            controls: Cache::new(MAX_GROUPS),
         }
     }
 
@@ -89,18 +92,19 @@ impl Release {
         Sighting::Unseen(self.source.clone())
     }
 
-    pub fn kind(&self, method: &str, path: &str, caller: Option<Scope>) -> Kind {
+    pub fn kind(&self, method: &str, path: &str, shape: Shape) -> Kind {
         let path = path::decoded(path);
         let template = self.paths.iter().find(|it| it.matches(&path)).filter(|it| !it.is_prefix());
         Kind {
             method: method.into(),
             path: template.map_or(&*path, PathPattern::text).into(),
-            caller,
+            shape,
         }
     }
 
-    pub fn add(&self, kind: &Kind, control: Control) {
-        let controls = self.controls.get_or_insert_with(kind, || Ok::<_, ()>(Arc::default()));
+    pub fn add(&self, kind: Kind, caller: Option<Scope>, control: Control) {
+        let group = Arc::new((kind, caller));
+        let controls = self.controls.get_or_insert_with(&group, || Ok::<_, ()>(Arc::default()));
         let Ok(controls) = controls else { return };
         let mut controls = controls.lock();
         let mut newest = controls.iter().rev().map(|it| it.begun_at);
@@ -118,11 +122,27 @@ impl Release {
         controls.push_back(control);
     }
 
-    /// The oldest and the newest control that began at `since` or later.
-    pub fn controls(&self, kind: &Kind, since: Timestamp) -> Vec<Control> {
-        let Some(controls) = self.controls.get(kind) else { return Vec::new() };
-        let controls = controls.lock();
-        let mut later = controls.iter().filter(|it| it.begun_at >= since).cloned();
+    /// The oldest and the newest control that began at `since` or later, and can vouch for a `kind`.
+    ///
+    /// The ledger doesn't store the caller of a key, so `is_caller` has to try each one.
+    pub fn controls(
+        &self,
+        kind: &Kind,
+        is_caller: impl Fn(Option<Scope>) -> bool,
+        since: Timestamp,
+    ) -> Vec<Control> {
+        let mut later = Vec::new();
+        for (group, controls) in self.controls.iter() {
+            let (own, caller) = &*group;
+            let fits = (&own.method, &own.path) == (&kind.method, &kind.path)
+                && own.shape.covers(kind.shape)
+                && controls.lock().iter().any(|it| it.begun_at >= since);
+            if fits && is_caller(*caller) {
+                later.extend(controls.lock().iter().filter(|it| it.begun_at >= since).cloned());
+            }
+        }
+        later.sort_by_key(|it| it.begun_at);
+        let mut later = later.into_iter();
         [later.next(), later.next_back()].into_iter().flatten().collect()
     }
 
@@ -180,10 +200,10 @@ impl fmt::Display for Missing {
             Self::Untracked => "never, because the key is older than this `release_after` and its search",
             Self::Sighting => "never, because the API has shown an operation for the key",
             Self::Time(due) => return write!(f, "not before {}", due.to_rfc3339()),
-            Self::Value => {
-                "never, because the value to search by is missing, or has symbols that a path can't carry"
+            Self::Value => "never, because the value to search by is missing or unsafe",
+            Self::Control => {
+                "once the search finds a control: a later request of this kind and caller that succeeded"
             }
-            Self::Control => "once the search finds a control: a later request of this kind that succeeded",
             Self::NotFound => "once the search works, and finds nothing for the key",
         })
     }

@@ -20,7 +20,11 @@ impl<'a> Values<'a> {
 
     /// `None` unless there is exactly one scalar. A number keeps its spelling.
     pub(in crate::domain) fn get(&self, source: &KeySource) -> Option<Cow<'a, str>> {
-        let field = |text, name| fields::value(text, name).ok()?.map(Cow::Owned);
+        let field = |text, name| {
+            let value = fields::value(text, name).ok()??;
+            // It replaces bytes that are not UTF-8, so the API may have read another value.
+            (!value.contains(char::REPLACEMENT_CHARACTER)).then_some(Cow::Owned(value))
+        };
         match source {
             KeySource::Json(pointer) => {
                 let Found::Value(json) = self.content.json().ok()?.find(pointer).ok()? else {
