@@ -1,11 +1,12 @@
 // @ts-check
 // Express middleware that records each request in the same transaction as its payment.
 //
-// Create the table in receipts.sql. Add `receipts(pool)` after your authentication and body parser.
+// Run receipts.sql and guards.sql. Add `receipts(pool)` after your authentication and body parser.
 // Set `res.locals.caller` to the caller that the route's `scope` names. If `res.locals.db` is set,
 // handlers must use it for all queries. Read docs/receipt-protocol.md for what they must not do.
 
 const RELEASED = [401, 403, 407, 421, 425, 429];
+const MAX_BODY_BYTES = 2 << 20;
 const CLAIM = "INSERT INTO receipts (caller, receipt) VALUES ($1, $2) ON CONFLICT DO NOTHING";
 const ROW = "WHERE caller = $1 AND receipt = $2";
 
@@ -18,9 +19,18 @@ export const receipts = (pool) => async (req, res, next) => {
   const { writeHead, write, end } = res;
   let db, stored;
   try {
+    // The whole body comes first, or the receipt could keep the response to a part of it.
+    if (isUnread(req) && !(await bufferBody(req))) {
+      return void res.set("Connection", "close").sendStatus(413);
+    }
     // Without a listener, a broken connection ends the process.
     db = res.locals.db = (await pool.connect()).on("error", console.error);
-    stored = await runOnce(db, [res.locals.caller, receipt], () => holdBack(res, next));
+    stored = await runOnce(db, [res.locals.caller, receipt], async () => {
+      const response = await holdBack(res, next);
+      // Node.js discards an unread body when its client hangs up.
+      if (isUnread(req) && !req.socket.readable) throw new Error("the body of the request is lost");
+      return response;
+    });
   } catch (error) {
     console.error(error);
   }
@@ -32,6 +42,31 @@ export const receipts = (pool) => async (req, res, next) => {
   if (stored?.replayed) res.set("Idempotent-Replayed", "true");
   res.status(stored?.status ?? 500).set("Idempotency-Receipt", receipt).end(stored?.body);
 };
+
+/** @type {(req: import("express").Request) => boolean} */
+const isUnread = (req) =>
+  !req.readableEnded && Boolean(Number(req.get("Content-Length")) || req.get("Transfer-Encoding"));
+
+/**
+ * Waits for a body that no parser has read, and leaves it in the stream. Returns whether it fits.
+ * @type {(req: import("express").Request) => Promise<boolean>}
+ */
+const bufferBody = (req) =>
+  new Promise((resolve, reject) => {
+    const chunks = /** @type {Buffer[]} */ ([]);
+    let size = 0;
+    const fail = () => reject(new Error("the body of the request is cut off"));
+    const read = () => {
+      size += req.readableLength;
+      if (req.readableLength) chunks.push(req.read(req.readableLength));
+      if (!req.complete && size <= MAX_BODY_BYTES) return;
+      req.off("readable", read).unshift(Buffer.concat(chunks));
+      resolve(size <= MAX_BODY_BYTES);
+    };
+    if (req.destroyed) fail();
+    else if (req.complete) resolve(true);
+    else req.on("readable", read).on("close", fail);
+  });
 
 /** @type {(db: import("pg").PoolClient, pair: string[], run: () => Promise<Stored>) => Promise<Stored>} */
 const runOnce = async (db, pair, run) => {

@@ -1,6 +1,6 @@
 """Django middleware that records each request in the same transaction as its payment.
 
-Create the table in receipts.sql. List "receipts.middleware" in MIDDLEWARE, after the middleware
+Run receipts.sql and guards.sql. List "receipts.middleware" in MIDDLEWARE, after the middleware
 that sets request.user. Read docs/receipt-protocol.md for what your views must not do.
 """
 
@@ -8,6 +8,7 @@ import json
 import logging
 from collections.abc import Callable
 
+from django.core.exceptions import RequestDataTooBig
 from django.db import connection, transaction
 from django.http import HttpRequest, HttpResponse
 
@@ -28,8 +29,13 @@ def middleware(handler: Handler) -> Handler:
         if not request.user.is_authenticated:
             return HttpResponse(status=401)
         try:
+            # The whole body comes first, or the receipt could keep the response to a part of it.
+            if len(request.body) < int(request.headers.get("Content-Length") or 0):
+                raise EOFError("the body of the request is cut off")
             # The user must be the caller that the route's `scope` names.
             response = run_once(handler, request, [str(request.user.pk), receipt])
+        except RequestDataTooBig:
+            return HttpResponse(status=413)
         except Exception:
             logging.getLogger(__name__).exception("the request with a receipt failed")
             response = HttpResponse(status=500)

@@ -1,6 +1,6 @@
 //! Middleware for axum that records each request in the same transaction as its payment.
 //!
-//! Create the table in `receipts.sql`. Add `from_fn_with_state(database, receipts::middleware)`
+//! Run `receipts.sql` and `guards.sql`. Add `from_fn_with_state(database, receipts::middleware)`
 //! inside your authentication, which inserts a [`Caller`]. If a request has the extension
 //! `Arc<Client>`, its handler must use it for all queries. Read `docs/receipt-protocol.md` for what
 //! handlers must not do.
@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use axum::{
     BoxError, Extension,
-    body::{Body, to_bytes},
-    extract::{Request, State},
+    body::{Body, Bytes, to_bytes},
+    extract::{FromRequest, Request, State},
     http::{HeaderValue, StatusCode},
     middleware::Next,
     response::{IntoResponse, Response},
@@ -37,7 +37,19 @@ pub(crate) async fn middleware(
     let Some(receipt) = request.headers().get("idempotency-receipt").cloned() else {
         return next.run(request).await;
     };
-    let result = run_once(&database, &caller, &receipt, request, next).await;
+    // The whole body comes first, or the receipt could keep the response to a part of it.
+    let (head, body) = request.into_parts();
+    let result = match Bytes::from_request(Request::from_parts(head.clone(), body), &()).await {
+        Ok(body) => {
+            let request = Request::from_parts(head, Body::from(body));
+            run_once(&database, &caller, &receipt, request, next).await
+        }
+        // A `DefaultBodyLimit` outside this middleware sets the limit.
+        Err(error) if error.status() == StatusCode::PAYLOAD_TOO_LARGE => {
+            return error.into_response();
+        }
+        Err(error) => Err(error.into()),
+    };
     let mut response = result.unwrap_or_else(|error| {
         tracing::error!(?error, "the request with a receipt failed");
         StatusCode::INTERNAL_SERVER_ERROR.into_response()
