@@ -8,19 +8,31 @@ pub(crate) mod pool;
 #[cfg(test)]
 mod tests;
 
-use std::{error::Error, io, iter, sync::Arc};
+use std::{error::Error, io, iter, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use http::{HeaderValue, Request, Response, header, uri::Scheme};
+use http::{
+    HeaderValue, Request, Response, Uri, header,
+    uri::{Authority, PathAndQuery, Scheme},
+};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper_rustls::HttpsConnector;
 use hyper_util::{
     client::legacy::{Client, connect::HttpConnector},
-    rt::TokioExecutor,
+    rt::{TokioExecutor, TokioIo},
 };
 use oncegate_core::BoxError;
 use rustls::{ClientConfig, RootCertStore, crypto::aws_lc_rs};
-use tokio::{sync::OnceCell, task::spawn_blocking};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    sync::OnceCell,
+    task::spawn_blocking,
+    time::{sleep, timeout},
+};
+use tower::ServiceExt;
+
+/// How long a server has to react to a hang-up.
+const HANG_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Read for the first `https` request. Plain HTTP also works on a system without CAs.
 static SYSTEM_ROOTS: OnceCell<Arc<RootCertStore>> = OnceCell::const_new();
@@ -42,25 +54,63 @@ pub(crate) async fn send_with(
     mut request: Request<Bytes>,
     max_body: usize,
 ) -> Result<Response<Bytes>, BoxError> {
-    let tls = match tls {
-        Some(tls) => tls,
-        None if request.uri().scheme() == Some(&Scheme::HTTPS) => {
-            trusting(Arc::clone(SYSTEM_ROOTS.get_or_try_init(system_roots).await?))?
-        }
-        None => trusting(Arc::new(RootCertStore::empty()))?,
-    };
-    let mut tcp = HttpConnector::new();
-    tcp.enforce_http(false);
-    tcp.set_nodelay(true);
+    let connector = connector(tls, request.uri()).await?;
     let client = Client::builder(TokioExecutor::new())
         .retry_canceled_requests(false)
         .pool_max_idle_per_host(0)
-        .build(HttpsConnector::from((tcp, tls)));
+        .build(connector);
     request.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
     let response = client.request(request.map(Full::new)).await;
     let (head, body) = response.map_err(|error| root_cause(&error))?.into_parts();
     let body = Limited::new(body, max_body).collect().await?;
     Ok(Response::from_parts(head, body.to_bytes()))
+}
+
+/// Sends a head that announces the request's body, and hangs up after `pause`.
+///
+/// The caller limits the time. Dropping the future closes the connection.
+pub(crate) async fn send_only_head(
+    request: &Request<Bytes>,
+    pause: Duration,
+) -> Result<(), BoxError> {
+    let (url, mut headers) = (request.uri(), request.headers().clone());
+    let host = HeaderValue::from_str(url.authority().map_or("", Authority::as_str))?;
+    headers.entry(header::HOST).or_insert(host);
+    headers.insert(header::CONTENT_LENGTH, request.body().len().into());
+    let path = url.path_and_query().map_or("/", PathAndQuery::as_str);
+    let mut head = format!("{} {path} HTTP/1.1\r\n", request.method()).into_bytes();
+    for (name, value) in &headers {
+        head.extend([name.as_str().as_bytes(), b": ", value.as_bytes(), b"\r\n"].concat());
+    }
+    head.extend(b"\r\n");
+    let mut stream = TokioIo::new(connector(None, url).await?.oneshot(url.clone()).await?);
+    stream.write_all(&head).await?;
+    stream.flush().await?;
+    sleep(pause).await;
+    // The server may have closed first. Its response or its close shows that it has seen the head.
+    drop(stream.shutdown().await);
+    drop(timeout(HANG_UP_TIMEOUT, stream.read_u8()).await);
+    Ok(())
+}
+
+async fn connector(
+    tls: Option<Arc<ClientConfig>>,
+    url: &Uri,
+) -> Result<HttpsConnector<HttpConnector>, BoxError> {
+    let tls = match tls {
+        Some(tls) => tls,
+        None if url.scheme() == Some(&Scheme::HTTPS) => system_tls().await?,
+        None => trusting(Arc::new(RootCertStore::empty()))?,
+    };
+    let mut tcp = HttpConnector::new();
+    tcp.enforce_http(false);
+    tcp.set_nodelay(true);
+    Ok(HttpsConnector::from((tcp, tls)))
+}
+
+/// Returns settings that trust the CAs of the system.
+pub(crate) async fn system_tls() -> Result<Arc<ClientConfig>, BoxError> {
+    Ok(trusting(Arc::clone(SYSTEM_ROOTS.get_or_try_init(system_roots).await?))?)
 }
 
 fn trusting(roots: Arc<RootCertStore>) -> Result<Arc<ClientConfig>, rustls::Error> {

@@ -11,18 +11,23 @@ use std::{
 
 use oncegate_testing::{Fault, Home, ReceiptApi, Received, Script, Upstream, answer, run};
 
+const REQUEST: &str = "\u{feff}POST /pay HTTP/1.1\r\nX-Api-Key: hidden\r\n\r\norder={unique}\r\n";
+
 async fn verify(api: SocketAddr, flags: &[&str]) -> (i32, String) {
+    let (code, text) = verify_file(api, REQUEST, flags).await;
+    assert!(text.starts_with("sending real requests"), "{text}");
+    (code, text)
+}
+
+async fn verify_file(api: SocketAddr, request: &str, flags: &[&str]) -> (i32, String) {
     let home = Home::new();
-    home.save(
-        "pay.http",
-        "\u{feff}POST /pay HTTP/1.1\r\nX-Api-Key: hidden\r\n\r\norder={unique}\r\n",
-    );
+    home.save("pay.http", request);
     let (url, file) = (format!("http://{api}"), home.path().join("pay.http"));
     let done =
         run(&[&["receipts", "verify", &url, "--request", file.to_str().unwrap()], flags].concat())
             .await;
     let text = String::from_utf8([done.stderr, done.stdout].concat()).unwrap();
-    assert!(text.starts_with("sending real requests") && !text.contains("hidden"), "{text}");
+    assert!(!text.contains("hidden"), "{text}");
     (done.status.code().unwrap(), text)
 }
 
@@ -37,6 +42,69 @@ async fn a_middleware_that_works_passes_with_four_payments() {
     let (code, text) = verify(api.upstream.address, &[]).await;
     assert_eq!((code, text.matches("\nok ").count(), api.rows()), (0, 5, 4), "{text}");
     assert_eq!(api.upstream.last().body.len(), "order=".len() + 16);
+    assert!(text.lines().last().unwrap().contains("not proven"), "{text}");
+}
+
+#[tokio::test]
+async fn a_file_is_read_as_editors_mean_it() {
+    let form = "POST /pay\nContent-Type: application/x-www-form-urlencoded\n\na = 1 &\nb=2\n&c=3\n";
+    for (file, target, body) in [
+        ("POST /pay\n\na=1\n\n###\n", "/pay", "a=1"),
+        ("// Pay\nPOST /pay // now\n// A: {{b}}\n\n{}\n\n// Done\n### Next\n# Later", "/pay", "{}"),
+        ("POST /pay?to=J Ö&a=1 HTTP/1.1\n", "/pay?to=J%20%C3%96&a=1", ""),
+        ("POST /pay\n  ?a=1\n  # &b=2\n  &c=3 HTTP/1.1\n", "/pay?a=1&c=3", ""),
+        ("POST /pay\nContent-Type: text/plain\n\n# 1\n> 2\n", "/pay", "# 1\n> 2"),
+        (form, "/pay", "a=1&b=2&c=3"),
+    ] {
+        let api = ReceiptApi::start();
+        let (code, text) = verify_file(api.upstream.address, file, &[]).await;
+        assert_eq!(code, 0, "{file}: {text}");
+        let last = api.upstream.last();
+        assert_eq!(last.target, target);
+        assert_eq!(last.body, body.as_bytes(), "{file}");
+    }
+}
+
+#[tokio::test]
+async fn what_only_an_editor_can_send_is_refused_by_name() {
+    let headers: Vec<_> = (0..30_000).map(|number| format!("h{number}: hidden\n")).collect();
+    let api = ReceiptApi::start();
+    for (rest, wanted) in [
+        ("\n{}\n\n> {%\nhidden\n%}", "line 5: scripts"),
+        ("\n{}\n> hidden.js", "line 4: scripts"),
+        ("\n{}\n>> hidden.json", "line 4: files for responses"),
+        ("\n< ./hidden.json", "line 3: a body from another file"),
+        ("X-Api-Key: {{hidden}}", "line 2: variables"),
+        ("\n###\nPOST /hidden", "line 4: a second request"),
+        (headers.concat().as_str(), "at most 1000 headers"),
+    ] {
+        let (code, text) =
+            verify_file(api.upstream.address, &format!("POST /pay\n{rest}"), &[]).await;
+        assert!(code == 2 && text.contains(wanted) && api.rows() == 0, "{text}");
+    }
+}
+
+#[tokio::test]
+async fn a_wrong_command_or_database_fails_before_the_first_payment() {
+    let api = ReceiptApi::start();
+    for (flags, exit, wanted) in [
+        (["--count", "echo hidden"], 1, "one whole number"),
+        (["--count", "echo 1; exit 3"], 1, "exit status: 3"),
+        (["--count", "yes hidden"], 1, "more than 4096 bytes"),
+        (["--prepare", "true"], 1, "printed nothing"),
+        (["--prepare", "echo hidden; echo 2"], 1, "several lines"),
+        (["--database", "mysql://shop:hidden@/shop"], 2, "write a URL like"),
+    ] {
+        let (code, text) = verify_file(api.upstream.address, REQUEST, &flags).await;
+        assert!(code == exit && text.contains(wanted) && api.rows() == 0, "{text}");
+    }
+}
+
+#[tokio::test]
+async fn a_count_that_never_changes_proves_nothing() {
+    let api = ReceiptApi::start();
+    let (code, text) = verify(api.upstream.address, &["--count", "echo 7"]).await;
+    assert!(code == 1 && text.contains("not proven: a request does not change"), "{text}");
 }
 
 #[tokio::test]

@@ -14,6 +14,7 @@ Stage = Literal["written", "committing"]
 
 PORT = int(os.environ["ONCEGATE_PG_PORT"]) + 1
 SCHEMA = [ROOT / "examples/receipts/receipts.sql", ROOT / "tests/week/apps/payments.sql"]
+GUARDS = ROOT / "examples/receipts/guards.sql"
 BLOCKED = "SELECT count(*) FROM pg_locks WHERE NOT granted AND %s = ANY(pg_blocking_pids(pid))"
 
 
@@ -30,6 +31,7 @@ class Database:
 
     def __init__(self, name: str) -> None:
         self.name = name
+        self.url = f"postgres://postgres@127.0.0.1:{PORT}/{name}"
         self.env = {
             "PGHOST": "127.0.0.1",
             "PGPORT": str(PORT),

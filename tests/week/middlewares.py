@@ -2,15 +2,18 @@
 
 import os
 import secrets
+import socket
 import subprocess
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from typing import ClassVar
 
-from database import SCHEMA, Database, Stage
+import psycopg
+from database import GUARDS, SCHEMA, Database, Stage
 from processes import (
     FIRST_PORT,
     PATIENCE_SECONDS,
+    ROOT,
     WORK,
     Server,
     application,
@@ -20,7 +23,7 @@ from processes import (
 from wire import Response, send
 
 WAITING = "SELECT count(*) FROM pg_locks WHERE NOT granted AND locktype = 'transactionid'"
-REQUEST = """POST /v1/payments HTTP/1.1
+REQUEST = """POST %s HTTP/1.1
 X-Account: shop-1
 Content-Type: application/json
 
@@ -30,12 +33,15 @@ Content-Type: application/json
 class Application(unittest.TestCase):
     kind: ClassVar[str]
     env: ClassVar[dict[str, str]] = {}
+    has_guards: ClassVar[bool] = False
     database: ClassVar[Database]
     server: ClassVar[Server]
 
     @classmethod
     def setUpClass(cls) -> None:
         cls.database = Database(cls.__name__)
+        if cls.has_guards:
+            cls.database.query(GUARDS.read_text())
         # Ten duplicates must be able to wait at once.
         env = cls.database.env | cls.env | {"GUNICORN_CMD_ARGS": "--threads=12"}
         cls.server = cls.enterClassContext(application(cls.kind, FIRST_PORT, env))
@@ -49,12 +55,17 @@ class Application(unittest.TestCase):
         query = "SELECT id FROM payments WHERE reference = %s ORDER BY id"
         return [number for (number,) in self.database.query(query, self.reference)]
 
-    def verify(self) -> subprocess.CompletedProcess[str]:
+    def verify(self, *flags: str, path: str = "/v1/payments") -> subprocess.CompletedProcess[str]:
         file = WORK / "request.txt"
-        file.write_text(REQUEST % self.reference)
+        file.write_text(REQUEST % (path, self.reference))
         url = f"http://127.0.0.1:{self.server.port}"
         command = [os.environ["ONCEGATE_BIN"], "receipts", "verify", url, "--request", str(file)]
-        return subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+        command += flags
+        return subprocess.run(command, capture_output=True, text=True, timeout=2 * PATIENCE_SECONDS)
+
+    def assert_ends(self, result: subprocess.CompletedProcess[str], code: int, line: str) -> None:
+        self.assertEqual(result.returncode, code, result.stdout + result.stderr)
+        self.assertRegex(result.stdout.splitlines()[-1], line)
 
 
 class Middleware(Application):
@@ -109,12 +120,6 @@ class Middleware(Application):
             self.assert_replays(first, other)
         self.assert_paid_once(first)
 
-    def test_another_user_with_the_same_value_gets_its_own_payment(self) -> None:
-        first, second = self.pay("shop-1"), self.pay("shop-2")
-        self.assertEqual(self.payments(), [first.json()["id"], second.json()["id"]])
-        self.assert_replays(first, self.pay("shop-1"))
-        self.assert_replays(second, self.pay("shop-2"))
-
     def test_a_request_without_the_header_passes_through(self) -> None:
         order = {"reference": self.reference, "amount": 1999}
         for _ in range(2):
@@ -149,11 +154,6 @@ class Middleware(Application):
         self.assertNotIn("Location", first.result().headers)
         self.assert_paid_once(self.pay())
 
-    def test_a_receipt_without_a_response_never_runs_again(self) -> None:
-        # A handler that commits by itself can leave such a row.
-        self.database.query("INSERT INTO receipts VALUES ('shop-1', %s)", self.receipt)
-        self.assertEqual((self.pay().status, self.payments()), (500, []))
-
     def test_a_duplicate_that_waits_too_long_gets_a_500(self) -> None:
         with self.database.hold("written", self.reference) as held:
             first = self.threads.submit(self.pay)
@@ -183,21 +183,161 @@ class Middleware(Application):
             self.database.query(text[text.index("DELETE FROM") :])
             self.assertEqual(self.receipts(), left)
 
+    def test_a_body_that_is_cut_off_keeps_nothing(self) -> None:
+        head = "POST /v1/payments HTTP/1.1\r\nHost: shop\r\nX-Account: shop-1\r\n"
+        head += "Content-Type: application/json\r\nContent-Length: 500\r\n"
+        head += f"Idempotency-Receipt: {self.receipt}\r\n\r\n"
+        for part in ["", '{"reference": "%s", "amount": 1}' % self.reference]:
+            with socket.create_connection(("127.0.0.1", self.server.port), PATIENCE_SECONDS) as api:
+                api.sendall((head + part).encode())
+                api.shutdown(socket.SHUT_WR)
+                api.recv(1)
+            self.assertEqual((self.payments(), self.receipts()), ([], []))
+        self.assert_paid_once(self.pay())
+
     def test_verify_accepts_it(self) -> None:
-        result = self.verify()
-        self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
+        self.assert_ends(self.verify(), 0, "^warn +not proven")
 
 
-class Django(Middleware):
+class Unguarded(Middleware):
+    def test_another_user_with_the_same_value_gets_its_own_payment(self) -> None:
+        first, second = self.pay("shop-1"), self.pay("shop-2")
+        self.assertEqual(self.payments(), [first.json()["id"], second.json()["id"]])
+        self.assert_replays(first, self.pay("shop-1"))
+        self.assert_replays(second, self.pay("shop-2"))
+
+    def test_a_receipt_without_a_response_never_runs_again(self) -> None:
+        # A handler that commits by itself can leave such a row.
+        self.database.query("INSERT INTO receipts VALUES ('shop-1', %s)", self.receipt)
+        self.assertEqual((self.pay().status, self.payments()), (500, []))
+
+    def test_verify_asks_for_the_guards(self) -> None:
+        self.assert_ends(self.verify("--database", self.database.url), 1, "not proven.*guards.sql")
+
+
+class Guarded(Middleware):
+    has_guards = True
+
+    def test_another_user_with_the_same_value_gets_a_500(self) -> None:
+        first = self.pay("shop-1")
+        self.assertEqual(self.pay("shop-2").status, 500)
+        self.assert_paid_once(first)
+
+    def test_duplicates_that_race_for_both_indexes_get_one_response(self) -> None:
+        for _ in range(10):
+            self.receipt, self.reference = secrets.token_hex(32), secrets.token_hex(8)
+            responses = list(self.threads.map(self.pay, ["shop-1"] * 10))
+            self.assertEqual(len({it.body for it in responses}), 1)
+            self.assert_paid_once(responses[0])
+
+    def test_the_guards_can_run_again(self) -> None:
+        first = self.pay()
+        self.database.query(GUARDS.read_text())
+        self.assert_replays(first, self.pay())
+
+    def test_a_guarded_table_takes_only_writes_of_receipts_and_jobs(self) -> None:
+        (line,) = [it for it in GUARDS.read_text().splitlines() if "TRIGGER guard" in it]
+        self.database.query(line.removeprefix("--"))
+        self.addCleanup(self.database.query, "DROP TRIGGER guard ON payments")
+        self.assert_paid_once(self.pay())
+        with self.assertRaisesRegex(psycopg.Error, "outside the transaction"):
+            self.database.query("DELETE FROM payments")
+        self.database.query("SET LOCAL oncegate.receipt = 'job'; DELETE FROM payments")
+        self.assertEqual(self.payments(), [])
+
+    def test_verify_proves_it(self) -> None:
+        self.assert_ends(self.verify("--database", self.database.url), 0, "^ok +proven")
+        self.assertEqual(len(self.payments()), 37)
+
+
+class Django(Unguarded):
     kind = "Django"
 
 
-class Express(Middleware):
+class Express(Unguarded):
     kind = "Express"
 
 
-class Axum(Middleware):
+class Axum(Unguarded):
     kind = "axum"
+
+
+class GuardedDjango(Guarded):
+    kind = "Django"
+
+
+class GuardedExpress(Guarded):
+    kind = "Express"
+
+
+class GuardedAxum(Guarded):
+    kind = "axum"
+
+
+class Checkout(Application):
+    kind = "checkout"
+    has_guards = True
+    # This role has no rights on the sequence of the drill.
+    env = {"PGUSER": "checkout"}
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.database.query("""
+            CREATE TABLE baskets (id serial);
+            CREATE TABLE "Balance" AS SELECT 0 AS t;
+            CREATE ROLE checkout LOGIN;
+            GRANT ALL ON receipts, payments, payments_id_seq, baskets, "Balance" TO checkout""")
+
+    def prove(self, path: str, *flags: str) -> subprocess.CompletedProcess[str]:
+        count = f"curl -sf --noproxy '*' http://127.0.0.1:{self.server.port}/charges"
+        return self.verify("--database", self.database.url, "--count", count, *flags, path=path)
+
+    def test_a_sound_handler_passes(self) -> None:
+        before = send(self.server.port, "GET", "/charges").json()
+        self.assert_ends(self.prove("/sound"), 0, "^ok +proven")
+        charges = send(self.server.port, "GET", "/charges").json() - before
+        self.assertEqual((len(self.payments()), charges), (37, 37))
+
+    def test_each_faulty_handler_fails_at_its_step(self) -> None:
+        for path, line in [
+            ("/other-connection", r"drill .*\(public.payments \+1\)"),
+            ("/other-update", r"drill .*\(public.Balance updated\)"),
+            ("/key-from-row", r"retry .*count \+2\) instead of .*count \+1"),
+            ("/parameter-from-row", "retry .*400"),
+            ("/stores-400", "only a head .*400"),
+            ("/optional-body", "only a head .*ran without the body"),
+        ]:
+            with self.subTest(path):
+                self.assert_ends(self.prove(path), 1, f"^FAIL +{line}")
+
+    def test_a_shared_pool_that_hangs_fails(self) -> None:
+        self.addCleanup(self.server.start_again)
+        self.addCleanup(self.server.kill)
+        self.assert_ends(self.prove("/shared-pool"), 1, "^FAIL +parallel .*no response")
+
+    def test_a_handler_that_commits_by_itself_pays_nothing(self) -> None:
+        self.assert_ends(self.prove("/commits"), 1, "500")
+        self.assertEqual(self.payments(), [])
+
+    def test_an_ignored_table_can_change(self) -> None:
+        self.assert_ends(self.prove("/other-update", "--ignore-table", "Balance"), 0, "^ok +proven")
+
+    def test_prepare_gives_each_receipt_a_basket(self) -> None:
+        self.reference = "{unique}"
+        insert = "INSERT INTO baskets DEFAULT VALUES RETURNING id"
+        prepare = f"'{ROOT}/tests/servers/postgres.sh' sql 1 '{insert}' {self.database.name}"
+        self.assert_ends(self.prove("/basket", "--prepare", prepare), 0, "^ok +proven")
+        self.assertEqual(self.database.query("TABLE baskets"), [])
+
+    def test_the_wrong_database_proves_nothing(self) -> None:
+        result = self.verify("--database", Database("unused").url, path="/other-connection")
+        self.assert_ends(result, 1, "not proven: a request changes no table")
+
+    def test_a_later_parser_gets_a_long_body(self) -> None:
+        order = {"note": "x" * 90_000, "reference": self.reference}
+        send(self.server.port, "POST", "/sound", {"Idempotency-Receipt": self.receipt}, order)
+        self.assertEqual(len(self.payments()), 1)
 
 
 class WithoutMiddleware(Application):
@@ -210,13 +350,14 @@ class WithoutMiddleware(Application):
         self.assertTrue(self.payments(), "the command did not reach the application")
 
 
-# It has no application, so unittest must not find it.
-del Middleware
+# They have no application, so unittest must not find them.
+del Middleware, Unguarded, Guarded
 
 if __name__ == "__main__":
     exit_on_sigterm()
     try:
         unittest.main()
     finally:
-        for case in Django, Express, Axum, WithoutMiddleware:
+        guarded = GuardedDjango, GuardedExpress, GuardedAxum, Checkout
+        for case in Django, Express, Axum, WithoutMiddleware, *guarded:
             case.doClassCleanups()

@@ -102,7 +102,7 @@ class Server:
 
 
 def application(kind: str, port: int, env: dict[str, str]) -> Server:
-    """Returns a server of the payment application. `kind` is Django, Express or axum."""
+    """Returns a server of an application. `kind` is Django, Express, axum or checkout."""
     apps = WORK / "tests/week/apps"
     gunicorn = [sys.executable, "-m", "gunicorn", "payments:application", "--preload"]
     gunicorn += [f"--bind=127.0.0.1:{port}", "--no-control-socket"]
@@ -110,6 +110,7 @@ def application(kind: str, port: int, env: dict[str, str]) -> Server:
     commands = {
         "Django": gunicorn,
         "Express": ["node", str(apps / "payments.mjs")],
+        "checkout": ["node", str(apps / "checkout.mjs")],
         "axum": [os.environ["ONCEGATE_EXAMPLE_BIN"]],
     }
     url = "postgres://{PGUSER}@{PGHOST}:{PGPORT}/{PGDATABASE}?application_name=".format_map(env)

@@ -1,16 +1,25 @@
 //! Runs `oncegate receipts verify`, which tests the receipt middleware of an API.
 
+mod call;
 mod checks;
+mod database;
+mod effects;
+mod http_file;
+mod proof;
 mod sample;
+mod shell;
 
-use std::path::PathBuf;
+use std::{path::PathBuf, time::Duration};
 
 use clap::Subcommand;
 use http::Uri;
 
 pub(super) use self::checks::verify;
-use self::sample::Sample;
+use self::{database::Database, sample::Sample};
 use super::keys::{Failed, input};
+
+/// For one response, one command, or one reading of the database.
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Receipts {
@@ -19,6 +28,10 @@ pub(super) enum Receipts {
     /// Sends a request twice, ten times at once, and with a hang-up and a retry. Each time the API must
     /// repeat the receipt, and give equal responses. With another receipt, the request must run again.
     /// So it runs four times in all.
+    ///
+    /// Only `--database` or `--count` prove that a payment runs once. With them, the command also forces a
+    /// rollback, sends a head without its body, and sends 30 receipts at once. That needs `guards.sql` in
+    /// the API's database, and makes up to 37 payments in all.
     ///
     /// Exits with 0 if the middleware works, 1 if it doesn't, 2 if the command line or the file is wrong.
     Verify {
@@ -33,6 +46,20 @@ pub(super) enum Receipts {
         /// read do that.
         #[arg(long)]
         repeatable_read: bool,
+        /// Compare the tables of the API's PostgreSQL database, like `postgres://user@127.0.0.1/shop`.
+        /// `PGPASSWORD` can have the password. For TLS, add `?sslmode=require`.
+        #[arg(long, value_name = "URL")]
+        database: Option<String>,
+        /// Don't compare this table, such as a log of requests. Can be repeated.
+        #[arg(long, value_name = "TABLE", requires = "database")]
+        ignore_table: Vec<String>,
+        /// A shell command that prints a number of effects, such as the charges in a provider's sandbox.
+        #[arg(long, value_name = "COMMAND")]
+        count: Option<String>,
+        /// A shell command that prints the value of `{unique}`, such as the id of a new basket. It runs
+        /// once for each receipt.
+        #[arg(long, value_name = "COMMAND")]
+        prepare: Option<String>,
     },
 }
 
@@ -40,6 +67,9 @@ pub(super) enum Receipts {
 pub(super) struct Plan {
     sample: Sample,
     allows_failed_duplicates: bool,
+    database: Option<Database>,
+    count: Option<String>,
+    prepare: Option<String>,
 }
 
 fn url(text: &str) -> Result<Uri, &'static str> {
@@ -59,12 +89,25 @@ fn url(text: &str) -> Result<Uri, &'static str> {
 impl Receipts {
     /// Reads the file. No error contains a value from it.
     pub(super) fn plan(&self) -> Result<Plan, String> {
-        let Self::Verify { url, request, repeatable_read } = self;
+        let Self::Verify { url, request, repeatable_read, database, ignore_table, count, prepare } =
+            self;
         let text =
             input::text(request).map_err(|(Failed::Usage(text) | Failed::Refused(text))| text)?;
         let sample =
             Sample::read(url, &text).map_err(|wrong| format!("{}: {wrong}", request.display()))?;
-        Ok(Plan { sample, allows_failed_duplicates: *repeatable_read })
+        if prepare.is_some() && !sample.has_unique() {
+            return Err(format!(
+                "{}: write `{{unique}}` where the value from --prepare belongs",
+                request.display()
+            ));
+        }
+        Ok(Plan {
+            sample,
+            allows_failed_duplicates: *repeatable_read,
+            database: database.as_ref().map(|url| Database::new(url, ignore_table)).transpose()?,
+            count: count.clone(),
+            prepare: prepare.clone(),
+        })
     }
 }
 
@@ -72,6 +115,11 @@ impl Receipts {
 
 impl Plan {
     pub(super) fn notice(&self) -> String {
-        format!("sending real requests to {}; it runs four of them\n", self.sample.server())
+        let runs = if self.counts_effects() { "up to 37" } else { "four" };
+        format!("sending real requests to {}; it runs {runs} of them\n", self.sample.server())
+    }
+
+    fn counts_effects(&self) -> bool {
+        self.database.is_some() || self.count.is_some()
     }
 }

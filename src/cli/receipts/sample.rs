@@ -4,6 +4,10 @@ use bytes::Bytes;
 use http::{Method, Request, Uri, header};
 use oncegate_core::domain::Receipt;
 
+use super::http_file::{self, is_comment};
+
+const MAX_HEADERS: usize = 1000;
+
 /// Becomes another text for each receipt, for APIs that refuse an order twice.
 const UNIQUE: &str = "{unique}";
 
@@ -23,26 +27,48 @@ impl Sample {
         // Lines can also end with a carriage return alone.
         let text = if text.contains('\n') { text.to_owned() } else { text.replace('\r', "\n") };
         let sample = Self { server, text };
-        sample.with(&"0".repeat(64)).map(|_| sample)
+        sample.with(&"0".repeat(64), None).map(|_| sample)
     }
 
     pub(super) fn server(&self) -> &str {
         &self.server
     }
 
-    /// `receipt` has 64 hex digits.
-    pub(super) fn with(&self, receipt: &str) -> Result<Request<Bytes>, String> {
-        let unique = &receipt[..16];
-        let text = self.text.replace(UNIQUE, unique);
-        let mut lines = (1..).zip(text.split_inclusive('\n'));
-        let is_comment = |line: &str| line.trim_start().starts_with('#');
-        let first = lines.find(|(_, line)| !line.trim().is_empty() && !is_comment(line));
-        let (number, first) = first.unwrap_or((1, ""));
-        let mut request = self.request_line(first).ok_or_else(|| {
+    pub(super) fn has_unique(&self) -> bool {
+        self.text.contains(UNIQUE)
+    }
+
+    /// `receipt` has 64 hex digits. `prepared` replaces `{unique}`.
+    pub(super) fn with(
+        &self,
+        receipt: &str,
+        prepared: Option<&str>,
+    ) -> Result<Request<Bytes>, String> {
+        // All drills have the same beginning.
+        let unique = &receipt[48..];
+        let mut lines = http_file::request(&self.text)?
+            .into_iter()
+            .map(|(number, line)| (number, line.replace(UNIQUE, prepared.unwrap_or(unique))))
+            .peekable();
+        let (number, first) = lines.next().unwrap_or((1, String::new()));
+        let (method, url) = first.trim().split_once([' ', '\t']).unwrap_or_default();
+        let mut url = http_file::url_part(url);
+        let continues = |line: &str| line.trim_start().starts_with(['?', '&', '/', '#']);
+        while let Some((_, line)) = lines.next_if(|(_, line)| continues(line)) {
+            if !is_comment(&line) {
+                url.push_str(&http_file::url_part(&line));
+            }
+        }
+        let mut request = self.request_line(method, &url).ok_or_else(|| {
             format!("line {number}: write a method and a path first, like `POST /v1/charges`")
         })?;
         let head = lines.by_ref().take_while(|(_, line)| !line.trim().is_empty());
         for (number, line) in head.filter(|(_, line)| !is_comment(line)) {
+            if request.headers().len() == MAX_HEADERS {
+                return Err(format!(
+                    "line {number}: a request can have at most {MAX_HEADERS} headers"
+                ));
+            }
             let header = line.split_once(':').and_then(|(name, value)| {
                 Some((name.trim().parse::<header::HeaderName>().ok()?, value.trim().parse().ok()?))
             });
@@ -51,9 +77,10 @@ impl Sample {
             })?;
             request.headers_mut().append(name, value);
         }
-        // Editors end a file with a line break, which would become a part of a form's last value.
-        let body: String = lines.map(|(_, line)| line).collect();
-        *request.body_mut() = body.trim_end_matches(['\r', '\n']).to_owned().into();
+        let content_type = request.headers().get(header::CONTENT_TYPE);
+        let content_type = content_type.map(header::HeaderValue::as_bytes).unwrap_or_default();
+        let body = http_file::body(lines.map(|(_, line)| line), content_type);
+        *request.body_mut() = body.into();
         let headers = request.headers_mut();
         for name in [header::CONTENT_LENGTH, header::TRANSFER_ENCODING, header::EXPECT] {
             headers.remove(name);
@@ -68,10 +95,9 @@ impl Sample {
     }
 
     /// A URL in the line only gives its path, so that no request goes to another server.
-    fn request_line(&self, line: &str) -> Option<Request<Bytes>> {
-        let mut words = line.split_whitespace();
-        let method: Method = words.next()?.to_ascii_uppercase().parse().ok()?;
-        let target: Uri = words.next()?.parse().ok()?;
+    fn request_line(&self, method: &str, url: &str) -> Option<Request<Bytes>> {
+        let method: Method = method.to_ascii_uppercase().parse().ok()?;
+        let target: Uri = url.parse().ok()?;
         let path = target.path_and_query().filter(|it| it.as_str().starts_with('/'))?;
         Request::builder()
             .method(method)
@@ -87,7 +113,7 @@ mod tests {
 
     fn read(text: &str) -> Result<Request<Bytes>, String> {
         Sample::read(&Uri::from_static("http://127.0.0.1:9/api/"), text.as_bytes())?
-            .with(&"ab".repeat(32))
+            .with(&"ab".repeat(32), None)
     }
 
     #[test]
