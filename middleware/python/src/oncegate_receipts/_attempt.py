@@ -1,0 +1,171 @@
+"""Runs the receipt protocol on one DB-API connection, for all frameworks."""
+
+import json
+import logging
+import re
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import Any, NoReturn
+
+from ._statements import Kind, classify
+
+LOG = logging.getLogger("oncegate_receipts")
+RECEIPT = re.compile(r"[0-9a-f]{64}")
+RELEASED = {401, 403, 407, 421, 425, 429}
+MAX_BODY_BYTES = 16 * 1024 * 1024
+# Each open savepoint with writes holds a lock. Releasing them in batches saves round trips.
+MAX_SAVEPOINTS = 16
+
+# `needs_index` inserts nothing, but fails without the unique index. The real insert names no
+# index, because a duplicate can hit the primary key first. It waits up to 5 seconds for another
+# attempt, and then restores the application's lock timeout.
+CLAIM = """
+WITH needs_index AS (
+    INSERT INTO receipts (caller, receipt) SELECT '', '' WHERE false
+    ON CONFLICT (receipt) DO NOTHING
+), usual AS MATERIALIZED (SELECT current_setting('lock_timeout') AS timeout)
+INSERT INTO receipts (caller, receipt)
+SELECT $1::text, $2::text FROM usual WHERE timeout || set_config('lock_timeout', '5s', true) <> ''
+ON CONFLICT DO NOTHING
+RETURNING set_config('lock_timeout', (SELECT timeout FROM usual), true)
+"""
+LOAD = "SELECT caller, status, headers, body FROM receipts WHERE receipt = $1"
+STORE = """
+UPDATE receipts SET status = $1, headers = $2, body = $3
+WHERE receipt = $4 AND status IS NULL RETURNING true
+"""
+NO_TABLE_OR_INDEX = {"42P01", "42P10"}
+
+
+class ReceiptError(RuntimeError):
+    """The request can't be protected by a receipt."""
+
+
+@dataclass
+class Response:
+    status: int
+    headers: list[tuple[str, str]]
+    body: bytes
+
+
+def failure() -> Response:
+    """Logs the current exception. Only a 500 leaves open whether another attempt succeeded."""
+    LOG.exception("the request with a receipt failed")
+    body = b"Internal Server Error"
+    return Response(500, [("content-type", "text/plain"), ("content-length", str(len(body)))], body)
+
+
+def collect(body: bytearray, chunk: bytes, max_bytes: int) -> None:
+    if len(body) + len(chunk) > max_bytes:
+        raise ReceiptError(f"a body has more than {max_bytes} bytes; raise max_body_bytes")
+    body += chunk
+
+
+class Attempt:
+    """The transaction of one request. `caller` is None if the application names no callers."""
+
+    def __init__(self, receipt: str, caller: str | None, rollback_4xx: bool) -> None:
+        if not RECEIPT.fullmatch(receipt):
+            raise ReceiptError("Idempotency-Receipt must appear once, with 64 hex digits")
+        self.receipt, self.caller, self.rollback_4xx = receipt, caller, rollback_4xx
+        self.connection: Any = None
+        self.numbered_parameters = False
+        self.savepoints = 0
+        self.refusal: ReceiptError | None = None
+        self.writes_committed = False
+
+    def sql(self, statement: str, *values: object) -> Any:
+        """Runs a statement of the protocol. Returns the first row of one that has parameters."""
+        cursor = self.connection.cursor()
+        try:
+            if not values:
+                cursor.execute(statement)
+                return None
+            if not self.numbered_parameters:
+                statement = re.sub(r"\$\d", "%s", statement)
+            cursor.execute(statement, values)
+            return cursor.fetchone()
+        finally:
+            cursor.close()
+
+    def claim(self) -> Response | None:
+        """Inserts the receipt, or returns its stored response."""
+        try:
+            inserted = self.sql(CLAIM, self.caller or "", self.receipt)
+        except Exception as error:
+            if getattr(error, "sqlstate", getattr(error, "pgcode", None)) in NO_TABLE_OR_INDEX:
+                self.refuse(
+                    "the table receipts or its unique index on receipt is missing; "
+                    "run receipts.sql and guards.sql"
+                )
+            raise
+        if not inserted:
+            return self.replay()
+        if self.rollback_4xx:
+            self.sql("SAVEPOINT oncegate_handler")
+        return None
+
+    def replay(self) -> Response:
+        row = self.sql(LOAD, self.receipt)
+        if row is None or row[1] is None:
+            self.refuse("the receipt has no response; check whether its request has paid")
+        caller, status, stored, body = row
+        if self.caller is not None and caller not in ("", self.caller):
+            self.refuse("the receipt belongs to another caller; use the caller of the scope")
+        # Express stores numbers and lists, too.
+        headers = [
+            (name, str(value))
+            for name, values in json.loads(stored)
+            for value in (values if isinstance(values, list) else [values])
+        ]
+        return Response(status, [*headers, ("Idempotent-Replayed", "true")], bytes(body))
+
+    def begin_savepoint(self) -> None:
+        """Starts what the handler sees as a transaction. To commit it, just don't undo it."""
+        if self.savepoints == MAX_SAVEPOINTS:
+            self.sql("RELEASE oncegate_1")
+            self.savepoints = 0
+        self.sql(f"SAVEPOINT oncegate_{self.savepoints + 1}")
+        self.savepoints += 1
+
+    def undo_savepoint(self) -> None:
+        self.sql(f"ROLLBACK TO oncegate_{self.savepoints}")
+
+    def store(self, response: Response) -> None:
+        """Commits if the response is one to keep. Otherwise the transaction stays open."""
+        if self.refusal:
+            raise self.refusal
+        if response.status >= 500 or response.status in RELEASED:
+            return
+        undo = self.rollback_4xx and response.status >= 400
+        if undo:
+            self.sql("ROLLBACK TO oncegate_handler")
+        headers = json.dumps(response.headers)
+        if not self.sql(STORE, response.status, headers, response.body, self.receipt):
+            self.refuse("the handler ended the receipt's transaction; use the ORM's transactions")
+        self.connection.commit()
+        self.writes_committed = not undo
+
+    def refuse(self, reason: str) -> NoReturn:
+        """Fails the attempt, even if the handler catches the exception."""
+        error = ReceiptError(reason)
+        self.refusal = self.refusal or error
+        raise error
+
+    def check_inside(self, statement: object) -> Kind:
+        """Checks a statement for the receipt's connection."""
+        kind = classify(statement)
+        if kind is Kind.CONTROL:
+            self.refuse("SQL must not control a receipt's transaction; use the ORM's transactions")
+        return kind
+
+    def check_outside(self, statement: object) -> None:
+        """Checks a statement for any other connection."""
+        if not self.writes_committed and classify(statement) >= Kind.WRITE:
+            self.refuse(
+                "a retry would repeat this write outside the receipt's transaction; "
+                "use the receipt's database, or write after the commit"
+            )
+
+
+CURRENT: ContextVar[Attempt | None] = ContextVar("oncegate_receipt", default=None)
