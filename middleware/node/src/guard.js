@@ -1,0 +1,87 @@
+// @ts-check
+// Tracks which request is running, and stops writes that would miss their receipt's transaction.
+const { AsyncLocalStorage, AsyncResource } = require("node:async_hooks");
+const { subscribe } = require("node:diagnostics_channel");
+const { Client, Pool } = require("pg");
+const { callQuery, classify } = require("./sql.js");
+const { Lock, fault, within } = require("./waiting.js");
+
+/** @import { ServerResponse } from "node:http" */
+/** @import { Attempt } from "./attempt.js" */
+/** @typedef {{ attempt?: Attempt, response?: ServerResponse }} Context */
+
+/** @type {AsyncLocalStorage<Context>} */
+const context = new AsyncLocalStorage();
+/** @type {Context} The context of work that is known to belong to no receipt. */
+const OUTSIDE = Object.freeze({});
+/** @type {Set<Attempt>} */
+const running = new Set();
+/** @type {WeakMap<ServerResponse, Context>} */
+const contexts = new WeakMap();
+/** @type {WeakMap<object, InstanceType<typeof Lock>>} Keeps the queries of a client in order while one is delayed. */
+const delayed = new WeakMap();
+
+const LATE = "a query came after the response; await it first, or use withoutReceipt";
+const FOREIGN = "the handler writes through another connection; use the pool of the middleware, or withoutReceipt";
+const LOST = "a write has lost the async context of its request; use AsyncResource.bind, or withoutReceipt for a job";
+
+/** @param {ServerResponse} response */
+function contextOf(response) {
+  const own = contexts.get(response) ?? { response };
+  contexts.set(response, own);
+  return own;
+}
+
+/**
+ * `pg` runs callbacks in the context of a socket, or of the request that used it last.
+ * @param {any} it
+ */
+const bound = (it) => (typeof it === "function" ? AsyncResource.bind(it) : it);
+
+/** @type {(client: object, query: (...args: any[]) => any, args: any[]) => unknown} */
+const guardedQuery = (client, query, args) => {
+  const own = context.getStore();
+  const attempt = own?.attempt;
+  const unclaimed = (!own || own.response?.writableEnded) && running.size > 0;
+  const suspect = (attempt || unclaimed) && ["write", "unsupported"].includes(classify(args[0]).kind);
+  if (!suspect && !delayed.get(client)?.users) return query(...args.map(bound));
+  const refusal = suspect && attempt?.refuse(attempt.closed ? LATE : FOREIGN);
+  if (args[0]?.submit) throw refusal || fault(LOST);
+
+  // A write without a request is a job's, or that of a running handler. If these handlers all finish without it,
+  // none of them was waiting for it.
+  const handlers = suspect && !refusal ? [...running].map((it) => it.done) : [];
+  const order = delayed.get(client) ?? new Lock();
+  delayed.set(client, order);
+  return callQuery(args, (config, values) =>
+    order.run(async () => {
+      if (!refusal && (await within(Promise.all(handlers)))) return query(config, values);
+      // Like any failed statement, this one must abort the transaction that it is in.
+      await query("DO $$ BEGIN RAISE 'oncegate-receipts refused a write'; END $$").catch(() => {});
+      throw refusal || fault(LOST);
+    }),
+  );
+};
+
+let installed = false;
+
+/** Wraps the classes of `pg`, so that the guard also sees pools that the middleware doesn't know. */
+function installGuard() {
+  if (installed) return;
+  installed = true;
+  subscribe("http.server.request.start", (/** @type {any} */ { response }) => context.enterWith(contextOf(response)));
+  const { query } = Client.prototype;
+  const { connect } = Pool.prototype;
+  Object.assign(Client.prototype, {
+    query(/** @type {any[]} */ ...args) {
+      return guardedQuery(this, query.bind(this), args);
+    },
+  });
+  Object.assign(Pool.prototype, {
+    connect(/** @type {unknown} */ callback) {
+      return connect.call(this, bound(callback));
+    },
+  });
+}
+
+module.exports = { LATE, OUTSIDE, bound, context, contextOf, installGuard, running };

@@ -1,0 +1,85 @@
+// @ts-check
+// Reads and writes the table of receipts.
+const pg = require("pg");
+const { MAX_WAIT_MS, fault } = require("./waiting.js");
+
+/** @typedef {{ status: number, headers: [string, any][], body: Buffer, replayed?: true }} Stored */
+
+/** Ignores the application's type parsers. */
+const AS_TEXT = { getTypeParser: () => String };
+
+const UNIQUE_INDEX = `SELECT FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[0]
+  WHERE indrelid = to_regclass('receipts') AND attname = 'receipt' AND indnkeyatts = 1
+  AND indisunique AND indisvalid AND indimmediate AND indpred IS NULL`;
+const LIMIT_WAIT = `SELECT set_config('oncegate.lock_timeout', current_setting('lock_timeout'), true),
+  set_config('lock_timeout', '${MAX_WAIT_MS}', true)`;
+const CLAIM = `INSERT INTO receipts (caller, receipt) VALUES ($1, $2) ON CONFLICT DO NOTHING
+  RETURNING set_config('lock_timeout', current_setting('oncegate.lock_timeout'), true)`;
+const FIND = "SELECT caller, status, headers, encode(body, 'base64') AS body FROM receipts WHERE receipt = $1";
+const STORE = "UPDATE receipts SET status = $2, headers = $3, body = $4 WHERE receipt = $1";
+
+/**
+ * Runs statements in one round trip, up to the first error. The values stay out of the SQL, which PostgreSQL logs.
+ * @type {(client: pg.Client, statements: (string | Buffer)[][]) => Promise<pg.QueryResult[]>}
+ */
+const pipeline = (client, statements) =>
+  new Promise((resolve, reject) => {
+    const submit = (/** @type {any} */ connection) => {
+      connection.stream.cork();
+      for (const [text, ...values] of statements) {
+        connection.parse({ text });
+        connection.bind({ values });
+        connection.describe({ type: "P" });
+        connection.execute({});
+      }
+      connection.sync();
+      connection.stream.uncork();
+    };
+    /** @type {(error: Error | null, results: pg.QueryResult[]) => void} */
+    const callback = (error, results) => (error ? reject(error) : resolve(results));
+    client.query(Object.assign(new pg.Query("-- oncegate-receipts"), { submit, callback }));
+  });
+
+/** @param {pg.Client} client */
+async function check(client) {
+  if ((await client.query(UNIQUE_INDEX)).rowCount) return;
+  throw fault(
+    "the table receipts is missing, or has no unique index on receipt alone; run receipts.sql and guards.sql",
+  );
+}
+
+/**
+ * Begins the transaction, and inserts the receipt. If it exists, returns its response. A duplicate waits here.
+ * `caller` is empty for a guest, and undefined if the application names no callers.
+ * @type {(client: pg.Client, receipt: string, caller?: string, isolation?: string) => Promise<Stored | undefined>}
+ */
+const claim = async (client, receipt, caller, isolation) => {
+  const [, , inserted] = await pipeline(client, [
+    [isolation ? `BEGIN ISOLATION LEVEL ${isolation}` : "BEGIN"],
+    [LIMIT_WAIT],
+    [CLAIM, caller ?? "", receipt],
+    ["SAVEPOINT oncegate_handler"],
+    ["SAVEPOINT oncegate_step"],
+  ]);
+  if (inserted.rowCount === 1) return undefined;
+  const [row] = (await client.query({ text: FIND, values: [receipt], types: AS_TEXT })).rows;
+  if (!row?.status) throw fault("the receipt has no response");
+  if (row.caller && caller !== undefined && row.caller !== caller) throw fault("the receipt belongs to another caller");
+  return {
+    status: Number(row.status),
+    headers: JSON.parse(row.headers),
+    body: Buffer.from(row.body, "base64"),
+    replayed: true,
+  };
+};
+
+/** @type {(client: pg.Client, receipt: string, response: Stored, undoWrites: boolean) => Promise<unknown>} */
+const commit = (client, receipt, { status, headers, body }, undoWrites) =>
+  pipeline(client, [
+    // Both fail if this is no longer the receipt's transaction.
+    [undoWrites ? "ROLLBACK TO oncegate_handler" : "RELEASE oncegate_handler"],
+    [STORE, receipt, String(status), JSON.stringify(headers), body],
+    ["COMMIT"],
+  ]);
+
+module.exports = { check, claim, commit };

@@ -1,0 +1,133 @@
+// A payment API. Its arguments are a library, a version of Express, a database, and `bare` to leave out the package.
+import { once } from "node:events";
+import { receipts, stableId, withoutReceipt } from "oncegate-receipts";
+import pg from "pg";
+import { receipts as example } from "./receipts.mjs";
+import * as stacks from "./stacks.mjs";
+
+const [stack, framework, url, bare] = process.argv.slice(2);
+const express = (await import(framework)).default;
+const { db, insert, raw, begin, transaction, nested, idiom } = await stacks[stack](url);
+const other = new pg.Pool({ connectionString: url, max: 2 });
+const INSERT = "INSERT INTO payments (ref) VALUES ($1)";
+
+const report = (ref, event) => process.send({ ref, event });
+const ignore = () => {};
+const fail = () => Promise.reject(new Error("a fault of the handler"));
+const pause = (ref) => {
+  report(ref, "paused");
+  return once(process, `resume ${ref}`);
+};
+process.on("message", (ref) => process.emit(`resume ${ref}`)).on("disconnect", () => process.exit());
+
+// A worker that started before any request, so its tasks lose their async context.
+const tasks = [];
+setInterval(() => tasks.splice(0).forEach((task) => task()), 20);
+const inWorker = (work) => new Promise((resolve) => tasks.push(() => resolve(work())));
+
+const handlers = {
+  insert: (ref) => insert(ref),
+  pay: (ref) => transaction((trx) => insert(ref, trx)),
+  idiom,
+  sql: (ref, req) => raw(req.body.sql),
+  id: (ref, req) => stableId(req.body.label),
+  size: (ref, req) => req.body.text.length,
+  async charge(ref) {
+    await insert(ref);
+    report(ref, `charge ${stableId("charge")}`);
+  },
+  async duplicate(ref) {
+    await insert(ref, undefined, ref);
+    await insert(ref, undefined, ref).catch(ignore);
+    await transaction((trx) => insert(ref, trx).then(() => insert(ref, trx, ref).catch(ignore)));
+    await insert(ref);
+  },
+  nested: (ref) =>
+    transaction((trx) => insert(ref, trx).then(() => nested(trx, (inner) => insert(ref, inner).then(fail)))),
+  parallel: (ref) =>
+    Promise.allSettled([
+      transaction((trx) => insert(`${ref} undone`, trx).then(fail)),
+      insert(ref),
+      transaction((trx) => insert(ref, trx)),
+      transaction((trx) => insert(`${ref} undone`, trx).then(fail)),
+      transaction((trx) => insert(ref, trx)),
+    ]),
+  beside: (ref, req) => transaction((trx) => raw(req.body.sql).then(() => insert(ref, trx))),
+  open: (ref) => insert(ref).then(async () => insert(ref, await begin())),
+  serializable: (ref) => transaction((trx) => insert(ref, trx), "serializable"),
+  foreign: (ref) => other.query(INSERT, [ref]).then(ignore, ignore),
+  foreignRead: () => other.query("SELECT 1").then(ignore),
+  audit: (ref) => withoutReceipt(() => raw(`INSERT INTO payments (ref) VALUES ('${ref}')`)).then(ignore),
+  escape: (ref) => other.query("SELECT pay($1)", [ref]).then(() => insert(ref)),
+  lost: (ref) => inWorker(() => insert(ref)),
+  job: (ref) =>
+    inWorker(async () => {
+      const client = await other.connect();
+      const written = client.query(INSERT, [ref]);
+      report(ref, "started");
+      await written.finally(() => client.release());
+    }),
+  early: (ref, req, res) =>
+    transaction(async (trx) => {
+      res.status(201).json(await insert(ref, trx));
+      await insert(ref, trx);
+      if (req.body.undo) await fail();
+    }).catch(ignore),
+  unawaited: (ref) => void insert(ref),
+  async late(ref, req, res) {
+    res.sendStatus(503);
+    await pause(ref);
+    await insert(ref).catch((error) => report(ref, error.message));
+  },
+  async chunks(ref, req, res) {
+    await insert(ref);
+    res.writeHead(201, "Made", ["Set-Cookie", "a=1", "Set-Cookie", "b=2"]).flushHeaders();
+    await new Promise((resolve) => res.write("00ff", "hex", resolve));
+    if (req.body.undo) await fail();
+    res.end(ignore);
+  },
+};
+
+async function handle(req, res) {
+  if (!req.body?.ref) return res.status(400).json({ error: "no JSON" });
+  const { ref, status = 201, then } = req.body;
+  const result = await handlers[req.params.handler](ref, req, res);
+  if (then === "pause") await pause(ref);
+  if (then === "throw") await fail();
+  if (!res.headersSent) res.status(status).json({ result: typeof result === "object" ? null : result });
+}
+
+const app = express().set("env", "test");
+const json = express.json({ limit: "5mb" });
+const router = express.Router().post("/:handler", (req, res, next) => handle(req, res).catch(next));
+const protect = (options) =>
+  bare ? [] : receipts(db, { onError: (error) => report("error", error.message), ...options });
+const untilHangUp = (req, res, next) => {
+  report(req.get("Idempotency-Receipt"), "waiting");
+  once(res, "close").then(() => next());
+};
+const signIn = (req, res, next) => {
+  res.locals.caller = req.get("Caller");
+  next();
+};
+const accessLog = (req, res, next) => {
+  const { ref } = req.body;
+  res.on("finish", async () => report(ref, await insert(`${ref} log`).then(() => "logged", String)));
+  next();
+};
+
+app.use("/logged", json, accessLog, protect(), router);
+app.use("/usual", json, protect(), router);
+app.use("/parser-last", protect(), json, router);
+app.use("/slow-parser", protect(), untilHangUp, json, router);
+app.use("/caller", json, protect({ caller: (req) => req.get("Caller") }), router);
+app.use("/rollback", json, protect({ rollback4xx: true }), router);
+app.use("/serializable", json, protect({ isolation: "serializable" }), router);
+app.use("/impatient", json, protect({ timeoutMs: 200 }), router);
+app.use("/small", protect({ maxBodyBytes: 4 }), json, router);
+app.use("/twice", json, protect(), protect(), router);
+app.post("/example", json, signIn, example(other), (req, res, next) =>
+  res.locals.db.query(INSERT, [req.body.ref]).then(() => res.status(201).json({ example: true }), next),
+);
+const server = app.listen(0, "127.0.0.1", () => report("port", String(server.address().port)));
+server.keepAliveTimeout = 0;
