@@ -258,7 +258,9 @@ fn statuses_of_our_own_errors_are_picked_in_one_file() {
         if !is_http || file.is_test() {
             continue;
         }
-        let is_code = |line: &&str| !line.contains("==") && !line.trim_start().starts_with("//");
+        let is_code = |line: &&str| {
+            !line.contains("==") && !line.contains("!=") && !line.trim_start().starts_with("//")
+        };
         for line in file.code().lines().filter(is_code) {
             let mut used = line.split("StatusCode::").skip(1);
             if used.any(|name| !harmless.iter().any(|known| name.starts_with(known))) {
