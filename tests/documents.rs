@@ -16,8 +16,16 @@ fn root() -> PathBuf {
 
 /// All Markdown files, by path.
 fn documents() -> BTreeMap<PathBuf, String> {
-    let folders =
-        ["", "docs", "docs/decisions", "charts/oncegate", "fuzz"].map(|folder| root().join(folder));
+    let folders = [
+        "",
+        "docs",
+        "docs/decisions",
+        "charts/oncegate",
+        "fuzz",
+        "middleware/node",
+        "middleware/python",
+    ]
+    .map(|folder| root().join(folder));
     let entries = folders.iter().flat_map(|folder| fs::read_dir(folder).unwrap());
     let paths = entries.map(|entry| entry.unwrap().path());
     let documents = paths.filter(|path| path.extension().is_some_and(|end| end == "md"));
