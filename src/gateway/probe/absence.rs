@@ -90,19 +90,27 @@ fn cursor_member(value: &Json, pointer: &str, list: &str) -> Option<String> {
             let name = name.replace('~', "~0").replace('/', "~1");
             cursor_member(member, &format!("{pointer}/{name}"), list)
         }),
+        Json::Bool(is_set) if affirms_result(&name) => (!is_set).then(|| pointer.to_owned()),
         _ if is_empty(value) || describes_page(&name, value) => None,
         _ => Some(pointer.to_owned()),
     }
+}
+
+/// Whether a flag is true for a complete result, so that `false` means a failure or another page.
+fn affirms_result(name: &str) -> bool {
+    let name = name.strip_prefix("is").unwrap_or(name);
+    ["ok", "succe", "empty", "last", "done", "complete", "final"]
+        .iter()
+        .any(|it| name.starts_with(it))
 }
 
 /// Whether a member only describes this page. `name` is in lower case, without separators.
 fn describes_page(name: &str, value: &Json) -> bool {
     let text = value.as_text().unwrap_or_default().to_ascii_lowercase();
     match name {
-        "self" | "first" | "requestid" | "traceid" => true,
+        "self" | "first" | "requestid" | "traceid" | "took" => true,
         "limit" | "size" | "pagesize" | "perpage" => text.parse::<u32>().is_ok(),
         "page" | "pagenumber" | "currentpage" | "lastpage" | "pages" | "totalpages" => text == "1",
-        "ok" | "success" | "empty" | "last" => matches!(value, Json::Bool(_)),
         "status" | "code" | "message" => matches!(&*text, "ok" | "success" | "200"),
         "object" | "kind" | "type" => matches!(&*text, "list" | "collection" | "search_result"),
         "url" | "path" => text.contains('/') && !text.contains('?'),
@@ -111,7 +119,18 @@ fn describes_page(name: &str, value: &Json) -> bool {
 }
 
 fn cursor_header(reply: &Reply) -> Option<String> {
-    let is_sign = |word| matches!(word, "next" | "cursor" | "continuation");
-    let mut set = reply.headers.iter().filter(|(_, it)| !matches!(it.as_bytes(), b"" | b"false"));
-    set.find(|(name, _)| name.as_str().split('-').any(is_sign)).map(|(name, _)| name.to_string())
+    const SIGNS: [&str; 8] = [
+        "next",
+        "cursor",
+        "continuation",
+        "more",
+        "marker",
+        "truncated",
+        "pagetoken",
+        "totalcount",
+    ];
+    let is_sign = |name: &str| SIGNS.iter().any(|sign| name.replace('-', "").contains(sign));
+    let mut set =
+        reply.headers.iter().filter(|(_, it)| !matches!(it.as_bytes(), b"" | b"false" | b"0"));
+    set.find(|(name, _)| is_sign(name.as_str())).map(|(name, _)| name.to_string())
 }
