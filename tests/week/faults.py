@@ -46,7 +46,8 @@ class Faults:
         """Restarts a busy server gracefully. gunicorn is at its capacity, so requests queue."""
         running, queued = (GUNICORN_WORKERS, QUEUED_REQUESTS) if server.name == "Django" else (1, 0)
         with self.database.hold("written", server.name) as held:
-            for _ in range(running + queued):
+            # The other application gets half of them. After a long wait, held bodies would leave.
+            for _ in range(2 * (running + queued)):
                 self.clients.start(self.clients.order())
             eventually(
                 f"load on {server.name}",
