@@ -23,6 +23,8 @@ class Attempt {
   /** @type {Error | undefined} Once this is set, nothing commits, even if the handler catches the error. */
   failure;
   closed = false;
+  /** Whether the middleware has stopped waiting for the handler. */
+  timedOut = false;
   /** Whether a connection was released with an open transaction. */
   abandoned = false;
   /** Whether a statement has succeeded since the savepoint. It moves only when the next one needs it. */
@@ -190,12 +192,13 @@ class Loan extends EventEmitter {
   /** @type {(config: any, values?: any[]) => Promise<unknown>} */
   async #run(config, values) {
     const attempt = this.#attempt;
-    const { kind, words } = classify(config);
+    const { kind, words, locksSession } = classify(config);
     if (kind === "rollback") return this.#end(false);
     if (attempt.closed) throw fault(LATE);
     if (attempt.abandoned) throw attempt.refuse("a transaction was left open; run BEGIN and COMMIT on one client");
     if (kind === "unsupported")
       throw attempt.refuse("control transactions only with a plain BEGIN, COMMIT or ROLLBACK, each in its own query");
+    if (locksSession) throw attempt.refuse("this lock would be released before the commit; use pg_advisory_xact_lock");
     if (kind === "commit") return this.#end(true);
     if (kind === "begin") {
       this.#endTurn ??= await attempt.takeTurn();

@@ -20,6 +20,8 @@ const running = new Set();
 const contexts = new WeakMap();
 /** @type {WeakMap<object, InstanceType<typeof Lock>>} Keeps the queries of a client in order while one is delayed. */
 const delayed = new WeakMap();
+/** @type {WeakMap<object, { admitted: boolean }>} The open transaction of a client, if no open request began it. */
+const jobs = new WeakMap();
 
 const LATE = "a query came after the response; await it first, or use withoutReceipt";
 const FOREIGN = "the handler writes through another connection; use the pool of the middleware, or withoutReceipt";
@@ -42,20 +44,32 @@ const bound = (it) => (typeof it === "function" ? AsyncResource.bind(it) : it);
 const guardedQuery = (client, query, args) => {
   const own = context.getStore();
   const attempt = own?.attempt;
-  const unclaimed = (!own || own.response?.writableEnded) && running.size > 0;
-  const suspect = (attempt || unclaimed) && ["write", "unsupported"].includes(classify(args[0]).kind);
+  const unclaimed = !attempt && (!own || own.response?.writableEnded);
+  const { kind = "read", locks = false } = attempt || unclaimed || jobs.has(client) ? classify(args[0]) : {};
+  if (["begin", "commit", "rollback", "unsupported"].includes(kind)) jobs.delete(client);
+  if (unclaimed && kind === "begin") jobs.set(client, { admitted: false });
+
+  // A job's transaction waits only before its first lock. After that, the handlers may be waiting for the job.
+  const job = unclaimed ? jobs.get(client) : undefined;
+  const writes = kind === "write" || kind === "unsupported" || (job && locks);
+  if (job && writes && running.size === 0 && !delayed.get(client)?.users) job.admitted = true;
+  const suspect = writes && (attempt || (unclaimed && running.size > 0 && !job?.admitted));
   if (!suspect && !delayed.get(client)?.users) return query(...args.map(bound));
   const refusal = suspect && attempt?.refuse(attempt.closed ? LATE : FOREIGN);
   if (args[0]?.submit) throw refusal || fault(LOST);
 
   // A write without a request is a job's, or that of a running handler. If these handlers all finish without it,
   // none of them was waiting for it.
-  const handlers = suspect && !refusal ? [...running].map((it) => it.done) : [];
+  const handlers = suspect && !refusal ? [...running] : [];
   const order = delayed.get(client) ?? new Lock();
   delayed.set(client, order);
   return callQuery(args, (config, values) =>
     order.run(async () => {
-      if (!refusal && (await within(Promise.all(handlers)))) return query(config, values);
+      const ended = !refusal && (await within(Promise.all(handlers.map((it) => it.done))));
+      if (ended && !handlers.some((it) => it.timedOut)) {
+        if (job && writes) job.admitted = true;
+        return query(config, values);
+      }
       // Like any failed statement, this one must abort the transaction that it is in.
       await query("DO $$ BEGIN RAISE 'oncegate-receipts refused a write'; END $$").catch(() => {});
       throw refusal || fault(LOST);

@@ -130,4 +130,18 @@ const send = (res, receipt, { status, headers, body, replayed }) => {
   res.status(status).setHeader("Idempotency-Receipt", receipt).end(body);
 };
 
-module.exports = { bufferBody, checkBody, holdResponse, send };
+/**
+ * A handler doesn't know that it has timed out. Its response would throw, which ends the process under Express 4.
+ * @param {any} res
+ */
+function ignoreLateResponse(res) {
+  res.write = () => true;
+  res.end = () => res;
+  for (const name of ["setHeader", "setHeaders", "appendHeader", "removeHeader", "writeHead"]) {
+    const original = res[name];
+    // An earlier middleware may still have to send the head.
+    res[name] = (/** @type {unknown[]} */ ...args) => (res.headersSent ? res : original.apply(res, args));
+  }
+}
+
+module.exports = { bufferBody, checkBody, holdResponse, ignoreLateResponse, send };

@@ -3,7 +3,7 @@
 const { createHash } = require("node:crypto");
 const { Attempt } = require("./attempt.js");
 const { OUTSIDE, context, contextOf, installGuard, running } = require("./guard.js");
-const { bufferBody, checkBody, holdResponse, send } = require("./http.js");
+const { bufferBody, checkBody, holdResponse, ignoreLateResponse, send } = require("./http.js");
 const { adopt } = require("./pools.js");
 const { LEVELS } = require("./sql.js");
 const table = require("./table.js");
@@ -61,6 +61,7 @@ const receipts = (db, options = {}) => {
     running.add(attempt);
     try {
       const response = await within(finish(), settings.timeoutMs);
+      attempt.timedOut = !response;
       if (!response) throw attempt.failure ?? fault("the handler took longer than timeoutMs");
       checkBody(req);
       return response;
@@ -112,6 +113,7 @@ const receipts = (db, options = {}) => {
         settings.onError(/** @type {Error} */ (error));
       } finally {
         send(Object.assign(res, { writeHead, flushHeaders, write, end }), receipt, response);
+        if (own.attempt?.timedOut) ignoreLateResponse(res);
       }
     }).catch((error) => {
       console.error(error.stack);

@@ -20,6 +20,8 @@ const KINDS = [
   ["write", / (into|delete from|(?<!for |for no key )update) /],
   ["read", /^(select|with|values|table|show|set|reset|explain|declare|fetch|close|listen|unlisten)\b|^$/],
 ];
+const LOCK = / (for (update|no key update|share|key share)|pg_(try_)?advisory_xact_lock(_shared)?)\b/;
+const SESSION_LOCK = / pg_(try_)?advisory_lock(_shared)?\b/;
 
 /**
  * Returns the words of each statement in lower case, without comments and quoted text.
@@ -43,15 +45,17 @@ function statementsOf(sql) {
   return statements.map((words) => words.join(" ")).filter(Boolean);
 }
 
-/** @type {(config: any) => { kind: Kind, words: string }} */
+/** @type {(config: any) => { kind: Kind, words: string, locks?: boolean, locksSession?: boolean }} */
 const classify = (config) => {
   const sql = typeof config === "string" ? config : (config?.text ?? config?.cursor?.text);
   if (typeof sql !== "string") return { kind: "write", words: "" };
   const statements = statementsOf(sql);
   const kinds = statements.map((words) => KINDS.find(([, pattern]) => pattern.test(words))?.[0] ?? "write");
-  if (kinds.length === 1) return { kind: kinds[0], words: statements[0] };
+  const all = statements.join(";");
+  const locking = { locks: LOCK.test(all), locksSession: SESSION_LOCK.test(all) };
+  if (kinds.length === 1) return { kind: kinds[0], words: statements[0], ...locking };
   if (kinds.some((kind) => kind !== "read" && kind !== "write")) return { kind: "unsupported", words: "" };
-  return { kind: kinds.includes("write") ? "write" : "read", words: "" };
+  return { kind: kinds.includes("write") ? "write" : "read", words: "", ...locking };
 };
 
 /**

@@ -1,4 +1,5 @@
 // A payment API. Its arguments are a library, a version of Express, a database, and `bare` to leave out the package.
+import { AsyncResource } from "node:async_hooks";
 import { once } from "node:events";
 import { receipts, stableId, withoutReceipt } from "oncegate-receipts";
 import pg from "pg";
@@ -24,6 +25,10 @@ process.on("message", (ref) => process.emit(`resume ${ref}`)).on("disconnect", (
 const tasks = [];
 setInterval(() => tasks.splice(0).forEach((task) => task()), 20);
 const inWorker = (work) => new Promise((resolve) => tasks.push(() => resolve(work())));
+// These let a write without a context start at once, so before any timeout.
+const startup = new AsyncResource("startup");
+const spare = new pg.Client(url);
+await spare.connect();
 
 const handlers = {
   insert: (ref) => insert(ref),
@@ -67,6 +72,32 @@ const handlers = {
       report(ref, "started");
       await written.finally(() => client.release());
     }),
+  lockingJob: (ref, req) =>
+    inWorker(() =>
+      transaction(async (trx) => {
+        await raw(req.body.sql, trx);
+        await pause(ref);
+        await insert(ref, trx);
+      }),
+    ),
+  async blocked(ref, req) {
+    report(ref, "started");
+    await raw(req.body.sql);
+    await insert(ref);
+  },
+  async overdue(ref) {
+    await startup.runInAsyncScope(() => spare.query(INSERT, [ref])).catch(ignore);
+    report(ref, "ended");
+  },
+  async slow(ref, req, res) {
+    await pause(ref);
+    try {
+      res.status(502).json({});
+      report(ref, "ignored");
+    } catch (error) {
+      report(ref, error.code);
+    }
+  },
   early: (ref, req, res) =>
     transaction(async (trx) => {
       res.status(201).json(await insert(ref, trx));

@@ -7,7 +7,7 @@ export async function pg(url) {
     db: pool,
     insert: async (ref, client = pool, code = null) =>
       (await client.query("INSERT INTO payments (ref, code) VALUES ($1, $2) RETURNING id", [ref, code])).rows[0].id,
-    raw: (sql) => pool.query(sql),
+    raw: (sql, client = pool) => client.query(sql),
     async begin() {
       const client = await pool.connect();
       await client.query("BEGIN");
@@ -48,7 +48,7 @@ export async function knex(url) {
   return {
     db,
     insert: async (ref, trx = db, code = null) => (await trx("payments").insert({ ref, code }, ["id"]))[0].id,
-    raw: (sql) => db.raw(sql),
+    raw: (sql, trx = db) => trx.raw(sql),
     begin: () => db.transaction(),
     transaction: (work, isolationLevel) => db.transaction(work, { isolationLevel }),
     nested: (trx, work) => trx.transaction(work).catch(() => {}),
@@ -63,7 +63,7 @@ export async function sequelize(url) {
   return {
     db,
     insert: async (ref, transaction, code) => (await Payment.create({ ref, code }, { transaction })).id,
-    raw: (sql) => db.query(sql),
+    raw: (sql, transaction) => db.query(sql, { transaction }),
     begin: () => db.transaction(),
     transaction: (work, level) => db.transaction({ isolationLevel: level?.toUpperCase() }, work),
     nested: (transaction, work) => db.transaction({ transaction }, work).catch(() => {}),

@@ -190,6 +190,40 @@ const cases = {
     await Promise.all([payment, job]);
     equal(await app.rows(ref), 2);
   },
+  async "a job's transaction finishes while a handler waits for its lock"(app, account) {
+    await app.db.query(insertOf(account));
+    for (const sql of [
+      `UPDATE payments SET code = NULL WHERE ref = '${account}'`,
+      `SELECT id FROM payments WHERE ref = '${account}' FOR UPDATE`,
+      "SELECT pg_advisory_xact_lock(1)",
+    ]) {
+      const [ref, receipt] = [newReceipt(), newReceipt()];
+      const job = app.post("/usual/lockingJob", undefined, { ref, sql });
+      await app.event(ref);
+      const payment = expect(app, "/usual/blocked", receipt, { sql }, 201, 1);
+      await app.event(receipt);
+      app.child.send(ref);
+      await Promise.all([payment, job]);
+      equal(await app.rows(ref), 1);
+    }
+    // The job's connection is guarded again.
+    await expect(app, "/usual/lost", newReceipt(), {}, 500, 0);
+  },
+  async "a write without a context fails when its handler times out"(app, receipt) {
+    equal((await app.post("/impatient/overdue", receipt)).status, 500);
+    await app.event(receipt);
+    equal(await app.rows(receipt), 0);
+  },
+  async "a response after the timeout doesn't throw"(app, receipt) {
+    await expectRefusal(app, "/impatient/slow", receipt, {}, /timeoutMs/);
+    await app.event(receipt);
+    app.child.send(receipt);
+    equal(await app.event(receipt), "ignored");
+  },
+  async "a lock that would end before the commit is refused"(app, receipt) {
+    for (const sql of ["SELECT pg_advisory_lock(2)", "SELECT 1; SELECT pg_try_advisory_lock_shared(3)"])
+      await expectRefusal(app, "/usual/blocked", receipt, { sql }, /pg_advisory_xact_lock/);
+  },
   async "another pool can read, and only withoutReceipt writes outside the receipt"(app, receipt) {
     await expect(app, "/usual/foreignRead", newReceipt(), {}, 201, 0);
     await expectRefusal(app, "/usual/foreign", receipt, {}, /another connection/);
