@@ -136,3 +136,49 @@ async def parallel(order: Order) -> Response:
 
     await asyncio.gather(*(write(number % 2 == 0) for number in range(10)))
     return Response(status_code=order.status)
+
+
+@app.post("/payments/aborted/")
+async def aborted(order: Order, session: SessionDep) -> Response:
+    first = await pay(order, session)
+    async with engine.begin() as connection:
+        if order.how == "write":
+            await connection.execute(insert(Payment).values(ref=order.ref))
+        with suppress(IntegrityError):
+            await connection.execute(insert(Payment).values(id=first.id, ref=order.ref))
+    return Response(status_code=order.status)
+
+
+@app.post("/payments/refund/", status_code=201)
+async def refund(order: Order) -> None:
+    query = select(Payment).where(Payment.ref == order.ref)
+    second_lock, locks = asyncio.Event(), []
+
+    async def refund_once() -> None:
+        async with sessions() as session:
+            locks.append(await session.execute(query.with_for_update()))
+            refunded = len((await session.scalars(query)).all()) > 1
+            if len(locks) == 2:
+                second_lock.set()
+            with suppress(TimeoutError):
+                await asyncio.wait_for(second_lock.wait(), 0.2)
+            if not refunded:
+                await pay(order, session)
+
+    await pay_through(engine, order)
+    await asyncio.gather(refund_once(), refund_once())
+
+
+@app.post("/payments/detached/", status_code=201)
+async def detached(order: Order, session: SessionDep) -> None:
+    written = asyncio.Event()
+
+    async def audit() -> None:
+        async with engine.begin() as connection:
+            await connection.execute(insert(Payment).values(ref=order.ref))
+            written.set()
+            await asyncio.sleep(0.1)
+
+    await pay(order, session)
+    app.state.audit = asyncio.create_task(audit())
+    await written.wait()

@@ -77,6 +77,15 @@ class Payments(viewsets.ModelViewSet):
         return Response(status=409)
 
     @post
+    def aborted(self, request) -> Response:
+        first = self.pay()
+        with transaction.atomic(), suppress(IntegrityError):
+            if request.data.get("how") == "write":
+                self.pay()
+            connection.cursor().execute("INSERT INTO payments VALUES (%s, '')", [first.pk])
+        return Response(status=request.data["status"])
+
+    @post
     def later(self, request) -> Response:
         def hook() -> None:
             provider.call(request.data["ref"], "later")

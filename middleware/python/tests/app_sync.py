@@ -134,3 +134,35 @@ def parallel(order: Order) -> Response:
     with ThreadPoolExecutor(10) as pool:
         list(pool.map(write, [True, False] * 5))
     return Response(status_code=order.status)
+
+
+@app.post("/payments/aborted/")
+def aborted(order: Order, session: SessionDep) -> Response:
+    first = pay(order, session).id
+    with engine.begin() as connection, suppress(IntegrityError):
+        if order.how == "write":
+            connection.execute(insert(Payment).values(ref=order.ref))
+        connection.execute(insert(Payment).values(id=first, ref=order.ref))
+    return Response(status_code=order.status)
+
+
+@app.post("/payments/locked/", status_code=201)
+def locked(order: Order, session: SessionDep) -> None:
+    session.exec(select(Payment).where(Payment.ref == order.ref).with_for_update())
+    charge(order, session)
+
+
+@app.post("/payments/blocking/", status_code=201)
+async def blocking(order: Order, session: SessionDep) -> None:
+    session.exec(select(Payment).where(Payment.ref == order.ref).with_for_update())
+    pay(order, session)
+
+
+global_session = Session(engine)
+
+
+@app.post("/payments/global/", status_code=201)
+def through_global_session(order: Order) -> None:
+    with global_session:
+        pay(order, global_session)
+        provider.call(order.ref, "global")

@@ -133,6 +133,14 @@ class Defaults(Case):
         self.send("conflict/", 409)
         self.assertEqual(self.rows(), 41)
 
+    def test_the_commit_of_an_aborted_transaction_undoes_only_that_one(self) -> None:
+        self.send("aborted/", 200, status=200)
+        self.assertEqual(self.rows(), 1)
+        self.setUp()
+        self.send("aborted/", 500, status=201, how="write")
+        self.send("aborted/", 409, status=409, how="write")
+        self.assertEqual(self.rows(), 1)
+
     def test_30_receipts_at_once_all_pay(self) -> None:
         headers = [{"Idempotency-Receipt": secrets.token_hex(32)} for _ in range(30)]
         with ThreadPoolExecutor(30) as pool:
@@ -270,6 +278,32 @@ class DjangoOptions(Options, unittest.TestCase):
 class SyncPsycopg2(Sessions, unittest.TestCase):
     stack = ("app_sync", "psycopg2")
 
+    def test_a_rollback_does_not_undo_another_request_s_success(self) -> None:
+        statuses = []
+
+        def pay_and_fail() -> int:
+            statuses.append(self.app.post("global/", {"ref": self.ref}, {}).status)
+            return 500
+
+        self.app.during_call[self.ref] = pay_and_fail
+        self.send("global/", 500)
+        self.assertEqual((statuses, self.rows()), ([500], 0))
+
+    def test_a_sync_write_on_the_event_loop_is_refused(self) -> None:
+        self.send("blocking/", 500)
+        self.assertIn("blocks the event loop", self.app.log())
+        self.assertEqual(self.app.post("blocking/", {"ref": self.ref}, {}).status, 201)
+        self.assertEqual(self.rows(), 1)
+
+    def test_the_event_loop_does_not_wait_forever_for_a_receipt_s_lock(self) -> None:
+        def block() -> None:
+            self.app.post("blocking/", {"ref": self.ref}, {})
+
+        self.app.post("", {"ref": self.ref}, {})
+        self.app.during_call[self.ref] = block
+        self.send("locked/", 201)
+        self.assertEqual(self.rows(), 2)
+
 
 class SyncPsycopgOptions(Options, unittest.TestCase):
     stack = ("app_sync", "psycopg")
@@ -277,6 +311,14 @@ class SyncPsycopgOptions(Options, unittest.TestCase):
 
 class Asyncpg(Sessions, unittest.TestCase):
     stack = ("app_async", "asyncpg")
+
+    def test_a_task_that_is_still_writing_does_not_fail_the_payment(self) -> None:
+        self.send("detached/", 201)
+        self.assertEqual(self.rows(), 2)
+
+    def test_a_row_lock_keeps_a_parallel_session_from_refunding_twice(self) -> None:
+        self.send("refund/", 201)
+        self.assertEqual(self.rows(), 2)
 
 
 class AsyncPsycopgOptions(Options, unittest.TestCase):

@@ -3,6 +3,7 @@
 import json
 import logging
 import re
+from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, NoReturn
@@ -73,6 +74,7 @@ class Attempt:
         self.savepoints = 0
         self.refusal: ReceiptError | None = None
         self.writes_committed = False
+        self.savepoint_has_writes = self.statement_failed = self.writes_lost = False
 
     def sql(self, statement: str, *values: object) -> Any:
         """Runs a statement of the protocol. Returns the first row of one that has parameters."""
@@ -121,12 +123,30 @@ class Attempt:
         return Response(status, [*headers, ("Idempotent-Replayed", "true")], bytes(body))
 
     def begin_savepoint(self) -> None:
-        """Starts what the handler sees as a transaction. To commit it, just don't undo it."""
+        """Starts what the handler sees as a transaction."""
         if self.savepoints == MAX_SAVEPOINTS:
             self.sql("RELEASE oncegate_1")
             self.savepoints = 0
         self.sql(f"SAVEPOINT oncegate_{self.savepoints + 1}")
         self.savepoints += 1
+        self.savepoint_has_writes = self.statement_failed = False
+
+    def run_in_savepoint(self, kind: Kind, statement: Callable[[], object]) -> object:
+        self.statement_failed = True
+        result = statement()
+        self.statement_failed = False
+        self.savepoint_has_writes |= kind is Kind.WRITE
+        return result
+
+    def commit_savepoint(self) -> None:
+        """Keeps the savepoint's writes. Like COMMIT, it undoes them if an error has aborted it."""
+        if not self.statement_failed:
+            return
+        try:
+            self.sql("SELECT 1")  # An error within the driver aborts nothing.
+        except Exception:
+            self.writes_lost |= self.savepoint_has_writes
+            self.undo_savepoint()
 
     def undo_savepoint(self) -> None:
         self.sql(f"ROLLBACK TO oncegate_{self.savepoints}")
@@ -137,6 +157,11 @@ class Attempt:
             raise self.refusal
         if response.status >= 500 or response.status in RELEASED:
             return
+        if self.writes_lost and response.status < 400:
+            self.refuse(
+                "the handler reports success, but a database error has undone its writes; "
+                "put the statement that can fail into a nested transaction"
+            )
         undo = self.rollback_4xx and response.status >= 400
         if undo:
             self.sql("ROLLBACK TO oncegate_handler")

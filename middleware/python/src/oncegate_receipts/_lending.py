@@ -15,7 +15,7 @@ from sqlalchemy.orm import Session
 from sqlalchemy.util import await_only
 
 from ._attempt import CURRENT, Attempt, Response
-from ._statements import Kind
+from ._statements import Kind, classify
 
 POLL_SECONDS = 0.002
 MAX_WRITER_WAIT_SECONDS = 5
@@ -23,6 +23,10 @@ MAX_STATEMENT_WAIT_SECONDS = 60
 # These would reach the database without a savepoint.
 DRIVER_ONLY = {"dbapi_connection", "driver_connection", "detach", "execute", "run_async"}
 CURSOR_WRITES = {"callproc", "copy", "copy_expert", "copy_from"}
+LIMIT_LOCK_WAIT = (
+    "SELECT set_config('lock_timeout', '5s', true) WHERE current_setting('lock_timeout') = '0'"
+)
+OPEN: set["Lender"] = set()
 
 
 class Lender(Attempt):
@@ -39,7 +43,8 @@ class Lender(Attempt):
         self.ended = False
         self.owner: Loan | None = None  # The latest savepoint is its transaction.
         self.writer: object = None  # The task or thread in which the owner has written.
-        self.sessions: set[Session] = set()
+        self.lockers: dict[Loan, object] = {}  # The task or thread in which each has locked rows.
+        self.sessions: dict[Session, object] = {}  # The task in which each has begun.
         self.tasks: list[Callable[[], Any]] = []
         lend_through(self.pool)
 
@@ -47,6 +52,7 @@ class Lender(Attempt):
         with self.turn():
             if self.ended:  # The request was cancelled before this thread began.
                 return None
+            OPEN.add(self)
             self.connection = self.pool.oncegate_connect()
             if self.connection.dbapi_connection.autocommit:
                 self.refuse("receipts need transactions; remove AUTOCOMMIT from the engine")
@@ -56,9 +62,8 @@ class Lender(Attempt):
             return stored
 
     def finish(self, response: Response) -> None:
-        with self.turn():
-            unfinished = self.writer or any(map(has_changes, self.sessions))
-            if unfinished and response.status < 400:
+        with self.last_turn():
+            if self.unfinished() and response.status < 400:
                 self.refuse(
                     "the handler reports success, but has not committed its writes; "
                     "add Receipts after any middleware that commits"
@@ -68,9 +73,27 @@ class Lender(Attempt):
             self.store(response)
             self.release()
 
+    def unfinished(self) -> list[object]:
+        """Returns the tasks or threads that have uncommitted writes."""
+        workers = [task for session, task in self.sessions.copy().items() if has_changes(session)]
+        return [*workers, self.writer] if self.writer else workers
+
+    @contextmanager
+    def last_turn(self) -> Iterator[None]:
+        """Takes the connection once the tasks that outlive the handler have committed."""
+        deadline = time.monotonic() + MAX_WRITER_WAIT_SECONDS
+        while True:
+            with self.turn():
+                busy = self.is_async and any(map(is_other_task, self.unfinished()))
+                if not busy or time.monotonic() > deadline:
+                    yield
+                    return
+            self.pause()
+
     def release(self) -> None:
         self.connection.rollback()  # A pool can be configured not to.
         self.ended = True
+        OPEN.discard(self)
         self.connection.close()
 
     def abort(self) -> None:
@@ -83,6 +106,7 @@ class Lender(Attempt):
 
     def discard(self) -> None:
         ended, self.ended = self.ended, True
+        OPEN.discard(self)
         if not ended and self.connection is not None and self.connection.is_valid:
             self.connection.invalidate()
 
@@ -111,6 +135,16 @@ class Lender(Attempt):
     def execute(self, loan: "Loan", statement: object, run: Callable[[], object]) -> bool:
         """Runs a statement in the loan's savepoint. Returns False if the receipt has ended."""
         kind = self.check_inside(statement)
+        if kind is Kind.WRITE and CURRENT.get() is not self:
+            self.refuse(
+                "another request or thread writes through this request's session; "
+                "open and close a session for each request"
+            )
+        if kind is not Kind.READ and not self.is_async and running_task():
+            self.refuse(
+                "a sync session blocks the event loop, so two requests for one row would hang; "
+                "write `def` instead of `async def`, or use an async engine"
+            )
         deadline = time.monotonic() + MAX_WRITER_WAIT_SECONDS
         while True:
             with self.turn():
@@ -119,17 +153,28 @@ class Lender(Attempt):
                 if self.owner is not loan and not self.writer:
                     self.begin_savepoint()
                     self.owner = loan
-                if self.owner is loan or kind is Kind.READ:
+                if self.owner is loan and (kind is not Kind.LOCK or self.take_row_locks(loan)):
                     if kind >= Kind.SAVEPOINT:
                         self.writer = self.worker()
+                    self.run_in_savepoint(kind, run)
+                    return True
+                if kind is Kind.READ:
                     run()
                     return True
                 # One session's rollback would undo the other's writes and locks.
                 if self.writer is self.worker() or time.monotonic() > deadline:
-                    self.refuse("another session has uncommitted writes; commit it first")
+                    self.refuse("another session has uncommitted writes or locks; commit it first")
             self.pause()
 
+    def take_row_locks(self, loan: "Loan") -> bool:
+        """Lets parallel sessions lock in turn. PostgreSQL can't, because they share its locks."""
+        if loan not in self.lockers and set(self.lockers.copy().values()) - {self.worker()}:
+            return False
+        self.lockers[loan] = self.worker()
+        return True
+
     def end_savepoint(self, loan: "Loan", commit: bool) -> None:
+        self.lockers.pop(loan, None)
         if self.owner is not loan:
             return
         with self.turn():
@@ -137,7 +182,9 @@ class Lender(Attempt):
                 return
             if self.ended and commit and self.writer:
                 self.refuse("these writes were undone when the request ended; commit earlier")
-            if not self.ended and not commit:
+            if not self.ended and commit:
+                self.commit_savepoint()
+            elif not self.ended:
                 self.undo_savepoint()
             self.owner = self.writer = None
 
@@ -231,6 +278,17 @@ class Cursor:
         return self
 
 
+def running_task() -> object:
+    try:
+        return asyncio.current_task()
+    except RuntimeError:
+        return None
+
+
+def is_other_task(worker: object) -> bool:
+    return isinstance(worker, asyncio.Task) and not worker.done() and worker is not running_task()
+
+
 def has_changes(session: Session) -> bool:
     return bool(session.new or session.deleted or any(map(session.is_modified, session.dirty)))
 
@@ -250,12 +308,17 @@ def lend_through(pool: Any) -> None:
 
 
 @event.listens_for(Engine, "before_cursor_execute")
-def check_statement(_connection: Connection, cursor: object, statement: str, *_: object) -> None:
+def check_statement(connection: Connection, cursor: object, statement: str, *_: object) -> None:
     if (attempt := CURRENT.get()) and not isinstance(cursor, Cursor):
         attempt.check_outside(statement)
+    # A receipt needs the event loop to release its locks, so the loop must not wait for good.
+    dialect = connection.dialect
+    if OPEN and dialect.name == "postgresql" and not dialect.is_async and running_task():
+        if classify(statement) in (Kind.LOCK, Kind.WRITE):
+            connection.exec_driver_sql(LIMIT_LOCK_WAIT).close()
 
 
 @event.listens_for(Session, "after_transaction_create")
 def remember_session(session: Session, _transaction: object) -> None:
     if isinstance(lender := CURRENT.get(), Lender) and not lender.ended:
-        lender.sessions.add(session)
+        lender.sessions[session] = running_task()

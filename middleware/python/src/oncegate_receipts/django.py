@@ -22,6 +22,7 @@ from ._attempt import (
     collect,
     failure,
 )
+from ._statements import Kind
 from ._threads import follow_into_executors
 
 __all__ = ["Receipts"]
@@ -141,6 +142,9 @@ class _Attempt(Attempt):
             self.in_savepoint = True
 
     def commit(self) -> None:
+        if self.in_savepoint:
+            with self.database.wrap_database_errors:
+                self.commit_savepoint()
         self.in_savepoint = False
 
     def rollback(self) -> None:
@@ -149,11 +153,11 @@ class _Attempt(Attempt):
             with self.database.wrap_database_errors:
                 self.undo_savepoint()
 
-    def execute(self, statement: Callable[[], object]) -> object:
+    def execute(self, kind: Kind, statement: Callable[[], object]) -> object:
         """Runs a statement of the view. In autocommit mode, a failure undoes only itself."""
         if not self.database.autocommit:
             self.begin()
-            return statement()
+            return self.run_in_savepoint(kind, statement)
         self.commit()
         self.begin()
         try:
@@ -187,8 +191,7 @@ def _watch(connection: Any, **_: object) -> None:
 def _execute(run: Callable[..., object], sql: str, values: Any, many: bool, context: Any) -> object:
     attempt = CURRENT.get()
     if isinstance(attempt, _Attempt) and attempt.database is context["connection"]:
-        attempt.check_inside(sql)
-        return attempt.execute(lambda: run(sql, values, many, context))
+        return attempt.execute(attempt.check_inside(sql), lambda: run(sql, values, many, context))
     if attempt:
         attempt.check_outside(sql)
     return run(sql, values, many, context)
