@@ -100,3 +100,15 @@ async fn with_a_secret_no_file_shows_a_reference_and_a_stored_5xx_keeps_it_until
         assert_eq!(gateway.look_up("k").await["references"], json!({}));
     }
 }
+
+#[tokio::test]
+async fn a_reference_neither_becomes_a_date_nor_reverses_text() {
+    let upstream = Upstream::always(vec![Step::Reset]);
+    let (gateway, _home) = Gateway::start(&Config::to(upstream.address).rules(REFERENCES)).await;
+    let body = r#"{"order": "a\u202eb", "amount": "1-2"}"#;
+    gateway.ask(&post("k").header("X-Shop", "MAR-1").body(body)).await;
+
+    let (_, sheet) = gateway.keys("list --csv").await;
+    assert!(sheet.ends_with(",'1-2,a\u{fffd}b,'MAR-1\n"), "{sheet}");
+    assert!(gateway.keys("list").await.1.contains("order=a\u{fffd}b"));
+}

@@ -86,3 +86,29 @@ async fn a_list_comes_back_from_a_spreadsheet() {
     gateway.ask(&post("b")).await;
     assert_eq!((upstream.executions("a"), upstream.executions("b")), (1, 2));
 }
+
+#[tokio::test]
+async fn an_empty_file_and_windows_1252_are_not_stored_as_json() {
+    let (upstream, gateway, home) = start(|config| config).await;
+    let (id, file) = (left_unknown(&gateway, "a").await, home.path().join("answer.json"));
+    for (body, status, code) in [(&b"[\"\xe4\"]"[..], "201", 2), (b"", "201", 2), (b"", "204", 0)] {
+        std::fs::write(&file, body).unwrap();
+        let words = ["resolve", &id, "--status", status, "--body", file.to_str().unwrap()];
+        let done = keys(&gateway, &[&words[..], &JSON].concat(), "").await;
+        assert_eq!(done.code, code, "{done:?}");
+    }
+    assert_eq!(gateway.ask(&post("a")).await.status, 204);
+    assert_eq!(upstream.executions("a"), 1);
+}
+
+#[tokio::test]
+async fn a_wrong_file_gets_twenty_errors_and_a_count() {
+    let (_upstream, gateway, _home) = start(|config| config).await;
+    for header in ["", "id,token\n"] {
+        let text = header.to_owned() + &"x\n".repeat(100);
+        let done =
+            keys(&gateway, &["release", "--ids", "-", "--reason", "r", "--yes"], &text).await;
+        assert_eq!(done.error.matches("-, line ").count(), 20, "{done:?}");
+        assert!(done.error.contains("and 80 more"), "{done:?}");
+    }
+}

@@ -62,6 +62,12 @@ fn body(answer: &Answer) -> Result<Vec<u8>, Failed> {
         return input::bytes(path);
     }
     let body = input::text(path)?;
+    if body.is_empty() && !matches!(answer.status, Some(204 | 205 | 304)) {
+        let path = path.display();
+        return Err(usage(&format!(
+            "{path} is empty, which is not JSON; fill it, or use --no-body"
+        )));
+    }
     file::check_json(&body).map_err(|wrong| usage(&format!("{}: {wrong}", path.display())))?;
     Ok(body)
 }

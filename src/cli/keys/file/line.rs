@@ -4,18 +4,16 @@ use serde::de::IgnoredAny;
 
 use super::row::{self, DELIMITERS, Expected, Line, Lines, MAX_TITLES};
 
-pub(super) fn read(text: &str, expected: Expected) -> Lines {
+pub(super) fn read(text: &str, expected: Expected) -> Lines<'_> {
     let lines = (1..).zip(text.lines().map(str::trim));
-    let lines: Vec<(u64, &str)> =
-        lines.filter(|(_, line)| !row::is_blank(line) && !line.starts_with('#')).collect();
-    let is_key =
-        |(_, line): &(u64, &str)| row::mentions_key(line) || row::is_id(first_word(line).0);
+    let lines = lines.filter(|(_, line)| !row::is_blank(line) && !line.starts_with('#'));
+    let is_key = |(_, line): (u64, &str)| row::mentions_key(line) || row::is_id(first_word(line).0);
     // Without any key, this is the wrong file, and each line is a mistake.
-    let titles = lines.iter().take(MAX_TITLES + 1).position(is_key).unwrap_or_default();
-    let keys = lines[titles..].iter().map(|(number, line)| {
-        (*number, key(line, expected).map_err(|wrong| format!("{wrong}; {}", expected.advice())))
+    let titles = lines.clone().take(MAX_TITLES + 1).position(is_key).unwrap_or_default();
+    let keys = lines.clone().skip(titles).map(move |(number, line)| {
+        (number, key(line, expected).map_err(|wrong| format!("{wrong}; {}", expected.advice())))
     });
-    lines[..titles].iter().map(|(number, _)| (*number, Ok(Line::Title))).chain(keys).collect()
+    Box::new(lines.take(titles).map(|(number, _)| (number, Ok(Line::Title))).chain(keys))
 }
 
 fn key(line: &str, expected: Expected) -> Result<Line, String> {

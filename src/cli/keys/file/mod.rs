@@ -26,24 +26,31 @@ pub(super) struct Listed {
     pub(super) note: String,
 }
 
+/// The first mistakes of a file with the numbers of their lines, and how many follow.
+#[derive(Debug)]
+struct Mistakes {
+    first: Vec<(u64, String)>,
+    more: usize,
+}
+
 pub(super) fn read(file: &Path, expected: Expected) -> Result<Listed, Failed> {
     parse(&input::list(file)?, expected).map_err(|mistakes| {
-        let shown = mistakes.iter().take(SHOWN);
-        let mut lines: Vec<_> = shown
+        let mut lines: Vec<_> = mistakes
+            .first
+            .iter()
             .map(|(line, wrong)| format!("{}, line {line}: {wrong}", file.display()))
             .collect();
-        if mistakes.len() > SHOWN {
-            lines.push(format!("… and {} more", mistakes.len() - SHOWN));
+        if mistakes.more > 0 {
+            lines.push(format!("… and {} more", mistakes.more));
         }
         usage(&(lines.join("\n") + "\nnothing was changed"))
     })
 }
 
-/// Returns the keys, or all mistakes with the numbers of their lines.
-fn parse(bytes: &[u8], expected: Expected) -> Result<Listed, Vec<(u64, String)>> {
+fn parse(bytes: &[u8], expected: Expected) -> Result<Listed, Mistakes> {
     const NOT_UTF8: &str = "the text is not UTF-8; save the file as UTF-8 text or as CSV UTF-8";
     if bytes.iter().take(64).any(|byte| *byte == 0) {
-        return Err(vec![(1, NOT_UTF8.to_owned())]);
+        return Err(Mistakes { first: vec![(1, NOT_UTF8.to_owned())], more: 0 });
     }
     // Another encoding does no harm in titles and notes.
     let text = String::from_utf8_lossy(bytes);
@@ -52,7 +59,7 @@ fn parse(bytes: &[u8], expected: Expected) -> Result<Listed, Vec<(u64, String)>>
     let lines = sheet::read(&text, expected).unwrap_or_else(|| line::read(&text, expected));
 
     let (mut rows, mut mistakes, mut notes) = (Vec::new(), Vec::new(), Vec::new());
-    let mut unanswered = 0_usize;
+    let (mut unanswered, mut more) = (0_usize, 0);
     for (number, line) in lines {
         match line {
             Ok(Line::Key(row)) if is_lossy && row.body.contains(char::REPLACEMENT_CHARACTER) => {
@@ -63,9 +70,17 @@ fn parse(bytes: &[u8], expected: Expected) -> Result<Listed, Vec<(u64, String)>>
             Ok(Line::Unanswered) => unanswered += 1,
             Err(wrong) => mistakes.push((number, wrong)),
         }
+        if mistakes.len() > SHOWN {
+            mistakes.pop();
+            more += 1;
+        }
     }
     if unanswered > 0 {
         notes.push(format!("rows without a status, whose keys stay as they are: {unanswered}\n"));
     }
-    if mistakes.is_empty() { Ok(Listed { rows, note: notes.concat() }) } else { Err(mistakes) }
+    if mistakes.is_empty() {
+        Ok(Listed { rows, note: notes.concat() })
+    } else {
+        Err(Mistakes { first: mistakes, more })
+    }
 }

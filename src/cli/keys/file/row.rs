@@ -35,8 +35,8 @@ pub(super) enum Line {
     Unanswered,
 }
 
-/// Lines or their mistakes, each with its number.
-pub(super) type Lines = Vec<(u64, Result<Line, String>)>;
+/// Lines or their mistakes, each with its number. A wrong file has too many to keep.
+pub(super) type Lines<'a> = Box<dyn Iterator<Item = (u64, Result<Line, String>)> + 'a>;
 
 /// Makes a token text. Spreadsheets round numbers to 15 digits.
 pub(super) const TOKEN_PREFIX: char = 't';
@@ -91,7 +91,10 @@ impl Expected {
 
 /// Accepts JSON, or no body.
 pub(in crate::cli::keys) fn check_json(body: &[u8]) -> Result<(), String> {
-    match serde_json::from_slice::<IgnoredAny>(body) {
+    // The parser doesn't check the encoding of strings that it skips.
+    let body = std::str::from_utf8(body)
+        .map_err(|_| "the body is not UTF-8, which JSON must be; save the file as UTF-8")?;
+    match serde_json::from_str::<IgnoredAny>(body) {
         Err(error) if !body.is_empty() => {
             Err(format!("the body is not JSON ({error} of the body)"))
         }

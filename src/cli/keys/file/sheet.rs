@@ -1,6 +1,6 @@
 //! Writes keys as CSV, and reads them again by the names of the columns.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, iter};
 
 use csv::{Position, StringRecord, Writer};
 use serde_json::Value;
@@ -60,14 +60,26 @@ pub(in crate::cli::keys) fn write(page: &Value) -> String {
 fn as_text(value: &str) -> String {
     let parts = value.split(';').map(|part| {
         let is_formula = part.trim_start_matches([' ', '"']).starts_with(['=', '+', '-', '@']);
-        if is_formula || part.parse::<f64>().is_ok() { format!("'{part}") } else { part.to_owned() }
+        if is_formula || is_converted(part) { format!("'{part}") } else { part.to_owned() }
     });
     parts.collect::<Vec<_>>().join(";")
 }
 
+/// Whether a spreadsheet may take `cell` for a number, a date, a time or a truth value.
+fn is_converted(cell: &str) -> bool {
+    const MONTHS: &str =
+        "january february march april may june july august september october november december";
+    let cell = cell.trim().to_ascii_lowercase();
+    let is_month = |word: &str| word.len() >= 3 && MONTHS.split(' ').any(|it| it.starts_with(word));
+    let mut words = cell.split(|c: char| !c.is_alphabetic());
+    let is_numeric = cell.contains(|c: char| c.is_ascii_digit())
+        && words.all(|word| matches!(word, "" | "am" | "pm") || is_month(word));
+    is_numeric || cell.parse::<f64>().is_ok() || cell.parse::<bool>().is_ok()
+}
+
 /// `None` if the text has no header row above its first key.
-pub(super) fn read(text: &str, expected: Expected) -> Option<Lines> {
-    let (mut lines, mut rest) = (Lines::new(), text);
+pub(super) fn read(text: &str, expected: Expected) -> Option<Lines<'_>> {
+    let (mut lines, mut rest) = (Vec::new(), text);
     for (number, line) in (1..).zip(text.split_inclusive('\n')) {
         rest = &rest[line.len()..];
         if row::is_blank(line) || line.starts_with("# ") {
@@ -81,11 +93,11 @@ pub(super) fn read(text: &str, expected: Expected) -> Option<Lines> {
             lines.push((number, Ok(Line::Title)));
             continue;
         };
-        match header.check(expected) {
-            Ok(()) => lines.extend(header.rows(rest, number, expected)),
-            Err(wrong) => lines.push((number, Err(wrong))),
-        }
-        return Some(lines);
+        let rows: Lines<'_> = match header.check(expected) {
+            Ok(()) => header.into_rows(rest, number, expected),
+            Err(wrong) => Box::new(iter::once((number, Err(wrong)))),
+        };
+        return Some(Box::new(lines.into_iter().chain(rows)));
     }
     None
 }
@@ -123,28 +135,34 @@ impl Header {
     }
 
     /// Reads the `text` below the header, which is on line `header_line`.
-    fn rows(&self, text: &str, header_line: u64, expected: Expected) -> Lines {
+    fn into_rows(self, text: &str, header_line: u64, expected: Expected) -> Lines<'_> {
         let (mut reader, mut cells) = (row::reader(text, self.delimiter), StringRecord::new());
         let offset = |at: &Position| usize::try_from(at.byte()).expect("the text is in memory");
-        let mut lines = Lines::new();
-        loop {
-            let start = reader.position().clone();
-            if !reader.read_record(&mut cells).expect("the text is UTF-8, and rows have any length")
-            {
-                return lines;
+        Box::new(iter::from_fn(move || {
+            loop {
+                let start = reader.position().clone();
+                if !reader
+                    .read_record(&mut cells)
+                    .expect("the text is UTF-8, and rows have any length")
+                {
+                    return None;
+                }
+                let written = &text[offset(&start)..offset(reader.position())];
+                let empty_lines = written.bytes().take_while(|byte| *byte == b'\n').count();
+                let number = header_line + start.line() + empty_lines as u64;
+                let is_header =
+                    self.cell(&cells, Column::Id).map(Column::named) == Some(Column::Id);
+                // An open quote takes the following rows into its cell.
+                if cells.iter().any(|cell| cell.contains('\n'))
+                    && written.matches('"').count() % 2 == 1
+                {
+                    return Some((number, Err("a quote is not closed".to_owned())));
+                }
+                if !(is_header || row::is_blank(written) || written.trim().starts_with('#')) {
+                    return Some((number, self.row(&cells, expected)));
+                }
             }
-            let written = &text[offset(&start)..offset(reader.position())];
-            let empty_lines = written.bytes().take_while(|byte| *byte == b'\n').count();
-            let number = header_line + start.line() + empty_lines as u64;
-            let is_header = self.cell(&cells, Column::Id).map(Column::named) == Some(Column::Id);
-            // An open quote takes the following rows into its cell.
-            if cells.iter().any(|cell| cell.contains('\n')) && written.matches('"').count() % 2 == 1
-            {
-                lines.push((number, Err("a quote is not closed".to_owned())));
-            } else if !(is_header || row::is_blank(written) || written.trim().starts_with('#')) {
-                lines.push((number, self.row(&cells, expected)));
-            }
-        }
+        }))
     }
 
     fn row(&self, cells: &StringRecord, expected: Expected) -> Result<Line, String> {

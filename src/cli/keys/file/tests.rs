@@ -72,7 +72,7 @@ fn a_mistake_names_its_line() {
         (b"x0123456789abcdef 7\nbeef 8", Expected::Ids, 1, "no key id"),
         (b"hello", Expected::Ids, 1, "no key id"),
     ] {
-        let mistakes = parse(text, expected).unwrap_err();
+        let mistakes = parse(text, expected).unwrap_err().first;
         let is_named = mistakes[0].0 == line && mistakes[0].1.contains(reason);
         assert!(is_named, "{}: {mistakes:?}", text.escape_ascii());
     }
