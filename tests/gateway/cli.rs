@@ -170,3 +170,17 @@ async fn the_doctor_fails_without_an_upstream_and_refuses_a_file_with_mistakes()
     assert_eq!(code, Some(2), "{output}");
     assert!(output.contains("max_in_flight"), "{output}");
 }
+
+#[tokio::test]
+async fn init_quotes_its_commands_and_warns_about_a_comma_in_the_audience() {
+    let home = Home::new();
+    let file = home.path().join("Jo's shop.yaml");
+    let words = "init --upstream http://127.0.0.1:9000 --path /pay --caller claim:sub --audience a,b \
+                 --issuer https://127.0.0.1:9001 --jwks https://127.0.0.1:9001/keys --config";
+    let written = run(&words.split(' ').chain(file.to_str()).collect::<Vec<_>>()).await;
+
+    let output = String::from_utf8_lossy(&written.stdout);
+    let command = format!(r"serve --config '{}/Jo'\''s shop.yaml'", home.path().display());
+    assert!(output.contains(&command), "{written:?}");
+    assert!(output.contains("warning: --audience is one name"), "{output}");
+}

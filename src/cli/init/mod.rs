@@ -138,7 +138,8 @@ pub(super) fn run(
             report += "note: adjust `signature` and `key` in the file to your sender\n";
         }
     }
-    let (program, file) = (program(), file.display());
+    let (program, file) = (shell_word(&program()), shell_word(&file.to_string_lossy()));
+    report += arguments.login.warning();
     report += &outcome.notes(&program);
     if let Some(verifier) = verifier {
         if verifier.needs_secret() {
@@ -276,4 +277,12 @@ fn suggested_caller(
 /// The program as it was called, because it may not be in `PATH`.
 fn program() -> String {
     env::args_os().next().map_or_else(|| "oncegate".into(), |name| name.display().to_string())
+}
+
+/// Quotes `text` if a shell would split or expand it.
+fn shell_word(text: &str) -> String {
+    if text.chars().all(|c| c.is_alphanumeric() || "/._-+:,@".contains(c)) {
+        return text.to_owned();
+    }
+    format!("'{}'", text.replace('\'', r"'\''"))
 }
