@@ -164,5 +164,7 @@ global_session = Session(engine)
 @app.post("/payments/global/", status_code=201)
 def through_global_session(order: Order) -> None:
     with global_session:
-        pay(order, global_session)
+        global_session.add(Payment(ref=order.ref))
+        global_session.commit()
+        global_session.exec(select(Payment).limit(1))
         provider.call(order.ref, "global")
