@@ -91,7 +91,7 @@ impl Gateway {
         problem.check_key(headers, &self.0.key_headers)
     }
 
-    /// Whether the client relies on a key. Other methods are idempotent without one.
+    /// Whether the client relies on a key. PUT and DELETE count only where a POST is protected.
     fn expects_protection<B>(&self, request: &Request<B>) -> bool {
         let is_key = |name: &HeaderName| {
             // Clients and proxies also send an `X-Request-Id` that is no key.
@@ -99,8 +99,20 @@ impl Gateway {
                 || name.as_str().contains("idempoten")
                 || matches!(name.as_str(), "paypal-request-id" | "repeatability-request-id")
         };
-        matches!(*request.method(), Method::POST | Method::PATCH)
-            && request.headers().keys().any(is_key)
+        let has_key = || request.headers().keys().any(is_key);
+        match *request.method() {
+            Method::POST | Method::PATCH => has_key(),
+            Method::PUT | Method::DELETE => has_key() && self.protects_as_post(request),
+            _ => false,
+        }
+    }
+
+    fn protects_as_post<B>(&self, request: &Request<B>) -> bool {
+        let mut post = Request::new(());
+        *post.method_mut() = Method::POST;
+        post.uri_mut().clone_from(request.uri());
+        post.headers_mut().clone_from(request.headers());
+        self.0.routes.matching(&post).is_some_and(|route| route.keyed.is_some())
     }
 
     /// The route of a request. A preflight that has none follows the request that it announces, if

@@ -65,3 +65,21 @@ async fn a_key_in_another_usual_header_is_counted_where_keys_are_optional() {
     assert_eq!(upstream.count(), 5);
     gateway.metric_is("oncegate_keys_ignored_total", &[], 3.0).await;
 }
+
+#[tokio::test]
+async fn keys_of_put_and_delete_are_counted_where_only_post_is_protected() {
+    let upstream = Upstream::start();
+    let config = Config::to(upstream.address).route(
+        "name: orders, match: { path_prefix: /orders, methods: [POST] }, \
+         idempotency: { scope: [X-Api-Key] }",
+    );
+    let (gateway, _home) = Gateway::start(&config).await;
+    for method in ["GET", "PUT", "DELETE"] {
+        let request = || post("k").to("/orders/7").method(method);
+        gateway.ask(&request().without("Idempotency-Key")).await;
+        gateway.ask(&request()).await;
+    }
+
+    assert_eq!(upstream.count(), 6);
+    gateway.metric_is("oncegate_keys_ignored_total", &[], 2.0).await;
+}
