@@ -105,3 +105,12 @@ async fn init_explains_what_it_lacks_and_writes_no_file() {
         assert!(!home.file().exists());
     }
 }
+
+#[tokio::test]
+async fn only_an_empty_second_document_is_ignored() {
+    let (home, upstream) = (Home::new(), Upstream::start());
+    let api = format!("{SHOP}---\r\n# end\n\n---");
+    let gateway = start(&home, &api, &upstream, "").await;
+    assert_eq!(executions(&gateway, &upstream, "/v2/payments").await, 1);
+    assert_eq!(command(&home, &format!("{api}\npaths: 1\n---\n"), "check").await.0, 2);
+}
