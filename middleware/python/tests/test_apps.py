@@ -55,6 +55,7 @@ class Defaults(Case):
         "driver": "'s connection",
         "COMMIT": "must not control",
         "SELECT 1; ROLLBACK": "must not control",
+        "SELECT pg_advisory_lock(1)": "released before the commit",
     }
 
     def test_a_guest_s_retry_gets_the_stored_response(self) -> None:

@@ -182,6 +182,8 @@ class Attempt:
         kind = classify(statement)
         if kind is Kind.CONTROL:
             self.refuse("SQL must not control a receipt's transaction; use the ORM's transactions")
+        if kind is Kind.SESSION_LOCK:
+            self.refuse("this lock would be released before the commit; use pg_advisory_xact_lock")
         return kind
 
     def check_outside(self, statement: object) -> None:

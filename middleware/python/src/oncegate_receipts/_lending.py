@@ -314,7 +314,7 @@ def check_statement(connection: Connection, cursor: object, statement: str, *_: 
     # A receipt needs the event loop to release its locks, so the loop must not wait for good.
     dialect = connection.dialect
     if OPEN and dialect.name == "postgresql" and not dialect.is_async and running_task():
-        if classify(statement) in (Kind.LOCK, Kind.WRITE):
+        if classify(statement) in (Kind.LOCK, Kind.WRITE, Kind.SESSION_LOCK):
             connection.exec_driver_sql(LIMIT_LOCK_WAIT).close()
 
 

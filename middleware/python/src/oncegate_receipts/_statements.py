@@ -15,6 +15,7 @@ CONTROL = re.compile(
 SAVEPOINT = re.compile(r"\s*(SAVEPOINT|RELEASE|ROLLBACK)\b")
 QUERY = re.compile(r"[\s(]*(SELECT|WITH|VALUES|TABLE|SHOW|SET|RESET|EXPLAIN|PRAGMA)\b")
 LOCK = re.compile(r"\bFOR\s+(NO\s+)?(KEY\s+)?(UPDATE|SHARE)\b")
+SESSION_LOCK = re.compile(r"\bPG_(TRY_)?ADVISORY_LOCK(_SHARED)?\b")
 CHANGE = re.compile(r"(?<!\.)\b(INTO|UPDATE|DELETE)\b")
 # `SELECT pay(1)` and `SELECT * FROM pay(1)` count as writes, unless the function is a common one.
 CALL = re.compile(r"(?:^\s*SELECT|\bFROM)\s+([\w.]+)\(")
@@ -30,6 +31,7 @@ class Kind(enum.IntEnum):
     SAVEPOINT = 2
     WRITE = 3
     CONTROL = 4
+    SESSION_LOCK = 5
 
 
 def classify(sql: object) -> Kind:
@@ -41,6 +43,8 @@ def classify(sql: object) -> Kind:
 
 
 def kind_of(statement: str) -> Kind:
+    if SESSION_LOCK.search(statement):
+        return Kind.SESSION_LOCK
     if CONTROL.match(statement):
         return Kind.CONTROL
     if SAVEPOINT.match(statement):
