@@ -69,9 +69,10 @@ pub(super) fn is_blank(rule: &Rule, more: Option<&str>, reply: &Reply) -> bool {
 }
 
 fn is_empty(value: &Json) -> bool {
-    match value {
-        Json::Object(members) => members.values().all(is_empty),
-        other => !announces_page(other),
+    if let Json::Object(members) = value {
+        members.values().all(is_empty)
+    } else {
+        !announces_page(value)
     }
 }
 
@@ -85,15 +86,20 @@ fn cursor_member(value: &Json, pointer: &str, list: &str) -> Option<String> {
             &*name,
             "meta" | "metadata" | "links" | "page" | "pageinfo" | "pagination" | "paging"
         );
-    match value {
-        Json::Object(members) if is_envelope => members.iter().find_map(|(name, member)| {
+    if is_envelope && let Json::Object(members) = value {
+        return members.iter().find_map(|(name, member)| {
             let name = name.replace('~', "~0").replace('/', "~1");
             cursor_member(member, &format!("{pointer}/{name}"), list)
-        }),
-        Json::Bool(is_set) if affirms_result(&name) => (!is_set).then(|| pointer.to_owned()),
-        _ if is_empty(value) || describes_page(&name, value) => None,
-        _ => Some(pointer.to_owned()),
+        });
     }
+    let is_harmless = if let Json::Bool(is_set) = value
+        && affirms_result(&name)
+    {
+        *is_set
+    } else {
+        is_empty(value) || describes_page(&name, value)
+    };
+    (!is_harmless).then(|| pointer.to_owned())
 }
 
 /// Whether a flag is true for a complete result, so that `false` means a failure or another page.

@@ -177,7 +177,7 @@ impl Drop for Socket {
         match inner.stage {
             Stage::Idle | Stage::Held | Stage::Sent => {}
             Stage::Unsent | Stage::Checked | Stage::Declined | Stage::Lapsed | Stage::Refused => {
-                gate.nothing_written()
+                gate.nothing_written();
             }
         }
     }
