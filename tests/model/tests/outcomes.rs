@@ -24,14 +24,28 @@ fn two_probes() -> release_after::Setup {
 fn a_request_whose_body_never_left_can_be_sent_again() {
     use receipts::Mistake::*;
     holds_without(
-        &[(GateOpensAfterBody, AnswerIsFalse), (ResendsWithoutReceipt, AnswerIsFalse)],
+        &[
+            (GateOpensAfterBody, AnswerIsFalse),
+            (ResendsWithoutReceipt, AnswerIsFalse),
+            (IgnoresUnaskedBody, RunsTwice),
+        ],
         with_expect_continue(),
     );
 }
 
 #[test]
-fn expect_continue_is_unsafe_if_a_handler_ignores_the_body() {
-    is_limit(AnswerIsFalse, receipts::Setup { acts_without_body: true, ..with_expect_continue() });
+fn a_handler_that_ignores_the_body_runs_once_if_its_server_sends_the_100_first() {
+    use receipts::{Acts, Mistake::*, Setup};
+    holds_without(
+        &[(GateOpensAfterHead, AnswerIsFalse), (IgnoresContinue, AnswerIsFalse)],
+        Setup { handler_acts: Acts::AfterContinue, ..with_expect_continue() },
+    );
+}
+
+#[test]
+fn expect_continue_is_unsafe_if_a_handler_acts_before_the_100() {
+    use receipts::{Acts, Setup};
+    is_limit(AnswerIsFalse, Setup { handler_acts: Acts::AfterHead, ..with_expect_continue() });
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The attempts: who may take an unknown key over, when a request is sent again, and what is stored.
 
 use super::{
+    Acts,
     Mistake::*,
     Route, World,
     api::{Response, Status},
@@ -45,6 +46,8 @@ pub(super) struct Attempt {
 enum Sent {
     Nothing,
     Head,
+    /// Only the head, and its 100 has arrived.
+    Continued,
     Body,
 }
 
@@ -121,32 +124,46 @@ impl World {
     fn send(&self, attempt: Attempt, next: &mut Next<'_, Self>) {
         let again = Attempt { sent: Sent::Nothing, is_gate_open: false, response: None, ..attempt };
         let is_gate_open = !self.makes(GateOpensAfterBody);
-        let with_body = Attempt { sent: Sent::Body, is_gate_open, ..attempt };
+        let reach = |world: &mut Self, sent, is_gate_open, acts: &[Acts]| {
+            world.attempt = Some(Attempt { sent, is_gate_open, ..attempt });
+            if acts.contains(&self.setup.handler_acts) {
+                world.api.receive(attempt.receipt);
+            }
+        };
+        let turn_away = |world: &mut Self| {
+            world.attempt = Some(again);
+            world.api.hang_up();
+        };
         match attempt.sent {
-            Sent::Nothing | Sent::Head if !self.api.has_room() => {}
+            Sent::Nothing if !self.api.has_room() => {}
             Sent::Nothing if self.setup.expects_continue => {
+                let is_gate_open = is_gate_open && !self.makes(GateOpensAfterHead);
                 next.add(GATEWAY, "sends the head", |world| {
-                    world.attempt = Some(Attempt { sent: Sent::Head, ..attempt });
-                    if self.setup.acts_without_body {
-                        world.api.receive(attempt.receipt);
-                    }
+                    reach(world, Sent::Head, is_gate_open, &[Acts::AfterHead]);
                 });
             }
             Sent::Nothing => next.add(GATEWAY, "sends the request", |world| {
-                world.attempt = Some(with_body);
-                world.api.receive(attempt.receipt);
+                reach(world, Sent::Body, is_gate_open, &[self.setup.handler_acts]);
             }),
             Sent::Head => {
-                next.add(GATEWAY, "gets the 100 and sends the body", |world| {
-                    world.attempt = Some(with_body);
-                    if !self.setup.acts_without_body {
-                        world.api.receive(attempt.receipt);
+                next.add(GATEWAY, "gets the 100", |world| {
+                    reach(world, Sent::Continued, is_gate_open, &[Acts::AfterContinue]);
+                });
+                next.add(GATEWAY, "sends the body after half of its timeout", |world| {
+                    reach(world, Sent::Body, is_gate_open, &[Acts::AfterContinue, Acts::AfterBody]);
+                    if self.makes(IgnoresUnaskedBody) {
+                        turn_away(world);
                     }
                 });
-                next.add(GATEWAY, "loses the connection before the body", |world| {
-                    world.attempt = Some(again);
-                    world.api.hang_up();
+                next.add(GATEWAY, "is turned away by a hang-up, a 502 or a 503", turn_away);
+            }
+            Sent::Continued => {
+                next.add(GATEWAY, "sends the body", |world| {
+                    reach(world, Sent::Body, is_gate_open, &[Acts::AfterBody]);
                 });
+                if self.makes(IgnoresContinue) {
+                    next.add(GATEWAY, "loses the connection after the 100", turn_away);
+                }
             }
             Sent::Body if !attempt.is_gate_open => next.add(GATEWAY, "opens its gate", |world| {
                 world.attempt = Some(Attempt { is_gate_open: true, ..attempt });
@@ -188,6 +205,12 @@ impl World {
     }
 
     fn end(&mut self, key: Key) {
+        // A stalled server still finds the head when it wakes up.
+        if let Some(Attempt { sent: Sent::Head, receipt, .. }) = self.attempt
+            && self.setup.handler_acts == Acts::AfterContinue
+        {
+            self.api.receive(receipt);
+        }
         (self.key, self.attempt) = (key, None);
         self.api.hang_up();
     }

@@ -7,7 +7,7 @@ pub mod api;
 pub mod gateway;
 mod setup;
 
-pub use self::setup::{Clock, Mistake, Rollback, Route, Setup};
+pub use self::setup::{Acts, Clock, Mistake, Rollback, Route, Setup};
 use self::{
     api::{Api, Status},
     gateway::{Attempt, Key},

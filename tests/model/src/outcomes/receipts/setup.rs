@@ -6,8 +6,7 @@ pub struct Setup {
     /// The settings that an attempt can meet. Each attempt takes any of them.
     pub routes: &'static [Route],
     pub expects_continue: bool,
-    /// Whether a handler runs before it has the body, against the user's statement.
-    pub acts_without_body: bool,
+    pub handler_acts: Acts,
     /// Whether the scope or the fingerprint settings change.
     pub changes_settings: bool,
     /// How often the operator changes `retention.unknown`, and the API's clean-up with it, between
@@ -18,6 +17,17 @@ pub struct Setup {
     pub rollback: Option<Rollback>,
     /// Whether a proxy before the API sends a request again, which the gateway can't see.
     pub proxy_repeats: bool,
+}
+
+/// When a handler acts on a request with `Expect`. Only the default keeps the user's guarantee.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Hash)]
+pub enum Acts {
+    #[default]
+    AfterBody,
+    /// Like Tomcat and gunicorn. The 100 arrives before the connection ends.
+    AfterContinue,
+    /// Like Go and uvicorn.
+    AfterHead,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Hash)]
@@ -49,6 +59,12 @@ pub enum Rollback {
 #[derive(Clone, Copy, Debug, PartialEq, Hash)]
 pub enum Mistake {
     GateOpensAfterBody,
+    /// Frees the key if the gateway itself ends the call between the head and the body.
+    GateOpensAfterHead,
+    /// Takes a request for turned away although its 100 has arrived.
+    IgnoresContinue,
+    /// Takes a request for turned away although its body has left without a 100.
+    IgnoresUnaskedBody,
     /// Takes a connection that broke after the body for one that broke before it.
     ResendsWithoutReceipt,
     FreesTakeover,
