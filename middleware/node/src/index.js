@@ -85,10 +85,11 @@ const receipts = (db, options = {}) => {
     try {
       if (!tableChecked) await table.check(client);
       tableChecked = true;
-      const replay = await table.claim(client, receipt, settings.caller && String(caller), settings.isolation);
-      const response = replay ?? (await runHandler(attempt, req, res, next));
-      if (replay || response.status >= 500 || RELEASED.includes(response.status)) await client.query("ROLLBACK");
-      else await table.commit(client, receipt, response, settings.rollback4xx && response.status >= 400);
+      const claimed = await table.claim(client, receipt, settings.caller && String(caller), settings.isolation);
+      const isReplay = typeof claimed !== "string";
+      const response = isReplay ? claimed : await runHandler(attempt, req, res, next);
+      if (isReplay || response.status >= 500 || RELEASED.includes(response.status)) await client.query("ROLLBACK");
+      else await table.commit(client, claimed, receipt, response, settings.rollback4xx && response.status >= 400);
       pool.release(client.off("error", onBreak));
       return response;
     } catch (error) {

@@ -14,9 +14,10 @@ const UNIQUE_INDEX = `SELECT FROM pg_index JOIN pg_attribute ON attrelid = indre
 const LIMIT_WAIT = `SELECT set_config('oncegate.lock_timeout', current_setting('lock_timeout'), true),
   set_config('lock_timeout', '${MAX_WAIT_MS}', true)`;
 const CLAIM = `INSERT INTO receipts (caller, receipt) VALUES ($1, $2) ON CONFLICT DO NOTHING
-  RETURNING set_config('lock_timeout', current_setting('oncegate.lock_timeout'), true)`;
+  RETURNING set_config('lock_timeout', current_setting('oncegate.lock_timeout'), true),
+  (pg_identify_object('pg_class'::regclass, tableoid, 0)).identity`;
 const FIND = "SELECT caller, status, headers, encode(body, 'base64') AS body FROM receipts WHERE receipt = $1";
-const STORE = "UPDATE receipts SET status = $2, headers = $3, body = $4 WHERE receipt = $1";
+const STORE = "SET status = $2, headers = $3, body = $4 WHERE receipt = $1";
 
 /**
  * Runs statements in one round trip, up to the first error. The values stay out of the SQL, which PostgreSQL logs.
@@ -50,8 +51,9 @@ async function check(client) {
 
 /**
  * Begins the transaction, and inserts the receipt. If it exists, returns its response. A duplicate waits here.
+ * Otherwise returns the table's full name for `commit`, because the handler can change `search_path`.
  * `caller` is empty for a guest, and undefined if the application names no callers.
- * @type {(client: pg.Client, receipt: string, caller?: string, isolation?: string) => Promise<Stored | undefined>}
+ * @type {(client: pg.Client, receipt: string, caller?: string, isolation?: string) => Promise<Stored | string>}
  */
 const claim = async (client, receipt, caller, isolation) => {
   const [, , inserted] = await pipeline(client, [
@@ -61,7 +63,7 @@ const claim = async (client, receipt, caller, isolation) => {
     ["SAVEPOINT oncegate_handler"],
     ["SAVEPOINT oncegate_step"],
   ]);
-  if (inserted.rowCount === 1) return undefined;
+  if (inserted.rowCount === 1) return inserted.rows[0].identity;
   const [row] = (await client.query({ text: FIND, values: [receipt], types: AS_TEXT })).rows;
   if (!row?.status) throw fault("the receipt has no response");
   if (row.caller && caller !== undefined && row.caller !== caller) throw fault("the receipt belongs to another caller");
@@ -73,12 +75,14 @@ const claim = async (client, receipt, caller, isolation) => {
   };
 };
 
-/** @type {(client: pg.Client, receipt: string, response: Stored, undoWrites: boolean) => Promise<unknown>} */
-const commit = (client, receipt, { status, headers, body }, undoWrites) =>
+/**
+ * @type {(client: pg.Client, name: string, receipt: string, response: Stored, undoWrites: boolean) => Promise<unknown>}
+ */
+const commit = (client, name, receipt, { status, headers, body }, undoWrites) =>
   pipeline(client, [
     // Both fail if this is no longer the receipt's transaction.
     [undoWrites ? "ROLLBACK TO oncegate_handler" : "RELEASE oncegate_handler"],
-    [STORE, receipt, String(status), JSON.stringify(headers), body],
+    [`UPDATE ${name} ${STORE}`, receipt, String(status), JSON.stringify(headers), body],
     ["COMMIT"],
   ]);
 

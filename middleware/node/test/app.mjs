@@ -58,6 +58,7 @@ const handlers = {
       transaction((trx) => insert(ref, trx)),
     ]),
   beside: (ref, req) => transaction((trx) => raw(req.body.sql).then(() => insert(ref, trx))),
+  tenant: (ref) => transaction((trx) => insert(ref, trx).then(() => raw("SET LOCAL search_path = tenant", trx))),
   open: (ref) => insert(ref).then(async () => insert(ref, await begin())),
   serializable: (ref) => transaction((trx) => insert(ref, trx), "serializable"),
   foreign: (ref) => other.query(INSERT, [ref]).then(ignore, ignore),

@@ -87,6 +87,10 @@ const cases = {
     for (let tries = 0; tries < 12; tries++) keys.add(await app.event(receipt, /charge/));
     equal(keys.size, 1);
   },
+  async "a handler can change its search_path"(app, receipt) {
+    await expect(app, "/usual/tenant", receipt, {}, 201, 1);
+    ok((await expect(app, "/usual/tenant", receipt, {}, 201, 1)).replayed);
+  },
   async "a stable id has the documented value"(app) {
     const { body } = await app.post("/usual/id", "a".repeat(64), { label: "gebühr" });
     equal(JSON.parse(body).result, "b3a6fb2e-3bb1-84ac-b11a-97d60170467c");

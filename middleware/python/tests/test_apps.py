@@ -190,6 +190,13 @@ class Defaults(Case):
                 self.assertEqual(self.rows(), 0)
                 self.assertRegex(self.app.log(), f"ReceiptError: .*{message}")
 
+    def test_a_handler_can_change_its_search_path(self) -> None:
+        self.app.sql("CREATE SCHEMA tenant CREATE VIEW payments AS TABLE public.payments")
+        self.addCleanup(self.app.sql, "DROP SCHEMA tenant CASCADE")
+        for _ in range(2):
+            self.send("escape/", 201, how="SET LOCAL search_path = tenant")
+        self.assertEqual(self.rows(), 2)
+
     def test_nothing_runs_without_the_unique_index(self) -> None:
         self.app.sql("DROP INDEX receipts_receipt_key")
         self.addCleanup(self.app.sql, (EXAMPLES / "guards.sql").read_text())

@@ -19,7 +19,8 @@ MAX_SAVEPOINTS = 16
 
 # `needs_index` inserts nothing, but fails without the unique index. The real insert names no
 # index, because a duplicate can hit the primary key first. It waits up to 5 seconds for another
-# attempt, and then restores the application's lock timeout.
+# attempt, and then restores the application's lock timeout. It returns the table's full name,
+# because the handler can change `search_path`.
 CLAIM = """
 WITH needs_index AS (
     INSERT INTO receipts (caller, receipt) SELECT '', '' WHERE false
@@ -28,11 +29,12 @@ WITH needs_index AS (
 INSERT INTO receipts (caller, receipt)
 SELECT $1::text, $2::text FROM usual WHERE timeout || set_config('lock_timeout', '5s', true) <> ''
 ON CONFLICT DO NOTHING
-RETURNING set_config('lock_timeout', (SELECT timeout FROM usual), true)
+RETURNING (pg_identify_object('pg_class'::regclass, tableoid, 0)).identity,
+    set_config('lock_timeout', (SELECT timeout FROM usual), true)
 """
 LOAD = "SELECT caller, status, headers, body FROM receipts WHERE receipt = $1"
 STORE = """
-UPDATE receipts SET status = $1, headers = $2, body = $3
+UPDATE {table} SET status = $1, headers = $2, body = $3
 WHERE receipt = $4 AND status IS NULL RETURNING true
 """
 NO_TABLE_OR_INDEX = {"42P01", "42P10"}
@@ -103,6 +105,7 @@ class Attempt:
             raise
         if not inserted:
             return self.replay()
+        self.table: str = inserted[0]
         if self.rollback_4xx:
             self.sql("SAVEPOINT oncegate_handler")
         return None
@@ -165,8 +168,8 @@ class Attempt:
         undo = self.rollback_4xx and response.status >= 400
         if undo:
             self.sql("ROLLBACK TO oncegate_handler")
-        headers = json.dumps(response.headers)
-        if not self.sql(STORE, response.status, headers, response.body, self.receipt):
+        statement, headers = STORE.format(table=self.table), json.dumps(response.headers)
+        if not self.sql(statement, response.status, headers, response.body, self.receipt):
             self.refuse("the handler ended the receipt's transaction; use the ORM's transactions")
         self.connection.commit()
         self.writes_committed = not undo
