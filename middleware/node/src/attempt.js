@@ -25,6 +25,8 @@ class Attempt {
   closed = false;
   /** Whether the middleware has stopped waiting for the handler. */
   timedOut = false;
+  /** Whether the handler has asked for a stable id, and so may have called a provider. */
+  hasStableId = false;
   /** Whether a connection was released with an open transaction. */
   abandoned = false;
   /** Whether a statement has succeeded since the savepoint. It moves only when the next one needs it. */

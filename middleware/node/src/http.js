@@ -144,4 +144,12 @@ function ignoreLateResponse(res) {
   }
 }
 
-module.exports = { bufferBody, checkBody, holdResponse, ignoreLateResponse, send };
+/**
+ * Recognises the page of Express's default error handler. A middleware can't see the error itself.
+ * @param {Response} res
+ */
+const isDefaultErrorPage = (res) =>
+  res.getHeader("Content-Security-Policy") === "default-src 'none'" &&
+  res.getHeader("Content-Type") === "text/html; charset=utf-8";
+
+module.exports = { bufferBody, checkBody, holdResponse, ignoreLateResponse, isDefaultErrorPage, send };

@@ -3,7 +3,7 @@
 const { createHash } = require("node:crypto");
 const { Attempt } = require("./attempt.js");
 const { OUTSIDE, context, contextOf, installGuard, running } = require("./guard.js");
-const { bufferBody, checkBody, holdResponse, ignoreLateResponse, send } = require("./http.js");
+const { bufferBody, checkBody, holdResponse, ignoreLateResponse, isDefaultErrorPage, send } = require("./http.js");
 const { adopt } = require("./pools.js");
 const { LEVELS } = require("./sql.js");
 const table = require("./table.js");
@@ -15,6 +15,8 @@ const { fault, within } = require("./waiting.js");
 
 /** After these statuses, as after a 5xx, a retry runs. */
 const RELEASED = [401, 403, 407, 421, 425, 429];
+/** A provider can send these for a key that has charged. Express copies them from the errors of its SDK. */
+const IN_DOUBT = [400, 408, 409];
 const MAX_LIMIT = 2 ** 31 - 1;
 
 /** @param {Public.Options} options */
@@ -55,6 +57,12 @@ const receipts = (db, options = {}) => {
       const held = holdResponse(res, settings.maxBodyBytes);
       context.run(Object.assign(contextOf(res), { attempt }), next);
       const response = await held;
+      if (attempt.hasStableId && IN_DOUBT.includes(response.status) && isDefaultErrorPage(res)) {
+        attempt.refuse(
+          `an uncaught error with status ${response.status} may come from a provider that has charged; ` +
+            "if it is final, catch it and respond",
+        );
+      }
       await attempt.settle(response.status);
       return response;
     };
@@ -128,6 +136,7 @@ const stableId = (label) => {
   const attempt = context.getStore()?.attempt;
   if (!attempt || attempt.closed) throw fault("stableId works only during a request with a receipt");
   if (typeof label !== "string") throw fault("the label of stableId must be a string");
+  attempt.hasStableId = true;
   const bytes = createHash("sha256").update(`${attempt.receipt}:${label}`).digest();
   bytes[6] = (bytes[6] & 0x0f) | 0x80;
   bytes[8] = (bytes[8] & 0x3f) | 0x80;

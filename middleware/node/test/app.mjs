@@ -126,6 +126,8 @@ async function handle(req, res) {
   const result = await handlers[req.params.handler](ref, req, res);
   if (then === "pause") await pause(ref);
   if (then === "throw") await fail();
+  // The errors of Stripe's SDK have this property.
+  if (then === "throw status") throw Object.assign(new Error("an error with a status"), { statusCode: status });
   if (!res.headersSent) res.status(status).json({ result: typeof result === "object" ? null : result });
 }
 

@@ -91,6 +91,16 @@ const cases = {
     await expect(app, "/usual/tenant", receipt, {}, 201, 1);
     ok((await expect(app, "/usual/tenant", receipt, {}, 201, 1)).replayed);
   },
+  async "an uncaught error of a provider is not stored if the card may be charged"(app, receipt) {
+    const then = "throw status";
+    for (const status of [400, 408, 409]) {
+      await expectRefusal(app, "/usual/charge", receipt, { then, status }, /uncaught error/);
+      await expect(app, "/usual/charge", newReceipt(), { status }, status, 1);
+      await expect(app, "/usual/insert", newReceipt(), { then, status }, status, 1);
+    }
+    await expect(app, "/usual/charge", receipt, {}, 201, 1);
+    await expect(app, "/usual/charge", newReceipt(), { then, status: 402 }, 402, 1);
+  },
   async "a stable id has the documented value"(app) {
     const { body } = await app.post("/usual/id", "a".repeat(64), { label: "gebühr" });
     equal(JSON.parse(body).result, "b3a6fb2e-3bb1-84ac-b11a-97d60170467c");
