@@ -1,14 +1,18 @@
 #!/usr/bin/env bash
 # Tests the middlewares in examples/receipts, and runs "a week in production": three gateways on
-# ZooKeeper run in front of Django and Express, while one thing after another fails.
+# ZooKeeper run in front of real applications, while one thing after another fails.
 #
 #   tests/week.sh                               both, with each kind of fault once for each row
 #   tests/week.sh --faults 100                  the long week, with 100 faults for each row
 #   tests/week.sh --seed 7 --rows probe         another week, for some rows
 #   tests/week.sh middlewares [-k PATTERN]      only the middlewares; the arguments go to unittest
 #
-# The rows are defaults, expect_continue, probe and receipts. The seed decides the faults and their
-# order, but not the timing. After a failure, the logs stay in week-logs in cargo's build folder.
+# The rows defaults, expect_continue, probe and receipts run Django and Express. The row packages runs
+# four stacks side by side, which use the packages in middleware/ and charge a mock provider. The rows
+# DRF, FastAPI, Knex and Sequelize have two servers of one stack, and run only if --rows names them.
+#
+# The seed decides the faults and their order, but not the timing. After a failure, the logs stay in
+# week-logs in cargo's build folder.
 #
 # Environment variables (all optional) and their defaults:
 #   ONCEGATE_BIN           the gateway                           (the debug build)
@@ -30,7 +34,6 @@ if [[ -z ${ONCEGATE_BIN:-} || (-n $needs_example && -z ${ONCEGATE_EXAMPLE_BIN:-}
 fi
 export ONCEGATE_BIN=${ONCEGATE_BIN:-$target/debug/oncegate}
 export ONCEGATE_EXAMPLE_BIN=${ONCEGATE_EXAMPLE_BIN:-$target/debug/examples/receipts}
-export PYTHONDONTWRITEBYTECODE=1 PYTHONUNBUFFERED=1
 
 reserve_ports ONCEGATE_WEEK_PORT
 export ONCEGATE_ZK_PORT=$((ONCEGATE_WEEK_PORT + 30)) ONCEGATE_PG_PORT=$((ONCEGATE_WEEK_PORT + 90))
@@ -51,8 +54,6 @@ clean_up() {
   rm -rf -- "$work"
 }
 trap clean_up EXIT
-trap 'exit 130' INT
-trap 'exit 143' TERM HUP
 
 tests/servers/postgres.sh start
 if [[ -n $needs_example ]]; then

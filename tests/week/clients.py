@@ -11,7 +11,6 @@ from typing import Literal
 from processes import PATIENCE_SECONDS
 from wire import Response, send
 
-PAYMENTS_PER_SECOND = 10
 ACCOUNTS = 5
 # Errors that a busy machine can cause at any time. They don't count against the current fault.
 STALLS = {"upstream-timeout": "timeout", "session-lost": "lost session"}
@@ -32,8 +31,8 @@ class Payment:
 
 
 class Clients:
-    def __init__(self, seed: int, ports: list[int]) -> None:
-        self.seed, self.ports = seed, ports
+    def __init__(self, seed: int, ports: list[int], payments_per_second: int) -> None:
+        self.seed, self.ports, self.payments_per_second = seed, ports, payments_per_second
         self.fault = "no fault"
         self.payments: list[Payment] = []
         self.lock = threading.Lock()
@@ -54,7 +53,7 @@ class Clients:
         chance = random.Random(f"{self.seed} {len(self.payments)}")
 
         def run() -> None:
-            while not stopped.wait(chance.expovariate(PAYMENTS_PER_SECOND)):
+            while not stopped.wait(chance.expovariate(self.payments_per_second)):
                 self.start(self.order())
 
         thread = threading.Thread(target=run, daemon=True)

@@ -11,6 +11,7 @@ from clients import Clients
 from database import Database, Stage, control
 from gateways import Gateway
 from processes import GUNICORN_WORKERS, Server, eventually
+from provider import Provider
 
 GRACEFUL = ["SIGTERM of Django", "SIGTERM of Express"]
 QUEUED_REQUESTS = 3
@@ -24,6 +25,7 @@ class Faults:
         applications: list[Server],
         gateways: list[Gateway],
         clients: Clients,
+        provider: Provider | None,
     ) -> None:
         self.chance = random.Random(seed)
         self.database, self.gateways, self.clients = database, gateways, clients
@@ -36,6 +38,11 @@ class Faults:
             "restart of the database": self.restart_database,
             "slow handler": self.slow_handler,
         }
+        if provider:
+            self.kinds["lost responses of the provider"] = partial(self.cut_provider, provider)
+            for server in applications:
+                name = f"kill -9 of {server.name} after a charge"
+                self.kinds[name] = partial(self.crash_after_charge, server, provider)
 
     def names(self) -> Iterator[str]:
         """Yields every kind once in a random order, again and again."""
@@ -61,6 +68,21 @@ class Faults:
             eventually(f"a payment at {server.name}", held)
             server.kill()
         server.start_again()
+
+    def crash_after_charge(self, server: Server, provider: Provider) -> None:
+        with provider.hold(server.name) as held:
+            eventually(f"a charge by {server.name}", held)
+            server.kill()
+        server.start_again()
+
+    def cut_provider(self, provider: Provider) -> None:
+        """Lets the provider charge and hang up, until the client sees a failure."""
+        payment = self.clients.order()
+        provider.cut.add(payment.reference)
+        self.clients.start(payment)
+        eventually("the charge", lambda: payment.reference in provider.charges or payment.result)
+        eventually("a failure", lambda: payment.cause or payment.result)
+        provider.cut.clear()
 
     def crash_gateway(self) -> None:
         gateway, payment = self.chance.choice(self.gateways), self.clients.order()

@@ -4,7 +4,7 @@ import json
 import os
 from typing import Any
 
-from processes import WORK, Server
+from processes import STACKS, WORK, Server
 from wire import send
 
 REQUEST_TIMEOUT_SECONDS = 3
@@ -24,7 +24,10 @@ PROBE = {
 # The route's `idempotency`. Each gateway has its own port, and so its own `Host`.
 DEFAULTS = {"scope": ["X-Account"], "namespace": "payments", "fingerprint": {"host": "ignore"}}
 
-# What each row adds to it.
+# The servers of the rows that use the packages.
+SHOPS = {"packages": STACKS} | {stack: [stack, stack] for stack in STACKS}
+
+# What each row adds to the route's `idempotency`.
 ROWS: dict[str, dict[str, object]] = {
     "defaults": {},
     "expect_continue": {"expect_continue": True},
@@ -33,7 +36,7 @@ ROWS: dict[str, dict[str, object]] = {
         "responses": {"500": "unknown"},
         "probe": PROBE,
     },
-    "receipts": {"receipts": True},
+    **{row: {"receipts": True} for row in ["receipts", *SHOPS]},
 }
 
 

@@ -6,19 +6,13 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 # shellcheck source=tests/week/install.sh
 . tests/week/install.sh
 
-mypy=mypy-$(cat "$locks"/requirements*.txt | sha256sum | cut -c1-12)
-install_mypy() {
-  pip --require-hashes --requirement "$locks/requirements.txt" &&
-    pip --requirement "$locks/requirements-lint.txt"
-}
-fetch "$mypy" install_mypy
-"$tools/$mypy/bin/python" -m mypy --strict --cache-dir "$tools/$mypy/cache" \
+"$python" -m mypy --strict --cache-dir "$venv/mypy-cache" \
   examples/receipts/*.py tests/week/*.py tests/week/apps/*.py
 
 cp tests/console/eslint.config.mjs "$work"
 cd "$work"
 scripts=(examples/receipts/*.mjs tests/week/apps/*.mjs)
-node_modules/.bin/eslint "${scripts[@]}"
+node_modules/.bin/eslint "${scripts[@]}" tests/week/stacks/*.mjs
 node_modules/.bin/tsc --allowJs --noEmit --strict --skipLibCheck --target es2023 --module preserve \
   --types node "${scripts[@]}"
 ok "eslint and tsc: ${#scripts[@]} files"

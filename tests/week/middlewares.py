@@ -5,7 +5,7 @@ import secrets
 import socket
 import subprocess
 import unittest
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from typing import ClassVar
 
 import psycopg
@@ -22,12 +22,23 @@ from processes import (
 )
 from wire import Response, send
 
-WAITING = "SELECT count(*) FROM pg_locks WHERE NOT granted AND locktype = 'transactionid'"
+BLOCKED = """pg_locks JOIN pg_stat_activity USING (pid)
+    WHERE NOT granted AND datname = current_database()"""
+WAITING = f"SELECT count(*) FROM {BLOCKED} AND locktype = 'transactionid'"
 REQUEST = """POST %s HTTP/1.1
 X-Account: shop-1
 Content-Type: application/json
 
 {"reference": "%s", "amount": 1999}"""
+
+
+def verify(api: Server, path: str, reference: str, *flags: str) -> subprocess.CompletedProcess[str]:
+    file = WORK / f"request-{api.port}.txt"
+    file.write_text(REQUEST % (path, reference))
+    url = f"http://127.0.0.1:{api.port}"
+    command = [os.environ["ONCEGATE_BIN"], "receipts", "verify", url, "--request", str(file)]
+    command += flags
+    return subprocess.run(command, capture_output=True, text=True, timeout=2 * PATIENCE_SECONDS)
 
 
 class Application(unittest.TestCase):
@@ -56,12 +67,7 @@ class Application(unittest.TestCase):
         return [number for (number,) in self.database.query(query, self.reference)]
 
     def verify(self, *flags: str, path: str = "/v1/payments") -> subprocess.CompletedProcess[str]:
-        file = WORK / "request.txt"
-        file.write_text(REQUEST % (path, self.reference))
-        url = f"http://127.0.0.1:{self.server.port}"
-        command = [os.environ["ONCEGATE_BIN"], "receipts", "verify", url, "--request", str(file)]
-        command += flags
-        return subprocess.run(command, capture_output=True, text=True, timeout=2 * PATIENCE_SECONDS)
+        return verify(self.server, path, self.reference, *flags)
 
     def assert_ends(self, result: subprocess.CompletedProcess[str], code: int, line: str) -> None:
         self.assertEqual(result.returncode, code, result.stdout + result.stderr)
@@ -149,7 +155,7 @@ class Middleware(Application):
         with self.database.hold("committing", self.reference) as held:
             first = self.threads.submit(self.pay)
             eventually("the payment", held)
-            self.database.query("SELECT pg_terminate_backend(pid) FROM pg_locks WHERE NOT granted")
+            self.database.query(f"SELECT pg_terminate_backend(pid) FROM {BLOCKED}")
             self.assertEqual(first.result().status, 500)
         self.assertNotIn("Location", first.result().headers)
         self.assert_paid_once(self.pay())
@@ -311,11 +317,6 @@ class Checkout(Application):
             with self.subTest(path):
                 self.assert_ends(self.prove(path), 1, f"^FAIL +{line}")
 
-    def test_a_shared_pool_that_hangs_fails(self) -> None:
-        self.addCleanup(self.server.start_again)
-        self.addCleanup(self.server.kill)
-        self.assert_ends(self.prove("/shared-pool"), 1, "^FAIL +parallel .*no response")
-
     def test_a_handler_that_commits_by_itself_pays_nothing(self) -> None:
         self.assert_ends(self.prove("/commits"), 1, "500")
         self.assertEqual(self.payments(), [])
@@ -340,6 +341,28 @@ class Checkout(Application):
         self.assertEqual(len(self.payments()), 1)
 
 
+def setUpModule() -> None:
+    """Starts `verify` for a pool that hangs. It waits for a minute, while the other tests run."""
+    database = Database("shared_pool")
+    database.query(GUARDS.read_text())
+    database.query('CREATE TABLE "Balance" AS SELECT 0 AS t')
+    threads = unittest.enterModuleContext(ThreadPoolExecutor(1))
+    server = unittest.enterModuleContext(application("checkout", FIRST_PORT + 1, database.env))
+    server.wait_until_ready()
+    flags = "--database", database.url
+    WithSharedPool.verdict = threads.submit(verify, server, "/shared-pool", "order", *flags)
+
+
+# Classes run in the order of their names, so this one comes late.
+class WithSharedPool(unittest.TestCase):
+    verdict: ClassVar[Future[subprocess.CompletedProcess[str]]]
+
+    def test_a_shared_pool_that_hangs_fails(self) -> None:
+        result = self.verdict.result()
+        self.assertEqual(result.returncode, 1, result.stdout + result.stderr)
+        self.assertRegex(result.stdout.splitlines()[-1], "^FAIL +parallel .*no response")
+
+
 class WithoutMiddleware(Application):
     kind = "Express"
     env = {"WITHOUT_RECEIPTS": "1"}
@@ -361,3 +384,4 @@ if __name__ == "__main__":
         guarded = GuardedDjango, GuardedExpress, GuardedAxum, Checkout
         for case in Django, Express, Axum, WithoutMiddleware, *guarded:
             case.doClassCleanups()
+        unittest.doModuleCleanups()

@@ -14,11 +14,14 @@ from wire import send
 # The limit of every wait. Only a test that fails reaches it.
 PATIENCE_SECONDS = 120
 GUNICORN_WORKERS = 2
+# The applications that use the packages, and charge the provider.
+STACKS = ["DRF", "FastAPI", "Knex", "Sequelize"]
 
 ROOT = Path(__file__).resolve().parents[2]
 # tests/week.sh sets these.
 WORK = Path(os.environ["ONCEGATE_WEEK_DIR"])
 FIRST_PORT = int(os.environ["ONCEGATE_WEEK_PORT"])
+PROVIDER_PORT = FIRST_PORT + 20
 
 
 def eventually(what: str, condition: Callable[[], object]) -> None:
@@ -102,13 +105,19 @@ class Server:
 
 
 def application(kind: str, port: int, env: dict[str, str]) -> Server:
-    """Returns a server of an application. `kind` is Django, Express, axum or checkout."""
-    apps = WORK / "tests/week/apps"
-    gunicorn = [sys.executable, "-m", "gunicorn", "payments:application", "--preload"]
+    """Returns a server of an application. `kind` is Django, Express, axum, checkout or a stack."""
+    apps, stacks = WORK / "tests/week/apps", WORK / "tests/week/stacks"
+    name = f"{kind}-{port - FIRST_PORT + 1}" if kind in STACKS else kind
+    gunicorn = [sys.executable, "-m", "gunicorn", "--preload"]
     gunicorn += [f"--bind=127.0.0.1:{port}", "--no-control-socket"]
-    gunicorn += [f"--pythonpath={apps},{WORK / 'examples/receipts'}"]
+    gunicorn += [f"--pythonpath={apps},{stacks},{WORK / 'examples/receipts'}"]
+    uvicorn = [sys.executable, "-m", "uvicorn", "--workers=1", "--host=127.0.0.1", f"--port={port}"]
     commands = {
-        "Django": gunicorn,
+        "DRF": [*gunicorn, "wsgi:application"],
+        "FastAPI": [*uvicorn, f"--app-dir={stacks}", "shop_fastapi:app"],
+        "Knex": ["node", str(stacks / "knex.mjs")],
+        "Sequelize": ["node", str(stacks / "sequelize.mjs")],
+        "Django": [*gunicorn, "payments:application"],
         "Express": ["node", str(apps / "payments.mjs")],
         "checkout": ["node", str(apps / "checkout.mjs")],
         "axum": [os.environ["ONCEGATE_EXAMPLE_BIN"]],
@@ -116,10 +125,15 @@ def application(kind: str, port: int, env: dict[str, str]) -> Server:
     url = "postgres://{PGUSER}@{PGHOST}:{PGPORT}/{PGDATABASE}?application_name=".format_map(env)
     own = {
         "PORT": str(port),
-        "PGAPPNAME": kind,
-        "DATABASE_URL": url + kind,
+        "PGAPPNAME": name,
+        "DATABASE_URL": url + name,
+        "PROVIDER_KEY": name,
+        "PROVIDER_PORT": str(PROVIDER_PORT),
+        "no_proxy": "127.0.0.1",
         "WEB_CONCURRENCY": str(GUNICORN_WORKERS),
     }
-    server = Server(kind, port, commands[kind], own | env)
-    server.log = WORK / f"{env['PGDATABASE']}-{kind}.log"
+    server = Server(name, port, commands[kind], own | env)
+    server.log = WORK / f"{env['PGDATABASE']}-{name}.log"
+    if kind in STACKS:
+        server.ready_status = 404
     return server

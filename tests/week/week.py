@@ -9,11 +9,16 @@ from collections import Counter
 from contextlib import ExitStack, suppress
 
 from clients import Clients
-from database import Database
+from database import GUARDS, Database
 from faults import Faults
-from gateways import ROWS, Gateway
-from processes import FIRST_PORT, application, eventually, exit_on_sigterm
+from gateways import ROWS, SHOPS, Gateway
+from processes import FIRST_PORT, PROVIDER_PORT, STACKS, application, eventually, exit_on_sigterm
+from provider import Provider
 from report import Week, tables
+
+PAYMENTS_PER_SECOND = 10
+# A payment through an ORM and an SDK takes more CPU time. A busy machine must keep up.
+PAYMENTS_PER_SECOND_AND_SHOP = 1
 
 
 def wait_for_responses(clients: Clients) -> None:
@@ -40,15 +45,21 @@ def count_unknown_keys(gateway: Gateway, clients: Clients) -> int:
 
 def live(row: str, seed: int, count: int | None) -> Week:
     database = Database(row)
+    shops = SHOPS.get(row, [])
+    provider = Provider(PROVIDER_PORT) if shops else None
     applications = [
         application(kind, FIRST_PORT + index, database.env)
-        for index, kind in enumerate(["Django", "Express"])
+        for index, kind in enumerate(shops or ["Django", "Express"])
     ]
-    gateways = [Gateway(row, FIRST_PORT + offset, applications) for offset in [2, 4, 6]]
-    clients = Clients(seed, [it.port for it in gateways])
-    faults = Faults(seed, database, applications, gateways, clients)
+    gateways = [Gateway(row, FIRST_PORT + offset, applications) for offset in [10, 12, 14]]
+    rate = PAYMENTS_PER_SECOND_AND_SHOP * len(shops) or PAYMENTS_PER_SECOND
+    clients = Clients(seed, [it.port for it in gateways], rate)
+    faults = Faults(seed, database, applications, gateways, clients, provider)
     names = list(itertools.islice(faults.names(), count or len(faults.kinds)))
     with ExitStack() as stack:
+        if provider:
+            stack.enter_context(provider)
+            database.query(GUARDS.read_text())
         for server in [stack.enter_context(it) for it in applications + gateways]:
             server.wait_until_ready()
         for number, name in enumerate(names, 1):
@@ -67,14 +78,16 @@ def live(row: str, seed: int, count: int | None) -> Week:
         for server in applications:
             server.wait_for_end()
     booked = dict(database.query("SELECT reference, array_agg(id) FROM payments GROUP BY 1"))
-    return Week(row, Counter(names), clients.payments, booked, unknown_keys)
+    charges = dict(database.query("SELECT id, charge FROM payments"))
+    return Week(row, Counter(names), clients.payments, booked, unknown_keys, charges, provider)
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tests/week.sh", description=__doc__)
     parser.add_argument("--seed", type=int, default=1, help="decides the faults and their order")
     parser.add_argument("--faults", type=int, help="for each row; by default, each kind once")
-    parser.add_argument("--rows", nargs="+", choices=ROWS, default=list(ROWS))
+    usual_rows = [row for row in ROWS if row not in STACKS]
+    parser.add_argument("--rows", nargs="+", choices=ROWS, default=usual_rows)
     options = parser.parse_args()
     exit_on_sigterm()
     weeks, broken = [], []

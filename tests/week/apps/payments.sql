@@ -4,6 +4,7 @@ CREATE TABLE payments (
     account    text NOT NULL,
     reference  text NOT NULL,
     amount     integer NOT NULL,
+    charge     text,
     created    timestamptz NOT NULL DEFAULT clock_timestamp()
 );
 CREATE INDEX ON payments (reference);
