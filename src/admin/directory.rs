@@ -4,7 +4,7 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use http::HeaderMap;
 use oncegate_core::domain::{
-    CertificateNames, KeyError, KeyId, ScopeMissing, StoredKey, Timestamp, Unidentified,
+    CertificateNames, KeyError, KeyId, NotResent, ScopeMissing, StoredKey, Timestamp, Unidentified,
 };
 use oncegate_ledger::{BoxFuture, Entry};
 use oncegate_tower::arbiter::Inquired;
@@ -34,15 +34,15 @@ pub trait Directory: fmt::Debug + Send + Sync + 'static {
         false
     }
 
-    /// Whether a route has `receipts`.
+    /// Whether a route has `receipts` or `retry.within`.
     #[doc(hidden)]
-    fn has_receipts(&self) -> bool {
+    fn has_resends(&self) -> bool {
         false
     }
 
-    /// Until when a retry of this unknown key is sent with its receipt. `None` if it isn't now.
+    /// Until when a retry of this unknown key is sent, or why it isn't. `None` on other routes.
     #[doc(hidden)]
-    fn retried_until(&self, _entry: &Entry) -> Option<Timestamp> {
+    fn resent_until(&self, _entry: &Entry) -> Option<Result<Timestamp, NotResent>> {
         None
     }
 

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use http::{HeaderMap, HeaderValue};
 use oncegate_core::domain::{
-    Caller, Cause, ClaimValues, Clock, IdempotencyKey, KeyError, KeyId, KeyRules, KeySources,
+    Caller, ClaimValues, Clock, IdempotencyKey, KeyError, KeyId, KeyRules, KeySources, NotResent,
     References, StoredKey, Timestamp,
 };
 use oncegate_ledger::{BoxFuture, Entry, KeyState};
@@ -95,21 +95,13 @@ impl admin::Directory for Directory {
         self.of_route(entry, |route| route.webhook().map(drop)).is_some()
     }
 
-    fn has_receipts(&self) -> bool {
+    fn has_resends(&self) -> bool {
         let config = self.config.borrow();
-        config
-            .routes
-            .iter()
-            .filter_map(|it| it.idempotency.as_ref())
-            .any(|it| it.receipts.is_some())
+        config.routes.iter().filter_map(|it| it.idempotency.as_ref()).any(Protection::resends)
     }
 
-    fn retried_until(&self, entry: &Entry) -> Option<Timestamp> {
-        let is_open =
-            entry.state == KeyState::Unknown && !entry.cause.is_some_and(Cause::voids_receipt);
-        let window = entry.annex().receipt.filter(|_| is_open)?;
-        let end = window.end(self.of_route(entry, Protection::receipt_retention)?);
-        (Clock::system().wall() < end).then_some(end)
+    fn resent_until(&self, entry: &Entry) -> Option<Result<Timestamp, NotResent>> {
+        self.of_route(entry, |route| route.resent_until(entry, &Clock::system()))
     }
 
     fn release_condition(&self, entry: &Entry) -> Option<(&'static str, String)> {

@@ -7,13 +7,14 @@ rule_files: [../rules/oncegate.yaml]
 evaluation_interval: 1m
 
 tests:
-  - name: after a short outage, keys wait an hour for their retries, and no alert fires
+  - name: after a short outage, keys wait almost an hour for their retries, and no alert fires
     interval: 1m
     input_series:
       - { series: 'oncegate_build_info{job="gw"}', values: "1x70" }
       - { series: 'oncegate_setting_suspended{job="gw", route="charges", setting="receipts"}', values: "0x70" }
       - { series: 'oncegate_keys_unknown{job="gw"}', values: "0x70" }
-      - { series: 'oncegate_keys_awaiting_retry{job="gw"}', values: "0x4 140x65" }
+      - { series: 'oncegate_keys_awaiting_retry{job="gw"}', values: "0x4 140x59 0x5" }
+      - { series: 'oncegate_awaiting_retry_oldest_seconds{job="gw"}', values: "0x4 0+60x59 0x5" }
       - { series: 'oncegate_keys_stored{job="gw", state="unknown"}', values: "0x4 140x65" }
       - { series: 'oncegate_resends_total{job="gw", route="charges"}', values: "0x4 200x65" }
       - { series: 'oncegate_requests_total{job="gw", route="charges", outcome="executed"}', values: "0+1000x70" }
@@ -35,6 +36,19 @@ tests:
         eval_time: 12m
         exp_samples: [{ labels: '{alertname="OncegateUpstreamFails", severity="page", route="charges"}', value: 1 }]
       - { expr: *firing, eval_time: 25m, exp_samples: [] }
+
+  - name: a key awaits its retry for over an hour, which pages nobody
+    interval: 1m
+    input_series:
+      - { series: 'oncegate_build_info{job="gw"}', values: "1x70" }
+      - { series: 'oncegate_awaiting_retry_oldest_seconds{job="gw", instance="a"}', values: "0+60x65 0x4" }
+      - { series: 'oncegate_awaiting_retry_oldest_seconds{job="gw", instance="b"}', values: "0x70" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 59m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 62m
+        exp_samples: [{ labels: '{alertname="OncegateRetryOverdue", severity="ticket"}', value: 1 }]
+      - { expr: *firing, eval_time: 68m, exp_samples: [] }
 
   - name: two gateways suspend the receipts of one route, until both are reloaded
     interval: 1m

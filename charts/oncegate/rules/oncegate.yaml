@@ -38,7 +38,7 @@ groups:
 
       - alert: OncegateKeysUnknown
         expr: sum by (namespace, job) (oncegate_keys_unknown) > 0
-        # A `probe` settles most of them within seconds. Keys that await a retry with their receipt
+        # A `probe` settles most of them within seconds. Keys that await a retry
         # are not in this metric.
         for: 1m
         labels: { severity: page }
@@ -52,6 +52,19 @@ groups:
             payment ran. 3. If it ran, use `oncegate keys resolve`. If it did not, use `oncegate
             keys release`.
           runbook_url: docs/runbook.md#oncegatekeysunknown
+
+      - alert: OncegateRetryOverdue
+        expr: max by (namespace, job) (oncegate_awaiting_retry_oldest_seconds) > 3600
+        labels: { severity: ticket }
+        annotations:
+          summary: 'a key of {{ $labels.job }} has awaited its retry for over an hour'
+          description: >-
+            Its client has given up, or its retries keep failing. A provider may have a charge for
+            which your database has no row.
+          steps: >-
+            1. `oncegate keys list --state unknown` lists such keys. 2. Let the client repeat the
+            request with the same key. 3. If it can't, look the payment up, and decide about the key.
+          runbook_url: docs/runbook.md#oncegateretryoverdue
 
       - alert: OncegateReceiptsSuspended
         expr: max by (namespace, job, route) (oncegate_setting_suspended{setting="receipts"}) > 0

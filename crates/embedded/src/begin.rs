@@ -195,6 +195,7 @@ fn stamp(core: &Core) -> Stamp {
         attempt_id: AttemptId::random(),
         token: core.next_token(),
         now: core.now(),
+        earliest: core.time_for_expiry(),
         // The lock lives as long as the call.
         longest_lease: None,
     }

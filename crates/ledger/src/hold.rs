@@ -2,7 +2,9 @@
 
 use std::{fmt, sync::Arc};
 
-use oncegate_core::domain::{Cause, FencingToken, Fingerprint, Intent, Record, StoredResponse};
+use oncegate_core::domain::{
+    Cause, FencingToken, Fingerprint, Intent, Record, ResendMark, StoredResponse,
+};
 
 use super::{BoxFuture, EndError, Gate};
 
@@ -14,6 +16,7 @@ pub struct Hold {
     token: FencingToken,
     attempt: u32,
     fingerprint: Fingerprint,
+    limited_mark: Option<Box<ResendMark>>,
     gate: Gate,
     /// `None` once the attempt has ended.
     held: Option<Box<dyn Held>>,
@@ -97,6 +100,7 @@ impl Hold {
             token: intent.token,
             attempt: intent.attempt,
             fingerprint: intent.fingerprint.clone(),
+            limited_mark: intent.limited_mark().map(Box::new),
             gate,
             held: Some(held),
         }
@@ -115,6 +119,12 @@ impl Hold {
     /// attempt, by the recipe of that time.
     pub fn fingerprint(&self) -> &Fingerprint {
         &self.fingerprint
+    }
+
+    /// The stored mark, if the route limits resends.
+    #[doc(hidden)]
+    pub fn limited_mark(&self) -> Option<&ResendMark> {
+        self.limited_mark.as_deref()
     }
 
     pub fn gate(&self) -> &Gate {

@@ -166,6 +166,7 @@ async fn write(
         attempt_id: AttemptId::random(),
         token: FencingToken::new(token_base),
         now: core.time.latest(),
+        earliest: core.time.earliest(),
         longest_lease: Some(value::longest_lease(&core.settings)),
     };
     let mut intent = opening.intent(request, stamp);

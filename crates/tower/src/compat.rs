@@ -100,6 +100,7 @@ impl From<Settings> for Protection {
             replay_header: settings.replay_header,
             expect_continue: None,
             receipts: None,
+            resend_limits: None,
             references: None,
             verifier: None,
             echo_headers: Vec::new(),

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use oncegate_core::telemetry::{Census, record_census};
+use oncegate_core::{
+    domain::Clock,
+    telemetry::{Census, record_census},
+};
 use oncegate_ledger::{KeyState, ListError, Query};
 use tokio::time::{Instant, sleep};
 
@@ -22,20 +25,28 @@ const SHARE: u32 = 20;
 // === impl Api ===
 
 impl Api {
-    /// Reads the keys only if a route has receipts, and then up to `max_pages` of them.
+    /// Reads the keys only if a route resends, and then up to `max_pages` of them.
     pub(super) async fn census(&self, max_pages: usize) -> Result<Census, ListError> {
         let total = self.operator.count_unknown().await?;
-        if total == 0 || !self.directory.has_receipts() {
-            return Ok(Census { unknown: total, awaiting_retry: 0 });
+        if total == 0 || !self.directory.has_resends() {
+            return Ok(Census { unknown: total, ..Census::default() });
         }
         let mut query = Query { state: Some(KeyState::Unknown), limit: PAGE, ..Query::default() };
         let mut census = Census::default();
         for _ in 0..max_pages {
             let page = self.operator.list(query.clone()).await?;
-            let awaiting =
-                page.entries.iter().filter(|it| self.directory.retried_until(it).is_some()).count();
-            census.awaiting_retry += awaiting as u64;
-            census.unknown += (page.entries.len() - awaiting + page.unreadable.len()) as u64;
+            for entry in &page.entries {
+                if let Some(Ok(_)) = self.directory.resent_until(entry) {
+                    // Retries that keep failing must not hide an old key.
+                    let first = entry.annex().resend.map_or(entry.since, |mark| mark.since);
+                    census.longest_wait =
+                        census.longest_wait.max(Clock::system().wall().since(first));
+                    census.awaiting_retry += 1;
+                } else {
+                    census.unknown += 1;
+                }
+            }
+            census.unknown += page.unreadable.len() as u64;
             query.after = page.next;
             if query.after.is_none() {
                 return Ok(census);
@@ -44,13 +55,13 @@ impl Api {
         Ok(Census { unknown: total.saturating_sub(census.awaiting_retry), ..census })
     }
 
-    /// Keeps the metrics current while a route has receipts. Runs until its future is dropped.
+    /// Keeps the metrics current while a route resends. Runs until its future is dropped.
     pub(crate) async fn report_census(self) {
         // Until the first count, the ledger's own would page somebody.
-        record_census(self.directory.has_receipts().then(Census::default));
+        record_census(self.directory.has_resends().then(Census::default));
         loop {
             let started = Instant::now();
-            if !self.directory.has_receipts() {
+            if !self.directory.has_resends() {
                 record_census(None);
             } else if let Ok(keys) = self.operator.unsettled().await {
                 // Only the elected gateway has any, so the sum over all gateways is right.

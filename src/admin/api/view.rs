@@ -32,8 +32,10 @@ struct View {
     may_still_run_seconds: u64,
     expires_at: Option<String>,
     cause: Option<Cow<'static, str>>,
-    /// Set while the next retry is sent with its receipt, so that no person is needed.
+    /// Set while the next retry is sent, so that no person is needed.
     awaits_retry_until: Option<String>,
+    /// Why a route that resends unknown keys doesn't resend this one.
+    not_resent: Option<Value>,
     probe: Option<Value>,
     /// What `release_after` still needs.
     release_after: Option<Value>,
@@ -88,6 +90,7 @@ fn text(view: &impl Serialize) -> String {
 
 fn view(entry: &Entry, directory: &dyn Directory) -> View {
     let age = Clock::system().wall().since(entry.since);
+    let resent = directory.resent_until(entry);
     View {
         id: entry.key.to_string(),
         state: state(entry.state),
@@ -104,7 +107,10 @@ fn view(entry: &Entry, directory: &dyn Directory) -> View {
         may_still_run_seconds: may_still_run(entry, age, directory),
         expires_at: entry.expires_at.map(Timestamp::to_rfc3339),
         cause: entry.cause.map(Cause::code),
-        awaits_retry_until: directory.retried_until(entry).map(Timestamp::to_rfc3339),
+        awaits_retry_until: resent.and_then(Result::ok).map(Timestamp::to_rfc3339),
+        not_resent: resent
+            .and_then(Result::err)
+            .map(|why| json!({ "reason": why.code(), "detail": why.to_string() })),
         probe: entry.probed.map(probe),
         release_after: directory
             .release_condition(entry)

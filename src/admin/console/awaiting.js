@@ -1,4 +1,4 @@
-// Lists the unknown keys that need no person, because their next retry is sent with its receipt.
+// Lists the unknown keys that need no person, because their next retry is safe to send.
 // @ts-check
 
 import { element, find, list, write } from "./dom.js";

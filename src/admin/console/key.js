@@ -192,7 +192,7 @@ class Sheet {
 const outlook = (key) =>
   awaitsRetry(key)
     ? `You need not decide. Until ${day(key.awaits_retry_until)}, a retry is sent with its ` +
-      "receipt, so the payment runs once."
+      "receipt or key, so the payment runs once."
     : "The payment may have run.";
 
 function details(key, path) {
@@ -204,6 +204,7 @@ function details(key, path) {
     ["Route", key.route],
     ["Attempt", `${key.attempt}, with fencing token ${key.fencing_token}`],
     ["", key.earlier_attempt_may_have_run && "An earlier attempt may have run, too."],
+    ["Not sent again", key.not_resent?.detail],
     ["Gateway", key.gateway],
     ["Request id", copied(key.request_id)],
     ["Trace id", key.trace_id && copied(key.trace_id)],

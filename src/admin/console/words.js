@@ -10,7 +10,7 @@ export const STATES = {
   absent: "absent",
 };
 
-/** Whether the key is unknown, but needs no person: its next retry is sent with its receipt. */
+/** Whether the key is unknown, but needs no person: its next retry is safe to send. */
 export const awaitsRetry = (key) => Boolean(key.awaits_retry_until);
 
 /** The attributes and the text of a key's badge. */

@@ -34,7 +34,7 @@ The request may have run. Look it up at the API, by its key, its request id or a
 ";
 
 const AWAITS_RETRY: &str = "
-The client's next retry is sent with the same receipt, and settles the key. You need not decide.
+The client's next retry is sent with the same receipt or key, and settles the key. You need not decide.
 ";
 
 const AWAITS_PROBE: &str = "
@@ -127,6 +127,7 @@ pub(super) fn key(key: &Value) -> String {
     line("expires", &key["expires_at"]);
     line("cause", &key["cause"]);
     line("retried until", &key["awaits_retry_until"]);
+    line("not resent", &key["not_resent"]["detail"]);
     if let Some(detail) = key["probe"]["detail"].as_str() {
         let (times, since) = (word(&key["probe"]["times"]), word(&key["probe"]["since"]));
         let asked =

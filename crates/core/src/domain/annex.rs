@@ -1,4 +1,4 @@
-//! What an intent stores about its receipt, its references and the probe's findings.
+//! What an intent stores about resends, its references and the probe's findings.
 //!
 //! The public [`Intent`](super::Intent) can't get more fields. So the annex follows the stored path in
 //! place of a query, which that path never has. Its text is a stored format.
@@ -7,13 +7,13 @@ use std::{borrow::Cow, time::Duration};
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
 
-use super::{StoredKey, Timestamp, receipt::ReceiptWindow};
+use super::{AttemptLimit, Forwarded, KeyForm, ResendMark, StoredKey, Timestamp};
 
 /// A part that can't be read counts as absent, which never lets a request run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Annex {
-    /// Set if all attempts have carried a receipt.
-    pub receipt: Option<ReceiptWindow>,
+    /// Set if all attempts have carried the same receipt, or the same key under `retry.within`.
+    pub resend: Option<ResendMark>,
     /// Set if the route had `probe.release_after` at the first attempt.
     pub sighting: Option<Sighting>,
     /// The bytes of [`References`](super::References), stored like a key.
@@ -33,10 +33,13 @@ pub enum Sighting {
 impl Annex {
     pub(super) fn read(text: &str) -> Self {
         let mut annex = Self::default();
+        let mut limit = None;
         for (name, value) in form_urlencoded::parse(text.as_bytes()) {
             let bytes = || BASE64.decode(&*value).ok();
             match &*name {
-                "receipt" => annex.receipt = read_window(&value),
+                "receipt" => annex.resend = read_mark(&value, Forwarded::Receipt),
+                "resend" => annex.resend = read_key_mark(&value),
+                "limit" => limit = read_limit(&value),
                 "unseen" => annex.sighting = Some(Sighting::Unseen(value.into())),
                 "seen" => annex.sighting = Some(Sighting::Seen),
                 "references" => annex.references = bytes().map(|it| StoredKey::Plain(it.into())),
@@ -44,14 +47,30 @@ impl Annex {
                 _ => {}
             }
         }
+        if let Some(mark) = &mut annex.resend {
+            mark.limit = limit;
+        }
         annex
+    }
+
+    /// Reads the text only if its mark has limits.
+    pub(super) fn read_limited(text: &str) -> Option<Self> {
+        text.contains("&limit=").then(|| Self::read(text))
     }
 
     /// Empty if there is nothing to store.
     pub(super) fn text(&self) -> String {
         let mut parts: Vec<Cow<'_, str>> = Vec::new();
-        if let Some(ReceiptWindow { since, length }) = self.receipt {
-            parts.push(format!("receipt={}-{}", since.as_millis(), length.as_millis()).into());
+        if let Some(ResendMark { since, length, forwarded, limit }) = &self.resend {
+            let (since, length) = (since.as_millis(), length.as_millis());
+            parts.push(match forwarded {
+                Forwarded::Receipt => format!("receipt={since}-{length}").into(),
+                Forwarded::Key { to, form } => {
+                    let to: String = form_urlencoded::byte_serialize(to.as_bytes()).collect();
+                    format!("resend={since}-{length}.{}.{to}", form.word()).into()
+                }
+            });
+            parts.extend(limit.map(|it| format!("limit={}-{}", it.max, it.unsent).into()));
         }
         match &self.sighting {
             Some(Sighting::Unseen(source)) => {
@@ -75,9 +94,9 @@ impl Annex {
     }
 
     /// The annex of an attempt that follows an unknown one with the `earlier` annex.
-    pub fn after(self, earlier: Self) -> Self {
+    pub fn after(self, earlier: Self, resend: Option<ResendMark>) -> Self {
         Self {
-            receipt: self.receipt.and(earlier.receipt),
+            resend,
             sighting: earlier.sighting,
             // An operator looks for the request that may have run.
             references: earlier.references.or(self.references),
@@ -85,12 +104,26 @@ impl Annex {
     }
 }
 
-fn read_window(text: &str) -> Option<ReceiptWindow> {
+/// A later release can add forms, such as one with a UUID that replaces the key. They count as no mark.
+fn read_key_mark(text: &str) -> Option<ResendMark> {
+    let (window, rest) = text.split_once('.')?;
+    let (form, to) = rest.split_once('.')?;
+    read_mark(window, Forwarded::Key { to: to.into(), form: KeyForm::read(form)? })
+}
+
+fn read_limit(text: &str) -> Option<AttemptLimit> {
+    let (max, unsent) = text.split_once('-')?;
+    Some(AttemptLimit { max: max.parse().ok()?, unsent: unsent.parse().ok()? })
+}
+
+fn read_mark(text: &str, forwarded: Forwarded) -> Option<ResendMark> {
     let (since, length) = text.split_once('-')?;
     let (since, length) = (since.parse().ok()?, length.parse().ok()?);
-    Some(ReceiptWindow {
+    Some(ResendMark {
         since: Timestamp::from_millis(since),
         length: Duration::from_millis(length),
+        forwarded,
+        limit: None,
     })
 }
 
@@ -106,21 +139,28 @@ mod tests {
     #[test]
     fn the_stored_text_never_changes() {
         let (since, length) = (Timestamp::from_millis(1_800_000_000_000), Duration::from_hours(1));
+        let mark = |forwarded, limit| Some(ResendMark { since, length, forwarded, limit });
+        let limit = Some(AttemptLimit { max: 5, unsent: 2 });
+        let limited = |forwarded| Annex { resend: mark(forwarded, limit), ..Annex::default() };
+        let key = Forwarded::Key { to: "a.b x-key".into(), form: KeyForm::Quoted };
         let open = Annex {
-            receipt: Some(ReceiptWindow { since, length }),
+            resend: mark(Forwarded::Receipt, None),
             sighting: Some(Sighting::Unseen("/a&b".into())),
             references: Some(StoredKey::Plain([1, b'a', 1, b'7'].into())),
         };
         let references = Some(StoredKey::Sealed { salt: [0; 16], bytes: [255, 255].into() });
-        let sealed = Annex { receipt: None, sighting: Some(Sighting::Seen), references };
+        let sealed = Annex { resend: None, sighting: Some(Sighting::Seen), references };
         for (annex, text) in [
             (open, "receipt=1800000000000-3600000&unseen=%2Fa%26b&references=AWEBNw"),
             (sealed, "seen=1&sealed=AAAAAAAAAAAAAAAAAAAAAP__"),
+            (limited(Forwarded::Receipt), "receipt=1800000000000-3600000&limit=5-2"),
+            (limited(key), "resend=1800000000000-3600000.quoted.a.b+x-key&limit=5-2"),
             (Annex::default(), ""),
         ] {
             assert_eq!(annex.text(), text);
             assert_eq!(Annex::read(text), annex);
         }
         assert_eq!(Annex::read("receipt=1&sealed=AA&references=*&new=1"), Annex::default());
+        assert_eq!(Annex::read("resend=1-2.uuid-7.api&limit=5-0"), Annex::default());
     }
 }

@@ -11,8 +11,8 @@ use super::{Annex, KeyId, StoredKey, Subject};
 pub struct ClientRequest {
     /// Empty, like the path and the key, if the route stores only its receipt or its references.
     pub method: Box<str>,
-    /// Without the query. With `receipts`, `references` or `probe.release_after`, a `?` and the
-    /// gateway's own notes follow.
+    /// Without the query. With `receipts`, `retry.within`, `references` or `probe.release_after`, a `?`
+    /// and the gateway's own notes follow.
     pub path: Box<str>,
     pub key: StoredKey,
 }
@@ -54,7 +54,7 @@ impl ClientRequest {
         Some(Arc::new(Self { method: method.into(), path, key: key.clone() }))
     }
 
-    fn split(&self) -> (&str, &str) {
+    pub(super) fn split(&self) -> (&str, &str) {
         self.path.split_once('?').unwrap_or((&self.path, ""))
     }
 }

@@ -5,8 +5,8 @@ use std::{borrow::Cow, fmt, sync::Arc, time::Duration};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Annex, AttemptId, ClientRequest, FencingToken, Fingerprint, Origin, Record, StoredResponse,
-    Timestamp,
+    Annex, AttemptId, ClientRequest, FencingToken, Fingerprint, Origin, Record, ResendMark,
+    StoredResponse, Timestamp,
 };
 
 /// How long a key is remembered.
@@ -75,6 +75,21 @@ impl Retention {
 impl Intent {
     pub fn annex(&self) -> Annex {
         ClientRequest::annex(self.request.as_deref())
+    }
+
+    /// The mark, if its route limits resends. Quick on other routes.
+    #[doc(hidden)]
+    pub fn limited_mark(&self) -> Option<ResendMark> {
+        Annex::read_limited(self.request.as_ref()?.split().1)?.resend
+    }
+
+    /// Changes the mark, if its route limits resends.
+    #[doc(hidden)]
+    pub fn with_limited_mark(self, change: impl FnOnce(&mut ResendMark)) -> Self {
+        let Some(mut mark) = self.limited_mark() else { return self };
+        change(&mut mark);
+        let annex = Annex { resend: Some(mark), ..self.annex() };
+        self.with_annex(&annex)
     }
 
     pub fn with_annex(self, annex: &Annex) -> Self {

@@ -21,6 +21,7 @@ mod record;
 mod redirect;
 mod references;
 mod request_permit;
+mod resend;
 mod response;
 mod scope;
 mod secret;
@@ -52,11 +53,12 @@ pub use self::{
     key_source::{KeyCarrier, KeyPart, KeySource, KeySources, SourceError},
     peer::{Connection, Peer},
     probed::{ProbeResult, Probed},
-    receipt::{Receipt, ReceiptWindow},
+    receipt::Receipt,
     record::Record,
     redirect::NextHop,
     references::{ReferenceRules, ReferenceSource, References},
     request_permit::RequestPermit,
+    resend::{AttemptLimit, Forwarded, KeyForm, NotResent, ResendMark},
     response::{BodyPlace, StoredBody, StoredResponse},
     scope::{
         Caller, CallerRule, ClaimValues, Identity, Scope, ScopeMissing, ScopePart, ScopeRule,

@@ -1,23 +1,14 @@
 //! The value under which an API records a request, in the same transaction as its payment.
 
-use std::{fmt, time::Duration};
+use std::fmt;
 
 use http::{HeaderName, HeaderValue, StatusCode};
 
-use super::{Fingerprint, KeyId, Timestamp, digest::Digest};
+use super::{Fingerprint, KeyId, digest::Digest};
 
 /// The same for all attempts of a key.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Receipt([u8; 32]);
-
-/// The time in which the API certainly keeps the receipt of a key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ReceiptWindow {
-    /// No later than the start of the first attempt.
-    pub since: Timestamp,
-    /// The `retention.unknown` of that time.
-    pub length: Duration,
-}
 
 // === impl Receipt ===
 
@@ -54,16 +45,6 @@ impl Receipt {
 impl fmt::Debug for Receipt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Receipt(<hidden>)")
-    }
-}
-
-// === impl ReceiptWindow ===
-
-impl ReceiptWindow {
-    /// When retries are no longer sent. If `retention.unknown` has changed, the API may keep receipts
-    /// for either time.
-    pub fn end(self, retention: Duration) -> Timestamp {
-        self.since.after(self.length.min(retention))
     }
 }
 

@@ -52,6 +52,8 @@ table! {
     pub KEYS_UNKNOWN = "oncegate_keys_unknown", Gauge of Count;
     /// Keys whose outcome is unknown, and that the client's next retry settles.
     pub(crate) KEYS_AWAITING_RETRY = "oncegate_keys_awaiting_retry", Gauge of Count;
+    /// The time since the first attempt of the oldest key that awaits a retry.
+    pub(crate) AWAITING_RETRY_OLDEST = "oncegate_awaiting_retry_oldest_seconds", Gauge of Seconds;
     /// Requests with a receipt that were sent again after a broken connection.
     pub(crate) RESENDS = "oncegate_resends_total", Counter of Count;
     /// Responses of 5xx that were stored for all retries.

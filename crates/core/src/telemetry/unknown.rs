@@ -1,6 +1,9 @@
 //! Reports keys whose outcome is unknown.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::{
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
 
 use metrics::gauge;
 
@@ -13,8 +16,10 @@ const TARGET: &str = "oncegate::telemetry::unknown";
 pub struct Census {
     /// They need the probe or a person.
     pub unknown: u64,
-    /// Their next retry is sent with its receipt.
+    /// Their next retry is sent, and the upstream recognises it.
     pub awaiting_retry: u64,
+    /// Since the earliest first attempt among those that await a retry.
+    pub longest_wait: Duration,
 }
 
 /// Set while a [`Census`] replaces the ledger's count, which can't tell these keys apart.
@@ -32,11 +37,13 @@ pub fn keys_unknown(count: u64) {
 #[expect(clippy::cast_precision_loss, reason = "a gauge is a double, exact up to 2^53 keys")]
 pub fn record_census(census: Option<Census>) {
     let had_census = HAS_CENSUS.swap(census.is_some(), Ordering::SeqCst);
-    if let Some(Census { unknown, awaiting_retry }) = census {
+    if let Some(Census { unknown, awaiting_retry, longest_wait }) = census {
         gauge!(names::KEYS_UNKNOWN).set(unknown as f64);
         gauge!(names::KEYS_AWAITING_RETRY).set(awaiting_retry as f64);
+        gauge!(names::AWAITING_RETRY_OLDEST).set(longest_wait.as_secs_f64());
     } else if had_census {
         gauge!(names::KEYS_AWAITING_RETRY).set(0.0);
+        gauge!(names::AWAITING_RETRY_OLDEST).set(0.0);
     }
 }
 

@@ -38,7 +38,10 @@ pub struct Opening {
 pub struct Stamp {
     pub attempt_id: AttemptId,
     pub token: FencingToken,
+    /// By the latest of the clocks that the ledger knows.
     pub now: Timestamp,
+    /// The same moment by the earliest of them.
+    pub earliest: Timestamp,
     /// `None` if a call cannot outlive its lock.
     pub longest_lease: Option<Duration>,
 }
@@ -72,20 +75,19 @@ pub fn mismatch(request: &Begin, state: KeyState, stored: &Fingerprint) -> Optio
 fn take_over(request: &Begin, earlier: Intent) -> KeyStatus {
     let own = ClientRequest::annex(request.client_request.as_deref());
     let mut stored = earlier.annex();
-    stored.receipt.take_if(|_| earlier.cause.is_some_and(Cause::voids_receipt));
-    // The window of a request begins when it arrives.
-    let has_receipt = own
-        .receipt
-        .zip(stored.receipt)
-        .is_some_and(|(own, first)| own.since < first.end(own.length));
-    if !has_receipt && !request.takeover.allows_after(earlier.attempt) {
-        return KeyStatus::Closed(Begun::Unknown(earlier));
-    }
+    let resend = match &own.resend {
+        Some(mark) => match mark.follow(stored.resend.take(), earlier.attempt, earlier.cause) {
+            Ok((next, _)) => Some(next),
+            Err(_) => return KeyStatus::Closed(Begun::Unknown(earlier)),
+        },
+        None if request.takeover.allows_after(earlier.attempt) => None,
+        None => return KeyStatus::Closed(Begun::Unknown(earlier)),
+    };
     KeyStatus::Open(Opening {
         attempt: earlier.attempt.saturating_add(1),
         fingerprint: earlier.fingerprint,
         earlier_cause: earlier.cause,
-        annex: Some(Box::new(own.after(stored))),
+        annex: Some(Box::new(own.after(stored, resend))),
     })
 }
 
@@ -148,7 +150,7 @@ impl Opening {
 
     pub fn intent(&self, request: &Begin, stamp: Stamp) -> Intent {
         let call_and_lease = request.settles_within.zip(stamp.longest_lease);
-        Intent {
+        let intent = Intent {
             attempt_id: stamp.attempt_id,
             attempt: self.attempt,
             token: stamp.token,
@@ -164,6 +166,14 @@ impl Opening {
             },
             begun_at: stamp.now,
             cause: None,
-        }
+        };
+        // A wrong clock may shorten the time for resends, but must not extend it.
+        intent.with_limited_mark(|mark| {
+            if self.attempt == 1 {
+                mark.since = mark.since.min(stamp.earliest);
+            } else if stamp.now >= mark.end() {
+                mark.length = Duration::ZERO;
+            }
+        })
     }
 }

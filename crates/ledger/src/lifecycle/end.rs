@@ -35,13 +35,20 @@ pub fn found_completed(own: &Record, stored: Record) -> Ended {
 
 impl Ending {
     /// `earlier_cause` is that of the attempt's [`Opening`](super::begin::Opening).
-    pub fn of(end: End, intent: Intent, earlier_cause: Option<Cause>, now: Timestamp) -> Self {
+    pub fn of(end: End, mut intent: Intent, earlier_cause: Option<Cause>, now: Timestamp) -> Self {
         let cause = match end {
             End::Commit(response) => {
                 return Self::Complete(Box::new(intent.complete(response, now)));
             }
             End::Release if may_free(&intent) => return Self::Free,
-            End::Release => earlier_cause.unwrap_or(Cause::HolderGone),
+            End::Release => {
+                intent = intent.with_limited_mark(|mark| {
+                    if let Some(limit) = &mut mark.limit {
+                        limit.unsent = limit.unsent.saturating_add(1);
+                    }
+                });
+                earlier_cause.unwrap_or(Cause::HolderGone)
+            }
             End::Abandon(cause) => cause,
         };
         Self::Abandon(Box::new(Intent { cause: Some(cause), ..intent }))

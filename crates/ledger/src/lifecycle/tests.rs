@@ -226,6 +226,7 @@ impl Key {
             attempt_id: AttemptId::random(),
             token: FencingToken::new(self.token),
             now: self.now(),
+            earliest: self.now(),
             longest_lease: Some(SESSION),
         };
         self.stored =

@@ -4,7 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use http::StatusCode;
 use oncegate_core::domain::{
-    Annex, Cause, FencingToken, KeyId, Sighting, StoredKey, StoredResponse, Timestamp,
+    Annex, AttemptLimit, Cause, FencingToken, Forwarded, KeyForm, KeyId, ResendMark, Sighting,
+    StoredKey, StoredResponse, Timestamp,
 };
 
 use super::{
@@ -14,7 +15,7 @@ use super::{
         with_receipt,
     },
 };
-use crate::{Amendment, DecideError, EraseError, KeyState, Ledger};
+use crate::{Amendment, Begin, DecideError, EraseError, KeyState, Ledger};
 
 const KEY: KeyId = KeyId::from_bytes([1; 32]);
 
@@ -48,6 +49,46 @@ pub async fn a_receipt_is_retried_for_the_retention_of_its_first_attempt<H: Oper
     unknown(begin(&ledger, request(1)).await);
     left_unknown(&ledger, 2).await;
     unknown(begin(&ledger, with_receipt(2, first)).await);
+}
+
+/// A request of a route with `retry: { within: 1h, attempts: 2 }`, which arrives at this time.
+fn limited(key: u8, since: Timestamp) -> Begin {
+    let forwarded = Forwarded::Key { to: "api".into(), form: KeyForm::Bare };
+    let limit = Some(AttemptLimit { max: 2, unsent: 0 });
+    let resend = Some(ResendMark { since, length: AFTER, forwarded, limit });
+    annexed(key, &Annex { resend, ..Annex::default() })
+}
+
+async fn time_of(ledger: &Arc<dyn Ledger>) -> Timestamp {
+    left_unknown(ledger, 9).await;
+    unknown(begin(ledger, request(9)).await).begun_at
+}
+
+pub async fn only_resends_that_may_have_left_count_as_attempts<H: OperatorHarness>() {
+    let (_harness, ledger, _operator) = start::<H>().await;
+    let now = time_of(&ledger).await;
+    executing(&ledger, limited(1, now)).await.abandon(Cause::TimedOut).await.unwrap();
+    for _ in 0..3 {
+        owner(begin(&ledger, limited(1, now.after(AFTER / 2))).await).release().await.unwrap();
+    }
+    unknown(begin(&ledger, limited(1, now.after(AFTER))).await);
+    executing(&ledger, limited(1, now)).await.abandon(Cause::TimedOut).await.unwrap();
+    unknown(begin(&ledger, limited(1, now)).await);
+}
+
+pub async fn a_wrong_clock_does_not_extend_the_time_for_resends<H: OperatorHarness>() {
+    let (_harness, ledger, _operator) = start::<H>().await;
+    let now = time_of(&ledger).await;
+    let (ahead, behind) = (now.after(AFTER * 2), now.before(AFTER * 2));
+    executing(&ledger, limited(1, ahead)).await.abandon(Cause::TimedOut).await.unwrap();
+    unknown(begin(&ledger, limited(1, ahead)).await);
+    unknown(begin(&ledger, limited(1, behind)).await);
+
+    executing(&ledger, limited(2, behind)).await.abandon(Cause::TimedOut).await.unwrap();
+    let late = owner(begin(&ledger, limited(2, behind)).await);
+    assert_eq!(late.limited_mark().unwrap().length, Duration::ZERO);
+    late.release().await.unwrap();
+    unknown(begin(&ledger, limited(2, behind)).await);
 }
 
 pub async fn an_unseen_key_is_released_after_its_time_only<H: OperatorHarness>() {

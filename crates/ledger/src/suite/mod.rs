@@ -151,6 +151,8 @@ macro_rules! operator_suite {
             ]);
             $crate::ledger_cases!($harness, [#[tokio::test($($($test)+)?)] $(#[$attribute])*], amend: [
                 a_receipt_is_retried_for_the_retention_of_its_first_attempt,
+                only_resends_that_may_have_left_count_as_attempts,
+                a_wrong_clock_does_not_extend_the_time_for_resends,
                 an_unseen_key_is_released_after_its_time_only,
                 a_sighting_outlives_a_crash_and_keeps_the_key,
                 only_a_stored_failure_or_an_event_is_released,

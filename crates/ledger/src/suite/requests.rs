@@ -5,8 +5,8 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use oncegate_core::domain::{
-    Annex, BodyMode, ClientRequest, Fingerprint, Intent, KeyId, Origin, ReceiptWindow, Recipe,
-    Record, Retention, Sighting, StoredBody, StoredKey, StoredResponse, Subject, Timestamp,
+    Annex, BodyMode, ClientRequest, Fingerprint, Forwarded, Intent, KeyId, Origin, Recipe, Record,
+    ResendMark, Retention, Sighting, StoredBody, StoredKey, StoredResponse, Subject, Timestamp,
 };
 use tokio::time::Instant;
 
@@ -76,10 +76,8 @@ pub(crate) fn annexed(key: u8, annex: &Annex) -> Begin {
 
 /// A request of a route with `receipts`, which arrives at this time.
 pub(crate) fn with_receipt(key: u8, since: Timestamp) -> Begin {
-    annexed(
-        key,
-        &Annex { receipt: Some(ReceiptWindow { since, length: UNKNOWN }), ..Annex::default() },
-    )
+    let mark = ResendMark { since, length: UNKNOWN, forwarded: Forwarded::Receipt, limit: None };
+    annexed(key, &Annex { resend: Some(mark), ..Annex::default() })
 }
 
 /// A request of a route with `release_after`.

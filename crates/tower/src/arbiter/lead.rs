@@ -19,6 +19,7 @@ use tokio::{
 
 use super::{
     Arbiter, Attempt, Call, Execution, Granted, Ids, Judged, NotSent, Refusal, Unanswered, Verdict,
+    deadline::ResendDeadline,
     flight::{Ending, Leader},
     judge::replay_or_refuse,
     report::numbers,
@@ -133,9 +134,20 @@ impl Arbiter {
             let refusal = release(call, hold, NotSent::SessionLost).await;
             return CallResult::Ended(Verdict::Refused(refusal));
         }
+        let deadline =
+            hold.limited_mark().map(|it| Box::new(ResendDeadline::new(it, &self.0.clock)));
+        // The ledger has judged this retry by its arrival, but it may have waited since then.
+        if hold.attempt() > 1 && deadline.as_ref().is_some_and(|it| it.has_passed()) {
+            // The key stays unknown, also if this fails.
+            drop(hold.release().await);
+            let is_asking = call.inquiry.is_some();
+            let refusal = if is_asking { Refusal::AskingUpstream } else { Refusal::OutcomeUnknown };
+            return CallResult::Ended(Verdict::Refused(refusal));
+        }
         let attempt =
             Attempt { number: hold.attempt(), token: hold.token(), gate: hold.gate().clone() };
-        let attempt = Granted { attempt, key: call.key, fingerprint: hold.fingerprint().clone() };
+        let attempt =
+            Granted { attempt, key: call.key, fingerprint: hold.fingerprint().clone(), deadline };
         let execution = if let Some(limit) = call.policy.settles_within {
             let until = self.0.clock.boot().after(limit);
             let mut execution = Box::pin(execute(attempt));

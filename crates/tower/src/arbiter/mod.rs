@@ -7,6 +7,7 @@
 
 mod begin;
 mod cache;
+mod deadline;
 mod flight;
 mod ids;
 mod inquiry;
@@ -106,6 +107,10 @@ impl Arbiter {
             finishing: AtomicBool::new(false),
             stopping: CancellationToken::new(),
         }))
+    }
+
+    pub(crate) fn clock(&self) -> &Clock {
+        &self.0.clock
     }
 
     /// Changes the limits. Requests that already wait keep waiting.

@@ -62,12 +62,12 @@ pub enum Unanswered {
 // === impl Refusal ===
 
 impl Refusal {
-    /// The same on a route that sends the retry of each attempt that it has begun.
-    pub(crate) fn retried(mut self) -> Self {
+    /// Corrects whether a retry can get an answer, by what only the route knows.
+    pub(crate) fn settled_by_retry(mut self, is_settled: bool) -> Self {
         if let Self::NotSent { can_settle, may_have_run: true, .. }
         | Self::Unanswered { can_settle, .. } = &mut self
         {
-            *can_settle = true;
+            *can_settle = is_settled;
         }
         self
     }

@@ -25,7 +25,7 @@ impl Arbiter {
         hold: Hold,
         execution: Execution<L>,
     ) -> Verdict<L> {
-        let can_settle = call.can_settle(hold.attempt());
+        let can_settle = call.can_settle(&hold, true);
         let refusal = match execution {
             Execution::Answered { stored, disposition: Disposition::Store, live } => {
                 return self.commit(call, hold, stored, live).await;
@@ -61,7 +61,7 @@ impl Arbiter {
         response: StoredResponse,
         live: L,
     ) -> Verdict<L> {
-        let can_settle = call.can_settle(hold.attempt());
+        let can_settle = call.can_settle(&hold, true);
         let response = self.drop_if_full(call, response);
         let (stored, clear) = match self.0.sealing.seal(&call.key, hold.token(), &response) {
             Some(sealed) => (sealed, Some(response)),
@@ -148,7 +148,7 @@ fn in_clear_text(record: Arc<Record>, clear: Option<StoredResponse>) -> Arc<Reco
 pub(super) async fn release(call: &Call, hold: Hold, reason: NotSent) -> Refusal {
     // Only a key whose outcome is unknown gets another attempt.
     let may_have_run = hold.attempt() > 1;
-    let can_settle = may_have_run && call.can_settle(hold.attempt());
+    let can_settle = may_have_run && call.can_settle(&hold, false);
     let reason = match free(call, hold).await {
         Ok(_) => reason,
         Err(EndError::LockLost) => NotSent::SessionLost,
@@ -173,7 +173,7 @@ async fn free(call: &Call, hold: Hold) -> Result<Ended, EndError> {
 /// It does so even if this could not be stored: the intent stays in the ledger, and without a
 /// holder it means that the outcome is unknown.
 pub(super) async fn abandon(call: &Call, hold: Hold, cause: Cause, reason: Unanswered) -> Refusal {
-    let can_settle = call.can_settle(hold.attempt());
+    let can_settle = call.can_settle(&hold, true);
     drop(leave_unknown(call, hold, cause).await);
     Refusal::Unanswered { reason, can_settle }
 }

@@ -9,10 +9,10 @@ use oncegate_core::{
     },
     telemetry::{KeyNaming, RouteMetrics, trace::Trace},
 };
-use oncegate_ledger::{Gate, KeyState};
+use oncegate_ledger::{Gate, Hold, KeyState};
 use tokio::time::Instant;
 
-use super::{Disposition, Inquiry, Policy, Refusal, Share};
+use super::{Disposition, Inquiry, Policy, Refusal, Share, deadline::ResendDeadline};
 
 /// A keyed request whose body has been read.
 #[derive(Clone, Debug)]
@@ -54,6 +54,8 @@ pub(crate) struct Granted {
     pub(crate) attempt: Attempt,
     pub(crate) key: KeyId,
     pub(crate) fingerprint: Fingerprint,
+    /// Set if the route limits resends.
+    pub(crate) deadline: Option<Box<ResendDeadline>>,
 }
 
 /// How an execution ended. `L` is the live answer for the client whose request ran.
@@ -139,10 +141,14 @@ impl Call {
         self.fingerprint.is_retry_of(stored, &self.subject)
     }
 
-    /// Whether a retry can get an answer after attempt number `attempt` became unknown: the gateway
-    /// asks the upstream, or sends the request again.
-    pub(super) fn can_settle(&self, attempt: u32) -> bool {
-        self.policy.takeover.allows_after(attempt) || self.inquiry.is_some()
+    /// Whether a retry can get an answer after this attempt left the key unknown: the gateway asks the
+    /// upstream, or sends the request again.
+    pub(super) fn can_settle(&self, hold: &Hold, is_sent: bool) -> bool {
+        let is_resent = match hold.limited_mark() {
+            Some(mark) => !is_sent || mark.has_attempts_after(hold.attempt()),
+            None => self.policy.takeover.allows_after(hold.attempt()),
+        };
+        is_resent || self.inquiry.is_some()
     }
 
     /// The refusal of a request that is no retry of `stored`.

@@ -1,10 +1,9 @@
-//! Collects what the intent of a request stores about its receipt, its references and the probe.
+//! Collects what the intent of a request stores about resends, its references and the probe.
 
 use std::sync::Arc;
 
 use oncegate_core::domain::{
-    Annex, ClaimValues, Clock, KeyCarrier, ReceiptWindow, ReferenceRules, References, StoredKey,
-    Subject,
+    Annex, ClaimValues, KeyCarrier, KeyForm, ReferenceRules, References, StoredKey, Subject,
 };
 
 use super::{Protection, Shared, fingerprint::MAX_JSON_AT_ONCE};
@@ -17,8 +16,8 @@ pub(super) async fn annex(
     shared: &Shared,
     settings: &Protection,
 ) -> Option<Arc<Annex>> {
-    let window = settings.receipt_retention();
-    let receipt = window.map(|length| ReceiptWindow { since: Clock::system().wall(), length });
+    let form = || KeyForm::of(call.subject.headers.get(&settings.header));
+    let resend = settings.resend_mark(shared.arbiter.clock(), form);
     let references = match &settings.references {
         None => None,
         Some(rules) if call.subject.body.len() <= MAX_JSON_AT_ONCE => {
@@ -35,7 +34,7 @@ pub(super) async fn annex(
     let references =
         references.filter(|it| !it.0.is_empty()).map(|it| StoredKey::Plain(it.0.into()));
     let sighting = settings.probe_options.release.as_ref().map(|release| release.unseen());
-    let annex = Annex { receipt, sighting, references };
+    let annex = Annex { resend, sighting, references };
     (annex != Annex::default()).then(|| Arc::new(annex))
 }
 

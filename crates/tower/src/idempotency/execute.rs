@@ -93,6 +93,11 @@ where
             parts.headers.remove(Receipt::REPLAYED);
         }
     }
+    // A release would leave this key unknown, too, but wouldn't count as one of its `attempts`.
+    let is_counted = attempt.number > 1 && settings.resend_limits.is_some() && !is_unsent;
+    if is_counted && meaning == Meaning::Answered(Disposition::Release) {
+        meaning = Meaning::Answered(Disposition::Unknown);
+    }
     headers::strip_response(&mut parts.headers, parts.status);
     let (body, live) = match captured {
         Captured::Whole(bytes) => {

@@ -38,6 +38,7 @@ mod previous;
 mod receipts;
 mod receive;
 mod redirect;
+mod resend;
 mod response_rules;
 pub mod section;
 mod send;

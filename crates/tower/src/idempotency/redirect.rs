@@ -84,7 +84,7 @@ where
     let life = route.max_key_life();
     let is_too_late = remaining < life;
     if let Some(annex) = ids.annex.as_mut().filter(|_| is_too_late) {
-        Arc::make_mut(annex).receipt = None;
+        Arc::make_mut(annex).resend = None;
     }
     let previous = ids.previous.as_mut().map(|it| Arc::make_mut(&mut it.call));
     for call in previous.into_iter().chain([&mut call]) {

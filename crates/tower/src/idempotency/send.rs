@@ -38,7 +38,7 @@ pub(super) fn delivery(settings: &Protection) -> Option<Arc<Delivery>> {
 pub(super) async fn send<S, ReqBody, ResBody>(
     mut service: S,
     (parts, subject): (Parts, &Subject),
-    Granted { mut attempt, key, fingerprint }: Granted,
+    Granted { mut attempt, key, fingerprint, deadline }: Granted,
     route: &KeyedRoute,
     reserved: Reserved,
 ) -> Execution<Live<ResBody>>
@@ -65,6 +65,9 @@ where
     let mut sends = 0;
     while let Some(parts) = next.take() {
         next = (sends < resends).then(|| parts.clone());
+        if let Some(deadline) = deadline.as_ref().filter(|_| attempt.number > 1 || sends > 0) {
+            attempt.gate = deadline.guard(&attempt.gate);
+        }
         let mut request = request::<ReqBody>(parts, subject, &attempt, settings);
         let receipted = receipt.as_ref().map(|(guarantee, receipt)| {
             request.headers_mut().insert(Receipt::HEADER, receipt.clone());
@@ -83,6 +86,7 @@ where
         }
         let may_resend = next.is_some()
             && settings.receipt_retention().is_some()
+            && deadline.as_ref().is_none_or(|it| !it.has_passed())
             && delivery.as_ref().is_some_and(|it| it.has_time());
         if !may_resend || service.ready().await.is_err() {
             break;

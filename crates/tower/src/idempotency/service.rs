@@ -234,7 +234,7 @@ impl<S> Idempotency<S> {
         let permit = parts.extensions.get::<RequestPermit>().cloned();
         let previous = ids.previous.clone();
         let candidate = Candidate::of(&call, &ids, settings);
-        let has_receipt = ids.annex.as_ref().is_some_and(|annex| annex.receipt.is_some());
+        let is_marked = ids.annex.as_ref().is_some_and(|annex| annex.resend.is_some());
         if let Some(delivery) = send::delivery(settings) {
             parts.extensions.insert(delivery);
         }
@@ -276,10 +276,14 @@ impl<S> Idempotency<S> {
             candidate.offer(&verdict, settings);
         }
         if let Verdict::Refused(refusal) = &mut verdict
-            && has_receipt
-            && settings.receipt_retention().is_some()
+            && is_marked
+            && let Some(receipts) = &settings.receipts
         {
-            *refusal = refusal.retried();
+            if !receipts.holds() {
+                *refusal = refusal.settled_by_retry(settings.probe.is_some());
+            } else if settings.resend_limits.is_none() {
+                *refusal = refusal.settled_by_retry(true);
+            }
         }
         Handled::Answered(answer::answer(verdict, settings, &request_id, echoed, room))
     }

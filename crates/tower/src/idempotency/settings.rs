@@ -112,6 +112,7 @@ impl Protection {
             probe_options: probe::Options::default(),
             expect_continue: None,
             receipts: None,
+            resend_limits: None,
             references: None,
             forward_key: true,
             replay_header: HeaderName::from_static("idempotent-replayed"),
@@ -145,8 +146,7 @@ impl Protection {
         self.expect_continue.iter().chain(&self.receipts)
     }
 
-    /// For how long after its first attempt the retries of a key are sent with its receipt. `None` if
-    /// the route sends none, or none until a reload.
+    /// For how long the API certainly keeps a receipt. `None` without `receipts`, or while it is suspended.
     pub fn receipt_retention(&self) -> Option<Duration> {
         self.receipts.as_ref().filter(|it| it.holds()).and(self.policy.retention.unknown)
     }

@@ -49,6 +49,9 @@ impl Builder {
     /// Gives each request an `Idempotency-Receipt`, and runs the retries of unknown keys. Your service
     /// must record it in the transaction of the payment, as `docs/receipt-protocol.md` describes.
     /// **Otherwise a retry runs again.**
+    ///
+    /// To limit those retries, [`set`](Self::set) `idempotency.receipts.within` and
+    /// `idempotency.receipts.attempts`.
     pub fn receipts(self) -> Self {
         self.set("idempotency.receipts", true)
     }
@@ -140,7 +143,7 @@ impl Builder {
     ///
     /// A setting is invalid, the store is unavailable or refuses, or it lacks the ledger with that id.
     pub async fn init(&self) -> Result<(), Error> {
-        let backend = self.options.read(&self.name)?.plan().backend();
+        let backend = self.options.read(&self.name)?.0.plan().backend();
         // `build` creates a ledger in a file or in memory.
         if !backend.is_shared() {
             return Ok(());
@@ -156,7 +159,9 @@ impl Builder {
     /// have another name, scope, key header or secret, because their retries would run again. See
     /// [`rebind`](Self::rebind).
     pub async fn build(self) -> Result<IdempotencyLayer, Error> {
-        IdempotencyLayer::open(&self.options.read(&self.name)?).await
+        let (settings, invisible) = self.options.read(&self.name)?;
+        settings.plan().refuse_new(&invisible).await.map_err(|error| Error::of(&error))?;
+        IdempotencyLayer::open(&settings).await
     }
 
     /// Lets [`build`](Self::build) use a ledger whose keys have other rules, like `oncegate keys rebind`.
@@ -166,7 +171,7 @@ impl Builder {
     ///
     /// A setting is invalid, or the ledger is unavailable or in use.
     pub async fn rebind(&self) -> Result<(), Error> {
-        let settings = self.options.read(&self.name)?;
+        let (settings, _) = self.options.read(&self.name)?;
         let plan = settings.plan();
         plan.backend().rebind(&plan.agreement()).await.map_err(|error| Error::of(&error))
     }

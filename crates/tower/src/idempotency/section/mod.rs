@@ -9,6 +9,7 @@ mod probe_fields;
 pub mod protection;
 mod receipts;
 mod references;
+pub mod resend;
 mod responses;
 pub mod route;
 pub mod scope;

@@ -30,12 +30,25 @@ const RETRY_ATTEMPTS: &str = "3";
 
 pub const MAX_ATTEMPTS: u32 = 100;
 
-const RETRY: &[Field] = &[Field::default(
-    "attempts",
-    RETRY_ATTEMPTS,
-    Shape::Number(Measure::Count, 2..=MAX_ATTEMPTS as u64),
-    "How often the request is sent at most, including the first time.",
-)];
+pub(super) const ATTEMPTS: Shape = Shape::Number(Measure::Count, 2..=MAX_ATTEMPTS as u64);
+
+pub(super) const WITHIN: Shape = Shape::Number(Measure::Duration, SECOND..=3650 * DAY);
+
+const RETRY: &[Field] = &[
+    Field::default(
+        "attempts",
+        RETRY_ATTEMPTS,
+        ATTEMPTS,
+        "How often the request is sent at most, including the first time. With `within`, the default is 100.",
+    )
+    .unless("within"),
+    Field::optional(
+        "within",
+        WITHIN,
+        "You guarantee that the upstream honours the forwarded key for this long. Retries are sent only that long after a key's first attempt. Then it needs a person.",
+    )
+    .extra(),
+];
 
 pub(super) const RETENTION: &[Field] = &[
     Field::default(
@@ -72,7 +85,8 @@ pub(super) fn read(
         None => Responses::default(),
     };
     if responses.classes.get(&2) == Some(&Disposition::Release) {
-        if takeover? != Takeover::UpTo(MAX_ATTEMPTS) {
+        let within = field.as_ref().and_then(|it| it.get("retry")?.get("within"));
+        if takeover? != Takeover::UpTo(MAX_ATTEMPTS) || within.is_some() {
             field?.error("would drop deliveries, but `2xx: release` runs each", "leave it out");
             return None;
         }
@@ -98,7 +112,11 @@ pub(super) fn read_wait(rules: &Value<'_>) -> Option<Option<Duration>> {
 
 fn read_takeover(policy: &Value<'_>) -> Option<Takeover> {
     let attempts = if policy.is_section() {
-        policy.get("retry")?.get("attempts")?.number(Measure::Count)?
+        let retry = policy.get("retry")?;
+        match retry.get("attempts") {
+            Some(attempts) => attempts.number(Measure::Count)?,
+            None => retry.get("within").map(|_| MAX_ATTEMPTS.into())?,
+        }
     } else {
         match policy.text()? {
             "retry" => Measure::Count.read(RETRY_ATTEMPTS, &(0..=u64::MAX)).ok()?,

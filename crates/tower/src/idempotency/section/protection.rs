@@ -23,6 +23,7 @@ use super::{
     probe_fields::PROBE,
     receipts,
     references::{self, REFERENCE_NAME, REFERENCE_SOURCE},
+    resend::{self, RECEIPTS, ResendLimits},
     responses::{RESPONSE_RULE, read_echoed, read_rules},
     scope::{self, IDENTITY},
     verifier, webhook,
@@ -151,9 +152,11 @@ section! {
         /// Set if the API records each request under its receipt, so that retries can be sent.
         pub receipts: Option<Guarantee> = Field::optional(
             "receipts",
-            Shape::Flag,
-            "If true, you guarantee that every server of the API records `Idempotency-Receipt` in the transaction of the payment. Retries of unknown keys are then sent, and each payment runs exactly once. First upgrade all gateways.",
+            RECEIPTS,
+            "If true, you guarantee that every server of the API records `Idempotency-Receipt` in the transaction of the payment. Retries of unknown keys are then sent, and each payment runs exactly once. A section guarantees the same, and limits those retries. First upgrade all gateways.",
         ).extra() => Some(guarantee(rules, route.name, "receipts")),
+        /// Set with limits in `receipts`, or with `retry.within`.
+        pub resend_limits: Option<ResendLimits> => Some(resend::read(rules, first.header.as_ref(), route.upstream)),
         /// Stored with each intent.
         pub references: Option<Arc<ReferenceRules>> = Field::optional(
             "references",
@@ -308,5 +311,6 @@ fn read_reused_status(status: &Value<'_>) -> Option<StatusCode> {
 }
 
 fn guarantee(rules: &Value<'_>, route: &str, setting: &'static str) -> Option<Guarantee> {
-    rules.flag(setting)?.then(|| Guarantee::new(route, setting))
+    (rules.get(setting)?.is_section() || rules.flag(setting)?)
+        .then(|| Guarantee::new(route, setting))
 }

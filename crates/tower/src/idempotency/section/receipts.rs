@@ -10,7 +10,9 @@ use crate::arbiter::Disposition;
 
 /// `rules` is the `idempotency` of a route.
 pub(super) fn check(rules: &Value<'_>, is_webhook: bool) {
-    let Some(receipts) = rules.get("receipts").filter(|it| it.text() == Some("true")) else {
+    let Some(receipts) =
+        rules.get("receipts").filter(|it| it.is_section() || it.text() == Some("true"))
+    else {
         return;
     };
     if is_webhook {

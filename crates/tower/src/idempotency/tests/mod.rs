@@ -3,6 +3,7 @@
 mod memory;
 mod new_key;
 mod redirects;
+mod resends;
 mod retries;
 
 use std::{

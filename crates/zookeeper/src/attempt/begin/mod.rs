@@ -115,9 +115,10 @@ impl BeginRequest<'_> {
     }
 
     fn intent(&self, attempt_id: AttemptId, opening: &Opening) -> Intent {
-        let now = self.core.time().retention_start();
+        let (now, earliest) = (self.core.time().retention_start(), self.core.time().now());
         let longest_lease = Some(self.core.settings.ensemble.session_timeout);
-        opening.intent(self.request, Stamp { attempt_id, token: UNSTAMPED, now, longest_lease })
+        let stamp = Stamp { attempt_id, token: UNSTAMPED, now, earliest, longest_lease };
+        opening.intent(self.request, stamp)
     }
 
     /// For people who look at the node.

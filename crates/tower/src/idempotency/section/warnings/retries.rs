@@ -28,7 +28,9 @@ impl RouteWarnings<'_, '_> {
                 "clients and load balancers usually give up earlier; write 80s or less",
             );
         }
-        if let (Takeover::UpTo(attempts), None) = (rules.policy.takeover, rules.webhook()) {
+        if let (Takeover::UpTo(attempts), None) = (rules.policy.takeover, rules.webhook())
+            && !rules.resends()
+        {
             let text = format!(
                 "a request can run up to {attempts} times unless the upstream checks \
                  `Idempotency-Fencing-Token`; write `reject` if it must not run twice"

@@ -1,0 +1,66 @@
+//! No resend leaves after `within`, however late its first byte is.
+
+use oncegate_ledger::Gate;
+use tokio::time::sleep;
+
+use super::*;
+use crate::{
+    call::{Guarantee, UpstreamError},
+    idempotency::section::resend::ResendLimits,
+};
+
+const WITHIN: Duration = Duration::from_hours(23);
+
+fn limited(has_receipts: bool) -> World {
+    let mut world = World::new();
+    world.settings.receipts = has_receipts.then(|| Guarantee::new("charges", "receipts"));
+    world.settings.resend_limits =
+        Some(ResendLimits { within: Some(WITHIN), attempts: 9, destination: "api".into() });
+    world
+}
+
+async fn lose(world: &World) -> StatusCode {
+    world.send_to(keyed("k", ""), |_| Err("broken".into())).await.status()
+}
+
+#[tokio::test(start_paused = true)]
+async fn within_counts_from_the_first_attempt() {
+    for has_receipts in [false, true] {
+        let world = limited(has_receipts);
+        for calls in 1..=2 {
+            assert_eq!((lose(&world).await, world.calls()), (StatusCode::BAD_GATEWAY, calls));
+            sleep(WITHIN / 2).await;
+        }
+        assert_eq!((lose(&world).await, world.calls()), (StatusCode::CONFLICT, 2));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retry_whose_time_ends_while_the_ledger_writes_is_not_resent() {
+    let (world, start) = (limited(false), tokio::time::Instant::now());
+    lose(&world).await;
+    tokio::time::sleep_until(start + WITHIN - Duration::from_millis(1)).await;
+    assert_eq!((lose(&world).await, world.calls()), (StatusCode::CONFLICT, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retry_whose_time_ends_while_it_connects_is_not_resent() {
+    let mut world = limited(false);
+    lose(&world).await;
+    world.settings.opens_gate = OpensGate::Service;
+    let calls = Arc::clone(&world.calls);
+    let slow = service_fn(move |request: Request<Full<Bytes>>| {
+        let calls = Arc::clone(&calls);
+        async move {
+            sleep(WITHIN).await;
+            let gate = request.extensions().get::<Gate>().unwrap();
+            gate.open().map_err(|_| UpstreamError::Lapsed)?;
+            calls.fetch_add(1, Ordering::SeqCst);
+            Ok::<_, BoxError>(created())
+        }
+    });
+    let layer = IdempotencyLayer::protecting(world.shared.clone(), world.settings.clone());
+    let (_, refusal) = problem(layer.layer(slow).oneshot(keyed("k", "")).await.unwrap()).await;
+    assert_eq!(refusal["outcome"], "unknown");
+    assert_eq!((lose(&world).await, world.calls()), (StatusCode::CONFLICT, 1));
+}
