@@ -90,6 +90,27 @@ async fn a_payment_runs_once_after_its_gateway_was_killed_and_the_settings_have_
 }
 
 #[tokio::test]
+async fn a_payment_in_flight_runs_once_if_a_first_key_secret_is_added_as_check_advises() {
+    let api = ReceiptApi::start();
+    let (gateway, home) = Gateway::start(&config(&api).durable()).await;
+    api.fails([Fault::After(vec![Step::Wait])]);
+    let _client = gateway.send(&post("k")).await;
+    api.upstream.received(1).await;
+    gateway.kill();
+
+    let checked =
+        oncegate_testing::run(&["check", "--config", home.file().to_str().unwrap()]).await;
+    let said = String::from_utf8([checked.stdout, checked.stderr].concat()).unwrap();
+    let warning = said.lines().find(|line| line.contains("[receipts-guessable]")).unwrap();
+    assert!(warning.contains("`previous_key_secret: none`"), "{warning}");
+    let secrets = "key_secret: correct-horse-battery\nprevious_key_secret: none";
+    let gateway = home.start(&config(&api).durable().top(secrets)).await;
+
+    is_paid(&gateway.ask(&post("k")).await, 1);
+    assert_eq!((api.rows(), api.upstream.count()), (1, 2));
+}
+
+#[tokio::test]
 async fn a_receipt_outlives_the_ledger_and_differs_by_key_caller_and_request() {
     let api = ReceiptApi::start();
     for request in [post("k"), post("k"), post("l"), post("k").caller("bob"), post("k").body("6")] {

@@ -29,8 +29,9 @@ impl RouteWarnings<'_, '_> {
             self.warn(
                 Name::ReceiptsGuessable,
                 &["receipts"],
-                "without `key_secret`, anyone who reads the API's receipts can test guesses about keys \
-                 and credentials; write one, like `key_secret: ${file:PATH}` with 32 random bytes in that file",
+                "without `key_secret`, others can compute receipts, or test guesses about keys and \
+                 credentials against them; write `key_secret: ${file:PATH}` with the output of `openssl \
+                 rand -hex 32` in that file, and `previous_key_secret: none` if the ledger has keys",
             );
         }
         if rules.probe_options.release.is_some() {
