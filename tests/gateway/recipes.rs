@@ -71,7 +71,7 @@ async fn paypal_captures_once_although_the_token_is_renewed() {
 }
 
 #[tokio::test]
-async fn adyen_takes_either_credential_and_gets_retries_only_after_a_transient_error() {
+async fn adyen_takes_either_credential() {
     let adyen = Recipe::start("Adyen").await;
     let pay = |key| post(key).to("/v71/payments");
     let anonymous = pay("k").without("X-Api-Key");
@@ -80,12 +80,29 @@ async fn adyen_takes_either_credential_and_gets_retries_only_after_a_transient_e
     assert_eq!(adyen.runs(&pay("k")).await, 1);
     assert_eq!(adyen.runs(&pay("refund").to("/v71/payments/p1/refunds")).await, 1);
     assert_eq!(adyen.runs(&call("/v71/paymentMethods")).await, 2);
+}
 
-    adyen.api.now(|_| answer("503 Unavailable", "transient-error: true\r\n", ""));
-    assert_eq!(adyen.runs(&pay("later")).await, 2);
-    adyen.api.now(|_| answer("503 Unavailable", "", ""));
-    assert_eq!(adyen.gateway.ask(&pay("later")).await.status, 503);
-    assert_eq!(adyen.refusal(&pay("later")).await, "outcome-unknown");
+#[tokio::test]
+async fn a_provider_that_asks_for_a_retry_gets_it_with_the_same_key_which_was_never_free() {
+    for (heading, path, header, again) in [
+        ("Stripe with Connect", "/v1/charges", "idempotency-key", "Stripe-Should-Retry: true\r\n"),
+        ("PayPal", "/v2/checkout/orders", "paypal-request-id", ""),
+        ("Adyen", "/v71/payments", "idempotency-key", "Transient-Error: true\r\n"),
+    ] {
+        let provider = Recipe::start(heading).await;
+        for (key, status, lines) in
+            [("a", "500 Error", again), ("b", "503 Busy", "Retry-After: 1\r\n")]
+        {
+            let pay = |body| call(path).header(header, key).body(body);
+            provider.api.now(move |_| answer(status, lines, ""));
+            provider.gateway.ask(&pay("5")).await;
+            assert_eq!(provider.refusal(&pay("6")).await, "key-reused", "{heading}: {status}");
+
+            provider.api.now(|_| answer("200 OK", "", "paid"));
+            assert_eq!(provider.runs(&pay("5")).await, 1, "{heading}: {status}");
+            assert_eq!(provider.api.last().header(header), Some(key));
+        }
+    }
 }
 
 #[tokio::test]

@@ -8,6 +8,7 @@ mod payments;
 mod refusals;
 mod sdk;
 mod square;
+mod stripe;
 
 use std::net::SocketAddr;
 

@@ -15,7 +15,7 @@ const libraries = {
     const Stripe = installed("stripe");
     return async ({ address, call, id, amount, key, retries }) => {
       const [host, port] = address.split(":");
-      const { charges } = new Stripe("sk_test_1", { protocol: "http", host, port });
+      const { charges } = new Stripe("sk_test_1", { protocol: "http", host, port, telemetry: false });
       const options = { idempotencyKey: key, maxNetworkRetries: retries };
       switch (call) {
         case "create":

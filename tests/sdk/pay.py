@@ -6,6 +6,8 @@ import threading
 
 import stripe
 
+stripe.enable_telemetry = False
+
 
 def call(payment):
     address = f"http://{payment['address']}"
