@@ -2,6 +2,7 @@
 
 mod annex;
 mod attempt;
+mod cause;
 mod certificate;
 mod client_request;
 mod clock;
@@ -37,6 +38,7 @@ pub use self::clock::ClockControl;
 pub use self::{
     annex::{Annex, Sighting},
     attempt::{AttemptId, Origin},
+    cause::Cause,
     certificate::{CertificateName, CertificateNames, ClientCertificate},
     client_request::ClientRequest,
     clock::{BootInstant, Clock, Timestamp},
@@ -46,7 +48,7 @@ pub use self::{
         BodyMode, Fingerprint, Json, MemberError, Outline, Part, Recipe, Subject, is_json_pointer,
         text_member, without_bom,
     },
-    intent::{Cause, Intent, Retention},
+    intent::{Intent, Retention},
     jitter::jitter,
     key::{IdempotencyKey, KeyError, KeyFormat, KeyRules},
     key_id::{KeyId, NotKeyId},
