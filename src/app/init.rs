@@ -31,6 +31,7 @@ pub(super) async fn open(
     if if_missing == IfMissing::Create {
         create(config).await;
     }
+    config.plan().refuse_new(&config.invisible).await?;
     config.plan().open(gateway, if_in_use).await
 }
 

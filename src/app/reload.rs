@@ -62,6 +62,7 @@ impl Running {
             return true;
         };
         let mut conflicts = self.config.key_conflicts(&new);
+        conflicts.extend(self.config.added_invisible(&new));
         if conflicts.is_empty()
             && let Err(error) = self.ledger.accepts(Arc::new(new.agreement())).await
         {
@@ -98,6 +99,7 @@ impl Running {
             let of_keys = self.config.key_conflicts(&config);
             conflicts.retain(|conflict| !of_keys.contains(conflict));
         }
+        conflicts.extend(self.config.added_invisible(&config));
         if !conflicts.is_empty() {
             return refuse(&conflicts);
         }

@@ -1,6 +1,7 @@
 //! Runs each command. Only this file writes to the terminal.
 
 use std::{
+    env,
     error::Error,
     fmt::Display,
     io::{self, IsTerminal, Write},
@@ -75,7 +76,11 @@ pub(super) fn demo(arguments: &arguments::Demo) -> Exit {
 }
 
 pub(super) fn check(file: &Path, api: &OpenApi) -> Exit {
-    let loaded = Setup::load(file, &ProcessEnvironment);
+    let mut loaded = Setup::load(file, &ProcessEnvironment);
+    // systemd sets this for `ExecReload`. The running gateway knows which invisible characters are new.
+    if env::var_os("MAINPID").is_none() {
+        loaded = loaded.and_then(Setup::strict);
+    }
     say(io::stdout(), config::Report::of(file, &loaded).text);
     let Ok(loaded) = loaded else { return Exit::Usage };
     match api.load() {
@@ -114,7 +119,7 @@ pub(super) fn doctor(file: &Path) -> Exit {
     let examined = runtime.and_then(|runtime| runtime.block_on(app::examine(&loaded)));
     match examined {
         Ok(mut findings) => {
-            findings.insert(0, doctor::configuration(file, &loaded.warnings));
+            findings.insert(0, doctor::configuration(file, &loaded));
             say(io::stdout(), doctor::table(&findings));
             let fails = findings.iter().any(|finding| finding.severity == Severity::Fail);
             if fails { Exit::Failure } else { Exit::Success }

@@ -5,6 +5,8 @@ use std::{collections::BTreeSet, path::Path};
 use oncegate_core::settings::Warning;
 use oncegate_ledger::{Finding, Severity};
 
+use crate::config::Setup;
+
 /// One line for each finding: the grade, the subject and the details.
 pub(super) fn table(findings: &[Finding]) -> String {
     let width = findings.iter().map(|finding| finding.subject.chars().count()).max();
@@ -18,8 +20,11 @@ pub(super) fn table(findings: &[Finding]) -> String {
 }
 
 /// The finding about a valid configuration file.
-pub(super) fn configuration(file: &Path, warnings: &[Warning]) -> Finding {
+pub(super) fn configuration(file: &Path, Setup { warnings, invisible, .. }: &Setup) -> Finding {
     let file = file.display();
+    if let Some(error) = invisible.first().map(|it| &it.error) {
+        return Finding::fail("configuration", format!("{}: {}", error.field(), error.text()));
+    }
     match warnings.len() {
         0 => Finding::ok("configuration", format!("{file} passes, no warnings")),
         number => {

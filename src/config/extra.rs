@@ -166,7 +166,7 @@ mod tests {
         let text = json!({ "routes": [{}, { "signer": { "secrets": [secret] } }] }).to_string();
         let source = Source::new("x.yaml", &text);
         let diagnostics = Diagnostics::new(&source);
-        let mut tree = tree::parse(&text, &diagnostics).unwrap();
+        let mut tree = tree::parse(&text).unwrap();
         let span = tree.span;
         let environment = BTreeMap::new();
         let references = References::new(&environment, Path::new(""));

@@ -68,7 +68,9 @@ impl FirstConfig {
         verifier: Option<&FirstVerifier>,
         environment: &dyn Environment,
     ) -> Option<String> {
-        match Setup::parse("", self.text_in(site, verifier).as_bytes(), environment) {
+        match Setup::parse("", self.text_in(site, verifier).as_bytes(), environment)
+            .and_then(Setup::strict)
+        {
             Ok(loaded) => {
                 let path = loaded.config.routes.first()?.matching.paths.first()?;
                 let advice =

@@ -18,7 +18,7 @@ const ACCEPT: &str = "; to accept one, write its name into `allow`";
 
 /// Reads the file at `path` like a start of the gateway, and explains what is wrong.
 pub fn check(path: &Path, environment: &dyn Environment) -> Report {
-    Report::of(path, &Setup::load(path, environment))
+    Report::of(path, &Setup::load(path, environment).and_then(Setup::strict))
 }
 
 impl Report {

@@ -4,10 +4,11 @@ use std::{collections::BTreeSet, io, ops::Deref, path::Path};
 
 use oncegate_core::{
     settings::{
-        Checker, ConfigError, Diagnostics, Environment, References, Shape, Warning, secrets,
+        Checker, ConfigError, Diagnostics, Environment, Invisible, References, Shape, Warning,
+        secrets,
         source::{Place, Source, Span},
         stray,
-        tree::{self, Kind, Node},
+        tree::{self, Broken, Kind, Node},
     },
     text,
 };
@@ -27,6 +28,8 @@ pub(crate) struct Setup {
     pub(crate) config: Model,
     /// In the order of the file.
     pub(crate) warnings: Vec<Warning>,
+    /// Each is among the warnings, too.
+    pub(crate) invisible: Vec<Invisible>,
     /// An error for each extra in the file, for a caller that takes only a `Config`.
     pub(crate) refusals: Vec<ConfigError>,
     values: Vec<ExtraValue>,
@@ -79,19 +82,25 @@ impl Setup {
     ) -> Result<Self, Vec<ConfigError>> {
         let text = text::decode(bytes).replace("\r\n", "\n").replace('\r', "\n");
         let source = Source::new(file, &text).hiding(stray::in_text(&text, fields::FILE));
-        let diagnostics = Diagnostics::new(&source);
-        let tree = tree::parse(&text, &diagnostics);
+        let tree = tree::parse(&text);
+        let source = source.hiding(match &tree {
+            Ok(tree) => stray::in_tree(tree, fields::FILE),
+            Err(_) => secrets::in_lines(&text, fields::FILE),
+        });
+        let only_error = |span, wrong: &str, right: &str| {
+            let diagnostics = Diagnostics::new(&source);
+            diagnostics.error(span, "", wrong, right);
+            diagnostics.into_errors()
+        };
         if str::from_utf8(&text::to_utf8(bytes)).is_err() {
             // Other bytes do no harm in a comment.
             let place = tree.as_ref().map_or(Some(place_of_replacement(&text)), replacement_in);
             if let Some(place) = place {
-                let diagnostics = Diagnostics::new(&source);
-                diagnostics.error(Span::at(place), "", "is not UTF-8", "save the file as UTF-8");
-                return Err(diagnostics.into_errors());
+                return Err(only_error(Span::at(place), "is not UTF-8", "save the file as UTF-8"));
             }
         }
-        let Some(mut tree) = tree else { return Err(diagnostics.into_errors()) };
-        let source = source.hiding(stray::in_tree(&tree, fields::FILE));
+        let mut tree =
+            tree.map_err(|Broken { span, wrong, right }| only_error(span, &wrong, right))?;
         let diagnostics = Diagnostics::new(&source);
         let refusals = Diagnostics::new(&source);
         // Before the check, which adds the defaults.
@@ -109,7 +118,7 @@ impl Setup {
         let errors = diagnostics.into_errors();
         match config {
             Some(config) if errors.is_empty() => {
-                let warnings = warnings::of(
+                let (warnings, invisible) = warnings::of(
                     &config,
                     &tree,
                     &source,
@@ -117,10 +126,31 @@ impl Setup {
                 );
                 let values = extra::values(&tree, fields::FILE);
                 let hidden = hidden(&tree, "");
-                Ok(Self { config, warnings, values, hidden, refusals: refusals.into_errors() })
+                Ok(Self {
+                    config,
+                    warnings,
+                    invisible,
+                    values,
+                    hidden,
+                    refusals: refusals.into_errors(),
+                })
             }
             Some(_) | None => Err(errors),
         }
+    }
+
+    /// Refuses invisible characters, which only a file that has served before may keep.
+    pub(crate) fn strict(self) -> Result<Self, Vec<ConfigError>> {
+        if self.invisible.is_empty() {
+            return Ok(self);
+        }
+        Err(self.invisible.into_iter().map(|it| it.error).collect())
+    }
+
+    /// An error for each text with an invisible character that `new` adds.
+    pub(crate) fn added_invisible(&self, new: &Self) -> Vec<String> {
+        let is_added = |it: &&Invisible| self.invisible.iter().all(|own| own.text != it.text);
+        new.invisible.iter().filter(is_added).map(|it| it.error.to_string()).collect()
     }
 
     /// The configuration as JSON, with all defaults and without secrets.
@@ -166,7 +196,14 @@ impl Setup {
 impl From<Model> for Setup {
     fn from(config: Model) -> Self {
         let (values, hidden) = (Vec::new(), Vec::new());
-        Self { config, warnings: Vec::new(), refusals: Vec::new(), values, hidden }
+        Self {
+            config,
+            warnings: Vec::new(),
+            invisible: Vec::new(),
+            refusals: Vec::new(),
+            values,
+            hidden,
+        }
     }
 }
 

@@ -90,6 +90,8 @@ fn each_warning_in_the_documentation_is_printed_with_its_name() {
             || matches!(name, "receipts-guessable" | "reference-sensitive" | "probe-releases")
             // See `tests/gateway/encryption.rs`.
             || name == "fingerprints-guessable"
+            // See `tests/gateway/invisible.rs` and `tests/gateway/mistakes.rs`.
+            || matches!(name, "invisible-character" | "jwks-unusable")
             || matches!(
                 name,
                 "admin-without-tls" | "base-path-twice" | "key-logged" | "key-redirect"

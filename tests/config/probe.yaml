@@ -17,7 +17,7 @@ routes:
       forward_key: strip
       probe:
         request: POST /v1/charges?key={key}
-        headers: { "Bad Name": a, Host: b }
+        headers: { "Bad@Name": a, Host: b }
         list: data
         created: /created
         answers: [{ when: {}, status: 201 }, { when: { status: ok }, status: 201 }, { when: { /status: ok }, status: 204 }]

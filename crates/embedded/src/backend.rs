@@ -85,6 +85,10 @@ impl Backend for embedded::Settings {
         Box::pin(async move { Ok(embedded::amend_rules(self, amend)?) })
     }
 
+    fn is_durable(&self) -> bool {
+        matches!(self.durability, Durability::Fsync { .. })
+    }
+
     fn has_record_store(&self) -> bool {
         false
     }

@@ -63,6 +63,11 @@ pub trait Backend: Any + Transfer {
         !self.servers().is_empty()
     }
 
+    /// Whether it keeps its keys and rules when the process ends.
+    fn is_durable(&self) -> bool {
+        true
+    }
+
     /// Where other tools find a key.
     fn locate(&self, _key: &KeyId) -> Option<String> {
         None

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fs, path::Path};
 
 use jsonschema::Validator;
-use oncegate_core::settings::{Diagnostics, source::Source, tree};
+use oncegate_core::settings::tree;
 
 use super::*;
 
@@ -66,8 +66,7 @@ fn validator() -> Validator {
 }
 
 fn json(text: &str) -> Option<Value> {
-    let source = Source::new("x.yaml", text);
-    tree::parse(text, &Diagnostics::new(&source)).map(|node| json_of(&node))
+    tree::parse(text).ok().map(|node| json_of(&node))
 }
 
 /// The files of a folder by their names.

@@ -8,10 +8,12 @@ mod verifiers;
 
 use std::{collections::HashSet, time::Duration};
 
-use oncegate_core::settings::{Name, Warning, Warnings, is_local, source::Source, tree::Node};
+use oncegate_core::settings::{
+    Invisible, Name, Shape, Warning, Warnings, is_local, source::Source, tree::Node,
+};
 use oncegate_tower::message::headers::TrustedProxies;
 
-use super::{model::Model, otel::GRPC_PORT};
+use super::{fields, model::Model, otel::GRPC_PORT};
 use crate::gateway::proxy::KeyedConnections;
 
 /// Callers usually give up earlier.
@@ -26,8 +28,9 @@ pub(super) fn of(
     tree: &Node,
     source: &Source,
     ssl_mode: Option<&str>,
-) -> Vec<Warning> {
+) -> (Vec<Warning>, Vec<Invisible>) {
     let mut warnings = Warnings::new(tree, source);
+    let invisible = warnings.invisible(&Shape::Section(fields::FILE));
     admin::admin(&mut warnings, config);
     config.plan().warn(&mut warnings, ssl_mode.unwrap_or_default());
     proxies(&mut warnings, &config.listen.trusted_proxies);
@@ -36,7 +39,7 @@ pub(super) fn of(
     certificates::certificates(&mut warnings, config);
     routes::routes(&mut warnings, config);
     verifiers::verifiers(&mut warnings, config);
-    warnings.finish()
+    (warnings.finish(), invisible)
 }
 
 fn proxies(warnings: &mut Warnings<'_>, proxies: &TrustedProxies) {

@@ -9,6 +9,7 @@ use std::collections::HashMap;
 use super::{
     diagnostic::Diagnostics,
     environment::{ReferenceError, References},
+    secrets,
     shape::{FLAGS, Field, IGNORED_PREFIX, Presence, Shape},
     source::Span,
     stray,
@@ -217,7 +218,7 @@ impl Checker<'_> {
                     let at = At { span, path: &path };
                     self.reject(&mut entry.value, at, "has no value", &right);
                 }
-                Some(field) => self.check(&mut entry.value, span, &path, &field.shape),
+                Some(field) => self.field(&mut entry.value, At { span, path: &path }, field),
                 None => {
                     let known = fields.iter().filter(|field| !field.is_planned());
                     let known: Vec<&str> = known.map(|field| field.key).collect();
@@ -247,6 +248,23 @@ impl Checker<'_> {
                 entries.extend(self.left_out(field, span, path));
             }
         }
+    }
+
+    /// Names appear in the paths of errors, so one that may be a secret is reported without its path.
+    fn field(self, node: &mut Node, at: At<'_>, field: &Field) {
+        if let Kind::Mapping(entries) = &node.kind
+            && field.shape.is_mapping()
+            && let Some(entry) = entries.iter().find(|entry| secrets::is_in_name(entry, field))
+        {
+            let at = At { span: entry.key_span, ..at };
+            return self.reject(
+                node,
+                at,
+                "has an entry that is not `name: value`",
+                &field.shape.form(),
+            );
+        }
+        self.check(node, at.span, at.path, &field.shape);
     }
 
     /// The default of a field that the file leaves out.
@@ -345,6 +363,9 @@ impl Checker<'_> {
 
 fn describe(kind: &Kind) -> &'static str {
     match kind {
+        Kind::Scalar(scalar) if scalar.written.contains(":\u{a0}") => {
+            "a single value, because a no-break space follows its `:`"
+        }
         Kind::Scalar(_) => "a single value",
         Kind::Sequence(_) => "a list",
         Kind::Mapping(_) => "a section",

@@ -66,6 +66,10 @@ impl ConfigError {
         self.0.place.map(|place| (place.line, place.column))
     }
 
+    pub(crate) fn new(source: &Source, span: Span, field: &str, text: &str) -> Self {
+        Self(Diagnostic::new(source, span, field, text))
+    }
+
     pub fn unreadable(file: &str, error: &std::io::Error) -> Self {
         let wrong = format!("cannot be read: {error}");
         let right = "name an existing file that this user can read";
@@ -160,8 +164,7 @@ impl<'a> Diagnostics<'a> {
             self.more.set(self.more.get().or(Some(span)));
             return;
         }
-        let error =
-            ConfigError(Diagnostic::new(self.source, span, field, &format!("{wrong}; {right}")));
+        let error = ConfigError::new(self.source, span, field, &format!("{wrong}; {right}"));
         // Several rules can find the same error.
         if !errors.contains(&error) {
             errors.push(error);

@@ -1,7 +1,7 @@
 //! Finds the values that the table of fields doesn't explain. Each may be a secret in the wrong place.
 
 use super::{
-    secrets::is_secret_key,
+    secrets::{self, is_secret_key},
     shape::{Field, IGNORED_PREFIX, Shape},
     source::{Place, Span},
     tree::{Entry, Kind, Node},
@@ -21,7 +21,7 @@ pub fn in_text(text: &str, fields: &[Field]) -> Vec<Span> {
     if is_known || text.starts_with(IGNORED_PREFIX) { Vec::new() } else { vec![EVERYTHING] }
 }
 
-/// The values of unknown fields.
+/// The values of unknown fields, secrets, and what stands in place of a section with a secret.
 pub fn in_tree(tree: &Node, fields: &'static [Field]) -> Vec<Span> {
     let mut found = Vec::new();
     match tree.kind {
@@ -37,7 +37,9 @@ pub fn in_tree(tree: &Node, fields: &'static [Field]) -> Vec<Span> {
 /// name if the colon or the brackets before it are missing.
 pub(super) fn is_value(entry: &Entry, fields: &[Field]) -> bool {
     let is_bare = entry.value.is_null() && !entry.key.contains(':');
-    is_bare && entry.key.len() >= MIN_SECRET_BYTES && fields.iter().any(|it| is_secret_key(it.key))
+    is_bare
+        && entry.key.len() >= MIN_SECRET_BYTES
+        && fields.iter().any(|it| is_secret_key(it.key) || secrets::is_secret(it))
 }
 
 fn search(node: &Node, shape: &Shape, found: &mut Vec<Span>) {
@@ -59,13 +61,46 @@ fn search(node: &Node, shape: &Shape, found: &mut Vec<Span>) {
             for entry in entries.iter().filter(|it| !it.key.starts_with(IGNORED_PREFIX)) {
                 let named = |key: &str| fields.iter().find(|field| field.key == key);
                 match named(&entry.key).or_else(|| named(meant(&entry.key, &known)?)) {
-                    Some(field) => search(&entry.value, &field.shape, found),
+                    Some(field) => search_field(&entry.value, field, found),
                     None if is_value(entry, fields) => found.push(entry.key_span),
                     None => values(&entry.value, found),
                 }
             }
         }
+        _ if secrets::has_secret(shape) => values(node, found),
         _ => {}
+    }
+}
+
+fn search_field(node: &Node, field: &Field, found: &mut Vec<Span>) {
+    if secrets::is_secret(field) {
+        return secret(node, found);
+    }
+    if let Kind::Mapping(entries) = &node.kind {
+        found.extend(
+            entries.iter().filter(|it| secrets::is_in_name(it, field)).map(|it| it.key_span),
+        );
+    }
+    search(node, &field.shape, found);
+}
+
+/// All of a secret, however short. A reference without a default is none.
+fn secret(node: &Node, found: &mut Vec<Span>) {
+    match &node.kind {
+        Kind::Scalar(scalar) => {
+            let name = scalar.written.strip_prefix("${").and_then(|it| it.strip_suffix('}'));
+            if !node.is_null() && name.is_none_or(|it| it.contains(":-") || it.contains('}')) {
+                found.push(node.span);
+            }
+        }
+        Kind::Sequence(items) => items.iter().for_each(|item| secret(item, found)),
+        Kind::Mapping(entries) => {
+            for entry in entries {
+                found.push(entry.key_span);
+                secret(&entry.value, found);
+            }
+        }
+        Kind::Invalid => {}
     }
 }
 

@@ -38,8 +38,20 @@ pub(super) fn visible_character(c: char) -> Vec<char> {
     if matches!(c, '\\' | '"' | '\'') {
         return vec![c];
     }
+    // Fillers, joiners and variation selectors count as printable, but have no glyph.
+    if matches!(
+        u32::from(c),
+        0x34f | 0x115f | 0x1160 | 0x17b4 | 0x17b5 | 0x180b..=0x180f | 0x2800 | 0x3164 | 0xfe00..=0xfe0f | 0xffa0 | 0xe_0100..=0xe_01ef
+    ) {
+        return c.escape_unicode().collect();
+    }
     // An accent is only visible behind a letter.
     String::from_iter(['a', c]).escape_debug().skip(1).collect()
+}
+
+/// Whether an editor shows nothing for `c`, or what looks like a plain space.
+pub fn is_invisible(c: char) -> bool {
+    !matches!(c, ' '..='~') && visible_character(c).len() > 1
 }
 
 /// `a`, `b` or `c`.

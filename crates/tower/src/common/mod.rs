@@ -1,6 +1,7 @@
 //! The settings that a layer and a gateway both have, and what they build from them.
 
 mod answer_secrets;
+mod invisible;
 mod ledger;
 mod limits;
 mod plan;

@@ -4,7 +4,9 @@ use std::{collections::BTreeMap, fmt, path::Path};
 
 use oncegate_core::{
     domain::ClaimValues,
-    settings::{Checker, Diagnostics, References, Shape, Warnings, source::Source, tree::Node},
+    settings::{
+        Checker, Diagnostics, Invisible, References, Shape, Warnings, source::Source, tree::Node,
+    },
     telemetry::Chain,
 };
 use serde_json::{Value, json};
@@ -61,7 +63,7 @@ impl Options {
     }
 
     /// Logs the warnings.
-    pub(super) fn read(&self, name: &str) -> Result<LayerSettings, Error> {
+    pub(super) fn read(&self, name: &str) -> Result<(LayerSettings, Vec<Invisible>), Error> {
         let mut values = self.values()?;
         values["name"] = name.into();
         allow_claims(&mut values["idempotency"]);
@@ -78,13 +80,14 @@ impl Options {
             return Err(Error(lines.collect::<Vec<_>>().join("\n")));
         };
         let mut warnings = Warnings::new(&tree, &source);
+        let invisible = warnings.invisible(&Shape::Section(LayerSettings::FIELDS));
         settings.warn(&mut warnings);
         // A program can share its `allow` with a gateway.
         for warning in warnings.finish().iter().filter(|it| !it.field().starts_with("allow")) {
             let (setting, warning) = (warning.field(), warning.text());
             tracing::warn!(target: TARGET, setting, warning, "configuration");
         }
-        Ok(settings)
+        Ok((settings, invisible))
     }
 
     fn values(&self) -> Result<Value, Error> {

@@ -3,13 +3,15 @@
 //! A file with an error can have a secret anywhere, so the table of fields is not enough.
 
 mod names;
+mod places;
 mod text;
 
-pub use self::text::mask_lines;
 pub(super) use self::{
     names::is_secret_key,
+    places::{has_secret, is_in_name, is_secret},
     text::{mask_value, stars},
 };
+pub use self::{places::in_lines, text::mask_lines};
 use super::environment;
 
 /// Whether the effective configuration must hide a setting that is no secret by its type. `written` has

@@ -8,10 +8,7 @@ use serde_json::Value;
 
 use self::builder::Builder;
 pub use self::escapes::join_surrogates;
-use super::{
-    diagnostic::Diagnostics,
-    source::{Place, Span},
-};
+use super::source::{Place, Span};
 
 /// A value of the file.
 #[derive(Clone, Debug)]
@@ -80,10 +77,9 @@ pub fn read(text: &str, limits: Limits) -> Result<Node, Broken> {
     })
 }
 
-/// Reads a configuration, or reports why it can't.
-pub fn parse(text: &str, diagnostics: &Diagnostics<'_>) -> Option<Node> {
-    let report = |Broken { span, wrong, right }| diagnostics.error(span, "", &wrong, right);
-    read(text, CONFIGURATION).map_err(report).ok()
+/// Reads a configuration.
+pub fn parse(text: &str) -> Result<Node, Broken> {
+    read(text, CONFIGURATION)
 }
 
 // === impl Limits ===

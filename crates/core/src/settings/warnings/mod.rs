@@ -1,10 +1,11 @@
 //! Collects warnings about valid settings that are usually an error.
 
 mod allowed;
+mod invisible;
 mod name;
 
 use self::allowed::Allowed;
-pub use self::name::Name;
+pub use self::{invisible::Invisible, name::Name};
 use super::{
     diagnostic::{MAX_DIAGNOSTICS, WHOLE_FILE, Warning},
     source::{Source, Span},

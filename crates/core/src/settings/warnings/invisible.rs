@@ -1,0 +1,102 @@
+//! Finds names and pointers with a character that nobody sees, as text from a web page often has.
+//!
+//! Such a name matches nothing. Earlier releases accepted it, so the reader of a file only warns, and
+//! each user of the file decides whether to refuse it.
+
+use std::fmt;
+
+use super::{Name, Warnings};
+use crate::{
+    domain::ClaimValues,
+    settings::{
+        ConfigError, MAX_DIAGNOSTICS, Shape,
+        source::Span,
+        tree::{Entry, Kind, Node},
+        words::is_invisible,
+    },
+};
+
+/// A setting with an invisible character.
+#[derive(Clone)]
+pub struct Invisible {
+    /// It may come from the environment, so messages must not contain it.
+    pub text: String,
+    pub error: ConfigError,
+}
+
+impl fmt::Debug for Invisible {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.error.fmt(f)
+    }
+}
+
+// === impl Warnings ===
+
+impl Warnings<'_> {
+    /// Warns about each such text in a file of this `shape`. Returns them, unless the file allows them.
+    pub fn invisible(&mut self, shape: &Shape) -> Vec<Invisible> {
+        let mut found = Vec::new();
+        texts(self.tree, shape, "", &mut |text, span, path| {
+            let Some(character) = first_invisible(text) else { return };
+            if found.len() >= MAX_DIAGNOSTICS || self.allowed.takes(Name::InvisibleCharacter) {
+                return;
+            }
+            let message = format!(
+                "has the invisible character U+{:04X}, so it doesn't match what it looks like; type it \
+                 again without that character",
+                u32::from(character)
+            );
+            self.add(Name::InvisibleCharacter, span, path, &message);
+            let message = format!("{message} [{}]", Name::InvisibleCharacter.as_str());
+            let error = ConfigError::new(self.source, span, path, &message);
+            found.push(Invisible { text: text.to_owned(), error });
+        });
+        found
+    }
+}
+
+/// Other texts than pointers and claims can have several lines, or end with a space.
+fn first_invisible(text: &str) -> Option<char> {
+    let name = text.trim_start_matches("optional:");
+    let is_name = name.starts_with('/') || name.starts_with(ClaimValues::PREFIX);
+    let inner = text.chars().find(|c| is_invisible(*c) && (is_name || !c.is_ascii_whitespace()));
+    inner.or((is_name && text.ends_with(' ')).then_some(' '))
+}
+
+/// Visits all texts and chosen names. Leaves out secrets, which can have any character.
+fn texts(node: &Node, shape: &Shape, path: &str, visit: &mut dyn FnMut(&str, Span, &str)) {
+    match (&node.kind, shape) {
+        (_, Shape::AnyOf(shapes)) => {
+            let fits = |shape: &&Shape| match node.kind {
+                Kind::Scalar(_) | Kind::Invalid => matches!(shape, Shape::Text(_)),
+                Kind::Sequence(_) => shape.is_list(),
+                Kind::Mapping(_) => shape.is_mapping(),
+            };
+            if let Some(shape) = shapes.iter().find(fits) {
+                texts(node, shape, path, visit);
+            }
+        }
+        (Kind::Scalar(scalar), Shape::Text(_)) => visit(&scalar.value, node.span, path),
+        (Kind::Sequence(items), Shape::List(shape) | Shape::Filled(shape)) => {
+            for (index, item) in items.iter().enumerate() {
+                texts(item, shape, &format!("{path}[{index}]"), visit);
+            }
+        }
+        (Kind::Mapping(entries), _) => {
+            for Entry { key, key_span, value } in entries {
+                let path = if path.is_empty() { key.clone() } else { format!("{path}.{key}") };
+                visit(key, *key_span, &path);
+                if let Shape::Map(_, shape) = shape {
+                    texts(value, shape, &path, visit);
+                } else if let Shape::Named(fields) = shape {
+                    texts(value, &Shape::Section(fields), &path, visit);
+                } else if let Shape::Section(fields) = shape
+                    && let Some(field) = fields.iter().find(|field| field.key == key)
+                {
+                    texts(value, &field.shape, &path, visit);
+                }
+            }
+        }
+        _ => {}
+    }
+}
