@@ -42,7 +42,11 @@ impl ReferenceRules {
 
     /// Leaves out each value that is missing, ambiguous, too long or no scalar.
     pub fn read(&self, request: KeyCarrier<'_>, claims: &ClaimValues) -> References {
-        let (values, mut references) = (Values::of(request), References::default());
+        let sources = self.0.iter().filter_map(|(_, source)| match source {
+            ReferenceSource::Content(source) => Some(source),
+            ReferenceSource::Claim(_) | ReferenceSource::Header(_) => None,
+        });
+        let (values, mut references) = (Values::of(request, sources), References::default());
         for (name, source) in &self.0 {
             let value = match source {
                 ReferenceSource::Content(source) => values.get(source),
@@ -140,6 +144,14 @@ mod tests {
         claims.add("sub", Some("shop-1"));
         let request = KeyCarrier { query, headers: &headers, body: body.as_bytes() };
         rules.read(request, &claims).get("it").map(str::to_owned)
+    }
+
+    #[test]
+    fn a_field_that_servers_could_read_in_two_ways_is_left_out() {
+        for other in ["id=2", "ID=2", "id[]=2", "i%64%00x=2", "a=1;id=2", "a=%"] {
+            assert_eq!(read("form:id", "", &format!("id=1&{other}")), None, "{other}");
+        }
+        assert_eq!(read("form:id", "", "i=0&&id=1&idea=2&a=b;c").as_deref(), Some("1"));
     }
 
     #[test]

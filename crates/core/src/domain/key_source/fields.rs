@@ -27,6 +27,30 @@ pub(super) fn value(text: &[u8], wanted: &str) -> Result<Option<String>, SourceE
     Ok(found.map(|value| String::from_utf8_lossy(&value).into_owned()))
 }
 
+/// Only those fields of `text` that can matter to [`value`] for one of the `wanted` names. `None` if
+/// an escape is broken.
+pub(super) fn relevant(text: &[u8], wanted: &[&str]) -> Option<Vec<u8>> {
+    let letters = |name: &str| {
+        folded(name)
+            .take_while(|it| *it != '\0')
+            .filter(|it| it.is_alphanumeric())
+            .collect::<String>()
+    };
+    let wanted: Vec<_> = wanted.iter().map(|name| letters(name)).collect();
+    let mut kept = Vec::new();
+    for field in text.split(|byte| *byte == b'&') {
+        let (name, value) = split(field);
+        let (name, _) = form_decoded(name).zip(form_decoded(value))?;
+        let name = letters(&String::from_utf8_lossy(&name));
+        let is_near = |it: &String| it.starts_with(&name) || name.starts_with(it);
+        if field.contains(&b';') || !name.is_empty() && wanted.iter().any(is_near) {
+            kept.extend_from_slice(field);
+            kept.push(b'&');
+        }
+    }
+    Some(kept)
+}
+
 /// Whether any server could find the field `wanted` in a text that may be malformed.
 pub(super) fn mentions(text: &[u8], wanted: &str) -> bool {
     text.split(|byte| matches!(byte, b'&' | b';'))

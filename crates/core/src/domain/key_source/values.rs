@@ -3,19 +3,36 @@
 use std::borrow::Cow;
 
 use super::{KeyCarrier, KeySource, content::Content, fields};
-use crate::domain::fingerprint::Found;
 
 /// Parses the body at most once.
 pub(in crate::domain) struct Values<'a> {
     query: &'a str,
-    content: Content<'a>,
+    /// What each pointer leads to.
+    members: Vec<(&'a str, Option<&'a str>)>,
+    /// Only the fields that matter.
+    form: Option<Vec<u8>>,
 }
 
 // === impl Values ===
 
 impl<'a> Values<'a> {
-    pub(in crate::domain) fn of(request: KeyCarrier<'a>) -> Self {
-        Self { query: request.query, content: Content::of(request) }
+    pub(in crate::domain) fn of(
+        request: KeyCarrier<'a>,
+        sources: impl Iterator<Item = &'a KeySource>,
+    ) -> Self {
+        let (mut pointers, mut names) = (Vec::new(), Vec::new());
+        for source in sources {
+            match source {
+                KeySource::Json(pointer) => pointers.push(&**pointer),
+                KeySource::Form(name) => names.push(&**name),
+                KeySource::Query(_) => {}
+            }
+        }
+        let content = Content::of(request);
+        let found = pointers.first().and_then(|_| Some(content.json().ok()?.find_all(&pointers)));
+        let members = pointers.into_iter().zip(found.unwrap_or_default()).collect();
+        let form = names.first().and_then(|_| fields::relevant(content.form().ok()?, &names));
+        Self { query: request.query, members, form }
     }
 
     /// `None` unless there is exactly one scalar. A number keeps its spelling.
@@ -27,9 +44,7 @@ impl<'a> Values<'a> {
         };
         match source {
             KeySource::Json(pointer) => {
-                let Found::Value(json) = self.content.json().ok()?.find(pointer).ok()? else {
-                    return None;
-                };
+                let json = self.members.iter().find(|(own, _)| **own == **pointer)?.1?;
                 match json.as_bytes().first()? {
                     b'"' => serde_json::from_str(json).ok().map(Cow::Owned),
                     b'{' | b'[' | b'n' => None,
@@ -37,7 +52,7 @@ impl<'a> Values<'a> {
                 }
             }
             KeySource::Query(name) => field(self.query.as_bytes(), name),
-            KeySource::Form(name) => field(self.content.form().ok()?, name),
+            KeySource::Form(name) => field(self.form.as_deref()?, name),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Reads a text from a JSON body, if every server finds the same one there.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, collections::BTreeMap, iter};
 
 use super::{canonical, pointer::array_index, without_bom};
 
@@ -56,8 +56,8 @@ impl<'a> Document<'a> {
         let mut value = self.0;
         for step in pointer.split('/').skip(1) {
             let found = match (value.strip_prefix('['), array_index(step)) {
-                (Some(elements), Some(index)) => element(elements, index),
-                (Some(elements), None) if element(elements, 0).is_some() => {
+                (Some(list), Some(index)) => elements(list).nth(index),
+                (Some(list), None) if elements(list).next().is_some() => {
                     return Ok(Found::Wrapped);
                 }
                 _ if value.starts_with('"') && value != r#""""# => return Ok(Found::Wrapped),
@@ -67,36 +67,99 @@ impl<'a> Document<'a> {
         }
         Ok(if value.is_empty() { Found::Nothing } else { Found::Value(value) })
     }
+
+    /// The value that [`find`](Self::find) has for each pointer, in the time that it takes for one.
+    pub(in crate::domain) fn find_all(self, pointers: &[&str]) -> Vec<Option<&'a str>> {
+        let mut found = vec![None; pointers.len()];
+        descend(self.0, &pointers.iter().copied().enumerate().collect::<Vec<_>>(), &mut found);
+        found
+    }
 }
 
 /// The value of the member `wanted`, if `text` is an object with one.
 fn find<'a>(text: &'a str, wanted: &str) -> Result<Option<&'a str>, MemberError> {
     let mut found = None;
-    let mut rest = text.strip_prefix('{').unwrap_or_default();
-    while rest.trim_ascii_start().starts_with('"') {
-        let (quoted, value) = split_value(rest);
-        let (value, next) = split_value(&value[1..]);
-        let name: Cow<'_, str> = if quoted.contains('\\') {
-            serde_json::from_str(quoted).map_err(|_| MemberError::NotJson)?
-        } else {
-            quoted.trim_matches('"').into()
-        };
+    for member in members(text) {
+        let (name, value) = member?;
         if name == wanted {
             found = Some(value);
         } else if is_alike(&name, wanted) {
             return Err(MemberError::Alike);
         }
-        rest = next.strip_prefix(',').unwrap_or_default();
     }
     Ok(found)
 }
 
-/// The element at `index`. `elements` is the text after an opening bracket.
-fn element(mut elements: &str, index: usize) -> Option<&str> {
-    for _ in 0..index {
-        elements = split_value(elements).1.strip_prefix(',')?;
+/// The decoded names and the values of `text`, if it is an object.
+fn members(text: &str) -> impl Iterator<Item = Result<(Cow<'_, str>, &str), MemberError>> {
+    let mut rest = text.strip_prefix('{').unwrap_or_default();
+    iter::from_fn(move || {
+        let (quoted, value) =
+            rest.trim_ascii_start().starts_with('"').then(|| split_value(rest))?;
+        let (value, next) = split_value(&value[1..]);
+        rest = next.strip_prefix(',').unwrap_or_default();
+        let name = if quoted.contains('\\') {
+            serde_json::from_str(quoted).map_err(|_| MemberError::NotJson)
+        } else {
+            Ok(quoted.trim_matches('"').into())
+        };
+        Some(name.map(|name| (name, value)))
+    })
+}
+
+/// Follows pointers, each with its place in `found`, and reads `text` once for all of them.
+fn descend<'a>(text: &'a str, pointers: &[(usize, &str)], found: &mut [Option<&'a str>]) {
+    let mut steps = BTreeMap::<_, Vec<_>>::new();
+    for &(place, pointer) in pointers {
+        if let Some(path) = pointer.strip_prefix('/') {
+            let (step, rest) = path.split_at(path.find('/').unwrap_or(path.len()));
+            steps
+                .entry(step.replace("~1", "/").replace("~0", "~"))
+                .or_default()
+                .push((place, rest));
+        } else {
+            found[place] = Some(text).filter(|text| !text.is_empty());
+        }
     }
-    Some(split_value(elements).0).filter(|value| !value.is_empty())
+    if let Some(list) = text.strip_prefix('[') {
+        let indexes: BTreeMap<_, _> =
+            steps.iter().filter_map(|(step, below)| Some((array_index(step)?, below))).collect();
+        let (mut elements, mut next) = (elements(list), 0);
+        for (index, below) in indexes {
+            let Some(value) = elements.nth(index - next) else { break };
+            descend(value, below, found);
+            next = index + 1;
+        }
+    } else if !steps.is_empty() {
+        // For each step: its letters, and the first two members that have them.
+        let mut alike: Vec<(String, Vec<_>)> =
+            steps.keys().map(|it| (folded(it).collect(), Vec::new())).collect();
+        let longest = alike.iter().map(|(letters, _)| letters.len()).max().unwrap_or_default();
+        let mut letters = String::new();
+        for (name, value) in members(text).flatten() {
+            letters.clear();
+            letters.extend(folded(&name).take(longest + 1));
+            for (_, members) in alike.iter_mut().filter(|it| it.0 == letters && it.1.len() < 2) {
+                members.push((name.clone(), value));
+            }
+        }
+        for ((step, below), (_, members)) in steps.iter().zip(alike) {
+            if let [(name, value)] = &members[..]
+                && name == step
+            {
+                descend(value, below, found);
+            }
+        }
+    }
+}
+
+/// The elements of an array. `rest` is the text after its opening bracket.
+fn elements(mut rest: &str) -> impl Iterator<Item = &str> {
+    iter::from_fn(move || {
+        let (value, next) = split_value(rest);
+        rest = next.strip_prefix(',').unwrap_or_default();
+        Some(value).filter(|value| !value.is_empty())
+    })
 }
 
 /// Splits valid JSON after the value that it begins with.
@@ -119,24 +182,46 @@ fn split_value(text: &str) -> (&str, &str) {
         false
     });
     let (value, rest) = text.split_at(end.unwrap_or(text.len()));
+    #[cfg(test)]
+    tests::SCANNED_BYTES.set(tests::SCANNED_BYTES.get() + value.len());
     (value.trim_ascii(), rest)
 }
 
 /// Whether a lenient server could take one name for the other. Case, `_` and `-` don't count for it.
 fn is_alike(one: &str, other: &str) -> bool {
-    fn folded(name: &str) -> impl Iterator<Item = char> {
-        let letters = name.chars().filter(|letter| !matches!(letter, '_' | '-'));
-        // Both ways, because some letters have only one of the two cases in common, like `s` and `ſ`.
-        letters.flat_map(char::to_uppercase).flat_map(char::to_lowercase)
-    }
     folded(one).eq(folded(other))
+}
+
+fn folded(name: &str) -> impl Iterator<Item = char> {
+    let letters = name.chars().filter(|letter| !matches!(letter, '_' | '-'));
+    // Both ways, because some letters have only one of the two cases in common, like `s` and `ſ`.
+    letters.flat_map(char::to_uppercase).flat_map(char::to_lowercase)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::cell::Cell;
+
     use proptest::prelude::*;
 
     use super::*;
+    use crate::domain::{ClaimValues, KeyCarrier, ReferenceRules, ReferenceSource};
+
+    thread_local!(pub(super) static SCANNED_BYTES: Cell<usize> = const { Cell::new(0) });
+
+    #[test]
+    fn eight_references_scan_a_body_as_often_as_one() {
+        let body = format!(r#"{{"order":{{"items":[{}1],"r0":"a"}}}}"#, "1,".repeat(999));
+        let scanned = |count: usize| {
+            let rule = |it| ("r".into(), ReferenceSource::parse(&format!("/order/r{it}")).unwrap());
+            let headers = &http::HeaderMap::new();
+            let request = KeyCarrier { query: "", headers, body: body.as_bytes() };
+            let rules = ReferenceRules((0..count).map(rule).collect());
+            assert_eq!(rules.read(request, &ClaimValues::default()).get("r"), Some("a"));
+            SCANNED_BYTES.take()
+        };
+        assert_eq!(scanned(8), scanned(1));
+    }
 
     fn key(body: &str) -> Result<Option<String>, MemberError> {
         text_member(body.as_bytes(), "/idempotency_key")
@@ -208,6 +293,19 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn pointers_find_the_same_together_as_alone(
+            pointers in prop::collection::vec("(/(a|b|B|c|0|1|2|3|~1|)){1,3}", 8),
+        ) {
+            let body = br#"{"a":[{"b":1},[],["x",2]],"b":1,"B":2,"C":3,"/":{"\u0061":"","":4,"0":[5]}}"#;
+            let document = Document::read(body).unwrap();
+            let pointers: Vec<_> = pointers.iter().map(String::as_str).collect();
+            let alone = pointers.iter().map(|pointer| {
+                if let Ok(Found::Value(json)) = document.find(pointer) { Some(json) } else { None }
+            });
+            prop_assert_eq!(document.find_all(&pointers), alone.collect::<Vec<_>>());
+        }
+
         #[test]
         fn any_text_between_any_members_is_found(
             before in "[a-h\\\\\"{}\\[\\],:é]{0,9}", text in "\\PC{0,9}", after in "\\PC{0,9}",
