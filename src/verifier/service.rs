@@ -20,7 +20,7 @@ use super::{Refusal, settings::Settings};
 use crate::client::pool::Pool;
 
 pub(super) struct Service {
-    name: Arc<str>,
+    pub(super) name: Arc<str>,
     pub(super) timeout: Duration,
     calls: Semaphore,
     tls: Option<Arc<Reloaded<ClientConfig>>>,

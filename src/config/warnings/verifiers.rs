@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use http::Uri;
 use oncegate_core::settings::{Name, Warnings};
 
-use crate::config::model::Model;
+use crate::{config::model::Model, verifier::check_jwks_file};
 
 pub(super) fn verifiers(warnings: &mut Warnings<'_>, config: &Model) {
     let mut used: Vec<_> = config.operators.sso.iter().map(|sso| sso.verifier.name()).collect();
@@ -16,6 +16,12 @@ pub(super) fn verifiers(warnings: &mut Warnings<'_>, config: &Model) {
         if !used.contains(&verifier.name()) {
             let text = "it checks no request; name it in `idempotency.verifier`, or remove it";
             warnings.warn(Name::VerifierUnused, &path, text);
+        }
+        // This is no error, because an issuer may withdraw its only key, and other routes must go on.
+        if verifier.settings().kind.file().map(check_jwks_file) == Some(Ok(false)) {
+            let text = "this file has no usable key, so every token is refused; add a public key for \
+                        signatures: RSA of 2048 bits or more, EC or Ed25519";
+            warnings.warn(Name::JwksUnusable, &["verifiers", verifier.name(), "jwt", "jwks"], text);
         }
         if verifier.settings().kind.url().is_some_and(is_exposed) {
             let text = "others on the network can pose as any caller; write an `https` URL";

@@ -66,15 +66,33 @@ impl Key {
             let bytes = BASE64_URL_SAFE_NO_PAD.decode(part(name)?).ok()?;
             Some(bytes.into_iter().skip_while(|byte| *byte == 0).collect())
         };
+        let coordinate = |name: &str| {
+            let length = match algorithm {
+                "ES384" => 48,
+                "ES512" => 66,
+                _ => 32,
+            };
+            part(name)
+                .filter(|it| BASE64_URL_SAFE_NO_PAD.decode(it).is_ok_and(|it| it.len() == length))
+        };
         let public = match kind {
             "RSA" => {
                 let modulus = number("n").filter(|bytes| bytes.len() >= MIN_RSA_BYTES)?;
-                DecodingKey::from_rsa_raw_components(&modulus, &number("e")?)
+                DecodingKey::from_rsa_raw_components(
+                    &modulus,
+                    &number("e").filter(|it| !it.is_empty())?,
+                )
             }
-            "EC" => DecodingKey::from_ec_components(part("x")?, part("y")?).ok()?,
-            _ => DecodingKey::from_ed_components(part("x")?).ok()?,
+            "EC" => DecodingKey::from_ec_components(coordinate("x")?, coordinate("y")?).ok()?,
+            _ => DecodingKey::from_ed_components(coordinate("x")?).ok()?,
         };
         Some(Self { id: jwk["kid"].as_str().map(Into::into), algorithm, public, jwk: jwk.clone() })
+    }
+
+    /// Whether it would be used for `algorithm`, if it had that as its `alg`.
+    pub(super) fn lacks_name_of(&self, algorithm: &str) -> bool {
+        let is_rsa = ALGORITHMS.contains(&(algorithm, "RSA", None)) && self.jwk["kty"] == *"RSA";
+        is_rsa && self.algorithm != algorithm && present(&self.jwk, "alg").is_none()
     }
 
     pub(super) fn has_signed(&self, message: &[u8], signature: &str) -> bool {

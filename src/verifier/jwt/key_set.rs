@@ -62,10 +62,10 @@ pub(super) const NO_KEYS: Outage =
 
 const NO_SET: Outage = Outage::Malformed("a JWKS: JSON with the array `keys`");
 
-/// Says why a file can't serve as `jwks`. Blocks.
-pub(crate) fn check_jwks_file(path: &Path) -> Result<(), String> {
+/// Whether a file has a usable key, or why it can't serve as `jwks`. Blocks.
+pub(crate) fn check_jwks_file(path: &Path) -> Result<bool, String> {
     let keys = read_file(path).and_then(|bytes| key::parse_set(&bytes).ok_or(NO_SET));
-    keys.map(drop).map_err(|outage| outage.to_string())
+    keys.map(|keys| !keys.is_empty()).map_err(|outage| outage.to_string())
 }
 
 // === impl KeySet ===

@@ -1,5 +1,6 @@
 //! Verifies JSON Web Tokens with the public keys or the secrets of their issuer.
 
+mod advice;
 mod discovery;
 mod key;
 mod key_set;
@@ -15,13 +16,14 @@ use http::request::Parts;
 use oncegate_core::domain::{Clock, Secret};
 use tokio_util::task::AbortOnDropHandle;
 
-pub(crate) use self::{
-    discovery::discovery_url, key_set::check_jwks_file, secret::MIN_SECRET_BYTES,
-};
 use self::{
+    advice::{Advice, KEY_WITHOUT_ALGORITHM},
     key_set::{KeySet, NO_KEYS, Published},
     seen::{Seen, Verified},
     token::Unverified,
+};
+pub(crate) use self::{
+    discovery::discovery_url, key_set::check_jwks_file, secret::MIN_SECRET_BYTES,
 };
 use super::{
     Refusal,
@@ -35,6 +37,7 @@ pub(super) struct Tokens {
     rules: Jwt,
     keys: Keys,
     seen: Seen,
+    advice: Advice,
     clock: Clock,
 }
 
@@ -50,6 +53,7 @@ pub(crate) const MAX_KEYS_TRIED: usize = 8;
 
 impl Tokens {
     pub(super) fn new(rules: &Jwt, service: Service, clock: Clock) -> Self {
+        let advice = Advice::new(Arc::clone(&service.name), clock.clone());
         let keys = match &rules.signer {
             Signer::Keys(jwks) => {
                 let set = KeySet::new(jwks.clone(), rules.issuers.clone(), service, clock.clone());
@@ -59,7 +63,7 @@ impl Tokens {
             }
             Signer::Secrets(secrets) => Keys::Shared(secrets.clone()),
         };
-        Self { rules: rules.clone(), keys, seen: Seen::new(), clock }
+        Self { rules: rules.clone(), keys, seen: Seen::new(), advice, clock }
     }
 
     pub(super) async fn verify(&self, head: &Parts) -> Result<Arc<Claims>, Refusal> {
@@ -87,10 +91,11 @@ impl Tokens {
     /// The signature comes last. So an expired or foreign token causes no read of the keys, and its
     /// client is not told to retry.
     async fn verify_new(&self, token: &[u8]) -> Result<Arc<Verified>, Refusal> {
-        let unverified = Unverified::read(token, &self.rules)?;
+        let unverified =
+            Unverified::read(token, &self.rules).inspect_err(|it| self.advice.explain(it))?;
         unverified.lifetime.check(self.clock.wall())?;
         let binding = Binding::of(&unverified.claims)?;
-        let key = self.keys.signer(&unverified).await?;
+        let key = self.keys.signer(&unverified, &self.advice).await?;
         let Unverified { claims, lifetime, .. } = unverified;
         let claims = Arc::new(Claims::Json(claims));
         let verified = Arc::new(Verified { token: token.into(), claims, key, lifetime, binding });
@@ -103,7 +108,11 @@ impl Tokens {
 
 impl Keys {
     /// Checks the signature. Returns the key that has made it, or `None` for a secret.
-    async fn signer(&self, token: &Unverified<'_>) -> Result<Option<Arc<Published>>, Refusal> {
+    async fn signer(
+        &self,
+        token: &Unverified<'_>,
+        advice: &Advice,
+    ) -> Result<Option<Arc<Published>>, Refusal> {
         let Unverified { ref key_id, algorithm, message, signature, .. } = *token;
         let mismatch = || bearer::invalid("The token's signature doesn't fit the issuer's key.");
         let set = match self {
@@ -118,7 +127,11 @@ impl Keys {
             fitting.take(MAX_KEYS_TRIED).find(|it| it.key.has_signed(message, signature)).cloned()
         };
         let known = set.find(key_id.as_deref(), &[]).await?;
-        let key = match signer(&known) {
+        let key = signer(&known);
+        if key.is_none() && known.iter().any(|it| it.key.lacks_name_of(algorithm)) {
+            advice.log(KEY_WITHOUT_ALGORITHM);
+        }
+        let key = match key {
             // Without a `kid`, only the signature shows that the key may be new.
             None if key_id.is_none() => signer(&set.find(None, &known).await?),
             key => key,

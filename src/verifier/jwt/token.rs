@@ -3,7 +3,7 @@
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use oncegate_core::domain::Json;
 
-use super::{key, secret};
+use super::{advice, key, secret};
 use crate::verifier::{
     Refusal,
     bearer::{Lifetime, check_purpose, ensure, invalid},
@@ -35,19 +35,23 @@ impl<'a> Unverified<'a> {
             Signer::Keys(_) => key::algorithm(&header["alg"]),
             Signer::Secrets(_) => secret::algorithm(&header["alg"]),
         };
-        let algorithm =
-            algorithm.ok_or_else(|| invalid("The token's algorithm is not allowed."))?;
+        let algorithm = algorithm.ok_or_else(|| invalid(advice::OTHER_ALGORITHM))?;
         ensure(header.get("crit").is_none(), "The token needs an extension (crit).")?;
         ensure(
             present(&header, "typ").is_none_or(is_for_access),
             "The token has another type (typ).",
         )?;
+        ensure(present(&claims, "iss").is_some(), advice::NO_ISSUER)?;
         let is_known = rules.issuers.iter().any(|issuer| claims["iss"] == **issuer);
         ensure(is_known, "The token is from another issuer.")?;
         // A retry with a token in the other spelling is the same caller.
         if let Json::Object(members) = &mut claims {
             members.insert("iss".into(), Json::String(rules.issuers[0].clone()));
         }
+        ensure(
+            rules.audiences.is_empty() || present(&claims, "aud").is_some(),
+            advice::NO_AUDIENCE,
+        )?;
         check_purpose(&claims, &rules.audiences)?;
         let lifetime = Lifetime::of(&claims, true)?;
         let key_id = present(&header, "kid").map(|id| id.as_str().ok_or_else(malformed));
