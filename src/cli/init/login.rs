@@ -151,15 +151,6 @@ impl Login {
         Ok(KINDS.into_iter().find(|kind| *kind == answer).unwrap_or("header"))
     }
 
-    /// An audience may contain a comma, so it isn't split.
-    pub(super) fn warning(&self) -> &'static str {
-        if self.audience.as_ref().is_some_and(|it| it.contains(',')) {
-            "warning: --audience is one name, including its comma; for several, make `audience` a list in the file\n"
-        } else {
-            ""
-        }
-    }
-
     fn questions(&self, kind: &str) -> Option<Vec<Setting<'_>>> {
         let audience = ("audience", AUDIENCE, self.audience.as_deref());
         match kind {
@@ -177,6 +168,17 @@ impl Login {
             _ => None,
         }
     }
+}
+
+/// An audience may contain a comma, so it isn't split.
+pub(super) fn warning(verifier: &FirstVerifier) -> Option<&'static str> {
+    const TEXT: &str = "warning: --audience is one name, including its comma; for several, make \
+                        `audience` a list in the file\n";
+    verifier
+        .settings
+        .iter()
+        .any(|(name, it)| *name == "audience" && it.contains(','))
+        .then_some(TEXT)
 }
 
 fn discovering(mut verifier: FirstVerifier) -> FirstVerifier {

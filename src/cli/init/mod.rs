@@ -139,7 +139,7 @@ pub(super) fn run(
         }
     }
     let (program, file) = (shell_word(&program()), shell_word(&file.to_string_lossy()));
-    report += arguments.login.warning();
+    report.extend(verifier.as_ref().and_then(login::warning));
     report += &outcome.notes(&program);
     if let Some(verifier) = verifier {
         if verifier.needs_secret() {

@@ -41,6 +41,9 @@ const METHODS: [Method; 8] = [
 /// Amazon's API Gateway applies it to each method that has no operation of its own.
 const ANY_METHOD: &str = "x-amazon-apigateway-any-method";
 
+const PUBLIC: &str = "has `security: []`, like a login, so --all-writes leaves it out; if its retries \
+    must not run, protect it with a route of its own";
+
 /// What the user adds to the files.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Options<'a> {
@@ -94,11 +97,15 @@ impl Api {
         self.operations.values().any(|it| it.declared.key.is_some())
     }
 
-    /// Gives the usual header to each POST and PATCH that has no key.
+    /// Gives the usual header to each POST and PATCH that has no key, unless it has no caller.
     pub(crate) fn protect_all_writes(&mut self, required: bool) {
         let key = Key { header: Some(DEFAULT_HEADER.to_owned()), required, ..Key::default() };
         for operation in self.operations.values_mut().filter(|it| it.is_keyless_write()) {
             let declared = &mut operation.declared;
+            if declared.is_public {
+                (declared.remark, declared.is_unsure) = (Some(PUBLIC.to_owned()), true);
+                continue;
+            }
             (declared.key, declared.remark, declared.is_unsure) = (Some(key.clone()), None, false);
         }
     }
@@ -214,6 +221,13 @@ impl Api {
             return Err(format!(
                 "{}: is not UTF-8; save the file as UTF-8",
                 cite(&operation.to_string())
+            ));
+        }
+        if let Some(character) = operation.invisible_character() {
+            return Err(format!(
+                "{}: its path or its key has the invisible character U+{:04X}; remove it",
+                cite(&operation.to_string()),
+                u32::from(character)
             ));
         }
         match self.operations.entry((operation.shape(), operation.method.to_string())) {

@@ -23,6 +23,8 @@ pub(super) struct Declared {
     pub(super) remark: Option<String>,
     /// Its requests may have a key, so a route that needs one is no mistake.
     pub(super) is_unsure: bool,
+    /// It takes no credentials, like a login.
+    pub(super) is_public: bool,
     /// Why a route can't keep its promise for this key.
     pub(super) notes: BTreeSet<&'static str>,
     /// Its other headers in lower case, each with whether it is required.
@@ -145,7 +147,11 @@ impl<'a> Finder<'a> {
         bodies.sort_by_key(|(media, _)| media != JSON);
         candidates.extend(bodies.iter().filter_map(|(media, schema)| self.body(media, schema)));
 
-        let mut declared = Declared { headers, ..choose(&candidates) };
+        let is_public = matches!(operation.get("security"), Part::List(_))
+            && document
+                .items(operation.get("security"))
+                .all(|it| matches!(it, Part::Object(schemes) if schemes.is_empty()));
+        let mut declared = Declared { is_public, headers, ..choose(&candidates) };
         if bodies.iter().any(|(media, _)| media.ends_with("jwt") || media.ends_with("/jose")) {
             declared.notes.insert(SIGNED_BODY);
         }

@@ -3,8 +3,9 @@
 use std::fmt;
 
 use http::Method;
+use oncegate_core::settings::is_invisible;
 use oncegate_tower::routing::pattern::{PathMistake, PathPattern};
-use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
 use super::declared::Declared;
 
@@ -52,6 +53,16 @@ impl Operation {
         self.path.contains("%EF%BF%BD") || from.is_some_and(|it| it.contains('\u{fffd}'))
     }
 
+    /// With one, the route of a write would match no request, or find no key.
+    pub(super) fn invisible_character(&self) -> Option<char> {
+        let from = self.declared.key.iter().flat_map(|key| &key.from).flat_map(|it| it.chars());
+        let path = percent_decode_str(&self.path).decode_utf8_lossy();
+        path.chars()
+            .chain(from)
+            .find(|it| !it.is_ascii() && is_invisible(*it))
+            .filter(|_| !self.method.is_safe())
+    }
+
     /// The path of one of its requests.
     pub(super) fn example(&self) -> String {
         self.filled("1")
@@ -80,6 +91,7 @@ impl Operation {
     pub(super) fn join(&mut self, other: Declared) {
         let own = &mut self.declared;
         own.is_unsure |= other.is_unsure;
+        own.is_public &= other.is_public;
         own.remark = own.remark.take().or(other.remark);
         own.notes.extend(other.notes);
         for (name, required) in &mut own.headers {

@@ -1,0 +1,93 @@
+//! A name with an invisible character matches nothing. It is refused, unless it has served before.
+
+use oncegate::IdempotencyLayer;
+use oncegate_testing::{Config, Gateway, Home, Upstream, post, run_with};
+
+const ALLOW: &str = "allow: [invisible-character]";
+
+async fn command(name: &str, home: &Home, environment: &[(&str, &str)]) -> (bool, String) {
+    let output =
+        run_with(&[name, "--config", home.file().to_str().unwrap()], environment, "").await;
+    (output.status.success(), String::from_utf8(output.stdout).unwrap())
+}
+
+#[tokio::test]
+async fn check_refuses_them_in_each_name_and_pointer() {
+    let (api, home) = (Upstream::start(), Home::new());
+    let verifiers = "verifiers: { v: { jwt: { issuer: the-issuer, audience: the-api, \
+                     secrets: 'a\u{a0}secret can have any character at all' }, require: { role: clerk } } }";
+    let rules = "verifier: v, scope: ['claim:sub'], required: false, key: { from: '/clé id' }, \
+                 references: { order: /order }, fingerprint: { body: json, ignore: [/sent] }, \
+                 response_rules: [{ status: 409, body: { /code: busy }, then: release }]";
+    let config = Config { rules: rules.into(), ..Config::to(api.address) }.top(verifiers);
+    home.write(&config);
+    let (passes, text) = command("check", &home, &[]).await;
+    assert!(passes, "{text}");
+
+    let names = ["the-issuer", "the-api", "clerk", "/order", "/sent", "/code"];
+    let characters = "\u{a0}\u{200b}\u{ad}\u{202e}\u{3164}\u{fe0f}\t ".chars();
+    for (name, character) in
+        characters.map(|it| ("/clé id", it)).chain(names.map(|it| (it, '\u{2060}')))
+    {
+        home.write(&config);
+        home.change(name, &format!("{name}{character}"));
+        let (passes, text) = command("check", &home, &[]).await;
+        assert!(
+            !passes && text.contains(&format!("U+{:04X}", u32::from(character))),
+            "{name}: {text}"
+        );
+    }
+    assert!(!command("doctor", &home, &[]).await.0);
+
+    home.write(&config.top("log:\n  level:\u{a0}info"));
+    assert!(command("check", &home, &[]).await.1.contains("a no-break space follows"));
+}
+
+#[tokio::test]
+async fn a_start_or_a_reload_refuses_new_ones() {
+    let api = Upstream::start();
+    let sound = Config::to(api.address).durable();
+    let flawed = sound.clone().rules("required: false, key: { from: \"/id\u{a0}\" }");
+    let (gateway, used) = Gateway::start(&sound).await;
+    used.write(&flawed);
+    assert!(gateway.reload().await["reason"].to_string().contains("U+00A0"));
+    gateway.kill();
+
+    for home in [used, Home::new()] {
+        let (code, log) = home.fail(&flawed).await;
+        assert!(code == 1 && log.contains("U+00A0"), "{log}");
+    }
+}
+
+#[tokio::test]
+async fn a_file_that_has_served_still_starts_and_reloads() {
+    let api = Upstream::start();
+    let config = Config::to(api.address).durable().rules(
+        r#"key: { from: ["/id\u200b", "/part\t"] }, fingerprint: { body: json, ignore: ["/sent\u00a0"] }"#,
+    );
+    let (gateway, home) = Gateway::start(&config.clone().top(ALLOW)).await;
+    let request = post("k").without("Idempotency-Key").body(r#"{"id\u200b":"a","part\t":"b"}"#);
+    assert_eq!(gateway.ask(&request).await.status, 201);
+    gateway.kill();
+
+    let gateway = home.start(&config).await;
+    assert!(gateway.log_text().contains("U+200B"));
+    assert!(command("check", &home, &[("MAINPID", &gateway.pid().to_string())]).await.0);
+    assert_eq!(gateway.reload().await["message"], "configuration reloaded");
+    assert!(gateway.ask(&request).await.is_replay());
+    assert_eq!(api.count(), 1);
+}
+
+#[tokio::test]
+async fn the_layer_refuses_only_new_ones() {
+    let home = Home::new();
+    let sound = IdempotencyLayer::builder("pay").scope(["x-api-key"]).file(home.ledger());
+    let key = sound.clone().key_from(["/id\u{200b}"]);
+    let reference = sound.set("idempotency.references.order", "/order\u{200b}");
+    for builder in [key.clone(), key.clone().memory(), reference.clone()] {
+        assert!(builder.build().await.unwrap_err().to_string().contains("U+200B"));
+    }
+    for builder in [key.clone().set("allow", "invisible-character"), key, reference.memory()] {
+        builder.build().await.unwrap().shutdown().await.unwrap();
+    }
+}
