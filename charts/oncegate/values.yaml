@@ -67,7 +67,7 @@ config:
         scope: [X-Api-Key]
         namespace: charges
         # So that a lost response needs no person: see README.md.
-        # receipts: true
+        # receipts: { within: 23h, attempts: 5 }
         # expect_continue: true
         # references: { order: /order_id }
     - name: everything-else

@@ -11,6 +11,8 @@ pub(crate) struct FirstSite<'a> {
     pub(crate) folder: &'a Path,
     /// `None` for an embedded ledger.
     pub(crate) store: Option<&'a FirstStore>,
+    /// Receipts need a `key_secret`, also with an embedded ledger.
+    pub(crate) has_receipts: bool,
     /// The servers of the API after the first.
     pub(crate) more_upstreams: &'a [String],
     pub(crate) health: Option<&'a str>,
@@ -29,12 +31,28 @@ pub(crate) struct FirstStore {
 
 impl<'a> FirstSite<'a> {
     pub(crate) fn embedded(folder: &'a Path) -> Self {
-        Self { folder, store: None, more_upstreams: &[], health: None }
+        Self { folder, store: None, has_receipts: false, more_upstreams: &[], health: None }
+    }
+
+    /// Whether the file names the secret file [`FirstStore::KEY_SECRET`].
+    pub(crate) fn has_key_secret(&self) -> bool {
+        self.store.is_some() || self.has_receipts
     }
 
     /// The file up to its routes, with more `settings` for the upstream.
     pub(super) fn head(&self, upstream: &str, settings: &str) -> String {
-        let ledger = self.store.map_or_else(|| embedded(self.folder), FirstStore::text);
+        let ledger = match self.store {
+            Some(store) => store.text(),
+            None if self.has_key_secret() => format!(
+                "{}
+# Back this secret up: without it, the stored keys are lost.
+key_secret: {} # keeps others from guessing keys and receipts
+",
+                embedded(self.folder),
+                private(FirstStore::KEY_SECRET)
+            ),
+            None => embedded(self.folder),
+        };
         let urls = [upstream].into_iter().chain(self.more_upstreams.iter().map(String::as_str));
         let urls = urls.map(quoted).collect::<Vec<_>>().join(", ");
         let health = self.health.map(|path| format!(", health: {{ path: {} }}", quoted(path)));
@@ -51,6 +69,11 @@ routes:
 "
         )
     }
+}
+
+/// The value that reads a secret file.
+fn private(name: &str) -> String {
+    format!("\"${{file:{}/{name}}}\"", FirstStore::PRIVATE)
 }
 
 fn embedded(folder: &Path) -> String {
@@ -107,14 +130,13 @@ impl FirstStore {
     }
 
     fn text(&self) -> String {
-        let file = |name| format!("\"${{file:{}/{name}}}\"", Self::PRIVATE);
-        let (kind, access) = (self.kind, self.access(&file(Self::URL)));
+        let (kind, access) = (self.kind, self.access(&private(Self::URL)));
         let login = if kind == "zookeeper" {
-            format!("    auth: [{{ scheme: digest, credentials: {} }}]\n", file(Self::LOGIN))
+            format!("    auth: [{{ scheme: digest, credentials: {} }}]\n", private(Self::LOGIN))
         } else {
             String::new()
         };
-        let (key_secret, answer_secret) = (file(Self::KEY_SECRET), file(Self::ANSWER_SECRET));
+        let (key_secret, answer_secret) = (private(Self::KEY_SECRET), private(Self::ANSWER_SECRET));
         format!(
             "\
 listen: {{ address: \"${{LISTEN:-127.0.0.1:8080}}\" }} # for clients; 0.0.0.0 lets other machines connect

@@ -1,4 +1,4 @@
-//! Asks for the store of a shared ledger, and creates its secret files.
+//! Asks for the store of a shared ledger, and creates the secret files.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use super::{
     files::NewFiles,
     question::{Ask, Question},
 };
-use crate::config::{FirstStore, Setup};
+use crate::config::{FirstSite, FirstStore, Setup};
 
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Several gateways")]
@@ -74,10 +74,13 @@ impl Ledger {
 }
 
 pub(super) fn create_secrets(
-    store: &FirstStore,
+    site: FirstSite<'_>,
     files: &mut NewFiles<'_>,
 ) -> Result<(), InitError> {
-    files.secret(FirstStore::KEY_SECRET, &random()?)?;
+    if site.has_key_secret() {
+        files.secret(FirstStore::KEY_SECRET, &random()?)?;
+    }
+    let Some(store) = site.store else { return Ok(()) };
     files.secret(FirstStore::ANSWER_SECRET, &random()?)?;
     if store.has_url() {
         files.secret(FirstStore::URL, &store.address)?;

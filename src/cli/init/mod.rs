@@ -105,7 +105,12 @@ pub(super) fn run(
     let is_dialogue = has_asked.get() && arguments.webhook.is_none();
     let outcome = if is_dialogue { arguments.outcome.asked(ask) } else { arguments.outcome };
     let folder = env::current_dir().unwrap_or_default();
-    let site = FirstSite { folder: &folder, store: store.as_ref(), ..arguments.site() };
+    let site = FirstSite {
+        folder: &folder,
+        store: store.as_ref(),
+        has_receipts: outcome.receipts,
+        ..arguments.site()
+    };
     let text = match &api {
         Some(api) => api.configuration(&answers, verifier.as_ref(), site)?,
         None if arguments.webhook.is_some() => answers.webhook_text_in(site),
@@ -113,7 +118,7 @@ pub(super) fn run(
     };
     let text = outcome.add_to(&text);
     let mut files = NewFiles::next_to(file);
-    store.as_ref().map_or(Ok(()), |store| ledger::create_secrets(store, &mut files))?;
+    ledger::create_secrets(site, &mut files)?;
     let mut loaded = Setup::parse(&file.display().to_string(), text.as_bytes(), environment)
         .map_err(|errors| {
             InitError::Invalid(errors.iter().take(1).map(ToString::to_string).collect())
@@ -160,6 +165,11 @@ create the ledger, write the id that this prints into `ledger.id`, and start the
   {program} doctor --config {file}
 ",
             private.display()
+        )
+    } else if site.has_key_secret() {
+        let private = private.display();
+        format!(
+            "wrote {file}, and its secret into {private}; back it up, and start the gateway:\n\n"
         )
     } else {
         format!("wrote {file}; start the gateway:\n\n")

@@ -8,8 +8,9 @@ use super::question::{Ask, Question};
 #[group(id = "outcome", conflicts_with = "webhook")]
 pub(super) struct Outcome {
     /// Your API records each `Idempotency-Receipt` with its payment. Then payments run exactly once.
+    /// Also writes a `key_secret`, in `private` next to the new file.
     #[arg(long)]
-    receipts: bool,
+    pub(super) receipts: bool,
     /// Your handlers fail if the body is missing or cut off. Then graceful restarts block no payment.
     #[arg(long)]
     expect_continue: bool,
@@ -57,7 +58,9 @@ impl Outcome {
         let settings = [
             (
                 self.receipts,
-                "      receipts: true # each server of the API must have the middleware\n",
+                "      # Each server of the API must have the middleware. If your handlers call a provider, keep
+      # `within` below the time for which it remembers a key. Stripe does for a day.
+      receipts: { within: 23h, attempts: 5 }\n",
             ),
             (
                 self.expect_continue,

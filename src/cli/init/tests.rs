@@ -80,9 +80,11 @@ fn the_choice_for_lost_responses_reaches_each_protected_route() {
         let text = init(flags, typed);
         let routes = text.matches("idempotency:").count();
         assert!(routes > 0, "{text}");
-        for (setting, is_set) in
-            [("receipts: true", receipts), ("expect_continue: true", expect_continue)]
-        {
+        assert_eq!(text.contains("key_secret:"), receipts, "{text}");
+        for (setting, is_set) in [
+            ("receipts: { within: 23h, attempts: 5 }", receipts),
+            ("expect_continue: true", expect_continue),
+        ] {
             assert_eq!(text.matches(setting).count(), if is_set { routes } else { 0 }, "{text}");
         }
     }
@@ -148,6 +150,21 @@ fn a_shared_ledger_gets_private_secrets_and_a_file_without_warnings() {
         assert!(!secrets.contains(&secret));
         secrets.push(secret);
     }
+}
+
+#[test]
+fn receipts_get_a_private_key_secret_with_an_embedded_ledger_too() {
+    let folder = tempfile::tempdir().unwrap();
+    let printed = init_in(folder.path(), "--receipts").unwrap();
+
+    let (file, path) = (folder.path().join("new.yaml"), folder.path().join("private/key-secret"));
+    let setup = Setup::load(&file, &BTreeMap::new()).unwrap();
+    let secret = fs::read_to_string(&path).unwrap();
+    assert_eq!(setup.key_secret.as_ref().unwrap().expose(), secret.trim().as_bytes());
+    assert_eq!(&*setup.warnings, &[][..]);
+    assert_eq!(path.metadata().unwrap().permissions().mode() & 0o077, 0);
+    assert!(printed.contains("back it up"), "{printed}");
+    assert!(!(printed + &fs::read_to_string(file).unwrap()).contains(secret.trim()));
 }
 
 #[test]
