@@ -31,9 +31,15 @@ class Session:
         self.client.start(timeout=PATIENCE)
         self.lock = None
 
+    def catch_up(self):
+        """Waits for a transaction, because the leader answers `sync` before it has applied all commits."""
+        transaction = self.client.transaction()
+        transaction.check("/", -1)
+        transaction.commit()
+
     def tree(self, path):
         """Reads every node below `path`. Sends the reads of one level at once."""
-        self.client.sync(path)
+        self.catch_up()
         found, level = {}, [path]
         while level:
             reads = [
@@ -54,11 +60,11 @@ class Session:
         return found
 
     def get(self, path):
-        self.client.sync(path)
+        self.catch_up()
         return self.look(path)
 
     def look(self, path):
-        """Reads without `sync`, so the result may be old."""
+        """Reads without catching up, so the result may be old."""
         return shown(*self.client.get(path))
 
     def set(self, path, data):

@@ -108,7 +108,7 @@ const EPHEMERAL_SEQUENTIAL: i32 = 3;
 fn kind_of_transaction(parts: &[i32]) -> Kind {
     match parts {
         [code::CREATE_CONTAINER, ..] => Kind::Begin,
-        [code::CHECK, ..] => Kind::BeginUnderLock,
+        [code::CHECK, _, ..] => Kind::BeginUnderLock,
         [code::DELETE, code::SET_DATA, ..] => Kind::Commit,
         [code::DELETE, code::DELETE, ..] => Kind::Release,
         [code::SET_DATA, code::DELETE, ..] => Kind::Depart,

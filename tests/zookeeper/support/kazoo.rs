@@ -83,7 +83,7 @@ impl KazooClient {
         Ok(Node::read(&node))
     }
 
-    /// Reads without `sync`, so the result may be old.
+    /// Reads without catching up, so the result may be old.
     pub(crate) async fn look(&mut self, path: &str) -> Result<Node, String> {
         let node = self.call(json!({ "do": "look", "path": path })).await?;
         Ok(Node::read(&node))

@@ -13,8 +13,8 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 use zookeeper_client::{
-    Acl, Acls, AuthUser, CreateMode, Error, MultiWriteResult, OneshotWatcher, SessionState, Stat,
-    StateWatcher,
+    Acl, Acls, AuthUser, CreateMode, Error, MultiWriteError, MultiWriteResult, OneshotWatcher,
+    SessionState, Stat, StateWatcher,
 };
 
 pub(crate) use super::op::Op;
@@ -148,11 +148,22 @@ impl Client {
     }
 
     /// Lets later reads show everything that was written before this call, through any server.
+    ///
+    /// It is a transaction that changes nothing, because the leader answers ZooKeeper's own `sync`
+    /// before it has applied a commit that a follower has already acknowledged.
     pub(crate) async fn sync(&self, path: &str) -> Result<(), RequestError> {
         let path = path.to_owned();
         self.call(Operation::GetData, |client| {
             let client = client.clone();
-            async move { client.sync(&path).await }
+            async move {
+                let mut writer = client.new_multi_writer();
+                writer.add_check_version(&path, op::ANY_VERSION)?;
+                match writer.commit().await {
+                    // A check that fails has passed the quorum, too.
+                    Ok(_) | Err(MultiWriteError::OperationFailed { .. }) => Ok(()),
+                    Err(MultiWriteError::RequestFailed { source }) => Err(source),
+                }
+            }
         })
         .await
     }
