@@ -93,8 +93,9 @@ where
             parts.headers.remove(Receipt::REPLAYED);
         }
     }
-    // A release would leave this key unknown, too, but wouldn't count as one of its `attempts`.
-    let is_counted = attempt.number > 1 && settings.resend_limits.is_some() && !is_unsent;
+    // A release counts for no limit. A handler that fails may have called its provider before.
+    let may_have_run = attempt.number > 1 || (is_echoed && parts.status.is_server_error());
+    let is_counted = may_have_run && settings.resend_limits.is_some() && !is_unsent;
     if is_counted && meaning == Meaning::Answered(Disposition::Release) {
         meaning = Meaning::Answered(Disposition::Unknown);
     }

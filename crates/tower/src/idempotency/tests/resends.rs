@@ -64,3 +64,19 @@ async fn a_retry_whose_time_ends_while_it_connects_is_not_resent() {
     assert_eq!(refusal["outcome"], "unknown");
     assert_eq!((lose(&world).await, world.calls()), (StatusCode::CONFLICT, 1));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_handler_that_says_it_is_busy_uses_up_its_attempts() {
+    let world = limited(true);
+    for _ in 0..12 {
+        let busy = |request: Request<_>| {
+            let (mut response, name) = (created(), "idempotency-receipt");
+            *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
+            response.headers_mut().insert("retry-after", 1.into());
+            response.headers_mut().insert(name, request.headers()[name].clone());
+            Ok(response)
+        };
+        world.send_to(keyed("k", ""), busy).await;
+    }
+    assert_eq!(world.calls(), 9);
+}

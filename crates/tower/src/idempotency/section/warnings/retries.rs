@@ -37,6 +37,14 @@ impl RouteWarnings<'_, '_> {
             );
             self.warn(Name::RunsAgain, &["unknown_outcome"], &text);
         }
+        if rules.resends() && rules.receipts.is_none() && rules.key_from.is_some() {
+            self.warn(
+                Name::RunsAgain,
+                &["unknown_outcome"],
+                "with `key.from`, a request can lack the key's header, so each resend runs again \
+                 unless the upstream reads its key from the same place; write `reject` if it doesn't",
+            );
+        }
         if *rules.recipe.mode() == BodyMode::None && !needs_no_body(rules) {
             self.warn(
                 Name::BodyNotCompared,
