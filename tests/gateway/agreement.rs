@@ -160,6 +160,6 @@ async fn keys_without_rules_are_a_warning() {
 
     assert!(doctor(&home).await.contains(WARNING));
     let gateway = home.start(&config).await;
-    assert!(gateway.log_text().contains(WARNING));
+    gateway.says(WARNING).await;
     assert!(gateway.ask(&post("k")).await.is_replay());
 }

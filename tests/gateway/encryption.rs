@@ -56,7 +56,7 @@ async fn the_file_shows_no_encrypted_response_and_clear_ones_stay_readable() {
     assert_eq!(keys(&gateway, &resolve, "marker-resolved").await.code, 0);
     let shown = look_up(&gateway, "sealed").await["response"].clone();
     assert!(shown["encrypted"] == true && shown["body_bytes"] == sealed.body.len(), "{shown}");
-    assert!(gateway.log_text().contains("fingerprints-guessable"));
+    gateway.says("fingerprints-guessable").await;
     assert!(!gateway.log_text().contains(OLD));
     gateway.kill();
 
@@ -80,12 +80,12 @@ async fn a_key_whose_secret_is_missing_is_refused_until_the_secret_is_back() {
     let first = gateway.ask(&post("k")).await;
 
     reload(&gateway, &home, OLD, NEW).await;
-    assert!(gateway.log_text().contains("lacks the secret that has encrypted until now"));
+    gateway.says("lacks the secret that has encrypted until now").await;
     for _ in 0..2 {
         let retry = gateway.ask(&post("k")).await;
         assert_eq!((retry.status, retry.code()), (503, "record-unreadable".into()));
     }
-    assert!(gateway.log_text().contains("a secret that `answer_secrets` lacks"));
+    gateway.says("a secret that `answer_secrets` lacks").await;
     assert_eq!(look_up(&gateway, "k").await["state"], "completed");
 
     reload(&gateway, &home, NEW, &format!("{NEW}', '{OLD}")).await;

@@ -71,7 +71,7 @@ async fn a_file_that_has_served_still_starts_and_reloads() {
     gateway.kill();
 
     let gateway = home.start(&config).await;
-    assert!(gateway.log_text().contains("U+200B"));
+    gateway.says("U+200B").await;
     assert!(command("check", &home, &[("MAINPID", &gateway.pid().to_string())]).await.0);
     assert_eq!(gateway.reload().await["message"], "configuration reloaded");
     assert!(gateway.ask(&request).await.is_replay());

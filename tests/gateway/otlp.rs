@@ -148,7 +148,7 @@ async fn wrong_variables_cause_warnings_and_the_gateway_works_as_without_them() 
     let tracing = collector.line().replace("http:", "https:");
     let variables = [("OTEL_EXPORTER_OTLP_CERTIFICATE", "missing.pem")];
     let (gateway, _home) = start(&upstream, &tracing, &variables).await;
-    assert!(gateway.log_text().contains("tracing is off"));
+    gateway.says("tracing is off").await;
     pay_and_stop(gateway, &["k"]).await;
     assert_eq!(upstream.count(), 2);
 }

@@ -95,3 +95,10 @@ async fn settings_that_defeat_the_limits_of_resends_are_refused() {
         assert!(said.contains(error), "{said}");
     }
 }
+
+#[tokio::test]
+async fn a_resend_that_can_lack_the_header_gets_a_warning() {
+    let config = Config::to(failing().address).rules(&format!("{RETRY}, key: {{ from: /id }}"));
+    let (gateway, _home) = Gateway::start(&config).await;
+    gateway.says("can lack the key").await;
+}

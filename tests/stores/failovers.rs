@@ -66,7 +66,7 @@ async fn a_new_gateway_passes_over_an_old_primary_that_returns(kind: Kind) {
     running.metric_is("oncegate_store_several_primaries", &[("servers", &servers)], 1.0).await;
     let cut_off = plan.at(&[old]).start_with("").await;
     is_error(&cut_off.ask(&post("paid")).await, 503, "ledger-unavailable");
-    assert!(cut_off.log_text().contains(&format!("the ledger is at {new}")));
+    cut_off.says(&format!("the ledger is at {new}")).await;
     let (has_succeeded, said) = plan.command(&["ledger", "accept-loss", "--reason", "x"]).await;
     assert!(!has_succeeded && said.contains(&servers), "{said}");
     pay(&running, "next").await;

@@ -27,7 +27,7 @@ async fn keeps_refusing(gateway: &Gateway, key: &str) {
         is_error(&gateway.ask(&post(key)).await, 503, "ledger-unavailable");
         tokio::time::sleep(RETRY_AFTER).await;
     }
-    assert!(gateway.log_text().contains("accept-loss"));
+    gateway.says("accept-loss").await;
 }
 
 /// Waits until the gateway reports the loss, and checks that it refuses new keys.
@@ -37,7 +37,7 @@ async fn stops(gateway: &Gateway) {
     assert_eq!(gateway.ask_admin("/readyz").await.status, 503);
     let status = api(gateway, "status").await;
     assert!(status["trouble"].as_str().unwrap().contains("lost"), "{status}");
-    assert!(gateway.log_text().contains("accept-loss"));
+    gateway.says("accept-loss").await;
 }
 
 /// Checks that a lost key runs exactly once more, with a higher token, and that no gateway replays its
@@ -97,7 +97,7 @@ async fn a_gateway_that_died_before_a_failover_blocks_the_others_until_an_operat
 
     keeps_refusing(&survivor, "paid").await;
     survivor.metric_is("oncegate_store_roll_call", &[], 1.0).await;
-    assert!(survivor.log_text().contains(&name));
+    survivor.says(&name).await;
     plan.doctor_finds(&[&name, "failover", "last seen at", "accept-loss"]).await;
 
     assert!(plan.accept_loss().await.contains(&name));
@@ -129,7 +129,7 @@ async fn with_trust_a_dead_gateway_blocks_no_failover(kind: Kind) {
         "continuing after a failover without a gateway; its keys of this span can run again";
     assert_eq!(gateway.logged(skipped).await["gateway"], name);
     assert!(gateway.metric("oncegate_store_gateways_skipped_total", &[]).await >= 1.0);
-    assert!(gateway.log_text().contains("last_write"));
+    gateway.says("last_write").await;
 }
 
 async fn a_restored_backup_stops_the_ledger_until_the_loss_is_accepted(kind: Kind) {

@@ -20,8 +20,8 @@ async fn no_ledger_another_ledger_and_a_newer_format_get_no_request(kind: Kind) 
     pinned(&another).is_refused("--init", &["ledger.id"]).await;
     let waiting = plan.start_with("").await;
     is_error(&waiting.ask(&post("k")).await, 503, "ledger-unavailable");
-    let log = waiting.log_text();
-    assert!(log.contains("oncegate ledger init") && log.contains("--init"), "{log}");
+    waiting.says("oncegate ledger init").await;
+    waiting.says("--init").await;
     assert!(plan.succeeds(&["doctor"]).await.contains("oncegate ledger init"));
     assert_eq!(upstream.count(), 0);
 

@@ -134,6 +134,6 @@ async fn keys_without_rules_are_a_warning() {
     examine(&deployment.plan().text()).await.says("key rules", "warn", &[WARNING]);
     let second = deployment.gateway().await;
     second.logged("session opened").await;
-    assert!(second.log_text().contains(WARNING));
+    second.says(WARNING).await;
     assert!(second.ask(&post("k")).await.is_replay());
 }

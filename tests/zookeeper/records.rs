@@ -70,6 +70,7 @@ async fn an_answer_that_the_servers_refuse_leaves_a_tombstone() {
     }
 
     assert_eq!(upstream.count(), 2);
+    first.says("ZooKeeper refuses larger answers").await;
     assert_eq!(first.log_text().matches("ZooKeeper refuses larger answers").count(), 1);
 }
 

@@ -334,6 +334,12 @@ impl Gateway {
         self.log.events_after(&mut 0)
     }
 
+    /// Waits for a text in the log, which can arrive after the response that it is about.
+    pub async fn says(&self, text: &str) {
+        eventually(text, async || self.log.text().contains(text)).await;
+    }
+
+    /// The log so far. To expect a text, use [`says`](Self::says).
     pub fn log_text(&self) -> String {
         self.log.text()
     }
