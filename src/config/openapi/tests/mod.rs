@@ -165,9 +165,7 @@ fn check_names_each_way_in_which_routes_miss_the_api() {
 
 #[test]
 fn text_from_the_file_stays_text() {
-    for text in
-        ["${HOME}", "$${HOME}", "a\" }\n  - name: b", "a, b: [c] #", "\u{1b}[1m", "é\u{2028}"]
-    {
+    for text in ["${HOME}", "$${HOME}", "a\" }\n  - name: b", "a, b: [c] #", "\u{1b}[1m", "é"] {
         let schema = json!({ "properties": { text: { "properties": { "idempotency_key": {} } } } });
         let paths = json!({ "/pay": post(&schema), format!("/a/{text}"): post(&schema) });
         let api = read(&file(&paths, &Value::Null));
@@ -192,9 +190,15 @@ fn a_bad_file_is_explained_with_a_place_and_a_remedy() {
     let aliases = (1..60).map(|n| format!("a{n}: &a{n} [*a{0}, *a{0}]\n", n - 1));
     let aliases = format!("a0: &a0 {}\n{}", "x".repeat(9000), aliases.collect::<Vec<_>>().concat());
     let paths = (0..1500).map(|n| (format!("/{n}"), post(&reference(n)))).collect();
+    let invisible =
+        json!({ "properties": { "a\u{2028}": { "properties": { "idempotency_key": {} } } } });
     for (text, start) in [
         ("", "api: has neither `openapi`"),
         ("<html>Not found</html>", "api: has neither `openapi`"),
+        (
+            &file(&json!({ "/a": post(&invisible) }), &Value::Null),
+            "api: `POST /a`: its path or its key has the invisible character U+2028",
+        ),
         ("openapi: 4.0.0", "api: has the version `4.0.0`"),
         ("openapi: 3.1.0\npaths: {}", "api: `paths` has no operations"),
         (
