@@ -27,9 +27,13 @@ async fn decide(deployment: &Deployment, gateway: &Gateway, words: &[&str]) -> b
 }
 
 /// All decisions, of the probe and of operators.
-fn made(gateways: &[&Gateway]) -> Vec<Value> {
-    let events = gateways.iter().flat_map(|gateway| gateway.events());
-    events.filter(|event| event["target"] == "audit" && event["result"] == "done").collect()
+async fn made(gateways: &[&Gateway]) -> Vec<Value> {
+    let made = || {
+        let events = gateways.iter().flat_map(|gateway| gateway.events());
+        events.filter(|event| event["target"] == "audit" && event["result"] == "done")
+    };
+    oncegate_testing::eventually("a decision in the log", async || made().count() > 0).await;
+    made().collect()
 }
 
 #[tokio::test]
@@ -53,7 +57,7 @@ async fn one_of_two_gateways_and_an_operator_decides() {
     for answer in [one, other, second.ask(&request).await] {
         assert!(answer.lasting() == replay.lasting() || answer.status == 409, "{answer:?}");
     }
-    let made = made(&[&first, &second]);
+    let made = made(&[&first, &second]).await;
     assert_eq!(made.len(), 1, "{made:?}");
     assert_eq!(api.payments(), 1);
 }
@@ -90,7 +94,7 @@ async fn a_gateway_that_was_paused_before_its_decision_changes_nothing() {
 
     let refused = |event: &Value| event["actor"] == "probe" && event["result"] == "key-changed";
     paused.logged_where("a refused decision", refused).await;
-    assert_eq!(made(&[&paused, &other]).len(), 1);
+    assert_eq!(made(&[&paused, &other]).await.len(), 1);
     assert_eq!(api.payments(), 2);
 }
 
