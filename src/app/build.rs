@@ -181,7 +181,11 @@ pub(super) fn gateway(
                 Route::protecting(matching, upstream, shared.clone(), settings)
             }
         };
-        built.bypassing(keyed).refusing(disputes.of_route(index)).with_cors(route.cors.clone())
+        built
+            .bypassing(keyed)
+            .refusing(disputes.of_route(index))
+            .with_cors(route.cors.clone())
+            .with_error_pages(route.has_error_pages)
     });
     let trusted = config.listen.trusted_proxies.clone();
     Gateway::new(routes.collect(), shared.clone(), trusted)

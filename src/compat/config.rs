@@ -220,6 +220,7 @@ impl From<Route> for RouteModel {
             matching: route.matching.into(),
             upstream: route.upstream,
             errors: route.errors,
+            has_error_pages: false,
             cors: None,
             idempotency: route.idempotency.map(Into::into),
             watched: route.watched.map(Into::into),

@@ -94,7 +94,7 @@ impl Model {
                 "methods": route.matching.methods.as_ref().map(methods),
             },
             "upstream": &*self.upstream_of(route).name,
-            "errors": route.errors.word(),
+            "errors": if route.has_error_pages { idempotency::section::route::HTML } else { route.errors.word() },
             "idempotency": match (&route.idempotency, &route.watched) {
                 (Some(settings), _) => rules(settings, "protect"),
                 (None, Some(settings)) => rules(settings, "watch"),

@@ -41,6 +41,7 @@ pub struct Route {
     /// The header of the key, then those of the scope and the token.
     pub(super) identity: Vec<HeaderName>,
     pub(super) errors: ErrorFormat,
+    pub(super) has_error_pages: bool,
     pub(super) cors: Option<Cors>,
     pub(super) names: Arc<Observed>,
     pub(super) metrics: RouteMetrics,
@@ -73,6 +74,7 @@ impl Route {
             watched: None,
             identity: Vec::new(),
             errors,
+            has_error_pages: false,
             cors: None,
             names: Arc::new(Observed {
                 route: Arc::from(name),
@@ -93,6 +95,9 @@ impl Route {
         let mut identity: Vec<_> = settings.key_headers().cloned().collect();
         identity.extend(settings.scope.headers().cloned());
         identity.extend(settings.previous.iter().flat_map(|it| it.scope.headers()).cloned());
+        let scopes = settings.previous.iter().map(|it| &it.scope).chain([&settings.scope]);
+        identity
+            .extend(scopes.filter_map(|it| it.cookies().next().and(Some(http::header::COOKIE))));
         identity.extend(settings.verifier.iter().filter_map(|it| it.token_header().cloned()));
         let plain = Self::forwarding(&settings.route, matching, upstream, settings.errors);
         let layer = IdempotencyLayer::protecting(shared, settings);
@@ -122,6 +127,11 @@ impl Route {
     /// Lets pages on other origins read the responses.
     pub(crate) fn with_cors(self, cors: Option<Cors>) -> Self {
         Self { cors, ..self }
+    }
+
+    /// Shows errors as pages to requests that prefer HTML.
+    pub(crate) fn with_error_pages(self, has_error_pages: bool) -> Self {
+        Self { has_error_pages, ..self }
     }
 
     /// Refuses a path that could leave the base path of the upstream.

@@ -24,6 +24,7 @@ use oncegate_tower::{
     message::{
         RequestId, ResponseBody,
         headers::{self, TrustedProxies},
+        page,
         problem::{IDEMPOTENCY_KEY, KnownOutcome, Problem, refuse},
     },
 };
@@ -162,6 +163,8 @@ impl Gateway {
         let is_watched = matched.is_some_and(|route| route.watched.is_some());
         let nearest = matched.copied().or_else(|| self.0.routes.matching(request));
         let grant = nearest.and_then(|route| route.cors.as_ref()?.grant(request));
+        let wants_page =
+            nearest.is_some_and(|it| it.has_error_pages && page::is_preferred(request.headers()));
         let prepared = match route {
             Ok(route) => self.prepare(route, request, &request_id).map(|keyed| (route, keyed)),
             Err(problem) => Err(self.check_key(problem, request.headers())),
@@ -188,6 +191,9 @@ impl Gateway {
             Ok(answered) => answered,
             Err(problem) => (refuse(&problem, errors, &request_id), None),
         };
+        if wants_page {
+            response = page::of_error(response);
+        }
 
         request_id.set_if_missing(response.headers_mut());
         observation.outcome = response.extensions_mut().remove().unwrap_or(Outcome::Passed);

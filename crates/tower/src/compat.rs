@@ -104,6 +104,7 @@ impl From<Settings> for Protection {
             references: None,
             verifier: None,
             echo_headers: Vec::new(),
+            replay_cookies: false,
             response_rules: Vec::new(),
             previous: None,
             basis: None,

@@ -9,7 +9,8 @@ use axum::{
 use http::{HeaderMap, HeaderName, HeaderValue, request::Parts};
 use oncegate_core::{
     domain::{
-        CertificateName, CertificateNames, ClaimValues, KeyId, NextHop, StatusRange, Timestamp,
+        CertificateName, CertificateNames, ClaimValues, Cookie, KeyId, NextHop, StatusRange,
+        Timestamp,
     },
     telemetry::{Act, Noted, noted},
 };
@@ -217,18 +218,24 @@ fn caller(scope: BTreeMap<String, Lines>) -> Result<(HeaderMap, CertificateNames
             }
             continue;
         }
-        let header: Option<HeaderName> = name
-            .strip_prefix(ClaimValues::PREFIX)
-            .map_or_else(|| name.parse().ok(), ClaimValues::stand_in);
+        let cookie = Cookie::parse(&name);
+        let header: Option<HeaderName> = match name.strip_prefix(ClaimValues::PREFIX) {
+            Some(claim) => ClaimValues::stand_in(claim),
+            None if cookie.is_some() => Some(http::header::COOKIE),
+            None => name.parse().ok(),
+        };
         let header = header
             .ok_or_else(|| Problem::bad_request("scope: a member is not a valid header name"))?;
         for line in lines {
-            let mut value =
-                HeaderValue::from_str(line.trim_matches([' ', '\t'])).map_err(|_| {
-                    Problem::bad_request(format_args!(
-                        "scope: the value of {name} has characters that no header allows"
-                    ))
-                })?;
+            let line = line.trim_matches([' ', '\t']);
+            let value = cookie
+                .as_ref()
+                .map_or_else(|| HeaderValue::from_str(line).ok(), |it| it.line(line));
+            let mut value = value.ok_or_else(|| {
+                Problem::bad_request(format_args!(
+                    "scope: the value of {name} has characters that no header allows"
+                ))
+            })?;
             value.set_sensitive(true);
             headers.append(header.clone(), value);
         }

@@ -193,7 +193,7 @@ pub(crate) struct Name {
     pub(super) route: String,
     /// A file with the headers that identify the caller, one `Name: value` per line, or with a name of
     /// its certificate, like `certificate:uri: spiffe://example.org/shop`, and its claims, like
-    /// `claim:sub: shop-1`. `-` reads standard input.
+    /// `claim:sub: shop-1`, or cookies, like `cookie:sessionid: 7f3a`. `-` reads standard input.
     /// They are secret, and other users of this machine can read the command line.
     #[arg(long, value_name = "FILE")]
     pub(super) scope_from: Option<PathBuf>,

@@ -4,7 +4,7 @@ use std::{io, path::Path, time::UNIX_EPOCH};
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use oncegate_core::{
-    domain::{CertificateName, CertificateNames, ClaimValues, Secret, Timestamp},
+    domain::{CertificateName, CertificateNames, ClaimValues, Cookie, Secret, Timestamp},
     text,
 };
 use serde_json::{Map, Value};
@@ -50,7 +50,7 @@ pub(super) fn scope(file: &Path) -> Result<(HeaderMap, CertificateNames), Failed
         }
         let parsed = std::str::from_utf8(line)
             .map_err(|_| "it is not UTF-8")
-            .and_then(|line| claim(line).map_or_else(|| header(line), Ok));
+            .and_then(|line| claim(line).or_else(|| cookie(line)).map_or_else(|| header(line), Ok));
         let (name, mut value) = parsed
             .map_err(|wrong| usage(&format!("{}, line {number}: {wrong}", file.display())))?;
         value.set_sensitive(true);
@@ -63,6 +63,12 @@ pub(super) fn scope(file: &Path) -> Result<(HeaderMap, CertificateNames), Failed
 fn claim(line: &str) -> Option<(HeaderName, HeaderValue)> {
     let (name, value) = line.strip_prefix(ClaimValues::PREFIX)?.split_once(' ')?;
     Some((ClaimValues::stand_in(name.strip_suffix(':')?)?, value.trim_start().parse().ok()?))
+}
+
+/// Reads a line like `cookie:sessionid: 7f3a`.
+fn cookie(line: &str) -> Option<(HeaderName, HeaderValue)> {
+    let (at, _) = line.match_indices(':').nth(1)?;
+    Some((http::header::COOKIE, Cookie::parse(&line[..at])?.line(line[at + 1..].trim_start())?))
 }
 
 /// Reads a line like `certificate:uri: spiffe://example.org/shop`.

@@ -13,6 +13,8 @@ pub(crate) struct RouteModel {
     /// The index of the route's upstream in `Model::upstreams`.
     pub(crate) upstream: usize,
     pub(crate) errors: ErrorFormat,
+    /// Set by `errors: html`.
+    pub(crate) has_error_pages: bool,
     pub(crate) cors: Option<Cors>,
     /// Without it, requests are forwarded unchanged.
     pub(crate) idempotency: Option<idempotency::Protection>,

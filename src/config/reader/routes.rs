@@ -6,7 +6,10 @@ use oncegate_core::settings::{Value, meant, one_of};
 use oncegate_tower::{
     idempotency::{
         RouteVerifier,
-        section::{RouteParts, protection, route::read_method},
+        section::{
+            RouteParts, protection,
+            route::{has_error_pages, read_method},
+        },
     },
     routing::Matcher,
 };
@@ -89,7 +92,8 @@ fn read_route(
         name: name?,
         matching: matching?,
         upstream: upstream?,
-        errors: errors?,
+        errors: errors.unwrap_or_default(),
+        has_error_pages: has_error_pages(route),
         cors,
         idempotency,
         watched,

@@ -341,6 +341,9 @@ impl ProbedRoute {
             (Some(value), Some(Identity::Header(name))) => {
                 headers.insert(name.clone(), HeaderValue::from_str(value).ok()?);
             }
+            (Some(value), Some(Identity::Cookie(cookie))) => {
+                headers.insert(http::header::COOKIE, cookie.line(value)?);
+            }
             (Some(value), Some(Identity::Certificate(kind))) => names.add(*kind, value),
             (Some(_), Some(part @ Identity::Claim(_))) => claims.add(part.claim()?, value),
             (Some(_), None) => {}

@@ -63,8 +63,8 @@ pub use self::{
     resend::{AttemptLimit, Forwarded, KeyForm, NotResent, ResendMark},
     response::{BodyPlace, StoredBody, StoredResponse},
     scope::{
-        Caller, CallerRule, ClaimValues, Identity, Scope, ScopeMissing, ScopePart, ScopeRule,
-        ScopeSource, Unidentified,
+        Caller, CallerRule, ClaimValues, Cookie, Identity, Scope, ScopeMissing, ScopePart,
+        ScopeRule, ScopeSource, Unidentified,
     },
     secret::Secret,
     status::{StatusRange, is_turned_away},

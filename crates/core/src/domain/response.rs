@@ -60,6 +60,18 @@ impl StoredResponse {
     /// Holds the references of a stored 5xx. Replays leave it out, and an erasure removes it.
     pub const ANNEX: HeaderName = HeaderName::from_static("oncegate-annex");
 
+    /// Comes with stored `Set-Cookie` lines: when the upstream sent them, in milliseconds since 1970.
+    pub const COOKIES_AT: HeaderName = HeaderName::from_static("oncegate-cookies-at");
+
+    /// Removes what `replay_cookies` has added.
+    #[must_use]
+    pub fn without_cookies(mut self) -> Self {
+        if self.headers.remove(Self::COOKIES_AT).is_some() {
+            self.headers.remove(http::header::SET_COOKIE);
+        }
+        self
+    }
+
     pub(super) fn keep_references(&mut self, references: Option<StoredKey>) {
         let text = Annex { references, ..Annex::default() }.text();
         if let Some(value) = HeaderValue::try_from(text).ok().filter(|it| !it.is_empty()) {

@@ -65,7 +65,8 @@ impl Arbiter {
         let response = self.drop_if_full(call, response);
         let (stored, clear) = match self.0.sealing.seal(&call.key, hold.token(), &response) {
             Some(sealed) => (sealed, Some(response)),
-            None => (response, None),
+            // A reload can have removed `answer_secrets` while the request ran.
+            None => (response.without_cookies(), None),
         };
         let generation = self.generation();
         match hold.commit(stored).await {

@@ -20,7 +20,7 @@ use super::{ledger::LedgerModel, limits::Limits};
 use crate::{
     agreement::{Agreement, RouteView, shared::SharedRules},
     arbiter::{Arbiter, Quota},
-    idempotency::{FairSemaphore, Protection, Shared},
+    idempotency::{FairSemaphore, Protection, Shared, section::cookies},
     routing::Disputes,
 };
 
@@ -68,6 +68,7 @@ impl Plan<'_> {
         for (rules, section) in self.protections().zip(sections) {
             self.limits.check_route(rules, &section);
             self.ledger.check_route(rules, &section);
+            cookies::check(rules, &section, self.answer_secrets);
         }
         self.ledger.check_rules(|| self.agreement(), routes);
     }

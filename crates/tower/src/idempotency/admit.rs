@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use super::{
     Shared,
     annex::annex,
-    caller::{caller_of, claims_of, unidentified},
+    caller::{caller_of, check_previous, claims_of, unidentified},
     fingerprint::fingerprint,
     key,
     keyed_route::KeyedRoute,
@@ -109,6 +109,7 @@ where
         return Err(missing);
     }
     let key_id = known_id.unwrap_or_else(|| identify(&key));
+    check_previous(&parts.headers, settings)?;
     // Taken only now, so that a client that sends nothing can't keep others out.
     let permit = shared.in_flight.take(caller, 1).map_err(|full| {
         overloaded(match full {

@@ -27,6 +27,13 @@ pub fn caller_of<'a>(headers: &'a HeaderMap, extensions: &'a Extensions) -> Call
     Caller { headers, certificate: certificate.map(|it| &it.names) }
 }
 
+/// Refuses an ambiguous cookie of `previous_scope`. Without its previous id, a retry would run again.
+pub(super) fn check_previous(headers: &HeaderMap, settings: &Protection) -> Result<(), Problem> {
+    let Some(previous) = &settings.previous else { return Ok(()) };
+    let mut errors = previous.scope.cookies().filter_map(|cookie| cookie.read(headers).err());
+    errors.find(|it| !it.is_absence()).map_or(Ok(()), |it| Err(unidentified(&it, &previous.scope)))
+}
+
 pub(super) fn unidentified(missing: &Unidentified, rule: &CallerRule) -> Problem {
     let detail = match missing {
         _ if missing.is_absence() && rule.parts().iter().all(|part| part.is_optional) => {
@@ -35,6 +42,9 @@ pub(super) fn unidentified(missing: &Unidentified, rule: &CallerRule) -> Problem
         }
         Unidentified::Part(ScopeMissing::Header(name)) => {
             format!("This route identifies callers by the header {name}, which is missing.")
+        }
+        Unidentified::CookieAbsent(_) | Unidentified::CookieAmbiguous(_) => {
+            format!("This route identifies callers by their cookies, and {missing}.")
         }
         Unidentified::Part(_) => {
             format!("This route identifies callers by their certificates, and {missing}.")

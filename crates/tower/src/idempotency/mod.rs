@@ -26,6 +26,7 @@ mod answer;
 mod caller;
 mod claims;
 mod control;
+mod cookies;
 mod duplicates;
 mod execute;
 mod fair_semaphore;

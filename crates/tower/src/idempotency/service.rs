@@ -24,6 +24,7 @@ use super::{
     admit::{self, Admission, Admitted, KeyedRequest},
     answer,
     control::Candidate,
+    cookies,
     duplicates::{self, Running},
     execute::{Live, Reserved},
     key::{in_header, misspelled},
@@ -33,7 +34,7 @@ use super::{
 use crate::{
     arbiter::{Granted, Judged, PreviousCall, Refusal, Share, Verdict},
     message::{
-        RequestId, ResponseBody, headers,
+        RequestId, ResponseBody, headers, page,
         problem::{Problem, refuse},
     },
     routing::Disputes,
@@ -57,6 +58,8 @@ enum Kind<F, B> {
     /// Without a key. If the layer counts the request as in flight, the response carries that share.
     Through(Pin<Box<F>>, Option<Share>),
     Keyed(Keyed<F, B>),
+    /// Its errors become pages.
+    ForBrowser(Box<ResponseFuture<F, B>>),
     /// Before the body was read.
     Refused(Pin<Box<dyn Future<Output = Response<ResponseBody<B>>> + Send>>),
 }
@@ -250,7 +253,9 @@ impl<S> Idempotency<S> {
                     let subject = used.map_or(subject, |call| Arc::clone(&call.subject));
                     let running = Running::new(digest, &granted.attempt, &executing);
                     let request = (parts, &*subject);
-                    running.end(send::send(inner, request, granted, &executing, reserved).await)
+                    let mut sent = send::send(inner, request, granted, &executing, reserved).await;
+                    cookies::keep(&mut sent, &subject.headers, previous.as_ref(), &executing);
+                    running.end(sent)
                 },
             )
             .await;
@@ -262,7 +267,8 @@ impl<S> Idempotency<S> {
         }
         if let Some(request) = returned {
             // Boxed, so that the futures of all other requests stay small.
-            verdict = match Box::pin(redirect::follow(verdict, *request, ids, &route)).await {
+            verdict = match Box::pin(redirect::follow(verdict, *request, ids.clone(), &route)).await
+            {
                 Ok(verdict) => verdict,
                 Err(problem) => return refused(&problem),
             };
@@ -285,11 +291,19 @@ impl<S> Idempotency<S> {
                 *refusal = refusal.settled_by_retry(true);
             }
         }
-        Handled::Answered(answer::answer(verdict, settings, &request_id, echoed, room))
+        let mut response = answer::answer(verdict, settings, &request_id, echoed, room);
+        cookies::restrict(response.headers_mut(), ids.previous.as_ref(), &route);
+        Handled::Answered(response)
     }
 }
 
 // === impl ResponseFuture ===
+
+impl<F, B> ResponseFuture<F, B> {
+    pub(crate) fn with_error_page(self) -> Self {
+        Self { kind: Kind::ForBrowser(Box::new(self)) }
+    }
+}
 
 impl<F, B, E> Future for ResponseFuture<F, B>
 where
@@ -314,6 +328,7 @@ where
                     self.poll(cx)
                 }
             },
+            Kind::ForBrowser(future) => Pin::new(&mut **future).poll(cx).map_ok(page::of_error),
             Kind::Refused(future) => future.as_mut().poll(cx).map(Ok),
         }
     }

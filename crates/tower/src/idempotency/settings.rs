@@ -118,6 +118,7 @@ impl Protection {
             replay_header: HeaderName::from_static("idempotent-replayed"),
             drop_headers: Vec::new(),
             echo_headers: Vec::new(),
+            replay_cookies: false,
             response_rules: Vec::new(),
             errors: ErrorFormat::default(),
             reused_status: None,

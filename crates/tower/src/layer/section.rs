@@ -19,7 +19,7 @@ use crate::{
         section::{
             RouteParts,
             protection::{self, USUAL_METHODS},
-            route::{ERRORS, METHODS, read_method, refuse_certificates},
+            route::{ERRORS, METHODS, has_error_pages, read_method, refuse_certificates},
             warnings::RouteWarnings,
         },
     },
@@ -40,6 +40,7 @@ section! {
         answer_secrets: AnswerSecrets = common::ANSWER_SECRETS => read_answer_secrets(file),
         drain_timeout: Duration = common::DRAIN_TIMEOUT,
         route: (Matcher, Protection) = ROUTE_NAME; METHODS; ERRORS; IDEMPOTENCY => route,
+        pub(super) has_error_pages: bool => Some(has_error_pages(file)),
         others: Matcher => Some(everything(None)),
     }
     also [common::ALLOW, common::PREVIOUS_KEY_SECRET]

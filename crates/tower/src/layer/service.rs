@@ -22,7 +22,7 @@ use crate::{
     arbiter::Arbiter,
     common::Deadlines,
     idempotency::{self, Protection, ResponseFuture},
-    message::ResponseBody,
+    message::{ResponseBody, page},
     routing::Disputes,
 };
 
@@ -34,6 +34,7 @@ use crate::{
 pub struct IdempotencyLayer {
     layer: idempotency::IdempotencyLayer,
     disputes: Arc<Disputes>,
+    has_error_pages: bool,
     arbiter: Arbiter,
     ledger: Arc<dyn Ledger>,
     rules: CurrentRules,
@@ -46,6 +47,7 @@ pub struct IdempotencyLayer {
 pub struct Idempotency<S> {
     inner: idempotency::Idempotency<S>,
     disputes: Arc<Disputes>,
+    has_error_pages: bool,
 }
 
 // === impl IdempotencyLayer ===
@@ -74,6 +76,7 @@ impl IdempotencyLayer {
         Ok(Self {
             layer,
             disputes: Arc::new(disputes),
+            has_error_pages: settings.has_error_pages,
             arbiter,
             ledger,
             rules,
@@ -119,7 +122,11 @@ impl<S> Layer<S> for IdempotencyLayer {
     type Service = Idempotency<S>;
 
     fn layer(&self, inner: S) -> Self::Service {
-        Idempotency { inner: self.layer.layer(inner), disputes: Arc::clone(&self.disputes) }
+        Idempotency {
+            inner: self.layer.layer(inner),
+            disputes: Arc::clone(&self.disputes),
+            has_error_pages: self.has_error_pages,
+        }
     }
 }
 
@@ -144,7 +151,9 @@ where
     }
 
     fn call(&mut self, request: Request<ReqBody>) -> Self::Future {
+        let wants_page = self.has_error_pages && page::is_preferred(request.headers());
         let refusal = self.inner.disputed(&request, &self.disputes);
-        refusal.unwrap_or_else(|| self.inner.call(request.map(RequestBody::new)))
+        let future = refusal.unwrap_or_else(|| self.inner.call(request.map(RequestBody::new)));
+        if wants_page { future.with_error_page() } else { future }
     }
 }

@@ -6,6 +6,7 @@ pub mod content;
 pub mod decided;
 mod document;
 pub mod headers;
+pub mod page;
 pub mod problem;
 mod refusal;
 mod request_id;

@@ -54,6 +54,8 @@ pub fn refuse<B>(
     let mut response = problem.to_response(errors).map(ResponseBody::whole);
     request_id.set(response.headers_mut());
     response.extensions_mut().insert(outcome);
+    // For `errors: html`.
+    response.extensions_mut().insert(problem.clone());
     if let Some(code) = problem.extra_code {
         response.extensions_mut().insert(code);
     }
@@ -82,7 +84,7 @@ impl Problem {
         }
     }
 
-    fn exact_code(&self) -> ErrorCode {
+    pub(super) fn exact_code(&self) -> ErrorCode {
         self.extra_code.unwrap_or_else(|| self.code.into())
     }
 

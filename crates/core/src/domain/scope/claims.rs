@@ -20,10 +20,20 @@ pub enum Unidentified {
     /// Counting it as absent could make two callers one.
     #[error("the claim {0} is not a single integer or string")]
     ClaimUnusable(Box<str>),
+    #[error("the cookie {0} is missing")]
+    CookieAbsent(Box<str>),
+    /// The upstream could read another value than the gateway.
+    #[error("the cookie {0} has more than one possible value")]
+    CookieAmbiguous(Box<str>),
 }
 
 /// Begins the name of a [stand-in](ClaimValues::stand_in).
 const STAND_IN: &str = "oncegate-claim-";
+
+// With these, a stand-in carries an error about a cookie through the public `ScopeMissing`. No claim
+// has a space in its name.
+const COOKIE_ABSENT: &str = "absent ";
+const COOKIE_AMBIGUOUS: &str = "ambiguous ";
 
 // === impl ClaimValues ===
 
@@ -87,18 +97,28 @@ impl fmt::Debug for ClaimValues {
 impl Unidentified {
     /// False if the request does say who calls, but not clearly.
     pub fn is_absence(&self) -> bool {
-        !matches!(self, Self::Part(ScopeMissing::SeveralNames(_)) | Self::ClaimUnusable(_))
+        !matches!(
+            self,
+            Self::Part(ScopeMissing::SeveralNames(_))
+                | Self::ClaimUnusable(_)
+                | Self::CookieAmbiguous(_)
+        )
     }
 }
 
 impl From<Unidentified> for ScopeMissing {
     fn from(reason: Unidentified) -> Self {
-        match reason {
-            Unidentified::Part(missing) => missing,
-            Unidentified::ClaimAbsent(name) | Unidentified::ClaimUnusable(name) => Self::Header(
-                ClaimValues::stand_in(&name).unwrap_or_else(|| HeaderName::from_static(STAND_IN)),
-            ),
-        }
+        let name = match reason {
+            Unidentified::Part(missing) => return missing,
+            Unidentified::ClaimAbsent(name) | Unidentified::ClaimUnusable(name) => {
+                name.into_string()
+            }
+            Unidentified::CookieAbsent(name) => format!("{COOKIE_ABSENT}{name}"),
+            Unidentified::CookieAmbiguous(name) => format!("{COOKIE_AMBIGUOUS}{name}"),
+        };
+        Self::Header(
+            ClaimValues::stand_in(&name).unwrap_or_else(|| HeaderName::from_static(STAND_IN)),
+        )
     }
 }
 
@@ -107,7 +127,11 @@ impl From<ScopeMissing> for Unidentified {
         if let ScopeMissing::Header(header) = &missing
             && let Some(name) = ClaimValues::name_of(header)
         {
-            return Self::ClaimAbsent(name.into());
+            return match (name.strip_prefix(COOKIE_ABSENT), name.strip_prefix(COOKIE_AMBIGUOUS)) {
+                (Some(cookie), _) => Self::CookieAbsent(cookie.into()),
+                (_, Some(cookie)) => Self::CookieAmbiguous(cookie.into()),
+                (None, None) => Self::ClaimAbsent(name.into()),
+            };
         }
         Self::Part(missing)
     }

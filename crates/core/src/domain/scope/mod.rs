@@ -6,11 +6,13 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 
 pub use self::{
     claims::{ClaimValues, Unidentified},
+    cookie::Cookie,
     rule::{CallerRule, Identity, ScopePart},
 };
 use super::certificate::{CertificateName, CertificateNames};
 
 mod claims;
+mod cookie;
 mod rule;
 #[cfg(test)]
 mod tests;

@@ -7,6 +7,7 @@ use http::HeaderName;
 use super::{
     Caller, Scope, ScopeMissing, ScopeRule, ScopeSource,
     claims::{ClaimValues, Unidentified},
+    cookie::Cookie,
     is_missing,
 };
 use crate::domain::{certificate::CertificateName, digest::Digest};
@@ -14,7 +15,7 @@ use crate::domain::{certificate::CertificateName, digest::Digest};
 /// How a route identifies its callers. Without parts and verifier, all clients are one caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CallerRule {
-    /// Sorted by their tags, the highest first.
+    /// The claims come first. The others are sorted by their tags, the highest first.
     parts: Vec<ScopePart>,
     /// Whether requests that name no caller share a scope of their own. If not, they are refused.
     pub anonymous: bool,
@@ -38,6 +39,8 @@ pub enum Identity {
     Certificate(CertificateName),
     /// All lines of this header, byte for byte.
     Header(HeaderName),
+    /// The only value of this cookie.
+    Cookie(Cookie),
 }
 
 // Key ids depend on the label and the tags, so they never change.
@@ -47,13 +50,16 @@ const ANONYMOUS: u8 = 1;
 const HEADERS: u8 = 2;
 const CERTIFICATE: u8 = 3;
 const CLAIMS: u8 = 4;
+const COOKIES: u8 = 5;
 
 // === impl CallerRule ===
 
 impl CallerRule {
     /// The order matters only among parts of one kind.
     pub fn new(mut parts: Vec<ScopePart>, anonymous: bool) -> Self {
-        parts.sort_by_key(|part| std::cmp::Reverse(part.identity.tag()));
+        parts.sort_by_key(|part| {
+            std::cmp::Reverse((part.identity.claim().is_some(), part.identity.tag()))
+        });
         Self { parts, anonymous, verifier: None }
     }
 
@@ -90,10 +96,14 @@ impl CallerRule {
         self.parts.iter().filter_map(|part| part.identity.header())
     }
 
+    pub fn cookies(&self) -> impl Iterator<Item = &Cookie> {
+        self.parts.iter().filter_map(|part| part.identity.cookie())
+    }
+
     pub fn certificate_names(&self) -> impl Iterator<Item = CertificateName> {
         self.parts.iter().filter_map(|part| match part.identity {
             Identity::Certificate(kind) => Some(kind),
-            Identity::Claim(_) | Identity::Header(_) => None,
+            Identity::Claim(_) | Identity::Header(_) | Identity::Cookie(_) => None,
         })
     }
 
@@ -215,6 +225,7 @@ impl Identity {
             Self::Claim(text) => text,
             Self::Certificate(kind) => kind.as_str(),
             Self::Header(name) => name.as_str(),
+            Self::Cookie(cookie) => cookie.as_str(),
         }
     }
 
@@ -222,14 +233,18 @@ impl Identity {
     pub fn claim(&self) -> Option<&str> {
         match self {
             Self::Claim(text) => Some(claim_name(text)),
-            Self::Certificate(_) | Self::Header(_) => None,
+            Self::Certificate(_) | Self::Header(_) | Self::Cookie(_) => None,
         }
+    }
+
+    pub fn cookie(&self) -> Option<&Cookie> {
+        if let Self::Cookie(cookie) = self { Some(cookie) } else { None }
     }
 
     fn header(&self) -> Option<&HeaderName> {
         match self {
             Self::Header(name) => Some(name),
-            Self::Claim(_) | Self::Certificate(_) => None,
+            Self::Claim(_) | Self::Certificate(_) | Self::Cookie(_) => None,
         }
     }
 
@@ -238,6 +253,7 @@ impl Identity {
             Self::Claim(_) => CLAIMS,
             Self::Certificate(_) => CERTIFICATE,
             Self::Header(_) => HEADERS,
+            Self::Cookie(_) => COOKIES,
         }
     }
 
@@ -249,6 +265,7 @@ impl Identity {
                 Err(Unidentified::Part(ScopeMissing::Header(name.clone())))
             }
             Self::Header(_) => Ok(()),
+            Self::Cookie(cookie) => cookie.read(caller.headers).map(drop),
         }
     }
 
@@ -271,6 +288,13 @@ impl Identity {
             },
             Self::Header(name) if is_missing(caller.headers, name) => digest.bytes(b""),
             Self::Header(name) => digest.lines(caller.headers, name),
+            Self::Cookie(cookie) => match cookie.read(caller.headers) {
+                Ok(value) => {
+                    digest.bytes(cookie.as_str().as_bytes());
+                    digest.bytes(value);
+                }
+                Err(_absent) => digest.bytes(b""),
+            },
         }
     }
 }

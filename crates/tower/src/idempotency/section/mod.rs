@@ -1,5 +1,6 @@
 //! The section `idempotency` of a route: its fields, how they are read, and the warnings about them.
 
+pub(crate) mod cookies;
 mod fingerprint;
 pub mod headers;
 mod key;

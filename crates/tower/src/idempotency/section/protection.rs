@@ -65,7 +65,7 @@ section! {
         pub scope: CallerRule = Field::mandatory(
             "scope",
             Shape::AnyOf(&[Shape::Filled(&IDENTITY), Shape::OneOf(&["none"])]),
-            "What identifies the caller: headers, `claim:NAME` for a claim from the `verifier`, or `certificate:uri`, `certificate:dns` or `certificate:subject` for a name in the client's certificate. A request may lack a part that begins with `optional:`, but not all parts. `none` if there is only one caller. A webhook needs none.",
+            "What identifies the caller: headers, `cookie:NAME` for one cookie, `claim:NAME` for a claim from the `verifier`, or `certificate:uri`, `certificate:dns` or `certificate:subject` for a name in the client's certificate. A request may lack a part that begins with `optional:`, but not all parts. `none` if there is only one caller. A webhook needs none.",
         )
         .unless("verifier"); Field::default(
             "scope_missing",
@@ -207,6 +207,11 @@ section! {
         pub drop_headers: Vec<HeaderName> = Field::optional("drop_headers", HEADERS, "More headers that replays leave out.") => rules.list("drop_headers", read_dropped),
         /// Request headers that a replay repeats.
         pub echo_headers: Vec<HeaderName> = Field::optional("echo_headers", HEADERS, "Headers that a replay copies from the retry.").extra() => read_echoed(rules),
+        pub replay_cookies: bool = Field::optional(
+            "replay_cookies",
+            Shape::Flag,
+            "If true, replays have the response's `Set-Cookie` for one minute, because a browser reads only the response to its last click. Needs `answer_secrets`, and a required cookie in `scope` that is a secret of one browser.",
+        ).extra() => Some(rules.flag("replay_cookies") == Some(true)),
         /// The format of the layer's own errors.
         pub errors: ErrorFormat => Some(route.errors),
         pub opens_gate: OpensGate => Some(OpensGate::Service),

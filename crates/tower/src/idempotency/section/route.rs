@@ -2,7 +2,7 @@
 
 use http::Method;
 use oncegate_core::{
-    settings::{Field, Shape, Text, Value, Words, forms::HEADER_NAME},
+    settings::{Field, Shape, Text, Value, forms::HEADER_NAME},
     words,
 };
 
@@ -11,11 +11,14 @@ use crate::message::ErrorFormat;
 
 words!(ErrorFormat { Problem = "problem", Stripe = "stripe", Acp = "acp" });
 
+/// The value of `errors` that the public [`ErrorFormat`] has no variant for.
+pub const HTML: &str = "html";
+
 pub const ERRORS: Field = Field::default(
     "errors",
     "problem",
-    Shape::OneOf(ErrorFormat::WORDS),
-    "The format of the gateway's own errors: `problem` for most clients, `stripe` for Stripe's SDKs, `acp` for the Agentic Commerce Protocol.",
+    Shape::OneOf(&["problem", "stripe", "acp", HTML]),
+    "The format of the gateway's own errors: `problem` for most clients, `stripe` for Stripe's SDKs, `acp` for the Agentic Commerce Protocol. `html` is like `problem`, but a request that prefers `text/html` gets a plain page.",
 );
 
 pub const METHODS: Field = Field::optional(
@@ -23,6 +26,10 @@ pub const METHODS: Field = Field::optional(
     Shape::Filled(&Shape::Text(Text { pattern: HEADER_NAME, form: "write a method, like `POST`" })),
     "The methods that this route handles, by default all. A route with `idempotency` protects these methods, by default only POST and PATCH.",
 );
+
+pub fn has_error_pages(route: &Value<'_>) -> bool {
+    route.word("errors", &[(HTML, ())]).is_some()
+}
 
 pub fn read_method(value: &Value<'_>) -> Option<Method> {
     const KNOWN: [Method; 8] = [

@@ -2,7 +2,9 @@
 
 use http::HeaderName;
 use oncegate_core::{
-    domain::{CallerRule, CertificateName, ClaimValues, Identity, ScopePart, is_json_pointer},
+    domain::{
+        CallerRule, CertificateName, ClaimValues, Cookie, Identity, ScopePart, is_json_pointer,
+    },
     settings::{Shape, Text, Value},
 };
 
@@ -10,7 +12,7 @@ use super::headers::read_identity;
 
 pub(super) const IDENTITY: Shape = Shape::Text(Text {
     form: "write the name of a header that identifies the caller, like `X-Api-Key`",
-    pattern: "(optional:)?(claim:[!-~]{1,256}|certificate:(uri|dns|subject)|[A-Za-z0-9!#$%&'*+.^_`|~-]+)",
+    pattern: "(optional:)?(claim:[!-~]{1,256}|certificate:(uri|dns|subject)|(cookie:)?[A-Za-z0-9!#$%&'*+.^_`|~-]+)",
 });
 
 /// Claims that change when a token is renewed, and headers that change with each response.
@@ -126,6 +128,15 @@ fn read_part(part: &Value<'_>, key_header: Option<&HeaderName>) -> Option<Identi
             );
         }
         return Some(Identity::Claim(text.into()));
+    }
+    if text.starts_with(Cookie::PREFIX) {
+        return Cookie::parse(text).map(Identity::Cookie).or_else(|| {
+            part.error(
+                "names no cookie",
+                "write its name without a value, like `cookie:sessionid`",
+            );
+            None
+        });
     }
     if text.starts_with("certificate:") {
         return CertificateName::parse(text).map(Identity::Certificate).or_else(|| {

@@ -62,6 +62,11 @@ impl RouteWarnings<'_, '_> {
                 self.warn(name, &scope, &format!("`{header}` {wrong}"));
             }
         }
+        for cookie in rules.scope.cookies() {
+            if let Some((name, wrong)) = cookie_weakness(cookie.name()) {
+                self.warn(name, &scope, &format!("the cookie `{}` {wrong}", cookie.name()));
+            }
+        }
         if rules.scope.anonymous {
             self.warn(
                 Name::ScopeAnonymous,
@@ -94,6 +99,7 @@ impl RouteWarnings<'_, '_> {
         let is_proof = |part: &ScopePart| match &part.identity {
             // It has its own warning.
             Identity::Header(name) => name == AUTHORIZATION,
+            Identity::Cookie(_) => false,
             proven @ (Identity::Claim(_) | Identity::Certificate(_)) => {
                 !part.is_optional && !proven.claim().is_some_and(is_common)
             }
@@ -101,7 +107,7 @@ impl RouteWarnings<'_, '_> {
         if scope.parts().iter().any(is_proof) {
             return;
         }
-        if scope.headers().next().is_some() {
+        if scope.headers().next().is_some() || scope.cookies().next().is_some() {
             let text = "the verifier doesn't check these headers, so any valid token can name \
                         another caller; add a claim like `claim:sub`";
             self.warn(Name::ScopeForgeable, path, text);
@@ -113,6 +119,27 @@ impl RouteWarnings<'_, '_> {
             self.warn(Name::ScopeNone, path, &text);
         }
     }
+}
+
+/// Why a well-known cookie is a poor identity, and what to do.
+fn cookie_weakness(name: &str) -> Option<(Name, &'static str)> {
+    const PUBLIC: [&str; 9] =
+        ["ga", "gid", "fbp", "consent", "country", "currency", "lang", "language", "locale"];
+    let name = name.to_ascii_lowercase();
+    let mut words = name.split(['_', '-', '.']);
+    // Rails, Laravel and Flask name their cookies like this.
+    if words.clone().next_back() == Some("session") || name == "xsrf-token" {
+        return Some((
+            Name::ScopeAuthorization,
+            "gets a new value with each response in some frameworks, and a later click then runs as a \
+             new request; name a cookie that stays the same (docs/forms.md)",
+        ));
+    }
+    words.any(|word| PUBLIC.contains(&word)).then_some((
+        Name::ScopeForgeable,
+        "is no secret of one browser, so others could get its responses; name the cookie of the \
+         session, like `cookie:sessionid`",
+    ))
 }
 
 /// Why a header is a poor identity, and what to do.

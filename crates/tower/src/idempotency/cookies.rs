@@ -1,0 +1,72 @@
+//! Stores and replays `Set-Cookie`, because a browser reads only the response to its last click.
+//!
+//! Cookies are stored only encrypted, and only under an id that a cookie of the request has made.
+//! Earlier releases can't compute such an id, so they never replay them.
+
+use http::{HeaderMap, header::SET_COOKIE};
+use oncegate_core::domain::StoredResponse;
+
+use super::{execute::Live, keyed_route::KeyedRoute};
+use crate::arbiter::{Execution, PreviousCall};
+
+const TARGET: &str = "oncegate::gateway::idempotency::cookies";
+
+/// For how long cookies are replayed. A later replay could bring back a session that has ended.
+const MAX_AGE_MILLIS: u64 = 60_000;
+
+/// Adds the upstream's cookies to the response that is stored and that waiters get.
+pub(super) fn keep<B>(
+    execution: &mut Execution<Live<B>>,
+    request: &HeaderMap,
+    previous: Option<&PreviousCall>,
+    route: &KeyedRoute,
+) {
+    let (Execution::Answered { stored, live, .. } | Execution::InUse { response: stored, live }) =
+        execution
+    else {
+        return;
+    };
+    let sent = live.headers();
+    if let Some(cookie) = route.settings.scope.cookies().find(|it| it.is_changed(request, sent)) {
+        tracing::warn!(
+            target: TARGET,
+            route = &*route.settings.route,
+            cookie = cookie.name(),
+            "a response changes a cookie of the scope, so a later click can run again; name a cookie \
+             that stays the same"
+        );
+    }
+    if are_allowed(previous, route) && sent.contains_key(SET_COOKIE) && !stored.is_tombstone() {
+        for line in sent.get_all(SET_COOKIE) {
+            stored.headers.append(SET_COOKIE, line.clone());
+        }
+        stored.headers.insert(StoredResponse::COOKIES_AT, now_millis(route).into());
+        *stored = stored.clone().compact();
+    }
+}
+
+/// Removes stored cookies from a response, unless this request may get them now.
+pub(super) fn restrict(
+    response: &mut HeaderMap,
+    previous: Option<&PreviousCall>,
+    route: &KeyedRoute,
+) {
+    let Some(at) = response.remove(StoredResponse::COOKIES_AT) else { return };
+    let at = at.to_str().ok().and_then(|at| at.parse::<u64>().ok());
+    // The clock of the gateway that has stored them can be ahead.
+    let are_fresh = at.is_some_and(|at| now_millis(route).abs_diff(at) < MAX_AGE_MILLIS);
+    if !(are_fresh && are_allowed(previous, route)) {
+        response.remove(SET_COOKIE);
+    }
+}
+
+/// Several browsers can have the same id by `previous_scope`.
+fn are_allowed(previous: Option<&PreviousCall>, KeyedRoute { settings, .. }: &KeyedRoute) -> bool {
+    settings.replay_cookies
+        && (previous.and_then(PreviousCall::used).is_none()
+            || settings.previous.as_ref().is_some_and(|rules| rules.scope == settings.scope))
+}
+
+fn now_millis(route: &KeyedRoute) -> u64 {
+    route.shared.arbiter.clock().wall().as_millis()
+}

@@ -1,0 +1,192 @@
+//! Cookies identify browsers, replays can set cookies, and errors can be pages.
+
+use oncegate::IdempotencyLayer;
+use oncegate_testing::{
+    Config, Gateway, Home, Request, Step, Upstream, answer, ask, post, service::Service,
+};
+
+use crate::keys::keys;
+
+const SECRETS: &str = "answer_secrets: ['b2xkIHNlY3JldCBvZiB0aGlydHktdHdvIGJ5dGVzISE=']";
+const SCOPE: &str = "scope: ['cookie:sid']";
+const COOKIES: &str = "Set-Cookie: a=marker; HttpOnly\r\nSet-Cookie: sid=marker\r\n";
+
+fn config(upstream: &Upstream, rules: &str) -> Config {
+    Config { rules: rules.into(), ..Config::to(upstream.address) }
+}
+
+fn replaying(upstream: &Upstream) -> Config {
+    config(upstream, SCOPE).rules("replay_cookies: true").top(SECRETS).durable()
+}
+
+/// Each line of `cookies` becomes a `Cookie` line.
+fn click(cookies: &str) -> Request {
+    cookies.lines().fold(post("k"), |request, line| request.header("Cookie", line))
+}
+
+async fn reload(gateway: &Gateway, home: &Home, config: &Config) {
+    home.write(config);
+    assert_eq!(gateway.reload().await["message"], "configuration reloaded");
+}
+
+fn file_has_cookies(home: &Home) -> bool {
+    String::from_utf8_lossy(&std::fs::read(home.ledger()).unwrap()).contains("=marker")
+}
+
+#[tokio::test]
+async fn one_cookie_is_the_caller_in_the_gateway_and_in_the_layer() {
+    let (upstream, service) = (Upstream::start(), Service::default());
+    let (gateway, _home) = Gateway::start(&config(&upstream, SCOPE)).await;
+    let layer = IdempotencyLayer::builder("shop").scope(["cookie:sid"]).memory();
+    let layer = layer.build().await.unwrap();
+    for server in [gateway.address, service.with_axum(&layer).await] {
+        for other in ["sid=a", "sid=A", "sid=a==", "sid=a b"] {
+            assert!(!ask(server, &click(other)).await.is_replay(), "{other}");
+        }
+        for same in [
+            "_ga=2;sid=a",
+            "x=é\nsid = a ;",
+            "sid=\"a\"",
+            "sid=a; sid=a",
+            "xsid=b; x=sid=b; y=\"; sid=a",
+        ] {
+            assert!(ask(server, &click(same)).await.is_replay(), "{same}");
+        }
+        for absent in ["", "sid", "sid=", "sid=\"\"", "sid2=a"] {
+            assert_eq!(ask(server, &click(absent)).await.code(), "scope-missing", "{absent}");
+        }
+    }
+    assert_eq!((upstream.count(), service.count()), (4, 4));
+}
+
+#[tokio::test]
+async fn an_ambiguous_cookie_runs_nothing_wherever_the_route_names_it() {
+    let upstream = Upstream::start();
+    for rules in [
+        "scope: ['cookie:sid'], scope_missing: anonymous",
+        "scope: [X-Api-Key, 'optional:cookie:sid']",
+        "scope: [X-Api-Key], previous_scope: ['cookie:sid']",
+    ] {
+        let (gateway, _home) = Gateway::start(&config(&upstream, rules)).await;
+        for cookies in [
+            "sid=a; sid=b",
+            "sid=a\nsid=b",
+            "sid=; sid=b",
+            "sid=a; SID=b",
+            "x=1, sid=b",
+            "sid=a; x=1 sid=b",
+            "sid=a, _ga=1",
+            "sid=\"a;b\"",
+        ] {
+            assert_eq!(gateway.ask(&click(cookies)).await.status, 400, "{rules}: {cookies}");
+        }
+        assert_eq!(gateway.ask(&click("sid=a").header("Connection", "cookie")).await.status, 400);
+    }
+    assert_eq!(upstream.count(), 0);
+}
+
+#[tokio::test]
+async fn only_the_browser_sees_its_stored_cookies_and_only_with_the_setting() {
+    let upstream = Upstream::always(answer("302 Found", COOKIES, ""));
+    let (gateway, home) = Gateway::start(&replaying(&upstream)).await;
+    let first = gateway.ask(&click("sid=a")).await;
+    assert_eq!(gateway.ask(&click("sid=a")).await.lines("set-cookie"), first.lines("set-cookie"));
+    gateway.logged_where("the changed cookie", |event| event["cookie"] == "sid").await;
+
+    let lookup = ["lookup", "k", "--route", "charges", "--scope-from", "-", "--json"];
+    for (scope, expected) in [
+        ("cookie:sid: a", "completed"),
+        ("Cookie: x=1:2; sid=a", "completed"),
+        ("cookie:x: a", "the cookie sid is missing"),
+    ] {
+        let output = keys(&gateway, &lookup, scope).await;
+        let shown = output.text + &output.error;
+        assert!(shown.contains(expected) && !shown.contains("marker"), "{shown}");
+    }
+    assert!(!gateway.log_text().contains("=marker") && !file_has_cookies(&home));
+
+    reload(&gateway, &home, &config(&upstream, SCOPE).top(SECRETS).durable()).await;
+    let replay = gateway.ask(&click("sid=a")).await;
+    assert!(replay.headers.iter().all(|(name, _)| !name.contains("cookie")), "{replay:?}");
+    assert_eq!((replay.status, upstream.count()), (302, 1));
+}
+
+#[tokio::test]
+async fn a_previous_scope_replays_no_cookies_but_a_previous_secret_does() {
+    let upstream = Upstream::always(answer("302 Found", COOKIES, ""));
+    let before = replaying(&upstream);
+    let rules = "scope: ['cookie:new'], previous_scope: ['cookie:sid'], replay_cookies: true";
+    let secret = "key_secret: 9f2c41d87be05a63c1d4e7f8092b3a5c\nprevious_key_secret: none";
+    for (after, cookies) in
+        [(Config { rules: rules.into(), ..before.clone() }, 0), (before.clone().top(secret), 2)]
+    {
+        let (gateway, home) = Gateway::start(&before).await;
+        gateway.ask(&click("sid=a; new=b")).await;
+        gateway.kill();
+        let replay = home.start(&after).await.ask(&click("sid=a; new=b")).await;
+        assert_eq!((replay.is_replay(), replay.lines("set-cookie").len()), (true, cookies));
+    }
+    assert_eq!(upstream.count(), 2);
+}
+
+#[tokio::test]
+async fn cookies_are_not_stored_if_encryption_ends_while_their_request_runs() {
+    let upstream = Upstream::always([vec![Step::Wait], answer("302 Found", COOKIES, "")].concat());
+    let (gateway, home) = Gateway::start(&replaying(&upstream)).await;
+    let mut client = gateway.send(&click("sid=a")).await;
+    upstream.received(1).await;
+    reload(&gateway, &home, &config(&upstream, SCOPE).durable()).await;
+    upstream.go();
+    assert_eq!(client.answer().await.lines("set-cookie").len(), 2);
+    assert!(!file_has_cookies(&home));
+}
+
+#[tokio::test]
+async fn settings_that_could_leak_cookies_are_refused_with_the_remedy() {
+    let upstream = Upstream::start();
+    for (rules, top, remedy) in [
+        (SCOPE, "", "begin `answer_secrets`"),
+        (SCOPE, &SECRETS.replace('[', "[none, "), "begin `answer_secrets`"),
+        ("scope: [Cookie, 'optional:cookie:sid']", SECRETS, "without `optional:`"),
+        ("scope: ['cookie:sid'], scope_missing: anonymous", SECRETS, "`scope_missing: reject`"),
+        ("scope: ['cookie:sid'], drop_headers: [Set-Cookie]", SECRETS, "leave one of them out"),
+        ("scope: ['cookie:sid=1']", SECRETS, "without a value"),
+    ] {
+        let wrong = config(&upstream, rules).rules("replay_cookies: true").top(top);
+        let (_, error) = Home::new().fail(&wrong).await;
+        assert!(error.contains(remedy), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn only_a_request_that_prefers_html_gets_a_page() {
+    let upstream = Upstream::start();
+    let (gateway, _home) = Gateway::start(&config(&upstream, SCOPE).errors("html")).await;
+    let layer = IdempotencyLayer::builder("shop").scope(["cookie:sid"]).memory();
+    let layer = layer.set("errors", "html").build().await.unwrap();
+    for server in [gateway.address, Service::default().with_axum(&layer).await] {
+        for (accept, is_page) in [
+            ("text/html,application/xml;q=0.9,*/*;q=0.8", true),
+            ("TEXT/HTML, */*", true),
+            ("application/json; Q=0.5, text/*", true),
+            ("", false),
+            ("*/*", false),
+            ("text/html, application/json", false),
+            ("text/html;q=0.9, */*", false),
+            ("text/html;q=0, text/*", false),
+            ("text/html;q=inf", false),
+        ] {
+            let error = ask(server, &post("k").header("Accept", accept)).await;
+            assert_eq!(
+                (error.status, error.body.starts_with(b"<!doc")),
+                (400, is_page),
+                "{accept}"
+            );
+        }
+        let paid = ask(server, &click("sid=a").header("Accept", "text/html")).await;
+        assert!(paid.status < 300 && !paid.body.starts_with(b"<!doc"));
+    }
+    let marked = post("k").header("Accept", "text/html").header("X-Request-Id", "<b>&");
+    let page = String::from_utf8(gateway.ask(&marked).await.body).unwrap();
+    assert!(page.contains("&lt;b&gt;&amp;") && !page.contains("<b>"), "{page}");
+}
