@@ -34,6 +34,12 @@ pub trait Directory: fmt::Debug + Send + Sync + 'static {
         false
     }
 
+    /// Whether the key is an order, whose client can't choose a new key.
+    #[doc(hidden)]
+    fn is_order(&self, _entry: &Entry) -> bool {
+        false
+    }
+
     /// Whether a route has `receipts` or `retry.within`.
     #[doc(hidden)]
     fn has_resends(&self) -> bool {

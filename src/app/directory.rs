@@ -38,8 +38,17 @@ pub(crate) fn id_of_key(config: &Model, name: &KeyName) -> Result<KeyId, NameErr
     let headers = HeaderMap::from_iter([(rules.header.clone(), line)]);
     // The route's rules are for each part of a joined key.
     let is_joined = rules.key_from.as_ref().is_some_and(KeySources::is_joined);
-    let accepted = if is_joined || rules.is_unverified() { KeyRules::ANY } else { rules.key };
-    let key = IdempotencyKey::read(&headers, &rules.header, accepted)?.ok_or(KeyError::Empty)?;
+    let accepted =
+        if is_joined || rules.previous.is_some() && rules.has_order_keys() || rules.is_unverified()
+        {
+            KeyRules::ANY
+        } else {
+            rules.key
+        };
+    let key = match rules.key_from {
+        Some(_) => IdempotencyKey::from_written(name.key.as_bytes(), accepted)?,
+        None => IdempotencyKey::read(&headers, &rules.header, accepted)?.ok_or(KeyError::Empty)?,
+    };
     let caller = Caller { headers: &name.scope, certificate: Some(&name.certificate) };
     let scope = rules.scope.identify(caller, &ClaimValues::of_operator(&name.scope))?;
     Ok(KeyId::new(config.key_secret.as_ref(), &rules.namespace, &scope, &key))
@@ -86,13 +95,20 @@ impl admin::Directory for Directory {
     }
 
     fn references(&self, entry: &Entry) -> Vec<(String, String)> {
-        let bytes = entry.annex().references.and_then(|stored| self.open(&entry.key, &stored));
+        let annex = entry.annex();
+        let forwarded = annex.replaced.map(|it| ("forwarded_key".to_owned(), it.uuid.to_string()));
+        let bytes = annex.references.and_then(|stored| self.open(&entry.key, &stored));
         let references = References(bytes.unwrap_or_default());
-        references.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+        let own = references.iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
+        forwarded.into_iter().chain(own).collect()
     }
 
     fn is_event(&self, entry: &Entry) -> bool {
         self.of_route(entry, |route| route.webhook().map(drop)).is_some()
+    }
+
+    fn is_order(&self, entry: &Entry) -> bool {
+        self.of_route(entry, |route| route.has_order_keys().then_some(())).is_some()
     }
 
     fn has_resends(&self) -> bool {

@@ -224,7 +224,7 @@ fn rules(rules: &idempotency::Protection, mode: &str) -> Value {
         "responses": responses(&policy.responses),
         "store_key": rules.store_key,
         "probe": rules.probe.as_deref().map(probe),
-        "forward_key": if rules.forward_key { "pass" } else { "strip" },
+        "forward_key": if rules.order.replaces_key { "replace" } else if rules.forward_key { "pass" } else { "strip" },
         "replay_header": rules.replay_header.as_str(),
         "drop_headers": strings(&rules.drop_headers),
     })

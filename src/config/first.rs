@@ -40,7 +40,7 @@ impl FirstConfig {
         let others = if self.path.trim_end_matches('/').is_empty() { "" } else { OTHERS };
         format!(
             "{head}  \
-  # Each POST and PATCH needs an Idempotency-Key. A retry gets the answer of the first request.
+  # {NEEDS_KEY}
   - name: {name}
     match: {{ {matching} }}
     upstream: api
@@ -96,6 +96,9 @@ impl FirstConfig {
         if is_name && is_free && last.len() <= 64 { last } else { "protected" }
     }
 }
+
+pub(super) const NEEDS_KEY: &str =
+    "Each POST and PATCH needs an Idempotency-Key. A retry gets the answer of the first request.";
 
 pub(super) const OTHERS: &str = "  \
   # All other requests are only forwarded.

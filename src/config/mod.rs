@@ -4,6 +4,7 @@ mod effective;
 mod extra;
 mod fields;
 mod first;
+mod first_order;
 mod first_site;
 mod first_value;
 mod first_verifier;
@@ -23,6 +24,7 @@ mod warnings;
 
 pub(crate) use self::{
     fields::webhook::SENDERS,
+    first_order::with_order_key,
     first_site::{FirstSite, FirstStore},
     first_verifier::{FirstVerifier, WithClientSecret},
     model::{CollectorUrl, Model, RouteModel, TracingModel, UpstreamModel},

@@ -65,7 +65,7 @@ async fn a_body_in_which_the_api_could_find_another_key_is_refused() {
         pay(r#"{"idempotency_key":7.5}"#),
         pay(r#"{"idempotency_key":null}"#),
         pay(r#"{"idempotency_key":""}"#),
-        pay(r#"{"idempotency_key":"é"}"#),
+        pay(r#"{"idempotency_key":"\u0085"}"#),
         pay(format!(r#"{{"idempotency_key":"{}"}}"#, "k".repeat(256))),
         pay("idempotency_key=a"),
         pay(good).header("Content-Encoding", "gzip"),

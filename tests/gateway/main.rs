@@ -47,6 +47,8 @@ mod oauth;
 mod observe;
 mod openapi;
 mod operators;
+mod order_rules;
+mod orders;
 mod otlp;
 mod outbound;
 mod paths;

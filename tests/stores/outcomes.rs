@@ -13,6 +13,24 @@ on_each_store!(
     a_released_failure_leaves_the_caches_of_all_gateways:
     postgres Postgres, redis Redis, etcd Etcd, zookeeper ZooKeeper
 );
+on_each_store!(
+    the_decline_of_a_resend_frees_an_order: postgres Postgres, redis Redis, etcd Etcd
+);
+
+async fn the_decline_of_a_resend_frees_an_order(kind: Kind) {
+    const RULES: &str = "key: { from: 'form:amount', client_key: ignore }, forward_key: replace, \
+        unknown_outcome: { retry: { within: 23h } }, responses: { '402': release }";
+    let (store, upstream) = (Store::single(kind).await, Upstream::start());
+    let plan = Plan::initialized(&store, upstream.address).await.patient();
+    let plan = plan.with(|config| config.rules(RULES));
+    let (one, other) = join!(plan.start(), plan.start());
+    for (gateway, status) in [(&one, 502), (&other, 402), (&one, 201), (&other, 201)] {
+        upstream.now(move |_| answer(&format!("{status} Status"), "", ""));
+        let request = post(&upstream.count().to_string());
+        eventually("a response", async || gateway.ask(&request).await.status == status).await;
+    }
+    assert_eq!((upstream.count(), upstream.executions(upstream.all()[0].key())), (3, 2));
+}
 
 async fn a_payment_whose_gateway_was_killed_is_paid_once_by_its_receipt(kind: Kind) {
     let (store, payments) = (Store::single(kind).await, ReceiptApi::start());

@@ -20,6 +20,7 @@ mod lost_replies;
 mod moving;
 mod oauth;
 mod observed;
+mod orders;
 mod outage;
 mod partition;
 mod peers;

@@ -80,6 +80,10 @@ impl Held for HeldKey {
         })
     }
 
+    fn rule_out_earlier_attempts(&mut self) {
+        self.intent.may_have_run = false;
+    }
+
     fn lost(&self) -> BoxFuture<'static, ()> {
         // The lock is in this process, so nothing but the end of the ledger can take it away.
         Box::pin(self.core.over().cancelled_owned())

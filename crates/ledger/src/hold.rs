@@ -6,7 +6,7 @@ use oncegate_core::domain::{
     Cause, FencingToken, Fingerprint, Intent, Record, ResendMark, StoredResponse,
 };
 
-use super::{BoxFuture, EndError, Gate};
+use super::{BoxFuture, EndError, Gate, Replacement};
 
 /// The right to run one attempt of a key, owned by the task that executes it.
 ///
@@ -17,6 +17,7 @@ pub struct Hold {
     attempt: u32,
     fingerprint: Fingerprint,
     limited_mark: Option<Box<ResendMark>>,
+    replacement: Option<Arc<Replacement>>,
     gate: Gate,
     /// `None` once the attempt has ended.
     held: Option<Box<dyn Held>>,
@@ -64,6 +65,10 @@ pub trait Held: Send + Sync {
         Box::pin(std::future::ready(Err(EndError::LockLost)))
     }
 
+    /// No earlier attempt had an effect, so [`End::Release`] may free the key.
+    #[doc(hidden)]
+    fn rule_out_earlier_attempts(&mut self) {}
+
     /// `None` for ledgers whose locks exist only in this process.
     fn place(&self) -> Option<LockPlace> {
         None
@@ -101,6 +106,7 @@ impl Hold {
             attempt: intent.attempt,
             fingerprint: intent.fingerprint.clone(),
             limited_mark: intent.limited_mark().map(Box::new),
+            replacement: Replacement::of(intent),
             gate,
             held: Some(held),
         }
@@ -127,6 +133,12 @@ impl Hold {
         self.limited_mark.as_deref()
     }
 
+    /// Set with `forward_key: replace`.
+    #[doc(hidden)]
+    pub fn replacement(&self) -> Option<Arc<Replacement>> {
+        self.replacement.clone()
+    }
+
     pub fn gate(&self) -> &Gate {
         &self.gate
     }
@@ -149,7 +161,12 @@ impl Hold {
     }
 
     /// Frees the key. Only for an attempt that was certainly not executed. Cancel safe.
-    pub async fn release(self) -> Result<Ended, EndError> {
+    pub async fn release(mut self) -> Result<Ended, EndError> {
+        if let (Some(held), Some(replacement)) = (&mut self.held, &self.replacement)
+            && replacement.is_declined()
+        {
+            held.rule_out_earlier_attempts();
+        }
         self.end(End::Release).await
     }
 

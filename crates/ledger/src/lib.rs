@@ -17,6 +17,7 @@ pub mod lifecycle;
 mod operator;
 mod password;
 pub mod postgres;
+mod replacement;
 mod sealing;
 pub mod section;
 mod status;
@@ -58,6 +59,7 @@ pub use self::{
     lifecycle::expiry::UnknownRetention,
     operator::{Answer, DecideError, Entry, EraseError, ListError, Operator, Page, Query},
     password::{Attempts, Password},
+    replacement::Replacement,
     sealing::Sealing,
     status::{LedgerStatus, Server, SessionView},
     switch::{Basis, Candidates, Generation, Side},

@@ -232,6 +232,10 @@ impl Held for HeldKey {
         Box::pin(async move { hold.await.ok().flatten().ok_or(EndError::LockLost) })
     }
 
+    fn rule_out_earlier_attempts(&mut self) {
+        self.intent.may_have_run = false;
+    }
+
     fn lost(&self) -> BoxFuture<'static, ()> {
         Box::pin(self.view.lease.lost.clone().cancelled_owned())
     }

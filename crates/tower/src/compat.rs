@@ -101,6 +101,7 @@ impl From<Settings> for Protection {
             expect_continue: None,
             receipts: None,
             resend_limits: None,
+            order: crate::idempotency::OrderRules::default(),
             references: None,
             verifier: None,
             echo_headers: Vec::new(),

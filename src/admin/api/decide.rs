@@ -68,6 +68,10 @@ const NO_TOKEN: HeaderValue = HeaderValue::from_static(
     "299 oncegate \"send fencing_token, or the decision can apply to an attempt that you have not seen\"",
 );
 
+const MAY_BE_PAID: HeaderValue = HeaderValue::from_static(
+    "299 oncegate \"the released response was a success, so the order can now be paid twice\"",
+);
+
 pub(super) async fn resolve(
     State(api): State<Api>,
     PathKey(key): PathKey,
@@ -105,10 +109,15 @@ pub(super) async fn release(
         // If this fails, so does the decision, and the audit log has that.
         let entry = api.operator.show(key).await.ok().flatten();
         let status = entry.as_ref().and_then(|it| Some(it.answer.as_ref()?.status.as_u16()));
-        // Only the attempt that was read is known to be an event.
-        let event = entry.filter(|it| api.directory.is_event(it)).map(|it| it.token);
+        // Only the attempt that was read is known to be an event or an order.
+        let is_order = entry.as_ref().is_some_and(|it| api.directory.is_order(it));
+        let event = entry.filter(|it| is_order || api.directory.is_event(it)).map(|it| it.token);
         let free = move |api, attempt| free_completed(api, key, attempt, event);
-        decide(api, Audit { status, ..decision }, fencing_token, free).await
+        let mut response = decide(api, Audit { status, ..decision }, fencing_token, free).await?;
+        if is_order && status.is_some_and(|it| it < 400) {
+            response.headers_mut().append(WARNING, MAY_BE_PAID);
+        }
+        Ok(response)
     } else if force {
         decide(api, decision, fencing_token, move |api, attempt| take_lock(api, key, attempt)).await
     } else {
@@ -179,7 +188,7 @@ async fn free_completed(
         Ok(()) => Ok(answer(view::absent(&key))),
         Err(EraseError::Decide(DecideError::Completed)) => Err(Problem::new(
             Code::KeyCompleted,
-            "the key's answer is final: only a stored 5xx or an event of a webhook can be released",
+            "the key's answer is final: only a stored 5xx, an order or an event of a webhook can be released",
         )),
         Err(EraseError::Unsupported(why)) => Err(Problem::new(Code::CannotRelease, why)),
         Err(EraseError::NotAnnounced(why)) => Err(Problem::new(

@@ -120,7 +120,10 @@ fn view(entry: &Entry, directory: &dyn Directory) -> View {
         waiters: directory.waiters(&entry.key),
         request: request(entry, directory),
         references: directory.references(entry).into_iter().collect(),
-        response: entry.answer.as_ref().map(|it| response(it, directory.is_event(entry))),
+        response: entry
+            .answer
+            .as_ref()
+            .map(|it| response(it, directory.is_event(entry), directory.is_order(entry))),
     }
 }
 
@@ -206,17 +209,21 @@ fn hex(bytes: &[u8]) -> String {
     })
 }
 
-fn response(answer: &Answer, is_event: bool) -> Value {
+fn response(answer: &Answer, is_event: bool, is_order: bool) -> Value {
     let marks = [StoredResponse::SEALED, StoredResponse::ERASED, StoredResponse::ANNEX];
     let headers = answer.headers.iter().filter(|it| !marks.contains(it) && !DecidedBy::is_note(it));
     let headers: Vec<&str> = headers.map(http::HeaderName::as_str).collect();
-    json!({
+    let mut view = json!({
         "status": answer.status.as_u16(),
         "headers": headers,
         "body_bytes": answer.body,
         "replayable": answer.body.is_some(),
-        "releasable": is_event || answer.status.is_server_error(),
+        "releasable": is_event || is_order || answer.status.is_server_error(),
         "encrypted": answer.headers.contains(&StoredResponse::SEALED),
         "erased": answer.headers.contains(&StoredResponse::ERASED),
-    })
+    });
+    if is_order {
+        view["order"] = true.into();
+    }
+    view
 }

@@ -1,4 +1,4 @@
-// Offers to release a completed key: a stored 5xx, or an event of a webhook.
+// Offers to release a completed key: a stored 5xx, an order, or an event of a webhook.
 // @ts-check
 
 import { element, fill } from "./dom.js";
@@ -6,7 +6,8 @@ import { confirmation, consequence } from "./fields.js";
 import { Form } from "./forms.js";
 
 /**
- * @typedef {{ attempt: number, fencing_token: number, response: { status: number } }} Key
+ * @typedef {{ status: number, order?: boolean }} Stored
+ * @typedef {{ attempt: number, fencing_token: number, response: Stored }} Key
  * @typedef {{ done: Function, changed: Function, keepForm: Function }} End see `Form`
  */
 
@@ -16,6 +17,14 @@ const FAILURE = {
   effect: "The next retry runs the request again.",
   warning: "A 500 can follow a commit. If the payment ran, it runs twice.",
   checked: "I have checked at the API that this request changed nothing.",
+};
+
+const ORDER = {
+  title: "This order has a stored response",
+  state: "Its requests don’t reach the API until this key expires, or until you release it.",
+  effect: "The next request for this order runs as a new payment.",
+  warning: "A stored 2xx or 3xx usually means that the order is paid. Then it is paid twice.",
+  checked: "I have checked at the API that the earlier payment has failed or is cancelled.",
 };
 
 const EVENT = {
@@ -31,7 +40,8 @@ const EVENT = {
  * @param {End} end
  */
 export function releaseOfCompleted(key, end) {
-  const texts = key.response.status >= 500 ? FAILURE : EVENT;
+  const handled = key.response.order ? ORDER : EVENT;
+  const texts = key.response.status >= 500 ? FAILURE : handled;
   const place = element("div.for-decider");
   const showForm = () => {
     fill(place, form(key, end, texts));

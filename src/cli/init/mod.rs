@@ -51,6 +51,11 @@ pub(super) struct Init {
     #[arg(long, value_name = "SENDER", value_parser = config::SENDERS)]
     #[arg(conflicts_with_all = ["caller", "openapi", "Login"])]
     webhook: Option<String>,
+    /// Pays each order once, whatever key the client sends. Names the order: `path:NAME` for a placeholder
+    /// of `--path`, a JSON pointer, `query:NAME` or `form:NAME`. Commas separate several parts.
+    #[arg(long, value_name = "SOURCE", value_delimiter = ',')]
+    #[arg(conflicts_with_all = ["webhook", "openapi", "receipts"])]
+    key_from: Vec<String>,
     /// The new file.
     #[arg(long, value_name = "FILE", default_value = "oncegate.yaml")]
     config: PathBuf,
@@ -102,7 +107,8 @@ pub(super) fn run(
     let (answers, verifier) = answers(arguments, api.as_ref(), environment, ask)?;
     let store = arguments.ledger.store(environment, ask)?;
     // A command line that has all other answers must not wait for this one.
-    let is_dialogue = has_asked.get() && arguments.webhook.is_none();
+    let is_dialogue =
+        has_asked.get() && arguments.webhook.is_none() && arguments.key_from.is_empty();
     let outcome = if is_dialogue { arguments.outcome.asked(ask) } else { arguments.outcome };
     let folder = env::current_dir().unwrap_or_default();
     let site = FirstSite {
@@ -116,7 +122,7 @@ pub(super) fn run(
         None if arguments.webhook.is_some() => answers.webhook_text_in(site),
         None => answers.text_in(site, verifier.as_ref()),
     };
-    let text = outcome.add_to(&text);
+    let text = config::with_order_key(&outcome.add_to(&text), &arguments.key_from);
     let mut files = NewFiles::next_to(file);
     ledger::create_secrets(site, &mut files)?;
     let mut loaded = Setup::parse(&file.display().to_string(), text.as_bytes(), environment)

@@ -11,7 +11,7 @@ use super::{
     arguments::{Answer, ApiArguments, Decision, Released},
     batch::{Action, Batch, LeftOut, Prepared, Why, decide_all, is_not_found},
     client,
-    decide::{RUNS_AGAIN, completed_of, headers, is_absent, release_of, resolve_of},
+    decide::{completed_of, headers, is_absent, release_of, resolve_of, risk},
     file::{self, Expected, Row},
     filter::Filter,
     input, list,
@@ -83,7 +83,7 @@ pub(super) async fn release(
         "{wait}The next retry of each runs. If an operation ran after all, it runs twice. Release"
     );
     if released.completed && !keys.is_empty() {
-        note.extend(["warning: for each key, ", RUNS_AGAIN, "\n"]);
+        note.extend(["warning: for each key, ", risk(&keys), "\n"]);
     }
     let is_by_probe = released.not_found;
     let prepared = prepared.collect();

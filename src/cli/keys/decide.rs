@@ -14,8 +14,11 @@ use crate::admin::ApiError;
 
 const NOT_ASKED: &str = "warning: there is no terminal, so the command did not ask; add --yes\n";
 
-pub(super) const RUNS_AGAIN: &str =
+const RUNS_AGAIN: &str =
     "the API has handled this request, and a 500 can follow a commit; the next retry runs it again";
+
+const MAY_BE_PAID: &str =
+    "an order with a stored 2xx or 3xx may be paid; if it is, the next request pays it twice";
 
 const NO_BODY: &str = "warning: the answer has no body; add --body or --no-body\n";
 
@@ -97,7 +100,7 @@ pub(super) async fn release(
     Ok(Output { note, ..Output::decided(api, &key) })
 }
 
-/// Frees a stored 5xx or an event of a webhook. Always warns, also in a script.
+/// Frees a stored 5xx, an order or an event of a webhook. Always warns, also in a script.
 pub(super) async fn release_completed(
     api: &ApiArguments,
     id: &str,
@@ -110,14 +113,21 @@ pub(super) async fn release_completed(
         Err(error) if is_absent(&error) && decision.fencing_token.is_some() => json!({ "id": id }),
         key => key?,
     };
-    let note = format!("warning: {RUNS_AGAIN}\n");
+    let risk = risk(std::slice::from_ref(&key));
+    let note = format!("warning: {risk}\n");
     // The gateway refuses all other keys, and says why.
     if !decision.yes && key["response"]["releasable"] == true {
-        ask(confirm, &format!("{}\nNote that {RUNS_AGAIN}. Release it?", table::key(&key)))?;
+        ask(confirm, &format!("{}\nNote that {risk}. Release it?", table::key(&key)))?;
     }
     let (id, token) = looked_at(&key, decision);
     let key = client.post(&format!("/keys/{id}/release"), &completed_of(decision, &token)).await?;
     Ok(Output { note, ..Output::decided(api, &key) })
+}
+
+/// The warning about a release of these completed keys.
+pub(super) fn risk(keys: &[Value]) -> &'static str {
+    let mut orders = keys.iter().map(|key| &key["response"]).filter(|it| it["order"] == true);
+    if orders.any(|it| it["status"].as_u64() < Some(400)) { MAY_BE_PAID } else { RUNS_AGAIN }
 }
 
 /// Takes the lock of a key from a holder that can't be working anymore.

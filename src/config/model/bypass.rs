@@ -205,12 +205,13 @@ fn rebased(path: &PathPattern, from: &str, to: &str) -> Option<PathPattern> {
 }
 
 /// The fields that turn a caller's key into a key of the ledger, with their values.
-fn identity(rules: &Protection) -> [(&'static str, String); 5] {
+fn identity(rules: &Protection) -> [(&'static str, String); 6] {
     // It counts without claims, too. Otherwise another host would get unverified replays.
     let verifier = rules.scope.verifier().or_else(|| Some(rules.verifier.as_ref()?.name()));
     [
         ("header", rules.header.to_string()),
         ("key.from", rules.key_from.as_ref().map(KeySources::to_text).unwrap_or_default()),
+        ("key.client_key", rules.order.ignores_client_key.to_string()),
         ("scope", rules.scope.names().join(",")),
         ("verifier", verifier.unwrap_or_default().to_owned()),
         ("namespace", rules.namespace.to_string()),

@@ -99,7 +99,7 @@ impl ProbedRoute {
         caller: Option<&HeaderMap>,
         secret: Option<&Secret>,
     ) -> Option<bool> {
-        let key = self.key(&HeaderValue::from_bytes(&self.stored_key(entry, secret)?).ok()?)?;
+        let key = Self::key(&HeaderValue::from_bytes(&self.stored_key(entry, secret)?).ok()?)?;
         let no_headers = HeaderMap::new();
         if self.gives(entry.key, &key, (None, caller.unwrap_or(&no_headers)), secret) {
             return Some(true);
@@ -177,7 +177,7 @@ impl ProbedRoute {
         known: &KnownKey<'_>,
         secret: Option<&Secret>,
     ) -> impl Fn(Option<Scope>) -> bool {
-        let (account, key, id) = (self.account(known.caller), self.key(known.value), known.id);
+        let (account, key, id) = (self.account(known.caller), Self::key(known.value), known.id);
         let anonymous = Self::scope(&self.settings.scope, None, &HeaderMap::new());
         move |scope| match (scope.or(anonymous), account, key.as_ref().zip(id)) {
             (Some(scope), Some(account), _) => scope == account,
@@ -213,11 +213,9 @@ impl ProbedRoute {
         })
     }
 
-    fn key(&self, value: &HeaderValue) -> Option<IdempotencyKey> {
-        let name = &self.settings.header;
-        let line = HeaderMap::from_iter([(name.clone(), value.clone())]);
+    fn key(value: &HeaderValue) -> Option<IdempotencyKey> {
         // The rules for new keys may be stricter by now.
-        IdempotencyKey::read(&line, name, KeyRules::ANY).ok().flatten()
+        IdempotencyKey::from_written(value.as_bytes(), KeyRules::ANY).ok()
     }
 
     /// Asks the upstream about a key, or about its `reference`, and judges the answer.
@@ -235,7 +233,7 @@ impl ProbedRoute {
             caller: known.caller,
             scope: &self.settings.scope,
         };
-        let Some(key) = self.key(known.value) else {
+        let Some(key) = Self::key(known.value) else {
             return unasked("the stored key is malformed");
         };
         // The upstream may have stored the header as it is, or without its quotes.

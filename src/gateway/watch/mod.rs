@@ -234,7 +234,7 @@ impl Run {
         if check_signature(&subject.headers, &body, settings, threads).await.is_err() {
             return tally.count(&settings.route, |counts| counts.without_scope += 1);
         }
-        let received = (subject.query.as_deref(), &subject.headers, &body);
+        let received = ((&*subject.path, subject.query.as_deref()), &subject.headers, &body);
         let Some(key) = in_request(key, received, settings, threads).await.transpose() else {
             return;
         };

@@ -46,6 +46,7 @@ pub use self::{
     node::NodeScript,
     payments::{PaymentApi, json_answer, payments_found, unix_time},
     receipts::{Fault, ReceiptApi},
+    recipe::recipe_in,
     upstream::{Received, Refusing, Script, Step, Upstream, answer, chunked},
 };
 

@@ -6,21 +6,25 @@ const HEAD: &str = "listen: { address: '127.0.0.1:0' }
 admin: { address: '127.0.0.1:0' }
 ledger: { kind: embedded, embedded: { durability: memory } }";
 
+/// The recipe below this heading of a page, with `upstream` in place of the real API.
+pub fn recipe_in(page: &str, heading: &str, upstream: &Upstream) -> String {
+    let page = crate::in_repository(page);
+    let page = std::fs::read_to_string(page).unwrap();
+    let (_, section) = page.split_once(&format!("\n## {heading}\n")).unwrap();
+    let recipe = section.split("```").nth(1).unwrap().strip_prefix("yaml").unwrap();
+    assert_eq!(recipe.matches("://").count(), 1, "a test must not call a real API");
+    let (before, endpoint) = recipe.split_once("https://").unwrap();
+    let after = &endpoint[endpoint.find(['/', '"']).unwrap()..];
+    format!("{before}http://{}{after}", upstream.address)
+}
+
 // === impl Gateway ===
 
 impl Gateway {
     /// Runs the recipe below this heading, with `upstream` in place of the real API.
     pub async fn from_recipe(heading: &str, upstream: &Upstream) -> (Self, Home) {
-        let page = crate::in_repository("docs/recipes.md");
-        let page = std::fs::read_to_string(page).unwrap();
-        let (_, section) = page.split_once(&format!("\n## {heading}\n")).unwrap();
-        let recipe = section.split("```").nth(1).unwrap().strip_prefix("yaml").unwrap();
-        assert_eq!(recipe.matches("://").count(), 1, "a test must not call a real API");
-        let (before, endpoint) = recipe.split_once("https://").unwrap();
-        let after = &endpoint[endpoint.find(['/', '"']).unwrap()..];
-
         let home = Home::new();
-        let text = format!("{HEAD}{before}http://{}{after}", upstream.address);
+        let text = format!("{HEAD}{}", recipe_in("docs/recipes.md", heading, upstream));
         let gateway = home.start_with(&text).await;
 
         let checked = run(&["check", "--config", home.file().to_str().unwrap()]).await;

@@ -7,13 +7,15 @@ use std::{borrow::Cow, time::Duration};
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
 
-use super::{AttemptLimit, Forwarded, KeyForm, ResendMark, StoredKey, Timestamp};
+use super::{AttemptLimit, Forwarded, KeyForm, ReplacedKey, ResendMark, StoredKey, Timestamp};
 
 /// A part that can't be read counts as absent, which never lets a request run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Annex {
     /// Set if all attempts have carried the same receipt, or the same key under `retry.within`.
     pub resend: Option<ResendMark>,
+    /// Set with `forward_key: replace`.
+    pub replaced: Option<ReplacedKey>,
     /// Set if the route had `probe.release_after` at the first attempt.
     pub sighting: Option<Sighting>,
     /// The bytes of [`References`](super::References), stored like a key.
@@ -39,6 +41,7 @@ impl Annex {
             match &*name {
                 "receipt" => annex.resend = read_mark(&value, Forwarded::Receipt),
                 "resend" => annex.resend = read_key_mark(&value),
+                "uuid" => annex.replaced = ReplacedKey::read(&value),
                 "limit" => limit = read_limit(&value),
                 "unseen" => annex.sighting = Some(Sighting::Unseen(value.into())),
                 "seen" => annex.sighting = Some(Sighting::Seen),
@@ -72,6 +75,7 @@ impl Annex {
             });
             parts.extend(limit.map(|it| format!("limit={}-{}", it.max, it.unsent).into()));
         }
+        parts.extend(self.replaced.map(|it| format!("uuid={}.{}", it.uuid, it.attempts).into()));
         match &self.sighting {
             Some(Sighting::Unseen(source)) => {
                 let encoded = form_urlencoded::byte_serialize(source.as_bytes());
@@ -97,6 +101,7 @@ impl Annex {
     pub fn after(self, earlier: Self, resend: Option<ResendMark>) -> Self {
         Self {
             resend,
+            replaced: earlier.replaced.map(ReplacedKey::next),
             sighting: earlier.sighting,
             // An operator looks for the request that may have run.
             references: earlier.references.or(self.references),
@@ -104,7 +109,7 @@ impl Annex {
     }
 }
 
-/// A later release can add forms, such as one with a UUID that replaces the key. They count as no mark.
+/// A later release can add forms. They count as no mark.
 fn read_key_mark(text: &str) -> Option<ResendMark> {
     let (window, rest) = text.split_once('.')?;
     let (form, to) = rest.split_once('.')?;
@@ -144,17 +149,21 @@ mod tests {
         let limited = |forwarded| Annex { resend: mark(forwarded, limit), ..Annex::default() };
         let key = Forwarded::Key { to: "a.b x-key".into(), form: KeyForm::Quoted };
         let open = Annex {
+            replaced: None,
             resend: mark(Forwarded::Receipt, None),
             sighting: Some(Sighting::Unseen("/a&b".into())),
             references: Some(StoredKey::Plain([1, b'a', 1, b'7'].into())),
         };
         let references = Some(StoredKey::Sealed { salt: [0; 16], bytes: [255, 255].into() });
-        let sealed = Annex { resend: None, sighting: Some(Sighting::Seen), references };
+        let replaced = Some(ReplacedKey { uuid: uuid::Uuid::nil(), attempts: 2 });
+        let sealed =
+            Annex { resend: None, replaced: None, sighting: Some(Sighting::Seen), references };
         for (annex, text) in [
             (open, "receipt=1800000000000-3600000&unseen=%2Fa%26b&references=AWEBNw"),
             (sealed, "seen=1&sealed=AAAAAAAAAAAAAAAAAAAAAP__"),
             (limited(Forwarded::Receipt), "receipt=1800000000000-3600000&limit=5-2"),
             (limited(key), "resend=1800000000000-3600000.quoted.a.b+x-key&limit=5-2"),
+            (Annex { replaced, ..Annex::default() }, "uuid=00000000-0000-0000-0000-000000000000.2"),
             (Annex::default(), ""),
         ] {
             assert_eq!(annex.text(), text);

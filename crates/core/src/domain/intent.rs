@@ -5,8 +5,8 @@ use std::{sync::Arc, time::Duration};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Annex, AttemptId, Cause, ClientRequest, FencingToken, Fingerprint, Origin, Record, ResendMark,
-    StoredResponse, Timestamp,
+    Annex, AttemptId, Cause, ClientRequest, FencingToken, Fingerprint, Origin, Record, ReplacedKey,
+    ResendMark, StoredResponse, Timestamp,
 };
 
 /// How long a key is remembered.
@@ -63,6 +63,13 @@ impl Intent {
     #[doc(hidden)]
     pub fn limited_mark(&self) -> Option<ResendMark> {
         Annex::read_limited(self.request.as_ref()?.split().1)?.resend
+    }
+
+    /// Set with `forward_key: replace`. Quick on other routes.
+    #[doc(hidden)]
+    pub fn replaced_key(&self) -> Option<ReplacedKey> {
+        let text = self.request.as_ref()?.split().1;
+        text.contains("uuid=").then(|| Annex::read(text))?.replaced
     }
 
     /// Changes the mark, if its route limits resends.

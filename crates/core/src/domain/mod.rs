@@ -21,6 +21,7 @@ mod receipt;
 mod record;
 mod redirect;
 mod references;
+mod replaced_key;
 mod request_permit;
 mod resend;
 mod response;
@@ -52,13 +53,14 @@ pub use self::{
     jitter::jitter,
     key::{IdempotencyKey, KeyError, KeyFormat, KeyRules},
     key_id::{KeyId, NotKeyId},
-    key_source::{KeyCarrier, KeyPart, KeySource, KeySources, SourceError},
+    key_source::{KeyCarrier, KeyPart, KeySource, KeySources, PathValues, SourceError},
     peer::{Connection, Peer},
     probed::{ProbeResult, Probed},
     receipt::Receipt,
     record::Record,
     redirect::NextHop,
     references::{ReferenceRules, ReferenceSource, References},
+    replaced_key::ReplacedKey,
     request_permit::RequestPermit,
     resend::{AttemptLimit, Forwarded, KeyForm, NotResent, ResendMark},
     response::{BodyPlace, StoredBody, StoredResponse},

@@ -12,7 +12,7 @@ pub struct ReferenceRules(pub Vec<(Box<str>, ReferenceSource)>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReferenceSource {
-    /// The body or the query.
+    /// The path, the query or the body.
     Content(KeySource),
     Claim(Box<str>),
     Header(HeaderName),
@@ -142,7 +142,12 @@ mod tests {
             lines.iter().map(|(name, it)| (name.parse().unwrap(), it.parse().unwrap())).collect();
         let mut claims = ClaimValues::default();
         claims.add("sub", Some("shop-1"));
-        let request = KeyCarrier { query, headers: &headers, body: body.as_bytes() };
+        let request = KeyCarrier {
+            path: &crate::domain::PathValues::default(),
+            query,
+            headers: &headers,
+            body: body.as_bytes(),
+        };
         rules.read(request, &claims).get("it").map(str::to_owned)
     }
 

@@ -155,7 +155,7 @@ impl fmt::Display for NotResent {
         f.write_str(match self {
             Self::Unmarked => "an attempt ran while neither `receipts` nor `retry.within` was in effect",
             Self::ForwardedDifferently => {
-                "the route's upstream, `header` or `receipts` has changed since the first attempt"
+                "the route's upstream, `header`, `forward_key` or `receipts` has changed since the first attempt"
             }
             Self::NoEcho => "a server without the receipt middleware has run the request",
             Self::Suspended => "`receipts` is suspended until a reload",

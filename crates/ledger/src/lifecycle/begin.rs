@@ -75,6 +75,10 @@ pub fn mismatch(request: &Begin, state: KeyState, stored: &Fingerprint) -> Optio
 fn take_over(request: &Begin, earlier: Intent) -> KeyStatus {
     let own = ClientRequest::annex(request.client_request.as_deref());
     let mut stored = earlier.annex();
+    // The upstream would get another key than before.
+    if own.replaced.is_some() != stored.replaced.is_some() {
+        return KeyStatus::Closed(Begun::Unknown(earlier));
+    }
     let resend = match &own.resend {
         Some(mark) => match mark.follow(stored.resend.take(), earlier.attempt, earlier.cause) {
             Ok((next, _)) => Some(next),

@@ -1,6 +1,7 @@
 //! What decides which key a request has. Gateways that share a ledger must agree on it.
 
 pub mod index;
+mod order;
 mod paths;
 mod route;
 pub mod shared;
@@ -99,7 +100,7 @@ impl Agreement {
             })
         });
         let current = Self::with_scopes(secret, routes, |rules| &rules.scope);
-        Self { previous: previous.map(Box::new), ..current }
+        Self { previous: previous.map(|it| Box::new(it.before_moves(routes))), ..current }
     }
 
     fn with_scopes(
@@ -114,7 +115,7 @@ impl Agreement {
             methods: route.matching.methods.as_deref().map(names),
             keys: route.protection.map(|rules| Keys {
                 methods: names(&rules.methods),
-                header: rules.header.to_string(),
+                header: order::stored_header(rules),
                 key_from: rules.key_from.as_ref().map(KeySources::to_text),
                 scope: route::scope_of(scope(rules), rules.verifier.as_ref()),
                 scope_missing: if scope(rules).anonymous { "anonymous" } else { "reject" }.into(),
@@ -172,7 +173,11 @@ impl Agreement {
             let changes = by_name.get(&route.name).map(|it| keys.changes(it)).unwrap_or_default();
             let keyed = Matcher { methods: Some(methods(&keys.methods)), ..route.matching() };
             let heirs = heirs_of(&keyed, old, count, &new_index).into_iter();
-            let heirs = heirs.map(|index| (index, keys.changes_for_requests(&new.routes[index])));
+            let heirs = heirs.map(|index| {
+                let mut changes = keys.changes_for_requests(&new.routes[index]);
+                changes.extend(route.placeholder_change(&new.routes[index]));
+                (index, changes)
+            });
             let heirs: Vec<_> = heirs.filter(|(_, changes)| !changes.is_empty()).collect();
             if changes.is_empty() && heirs.is_empty() {
                 return None;

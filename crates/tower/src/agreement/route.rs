@@ -161,7 +161,7 @@ impl Keys {
         let other_ids = differ_beside(&[ISSUER], &self.scope, &now.scope);
         let issuer = (!other_ids && self.scope != now.scope).then(|| ISSUER_CHANGED.to_owned());
         let fields = [
-            ("header", self.header != now.header),
+            ("header", self.header_name() != now.header_name()),
             // Before, a request without the header had no key. But a webhook then ignores its header.
             (
                 "key.from",
@@ -173,6 +173,10 @@ impl Keys {
             ("scope_missing", self.scope_missing != now.scope_missing),
         ];
         let changed = fields.into_iter().filter(|(_, changed)| *changed);
-        changed.map(|(field, _)| format!("has another `{field}`")).chain(issuer).collect()
+        changed
+            .map(|(field, _)| format!("has another `{field}`"))
+            .chain(issuer)
+            .chain(self.client_key_change(now))
+            .collect()
     }
 }

@@ -125,6 +125,10 @@ impl KeyRules for SharedRules {
 /// The requests of the route in `conflict` to which `heir` gives another key, or none.
 fn disputes_at(heir: &RouteRules, conflict: &Conflict<'_>) -> Vec<Dispute> {
     let Conflict { route, keys, earlier, .. } = conflict;
+    // With the same `key.from`, an heir that compares the header refuses each other key by itself.
+    let compares = |own: &Keys| own.key_from == keys.key_from && !own.ignores_client_key();
+    let comparing = heir.keys.as_ref().is_some_and(compares).then(|| keys.comparing());
+    let keys = comparing.as_ref().unwrap_or(keys);
     let dispute = |methods, place| Dispute {
         requests: Matcher { methods: Some(methods), ..route.matching() },
         except: earlier.clone(),
@@ -138,7 +142,10 @@ fn disputes_at(heir: &RouteRules, conflict: &Conflict<'_>) -> Vec<Dispute> {
         KeyPlace::Header
     };
     let in_header = Keys { key_from: None, ..(*keys).clone() };
-    if !in_header.changes(heir).is_empty() {
+    // The header is no key that both sides share if one of them ignores it.
+    let is_ignored = heir.keys.iter().chain([keys]).any(Keys::ignores_client_key);
+    let common = if is_ignored { keys } else { &in_header };
+    if !common.changes(heir).is_empty() {
         return vec![dispute(methods(&keys.methods), anywhere)];
     }
     let mut disputes = vec![dispute(keys.methods_lost_at(heir), anywhere)];

@@ -14,7 +14,12 @@ use oncegate_core::domain::Timestamp;
 use oncegate_ledger::{Basis, Finding, Generation, KeyRules, Side};
 use serde::{Deserialize, Serialize};
 
-use super::{Agreement, ROLLING_RESTART, route::Keys, short_digest};
+use super::{
+    Agreement, ROLLING_RESTART,
+    order::{MOVES_TO, before_move},
+    route::Keys,
+    short_digest,
+};
 
 /// Attempts under inactive ids are noted at most this often. [`ROLLING_RESTART`] covers the rest.
 const PROLONG_INTERVAL: Duration = Duration::from_hours(1);
@@ -92,7 +97,7 @@ impl ActiveIds {
         if self.active.contains(&basis.current) {
             return Some(Side::Current);
         }
-        self.active.contains(basis.previous.as_ref()?).then_some(Side::Previous)
+        self.active.contains(before_move(basis.previous.as_ref()?)).then_some(Side::Previous)
     }
 }
 
@@ -117,7 +122,9 @@ impl Keys {
     /// Names all that turns a caller's key into an id. Routes that share their keys have the same name.
     fn basis(&self, sample: &str) -> String {
         let Self { namespace, scope, .. } = self;
-        short_digest(format!("{sample} {namespace} {scope}").as_bytes())
+        let from =
+            self.key_from.as_deref().filter(|_| self.ignores_client_key()).unwrap_or_default();
+        short_digest(format!("{sample} {namespace} {scope}{from}").as_bytes())
     }
 }
 
@@ -130,7 +137,12 @@ impl Agreement {
             |rules: &Self, at: usize| Some(rules.routes[at].keys.as_ref()?.basis(&rules.sample));
         let bases = self.routes.iter().enumerate().map(|(at, route)| {
             let current = name(self, at)?;
-            let previous = self.previous.as_ref().and_then(|rules| name(rules, at));
+            let previous = self.previous.as_ref().and_then(|rules| {
+                let moves =
+                    rules.routes[at].keys.as_ref()?.key_from != route.keys.as_ref()?.key_from;
+                name(rules, at)
+                    .map(|it| if moves { format!("{it}{MOVES_TO}{current}") } else { it })
+            });
             let previous = previous.filter(|previous| *previous != current);
             Some(Arc::new(Basis { route: route.name.clone(), current, previous }))
         });
@@ -196,7 +208,22 @@ impl Agreement {
                 basis.route
             ))
         });
-        conflicts.chain(of_webhooks).collect()
+        conflicts.chain(of_webhooks).chain(self.order_conflicts(&ids)).collect()
+    }
+
+    /// `client_key: ignore` renames the ids of a route, which would hide a switch under their old name.
+    fn order_conflicts(&self, ids: &ActiveIds) -> Vec<String> {
+        let conflicts = self.bases().into_iter().enumerate().filter_map(|(at, basis)| {
+            let basis = basis.filter(|it| !names(it).any(|name| ids.active.contains(name)))?;
+            self.routes[at].keys.as_ref().filter(|it| it.ignores_client_key())?;
+            let switch = [self].into_iter().chain(self.previous.as_deref()).find_map(|rules| {
+                let name = rules.routes[at].keys.as_ref()?.comparing().basis(&rules.sample);
+                ids.switches.get(&name)?.first()
+            })?;
+            let (route, wait) = (&basis.route, switch.wait());
+            Some(format!("route `{route}` changes its ids, so it can't add `client_key` {wait}"))
+        });
+        conflicts.collect()
     }
 
     /// A webhook with `key.from` ignores the key header, also under a previous scope that is no webhook's.
@@ -251,7 +278,7 @@ impl Agreement {
         let ids = ActiveIds::of(&stored);
         let wanted = self.bases().into_iter().zip(&self.routes).filter_map(|(basis, route)| {
             let basis = basis.filter(|basis| ids.side(basis) == Some(Side::Previous))?;
-            Some((basis.previous.clone()?, route.keys.as_ref()?))
+            Some((before_move(basis.previous.as_ref()?).to_owned(), route.keys.as_ref()?))
         });
         let wanted: HashMap<_, _> = wanted.collect();
         let is_done = wanted.is_empty() && stored.sample == self.sample;
@@ -266,13 +293,24 @@ impl Agreement {
         let former = stored.former.iter_mut().map(|it| &mut it.rules);
         for keys in stored.routes.iter_mut().chain(former).filter_map(|it| it.keys.as_mut()) {
             let inactive = keys.basis(&previous.sample);
-            if let Some(new) = wanted.get(&inactive) {
+            // A former route can be from before `client_key: ignore`.
+            let ignoring = keys.ignoring().basis(&previous.sample);
+            if let Some(new) = wanted.get(&inactive).or(wanted.get(&ignoring)) {
                 keys.scope.clone_from(&new.scope);
                 keys.scope_missing.clone_from(&new.scope_missing);
             }
             let active = keys.basis(&self.sample);
             if active != inactive && renamed.insert(inactive.clone(), active.clone()).is_none() {
                 switches.push(Switch { active, inactive, since: now, kept: keys.kept });
+            }
+        }
+        for (basis, route) in self.bases().iter().zip(&self.routes) {
+            if let Some(basis) = basis.as_ref().filter(|it| ids.side(it) == Some(Side::Previous))
+                && let Some(inactive) = basis.previous.clone().filter(|it| it.contains(MOVES_TO))
+            {
+                let mut all = stored.move_route(route)?.into_iter();
+                let kept = all.try_fold(Duration::ZERO, |longest, it| Some(longest.max(it?)));
+                switches.push(Switch { active: basis.current.clone(), inactive, since: now, kept });
             }
         }
         // This drops a switch that is taken back. That of a removed route stays.

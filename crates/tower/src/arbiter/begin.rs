@@ -122,8 +122,12 @@ fn client_request(call: &Call, annex: Option<&Annex>) -> Option<Arc<ClientReques
     let Some(annex) = annex else { return request.map(Arc::new) };
     if let (Some(StoredKey::Plain(bytes)), Some(secret)) = (&annex.references, &subject.secret) {
         let references = Some(StoredKey::new(bytes, id, Some(secret)));
-        let sealed =
-            Annex { references, resend: annex.resend.clone(), sighting: annex.sighting.clone() };
+        let sealed = Annex {
+            references,
+            replaced: annex.replaced,
+            resend: annex.resend.clone(),
+            sighting: annex.sighting.clone(),
+        };
         return ClientRequest::with_annex(request.as_ref(), &sealed);
     }
     ClientRequest::with_annex(request.as_ref(), annex)

@@ -146,8 +146,13 @@ impl Arbiter {
         }
         let attempt =
             Attempt { number: hold.attempt(), token: hold.token(), gate: hold.gate().clone() };
-        let attempt =
-            Granted { attempt, key: call.key, fingerprint: hold.fingerprint().clone(), deadline };
+        let attempt = Granted {
+            attempt,
+            key: call.key,
+            fingerprint: hold.fingerprint().clone(),
+            deadline,
+            replacement: hold.replacement(),
+        };
         let execution = if let Some(limit) = call.policy.settles_within {
             let until = self.0.clock.boot().after(limit);
             let mut execution = Box::pin(execute(attempt));

@@ -56,6 +56,7 @@ pub(crate) struct Granted {
     pub(crate) fingerprint: Fingerprint,
     /// Set if the route limits resends.
     pub(crate) deadline: Option<Box<ResendDeadline>>,
+    pub(crate) replacement: Option<Arc<oncegate_ledger::Replacement>>,
 }
 
 /// How an execution ended. `L` is the live answer for the client whose request ran.

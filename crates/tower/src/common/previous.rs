@@ -25,7 +25,7 @@ pub fn read_previous<'a>(
     let mut protected = Vec::new();
     for (rules, field, is_protected) in routes {
         let scope = scope::read_previous(&field, &rules.header, &rules.scope);
-        if scope.is_some() || !keeps_secret {
+        if scope.is_some() || !keeps_secret || rules.order.leaves_header {
             let scope = scope.unwrap_or_else(|| rules.scope.clone());
             rules.previous = Some(PreviousRules { scope, secret: secret.clone() });
         }

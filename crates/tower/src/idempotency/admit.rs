@@ -93,7 +93,7 @@ where
     let body = receive(body, Arc::clone(&buffered), shared, settings).await?;
     let threads = (caller, &shared.hashing);
     check_signature(&parts.headers, &body, settings, threads).await?;
-    let received = (parts.uri.query(), &parts.headers, &body);
+    let received = ((parts.uri.path(), parts.uri.query()), &parts.headers, &body);
     let Some(key) = key::in_request(key, received, settings, threads).await? else {
         if let Some(misspelled) = parts.extensions.remove::<Problem>() {
             return Err(misspelled);
@@ -124,6 +124,7 @@ where
         let header = parts.headers.get(&settings.header).cloned();
         header
             .filter(|_| !settings.ignores_key_header() && !settings.is_unverified())
+            .filter(|_| !settings.order.ignores_client_key)
             .or_else(|| key.to_header().try_into().ok())
     });
     // Only a request that runs needs a copy of the headers.

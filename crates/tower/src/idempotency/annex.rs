@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use oncegate_core::domain::{
-    Annex, ClaimValues, KeyCarrier, KeyForm, ReferenceRules, References, StoredKey, Subject,
+    Annex, ClaimValues, KeyCarrier, KeyForm, PathValues, ReferenceRules, References, ReplacedKey,
+    StoredKey, Subject,
 };
 
 use super::{Protection, Shared, fingerprint::MAX_JSON_AT_ONCE};
@@ -16,29 +17,40 @@ pub(super) async fn annex(
     shared: &Shared,
     settings: &Protection,
 ) -> Option<Arc<Annex>> {
-    let form = || KeyForm::of(call.subject.headers.get(&settings.header));
+    let replaced = settings.order.replaces_key.then(ReplacedKey::random);
+    let form = || match replaced {
+        Some(_) => KeyForm::Bare,
+        None => KeyForm::of(call.subject.headers.get(&settings.header)),
+    };
+    let path = || settings.order.path_values(&call.subject.path);
     let resend = settings.resend_mark(shared.arbiter.clock(), form);
     let references = match &settings.references {
         None => None,
         Some(rules) if call.subject.body.len() <= MAX_JSON_AT_ONCE => {
-            Some(read(rules, &call.subject, claims))
+            Some(read(rules, &path(), &call.subject, claims))
         }
         Some(rules) => {
             let (rules, subject, claims) =
                 (Arc::clone(rules), Arc::clone(&call.subject), claims.clone());
+            let path = path();
             // Boxed, so that the futures of all other requests stay small.
-            let reading = move || read(&rules, &subject, &claims);
+            let reading = move || read(&rules, &path, &subject, &claims);
             Box::pin(shared.hashing.run(call.permit.scope(), reading)).await
         }
     };
     let references =
         references.filter(|it| !it.0.is_empty()).map(|it| StoredKey::Plain(it.0.into()));
     let sighting = settings.probe_options.release.as_ref().map(|release| release.unseen());
-    let annex = Annex { resend, sighting, references };
+    let annex = Annex { resend, replaced, sighting, references };
     (annex != Annex::default()).then(|| Arc::new(annex))
 }
 
-fn read(rules: &ReferenceRules, subject: &Subject, claims: &ClaimValues) -> References {
+fn read(
+    rules: &ReferenceRules,
+    path: &PathValues,
+    subject: &Subject,
+    claims: &ClaimValues,
+) -> References {
     let query = subject.query.as_deref().unwrap_or_default();
-    rules.read(KeyCarrier { query, headers: &subject.headers, body: &subject.body }, claims)
+    rules.read(KeyCarrier { path, query, headers: &subject.headers, body: &subject.body }, claims)
 }

@@ -29,7 +29,8 @@ pub(super) fn answer<B>(
     echoed: HeaderMap,
     room: Arc<Share>,
 ) -> Response<ResponseBody<B>> {
-    let refuse = |problem: Problem| problem::refuse(&problem, settings.errors, request_id);
+    let refuse =
+        |problem: Problem| problem::refuse(&settings.worded(problem), settings.errors, request_id);
     match verdict {
         Verdict::Executed { mut live, record } => {
             request_id.set_if_missing(live.headers_mut());

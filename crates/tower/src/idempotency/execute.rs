@@ -11,6 +11,7 @@ use oncegate_core::{
     BoxError,
     domain::{NextHop, Receipt, StoredBody, StoredResponse, Subject},
 };
+use oncegate_ledger::Replacement;
 use tower::Service;
 
 use super::{
@@ -44,13 +45,14 @@ pub(super) struct Sent<'a> {
     pub(super) subject: &'a Subject,
     pub(super) attempt: &'a Attempt,
     pub(super) receipted: Option<Receipted<'a>>,
+    pub(super) replacement: Option<&'a Replacement>,
 }
 
 /// Calls `service`, which must be ready, and captures its answer up to `max_stored_body`.
 pub(super) async fn execute<S, ReqBody, ResBody>(
     service: &mut S,
     request: Request<ReqBody>,
-    Sent { subject, attempt, receipted }: Sent<'_>,
+    Sent { subject, attempt, receipted, replacement }: Sent<'_>,
     route: &KeyedRoute,
     Reserved { room, in_flight }: &Reserved,
 ) -> Execution<Live<ResBody>>
@@ -86,6 +88,15 @@ where
         Captured::Whole(body) => head.meaning(Ok(body)),
         Captured::Cut(overflow, ..) => head.meaning(Err(*overflow)),
     };
+    // Under `retry.within`, the upstream repeats what it has decided about the first attempt.
+    let is_declined = replacement.is_some_and(|replacement| {
+        settings.resend_limits.is_some()
+            && receipted.is_none()
+            && !is_unsent
+            && meaning == Meaning::Answered(Disposition::Release)
+            && matches!(&captured, Captured::Whole(body) if head.is_decline(body))
+            && replacement.decline()
+    });
     if let Some(receipted) = receipted {
         meaning = receipted.judge(&mut parts, is_echoed, meaning);
         // The API replays for the gateway. Its client has sent the request only once.
@@ -96,7 +107,7 @@ where
     // A release counts for no limit. A handler that fails may have called its provider before.
     let may_have_run = attempt.number > 1 || (is_echoed && parts.status.is_server_error());
     let is_counted = may_have_run && settings.resend_limits.is_some() && !is_unsent;
-    if is_counted && meaning == Meaning::Answered(Disposition::Release) {
+    if is_counted && !is_declined && meaning == Meaning::Answered(Disposition::Release) {
         meaning = Meaning::Answered(Disposition::Unknown);
     }
     headers::strip_response(&mut parts.headers, parts.status);

@@ -1,4 +1,4 @@
-//! Finds the key of a request: in its header, its query or its body.
+//! Finds the key of a request: in its header, its path, its query or its body.
 
 use bytes::Bytes;
 use http::HeaderMap;
@@ -11,8 +11,8 @@ use sha2::{Digest, Sha256};
 use super::{FairSemaphore, Protection, fingerprint::MAX_JSON_AT_ONCE};
 use crate::message::problem::{KnownOutcome, Problem};
 
-/// The query, the headers and the body of a request.
-type Received<'a> = (Option<&'a str>, &'a HeaderMap, &'a Bytes);
+/// The path and the query, the headers and the body of a request.
+type Received<'a> = ((&'a str, Option<&'a str>), &'a HeaderMap, &'a Bytes);
 
 /// Reads the header. Returns `None` if the key can still be elsewhere.
 pub fn in_header(
@@ -20,7 +20,8 @@ pub fn in_header(
     settings: &Protection,
 ) -> Result<Option<IdempotencyKey>, Problem> {
     // The signature comes first, and it needs the body.
-    if settings.webhook().is_some() { Ok(None) } else { read_header(headers, settings) }
+    let is_read_later = settings.webhook().is_some() || settings.order.ignores_client_key;
+    if is_read_later { Ok(None) } else { read_header(headers, settings) }
 }
 
 fn read_header(
@@ -90,7 +91,7 @@ async fn with_digest(
         None
     };
     let key = format!("{}/{}", id.as_str(), digest.unwrap_or_else(|| hex(body)));
-    let key = IdempotencyKey::from_text(&key, KeyRules::ANY);
+    let key = IdempotencyKey::from_content(&key, KeyRules::ANY);
     key.map(Some).map_err(|error| invalid(format!("With the digest of the body, {error}.")))
 }
 
@@ -123,6 +124,8 @@ async fn in_sources(
             settings.header
         ))),
         (None, None) if settings.required => Err(missing(headers, settings)),
+        // A request that names no order keeps the protection of its own key.
+        (None, None) if settings.order.ignores_client_key => read_header(headers, settings),
         (header, found) => Ok(header.or(found)),
     }
 }
@@ -130,17 +133,17 @@ async fn in_sources(
 /// Reads large bodies on other threads, like [`fingerprint`](super::fingerprint).
 async fn find(
     sources: &KeySources,
-    (query, headers, body): Received<'_>,
-    &Protection { key, required, .. }: &Protection,
+    ((path, query), headers, body): Received<'_>,
+    &Protection { key, required, ref order, .. }: &Protection,
     (scope, threads): (Option<Scope>, &FairSemaphore),
 ) -> Result<Option<IdempotencyKey>, SourceError> {
-    let query = query.unwrap_or_default();
+    let (path, query) = (order.path_values(path), query.unwrap_or_default());
     if body.len() > MAX_JSON_AT_ONCE {
-        let (sources, query) = (sources.clone(), query.to_owned());
+        let (sources, path, query) = (sources.clone(), path.clone(), query.to_owned());
         let (headers, body) = (headers.clone(), body.clone());
         let read = move || {
             sources.read(
-                KeyCarrier { query: &query, headers: &headers, body: &body },
+                KeyCarrier { path: &path, query: &query, headers: &headers, body: &body },
                 key,
                 required,
             )
@@ -149,7 +152,7 @@ async fn find(
             return found;
         }
     }
-    sources.read(KeyCarrier { query, headers, body }, key, required)
+    sources.read(KeyCarrier { path: &path, query, headers, body }, key, required)
 }
 
 fn invalid(detail: String) -> Problem {
@@ -159,7 +162,9 @@ fn invalid(detail: String) -> Problem {
 fn missing(headers: &HeaderMap, settings: &Protection) -> Problem {
     let header = &settings.header;
     let detail = match &settings.key_from {
-        Some(from) if settings.ignores_key_header() => format!("This route needs a key at {from}."),
+        Some(from) if settings.ignores_key_header() || settings.order.ignores_client_key => {
+            format!("This route needs a key at {from}.")
+        }
         Some(from) => format!("This route needs the header {header}, or a key at {from}."),
         None => format!("This route needs the header {header}."),
     };

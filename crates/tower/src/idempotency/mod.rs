@@ -35,6 +35,7 @@ mod in_use;
 mod key;
 mod keyed_route;
 mod layer;
+mod order;
 mod previous;
 mod receipts;
 mod receive;
@@ -58,6 +59,7 @@ pub use self::{
     fingerprint::fingerprint,
     key::{in_header, in_request},
     layer::IdempotencyLayer,
+    order::OrderRules,
     response_rules::Meaning,
     section::protection::{OpensGate, PreviousRules, Protection},
     service::{Idempotency, ResponseFuture},

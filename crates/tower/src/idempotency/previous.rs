@@ -1,8 +1,8 @@
-//! Gives a request its second id while a scope or `key_secret` changes.
+//! Gives a request its second id while a scope, `key_secret` or the place of the key changes.
 
 use std::sync::Arc;
 
-use oncegate_core::domain::{KeyId, Scope, Subject};
+use oncegate_core::domain::{IdempotencyKey, KeyId, KeyRules, Scope, Subject};
 
 use super::{Protection, Shared, fingerprint::fingerprint};
 use crate::arbiter::{Call, Ids, PreviousCall};
@@ -18,6 +18,15 @@ pub(super) async fn ids(
     let (Some(rules), Some(scope)) = (&settings.previous, scope) else {
         return Ids { basis, ..Ids::default() };
     };
+    let mut call = call.clone();
+    if settings.order.leaves_header {
+        let (headers, name) = (&call.subject.headers, &settings.header);
+        let Ok(Some(key)) = IdempotencyKey::read(headers, name, KeyRules::ANY) else {
+            return Ids { basis, ..Ids::default() };
+        };
+        call.idempotency_key = key;
+        call.stored_key = headers.get(name).filter(|_| settings.store_key).cloned();
+    }
     let key =
         KeyId::new(rules.secret.as_deref(), &settings.namespace, &scope, &call.idempotency_key);
     let (mut subject, mut own) = (Arc::clone(&call.subject), call.fingerprint.clone());
@@ -25,6 +34,6 @@ pub(super) async fn ids(
         subject = Arc::new(Subject { secret: rules.secret.clone(), ..Subject::clone(&subject) });
         own = fingerprint(&subject, &settings.recipe, call.permit.scope(), &shared.hashing).await;
     }
-    let call = Call { key, subject, fingerprint: own, ..call.clone() };
+    let call = Call { key, subject, fingerprint: own, ..call };
     Ids { basis, previous: Some(PreviousCall::new(call)), annex: None }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use oncegate_core::domain::{
-    AttemptLimit, Clock, Forwarded, KeyForm, NotResent, ResendMark, Timestamp,
+    Annex, AttemptLimit, Clock, Forwarded, KeyForm, NotResent, ResendMark, Timestamp,
 };
 use oncegate_ledger::{Entry, KeyState};
 
@@ -23,7 +23,10 @@ impl Protection {
         clock: &Clock,
     ) -> Option<Result<Timestamp, NotResent>> {
         (self.resends() && entry.state == KeyState::Unknown).then(|| {
-            let stored = entry.annex().resend;
+            let Annex { resend: stored, replaced, .. } = entry.annex();
+            if replaced.is_some() != self.order.replaces_key {
+                return Err(NotResent::ForwardedDifferently);
+            }
             // Assumes that the client writes its key as before.
             let form = || match stored.as_ref().map(|mark| &mark.forwarded) {
                 Some(Forwarded::Key { form, .. }) => *form,

@@ -3,7 +3,7 @@
 use std::cell::LazyCell;
 
 use http::{HeaderMap, HeaderName, StatusCode};
-use oncegate_core::domain::{Json, StatusRange};
+use oncegate_core::domain::{Json, StatusRange, is_turned_away};
 
 use super::in_use::{self, can_say_in_use, says_in_use};
 use crate::{
@@ -102,6 +102,16 @@ impl ResponseHead<'_> {
         } else {
             Meaning::Answered(disposition)
         }
+    }
+
+    /// Whether a response that releases is the result of the payment. A rate limit or a validation
+    /// can refuse a request before its key is looked up, and says nothing about an earlier one.
+    pub(super) fn is_decline(&self, body: &[u8]) -> bool {
+        let status = self.status;
+        let is_named = || self.apply_rules(Some(body)).1.is_some_and(|rule| !rule.body.is_empty());
+        status.is_success()
+            || status == StatusCode::PAYMENT_REQUIRED
+            || status.is_client_error() && !is_turned_away(status) && is_named()
     }
 
     /// Also returns the rule that fits.

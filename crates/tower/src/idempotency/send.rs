@@ -38,7 +38,7 @@ pub(super) fn delivery(settings: &Protection) -> Option<Arc<Delivery>> {
 pub(super) async fn send<S, ReqBody, ResBody>(
     mut service: S,
     (parts, subject): (Parts, &Subject),
-    Granted { mut attempt, key, fingerprint, deadline }: Granted,
+    Granted { mut attempt, key, fingerprint, deadline, replacement }: Granted,
     route: &KeyedRoute,
     reserved: Reserved,
 ) -> Execution<Live<ResBody>>
@@ -69,11 +69,16 @@ where
             attempt.gate = deadline.guard(&attempt.gate);
         }
         let mut request = request::<ReqBody>(parts, subject, &attempt, settings);
+        let replacement = replacement.as_deref();
+        if let Some(replacement) = replacement {
+            let uuid = replacement.uuid.to_string().try_into().expect("a UUID is a valid value");
+            request.headers_mut().insert(&settings.header, uuid);
+        }
         let receipted = receipt.as_ref().map(|(guarantee, receipt)| {
             request.headers_mut().insert(Receipt::HEADER, receipt.clone());
             Receipted { receipt, guarantee, is_retry: attempt.number > 1, is_resend: sends > 0 }
         });
-        let sent = Sent { subject, attempt: &attempt, receipted };
+        let sent = Sent { subject, attempt: &attempt, receipted, replacement };
         match execute(&mut service, request, sent, route, &reserved).await {
             Execution::Interrupted => {}
             // The first send may have run.

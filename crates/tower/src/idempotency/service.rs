@@ -95,6 +95,7 @@ impl<S> Idempotency<S> {
         own.namespace == other.namespace
             && own.header == other.header
             && own.key_from == other.key_from
+            && own.order.ignores_client_key == other.order.ignores_client_key
             && own.scope.parts() == other.scope.parts()
             && own.verifier == other.verifier
     }
@@ -194,7 +195,8 @@ where
             }
             Err(problem) => {
                 let errors = self.route.settings.errors;
-                let answer = refuse(&problem, errors, &RequestId::of(request.extensions()));
+                let answer =
+                    refuse(&settings.worded(problem), errors, &RequestId::of(request.extensions()));
                 Kind::Refused(Box::pin(std::future::ready(answer)))
             }
         };
@@ -219,8 +221,13 @@ impl<S> Idempotency<S> {
         let Self { mut inner, route } = self;
         let KeyedRoute { shared, settings, .. } = &*route;
         let request_id = RequestId::of(request.extensions());
-        let refused =
-            |problem: &_| Handled::Answered(refuse(problem, settings.errors, &request_id));
+        let refused = |problem: &Problem| {
+            Handled::Answered(refuse(
+                &settings.worded(problem.clone()),
+                settings.errors,
+                &request_id,
+            ))
+        };
         let access = request.extensions().get::<KeyedAccess>().cloned();
         let request = KeyedRequest { request, key, id: &request_id };
         let Admitted { call, ids, mut parts, room } = match admit::admit(request, &route).await {

@@ -4,21 +4,27 @@ use std::{sync::Arc, time::Duration};
 
 use http::{HeaderMap, HeaderName, StatusCode, header::RETRY_AFTER};
 use oncegate_core::{
-    domain::{BodyMode, CallerRule, Clock, KeyFormat, KeyRules, Recipe, Retention, Secret},
+    domain::{
+        BodyMode, CallerRule, Clock, KeyFormat, KeyRules, KeySource, KeySources, Recipe, Retention,
+        Secret,
+    },
     telemetry::{KeyNaming, trace::Tracer},
 };
 use oncegate_ledger::{Ledger, Takeover};
 use uuid::Uuid;
 
 use super::{
-    FairSemaphore,
+    FairSemaphore, OrderRules,
     response_rules::ResponseHead,
     section::protection::{OpensGate, Protection, USUAL_METHODS},
 };
 use crate::{
     arbiter::{self, Arbiter, Inquiry, Policy, Quota, Responses, StoredLimits},
     call::Guarantee,
-    message::{ErrorFormat, problem::IDEMPOTENCY_KEY},
+    message::{
+        ErrorFormat,
+        problem::{IDEMPOTENCY_KEY, Problem},
+    },
     probe,
     watch::Tally,
     webhook::{Scheme, Webhook},
@@ -95,6 +101,7 @@ impl Protection {
             header: IDEMPOTENCY_KEY,
             verifier: None,
             key_from: None,
+            order: OrderRules::default(),
             required: true,
             key: KeyRules { max_length: 255, format: KeyFormat::Any },
             recipe: Arc::new(Recipe::new(BodyMode::Raw, Vec::new(), true)),
@@ -160,6 +167,17 @@ impl Protection {
     /// Whether only `key_from` counts. Anybody could add a header to a signed delivery.
     pub(crate) fn ignores_key_header(&self) -> bool {
         self.webhook().is_some() && self.key_from.is_some()
+    }
+
+    /// Whether the keys are orders, so that a client can't choose a new one.
+    pub fn has_order_keys(&self) -> bool {
+        let mut parts = self.key_from.iter().flat_map(KeySources::needed);
+        self.order.ignores_client_key || parts.any(|it| matches!(it, KeySource::Path(_)))
+    }
+
+    /// Gives a problem the advice that fits this route.
+    pub(super) fn worded(&self, problem: Problem) -> Problem {
+        if self.has_order_keys() { problem.about_order() } else { problem }
     }
 
     /// Whether nothing proves who sent an event. The digest of its body is then a part of its key.

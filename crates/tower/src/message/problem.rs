@@ -36,10 +36,15 @@ pub struct Problem {
     challenge: Option<Box<HeaderValue>>,
     /// Replaces that of the code, for clients whose protocol asks for another.
     status: Option<StatusCode>,
+    /// Whether the key is an order, so that advice about new keys doesn't apply.
+    is_about_order: bool,
 }
 
 /// The header that carries a key unless a route names another one.
 pub const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+
+pub(super) const REUSE_ADVICE: &str =
+    " Send the original request again, or use a new key for a new operation.";
 
 const GATEWAY: HeaderValue = HeaderValue::from_static("gateway");
 const NO_STORE: HeaderValue = HeaderValue::from_static("no-store");
@@ -77,6 +82,7 @@ impl Problem {
             extra_code: (exact != code.into()).then_some(exact),
             challenge: None,
             status: None,
+            is_about_order: false,
             known: Some(known),
             detail: detail.into(),
             may_have_key: true,
@@ -101,6 +107,19 @@ impl Problem {
     #[must_use]
     pub(super) fn settling(self, can_settle: bool) -> Self {
         Self { can_settle, ..self }
+    }
+
+    /// Never says that the order is paid: a stored response can be a decline.
+    #[must_use]
+    pub(crate) fn about_order(mut self) -> Self {
+        if matches!(
+            self.code,
+            Code::KeyReused | Code::InProgress | Code::OutcomeUnknown | Code::NotReplayable
+        ) {
+            let detail = self.detail.trim_end_matches(REUSE_ADVICE);
+            self.detail = format!("This order has an earlier request. {detail}").into();
+        }
+        Self { is_about_order: true, may_have_key: true, ..self }
     }
 
     /// Whether a retry with the same key can get an answer without a person's help.
@@ -196,6 +215,10 @@ impl Problem {
             return Cow::Borrowed(&self.detail);
         };
         let advice = match (known, self.retry_same_key()) {
+            (_, true) if self.is_about_order => "Send the same request again.",
+            (_, false) if self.is_about_order => {
+                "Look the order up before you pay it in another way."
+            }
             (KnownOutcome::NotSent, true) => "Send it again with the same key.",
             // The client must change this request. It may be the first with its key.
             (KnownOutcome::NotSent, false) => {

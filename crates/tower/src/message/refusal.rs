@@ -3,7 +3,7 @@
 use oncegate_core::domain::{Code, Part, Record};
 use oncegate_ledger::KeyState;
 
-use super::problem::{KnownOutcome, Problem};
+use super::problem::{KnownOutcome, Problem, REUSE_ADVICE};
 use crate::arbiter::{NotSent, Refusal, Unanswered};
 
 impl From<Refusal> for Problem {
@@ -74,10 +74,7 @@ fn key_reused(state: KeyState, differs: Option<Part>) -> Problem {
         Some(Part::Headers) => "request with other headers".to_owned(),
         Some(part) => format!("request with another {}", part.as_str()),
     };
-    let detail = format!(
-        "This key was first used for a {request}. Send the original request again, or use a new key \
-         for a new operation."
-    );
+    let detail = format!("This key was first used for a {request}.{REUSE_ADVICE}");
     Problem::new(Code::KeyReused, KnownOutcome::from(state), detail)
 }
 

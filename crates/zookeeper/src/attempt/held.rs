@@ -329,6 +329,10 @@ impl Held for HeldKey {
         Some(self.lock.for_log())
     }
 
+    fn rule_out_earlier_attempts(&mut self) {
+        self.intent.may_have_run = false;
+    }
+
     fn lost(&self) -> BoxFuture<'static, ()> {
         Box::pin(self.lock.guard.lost())
     }

@@ -98,6 +98,27 @@ impl IdempotencyKey {
         Self::checked(ascii(text.as_bytes())?.into(), rules)
     }
 
+    /// Takes a key from the path, the query or the body. It may be any text without control characters.
+    #[doc(hidden)]
+    pub fn from_content(text: &str, rules: KeyRules) -> Result<Self, KeyError> {
+        match text.find(char::is_control) {
+            Some(at) => Err(KeyError::Control { at }),
+            None => Self::checked(text.into(), rules),
+        }
+    }
+
+    /// Reads a key as [`to_header`](Self::to_header) writes it, also outside ASCII.
+    #[doc(hidden)]
+    pub fn from_written(line: &[u8], rules: KeyRules) -> Result<Self, KeyError> {
+        let Some(text) = str::from_utf8(trim(line)).ok().filter(|it| !it.is_ascii()) else {
+            return Self::parse(line, rules);
+        };
+        let Some(quoted) = text.strip_prefix('"') else { return Self::from_content(text, rules) };
+        let pieces = quoted.strip_suffix('"').ok_or(KeyError::Unterminated)?.split(r"\\");
+        let pieces: Vec<_> = pieces.map(|it| it.replace("\\\"", "\"")).collect();
+        Self::from_content(&pieces.join("\\"), rules)
+    }
+
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -23,8 +23,7 @@ pub(super) fn value(text: &[u8], wanted: &str) -> Result<Option<String>, SourceE
             return Err(SourceError::Alike);
         }
     }
-    // Nothing is lost here, because a key outside ASCII is refused.
-    Ok(found.map(|value| String::from_utf8_lossy(&value).into_owned()))
+    found.map(|value| String::from_utf8(value.into()).map_err(|_| SourceError::NotUtf8)).transpose()
 }
 
 /// Only those fields of `text` that can matter to [`value`] for one of the `wanted` names. `None` if

@@ -1,9 +1,10 @@
-//! Reads a key from the query or the body, if every server finds the same one there.
+//! Reads a key from the path, the query or the body, if every server finds the same one there.
 //!
 //! If the API took another key from a request, the gateway would not recognise its retry.
 
 mod content;
 mod fields;
+mod path;
 #[cfg(test)]
 mod tests;
 mod values;
@@ -13,6 +14,7 @@ use std::{fmt, sync::Arc};
 use http::HeaderMap;
 
 use self::content::Content;
+pub use self::path::PathValues;
 pub(super) use self::values::Values;
 use super::{
     fingerprint::{Document, Found, MemberError, is_json_pointer},
@@ -39,11 +41,14 @@ pub enum KeySource {
     Query(Box<str>),
     /// The decoded name of a field in a URL-encoded body.
     Form(Box<str>),
+    /// The name of a placeholder in the route's paths.
+    Path(Box<str>),
 }
 
 /// What a key is read from.
 #[derive(Clone, Copy)]
 pub struct KeyCarrier<'a> {
+    pub path: &'a PathValues,
     pub query: &'a str,
     pub headers: &'a HeaderMap,
     pub body: &'a [u8],
@@ -78,6 +83,10 @@ pub enum SourceError {
     Elsewhere(&'static str),
     #[error("one of its parts is missing")]
     Incomplete,
+    #[error("it is not UTF-8")]
+    NotUtf8,
+    #[error("it has {0}, which servers read differently")]
+    Ambiguous(&'static str),
 }
 
 // === impl KeySources ===
@@ -154,9 +163,10 @@ impl KeySources {
                     return Err(SourceError::Elsewhere("query"));
                 }
                 KeySource::Form(name) => fields::value(content.form()?, name)?,
+                KeySource::Path(name) => Some(request.path.get(name)?.to_owned()),
             };
             let value = value.filter(|text| !is_optional || !text.is_empty());
-            keys.push(value.map(|text| IdempotencyKey::from_text(&text, rules)).transpose()?);
+            keys.push(value.map(|text| IdempotencyKey::from_content(&text, rules)).transpose()?);
         }
         let found =
             self.0.iter().zip(&keys).filter(|(part, key)| !part.is_optional && key.is_some());
@@ -177,6 +187,7 @@ impl fmt::Display for KeySources {
                 KeySource::Json(pointer) => write!(f, "{and}{pointer} in the body")?,
                 KeySource::Query(name) => write!(f, "{and}{name} in the query")?,
                 KeySource::Form(name) => write!(f, "{and}{name} in the form")?,
+                KeySource::Path(name) => write!(f, "{and}{name} in the path")?,
             }
         }
         Ok(())
@@ -188,7 +199,7 @@ fn join(parts: &[Option<IdempotencyKey>]) -> Result<IdempotencyKey, KeyError> {
     let escaped = |part: &IdempotencyKey| part.as_str().replace('%', "%25").replace('/', "%2F");
     let parts: Vec<_> =
         parts.iter().map(|it| it.as_ref().map(escaped).unwrap_or_default()).collect();
-    IdempotencyKey::from_text(&parts.join("/"), KeyRules::ANY)
+    IdempotencyKey::from_content(&parts.join("/"), KeyRules::ANY)
 }
 
 fn in_json(
@@ -275,6 +286,7 @@ impl KeySource {
         match kind {
             "query" if is_name => Some(Self::Query(name.into())),
             "form" if is_name => Some(Self::Form(name.into())),
+            "path" if is_name => Some(Self::Path(name.into())),
             _ => None,
         }
     }
@@ -283,7 +295,7 @@ impl KeySource {
     pub fn excludes(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Json(_), Self::Form(_)) | (Self::Form(_), Self::Json(_)) => true,
-            (Self::Json(_), _) | (_, Self::Json(_)) => false,
+            (Self::Json(_) | Self::Path(_), _) | (_, Self::Json(_) | Self::Path(_)) => false,
             (Self::Query(own) | Self::Form(own), Self::Query(other) | Self::Form(other)) => {
                 fields::is_alike(own.as_bytes(), other)
             }
@@ -298,6 +310,7 @@ impl fmt::Display for KeySource {
             Self::Json(pointer) => f.write_str(pointer),
             Self::Query(name) => write!(f, "query:{name}"),
             Self::Form(name) => write!(f, "form:{name}"),
+            Self::Path(name) => write!(f, "path:{name}"),
         }
     }
 }

@@ -16,7 +16,12 @@ fn read(from: &[&str], query: &str, content_type: &str, body: &str) -> Read {
     let sources = KeySources::new(from.iter().map(|it| KeyPart::parse(it).unwrap()).collect());
     let headers =
         HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_str(content_type).unwrap())]);
-    let request = KeyCarrier { query, headers: &headers, body: body.as_bytes() };
+    let request = KeyCarrier {
+        path: &PathValues::default(),
+        query,
+        headers: &headers,
+        body: body.as_bytes(),
+    };
     Ok(sources.read(request, KeyRules::ANY, false)?.map(|key| key.as_str().to_owned()))
 }
 
@@ -56,7 +61,7 @@ fn a_field_that_servers_read_differently_is_refused() {
         ("txn_id=%zz", SourceError::Escape),
         ("%u0074xn_id=a", SourceError::Escape),
         ("txn_id", KeyError::Empty.into()),
-        ("txn_id=%ff", KeyError::NotAscii { at: 0 }.into()),
+        ("txn_id=%ff", SourceError::NotUtf8),
     ] {
         assert_eq!(field("txn_id", text), Err(error), "{text}");
     }

@@ -2,10 +2,11 @@
 
 use std::borrow::Cow;
 
-use super::{KeyCarrier, KeySource, content::Content, fields};
+use super::{KeyCarrier, KeySource, PathValues, content::Content, fields};
 
 /// Parses the body at most once.
 pub(in crate::domain) struct Values<'a> {
+    path: &'a PathValues,
     query: &'a str,
     /// What each pointer leads to.
     members: Vec<(&'a str, Option<&'a str>)>,
@@ -25,23 +26,19 @@ impl<'a> Values<'a> {
             match source {
                 KeySource::Json(pointer) => pointers.push(&**pointer),
                 KeySource::Form(name) => names.push(&**name),
-                KeySource::Query(_) => {}
+                KeySource::Query(_) | KeySource::Path(_) => {}
             }
         }
         let content = Content::of(request);
         let found = pointers.first().and_then(|_| Some(content.json().ok()?.find_all(&pointers)));
         let members = pointers.into_iter().zip(found.unwrap_or_default()).collect();
         let form = names.first().and_then(|_| fields::relevant(content.form().ok()?, &names));
-        Self { query: request.query, members, form }
+        Self { path: request.path, query: request.query, members, form }
     }
 
     /// `None` unless there is exactly one scalar. A number keeps its spelling.
     pub(in crate::domain) fn get(&self, source: &KeySource) -> Option<Cow<'a, str>> {
-        let field = |text, name| {
-            let value = fields::value(text, name).ok()??;
-            // It replaces bytes that are not UTF-8, so the API may have read another value.
-            (!value.contains(char::REPLACEMENT_CHARACTER)).then_some(Cow::Owned(value))
-        };
+        let field = |text, name| fields::value(text, name).ok()?.map(Cow::Owned);
         match source {
             KeySource::Json(pointer) => {
                 let json = self.members.iter().find(|(own, _)| **own == **pointer)?.1?;
@@ -53,6 +50,7 @@ impl<'a> Values<'a> {
             }
             KeySource::Query(name) => field(self.query.as_bytes(), name),
             KeySource::Form(name) => field(self.form.as_deref()?, name),
+            KeySource::Path(name) => self.path.get(name).ok().map(Cow::Borrowed),
         }
     }
 }

@@ -56,6 +56,7 @@ names! {
     MethodLiteral           "method-literal"          "A method such as `purge` or `*` is compared literally."
     NamespaceMissing        "namespace-missing"       "The name of a route is a part of its keys."
     NamespaceShared         "namespace-shared"        "Two routes with one namespace find keys or callers in other headers."
+    OrderScope              "order-scope"             "An order can be paid again with another token or cookie."
     PathPattern             "path-pattern"            "A `path_prefix`, or the fixed text of a `path`, looks like a pattern, such as `/[id]`, but is compared literally."
     PgSslMode               "pgsslmode"               "The variable `PGSSLMODE` asks for more than the file, and has no effect."
     PlainReference          "plain-reference"         "A value has `$NAME` without braces."

@@ -8,16 +8,22 @@ use oncegate_core::{
 use super::probe;
 
 const KEY_SOURCE: Shape = Shape::Text(Text {
-    pattern: r"(optional:)?((/([^~]|~[01])*)+|(query|form):[^\s%&+;=#]{1,128})",
-    form: "write a JSON pointer like `/idempotency_key`, `query:NAME` or `form:NAME`",
+    pattern: r"(optional:)?((/([^~]|~[01])*)+|(path|query|form):[^\s%&+;=#]{1,128})",
+    form: "write a JSON pointer like `/idempotency_key`, `path:NAME`, `query:NAME` or `form:NAME`",
 });
 
 pub(super) const KEY: &[Field] = &[
     Field::optional(
         "from",
         Shape::AnyOf(&[KEY_SOURCE, Shape::Filled(&KEY_SOURCE)]),
-        "Where the key is, for clients that send no header: a JSON pointer into the body, `query:NAME` or `form:NAME`. A list of up to 8 makes one key of all its parts. A request may lack a part that begins with `optional:`. It can also have the header, if both are equal.",
+        "Where the key is, besides the header: a JSON pointer into the body, `path:NAME` for a placeholder of `match.path`, `query:NAME` or `form:NAME`. A list of up to 8 makes one key of all its parts. A request may lack a part that begins with `optional:`.",
     ),
+    Field::optional(
+        "client_key",
+        Shape::OneOf(&["compare", "ignore"]),
+        "What to do if a request also has the header. `compare`, the default, answers 400 if the keys differ. `ignore` lets `from` win, so that an order is paid once whatever key its client sends.",
+    )
+    .extra(),
     Field::default(
         "max_length",
         "255",
@@ -74,7 +80,11 @@ pub(super) fn read_place(rules: &Value<'_>) -> Option<Option<KeySources>> {
             "name one part, or write `store_key: true` in place of `probe`",
         )
     } else if rules.word("forward_key", &[("pass", false), ("strip", true)]) == Some(true) {
-        let place = if matches!(parts[0].source, KeySource::Query(_)) { "query" } else { "body" };
+        let place = match parts[0].source {
+            KeySource::Path(_) => "path",
+            KeySource::Query(_) => "query",
+            KeySource::Json(_) | KeySource::Form(_) => "body",
+        };
         (
             format!("is a part of the {place}, which `forward_key: strip` can't change"),
             "write `forward_key: pass`",
@@ -90,11 +100,12 @@ fn read_source(source: &Value<'_>) -> Option<KeyPart> {
     let text = source.text()?;
     KeyPart::parse(text).or_else(|| {
         let text = text.strip_prefix(ScopePart::OPTIONAL).unwrap_or(text);
-        if text.starts_with("query:") || text.starts_with("form:") {
+        if ["path:", "query:", "form:"].iter().any(|kind| text.starts_with(kind)) {
             let right = "write up to 128 ASCII characters, without spaces and `%&+;=#`";
             source.is_not("does not name a field", right)
         } else {
-            let right = "write one like `/idempotency_key`, or `query:NAME` or `form:NAME`";
+            let right =
+                "write one like `/idempotency_key`, or `path:NAME`, `query:NAME` or `form:NAME`";
             source.is_not("is not a JSON pointer", right)
         }
     })

@@ -4,6 +4,7 @@ pub(crate) mod cookies;
 mod fingerprint;
 pub mod headers;
 mod key;
+mod order;
 pub mod policy;
 mod probe;
 mod probe_fields;

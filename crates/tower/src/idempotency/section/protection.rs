@@ -18,6 +18,7 @@ use super::{
     fingerprint::{self, FINGERPRINT},
     headers::{read_dropped, read_for_keys, read_own},
     key::{self, KEY},
+    order,
     policy::{self, IN_PROGRESS, RETENTION, UNKNOWN_OUTCOME},
     probe::{read as read_probe, read_options},
     probe_fields::PROBE,
@@ -31,7 +32,7 @@ use super::{
 use crate::{
     arbiter::{Disposition, Policy},
     call::Guarantee,
-    idempotency::{ResponseRule, RouteVerifier},
+    idempotency::{OrderRules, ResponseRule, RouteVerifier},
     message::ErrorFormat,
     probe,
 };
@@ -100,6 +101,11 @@ section! {
         ) => key::read(rules),
         /// Where else requests have the key. They need no header then.
         pub key_from: Option<KeySources> => key::read_place(rules),
+        pub order: OrderRules = Field::optional(
+            "previous_key",
+            Shape::OneOf(&["header"]),
+            "Moves a running route from the header to `key.from` with `client_key: ignore`. Retries still find the keys that were stored by their header.",
+        ).extra() => Some(order::read(rules, route.matching, first.is_webhook)),
         pub recipe: Arc<Recipe> = Field::default(
             "fingerprint",
             "{}",
@@ -161,7 +167,7 @@ section! {
         pub references: Option<Arc<ReferenceRules>> = Field::optional(
             "references",
             Shape::Map(&REFERENCE_NAME, &REFERENCE_SOURCE),
-            "Up to 8 named values that show operators which payment a key is. Each comes from a JSON pointer, `query:NAME`, `form:NAME`, `claim:NAME` or `header:NAME`, and has up to 128 bytes. With `key_secret`, they are encrypted. First upgrade all gateways.",
+            "Up to 8 named values that show operators which payment a key is. Each comes from a JSON pointer, `path:NAME`, `query:NAME`, `form:NAME`, `claim:NAME` or `header:NAME`, and has up to 128 bytes. With `key_secret`, they are encrypted. First upgrade all gateways.",
         ).extra() => first.references.clone(),
         /// Set if the handler fails without the whole body, which then waits for `100 Continue`.
         pub expect_continue: Option<Guarantee> = Field::optional(
@@ -187,9 +193,9 @@ section! {
         pub forward_key: bool = Field::default(
             "forward_key",
             "pass",
-            Shape::OneOf(&["pass", "strip"]),
-            "`pass` forwards the key to the upstream, `strip` does not.",
-        ) => rules.word("forward_key", &[("pass", true), ("strip", false)]),
+            Shape::OneOf(&["pass", "strip", "replace"]),
+            "`pass` forwards the key to the upstream, `strip` does not. `replace` sends a UUID in its header, which stays the same until the key is freed. Upgrade all gateways before you use that.",
+        ) => rules.word("forward_key", &[("pass", true), ("strip", false), ("replace", true)]),
         /// Set to `true` on replayed answers.
         pub replay_header: HeaderName = Field::default(
             "replay_header",

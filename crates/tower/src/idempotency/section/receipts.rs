@@ -34,28 +34,32 @@ pub(super) fn check(rules: &Value<'_>, is_webhook: bool) {
         let wrong = "with `receipts`, the API would have to keep each receipt for ever";
         field.error(wrong, "write a time like `7d`, and keep receipts longer than that");
     }
-    check_responses(rules);
+    each_response(rules, check_rule);
 }
 
-fn check_responses(rules: &Value<'_>) {
+/// Whether a rule applies to a status.
+pub(super) type Applies<'a> = &'a dyn Fn(StatusCode) -> bool;
+
+/// Visits the word of each item of `responses` and `response_rules`.
+pub(super) fn each_response(rules: &Value<'_>, visit: impl Fn(&Value<'_>, Applies<'_>)) {
     let table = rules.get("responses").map(|table| table.entries()).unwrap_or_default();
     let exact: Vec<_> = table.iter().filter_map(|(status, _)| StatusRange::read(status)).collect();
     for (status, then) in &table {
         let Some(range) = StatusRange::read(status) else { continue };
         // A status comes before its class.
         let is_own = |it| range == StatusRange::One(it) || !exact.contains(&StatusRange::One(it));
-        check_rule(then, |status| range.contains(status) && is_own(status));
+        visit(then, &|status| range.contains(status) && is_own(status));
     }
     for rule in rules.get("response_rules").map(|list| list.items()).unwrap_or_default() {
         let range = rule.get("status").and_then(|status| StatusRange::read(status.text()?));
         if let Some(then) = rule.get("then") {
-            check_rule(&then, |status| range.is_none_or(|range| range.contains(status)));
+            visit(&then, &|status| range.is_none_or(|range| range.contains(status)));
         }
     }
 }
 
 /// `then` is the word of a rule, and `applies` says for which statuses.
-fn check_rule(then: &Value<'_>, applies: impl Fn(StatusCode) -> bool) {
+fn check_rule(then: &Value<'_>, applies: Applies<'_>) {
     let Some(disposition) = then.text().and_then(Disposition::from_word) else { return };
     let mut statuses =
         (200..600).filter_map(|it| StatusCode::from_u16(it).ok()).filter(|it| applies(*it));

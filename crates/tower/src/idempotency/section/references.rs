@@ -17,8 +17,8 @@ pub(super) const REFERENCE_NAME: Text = Text {
 };
 
 pub(super) const REFERENCE_SOURCE: Shape = Shape::Text(Text {
-    pattern: r"(/([^~]|~[01])*)+|(query|form):[^\s%&+;=#]{1,128}|(claim|header):[!-~]{1,256}",
-    form: "write a JSON pointer like `/order_id`, `query:NAME`, `form:NAME`, `claim:NAME` or `header:NAME`",
+    pattern: r"(/([^~]|~[01])*)+|(path|query|form):[^\s%&+;=#]{1,128}|(claim|header):[!-~]{1,256}",
+    form: "write a JSON pointer like `/order_id`, `path:NAME`, `query:NAME`, `form:NAME`, `claim:NAME` or `header:NAME`",
 });
 
 /// Parts of the names of headers that carry credentials.
@@ -79,7 +79,7 @@ fn read_source(
     verifier: Option<&RouteVerifier>,
 ) -> Option<ReferenceSource> {
     let Some(source) = ReferenceSource::parse(value.text()?) else {
-        let right = "write a JSON pointer like `/order_id`, `query:NAME`, `form:NAME`, `claim:NAME` \
+        let right = "write a JSON pointer like `/order_id`, `path:NAME`, `query:NAME`, `form:NAME`, `claim:NAME` \
                      or `header:NAME`";
         return value.is_not("is not a source", right);
     };

@@ -101,6 +101,21 @@ impl PathPattern {
         self.segments.iter().any(|segment| matches!(segment, Segment::Placeholder(_)))
     }
 
+    /// The name, the position among the segments and the suffix of each placeholder.
+    pub fn placeholders(&self) -> impl Iterator<Item = (&str, usize, &str)> {
+        let segments = segments_of(&self.text).zip(&self.segments).enumerate();
+        segments.filter_map(|(at, (text, segment))| {
+            let Segment::Placeholder(suffix) = segment else { return None };
+            Some((text.strip_suffix(&**suffix)?.trim_matches(['{', '}', ':']), at, &**suffix))
+        })
+    }
+
+    /// Whether some path matches both, and gives the placeholder `name` different values.
+    pub fn disagrees_on(&self, name: &str, other: &Self) -> bool {
+        let [own, others] = [self, other].map(|path| path.placeholders().find(|it| it.0 == name));
+        own != others && self.overlaps(other)
+    }
+
     /// The path with `value` for each placeholder.
     pub fn filled(&self, value: &str) -> String {
         join(&self.segments, value)

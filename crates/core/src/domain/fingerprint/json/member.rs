@@ -215,7 +215,12 @@ mod tests {
         let scanned = |count: usize| {
             let rule = |it| ("r".into(), ReferenceSource::parse(&format!("/order/r{it}")).unwrap());
             let headers = &http::HeaderMap::new();
-            let request = KeyCarrier { query: "", headers, body: body.as_bytes() };
+            let request = KeyCarrier {
+                path: &crate::domain::PathValues::default(),
+                query: "",
+                headers,
+                body: body.as_bytes(),
+            };
             let rules = ReferenceRules((0..count).map(rule).collect());
             assert_eq!(rules.read(request, &ClaimValues::default()).get("r"), Some("a"));
             SCANNED_BYTES.take()

@@ -37,7 +37,11 @@ impl RouteWarnings<'_, '_> {
             );
             self.warn(Name::RunsAgain, &["unknown_outcome"], &text);
         }
-        if rules.resends() && rules.receipts.is_none() && rules.key_from.is_some() {
+        if rules.resends()
+            && rules.receipts.is_none()
+            && rules.key_from.is_some()
+            && !rules.order.replaces_key
+        {
             self.warn(
                 Name::RunsAgain,
                 &["unknown_outcome"],

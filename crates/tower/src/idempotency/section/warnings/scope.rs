@@ -67,6 +67,15 @@ impl RouteWarnings<'_, '_> {
                 self.warn(name, &scope, &format!("the cookie `{}` {wrong}", cookie.name()));
             }
         }
+        if rules.order.ignores_client_key
+            && let Some(part) = rules.scope.names().iter().find(|part| is_short_lived(part))
+        {
+            let text = format!(
+                "an order is paid once for each `{part}`, so a new token or another browser pays \
+                 it again; name the account, like `claim:sub`"
+            );
+            self.warn(Name::OrderScope, &scope, &text);
+        }
         if rules.scope.anonymous {
             self.warn(
                 Name::ScopeAnonymous,
@@ -140,6 +149,11 @@ fn cookie_weakness(name: &str) -> Option<(Name, &'static str)> {
         "is no secret of one browser, so others could get its responses; name the cookie of the \
          session, like `cookie:sessionid`",
     ))
+}
+
+/// Whether a part of a scope, as the file has it, names a token or a session.
+fn is_short_lived(part: &str) -> bool {
+    RENEWED.iter().any(|word| part.contains(word)) || part.ends_with("claim:sid")
 }
 
 /// Why a header is a poor identity, and what to do.

@@ -1,0 +1,117 @@
+//! The key rules of routes whose keys are orders, and the move of a route away from its header.
+//!
+//! A move is a switch of one route. Others can share its namespace and keep their header, so the
+//! previous ids of the moving route have a name of their own.
+
+use std::time::Duration;
+
+use super::{
+    Agreement, RouteView,
+    route::{Keys, RouteRules},
+};
+use crate::idempotency::Protection;
+
+/// Precedes the stored header with `client_key: ignore`. Earlier releases would drop a new field. This
+/// way they see another header, and refuse all requests of the route.
+const IGNORED: &str = "ignored:";
+
+/// Joins the names of the ids before and after a move.
+pub(super) const MOVES_TO: char = '>';
+
+pub(super) fn stored_header(rules: &Protection) -> String {
+    let prefix = if rules.order.ignores_client_key { IGNORED } else { "" };
+    format!("{prefix}{}", rules.header)
+}
+
+/// The name that the `previous` ids of a route have while they are active.
+pub(super) fn before_move(previous: &str) -> &str {
+    previous.split_once(MOVES_TO).map_or(previous, |(name, _)| name)
+}
+
+// === impl Keys ===
+
+impl Keys {
+    pub(super) fn ignores_client_key(&self) -> bool {
+        self.header.starts_with(IGNORED)
+    }
+
+    pub(super) fn header_name(&self) -> &str {
+        self.header.trim_start_matches(IGNORED)
+    }
+
+    /// The same with `client_key: compare`.
+    pub(super) fn comparing(&self) -> Self {
+        Self { header: self.header_name().to_owned(), ..self.clone() }
+    }
+
+    /// The same with `client_key: ignore`.
+    pub(super) fn ignoring(&self) -> Self {
+        Self { header: format!("{IGNORED}{}", self.header_name()), ..self.clone() }
+    }
+
+    /// A route with `key.from` can add `ignore`, because it has refused each header that differs.
+    pub(super) fn client_key_change(&self, now: &Self) -> Option<String> {
+        let change = match (self.ignores_client_key(), now.ignores_client_key()) {
+            (true, false) => "no longer has `client_key: ignore`",
+            (false, true) if self.key_from.is_none() => {
+                "ignores the header of its stored keys (add `previous_key: header`)"
+            }
+            _ => return None,
+        };
+        Some(change.to_owned())
+    }
+}
+
+// === impl RouteRules ===
+
+impl RouteRules {
+    /// Says if `heir` has the same `key.from`, but finds it in another part of the path.
+    pub(super) fn placeholder_change(&self, heir: &Self) -> Option<String> {
+        let from = self.keys.as_ref()?.key_from.as_ref()?;
+        heir.keys.as_ref()?.key_from.as_ref().filter(|it| *it == from)?;
+        let parts: Vec<String> = serde_json::from_str(from).unwrap_or_else(|_| vec![from.clone()]);
+        let mut names =
+            parts.iter().filter_map(|it| it.trim_start_matches("optional:").strip_prefix("path:"));
+        let name = names.find(|name| {
+            self.paths
+                .0
+                .iter()
+                .any(|old| heir.paths.0.iter().any(|new| old.disagrees_on(name, new)))
+        })?;
+        Some(format!("has `path:{name}` in another part of the path"))
+    }
+}
+
+// === impl Agreement ===
+
+impl Agreement {
+    /// Gives each route with `previous_key: header` its rules from before the move.
+    pub(super) fn before_moves(mut self, routes: &[RouteView<'_>]) -> Self {
+        for (own, route) in self.routes.iter_mut().zip(routes) {
+            if route.protection.is_some_and(|it| it.order.leaves_header) {
+                own.keys = own.keys.take().map(|it| Keys { key_from: None, ..it.comparing() });
+            }
+        }
+        self
+    }
+
+    /// Moves the stored route with the name of `new`. Returns the retention of each route that has given
+    /// its requests keys. `None` if another gateway has stored other routes.
+    pub(super) fn move_route(&mut self, new: &RouteRules) -> Option<Vec<Option<Duration>>> {
+        let route = self.routes.iter_mut().find(|it| it.name == new.name)?;
+        let old = std::mem::replace(route, new.clone());
+        let mut kept = vec![old.keys.as_ref()?.kept];
+        // From now on the switch remembers these requests.
+        for former in &mut self.former {
+            let Some(keys) = &former.rules.keys else { continue };
+            if keys.changes(&old).is_empty() {
+                kept.push(keys.kept);
+                former.earlier.push(new.clone());
+                if former.rules.name == new.name {
+                    former.rules.name += " (before previous_key)";
+                }
+            }
+        }
+        Some(kept)
+    }
+}
