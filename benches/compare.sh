@@ -12,6 +12,7 @@
 # jwt-ignored          like replays, with an RS256 token that the gateway doesn't read
 # jwt-seen, jwt-new    the same with a verifier and `claim:sub`; the second sends each token only once
 # fresh                new keys, stored in memory
+# fresh-path           the same with the key in the path, and `client_key: ignore`
 # durable, durable-1   new keys, stored on disk; the second over one connection
 # fresh-sealed, durable-sealed
 #                      the same with encrypted responses
@@ -44,7 +45,7 @@ rounds=${ROUNDS:-3} duration=${DURATION:-5} connections=${CONNECTIONS:-64} threa
 keys=${KEYS:-1024}
 all=(direct direct-post nginx nginx-post haproxy haproxy-post floor floor-post
   plain plain-post nginx-tls haproxy-tls floor-tls plain-tls nginx-h2 haproxy-h2 floor-h2 plain-h2
-  replay replays jwt-ignored jwt-seen jwt-new fresh fresh-sealed durable durable-sealed durable-1
+  replay replays jwt-ignored jwt-seen jwt-new fresh fresh-path fresh-sealed durable durable-sealed durable-1
   fresh-receipts fresh-references durable-receipts durable-references reading reading-expect)
 cases=("${@:-${all[@]}}")
 oncegate=18080 admin=18081 nginx=18082 haproxy=18083 floor=18084
@@ -110,6 +111,10 @@ start_proxy() {
     case $1 in
     *-receipts) sed -i 's|# @RULES@|receipts: true|' "$file" ;;
     *-references) sed -i 's|# @RULES@|references: { to: /to, amount: /amount, currency: /currency }|' "$file" ;;
+    *-path)
+      sed -i -e 's|# @RULES@|key: { from: "path:id", client_key: ignore }|' \
+        -e 's|path_prefix: /v1/charges|path: "/v1/charges/{id}/pay"|' "$file"
+      ;;
     *-expect) sed -i 's|# @RULES@|expect_continue: true|' "$file" ;;
     esac
     "$binary" serve --config "$file" >"$dir/log" 2>&1 &
@@ -155,6 +160,7 @@ run() {
   replays) mode=replay load_keys=$keys ;;
   jwt-ignored | jwt-seen | jwt-new) mode=replay load_keys=$keys tokens=("$dir/tokens") ;;
   fresh | fresh-sealed | fresh-receipts | fresh-references) mode=fresh ;;
+  fresh-path) mode=fresh path=/v1/charges/@/pay ;; # load.lua puts the key in place of the first @
   reading | reading-expect) mode=fresh path=/v1/charges/read ;;
   durable | durable-sealed | durable-receipts | durable-references) mode=fresh ledger="{ kind: embedded, embedded: { path: $dir/ledger.redb } }" ;;
   durable-1) mode=fresh ledger="{ kind: embedded, embedded: { path: $dir/ledger.redb } }" load_connections=1 load_threads=1 ;;
