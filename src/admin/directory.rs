@@ -58,6 +58,13 @@ pub trait Directory: fmt::Debug + Send + Sync + 'static {
         None
     }
 
+    /// Reloads the file. Returns the warnings, or the reasons for a refusal. A reload that has begun goes
+    /// on if this is dropped.
+    #[doc(hidden)]
+    fn reload(&self) -> BoxFuture<'_, Result<Vec<String>, Vec<String>>> {
+        Box::pin(async { Err(vec!["this program has no file to reload".to_owned()]) })
+    }
+
     /// Requests of this process that wait for the key.
     fn waiters(&self, key: &KeyId) -> usize;
 

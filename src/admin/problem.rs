@@ -35,6 +35,7 @@ pub(super) enum Code {
     KeyNotCompleted,
     CannotErase,
     CannotRelease,
+    ReloadRefused,
     RequestTooLarge,
     UnsupportedMediaType,
     LedgerUnavailable,
@@ -155,6 +156,7 @@ impl Code {
             Self::KeyNotCompleted => "key-not-completed",
             Self::CannotErase => "cannot-erase",
             Self::CannotRelease => "cannot-release",
+            Self::ReloadRefused => "reload-refused",
             Self::RequestTooLarge => "request-too-large",
             Self::UnsupportedMediaType => "unsupported-media-type",
             Self::LedgerUnavailable => "ledger-unavailable",
@@ -182,6 +184,7 @@ impl Code {
             | Self::ForceRefused
             | Self::CallOpen
             | Self::CannotAsk
+            | Self::ReloadRefused
             | Self::KeyNotCompleted
             | Self::CannotErase
             | Self::CannotRelease => StatusCode::CONFLICT,

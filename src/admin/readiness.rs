@@ -15,6 +15,7 @@ use oncegate_ledger::{Ledger, LedgerError};
 pub struct Readiness {
     ledger: Arc<dyn Ledger>,
     draining: Arc<AtomicBool>,
+    bypassing: Arc<AtomicBool>,
 }
 
 /// Why the gateway is not ready.
@@ -28,7 +29,7 @@ pub(super) enum NotReady {
 
 impl Readiness {
     pub fn new(ledger: Arc<dyn Ledger>) -> Self {
-        Self { ledger, draining: Arc::default() }
+        Self { ledger, draining: Arc::default(), bypassing: Arc::default() }
     }
 
     /// Makes the gateway not ready for good. Call this when a stop is requested, before anything
@@ -37,13 +38,19 @@ impl Readiness {
         self.draining.store(true, Ordering::Relaxed);
     }
 
+    /// While a route has `mode: bypass`, probes ignore the ledger. Otherwise load balancers would keep
+    /// its requests away.
+    pub(crate) fn set_bypassing(&self, is_bypassing: bool) {
+        self.bypassing.store(is_bypassing, Ordering::Relaxed);
+    }
+
     /// A probe can ignore the ledger: without it keyed requests still get a clear error, and routes
     /// without keys work.
     pub(super) fn check(&self, with_ledger: bool) -> Result<(), NotReady> {
         if self.draining.load(Ordering::Relaxed) {
             return Err(NotReady::Draining);
         }
-        if with_ledger {
+        if with_ledger && !self.bypassing.load(Ordering::Relaxed) {
             self.ledger.health().map_err(NotReady::Ledger)?;
         }
         Ok(())

@@ -12,8 +12,9 @@ use oncegate_tower::{
     arbiter::{Arbiter, Inquired, Replays},
     idempotency::Protection,
 };
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 
+use super::reload::{Reloader, Verdict};
 use crate::{
     admin::{self, KeyName, NameError, RouteSummary},
     config::{Model, RouteModel, Setup},
@@ -27,6 +28,7 @@ pub(super) struct Directory {
     arbiter: Arbiter,
     prober: Prober,
     gateway: Arc<str>,
+    reloader: Reloader,
 }
 
 /// Computes the id of a key as the gateway does for a request.
@@ -62,8 +64,9 @@ impl Directory {
         arbiter: Arbiter,
         prober: Prober,
         gateway: Arc<str>,
+        reloader: Reloader,
     ) -> Self {
-        Self { config, arbiter, prober, gateway }
+        Self { config, arbiter, prober, gateway, reloader }
     }
 
     /// Decrypts with the current secret, or with the previous one.
@@ -124,6 +127,14 @@ impl admin::Directory for Directory {
         let (missing, text) =
             (entry.state == KeyState::Unknown).then(|| self.prober.missing(entry))??;
         Some((missing.code(), text))
+    }
+
+    fn reload(&self) -> BoxFuture<'_, Verdict> {
+        Box::pin(async {
+            let (reply, verdict) = oneshot::channel();
+            drop(self.reloader.send(reply).await);
+            verdict.await.unwrap_or_else(|_| Err(vec!["this process is shutting down".to_owned()]))
+        })
     }
 
     fn waiters(&self, key: &KeyId) -> usize {

@@ -10,6 +10,7 @@ mod handover;
 mod housekeeping;
 mod init;
 mod listen;
+mod modes;
 mod probe;
 mod reload;
 mod run;

@@ -1,23 +1,36 @@
-//! Reloads the configuration after SIGHUP: all of it, or nothing.
+//! Reloads the configuration after SIGHUP or `oncegate reload`: all of it, or nothing.
 
 use std::{fmt, path::Path, sync::Arc};
 
 use oncegate_core::{settings::ProcessEnvironment, telemetry::ReloadResult};
-use oncegate_ledger::{CurrentRules, Ledger, backend::Mismatch};
+use oncegate_ledger::{CurrentRules, Ledger, Operator, backend::Mismatch};
 use oncegate_tower::{
     call::Guarantee,
     idempotency::{Protection, Shared},
     routing::Disputes,
 };
-use tokio::sync::watch;
+use tokio::sync::{mpsc, oneshot, watch};
 
-use super::{build, descriptors::Descriptors, probe::keyed_routes, spans};
+use super::{
+    build,
+    descriptors::Descriptors,
+    modes::{self, Agreed, UnknownKeys},
+    probe::keyed_routes,
+    spans,
+};
 use crate::{
+    admin::Readiness,
     config::{Setup, render_errors},
     gateway::{Gateway, probe::Prober, proxy::Upstream},
     server::Drain,
     telemetry,
 };
+
+/// The warnings about a configuration that was applied, or the reasons why it was refused.
+pub(super) type Verdict = Result<Vec<String>, Vec<String>>;
+
+/// Asks the gateway for a reload.
+pub(super) type Reloader = mpsc::Sender<oneshot::Sender<Verdict>>;
 
 /// The parts of a running gateway that a reload replaces.
 pub(super) struct Running {
@@ -36,23 +49,39 @@ pub(super) struct Running {
     pub(super) in_effect: watch::Sender<Arc<Setup>>,
     pub(super) ledger: Arc<dyn Ledger>,
     pub(super) rules: CurrentRules,
+    pub(super) operator: Arc<dyn Operator>,
+    pub(super) agreed: Agreed,
+    pub(super) readiness: Readiness,
 }
 
 // === impl Running ===
 
 impl Running {
     /// Applies the file, or keeps the old configuration and logs the reasons.
-    pub(super) async fn reload(&mut self, file: Option<&Path>) {
+    pub(super) async fn reload(&mut self, file: Option<&Path>) -> Verdict {
         let Some(file) = file else {
-            tracing::warn!("nothing to reload, because the configuration doesn't come from a file");
-            return;
+            let reason = "nothing to reload, because the configuration doesn't come from a file";
+            tracing::warn!("{reason}");
+            return Err(vec![reason.to_owned()]);
         };
         let result = match Setup::load(file, &ProcessEnvironment) {
             Ok(loaded) => self.apply(loaded).await,
             // One line, because one broken secret file can cause an error in many settings.
             Err(errors) => refuse(&[render_errors(&errors).trim_end()]),
         };
-        telemetry::config_reloaded(result);
+        telemetry::config_reloaded(if result.is_ok() {
+            ReloadResult::Applied
+        } else {
+            ReloadResult::Refused
+        });
+        result
+    }
+
+    /// Stores how long the retired routes are still needed. If that fails, the next census repeats it.
+    pub(super) async fn review(&self, unknown: UnknownKeys) {
+        let Some(rules) = &self.agreed.rules else { return };
+        rules.note_unknown(unknown);
+        drop(self.ledger.change_rules(Arc::clone(rules)).await);
     }
 
     /// Whether a new process with this file could take over the keys. Otherwise logs why not.
@@ -90,7 +119,7 @@ impl Running {
         conflicts.is_empty()
     }
 
-    async fn apply(&mut self, mut config: Setup) -> ReloadResult {
+    async fn apply(&mut self, mut config: Setup) -> Verdict {
         let (old, new) = (self.config.agreement(), config.agreement());
         let mut conflicts = self.config.needs_restart(&config);
         let backend = config.plan().backend();
@@ -110,15 +139,23 @@ impl Running {
             Ok(upstreams) => upstreams,
             Err(mistake) => return refuse(&[mistake]),
         };
-        if old != new {
+        if !self.agreed.agreement.suffices_for(&new) {
             let (rules, disputes) = config.plan().key_rules(&*backend);
-            if let Err(error) = self.ledger.change_rules(rules).await {
+            if let Err(error) = self.ledger.change_rules(Arc::clone(&rules)).await {
                 return refuse(&[error]);
             }
             self.disputes = disputes;
+            self.agreed = Agreed { agreement: new, rules: Some(rules) };
         }
         for warning in &config.warnings {
             tracing::warn!(%warning, "configuration");
+        }
+        let mut warnings: Vec<_> = config.warnings.iter().map(ToString::to_string).collect();
+        for conflict in self.agreed.rules.iter().flat_map(|rules| rules.open_conflicts()) {
+            warnings.push(format!(
+                "{conflict}, so such requests get 503 if they have a key; add the protected route \
+                 again, with `mode: retire` if you want to end its protection"
+            ));
         }
         let unchanged = [
             ("log", self.started_with.log == config.log),
@@ -126,6 +163,7 @@ impl Running {
         ];
         for (field, _) in unchanged.iter().filter(|(_, unchanged)| !unchanged) {
             tracing::warn!(field, "change takes effect after a restart");
+            warnings.push(format!("the change of `{field}` takes effect after a restart"));
         }
         let limits = &config.limits;
         let max_in_flight = self.descriptors.max_in_flight(limits.max_in_flight);
@@ -149,15 +187,16 @@ impl Running {
             &self.disputes,
         ));
         self.in_effect.send_replace(Arc::new(config.clone()));
+        modes::show(Some(&self.config), &config, &self.readiness);
         self.config = config;
         tracing::info!("configuration reloaded");
-        ReloadResult::Applied
+        Ok(warnings)
     }
 }
 
-fn refuse<T: fmt::Display>(reasons: &[T]) -> ReloadResult {
+fn refuse<T: fmt::Display>(reasons: &[T]) -> Verdict {
     for reason in reasons {
         tracing::error!(%reason, "reload refused, the old configuration stays in effect");
     }
-    ReloadResult::Refused
+    Err(reasons.iter().map(ToString::to_string).collect())
 }

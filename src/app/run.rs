@@ -1,11 +1,14 @@
 //! Runs the gateway from start to shutdown.
 
-use std::{future::pending, path::Path, sync::Arc};
+use std::{future::pending, path::Path, pin::pin, sync::Arc};
 
 use oncegate_core::domain::Clock;
 use oncegate_ledger::backend::{Handover, IfInUse, Opened};
-use oncegate_tower::watch::Tally;
-use tokio::{sync::watch, task::JoinHandle};
+use oncegate_tower::{idempotency::Mode, watch::Tally};
+use tokio::{
+    sync::{mpsc, oneshot, watch},
+    task::JoinHandle,
+};
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -17,8 +20,9 @@ use super::{
     housekeeping::Housekeeping,
     init::{self, IfMissing},
     listen::{Listeners, cannot_listen, processors},
+    modes::{self, Agreed},
     probe::start_prober,
-    reload::Running,
+    reload::{Running, Verdict},
     signals::{Request, Signals, unless_stopped},
     spans,
     workers::Workers,
@@ -34,6 +38,10 @@ use crate::{
 ///
 /// Calls `started` when the gateway accepts requests. Call this once per process, within a runtime,
 /// because logs and metrics are global.
+#[expect(
+    clippy::too_many_lines,
+    reason = "the order of these steps matters, so they stay together"
+)]
 pub(crate) async fn serve(
     config: Setup,
     file: Option<&Path>,
@@ -78,6 +86,7 @@ pub(crate) async fn serve(
     let (Opened { ledger, operator, watch, local, rules }, disputes) = opened?;
     let tally = Tally::start(watch, &gateway_id, Clock::system());
     let readiness = Readiness::new(Arc::clone(&ledger));
+    modes::show(None, &config, &readiness);
     let arbiter = config.plan().arbiter(Arc::clone(&ledger), &rules);
     let in_effect = watch::Sender::new(Arc::new(config.clone()));
     exporter.as_ref().inspect(|exporter| exporter.follow(in_effect.subscribe()));
@@ -86,8 +95,10 @@ pub(crate) async fn serve(
     let upstreams = build::upstreams(&config, &[])?;
     let (prober, shared) = start_prober(&config, Arc::clone(&operator), &upstreams, shared);
     let (changes, gateway) = (in_effect.subscribe(), Arc::clone(&shared.gateway));
-    let directory = Directory::new(changes.clone(), arbiter.clone(), prober.clone(), gateway);
-    let api = Api { operator, directory: Arc::new(directory), token: None };
+    let (reloader, reloads) = mpsc::channel(1);
+    let directory =
+        Directory::new(changes.clone(), arbiter.clone(), prober.clone(), gateway, reloader);
+    let api = Api { operator: operator.clone(), directory: Arc::new(directory), token: None };
     let services = watch::Sender::new(build::gateway(&config, &shared, &upstreams, &disputes));
 
     let Some(Ok(())) = unless_stopped(&mut signals, take_over(predecessor)).await else {
@@ -118,6 +129,9 @@ pub(crate) async fn serve(
 
     let mut running = Running {
         started_with: config.clone(),
+        agreed: Agreed { agreement: config.agreement(), rules: rules.get() },
+        readiness: readiness.clone(),
+        operator,
         config,
         shared,
         descriptors,
@@ -130,7 +144,8 @@ pub(crate) async fn serve(
         ledger: Arc::clone(&ledger),
         rules,
     };
-    let is_replaced = until_stopped(&mut signals, &mut successor, &mut running, file).await;
+    let is_replaced =
+        until_stopped(&mut signals, &mut successor, &mut running, file, reloads).await;
     // Closes the sockets here, and ends a new process that has not taken over.
     drop(successor);
     refuse_more(is_replaced, &listener, &readiness);
@@ -206,21 +221,22 @@ async fn until_stopped(
     successor: &mut Successor,
     running: &mut Running,
     file: Option<&Path>,
+    mut reloads: mpsc::Receiver<oneshot::Sender<Verdict>>,
 ) -> bool {
+    let operator = &*Arc::clone(&running.operator);
     // Whether the successor may have read its files before a reload.
     let mut is_outdated = false;
+    let mut census = pin!(modes::census(operator, true));
     loop {
-        tokio::select! {
-                    request = signals.next() => match request {
-                        Request::Reload => {
-        running.reload(file).await;
-        is_outdated = successor.is_starting();
-        }
-                        Request::Replace if running.keeps_keys(file).await => successor.start(),
-                        Request::Replace => {}
-                        Request::Stop => return false,
-                    },
-                    () = successor.is_ready() => {
+        let (request, reply) = tokio::select! {
+            request = signals.next() => (request, None),
+            Some(reply) = reloads.recv() => (Request::Reload, Some(reply)),
+            unknown = &mut census, if modes::has(&running.config, Mode::Retire) => {
+                running.review(unknown).await;
+                census.set(modes::census(operator, false));
+                continue;
+            }
+            () = successor.is_ready() => {
                 signals.successor = successor.confirm().await;
                 if is_outdated {
                     signals.pass_reload_on();
@@ -228,7 +244,22 @@ async fn until_stopped(
                 if signals.successor.is_some() {
                     return true;
                 }
+                continue;
             }
+        };
+        // A census that has begun can hold a connection that the ledger needs for this request.
+        census.set(modes::census(operator, true));
+        match request {
+            Request::Reload => {
+                let verdict = running.reload(file).await;
+                is_outdated = successor.is_starting();
+                if let Some(reply) = reply {
+                    drop(reply.send(verdict));
                 }
+            }
+            Request::Replace if running.keeps_keys(file).await => successor.start(),
+            Request::Replace => {}
+            Request::Stop => return false,
+        }
     }
 }

@@ -8,7 +8,7 @@ use clap_complete::Shell;
 use super::{
     address::AdminAddress,
     init::Init,
-    keys::{Keys, Name, Report},
+    keys::{Keys, Name, Reload, Report},
     ledger::Ledger,
     openapi::OpenApi,
     receipts::Receipts,
@@ -85,6 +85,13 @@ pub(super) enum Command {
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
     },
+    /// Let a running gateway reload its configuration file, and print its verdict.
+    ///
+    /// Needs the role `decider`. Takes the token from the environment variable `ONCEGATE_ADMIN_TOKEN`.
+    ///
+    /// Exits with 0 if the file is in effect, 1 if the gateway refuses it or doesn't answer, 2 if the
+    /// command line is wrong.
+    Reload(Reload),
     /// Print the JSON Schema of the configuration file, for editors.
     Schema,
     /// List and show keys, and decide about keys with an unknown outcome.

@@ -303,6 +303,10 @@ pub(super) fn keys(command: &Keys) -> Exit {
     ask(keys::run(command, &confirm))
 }
 
+pub(super) fn reload(command: &keys::Reload) -> Exit {
+    ask(keys::reload(command))
+}
+
 pub(super) fn report(command: &Report) -> Exit {
     ask(keys::report(command))
 }

@@ -48,6 +48,7 @@ pub fn main() -> ExitCode {
             commands::probe(&name, reference.as_deref(), &config)
         }
         Command::Receipts(receipts) => commands::receipts(&receipts),
+        Command::Reload(reload) => commands::reload(&reload),
         Command::Report(report) => commands::report(&report),
         Command::Ledger(ledger) => commands::ledger(&ledger),
         Command::Records(records) => commands::records(&records),

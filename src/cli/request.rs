@@ -57,6 +57,10 @@ impl RequestLine {
 fn protection(rules: &Value) -> String {
     let protected = if rules["mode"] == "watch" {
         "no, only watched"
+    } else if rules["mode"] == "bypass" {
+        "no, bypassed"
+    } else if rules["mode"] == "retire" {
+        "only if its key is already stored"
     } else if rules["required"] == false {
         "yes, if it has a key"
     } else {

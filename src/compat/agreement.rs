@@ -68,6 +68,10 @@ impl KeyRules for Agreement {
         self.0.prolong(stored, basis, now)
     }
 
+    fn note_unknown(&self, routes: std::collections::HashMap<Arc<str>, Timestamp>) {
+        self.0.note_unknown(routes);
+    }
+
     fn switch_findings(&self, stored: &[u8], past: Timestamp) -> Vec<Finding> {
         self.0.switch_findings(stored, past)
     }

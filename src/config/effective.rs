@@ -96,7 +96,7 @@ impl Model {
             "upstream": &*self.upstream_of(route).name,
             "errors": if route.has_error_pages { idempotency::section::route::HTML } else { route.errors.word() },
             "idempotency": match (&route.idempotency, &route.watched) {
-                (Some(settings), _) => rules(settings, "protect"),
+                (Some(settings), _) => rules(settings, settings.mode.word()),
                 (None, Some(settings)) => rules(settings, "watch"),
                 (None, None) => Value::Null,
             },

@@ -15,7 +15,7 @@ use http::{HeaderMap, HeaderName, Method, Request, Response};
 use http_body::Body;
 use oncegate_core::{
     BoxError, boxed,
-    domain::{Code, Connection, Peer},
+    domain::{Code, Connection, Peer, Receipt},
     telemetry::{Access, KeyedAccess, Outcome, RouteMetrics},
 };
 use oncegate_tower::{
@@ -273,7 +273,11 @@ impl Gateway {
         request: &mut Request<RequestBody>,
         request_id: &RequestId,
     ) -> Result<(Response<ResponseBody<UpstreamBody>>, Option<Share>), Problem> {
-        let may_ignore_key = keyed.may_pass(request) && self.expects_protection(request);
+        if !keyed.is_on() {
+            self.limit_pauses(request);
+        }
+        let may_ignore_key =
+            keyed.is_on() && keyed.may_pass(request) && self.expects_protection(request);
         let whole = std::mem::take(request);
         if may_ignore_key {
             (*request.method_mut(), *request.uri_mut()) =
@@ -284,11 +288,21 @@ impl Gateway {
         if permit.is_some() {
             let (status, name) = (response.status(), &route.names.route);
             headers::strip_response(response.headers_mut(), status);
+            response.headers_mut().remove(Receipt::HEADER);
             if may_ignore_key {
                 route.ignored_keys.record(name, request, request_id.as_str(), Instant::now());
             }
         }
         Ok((response, permit.and_then(Arc::into_inner)))
+    }
+
+    /// For a body that can be streamed.
+    fn limit_pauses(&self, request: &mut Request<RequestBody>) {
+        if !request.body().is_end_stream() {
+            let body = std::mem::take(request.body_mut());
+            let timed = TimeoutBody::new(body, self.0.shared.body_timeout);
+            *request.body_mut() = RequestBody::stream(timed);
+        }
     }
 
     /// Forwards a request without a key, without buffering its body or its answer.
@@ -307,11 +321,7 @@ impl Gateway {
             let client = self.client(request);
             route.look(request, request_id, client)
         });
-        if !request.body().is_end_stream() {
-            let body = std::mem::take(request.body_mut());
-            let timed = TimeoutBody::new(body, self.0.shared.body_timeout);
-            *request.body_mut() = RequestBody::stream(timed);
-        }
+        self.limit_pauses(request);
         let answered = route.forward.send(request).await;
         let tap = comparison.and_then(|comparison| comparison.answered(&answered));
         let mut response = answered.map_err(unkeyed)?;

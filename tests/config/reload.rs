@@ -11,6 +11,8 @@ const CATCH_ALL: &str = "  - name: rest\n    match: { path_prefix: / }\n    upst
 /// What to do about a change of keys.
 const REBIND: &str = "stop all gateways and run `oncegate keys rebind --config FILE`";
 
+const RETIRE: &str = "keep the old route with `mode: retire` until its keys have expired, or else ";
+
 fn conflicts(old: &str, new: &str) -> Vec<String> {
     read(old).reload_conflicts(&read(new))
 }
@@ -136,7 +138,8 @@ fn a_place_for_keys_can_be_added_but_not_changed() {
     let (one, other) = (from("/one"), from("/other"));
     assert_eq!(conflicts(&old, &one), [""; 0]);
     for new in [&other, &old] {
-        let conflict = format!("route `charges` has another `key.from`; to change that, {REBIND}");
+        let conflict =
+            format!("route `charges` has another `key.from`; to change that, {RETIRE}{REBIND}");
         assert_eq!(conflicts(&one, new), [conflict]);
     }
 }
@@ -178,7 +181,7 @@ fn a_route_that_was_tried_before_keeps_its_requests() {
     assert_eq!(
         conflicts(MINIMAL, &old),
         [format!(
-            "route `refunds` gets requests of route `charges` and has another `namespace`; to change that, {REBIND}"
+            "route `refunds` gets requests of route `charges` and has another `namespace`; to change that, {RETIRE}{REBIND}"
         )]
     );
 }

@@ -43,6 +43,7 @@ mod ledger_id;
 mod limits;
 mod many_keys;
 mod mistakes;
+mod modes;
 mod oauth;
 mod observe;
 mod openapi;

@@ -7,6 +7,7 @@ use tokio::join;
 use crate::support::{Kind, Plan, Running, Store, api, pay, upstream};
 
 on_each_store!(
+    a_retired_route_replays_and_a_bypassed_one_needs_no_store,
     a_watched_route_counts_a_duplicate_at_another_gateway,
     no_key_runs_twice_after_a_change_of_scope,
     a_replacement_under_load_fails_no_request_and_keeps_a_held_key,
@@ -143,4 +144,26 @@ async fn one_url_of_pgbouncer_is_enough_without_a_superuser() {
 
     assert_eq!(upstream.count(), 20);
     plan.succeeds(&["doctor"]).await;
+}
+
+async fn a_retired_route_replays_and_a_bypassed_one_needs_no_store(kind: Kind) {
+    let (store, upstream) = (Store::single(kind).await, upstream());
+    let plan = Plan::initialized(&store, upstream.address).await;
+    let in_mode = |mode: &str| plan.with(|config| config.rules(&format!("mode: {mode}")));
+    let retired = in_mode("retire");
+    let (one, two) = join!(plan.start(), retired.start());
+    assert_eq!(pay(&one, "stored").await, pay(&two, "stored").await);
+    assert_ne!(pay(&two, "new").await, pay(&two, "new").await);
+
+    store.run("kill all").await;
+    assert_eq!(two.ask(&post("new")).await.status, 503);
+    for gateway in [&one, &two] {
+        std::fs::write(gateway.home.file(), in_mode("bypass").text()).unwrap();
+        assert_eq!(gateway.reload().await["message"], "configuration reloaded");
+    }
+    for gateway in [one, two, in_mode("bypass").start().await] {
+        assert_eq!(gateway.ask_admin("/readyz").await.status, 200);
+        assert_eq!(gateway.ask(&post("stored")).await.status, 201);
+    }
+    assert_eq!(["stored", "new"].map(|key| upstream.executions(key)), [4, 2]);
 }

@@ -17,6 +17,7 @@ mod limits;
 mod logins;
 mod loss;
 mod lost_replies;
+mod modes;
 mod moving;
 mod oauth;
 mod observed;

@@ -41,7 +41,11 @@ pub fn examine(settings: &Settings) -> Vec<Finding> {
         ),
         Err(error) => Finding::fail(subject, oncegate_core::telemetry::Chain(&error).to_string()),
     };
-    let Some(stored) = rules_of_keys(path) else { return vec![finding] };
+    let Some(stored) = rules_of_keys(path) else {
+        let unread =
+            settings.key_rules.get().map(|it| it.switch_findings(&[], settings.clock.wall()));
+        return [finding].into_iter().chain(unread.unwrap_or_default()).collect();
+    };
     if let Some(closed) = marked::finding(id::of_closed(path).unwrap_or_default(), &stored) {
         return vec![finding, closed];
     }

@@ -279,6 +279,13 @@ impl Ledger for Embedded {
         Box::pin(async move { entry::completed(&self.core, &key) })
     }
 
+    fn may_have(&self, key: KeyId) -> BoxFuture<'_, Result<bool, LedgerError>> {
+        Box::pin(async move {
+            self.health()?;
+            Ok(oncegate_ledger::Operator::show(self, key).await?.is_some())
+        })
+    }
+
     fn remaining(&self, record: &Record) -> Duration {
         record.expires_at.since(self.core.time_for_expiry())
     }

@@ -80,6 +80,7 @@ impl Following {
             tracing::error!(
                 target: TARGET,
                 conflicts,
+                remedy = "add these routes; to end their protection, give them `mode: retire`",
                 "refusing requests that the ledger protects under other routes"
             );
         }

@@ -2,7 +2,7 @@
 //!
 //! A ledger contains the rules of the gateways that use it. One with conflicting rules can't use it.
 
-use std::{fmt, sync::Arc};
+use std::{collections::HashMap, fmt, sync::Arc};
 
 use oncegate_core::domain::{Intent, Timestamp};
 use parking_lot::Mutex;
@@ -73,6 +73,11 @@ pub trait KeyRules: fmt::Debug + Send + Sync {
         None
     }
 
+    /// Receives each route that has unknown keys, with the start of its oldest. The next
+    /// [`replace`](Self::replace) then knows how long a retired route is still needed.
+    #[doc(hidden)]
+    fn note_unknown(&self, _routes: HashMap<Arc<str>, Timestamp>) {}
+
     /// Tells an operator how far a change of a scope or `key_secret` has come.
     #[doc(hidden)]
     fn switch_findings(&self, _stored: &[u8], _past: Timestamp) -> Vec<Finding> {
@@ -104,7 +109,8 @@ pub const KEYS_WITHOUT_RULES: &str = "the ledger has keys but no key rules, so t
 pub fn safe_way(conflicts: &str) -> String {
     let is_named = |name: &&str| conflicts.contains(&format!("`{name}`"));
     let Some(name) = ["scope", "key_secret"].into_iter().find(is_named) else {
-        return String::new();
+        return "keep the old route with `mode: retire` until its keys have expired, or else "
+            .to_owned();
     };
     if conflicts.contains("needs both values") {
         format!("undo the change by swapping `{name}` and `previous_{name}`, or else ")
@@ -130,7 +136,8 @@ pub fn rule_findings(rules: &dyn KeyRules, text: &[u8], past: Timestamp) -> Vec<
     findings.push(if conflicts.is_empty() {
         Finding::ok(RULES_SUBJECT, "the routes agree with the ledger")
     } else {
-        let remedy = "such requests get 503 if they have a key: add the route that protects them";
+        let remedy = "such requests get 503 if they have a key: add the route that protects them, \
+                      with `mode: retire` if you want to end its protection";
         Finding::warn(RULES_SUBJECT, format!("{conflicts}; {remedy}"))
     });
     findings

@@ -121,6 +121,13 @@ pub trait Ledger: fmt::Debug + Send + Sync + 'static {
         Box::pin(ready(Ok(None)))
     }
 
+    /// Whether a key can be completed, in progress or unknown. Begins nothing. `false` is certain: it
+    /// sees every intent that was durable before this call, also at a server that lags.
+    #[doc(hidden)]
+    fn may_have(&self, _key: KeyId) -> BoxFuture<'_, Result<bool, LedgerError>> {
+        Box::pin(ready(Ok(true)))
+    }
+
     /// How much longer retries get this `record`, by the ledger's own time. This machine's wall clock
     /// must not prolong it. With zero, the record is not cached in memory.
     fn remaining(&self, _record: &Record) -> Duration {

@@ -202,6 +202,13 @@ impl Ledger for Shared {
         })
     }
 
+    fn may_have(&self, key: KeyId) -> BoxFuture<'_, Result<bool, LedgerError>> {
+        Box::pin(async move {
+            let state = look::find(&self.core, key).await?.into_state(&self.core);
+            Ok(!matches!(state, State::Absent))
+        })
+    }
+
     fn remaining(&self, record: &Record) -> Duration {
         record.expires_at.since(self.core.time.latest())
     }

@@ -98,6 +98,7 @@ impl From<Settings> for Protection {
             probe_options: probe::Options::default(),
             forward_key: settings.forward_key,
             replay_header: settings.replay_header,
+            mode: crate::idempotency::Mode::Protect,
             expect_continue: None,
             receipts: None,
             resend_limits: None,

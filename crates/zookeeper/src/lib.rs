@@ -172,6 +172,10 @@ impl Ledger for ZooKeeper {
         Box::pin(operator::completed(&self.core, key))
     }
 
+    fn may_have(&self, key: KeyId) -> BoxFuture<'_, Result<bool, LedgerError>> {
+        Box::pin(operator::may_have(&self.core, key))
+    }
+
     fn remaining(&self, record: &Record) -> Duration {
         record.expires_at.since(self.core.time().now())
     }

@@ -11,6 +11,7 @@ mod guard;
 mod in_flight;
 mod keys;
 mod refusals;
+mod reload;
 mod report;
 mod samples;
 mod status;
@@ -88,6 +89,7 @@ pub(super) fn router(
         .route("/api/v1/keys/{id}/resolve", post(decide::resolve))
         .route("/api/v1/keys/{id}/release", post(decide::release))
         .route("/api/v1/keys/{id}/erase", post(erase::erase))
+        .route("/api/v1/reload", post(reload::reload))
         .route("/api/v1/report", get(report::show))
         .route("/api/v1/ensemble", get(ensemble::show))
         .route("/api/v1/config", get(config))

@@ -10,6 +10,7 @@ mod filter;
 pub(super) mod input;
 mod pages;
 mod rebind;
+mod reload;
 mod report;
 mod table;
 
@@ -24,6 +25,7 @@ use self::{
 };
 pub(super) use self::{
     arguments::{Keys, Name},
+    reload::{Reload, reload},
     report::{Report, report},
 };
 use crate::{

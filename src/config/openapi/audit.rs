@@ -6,7 +6,7 @@ use oncegate_core::{
     domain::{Code, KeySources},
     settings::visible,
 };
-use oncegate_tower::idempotency::Protection;
+use oncegate_tower::idempotency::{Mode, Protection};
 
 use super::{api::Api, key::Key, notes, operation::Operation};
 use crate::config::{
@@ -132,7 +132,7 @@ fn judge<'a>(
     let rules = keyed.and_then(|route| route.idempotency.as_ref());
     let Some(key) = &operation.declared.key else {
         return match (route, rules) {
-            (Ok(route), Some(rules)) if rules.required && !operation.declared.is_unsure => {
+            (Ok(route), Some(rules)) if rules.required && rules.mode == Mode::Protect && !operation.declared.is_unsure => {
                 Err(Mismatch::Refused(format!(
                     "declares no key, but route `{}` needs one; take the path out of that route, or \
                      add --all-writes if clients send a key",
@@ -153,6 +153,9 @@ fn judge<'a>(
         _ if operation.is_below(base) => {
             "the upstream adds its base path, so clients send another path; write `--base-path /`"
                 .to_owned()
+        }
+        (_, Some(rules), _) if rules.mode != Mode::Protect => {
+            format!("route `{}` stores no new keys; write `mode: protect`", rules.route)
         }
         (_, Some(rules), _) if reads(rules, key) => return Ok(Some((key, rules))),
         (_, Some(rules), _) => {

@@ -193,3 +193,73 @@ fn the_previous_value_stays_until_its_last_key_has_expired() {
     assert_eq!(first_day(forgotten), Some(0));
     assert_eq!(first_day(forever), None);
 }
+
+fn retired(route: &str) -> String {
+    route.replace("scope", "mode: retire, scope")
+}
+
+/// Whether `doctor` allows the removal on this day. Checks that the ledger agrees with it.
+fn may_remove(stored: &[u8], retiring: &SharedRules, without: &[&str], day: u64) -> bool {
+    let now = Timestamp::from_millis(0).after(Duration::from_hours(24 * day));
+    let is_over = format!("{:?}", retiring.switch_findings(stored, now)).contains("can remove");
+    let without = rules(without);
+    assert_eq!(agree(&mut stored.to_vec(), &without, day), is_over, "day {day}");
+    assert!(without.open_conflicts().is_empty());
+    is_over
+}
+
+#[test]
+fn a_retired_route_can_go_a_retention_after_the_last_gateway_has_protected_it() {
+    let other = PAY.replace("pay", "other");
+    // The second gateway has a conflict, so it can't store its rules.
+    for other_before in [other.clone(), other.replace("scope", "mode: watch, scope")] {
+        let (protecting, retiring) =
+            (rules(&[PAY, &other_before, REST]), rules(&[&retired(PAY), &other, REST]));
+        let mut stored = rules(&[REST]).text();
+        for (gateway, day) in
+            [(&protecting, 0), (&retiring, 0), (&protecting, 5), (&retiring, 5), (&retiring, 9)]
+        {
+            assert!(agree(&mut stored, gateway, day));
+            assert_eq!(refuses(gateway, "POST", "/pay"), [false, false]);
+        }
+        assert!(!may_remove(&stored, &retiring, &[&other, REST], 13));
+        assert!(may_remove(&stored, &retiring, &[&other, REST], 14));
+    }
+}
+
+#[test]
+fn a_retired_route_ends_the_refusals_of_a_rollback_and_allows_no_second_one() {
+    let (_, mut stored) = outdated(&[REST], &[PAY, REST]);
+    let retiring = rules(&[&retired(PAY), REST]);
+    assert!(agree(&mut stored, &retiring, 1) && retiring.open_conflicts().is_empty());
+    assert!(!may_remove(&stored, &retiring, &[REST], 8));
+    assert!(may_remove(&stored, &retiring, &[REST], 9));
+    // A gateway without its ledger knows only its own rules.
+    assert!(!agree(&mut retiring.text(), &rules(&[REST]), 99));
+}
+
+#[test]
+fn a_retired_part_of_a_route_waits_for_the_keys_of_the_whole() {
+    let plain = "name: search, match: { path: /pay/search }";
+    let part = format!("{plain}, idempotency: {{ scope: none, namespace: pay }}");
+    let (retiring, mut stored) = (rules(&[&retired(&part), PAY]), rules(&[PAY]).text());
+    assert!(agree(&mut stored, &retiring, 0) && agree(&mut stored, &retiring, 8));
+    assert!(!may_remove(&stored, &retiring, &[plain, PAY], 8));
+    assert!(may_remove(&stored, &retiring, &[plain, PAY], 9));
+}
+
+#[test]
+fn a_retired_route_waits_for_its_unknown_keys() {
+    for (unknown, end) in [("never", 11), ("7d", 10)] {
+        let pay = PAY.replace("scope", &format!("retention: {{ unknown: {unknown} }}, scope"));
+        let (retiring, mut stored) = (rules(&[&retired(&pay), REST]), rules(&[&pay, REST]).text());
+        for (day, route) in [(0, None), (1, Some("pay")), (8, Some("pay")), (9, None)] {
+            retiring.note_unknown(
+                route.iter().map(|it| ((*it).into(), Timestamp::from_millis(0))).collect(),
+            );
+            assert!(agree(&mut stored, &retiring, day));
+        }
+        assert!(!may_remove(&stored, &retiring, &[REST], end - 1));
+        assert!(may_remove(&stored, &retiring, &[REST], end));
+    }
+}

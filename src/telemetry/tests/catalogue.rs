@@ -82,6 +82,7 @@ fn rendered() -> String {
         record_census(Some(Census::default()));
         record_census(None);
         keys_unknown(3);
+        metrics::route_mode("charges", "bypass", false);
         setting_suspended("charges", "receipts", false);
         route.resent(0);
         route.stored_failures(0);

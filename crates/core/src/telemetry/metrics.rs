@@ -127,6 +127,11 @@ pub fn setting_suspended(route: &str, setting: &'static str, is_suspended: bool)
         .set(f64::from(is_suspended));
 }
 
+/// Shows whether a route has this `mode`.
+pub fn route_mode(route: &str, mode: &'static str, is_set: bool) {
+    gauge!(names::ROUTE_MODE, "route" => route.to_owned(), "mode" => mode).set(f64::from(is_set));
+}
+
 /// Counts a failure to accept a connection.
 pub fn accept_failed() {
     counter!(names::ACCEPT_ERRORS).increment(1);

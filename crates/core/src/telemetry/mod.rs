@@ -45,7 +45,7 @@ pub use self::{
         AnswerDropped, BytesGauge, GaugeGuard, Phase, ReloadResult, RouteMetrics, SpansDropped,
         Stored, accept_failed, buffered_bytes, certificate_expires, certificates_reloaded,
         config_reloaded, connection_opened, possible_duplicates, record_stored, record_unreadable,
-        replay_cache_bytes, setting_suspended, spans_dropped, sweep_stopped,
+        replay_cache_bytes, route_mode, setting_suspended, spans_dropped, sweep_stopped,
     },
     outcome::Outcome,
     probe::Probe,

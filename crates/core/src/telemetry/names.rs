@@ -58,6 +58,8 @@ table! {
     pub(crate) RESENDS = "oncegate_resends_total", Counter of Count;
     /// Responses of 5xx that were stored for all retries.
     pub(crate) STORED_FAILURES = "oncegate_stored_failures_total", Counter of Count;
+    /// 1 while a route has `mode: retire` or `mode: bypass`.
+    pub(crate) ROUTE_MODE = "oncegate_route_mode", Gauge of Count;
     /// 1 while a setting of a route is suspended, because the API has contradicted it.
     pub(crate) SETTING_SUSPENDED = "oncegate_setting_suspended", Gauge of Count;
     /// Questions to upstreams about unknown outcomes, by result.

@@ -201,6 +201,10 @@ impl Ledger for Awaited {
         self.ask(|ledger| ledger.completed(key))
     }
 
+    fn may_have(&self, key: KeyId) -> BoxFuture<'_, Result<bool, LedgerError>> {
+        self.ask(|ledger| ledger.may_have(key))
+    }
+
     fn remaining(&self, record: &Record) -> Duration {
         self.ledger.get().map_or(Duration::ZERO, |ledger| ledger.remaining(record))
     }

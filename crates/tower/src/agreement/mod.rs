@@ -3,6 +3,7 @@
 pub mod index;
 mod order;
 mod paths;
+mod retire;
 mod route;
 pub mod shared;
 mod switch;
@@ -22,7 +23,8 @@ use sha2::{Digest, Sha256};
 
 use self::{
     index::MatchIndex,
-    route::{Keys, RouteRules, methods, names},
+    retire::{Census, UnknownKeys},
+    route::{Keys, RouteRules, names},
     switch::{ActiveIds, Switch},
 };
 use crate::{idempotency::Protection, routing::Matcher};
@@ -54,6 +56,8 @@ pub struct Agreement {
     /// The same routes with the previous values of the file.
     #[serde(skip)]
     previous: Option<Box<Self>>,
+    #[serde(skip)]
+    census: Census,
 }
 
 /// What the key rules take from a route.
@@ -123,6 +127,7 @@ impl Agreement {
                 kept: rules.policy.retention.longest(),
             }),
             watches: route.watched.is_some(),
+            standing: retire::standing(route, routes),
         });
         Self {
             sample: KeyId::sample(secret).to_string(),
@@ -130,6 +135,7 @@ impl Agreement {
             former: Vec::new(),
             history: Vec::new(),
             switches: None,
+            census: Census::default(),
             previous: None,
         }
     }
@@ -169,9 +175,10 @@ impl Agreement {
         let by_name: HashMap<_, _> = new.routes.iter().map(|it| (&it.name, it)).collect();
         // The first `count` routes of `old` were before `route`.
         let compare = |route: &'a RouteRules, old: &MatchIndex, count: usize| {
-            let keys = route.keys.as_ref()?;
+            // The keys of a retired route belong to a former one.
+            let keys = route.new_keys()?;
             let changes = by_name.get(&route.name).map(|it| keys.changes(it)).unwrap_or_default();
-            let keyed = Matcher { methods: Some(methods(&keys.methods)), ..route.matching() };
+            let keyed = route.keyed(keys);
             let heirs = heirs_of(&keyed, old, count, &new_index).into_iter();
             let heirs = heirs.map(|index| {
                 let mut changes = keys.changes_for_requests(&new.routes[index]);
@@ -218,15 +225,24 @@ impl Agreement {
         // After a rollback, another route can take requests of one that is itself unchanged.
         let in_conflict: HashSet<_> =
             self.route_conflicts(new).iter().map(|it| ptr::from_ref(it.route)).collect();
+        let unchanged =
+            self.routes.iter().zip(&new.routes).take_while(|(old, new)| old == new).count();
         let mut ended = Vec::new();
         for (index, rules) in self.routes.iter().enumerate() {
-            let Some(keys) = &rules.keys else { continue };
+            let Some(keys) = rules.new_keys() else { continue };
+            // A new route can take a part of its requests, and be removed before their keys expire.
+            let outlives_heir = || {
+                let heirs = heirs_of(&rules.keyed(keys), &own_index, index, &new_index);
+                let mut heirs = heirs.iter().filter_map(|heir| new.routes[*heir].keys.as_ref());
+                heirs.any(|heir| !heir.are_kept_as_long_as(keys))
+            };
             let is_current = |now: &RouteRules| {
                 rules.gives_the_keys_of(now)
                     && now.keys.as_ref().is_some_and(|now| now.are_kept_as_long_as(keys))
             };
             let matching = own_index.at(index);
             if !in_conflict.contains(&ptr::from_ref(rules))
+                && (index < unchanged || !outlives_heir())
                 && new_index.covering(matching).into_iter().any(|it| is_current(&new.routes[it]))
             {
                 continue;
@@ -262,12 +278,12 @@ impl KeyRules for Agreement {
         now: Timestamp,
     ) -> Result<Vec<u8>, Vec<String>> {
         let stored = Self::read(stored, past)?;
-        let own = self.active_in(&stored);
+        let own = self.replacing(&stored);
         let conflicts = [stored.conflicts(&own), self.switch_conflicts(&stored)].concat();
         if !conflicts.is_empty() {
-            return Err(conflicts);
+            return Err([conflicts, stored.early_removals(&own)].concat());
         }
-        Ok(Self { former: stored.former_after(&own, now), ..own }.text())
+        Ok(Self { former: self.reviewed(stored.former_after(&own, now), now), ..own }.text())
     }
 
     fn announcement(&self) -> Vec<u8> {
@@ -286,8 +302,12 @@ impl KeyRules for Agreement {
         Self::prolonged(stored, basis, now)
     }
 
+    fn note_unknown(&self, routes: UnknownKeys) {
+        *self.census.0.lock() = Some(routes);
+    }
+
     fn switch_findings(&self, stored: &[u8], past: Timestamp) -> Vec<Finding> {
-        self.progress(stored, past)
+        self.progress(stored, past).into_iter().chain(self.retirements(stored, past)).collect()
     }
 }
 

@@ -33,6 +33,20 @@ pub(super) struct RouteRules {
     /// Whether it has `mode: watch`.
     #[serde(default)]
     pub(super) watches: bool,
+    #[serde(skip)]
+    pub(super) standing: Standing,
+}
+
+/// What the `mode` in this gateway's file adds to the stored fields.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Standing {
+    #[default]
+    AsStored,
+    /// With the longest retention of responses in its namespace.
+    Retired {
+        completed: Duration,
+    },
+    Bypassed,
 }
 
 /// The parts of a route's `idempotency`, as in the file.
@@ -104,6 +118,26 @@ impl RouteRules {
             paths: self.paths.0.clone(),
             methods: self.methods.as_deref().map(methods),
         }
+    }
+
+    /// The requests that get its `keys`.
+    pub(super) fn keyed(&self, keys: &Keys) -> Matcher {
+        Matcher { methods: Some(methods(&keys.methods)), ..self.matching() }
+    }
+
+    pub(super) fn is_retired(&self) -> bool {
+        matches!(self.standing, Standing::Retired { .. })
+            || self.keys.as_ref().is_some_and(|keys| keys.kept == Some(Duration::ZERO))
+    }
+
+    /// `None` if it creates no keys.
+    pub(super) fn new_keys(&self) -> Option<&Keys> {
+        self.keys.as_ref().filter(|_| !self.is_retired())
+    }
+
+    pub(super) fn shares_namespace(&self, other: &Self) -> bool {
+        let both = self.keys.as_ref().zip(other.keys.as_ref());
+        both.is_some_and(|(own, other)| own.namespace == other.namespace)
     }
 
     /// Whether `other` protects the same requests, or more paths, and gives them the same keys.

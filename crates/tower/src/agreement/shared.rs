@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 
 use super::{
     Agreement, Conflict,
+    retire::UnknownKeys,
     route::{Keys, RouteRules, methods},
     short_digest,
     switch::ActiveIds,
@@ -47,6 +48,7 @@ impl SharedRules {
     fn is_rollback(own: &Agreement, stored: &Agreement, conflicts: &[String]) -> bool {
         let accepted: HashSet<_> = stored.conflicts(stored).into_iter().collect();
         stored.only_moves_requests(own)
+            && stored.early_removals(own).is_empty()
             && (stored.history.contains(&digest(own))
                 || conflicts.iter().all(|conflict| accepted.contains(conflict)))
     }
@@ -64,13 +66,17 @@ impl KeyRules for SharedRules {
         now: Timestamp,
     ) -> Result<Vec<u8>, Vec<String>> {
         let stored = Agreement::read(text, past)?;
-        let (own, of_switches) = (self.own.active_in(&stored), self.own.switch_conflicts(&stored));
+        let (own, of_switches) = (self.own.replacing(&stored), self.own.switch_conflicts(&stored));
         let mut conflicts = stored.conflicts(&own);
         let agrees = conflicts.is_empty() || Self::is_rollback(&own, &stored, &conflicts);
         if !agrees || !of_switches.is_empty() {
             conflicts.extend(of_switches);
+            conflicts.extend(stored.early_removals(&own));
             let keeps_running = self.conflicts.lock().is_some() && stored.sample == own.sample;
-            return if keeps_running { Ok(text.to_vec()) } else { Err(conflicts) };
+            if !keeps_running {
+                return Err(conflicts);
+            }
+            return Ok(stored.still_protected_by(&own, now).unwrap_or_else(|| text.to_vec()));
         }
         let mut history = stored.history.clone();
         if stored.routes != own.routes {
@@ -79,13 +85,13 @@ impl KeyRules for SharedRules {
             history.push(replaced);
             history.drain(..history.len().saturating_sub(MAX_HISTORY));
         }
-        let former = stored.former_after(&own, now);
+        let former = self.own.reviewed(stored.former_after(&own, now), now);
         Ok(Agreement { former, history, ..own }.text())
     }
 
     fn follow(&self, stored: &[u8], past: Timestamp) {
         let Ok(stored) = Agreement::read(stored, past) else { return };
-        let own = self.own.active_in(&stored);
+        let own = self.own.replacing(&stored);
         let mut disputes = vec![Vec::new(); own.routes.len()];
         for conflict in stored.route_conflicts(&own) {
             for (heir, _) in &conflict.heirs {
@@ -117,8 +123,12 @@ impl KeyRules for SharedRules {
         Agreement::prolonged(stored, basis, now)
     }
 
+    fn note_unknown(&self, routes: UnknownKeys) {
+        self.own.note_unknown(routes);
+    }
+
     fn switch_findings(&self, stored: &[u8], past: Timestamp) -> Vec<Finding> {
-        self.own.progress(stored, past)
+        self.own.switch_findings(stored, past)
     }
 }
 

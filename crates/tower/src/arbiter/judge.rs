@@ -122,6 +122,18 @@ impl Arbiter {
         Ok(Some((record, remaining)))
     }
 
+    /// Whether the key of `call` can be completed, in progress or unknown. Cancel safe: it only reads.
+    pub(crate) async fn may_have(&self, call: &Call, ids: &Ids) -> Result<bool, Refusal> {
+        let (ledger, failed) = (&self.0.ledger, |error| call.begin_failed(&error));
+        if let Some(opening) = ledger.opening(call.wait_until) {
+            opening.await.map_err(failed)?;
+        }
+        let first = ids.first(call);
+        Ok(self.0.cache.get(&first, self.generation()).is_some()
+            || ledger.may_have(first).await.map_err(failed)?
+            || first != call.key && ledger.may_have(call.key).await.map_err(failed)?)
+    }
+
     async fn follow<L>(&self, call: &Call, ids: &Ids, follower: Follower) -> WaitResult<L> {
         let max_waiters = self.0.max_waiters_per_key.load(Ordering::Relaxed);
         let _waiter = call.metrics.waiter();

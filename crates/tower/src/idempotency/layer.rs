@@ -2,10 +2,13 @@
 
 use std::sync::{Arc, OnceLock};
 
-use oncegate_core::telemetry::{Probe, RouteMetrics};
+use oncegate_core::{
+    domain::KeyRules,
+    telemetry::{Probe, RouteMetrics},
+};
 use tower::Layer;
 
-use super::{Idempotency, Protection, Shared, keyed_route::KeyedRoute};
+use super::{Idempotency, Mode, Protection, Shared, keyed_route::KeyedRoute};
 use crate::call::Guarantee;
 
 /// Applies [`Idempotency`] to a service. See the [module docs](super) for its place in a stack.
@@ -15,7 +18,11 @@ pub struct IdempotencyLayer(Arc<KeyedRoute>);
 // === impl IdempotencyLayer ===
 
 impl IdempotencyLayer {
-    pub fn protecting(shared: Shared, settings: Protection) -> Self {
+    pub fn protecting(shared: Shared, mut settings: Protection) -> Self {
+        if settings.mode != Mode::Protect {
+            // An invalid key is forwarded, so a key that was stored under wider limits must be valid.
+            settings.key = KeyRules::ANY;
+        }
         settings.guarantees().for_each(Guarantee::reset_metric);
         let metrics = RouteMetrics::new(&settings.route);
         metrics.stored_failures(0);

@@ -35,6 +35,7 @@ mod in_use;
 mod key;
 mod keyed_route;
 mod layer;
+mod mode;
 mod order;
 mod previous;
 mod receipts;
@@ -49,6 +50,7 @@ mod settings;
 mod signature;
 #[cfg(test)]
 mod tests;
+mod unprotected;
 mod verifier;
 
 pub use self::{
@@ -59,6 +61,7 @@ pub use self::{
     fingerprint::fingerprint,
     key::{in_header, in_request},
     layer::IdempotencyLayer,
+    mode::Mode,
     order::OrderRules,
     response_rules::Meaning,
     section::protection::{OpensGate, PreviousRules, Protection},

@@ -20,7 +20,7 @@ use oncegate_core::{
 use tower::Service;
 
 use super::{
-    OpensGate,
+    Mode, OpensGate,
     admit::{self, Admission, Admitted, KeyedRequest},
     answer,
     control::Candidate,
@@ -30,6 +30,7 @@ use super::{
     key::{in_header, misspelled},
     keyed_route::KeyedRoute,
     redirect, send,
+    unprotected::{self, Way},
 };
 use crate::{
     arbiter::{Granted, Judged, PreviousCall, Refusal, Share, Verdict},
@@ -75,6 +76,11 @@ enum Handled<F, B> {
 impl<S> Idempotency<S> {
     pub fn methods(&self) -> &[http::Method] {
         &self.route.settings.methods
+    }
+
+    /// Whether it protects new keys: its route is neither retired nor bypassed.
+    pub fn is_on(&self) -> bool {
+        self.route.settings.mode == Mode::Protect
     }
 
     /// Whether this layer handles the request. It passes all others through unchanged.
@@ -131,7 +137,7 @@ impl<S> Idempotency<S> {
     pub fn check_spelling<B>(&self, request: &mut Request<B>) -> Result<(), Problem> {
         let settings = &self.route.settings;
         let problem = misspelled(request.headers(), settings);
-        match problem.filter(|_| settings.methods.contains(request.method())) {
+        match problem.filter(|_| self.is_on() && settings.methods.contains(request.method())) {
             Some(problem) if self.guards(request) => drop(request.extensions_mut().insert(problem)),
             Some(problem) => return Err(problem),
             None => {}
@@ -184,14 +190,14 @@ where
                 kind: Kind::Through(Box::pin(self.inner.call(request)), None),
             };
         }
+        if !self.is_on() {
+            let ready = self.take_ready();
+            return ResponseFuture { kind: Kind::Keyed(boxed(|| ready.switched_off(request))) };
+        }
         let kind = match spelled.and_then(|()| in_header(request.headers(), settings)) {
             Ok(key) => {
-                // `poll_ready` made only this very service ready, not its clones. So the future
-                // takes it, and a clone takes its place.
-                let clone = self.inner.clone();
-                let ready = std::mem::replace(&mut self.inner, clone);
-                let route = Arc::clone(&self.route);
-                Kind::Keyed(boxed(|| Self { inner: ready, route }.keyed(request, key)))
+                let ready = self.take_ready();
+                Kind::Keyed(boxed(|| ready.keyed(request, key)))
             }
             Err(problem) => {
                 let errors = self.route.settings.errors;
@@ -205,6 +211,41 @@ where
 }
 
 impl<S> Idempotency<S> {
+    /// `poll_ready` made only this very service ready, not its clones. So the future takes it, and a
+    /// clone takes its place.
+    fn take_ready(&mut self) -> Self
+    where
+        S: Clone,
+    {
+        let clone = self.clone();
+        std::mem::replace(self, clone)
+    }
+
+    async fn switched_off<ReqBody, ResBody>(
+        mut self,
+        request: Request<ReqBody>,
+    ) -> Handled<S::Future, ResBody>
+    where
+        S: Service<Request<ReqBody>, Response = Response<ResBody>> + Send + 'static,
+        S::Error: Into<BoxError> + Send,
+        S::Future: Send,
+        ReqBody: Body<Data = Bytes> + From<Bytes> + Send + 'static,
+        ResBody: Body<Data = Bytes> + Send + Unpin + 'static,
+        ResBody::Error: Into<BoxError>,
+    {
+        let id = RequestId::of(request.extensions());
+        match unprotected::choose(request, &id, &self.route).await {
+            Ok((request, Way::Protect(key))) => self.keyed(request, key).await,
+            Ok((request, Way::Forward(permit))) => {
+                Handled::Passed(Box::pin(self.inner.call(request)), permit)
+            }
+            Err(problem) => {
+                let settings = &self.route.settings;
+                Handled::Answered(refuse(&settings.worded(problem), settings.errors, &id))
+            }
+        }
+    }
+
     async fn keyed<ReqBody, ResBody>(
         self,
         request: Request<ReqBody>,

@@ -95,6 +95,7 @@ impl Protection {
         };
         Self {
             route: Arc::from(route),
+            mode: super::Mode::Protect,
             namespace: Arc::from(route),
             scope: scope.into(),
             methods: USUAL_METHODS.into(),
@@ -205,7 +206,7 @@ impl Protection {
     }
 
     /// Whether even a request without the header of the key is read before it is forwarded.
-    fn reads_first(&self) -> bool {
+    pub(super) fn reads_first(&self) -> bool {
         self.key_from.is_some() || self.webhook().is_some()
     }
 

@@ -26,7 +26,7 @@ pub struct Error(pub(super) String);
 pub(super) struct Options(Vec<(String, Value)>);
 
 /// The values of `idempotency` that need a gateway. `None` for all values of a field.
-const OF_GATEWAY: [(&str, Option<&str>, &str); 5] = [
+const OF_GATEWAY: [(&str, Option<&str>, &str); 7] = [
     (
         "verifier",
         None,
@@ -39,8 +39,12 @@ const OF_GATEWAY: [(&str, Option<&str>, &str); 5] = [
     ),
     ("probe", None, NO_UPSTREAM),
     ("mode", Some("watch"), NO_UPSTREAM),
+    ("mode", Some("retire"), NO_RELOAD),
+    ("mode", Some("bypass"), NO_RELOAD),
     ("on_session_loss", Some("settle"), NO_UPSTREAM),
 ];
+
+const NO_RELOAD: &str = "`mode: retire` and `mode: bypass` need the gateway; leave the layer out";
 
 const NO_UPSTREAM: &str = "`probe`, `mode: watch` and `on_session_loss: settle` need the gateway";
 

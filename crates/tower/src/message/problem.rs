@@ -90,7 +90,7 @@ impl Problem {
         }
     }
 
-    pub(super) fn exact_code(&self) -> ErrorCode {
+    pub(crate) fn exact_code(&self) -> ErrorCode {
         self.extra_code.unwrap_or_else(|| self.code.into())
     }
 

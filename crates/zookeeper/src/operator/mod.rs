@@ -225,14 +225,22 @@ async fn fresh_session(core: &Core, key: &KeyId) -> Result<Arc<Session>, LedgerE
 
 /// Reads the record of a key, if it is completed.
 pub(super) async fn completed(core: &Core, key: KeyId) -> Result<Option<Arc<Record>>, LedgerError> {
+    let State::Completed(record) = fresh_state(core, key).await? else { return Ok(None) };
+    Ok(Some(Arc::new(record)))
+}
+
+pub(super) async fn may_have(core: &Core, key: KeyId) -> Result<bool, LedgerError> {
+    Ok(!matches!(fresh_state(core, key).await?, State::Absent))
+}
+
+async fn fresh_state(core: &Core, key: KeyId) -> Result<State, LedgerError> {
     let session = fresh_session(core, &key).await?;
     if let Some((children, found)) = read(core, &session, key).await? {
-        let State::Completed(record) = found.into_state(&children) else { return Ok(None) };
-        return Ok(Some(Arc::new(record)));
+        return Ok(found.into_state(&children));
     }
-    let Some(store) = &core.records else { return Ok(None) };
+    let Some(store) = &core.records else { return Ok(State::Absent) };
     Ok(match store.look_again(&session, key, Instant::now() + core.settings.timeout).await? {
-        records::Found::Completed(record) => Some(record.into()),
-        records::Found::Absent { .. } => None,
+        records::Found::Completed(record) => State::Completed(*record),
+        records::Found::Absent { .. } => State::Absent,
     })
 }

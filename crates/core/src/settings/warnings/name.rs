@@ -54,6 +54,8 @@ names! {
     LongRequest             "long-request"            "A request can take more than 10 minutes."
     LongWait                "long-wait"               "A retry can wait longer than most clients do."
     MethodLiteral           "method-literal"          "A method such as `purge` or `*` is compared literally."
+    ModeBypass              "mode-bypass"             "A route forwards all requests, so even stored keys run again."
+    ModeRetire              "mode-retire"             "A route stores no new keys, so their retries run again."
     NamespaceMissing        "namespace-missing"       "The name of a route is a part of its keys."
     NamespaceShared         "namespace-shared"        "Two routes with one namespace find keys or callers in other headers."
     OrderScope              "order-scope"             "An order can be paid again with another token or cookie."

@@ -32,7 +32,7 @@ use super::{
 use crate::{
     arbiter::{Disposition, Policy},
     call::Guarantee,
-    idempotency::{OrderRules, ResponseRule, RouteVerifier},
+    idempotency::{Mode, OrderRules, ResponseRule, RouteVerifier},
     message::ErrorFormat,
     probe,
 };
@@ -44,12 +44,13 @@ section! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub struct Protection {
         /// The route's name, for logs, metrics and records.
-        pub route: Arc<str> = Field::default(
+        pub route: Arc<str> => Some(route.name.into()),
+        pub mode: Mode = Field::default(
             "mode",
             "protect",
-            Shape::OneOf(&["protect", "watch"]),
-            "`watch` protects nothing. It forwards all requests and counts what `protect` would have done, for `oncegate report`.",
-        ) => Some(route.name.into()),
+            Shape::OneOf(&["protect", "watch", "retire", "bypass"]),
+            "`watch` protects nothing. It forwards all requests and counts what `protect` would have done, for `oncegate report`. `retire` protects only the keys that are already stored. `bypass` needs no ledger and forwards all requests, so even stored keys run again.",
+        ) => Some(rules.choice("mode").unwrap_or(Mode::Protect)),
         /// Methods whose requests are keyed. Others pass through.
         pub methods: Vec<Method> => route.matching.map(|it| it.methods.clone().unwrap_or(USUAL_METHODS.into())),
         /// The request header that carries the key.

@@ -12,7 +12,7 @@ use oncegate_core::{
 };
 
 use super::UpstreamFacts;
-use crate::idempotency::Protection;
+use crate::idempotency::{Mode, Protection};
 
 /// The warnings about one route.
 #[derive(Debug)]
@@ -44,6 +44,7 @@ impl RouteWarnings<'_, '_> {
 
     /// Finds what matters only if the route stores keys.
     pub fn storage(&mut self, rules: &Protection, has_key_secret: bool) {
+        self.mode(rules.mode);
         self.outcomes(rules, has_key_secret);
         if !self.all.has(&[self.section, &["namespace"]].concat()) {
             self.warn(
@@ -53,6 +54,23 @@ impl RouteWarnings<'_, '_> {
                  renamed; write `namespace`",
             );
         }
+    }
+
+    fn mode(&mut self, mode: Mode) {
+        let (name, text) = match mode {
+            Mode::Protect => return,
+            Mode::Retire => (
+                Name::ModeRetire,
+                "new keys are not stored, so their retries run again; `oncegate doctor` shows when \
+                 you can remove the route",
+            ),
+            Mode::Bypass => (
+                Name::ModeBypass,
+                "every retry runs again, even if its key is stored; write `protect` or `retire` as \
+                 soon as the ledger works",
+            ),
+        };
+        self.warn(name, &["mode"], text);
     }
 
     fn warn(&mut self, name: Name, path: &[&str], text: &str) {
