@@ -79,6 +79,20 @@ tests:
         exp_samples: [{ labels: '{alertname="OncegateExpectContinueSuspended", severity="ticket", route="charges"}', value: 1 }]
       - { expr: *firing, eval_time: 11m, exp_samples: [] }
 
+  - name: a route is bypassed until its last gateway protects it again, and another one is retired
+    interval: 1m
+    input_series:
+      - { series: 'oncegate_build_info{job="gw"}', values: "1x20" }
+      - { series: 'oncegate_route_mode{job="gw", instance="a", route="charges", mode="bypass"}', values: "0x4 1x4 0x10" }
+      - { series: 'oncegate_route_mode{job="gw", instance="b", route="charges", mode="bypass"}', values: "0x6 1x7 0x5" }
+      - { series: 'oncegate_route_mode{job="gw", instance="a", route="search", mode="retire"}', values: "1x20" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 4m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 12m
+        exp_samples: [{ labels: '{alertname="OncegateRouteBypassed", severity="page", route="charges"}', value: 1 }]
+      - { expr: *firing, eval_time: 16m, exp_samples: [] }
+
   - name: one 500 is stored
     interval: 1m
     input_series:

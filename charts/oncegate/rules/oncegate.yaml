@@ -79,6 +79,18 @@ groups:
             ran twice, and undo them. 3. Reload the gateways.
           runbook_url: docs/runbook.md#oncegatereceiptssuspended
 
+      - alert: OncegateRouteBypassed
+        expr: max by (namespace, job, route) (oncegate_route_mode{mode="bypass"}) > 0
+        labels: { severity: page }
+        annotations:
+          summary: 'the route {{ $labels.route }} has `mode: bypass`'
+          description: >-
+            A gateway forwards all its requests. Every retry runs again, even if its key is stored.
+          steps: >-
+            1. Check the ledger with `oncegate doctor`. 2. Once it works, write `mode: protect`, and
+            reload all gateways. 3. Search the API for payments that ran twice, and undo them.
+          runbook_url: docs/runbook.md#oncegateroutebypassed
+
       - alert: OncegateExpectContinueSuspended
         expr: max by (namespace, job, route) (oncegate_setting_suspended{setting="expect_continue"}) > 0
         labels: { severity: ticket }
@@ -380,6 +392,7 @@ groups:
           steps: >-
             1. Find the route in the gateway's log.
             2. Give all gateways the configuration with that route.
+            3. If you wanted to end its protection, give it `mode: retire`.
           runbook_url: docs/runbook.md#oncegateroutesconflict
 
       - alert: OncegateSweepStopped

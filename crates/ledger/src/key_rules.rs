@@ -109,6 +109,9 @@ pub const KEYS_WITHOUT_RULES: &str = "the ledger has keys but no key rules, so t
 pub fn safe_way(conflicts: &str) -> String {
     let is_named = |name: &&str| conflicts.contains(&format!("`{name}`"));
     let Some(name) = ["scope", "key_secret"].into_iter().find(is_named) else {
+        if conflicts.contains("needs both values") {
+            return String::new();
+        }
         return "keep the old route with `mode: retire` until its keys have expired, or else "
             .to_owned();
     };

@@ -114,7 +114,7 @@ fn is_waived(problem: &Problem, headers: &HeaderMap, settings: &Protection) -> b
     let mut unread = settings.scope.cookies().filter_map(|cookie| cookie.read(headers).err());
     // The request can have all that its previous id needs.
     let is_changing = settings.previous.is_some();
-    is(Code::KeyMissing) && (is_bypassed || !is_changing || !headers.contains_key(&settings.header))
+    is(Code::KeyMissing) && (is_bypassed || !headers.contains_key(&settings.header))
         || is(Code::ScopeMissing)
             && (is_bypassed || !is_changing && unread.all(|it| it.is_absence()))
         || is(Code::KeyInvalid) && (is_bypassed || !may_hide_key(headers, settings))
