@@ -65,6 +65,12 @@ pub trait Directory: fmt::Debug + Send + Sync + 'static {
         Box::pin(async { Err(vec!["this program has no file to reload".to_owned()]) })
     }
 
+    /// Stores what this process has counted, so that a report includes it.
+    #[doc(hidden)]
+    fn store_counts(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
+
     /// Requests of this process that wait for the key.
     fn waiters(&self, key: &KeyId) -> usize;
 

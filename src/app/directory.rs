@@ -11,6 +11,7 @@ use oncegate_ledger::{BoxFuture, Entry, KeyState};
 use oncegate_tower::{
     arbiter::{Arbiter, Inquired, Replays},
     idempotency::Protection,
+    watch::Tally,
 };
 use tokio::sync::{oneshot, watch};
 
@@ -27,7 +28,7 @@ pub(super) struct Directory {
     config: watch::Receiver<Arc<Setup>>,
     arbiter: Arbiter,
     prober: Prober,
-    gateway: Arc<str>,
+    tally: Tally,
     reloader: Reloader,
 }
 
@@ -63,10 +64,10 @@ impl Directory {
         config: watch::Receiver<Arc<Setup>>,
         arbiter: Arbiter,
         prober: Prober,
-        gateway: Arc<str>,
+        tally: Tally,
         reloader: Reloader,
     ) -> Self {
-        Self { config, arbiter, prober, gateway, reloader }
+        Self { config, arbiter, prober, tally, reloader }
     }
 
     /// Decrypts with the current secret, or with the previous one.
@@ -137,6 +138,10 @@ impl admin::Directory for Directory {
         })
     }
 
+    fn store_counts(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.tally.flush())
+    }
+
     fn waiters(&self, key: &KeyId) -> usize {
         self.arbiter.waiters(key)
     }
@@ -169,7 +174,7 @@ impl admin::Directory for Directory {
     }
 
     fn gateway(&self) -> Arc<str> {
-        Arc::clone(&self.gateway)
+        self.tally.gateway()
     }
 
     fn routes(&self) -> Vec<RouteSummary> {

@@ -66,7 +66,7 @@ impl Unfinished {
             }
             // Also waits for requests whose clients hung up.
             arbiter.finish().await;
-            tally.store().await;
+            tally.flush().await;
         };
         drain.wait(finished).await;
         // With a time limit, because a file that can't be written may never recover.

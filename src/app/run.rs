@@ -94,10 +94,10 @@ pub(crate) async fn serve(
     build::start_verifiers(&config, &[])?;
     let upstreams = build::upstreams(&config, &[])?;
     let (prober, shared) = start_prober(&config, Arc::clone(&operator), &upstreams, shared);
-    let (changes, gateway) = (in_effect.subscribe(), Arc::clone(&shared.gateway));
+    let changes = in_effect.subscribe();
     let (reloader, reloads) = mpsc::channel(1);
     let directory =
-        Directory::new(changes.clone(), arbiter.clone(), prober.clone(), gateway, reloader);
+        Directory::new(changes.clone(), arbiter.clone(), prober.clone(), tally.clone(), reloader);
     let api = Api { operator: operator.clone(), directory: Arc::new(directory), token: None };
     let services = watch::Sender::new(build::gateway(&config, &shared, &upstreams, &disputes));
 

@@ -54,6 +54,13 @@ key_secret: {} # keeps others from guessing keys and receipts
             None => embedded(self.folder),
         };
         let urls = [upstream].into_iter().chain(self.more_upstreams.iter().map(String::as_str));
+        // An API on this machine often has the gateway's usual port.
+        let is_taken = urls.clone().any(|url| {
+            let hosts = ["localhost", "127.0.0.1", "0.0.0.0"];
+            hosts.iter().any(|host| url.to_ascii_lowercase().contains(&format!("//{host}:8080")))
+        });
+        let ledger =
+            if is_taken { ledger.replacen("127.0.0.1:8080", "127.0.0.1:8081", 1) } else { ledger };
         let urls = urls.map(quoted).collect::<Vec<_>>().join(", ");
         let health = self.health.map(|path| format!(", health: {{ path: {} }}", quoted(path)));
         let health = health.unwrap_or_default();

@@ -25,18 +25,23 @@ pub(super) struct LenientPath {
     segments: Vec<(Range<usize>, bool)>,
     /// Servers can disagree about which segments the path has.
     pub(super) is_ambiguous: bool,
+    /// It is ambiguous for another reason than two separators in a row.
+    pub(super) is_garbled: bool,
     /// The segments may lack characters that some server keeps in them.
     pub(super) has_lost_characters: bool,
 }
 
 /// A segment of a [`LenientPath`].
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "servers differ in each of them")]
 pub(super) struct LenientSegment<'a> {
     /// Without parameters and trailing dots.
     pub(super) name: &'a str,
     whole: &'a str,
     /// Some servers see no separator after it.
     pub(super) can_continue: bool,
+    /// Some servers leave it out, because it is empty, or the host in `//host/path`.
+    pub(super) can_be_skipped: bool,
     /// Some servers see nothing after it.
     pub(super) can_end_path: bool,
     /// It is in the last segment that some server sees, so it can have a file extension.
@@ -63,7 +68,7 @@ impl LenientPath {
         let mut is_ambiguous =
             bytes.contains(&0) || bytes.split(|&byte| byte == b'/').any(hides_separator);
         let (mut text, mut segments) = (String::with_capacity(bytes.len()), Vec::new());
-        let mut has_empty_segment = false;
+        let (mut has_empty_segment, mut is_garbled) = (false, is_ambiguous);
         for between_slashes in bytes.strip_suffix(b"/").unwrap_or(bytes).split(|&byte| byte == b'/')
         {
             let mut parts = between_slashes.split(|&byte| byte == SOFT_SEPARATOR).peekable();
@@ -73,6 +78,7 @@ impl LenientPath {
                 simplify(part, &mut text);
                 // Without its dots, a dot segment is empty, too.
                 has_empty_segment = name_of(&text[start..]).is_empty();
+                is_garbled |= has_empty_segment && !part.is_empty();
                 segments.push((start..text.len(), parts.peek().is_some()));
             }
         }
@@ -81,8 +87,8 @@ impl LenientPath {
         let last = segments.last().map_or("", |(range, _)| &text[range.clone()]);
         is_ambiguous |= last.split([';', '?']).next() == Some("..");
         let has_lost_characters =
-            bytes.iter().any(|&it| it == SOFT_SEPARATOR || !it.is_ascii_graphic());
-        Self { text, segments, is_ambiguous, has_lost_characters }
+            is_ambiguous || bytes.iter().any(|&it| it == SOFT_SEPARATOR || !it.is_ascii_graphic());
+        Self { text, segments, is_ambiguous, is_garbled, has_lost_characters }
     }
 
     pub(super) fn segments(&self) -> impl Iterator<Item = LenientSegment<'_>> {
@@ -90,13 +96,24 @@ impl LenientPath {
         let last = self.segments.iter().rposition(|(range, _)| !name_of(whole(range)).is_empty());
         let last = last.unwrap_or_default();
         let last_slash = self.segments[..last].iter().rposition(|(_, can_continue)| !can_continue);
+        let (mut is_leading, mut can_be_host) = (true, false);
         self.segments.iter().enumerate().map(move |(at, (range, can_continue))| {
             let whole = whole(range);
             let (name, has_query) = (name_of(whole), whole.contains('?'));
             let can_be_last = has_query || last_slash.is_none_or(|before| at > before);
             let can_end_path = has_query || at >= last || can_be_last && name.contains('.');
-            LenientSegment { name, whole, can_continue: *can_continue, can_end_path, can_be_last }
+            let can_be_skipped = can_be_host || whole.is_empty();
+            // A second server can find another host after the first one.
+            is_leading &= can_be_skipped;
+            can_be_host = is_leading && (whole.is_empty() || *can_continue);
+            let can_continue = *can_continue;
+            LenientSegment { name, whole, can_continue, can_be_skipped, can_end_path, can_be_last }
         })
+    }
+
+    /// Whether a server could read it as `//host/path`.
+    pub(super) fn can_name_host(&self) -> bool {
+        self.segments().next().is_some_and(|first| first.can_be_skipped)
     }
 
     /// Whether all servers agree on where each segment begins and ends.
@@ -131,6 +148,21 @@ pub(super) fn has_parent_segment(path: &str) -> bool {
     decode(path).split(|&byte| matches!(byte, b'/' | SOFT_SEPARATOR)).any(|segment| {
         let name = segment.iter().take_while(|&&byte| !begins_parameters(byte));
         name.filter(|&&byte| byte > b' ').eq(b"..")
+    })
+}
+
+/// Whether a server could read a segment of the path as `.` or `..`.
+pub(super) fn has_dot_segment(path: &str) -> bool {
+    /// Unicode normalization turns the others into full stops.
+    const DOTS: [char; 5] = ['.', '\u{2024}', '\u{2025}', '\u{fe52}', '\u{ff0e}'];
+    /// A full stop in overlong UTF-8 of two bytes, and the end of the longer forms.
+    const OVERLONG: [&[u8]; 3] = [b"\xc0\xae", b"\xe0\x80\xae", b"\x80\x80\xae"];
+    decode(path).split(|&byte| matches!(byte, b'/' | SOFT_SEPARATOR)).any(|segment| {
+        let end = segment.iter().position(|&it| begins_parameters(it) || matches!(it, 0 | b'#'));
+        let (written, mut name) = (&segment[..end.unwrap_or(segment.len())], String::new());
+        simplify(written, &mut name);
+        name.trim_matches(DOTS).is_empty()
+            && (!name.is_empty() || OVERLONG.iter().any(|dot| written.ends_with(dot)))
     })
 }
 

@@ -37,7 +37,7 @@ use super::{
     http2,
     observe::{Observation, ObservedBody},
     proxy::{Forward, RequestBody, UpstreamBody},
-    routes::Routes,
+    routes::{Routes, check_disputes},
     timeout::TimeoutBody,
     unkeyed::unkeyed,
 };
@@ -218,7 +218,7 @@ impl Gateway {
         request: &mut Request<RequestBody>,
         request_id: &RequestId,
     ) -> Result<Option<&'a Idempotency<ForwardedHeaders<Forward>>>, Problem> {
-        route.disputes.check(request)?;
+        check_disputes(route, request)?;
         route.check_path(request.uri().path())?;
         // As a key, an id of our own would make each retry a new request, here or at the API.
         if route.key_header() != Some(&headers::REQUEST_ID) {
@@ -317,9 +317,10 @@ impl Gateway {
             let detail = "Too many requests are in flight.";
             Problem::new(Code::Overloaded, KnownOutcome::NotSent, detail).without_key()
         })?;
+        let is_refused = self.0.routes.count_if_refused(request, request_id);
         let comparison = route.watched.as_ref().and_then(|route| {
             let client = self.client(request);
-            route.look(request, request_id, client)
+            route.look(request, request_id, client, is_refused)
         });
         self.limit_pauses(request);
         let answered = route.forward.send(request).await;

@@ -184,3 +184,29 @@ async fn init_quotes_its_commands_and_warns_about_a_comma_in_the_audience() {
     assert!(output.contains(&command), "{written:?}");
     assert!(output.contains("warning: --audience is one name"), "{output}");
 }
+
+#[tokio::test]
+async fn the_doctor_recognizes_an_upstream_that_speaks_only_http2() {
+    use hyper_util::rt::{TokioExecutor, TokioIo};
+
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let home = Home::new();
+    home.write(&Config::to(listener.local_addr().unwrap()).upstream("connect_timeout: 20s"));
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            let service = hyper::service::service_fn(|_| async {
+                http::Response::builder().body(String::new())
+            });
+            let server = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
+            tokio::spawn(server.serve_connection(TokioIo::new(stream), service));
+        }
+    });
+    let (code, output) = examined(&home).await;
+    assert!(code == Some(1) && output.contains("speaks only HTTP/2"), "{output}");
+
+    let upstream = Upstream::start();
+    let (speaks_both, _home) = Gateway::start(&Config::to(upstream.address)).await;
+    home.write(&Config::to(speaks_both.address));
+    let (code, output) = examined(&home).await;
+    assert_eq!(code, Some(0), "{output}");
+}

@@ -83,5 +83,6 @@ mod upstream_tls;
 mod verified_callers;
 mod verifier_calls;
 mod watch;
+mod watch_costs;
 mod webhook_senders;
 mod webhooks;

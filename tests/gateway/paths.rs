@@ -83,3 +83,26 @@ async fn check_tells_what_happens_to_a_request() {
         );
     }
 }
+
+#[tokio::test]
+async fn odd_slashes_are_forwarded_unchanged_unless_a_reading_is_protected() {
+    let upstream = Upstream::start();
+    let (gateway, _home) = Gateway::start(&config(&upstream)).await;
+    for (method, paths, passes) in [
+        ("GET", "/files/a%2Fb.pdf //health // /v1/charges/a%2fb /to/https://a.test/b", true),
+        ("POST", "/files/a%2Fb.pdf //health /files//pay /files/v1%2Fcharges", true),
+        ("POST", "//pay /pay// /%2Fpay //host/pay ///host/Pay.json //a.test//b.test/pay", false),
+        ("POST", "/V1%2Fcharges /v1;x//charges /v1/charges/a%2Fb /Pay/a%2Fb/refund", false),
+        ("post", "//Pay /v1/charges//1", false),
+        ("GET", "//pay /orders/a%2Fb /v1/charges/a%2Fb?_method=POST //Pay?_method=patch", false),
+        ("GET", r"/x/..%2Fy /x//../y /x%2F%252e /x//..;/y /x//y\..\z /x//%c0%ae%c0%ae/y", false),
+    ] {
+        for path in paths.split(' ') {
+            let before = upstream.count();
+            let status = gateway.ask(&post("k").method(method).to(path)).await.status;
+            let expected = if passes { (201, before + 1) } else { (400, before) };
+            assert_eq!((status, upstream.count()), expected, "{method} {path}");
+            assert!(!passes || upstream.last().target == path, "{path}");
+        }
+    }
+}

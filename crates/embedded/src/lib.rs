@@ -151,12 +151,14 @@ impl Embedded {
         let mut stored = Vec::new();
         if let Some(rules) = settings.key_rules.get() {
             // Without keys, nothing can run again.
-            let agreed = if store.totals() == Totals::default() {
-                stored = switch_at_once(&*rules, rules.text(), time.retention_start());
-                overrule(&store, stored.clone(), store.mark()).map_err(RulesError::from)
-            } else {
-                agree(&store, &*rules, &time, store.mark()).map(|text| stored = text)
-            };
+            let Totals { completed, unknown, .. } = store.totals();
+            let agreed =
+                if unknown == 0 && completed == watch::days_in(&store, settings.clock.wall()) {
+                    stored = switch_at_once(&*rules, rules.text(), time.retention_start());
+                    overrule(&store, stored.clone(), store.mark()).map_err(RulesError::from)
+                } else {
+                    agree(&store, &*rules, &time, store.mark()).map(|text| stored = text)
+                };
             if let Err(error) = agreed {
                 store.close();
                 return Err(match error {
@@ -185,9 +187,10 @@ pub(crate) fn inventory(settings: &Settings) -> Result<Inventory, OpenError> {
         Durability::Fsync { path } if path.exists() || settings.key_rules.id.required.is_some() => {
             let store = open_store(settings, Opener::file(path.clone()))?;
             let (rules, Totals { completed, unknown, .. }) = (store.rules(), store.totals());
+            let counts = watch::days_in(&store, settings.clock.wall());
             store.close();
             let rules = rules.map_err(|error| OpenError::unusable(path.clone(), error))?;
-            Ok(Inventory { rules, keys: completed + unknown, unknown })
+            Ok(Inventory { rules, keys: completed.saturating_sub(counts) + unknown, unknown })
         }
         Durability::Fsync { .. } | Durability::Memory => Ok(Inventory::default()),
     }

@@ -18,7 +18,7 @@ use super::{
     core::Core,
     entry::{read, read_failed},
     snapshot::{Snapshot, decide, snapshot},
-    store::{Change, Kind, Place},
+    store::{Change, Found, Kind, Place, Store},
     table::Claim,
 };
 
@@ -125,9 +125,19 @@ pub(super) fn watched(core: &Core, days: u32) -> Result<Vec<Counts>, LedgerError
 
 /// The day whose counts were stored under `key` at about that time.
 pub(super) fn day_of(key: &KeyId, stored_at: Timestamp) -> Option<Day> {
+    kept_days(stored_at).find(|day| key_of(day) == *key)
+}
+
+/// How many completed records hold counts, and so are no keys.
+pub(super) fn days_in(store: &dyn Store, now: Timestamp) -> u64 {
+    kept_days(now).filter(|day| matches!(store.find(&key_of(day)), Ok(Found::Settled(..)))).count()
+        as u64
+}
+
+fn kept_days(now: Timestamp) -> impl Iterator<Item = Day> {
     const DAY: Duration = Duration::from_hours(24);
-    let days = u32::try_from(KEPT.as_secs() / DAY.as_secs()).ok()?;
-    Day::last(stored_at.after(DAY), days).find(|day| key_of(day) == *key)
+    let days = u32::try_from(KEPT.as_secs() / DAY.as_secs()).unwrap_or_default();
+    Day::last(now.after(DAY), days + 2)
 }
 
 pub(super) fn key_of(day: &Day) -> KeyId {

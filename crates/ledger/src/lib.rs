@@ -63,7 +63,7 @@ pub use self::{
     sealing::Sealing,
     status::{LedgerStatus, Server, SessionView},
     switch::{Basis, Candidates, Generation, Side},
-    watch::{Counts, Day, KEPT, RouteCounts, Watch, WatchedRequest},
+    watch::{Counts, Day, KEPT, Observed, RouteCounts, Watch, WatchedRequest},
 };
 
 /// A boxed future, because the ledger is a trait object.

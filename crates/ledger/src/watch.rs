@@ -64,8 +64,19 @@ pub struct RouteCounts {
     pub without_scope: u64,
 }
 
-/// No route's name can end like this.
-const POSSIBLE_DUPLICATES: &str = " (possible duplicates)";
+/// A count that [`RouteCounts`] has no field for.
+///
+/// It is stored as the `requests` of an entry like `charges (would refuse)`, which no route can be named.
+/// An earlier release would drop a new field, but it keeps and shows such an entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Observed {
+    PossibleDuplicates,
+    EqualWithoutKey,
+    EqualWithOtherKey,
+    WouldRefuse,
+    WouldBeUnknown,
+    NotReplayable,
+}
 
 /// Counts are deleted after this time.
 pub const KEPT: Duration = Duration::from_hours(90 * 24);
@@ -128,25 +139,58 @@ impl fmt::Display for Day {
     }
 }
 
-// === impl Counts ===
+// === impl Observed ===
 
-impl Counts {
-    /// The name of the entry whose `requests` are the possible duplicates of `route`.
-    ///
-    /// An earlier release would drop a new field of [`RouteCounts`], but it keeps and shows this entry.
-    pub fn possible_duplicates_of(route: &str) -> String {
-        format!("{route}{POSSIBLE_DUPLICATES}")
+impl Observed {
+    /// Those that the report has among the counts of each route.
+    pub const OF_ROUTES: [Self; 5] = [
+        Self::EqualWithoutKey,
+        Self::EqualWithOtherKey,
+        Self::WouldRefuse,
+        Self::WouldBeUnknown,
+        Self::NotReplayable,
+    ];
+
+    /// Its name in the report. Stored counts depend on it.
+    pub const fn member(self) -> &'static str {
+        match self {
+            Self::PossibleDuplicates => "possible_duplicates",
+            Self::EqualWithoutKey => "equal_without_key",
+            Self::EqualWithOtherKey => "equal_with_other_key",
+            Self::WouldRefuse => "would_refuse",
+            Self::WouldBeUnknown => "would_be_unknown",
+            Self::NotReplayable => "not_replayable",
+        }
     }
 
-    /// Removes these entries, and returns their counts by route.
-    pub fn take_possible_duplicates(&mut self) -> BTreeMap<String, u64> {
-        let mut taken = BTreeMap::new();
-        self.0.retain(|name, counts| {
-            let route = name.strip_suffix(POSSIBLE_DUPLICATES);
+    /// The name of its entry for a route.
+    pub fn entry(self, route: &str) -> String {
+        format!("{route} ({})", self.member().replace('_', " "))
+    }
+
+    /// Removes its entries, and returns their counts by route.
+    pub fn take(self, counts: &mut Counts) -> BTreeMap<String, u64> {
+        let (suffix, mut taken) = (self.entry(""), BTreeMap::new());
+        counts.0.retain(|name, counts| {
+            let route = name.strip_suffix(&suffix);
             taken.extend(route.map(|route| (route.to_owned(), counts.requests)));
             route.is_none()
         });
         taken
+    }
+}
+
+// === impl Counts ===
+
+impl Counts {
+    /// The name of the entry whose `requests` are the possible duplicates of `route`.
+    pub fn possible_duplicates_of(route: &str) -> String {
+        Observed::PossibleDuplicates.entry(route)
+    }
+
+    /// Removes these entries, and returns their counts by route.
+    pub fn take_possible_duplicates(&mut self) -> BTreeMap<String, u64> {
+        Observed::PossibleDuplicates.take(self)
     }
 
     /// As it is stored.

@@ -1,7 +1,7 @@
 //! Adds up what watched routes have counted, and the possible duplicates of all routes.
 
 use axum::extract::{RawQuery, State};
-use oncegate_ledger::Counts;
+use oncegate_ledger::{Counts, Observed};
 use serde_json::json;
 
 use super::{super::problem::Problem, Answered, Api, answer};
@@ -17,10 +17,23 @@ pub(super) async fn show(State(api): State<Api>, RawQuery(query): RawQuery) -> A
             Problem::bad_request(format_args!("the query may have days, from 1 to {MAX_DAYS}"))
         })?;
     }
+    api.directory.store_counts().await;
     let mut sum = Counts::default();
     for counts in api.operator.watched(days).await? {
         sum += &counts;
     }
     let possible = sum.take_possible_duplicates();
-    Ok(answer(json!({ "days": days, "routes": sum, "possible_duplicates": possible }).to_string()))
+    let observed = Observed::OF_ROUTES.map(|observed| (observed.member(), observed.take(&mut sum)));
+    for route in observed.iter().flat_map(|(_, counts)| counts.keys()) {
+        sum.0.entry(route.clone()).or_default();
+    }
+    let mut routes = json!(sum);
+    for route in sum.0.keys() {
+        for (member, counts) in &observed {
+            routes[route][member] = counts.get(route).copied().unwrap_or_default().into();
+        }
+    }
+    Ok(answer(
+        json!({ "days": days, "routes": routes, "possible_duplicates": possible }).to_string(),
+    ))
 }

@@ -1,6 +1,6 @@
 //! Examines every address of the upstreams.
 
-use std::net::SocketAddr;
+use std::net::{SocketAddr, UdpSocket};
 
 use oncegate_core::{
     domain::{Clock, Timestamp},
@@ -15,6 +15,7 @@ use crate::{
     config::Model,
     gateway::proxy::{
         Endpoint, KeyedConnections, ServerTls, Settings, check_health, examine, look_up,
+        speaks_only_http2,
     },
 };
 
@@ -27,7 +28,8 @@ pub(super) async fn upstreams(config: &Model, stop: &CancellationToken) -> Vec<F
     for (number, upstream) in config.upstreams.iter().enumerate() {
         for endpoint in &upstream.endpoints {
             let place = (number, checks.len());
-            checks.spawn(check_endpoint(place, upstream.settings.clone(), endpoint.clone()));
+            let (settings, listener) = (upstream.settings.clone(), config.listen.address);
+            checks.spawn(check_endpoint(place, settings, endpoint.clone(), listener));
         }
     }
     let mut found = Vec::new();
@@ -56,6 +58,7 @@ async fn check_endpoint(
     place: Place,
     settings: Settings,
     endpoint: Endpoint,
+    listener: SocketAddr,
 ) -> Vec<(Place, Finding)> {
     let limit = settings.connect_timeout;
     let reason = match timeout(limit, look_up(endpoint.clone())).await {
@@ -64,7 +67,7 @@ async fn check_endpoint(
             let mut checks = Vec::new();
             for address in addresses {
                 let (settings, endpoint) = (settings.clone(), endpoint.clone());
-                checks.push(tokio::spawn(check_address(settings, endpoint, address)));
+                checks.push(tokio::spawn(check_address(settings, endpoint, address, listener)));
             }
             let mut findings = Vec::new();
             for check in checks {
@@ -80,10 +83,42 @@ async fn check_endpoint(
     vec![(place, Finding::fail(subject, detail))]
 }
 
-async fn check_address(settings: Settings, endpoint: Endpoint, address: SocketAddr) -> Finding {
+/// Whether a connection from this machine to `address` arrives at `listener`.
+fn is_own(address: SocketAddr, listener: SocketAddr) -> bool {
+    // This sends nothing. It asks which address the kernel would send from.
+    let source = || {
+        let socket = UdpSocket::bind((listener.ip(), 0))?;
+        socket.connect(address)?;
+        socket.local_addr()
+    };
+    Endpoint { host: address.ip().to_string(), port: address.port() }.is_at(listener)
+        || address.port() == listener.port()
+            && source().is_ok_and(|source| source.ip().to_canonical() == address.ip())
+}
+
+async fn check_address(
+    settings: Settings,
+    endpoint: Endpoint,
+    address: SocketAddr,
+    listener: SocketAddr,
+) -> Finding {
     let subject = format!("upstream {} {}", settings.name, endpoint.at(address));
     let limit = settings.connect_timeout;
-    let examined = match examine(&settings, &endpoint, address).await {
+    if is_own(address, listener) {
+        let detail = "is the gateway's own address; write that of the API, or another port in \
+                      `listen.address`";
+        return Finding::fail(subject, detail);
+    }
+    let (is_http2, examined) = tokio::join!(
+        speaks_only_http2(&settings, &endpoint, address),
+        examine(&settings, &endpoint, address)
+    );
+    if is_http2 {
+        let detail = "speaks only HTTP/2, but the gateway sends HTTP/1.1; enable HTTP/1.1 in the \
+                      API, or write a port that has it";
+        return Finding::fail(subject, detail);
+    }
+    let examined = match examined {
         Ok(examined) => examined,
         Err(error) => {
             let reason = Chain(&*error);

@@ -1,6 +1,7 @@
 //! Runs `oncegate report`: what protection would have done on watched routes, and possible duplicates.
 
 use clap::Args;
+use oncegate_ledger::Observed;
 use serde_json::Value;
 
 use super::{Failed, Output, arguments::ApiArguments, client, table};
@@ -24,17 +25,46 @@ const COLUMNS: [(&str, &str); 5] = [
     ("WITHOUT SCOPE", "without_scope"),
 ];
 
+/// The counts that get a table of their own: what they count, what that means, and what helps.
+const FINDINGS: [(Observed, &str, &str); 5] = [
+    (
+        Observed::EqualWithoutKey,
+        "request",
+        "without a key ran within a minute of an equal one; to stop such requests, name the order \
+         in `key.from`, or set `keyless.window`",
+    ),
+    (
+        Observed::EqualWithOtherKey,
+        "request",
+        "ran within a minute of an equal one with another key; to stop such requests, name the \
+         order in `key.from`, with `client_key: ignore`",
+    ),
+    (
+        Observed::WouldRefuse,
+        "request",
+        "would be refused for size or path; raise `max_request_body`, or correct the client or \
+         `match`; the log names the reason",
+    ),
+    (
+        Observed::WouldBeUnknown,
+        "outcome",
+        "would be unknown; `receipts` or a `probe` settle such keys without a person",
+    ),
+    (Observed::NotReplayable, "response", "would be too large to replay; raise `max_stored_body`"),
+];
+
 pub(in crate::cli) async fn report(Report { api, days }: &Report) -> Result<Output, Failed> {
     let report = client(api)?.get(&format!("/report?days={days}")).await?;
     Ok(if api.json {
         Output::json(&report)
     } else {
-        Output::text(text(&report, *days) + &possible_duplicates(&report))
+        Output::text(text(&report, *days) + &findings(&report))
     })
 }
 
 fn text(report: &Value, days: u32) -> String {
-    let routes: Vec<_> = report["routes"].as_object().into_iter().flatten().collect();
+    // Protected routes count no requests.
+    let routes: Vec<_> = members(&report["routes"]).filter(|(_, it)| it["requests"] != 0).collect();
     let duplicates = routes.iter().filter_map(|(_, counts)| counts["duplicates"].as_u64());
     let summary = format!(
         "{} would have been stopped in {}\n",
@@ -53,17 +83,39 @@ fn text(report: &Value, days: u32) -> String {
     format!("{summary}\n{}\n", table::aligned(&rows).join("\n"))
 }
 
-/// Empty if there are none.
-fn possible_duplicates(report: &Value) -> String {
-    let routes = report["possible_duplicates"].as_object();
-    let Some(routes) = routes.filter(|routes| !routes.is_empty()) else { return String::new() };
-    let mut rows = vec![vec!["ROUTE".to_owned(), "POSSIBLE DUPLICATES".to_owned()]];
-    rows.extend(routes.iter().map(|(route, count)| vec![route.clone(), table::word(count)]));
-    format!(
-        "\n{} ran again under another scope; if credentials change between retries, use a `verifier`\n\n{}\n",
-        several(routes.values().filter_map(Value::as_u64).sum(), "request"),
-        table::aligned(&rows).join("\n")
-    )
+fn findings(report: &Value) -> String {
+    let of_routes = FINDINGS.map(|finding @ (observed, ..)| {
+        let routes = members(&report["routes"]);
+        section(finding, routes.map(|(route, counts)| (route, &counts[observed.member()])))
+    });
+    let advice =
+        "ran again under another scope; if credentials change between retries, use a `verifier`";
+    let possible = Observed::PossibleDuplicates;
+    of_routes.concat()
+        + &section((possible, "request", advice), members(&report[possible.member()]))
+}
+
+/// Empty if all routes have counted nothing.
+fn section<'a>(
+    (observed, thing, advice): (Observed, &str, &str),
+    routes: impl Iterator<Item = (&'a String, &'a Value)>,
+) -> String {
+    let title = observed.member().replace('_', " ").to_uppercase();
+    let (mut rows, mut sum) = (vec![vec!["ROUTE".to_owned(), title]], 0);
+    for (route, count) in routes {
+        if let Some(count @ 1..) = count.as_u64() {
+            sum += count;
+            rows.push(vec![route.clone(), count.to_string()]);
+        }
+    }
+    if sum == 0 {
+        return String::new();
+    }
+    format!("\n{} {advice}\n\n{}\n", several(sum, thing), table::aligned(&rows).join("\n"))
+}
+
+fn members(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    object.as_object().into_iter().flatten()
 }
 
 fn several(number: u64, thing: &str) -> String {

@@ -186,3 +186,100 @@ fn a_warning_names_the_path_of_a_list_that_no_request_reaches() {
     assert!(warnings.contains("path[1]: a part of the path looks like a pattern"), "{warnings}");
     assert!(!warnings.contains("path[2]"), "{warnings}");
 }
+
+/// What one server does to a path before it routes or forwards it.
+const READINGS: [fn(&str) -> String; 10] = [
+    |path| percent_encoding::percent_decode_str(path).decode_utf8_lossy().into_owned(),
+    |path| path.replace("//", "/"),
+    |path| path.replace('\\', "/"),
+    |path| path.split('/').map(|it| it.split(';').next().unwrap()).collect::<Vec<_>>().join("/"),
+    |path| path.split('?').next().unwrap().to_owned(),
+    |path| path.replace(' ', ""),
+    str::to_lowercase,
+    |path| path.strip_suffix(".json").unwrap_or(path).to_owned(),
+    |path| match path.strip_prefix("//") {
+        Some(rest) => format!("/{}", rest.split_once('/').unwrap_or_default().1),
+        None => path.to_owned(),
+    },
+    |path| path.strip_suffix('/').filter(|it| !it.is_empty()).unwrap_or(path).to_owned(),
+];
+
+/// What any number of servers in a row can make of a path.
+fn readings(path: &str) -> BTreeSet<String> {
+    let (mut all, mut open) = (BTreeSet::new(), vec![path.to_owned()]);
+    while let Some(path) = open.pop() {
+        if all.insert(path.clone()) {
+            open.extend(READINGS.map(|read| read(&path)));
+        }
+    }
+    all
+}
+
+fn path_with_odd_slashes() -> impl Strategy<Value = String> {
+    let separators = &["/", "/", "/", "//", "%2F", "%2f", "%252F", "\\", "%5C"][..];
+    let names = &["a", "a", "b", "b", "A", "%2562", "z", "z", "z:b", "", "..", "%252e"][..];
+    let ends = &["", "", "", "", "", "", "", "", ";x", ".json", "%20", "%3Fx"][..];
+    let segments = vec((select(separators), select(names), select(ends)), 1..5);
+    let paths = segments.prop_map(|segments| {
+        let path: String = segments.into_iter().flat_map(<[&str; 3]>::from).collect();
+        format!("/{}", path.strip_prefix('/').unwrap_or(&path))
+    });
+    paths.prop_filter("is plain", |it| ["//", "%2F", "%2f"].iter().any(|odd| it.contains(odd)))
+}
+
+proptest! {
+    #![proptest_config(seeded())]
+
+    #[test]
+    fn no_reading_of_forwarded_slashes_is_protected_or_has_a_dot_segment(
+        mut model in model("r"),
+        paths in vec(path_with_odd_slashes(), 40),
+    ) {
+        let others = read(&[("path: /z/:id/b", Some("z")), ("path_prefix: /", None)]);
+        model.routes.extend(others.routes);
+        let finder = model.finder();
+        for path in paths.iter().filter(|path| finder.find(&Method::POST, "one", path).is_ok()) {
+            for reading in readings(path) {
+                let (_, namespace) = first(&model, "one", &(Method::POST, &reading)).unwrap();
+                prop_assert_eq!(namespace, None, "{} as {}", path, reading);
+                prop_assert!(!reading.split('/').any(|it| matches!(it, "." | "..")), "{}", path);
+            }
+        }
+    }
+}
+
+#[test]
+fn odd_slashes_pass_below_an_earlier_prefix_but_not_to_another_host() {
+    let model = read(&[("path_prefix: /files", None), ("path_prefix: /", Some("a"))]);
+    assert_eq!(model.finder().find(&Method::POST, "", "/files//a%2Fb"), Ok(0));
+    let mut open = read(&[
+        ("host: one, path: /pay", Some("a")),
+        ("host: two, path: /refund", Some("b")),
+        ("path_prefix: /, methods: GET", None),
+    ]);
+    open.routes[2].matching.methods = None;
+    assert_eq!(open.finder().find(&Method::POST, "one", "//two/other"), Ok(2));
+    assert!(open.finder().find(&Method::POST, "one", "//two/refund").is_err());
+}
+
+#[test]
+fn an_upstream_is_not_the_gateway_itself() {
+    for (listen, endpoint, is_own) in [
+        ("127.0.0.1:8080", "127.0.0.1:8080/v1", true),
+        ("127.0.0.1:80", "LocalHost", true),
+        ("127.0.0.1:8080", "0.0.0.0:8080", true),
+        ("0.0.0.0:8080", "127.0.0.2:8080", true),
+        ("[::]:8080", "[::1]:8080", true),
+        ("10.0.0.7:8080", "10.0.0.7:8080", true),
+        ("10.0.0.7:8080", "localhost:8080", false),
+        ("127.0.0.1:8080", "127.0.0.2:8080", false),
+        ("127.0.0.1:8080", "127.0.0.1:8081", false),
+        ("0.0.0.0:8080", "[::1]:8080", false),
+        ("0.0.0.0:8080", "api:8080", false),
+    ] {
+        let text = file(&[("path: /a", None)]).replacen("127.0.0.1:0", listen, 1);
+        let text = text.replace("//api", &format!("//{endpoint}"));
+        let read = Setup::parse("x.yaml", text.as_bytes(), &BTreeMap::new());
+        assert_eq!(read.is_err(), is_own, "{listen} {endpoint}");
+    }
+}

@@ -94,6 +94,7 @@ pub(super) fn read(tree: &Node, diagnostics: &Diagnostics<'_>) -> Option<Model> 
     });
     read_previous(&file, config.key_secret.as_ref(), sections);
     check_routes(&file, &routes, &config);
+    upstreams::refuse_loops(&file.get("upstreams")?, &config);
     Some(config)
 }
 

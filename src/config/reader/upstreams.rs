@@ -11,7 +11,7 @@ use oncegate_core::{
 
 use super::{headers::read_of_balancer, tls};
 use crate::{
-    config::model::UpstreamModel,
+    config::model::{Model, UpstreamModel},
     gateway::proxy::{Checked, Endpoint, HealthCheck, Rewrite, Settings, Tls},
 };
 
@@ -35,6 +35,20 @@ pub(super) fn read(upstreams: &Value<'_>) -> Option<Vec<UpstreamModel>> {
         })
         .collect();
     read.into_iter().collect()
+}
+
+/// Refuses endpoints that would send each request back to the gateway.
+pub(super) fn refuse_loops(upstreams: &Value<'_>, config: &Model) {
+    for ((_, section), upstream) in upstreams.entries().into_iter().zip(&config.upstreams) {
+        if upstream.endpoints.iter().any(|endpoint| endpoint.is_at(config.listen.address))
+            && let Some(endpoints) = section.get("endpoints")
+        {
+            endpoints.error(
+                "include the gateway's own address, so it would forward requests to itself",
+                "write the address of the API, or another port in `listen.address`",
+            );
+        }
+    }
 }
 
 pub(super) fn read_name<'a>(upstreams: &Value<'_>, name: &'a str) -> Option<&'a str> {

@@ -15,6 +15,7 @@ mod exchange;
 mod expect;
 mod forward;
 mod framing;
+mod http2_only;
 mod link;
 mod not_sent;
 mod pool;
@@ -28,7 +29,7 @@ mod wire;
 
 use std::{
     fmt,
-    net::{IpAddr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     time::Duration,
 };
 
@@ -45,6 +46,7 @@ pub use self::{
     settings::Settings,
 };
 pub(crate) use self::{
+    http2_only::speaks_only_http2,
     rewrite::Rewrite,
     settings::{Checked, TLS},
 };
@@ -131,6 +133,21 @@ impl Endpoint {
     /// `None` if the host is a name.
     fn ip(&self) -> Option<IpAddr> {
         self.host.parse().ok()
+    }
+
+    /// Whether it leads to `listener` on every machine. No name is looked up.
+    pub(crate) fn is_at(&self, listener: SocketAddr) -> bool {
+        let own = listener.ip().to_canonical();
+        let reaches = |ip: IpAddr| {
+            ip == own || own.is_unspecified() && ip.is_loopback() && (own.is_ipv6() || ip.is_ipv4())
+        };
+        let loopback: [IpAddr; 2] = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
+        self.port == listener.port()
+            && match self.ip().map(|ip| ip.to_canonical()) {
+                Some(ip) if ip.is_unspecified() => reaches(loopback[usize::from(ip.is_ipv6())]),
+                Some(ip) => reaches(ip),
+                None => self.host == "localhost" && loopback.into_iter().any(reaches),
+            }
     }
 
     /// Describes one address of the endpoint: `10.0.0.7:9000`, or

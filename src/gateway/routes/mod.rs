@@ -2,17 +2,19 @@
 
 mod overrides;
 mod router;
+mod shadow;
+mod slashes;
 mod spellings;
 
 use http::{Request, Version, header};
 use oncegate_core::{domain::Code, telemetry::Bypass};
 use oncegate_tower::{
     message::{RequestId, problem::Problem},
-    routing::{Target, is_valid_host},
+    routing::{Target, is_valid_host, path},
 };
 
 pub(crate) use self::router::Router;
-use self::router::refusal;
+use self::{router::refusal, shadow::ShadowRouter};
 use super::Route;
 
 /// The routes of a gateway. The first one that matches a request takes it.
@@ -20,6 +22,7 @@ use super::Route;
 pub(super) struct Routes {
     all: Vec<Route>,
     router: Router,
+    shadow: Option<ShadowRouter>,
 }
 
 // === impl Routes ===
@@ -29,7 +32,7 @@ impl Routes {
         let conditions = routes.iter().map(|route| {
             (&route.matching, route.keyed.as_ref().map_or(&[][..], |keyed| keyed.methods()))
         });
-        Self { router: Router::new(conditions), all: routes }
+        Self { router: Router::new(conditions), shadow: ShadowRouter::new(&routes), all: routes }
     }
 
     /// The route that takes the request.
@@ -78,6 +81,13 @@ impl Routes {
         self.router.first(&Target::of(request)).map(|index| &self.all[index])
     }
 
+    /// Counts a forwarded request if the protection of a watched route would refuse its path.
+    pub(super) fn count_if_refused<B>(&self, request: &Request<B>, id: &RequestId) -> bool {
+        let index = self.shadow.as_ref().and_then(|shadow| shadow.refusing(&self.all, request));
+        let watched = index.and_then(|index| self.all[index].watched.as_ref());
+        watched.inspect(|watched| watched.would_refuse("path", id)).is_some()
+    }
+
     /// Counts and logs a request if a keyed route would protect it under another host.
     pub(super) fn report_bypass<B>(
         &self,
@@ -103,6 +113,24 @@ impl Routes {
             });
         }
     }
+}
+
+/// Refuses a request that other gateways protect, in any reading of its slashes.
+pub(super) fn check_disputes<B>(route: &Route, request: &Request<B>) -> Result<(), Problem> {
+    if route.disputes.is_empty() {
+        return Ok(());
+    }
+    let path = path::decoded(request.uri().path());
+    if path::ambiguity(&path).is_some() {
+        let mut other = overrides::applied(request.method(), request);
+        for reading in slashes::readings(&path) {
+            let mut target = request.uri().clone().into_parts();
+            target.path_and_query = reading.parse().ok();
+            *other.uri_mut() = target.try_into().unwrap_or_default();
+            route.disputes.check(&other)?;
+        }
+    }
+    route.disputes.check(request)
 }
 
 /// Refuses a request whose host is unclear.

@@ -9,13 +9,18 @@ use oncegate_tower::{
     routing::{Matcher, Target, path, pattern::PathTree},
 };
 
-use super::spellings::{Spelling, Spellings};
-use crate::gateway::lenient::{LenientPath, is_plain};
+use super::{
+    slashes,
+    spellings::{Spelling, Spellings},
+};
+use crate::gateway::lenient::{LenientPath, has_dot_segment, is_plain};
 
 /// The conditions of a list of routes. It names a route by its position.
 #[derive(Debug, Default)]
 pub(crate) struct Router {
     matchers: Vec<Matcher>,
+    /// The methods that each route protects.
+    protected: Vec<Vec<Method>>,
     without_host: Paths,
     /// By the host in lower case.
     by_host: HashMap<String, Paths>,
@@ -64,6 +69,7 @@ impl Router {
                     built.keyed_methods.push(method.clone());
                 }
             }
+            built.protected.push(keyed_methods.to_vec());
             built.matchers.push(matcher.clone());
         }
         built
@@ -91,11 +97,16 @@ impl Router {
         if let Some(found) = path::ambiguity(&target.path)
             && keyed().next().is_some()
         {
-            return Err(refusal(match found {
-                "a dot segment" => "The path has a dot segment.",
-                "an empty segment" => "The path has an empty segment.",
-                _ => "The path has an escaped slash.",
-            }));
+            let written = request.uri().path();
+            if has_dot_segment(written) {
+                return Err(refusal("The path has a dot segment."));
+            }
+            return self.unprotected_in_all_readings(&target, written).ok_or_else(|| {
+                refusal(match found {
+                    "an empty segment" => "The path has an empty segment.",
+                    _ => "The path has an escaped slash.",
+                })
+            });
         }
         let Some(found) = self.find(&target, |_| true) else {
             let detail = "No route matches host, path and method.";
@@ -123,6 +134,48 @@ impl Router {
             ));
         }
         Ok(found.route)
+    }
+
+    /// The route of a path with `%2F` or `//`, if all readings select it, and no server could take the
+    /// request for a protected one. It makes no difference whether the request has a key.
+    fn unprotected_in_all_readings(&self, target: &Target<'_>, written: &str) -> Option<usize> {
+        let found = self.find(target, |_| true)?;
+        let protects = |route: usize| {
+            let mut methods = self.protected[route].iter();
+            methods.any(|it| it.as_str().eq_ignore_ascii_case(target.method.as_str()))
+        };
+        let selects_other = |path: String| {
+            self.first(&Target { path: path.into(), ..*target }) != Some(found.route)
+        };
+        if protects(found.route) || slashes::readings(&target.path).into_iter().any(selects_other) {
+            return None;
+        }
+        let path = LenientPath::read(written);
+        let can_name_host = path.can_name_host();
+        // Without dot segments, no reading leaves a prefix.
+        let is_exempt = |other| found.route < other && !found.by_placeholder && !can_name_host;
+        let other_hosts = self.by_host.values().take_while(|_| can_name_host);
+        let mut evades_key = false;
+        for paths in self.paths_for(target).chain(other_hosts) {
+            evades_key |= path.is_garbled && paths.keyed.iter().copied().any(protects);
+            paths.lenient.matching(&path, &mut |other| {
+                evades_key |= protects(other.route) && !is_exempt(other.route);
+            });
+        }
+        (!evades_key).then_some(found.route)
+    }
+
+    /// The keyed route for whose sake [`select`](Self::select) has refused a request: the first one that
+    /// a server could take it for, or else the first one of its host.
+    pub(super) fn cause_of_refusal<B>(&self, request: &Request<B>) -> Option<usize> {
+        let (target, path) = (Target::of(request), LenientPath::read(request.uri().path()));
+        let mut meant = Vec::new();
+        for paths in self.paths_for(&target) {
+            paths.lenient.matching(&path, &mut |other| meant.push(other.route));
+        }
+        let of_host = self.paths_for(&target).filter_map(|paths| paths.keyed.first().copied());
+        let has_method = |route: usize| self.protected[route].contains(target.method);
+        meant.into_iter().min_by_key(|&route| (!has_method(route), route)).or(of_host.min())
     }
 
     pub(super) fn keyed_methods(&self) -> &[Method] {

@@ -82,6 +82,7 @@ impl Spellings {
                 let node = self.tree.node(at);
                 node.prefixes.iter().copied().for_each(&mut *visit);
                 next.extend(node.fixed(segment.name));
+                next.extend(segment.can_be_skipped.then_some(at));
                 if segment.can_be_last {
                     if segment.can_vanish() {
                         self.ending(at).for_each(&mut *visit);

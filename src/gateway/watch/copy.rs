@@ -28,6 +28,9 @@ struct State {
     /// What the buffer is taken from. Half of it stays free for requests that need it.
     memory: Quota,
     is_whole: bool,
+    is_broken: bool,
+    announced_bytes: u64,
+    passed_bytes: u64,
 }
 
 /// A body that is copied as it passes. The copy never holds it up.
@@ -53,7 +56,14 @@ impl BodyCopy {
     pub(super) fn empty(body: &impl Body, max: u64, memory: &Quota) -> Self {
         let is_whole = body.is_end_stream();
         let buffer = Some(BodyBuffer::new(max, Arc::new(memory.share(None))));
-        Self(Arc::new(Mutex::new(State { buffer, memory: memory.clone(), is_whole })))
+        Self(Arc::new(Mutex::new(State {
+            buffer,
+            memory: memory.clone(),
+            is_whole,
+            is_broken: false,
+            announced_bytes: body.size_hint().lower(),
+            passed_bytes: 0,
+        })))
     }
 
     /// The whole body. `None` if a part is missing.
@@ -61,6 +71,18 @@ impl BodyCopy {
         let mut state = self.state();
         let buffer = state.buffer.take().filter(|_| state.is_whole);
         buffer.map(BodyBuffer::into_bytes)
+    }
+
+    /// The body has at least so many bytes, whether they were copied or not.
+    pub(super) fn length(&self) -> u64 {
+        let state = self.state();
+        state.announced_bytes.max(state.passed_bytes)
+    }
+
+    /// Whether reading it failed before more than `bytes` had passed.
+    pub(super) fn broke_within(&self, bytes: u64) -> bool {
+        let state = self.state();
+        state.is_broken && state.passed_bytes <= bytes
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -71,6 +93,10 @@ impl BodyCopy {
 impl Tap for BodyCopy {
     fn note(&self, passed: Passed<'_>) {
         let mut state = self.state();
+        match passed {
+            Passed::Piece { data, .. } => state.passed_bytes += data.len() as u64,
+            Passed::Error => state.is_broken = true,
+        }
         let buffer = state.buffer.take();
         if let (Some(mut buffer), Passed::Piece { data, is_last }) = (buffer, passed)
             && (data.is_empty() || !state.memory.is_scarce() && buffer.push(data).is_ok())

@@ -1,16 +1,77 @@
-//! Lets a comparison wait for the body of a response, if `response_rules` look into it.
+//! Finds out what protection would have made of a response, while it streams to the client.
 
-use http::{HeaderMap, StatusCode};
-use oncegate_tower::message::{Overflow, Passed, Tap};
+use http::{HeaderMap, Response, StatusCode};
+use http_body::Body;
+use oncegate_core::domain::NextHop;
+use oncegate_tower::{
+    arbiter::Disposition,
+    call::{NotSentByBalancer, UpstreamError},
+    idempotency::Meaning,
+    message::{Overflow, Passed, Tap},
+};
 
-use super::{Comparison, copy::BodyCopy};
+use super::{
+    Watched,
+    copy::BodyCopy,
+    run::{Ending, Run},
+};
+
+/// Compares a forwarded request with earlier ones when dropped, also if its client has left.
+pub(in crate::gateway) struct Comparison(Option<Run>);
 
 /// Ends the comparison when dropped. If the client has not read the whole body, rules can't read it.
-pub(super) struct PendingResponse {
-    pub(super) comparison: Comparison,
-    pub(super) status: StatusCode,
-    pub(super) headers: HeaderMap,
-    pub(super) body: BodyCopy,
+struct PendingResponse {
+    comparison: Comparison,
+    status: StatusCode,
+    headers: HeaderMap,
+    body: BodyCopy,
+}
+
+// === impl Comparison ===
+
+impl Comparison {
+    pub(super) fn of(run: Run) -> Self {
+        Self(Some(run))
+    }
+
+    /// Returns a tap that must see the body of the response, unless the head decides.
+    pub(in crate::gateway) fn answered<B: Body>(
+        mut self,
+        answer: &Result<Response<B>, UpstreamError>,
+    ) -> Option<Box<dyn Tap>> {
+        let run = self.0.as_mut()?;
+        let is_redirect = |answer: &Response<B>| {
+            NextHop::location(&run.subject.method, answer.status(), answer.headers()).is_some()
+        };
+        run.ending = match answer {
+            // The request that follows the redirect stands for the operation.
+            Ok(answer) if is_redirect(answer) => Ending::Released,
+            Ok(answer) if answer.extensions().get::<NotSentByBalancer>().is_some() => {
+                Ending::Released
+            }
+            Ok(answer) => {
+                let Watched { settings, shared, .. } = &*run.watched;
+                let (status, headers) = (answer.status(), answer.headers().clone());
+                let max = settings.response_head(status, &headers, 1).bytes_to_read();
+                let body = BodyCopy::empty(answer.body(), max, &shared.buffered);
+                return Some(Box::new(PendingResponse { comparison: self, status, headers, body }));
+            }
+            Err(UpstreamError::Interrupted(_) | UpstreamError::TimedOut) => Ending::Unknown,
+            // Protection sends nothing before it has the client's whole body.
+            Err(
+                UpstreamError::NotSent(_) | UpstreamError::Lapsed | UpstreamError::RequestBody(_),
+            ) => Ending::Released,
+        };
+        None
+    }
+}
+
+impl Drop for Comparison {
+    fn drop(&mut self) {
+        if let (Some(run), Ok(runtime)) = (self.0.take(), tokio::runtime::Handle::try_current()) {
+            runtime.spawn(run.count());
+        }
+    }
 }
 
 // === impl PendingResponse ===
@@ -23,8 +84,16 @@ impl Tap for PendingResponse {
 
 impl Drop for PendingResponse {
     fn drop(&mut self) {
-        let body = self.body.take();
-        let body = body.as_deref().ok_or(Overflow::TooLarge);
-        self.comparison.forget_if_released(self.status, &self.headers, body);
+        let Some(run) = &mut self.comparison.0 else { return };
+        let (settings, body) = (&run.watched.settings, &self.body);
+        let head = settings.response_head(self.status, &self.headers, 1);
+        let max = settings.max_stored_body;
+        run.ending = match head.meaning(body.take().as_deref().ok_or(Overflow::TooLarge)) {
+            _ if body.broke_within(max.max(head.bytes_to_read())) => Ending::Unknown,
+            Meaning::InUse | Meaning::Answered(Disposition::Unknown) => Ending::Unknown,
+            Meaning::Answered(Disposition::Release) => Ending::Released,
+            Meaning::Answered(Disposition::Store) if body.length() > max => Ending::TooLarge,
+            Meaning::Answered(Disposition::Store) => Ending::Stored,
+        };
     }
 }

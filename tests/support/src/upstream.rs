@@ -291,7 +291,8 @@ impl Transport for TlsStream<TcpStream> {
 async fn serve(stream: impl Transport, shared: Arc<Shared>) -> Option<()> {
     let mut inbox = Inbox { stream, read: Vec::new() };
     loop {
-        let head = inbox.head().await?;
+        // Like real servers, it takes the preface of HTTP/2 for no request.
+        let head = inbox.head().await.filter(|head| head.method != "PRI")?;
         if head.header("expect").is_some() {
             let script = shared.expected.lock().unwrap().clone();
             perform(script, &mut inbox, &shared).await?;

@@ -1,27 +1,39 @@
-//! Tells the gateway's tally which requests ran, so that it can count possible duplicates.
+//! Tells the gateway's tally which requests ran, so that it can count possible duplicates and equal requests.
 
 use super::keyed_route::KeyedRoute;
 use crate::{
     arbiter::{Attempt, Call, Disposition, Execution},
-    watch::RunDigest,
+    watch::{Asked, AskedDigest, RunDigest},
 };
 
 /// Reports a run when dropped, because an attempt that is aborted may have run, too.
 pub(super) struct Running<'a> {
-    digest: Option<RunDigest>,
+    digest: Option<Digests>,
     route: &'a KeyedRoute,
 }
 
-/// `None` outside a gateway, and if all callers have the same scope.
-pub(super) fn digest(call: &Call, route: &KeyedRoute) -> Option<RunDigest> {
-    let request = (&*route.settings.namespace, &call.idempotency_key, &call.fingerprint);
-    Some(route.shared.tally.as_ref()?.digest(request, call.permit.scope()?, call.key))
+#[derive(Clone, Copy)]
+pub(super) struct Digests {
+    /// `None` if all callers have the same scope.
+    run: Option<RunDigest>,
+    asked: Option<AskedDigest>,
+}
+
+/// `None` outside a gateway.
+pub(super) fn digest(call: &Call, route: &KeyedRoute) -> Option<Digests> {
+    let Call { idempotency_key: key, subject, fingerprint, .. } = call;
+    let tally = route.shared.tally.as_ref()?;
+    let (namespace, scope) = (&*route.settings.namespace, call.permit.scope());
+    Some(Digests {
+        run: scope.map(|scope| tally.digest((namespace, key, fingerprint), scope, call.key)),
+        asked: tally.digest_of(Asked { namespace, scope, key: Some(key), subject, fingerprint }),
+    })
 }
 
 // === impl Running ===
 
 impl<'a> Running<'a> {
-    pub(super) fn new(digest: Option<RunDigest>, attempt: &Attempt, route: &'a KeyedRoute) -> Self {
+    pub(super) fn new(digest: Option<Digests>, attempt: &Attempt, route: &'a KeyedRoute) -> Self {
         // The first attempt has reported the key of a later one.
         Self { digest: digest.filter(|_| attempt.number == 1), route }
     }
@@ -43,7 +55,13 @@ impl<'a> Running<'a> {
 impl Drop for Running<'_> {
     fn drop(&mut self) {
         if let (Some(digest), Some(tally)) = (self.digest, &self.route.shared.tally) {
-            tally.ran(&self.route.settings.route, digest);
+            let route = &self.route.settings.route;
+            if let Some(run) = digest.run {
+                tally.ran(route, run);
+            }
+            if let Some(asked) = digest.asked {
+                tally.ran_protected(route, asked);
+            }
         }
     }
 }

@@ -68,6 +68,10 @@ impl Disputes {
 // === impl RouteDisputes ===
 
 impl RouteDisputes {
+    pub fn is_empty(&self) -> bool {
+        !self.has_any.load(Ordering::Acquire)
+    }
+
     pub fn check<B>(&self, request: &Request<B>) -> Result<(), Problem> {
         if !self.include(request) {
             return Ok(());

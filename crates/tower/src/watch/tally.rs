@@ -6,14 +6,17 @@ use oncegate_core::{
     domain::{Clock, Fingerprint, KeyId, Scope},
     telemetry::{Chain, possible_duplicates},
 };
-use oncegate_ledger::{Counts, Day, LedgerError, RouteCounts, Watch, WatchedRequest};
+use oncegate_ledger::{Counts, Day, LedgerError, Observed, RouteCounts, Watch, WatchedRequest};
 use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, OwnedSemaphorePermit, Semaphore},
-    time::sleep,
+    time::{Instant, sleep, timeout, timeout_at},
 };
 
-use super::recent::{RecentRuns, RunDigest, Unscoped};
+use super::{
+    equal::{Asked, AskedDigest, EqualRuns},
+    recent::{RecentRuns, RunDigest, Unscoped},
+};
 
 const TARGET: &str = "oncegate::gateway::watch::tally";
 
@@ -30,10 +33,21 @@ struct Inner {
     changed: Arc<Notify>,
     lookups: Arc<Semaphore>,
     recent: RecentRuns,
+    equal: EqualRuns,
+    /// The equal requests of protected routes that are not in `days` yet.
+    deferred: Mutex<BTreeMap<Arc<str>, u64>>,
+    /// Keeps older counts from replacing newer ones.
+    storing: Semaphore,
 }
 
 /// The shortest time between two writes.
 const STORE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long the equal requests of protected routes wait for a write. Payments need the ledger more.
+const DEFERRED_INTERVAL: Duration = Duration::from_mins(1);
+
+/// How long a report or a shutdown waits for a write.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The most requests to compare at once. The others are not compared, so that a slow ledger can't fill the
 /// memory.
@@ -57,12 +71,23 @@ impl Tally {
             changed: Arc::default(),
             lookups: Arc::new(Semaphore::new(MAX_LOOKUPS)),
             recent: RecentRuns::default(),
+            equal: EqualRuns::new(),
+            deferred: Mutex::default(),
+            storing: Semaphore::new(1),
         }));
         let (changed, counting) = (Arc::clone(&tally.0.changed), Arc::downgrade(&tally.0));
         tokio::spawn(async move {
+            let mut due = Instant::now() + DEFERRED_INTERVAL;
             loop {
-                changed.notified().await;
+                let has_changed = timeout_at(due, changed.notified()).await.is_ok();
                 let Some(tally) = counting.upgrade().map(Self) else { return };
+                if Instant::now() >= due {
+                    due = Instant::now() + DEFERRED_INTERVAL;
+                    tally.count_deferred();
+                }
+                if !has_changed {
+                    continue;
+                }
                 tally.store().await;
                 drop(tally);
                 sleep(STORE_INTERVAL).await;
@@ -82,6 +107,28 @@ impl Tally {
         self.0.changed.notify_one();
     }
 
+    #[doc(hidden)]
+    pub fn note(&self, route: &str, observed: Observed) {
+        self.count(&observed.entry(route), |counts| counts.requests += 1);
+    }
+
+    /// Remembers a run. Returns whether its caller has just run an equal request, and not with its key.
+    #[doc(hidden)]
+    pub fn is_repeated(&self, asked: Asked<'_>) -> bool {
+        self.digest_of(asked).is_some_and(|digest| self.0.equal.add(digest))
+    }
+
+    pub(crate) fn digest_of(&self, asked: Asked<'_>) -> Option<AskedDigest> {
+        self.0.equal.digest(asked)
+    }
+
+    /// Remembers a run on a protected route, and counts it if it repeats one with another key.
+    pub(crate) fn ran_protected(&self, route: &Arc<str>, digest: AskedDigest) {
+        if self.0.equal.add(digest) {
+            *self.0.deferred.lock().entry(Arc::clone(route)).or_default() += 1;
+        }
+    }
+
     pub fn digest(&self, request: Unscoped<'_>, scope: Scope, id: KeyId) -> RunDigest {
         self.0.recent.digest(request, scope, id)
     }
@@ -90,7 +137,7 @@ impl Tally {
     pub fn ran(&self, route: &str, run: RunDigest) {
         let Some(earlier) = self.0.recent.add(run) else { return };
         possible_duplicates(route, 1);
-        self.count(&Counts::possible_duplicates_of(route), |counts| counts.requests += 1);
+        self.note(route, Observed::PossibleDuplicates);
         if earlier.may_log {
             tracing::warn!(
                 target: TARGET,
@@ -114,10 +161,25 @@ impl Tally {
         self.0.ledger.remember(request).await
     }
 
+    /// Stores the counts now, unless the ledger is slow. Cancel safe: the task then stores them.
+    #[doc(hidden)]
+    pub async fn flush(&self) {
+        self.count_deferred();
+        timeout(FLUSH_TIMEOUT, self.store()).await.ok();
+    }
+
+    fn count_deferred(&self) {
+        let deferred = std::mem::take(&mut *self.0.deferred.lock());
+        for (route, count) in deferred {
+            self.count(&Observed::EqualWithOtherKey.entry(&route), |it| it.requests += count);
+        }
+    }
+
     /// Stores the counts. If that fails, the next call does it.
     ///
     /// Cancel safe: a write replaces the one before.
     pub async fn store(&self) {
+        let _turn = self.0.storing.acquire().await;
         let days = self.0.days.lock().clone();
         let today = Day::of(self.0.clock.wall());
         for (day, counts) in days {

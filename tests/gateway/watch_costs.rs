@@ -1,0 +1,136 @@
+//! The report counts the double charges that a key doesn't stop, and what protection would cost.
+
+use oncegate_testing::{
+    Config, Gateway, Home, Request, Step, Upstream, answer, chunked, get, post, run,
+};
+use rustix::process::Signal;
+
+use crate::watch::counted;
+
+fn watching(upstream: &Upstream) -> Config {
+    Config::to(upstream.address).rules("mode: watch")
+}
+
+fn click() -> Request {
+    post("").without("Idempotency-Key")
+}
+
+async fn assert_advice(gateway: &Gateway, settings: &[&str]) {
+    let report = run(&["report", "--admin", &format!("http://{}", gateway.admin)]).await;
+    let text = String::from_utf8(report.stdout).unwrap();
+    assert!(settings.iter().all(|setting| text.contains(setting)), "{text}");
+}
+
+#[tokio::test]
+async fn double_clicks_and_new_keys_of_one_caller_are_counted() {
+    for (required, requests, without_key) in [(true, 7, 4), (false, 3, 0)] {
+        let upstream = Upstream::start();
+        let config = watching(&upstream).rules(&format!("required: {required}"));
+        let (gateway, _home) = Gateway::start(&config).await;
+        for request in [click().caller("bob"), click().body("amount=6"), click(), click()] {
+            gateway.ask(&request).await;
+        }
+        for key in ["a", "a", "b"] {
+            gateway.ask(&post(key).body("invoice=7")).await;
+        }
+        assert_eq!(upstream.count(), 7);
+        counted(&gateway, &[("requests", requests), ("without_key", without_key)]).await;
+        let equal = [("duplicates", 1), ("equal_without_key", 1), ("equal_with_other_key", 1)];
+        counted(&gateway, &equal).await;
+        assert_advice(&gateway, &["keyless", "client_key: ignore"]).await;
+    }
+}
+
+#[tokio::test]
+async fn a_protected_route_counts_new_keys_and_stores_that_when_it_stops() {
+    let (upstream, home) = (Upstream::always(answer("429 Later", "", "")), Home::new());
+    let config = Config::to(upstream.address).durable();
+    let gateway = home.start(&config).await;
+    gateway.ask(&post("turned-away")).await;
+    upstream.now(|_| answer("201 Created", "", "paid"));
+    for request in [post("a"), post("b"), post("a"), post("c").caller("bob")] {
+        gateway.ask(&request).await;
+    }
+    counted(&gateway, &[("equal_with_other_key", 1), ("requests", 0)]).await;
+    gateway.ask(&post("d")).await;
+    assert_eq!(upstream.count(), 5);
+    gateway.signal(Signal::TERM);
+    assert_eq!(gateway.exit_code().await, 0);
+    counted(&home.start(&config).await, &[("equal_with_other_key", 2)]).await;
+}
+
+#[tokio::test]
+async fn the_requests_that_would_be_refused_are_those_that_protection_refuses() {
+    let upstream = Upstream::start();
+    let config = || Config::to(upstream.address).rules("max_request_body: 1KiB");
+    let (watched, _home) = Gateway::start(&config().rules("mode: watch")).await;
+    let (protected, _home) = Gateway::start(&config()).await;
+    let mut refused = 0;
+    for request in [
+        post("a").body([b'x'; 1024]),
+        get("/files/a%2Fb"),
+        post("b").body([b'x'; 1025]),
+        post("c").to("/v1/charges/a%2Fb").body([b'x'; 1025]),
+        post("d").to("/V1/charges"),
+        post("e").to("//v1/charges"),
+        get("/v1/charges?_method=POST"),
+        get("/files/../a"),
+    ] {
+        assert_eq!(watched.ask(&request).await.status, 201);
+        refused += u64::from(protected.ask(&request).await.status != 201);
+        counted(&watched, &[("would_refuse", refused)]).await;
+    }
+    assert_eq!(refused, 6);
+    assert_advice(&watched, &["max_request_body"]).await;
+}
+
+#[tokio::test]
+async fn lost_and_large_responses_are_counted() {
+    let upstream = Upstream::scripted(|received| match received.key() {
+        "lost" => vec![Step::Close],
+        "cut" => {
+            vec![Step::Write(b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\npa".into()), Step::Close]
+        }
+        "bad" => answer("502 Bad Gateway", "", [b'x'; 1025]),
+        "large" => answer("200 OK", "", [b'x'; 1025]),
+        "chunks" => chunked("200 OK", "", &[&"x".repeat(1024), "x"]),
+        _ => answer("500 Failed", "", [b'x'; 1024]),
+    });
+    let (gateway, _home) =
+        Gateway::start(&watching(&upstream).rules("max_stored_body: 1KiB")).await;
+    for key in ["fits", "lost", "lost", "cut", "bad", "large", "chunks"] {
+        gateway.send(&post(key).header("Connection", "close")).await.rest().await;
+    }
+    assert_eq!(upstream.count(), 7);
+    counted(&gateway, &[("duplicates", 1), ("would_be_unknown", 3), ("not_replayable", 2)]).await;
+    assert_advice(&gateway, &["receipts", "max_stored_body"]).await;
+}
+
+#[tokio::test]
+async fn an_order_that_is_paid_again_is_a_duplicate_whatever_key_the_client_sends() {
+    let (upstream, home) = (Upstream::start(), Home::new());
+    let config = watching(&upstream).rules("key: { from: 'path:cart', client_key: ignore }");
+    let text = config.text("").replace("path_prefix: /v1/charges", "path: /carts/:cart");
+    let gateway = home.start_with(&text).await;
+    gateway.ask(&post("a").to("/carts/8")).await;
+    for request in [post("a"), post("b"), click()] {
+        gateway.ask(&request.to("/carts/7")).await;
+    }
+    let counts = [("requests", 4), ("duplicates", 2), ("mismatches", 0), ("without_key", 0)];
+    counted(&gateway, &counts).await;
+    counted(&gateway, &[("equal_with_other_key", 0), ("equal_without_key", 0)]).await;
+}
+
+#[tokio::test]
+async fn with_keyless_a_double_click_of_one_session_is_a_duplicate() {
+    let (upstream, home) = (Upstream::start(), Home::new());
+    let config = watching(&upstream).rules("keyless: { window: 1h }");
+    let gateway = home.start_with(&config.text("").replace("X-Api-Key", "'cookie:id'")).await;
+    for cookies in ["id=bob", "id=a; id=b", "id=ann; seen=1", "id=ann; seen=2"] {
+        gateway.ask(&click().header("Cookie", cookies)).await;
+    }
+    assert_eq!(upstream.count(), 4);
+    let counts = [("requests", 4), ("duplicates", 1), ("without_scope", 1), ("without_key", 0)];
+    counted(&gateway, &counts).await;
+    counted(&gateway, &[("equal_without_key", 0)]).await;
+}
