@@ -33,6 +33,7 @@ mod invisible;
 mod issuers;
 mod jwt;
 mod key_sources;
+mod keyless;
 mod keys;
 mod layer;
 mod layer_claims;

@@ -23,6 +23,7 @@ mod encryption;
 mod failovers;
 mod failures;
 mod features;
+mod keyless;
 mod layer;
 mod loss;
 mod managed;

@@ -45,7 +45,7 @@ pub(super) fn entry(core: &Core, key: KeyId, stored: Stored, is_held: bool) -> O
         State::Completed(record) => Some(Entry::completed(key, &record)),
         State::InProgress(intent) => Some(Entry::in_progress(key, intent)),
         State::Unknown(Unknown { mut intent, ended_at }) => {
-            core.rules.extend_retention(&mut intent);
+            core.rules.extend_retention_of(&key, &mut intent);
             Some(Entry::unknown(key, intent, ended_at))
         }
     }

@@ -30,6 +30,6 @@ fn is_extended(rules: &CurrentRules, key: &KeyId, value: &Bytes, now: Timestamp)
     let Ok(Stored::Intent { mut intent, ended_at }) = rules.codec().decode(key, value) else {
         return false;
     };
-    rules.extend_retention(&mut intent);
+    rules.extend_retention_of(key, &mut intent);
     now < expiry::of_unknown(&intent, ended_at.unwrap_or(intent.begun_at))
 }

@@ -4,7 +4,7 @@
 
 use std::{collections::HashMap, fmt, sync::Arc};
 
-use oncegate_core::domain::{Intent, Timestamp};
+use oncegate_core::domain::{Intent, KeyId, Timestamp};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
@@ -189,6 +189,14 @@ impl CurrentRules {
     /// Raises the retention of a stored intent to the one in effect.
     pub fn extend_retention(&self, intent: &mut Intent) {
         self.retention.lock().extend(intent);
+    }
+
+    /// The same, except that a request without a key keeps its own retention.
+    #[doc(hidden)]
+    pub fn extend_retention_of(&self, key: &KeyId, intent: &mut Intent) {
+        if !key.is_keyless() {
+            self.extend_retention(intent);
+        }
     }
 
     pub fn get(&self) -> Option<Arc<dyn KeyRules>> {

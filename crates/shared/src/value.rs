@@ -99,7 +99,7 @@ impl Value {
                 if let Holder::Beginning(_) = holder {
                     intent.token = FencingToken::new(intent.token.get() + row.version);
                 }
-                settings.key_rules.extend_retention(intent);
+                settings.key_rules.extend_retention_of(key, intent);
                 expiry::of_intent(
                     intent,
                     *ended_at,

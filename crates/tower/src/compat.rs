@@ -106,6 +106,7 @@ impl From<Settings> for Protection {
             references: None,
             verifier: None,
             echo_headers: Vec::new(),
+            keyless: None,
             replay_cookies: false,
             response_rules: Vec::new(),
             previous: None,

@@ -152,7 +152,7 @@ where
     };
     let is_implied = matches!(looked_at, LookedAt::Current) && attempt.is_some();
     if is_implied {
-        tracing::warn!(key_id = %key, "decision has no fencing_token, using the current attempt");
+        tracing::warn!(key_id = %key.logged(), "decision has no fencing_token, using the current attempt");
     }
     let mut response = carry_out(Audit { attempt, ..decision }, work(api, attempt)).await?;
     if is_implied {

@@ -87,7 +87,8 @@ impl Guard {
 /// Takes the action and the key from a path like `/api/v1/keys/ID/release`.
 fn forbidden<'a>(head: &'a Parts, operator: &'a str, peer: Option<SocketAddr>) -> Forbidden<'a> {
     let named = head.uri.path().strip_prefix("/api/v1/keys/").and_then(|it| it.split_once('/'));
-    let key_id = named.map(|(id, _)| id).filter(|id| KeyId::range(id).is_ok());
+    let key_id =
+        named.map(|(id, _)| id).filter(|id| KeyId::range(id).is_ok()).map(KeyId::logged_in);
     Forbidden { action: named.map_or("other", |(_, action)| action), key_id, operator, peer }
 }
 

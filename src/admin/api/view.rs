@@ -191,14 +191,18 @@ fn request(entry: &Entry, directory: &dyn Directory) -> Value {
     let headers: Vec<&str> =
         fingerprint.recipe.headers.iter().map(http::HeaderName::as_str).collect();
     let line = request.as_ref().and_then(|request| request.line());
-    json!({
+    let mut view = json!({
         "method": line.map(|(method, ..)| method),
         "path": line.map(|(_, path, _)| path),
         "key": line.and_then(|(.., key)| directory.client_key(id, key)),
         "fingerprint": hex(&fingerprint.digest),
         "compared_body": body,
         "compared_headers": headers,
-    })
+    });
+    if id.is_keyless() {
+        view["keyless"] = true.into();
+    }
+    view
 }
 
 fn hex(bytes: &[u8]) -> String {

@@ -87,7 +87,7 @@ function answerOfApi(key, end) {
   };
   const button = element("button.copy.for-decider", { type: "button", click: ask }, "Ask it now");
   const text = element("span.found", { role: "status" }, found(key));
-  return [text, hasProbe(key.route) && button, problem];
+  return [text, hasProbe(key.route) && !key.request.keyless && button, problem];
 }
 
 /** What a decision has changed, and the next key. */

@@ -199,6 +199,7 @@ function details(key, path) {
   const { request, response, expires_at: expires } = key;
   const rows = [
     ["Idempotency key", request.key && copied(request.key)],
+    ["Without a key", request.keyless && "An equal request runs again once this has expired."],
     ["References", referencesToCopy(key)],
     ["Key id", copied(key.id)],
     ["Route", key.route],

@@ -61,7 +61,8 @@ export const hasFound = ({ probe }) =>
 export const nameOf = ({ id, request }) => request.key ?? id.slice(0, 12);
 
 /** What the API has answered when the gateway asked it about a key. */
-export function found({ probe, route }) {
+export function found({ probe, route, request }) {
+  if (request.keyless) return "The gateway can’t ask the API, because the request had no key.";
   if (probe)
     return `${capital(probe.detail)}. Asked ${several(probe.times, "time")}, last at ${clock(probe.last)}.`;
   return hasProbe(route)
@@ -78,7 +79,9 @@ export function releaseCondition({ release_after: condition }) {
 
 /** `POST /v1/charges`, or the route if the gateway doesn't store the request. */
 export const requestOf = ({ request, route }) =>
-  request.path ? `${request.method} ${request.path}` : `route ${route}`;
+  request.path
+    ? `${request.method} ${request.path}`
+    : `route ${route}${request.keyless ? ", without a key" : ""}`;
 
 export const several = (number, thing, things = `${thing}s`) =>
   `${number.toLocaleString("en")} ${number === 1 ? thing : things}`;

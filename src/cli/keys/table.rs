@@ -139,6 +139,7 @@ pub(super) fn key(key: &Value) -> String {
     line("method", &key["request"]["method"]);
     line("path", &key["request"]["path"]);
     line("key", &key["request"]["key"]);
+    line("keyless", &key["request"]["keyless"]);
     for (name, value) in key["references"].as_object().into_iter().flatten() {
         line("reference", &format!("{name}: {}", word(value)).into());
     }

@@ -132,7 +132,7 @@ fn judge<'a>(
     let rules = keyed.and_then(|route| route.idempotency.as_ref());
     let Some(key) = &operation.declared.key else {
         return match (route, rules) {
-            (Ok(route), Some(rules)) if rules.required && rules.mode == Mode::Protect && !operation.declared.is_unsure => {
+            (Ok(route), Some(rules)) if rules.needs_key() && rules.mode == Mode::Protect && !operation.declared.is_unsure => {
                 Err(Mismatch::Refused(format!(
                     "declares no key, but route `{}` needs one; take the path out of that route, or \
                      add --all-writes if clients send a key",
@@ -180,13 +180,13 @@ fn reads(rules: &Protection, key: &Key) -> bool {
     let sources = rules.key_from.as_ref().map(KeySources::names).unwrap_or_default();
     let header = key.header.iter().map(|name| rules.header == **name);
     let mut places = header.chain(key.from.iter().map(|from| sources.contains(from)));
-    if rules.required { places.any(|is_read| is_read) } else { places.all(|is_read| is_read) }
+    if rules.needs_key() { places.any(|is_read| is_read) } else { places.all(|is_read| is_read) }
 }
 
 /// A route may ask for more than the API, but its owner should know.
 fn stricter(key: &Key, rules: &Protection) -> impl Iterator<Item = String> {
     let (route, limit) = (&rules.route, rules.key.max_length);
-    let needs = (rules.required && !key.required)
+    let needs = (rules.needs_key() && !key.required)
         .then(|| format!("its key is optional, but route `{route}` needs one"));
     let longer = key.max_length.filter(|length| *length > limit);
     let longer =

@@ -127,7 +127,7 @@ impl Question {
             }
             Probe::count_missed_control();
             tracing::info!(
-                key_id = %self.key,
+                key_id = %self.key.logged(),
                 route = &*entry.origin.route,
                 control = %control.id,
                 detail = judgement.failed(),
@@ -183,7 +183,7 @@ impl Question {
         match operator.amend(self.key, entry.token, Amendment::Sighted).await {
             Ok(()) => drop(sighted.lock().remove(&self.key)),
             Err(error) => {
-                tracing::warn!(key_id = %self.key, %error, "could not store a sighting yet");
+                tracing::warn!(key_id = %self.key.logged(), %error, "could not store a sighting yet");
             }
         }
     }
@@ -224,12 +224,12 @@ impl Question {
         let result = result.code();
         // Once for each finding, because a key can be asked about for days.
         if times == 1 {
-            tracing::info!(key_id = %self.key, route, result, detail, "upstream did not settle the key");
+            tracing::info!(key_id = %self.key.logged(), route, result, detail, "upstream did not settle the key");
         } else {
-            tracing::debug!(key_id = %self.key, route, result, detail, times, "upstream asked again");
+            tracing::debug!(key_id = %self.key.logged(), route, result, detail, times, "upstream asked again");
         }
         if let Err(error) = self.prober.0.operator.note(self.key, entry.token, probed).await {
-            tracing::debug!(key_id = %self.key, %error, "could not note the upstream's answer");
+            tracing::debug!(key_id = %self.key.logged(), %error, "could not note the upstream's answer");
         }
     }
 }

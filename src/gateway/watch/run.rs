@@ -92,6 +92,11 @@ impl Run {
             return Ok(());
         };
         let (subject, key) = (&self.subject, self.key.as_ref());
+        if let (None, Some(keyless)) = (key, &settings.keyless) {
+            let payer = (&settings.scope, scope);
+            let (id, own) = keyless.identify(subject, namespace, payer, &shared.hashing).await;
+            self.remember(id, &own, keyless.policy.retention.completed).await?;
+        }
         let fingerprint = &fingerprint(subject, &settings.recipe, None, &shared.hashing).await;
         if let Some(key) = key {
             let id = KeyId::new(shared.secret.as_deref(), namespace, &scope, key);
@@ -179,7 +184,7 @@ impl Run {
         let outline = Some(self.subject.outline(&fingerprint.recipe));
         let stored = Fingerprint { outline, ..fingerprint.clone() };
         let request = WatchedRequest { key: id, fingerprint: stored, origin, retention };
-        let (key_id, client) = (display(id), self.client.map(display));
+        let (key_id, client) = (display(id.logged()), self.client.map(display));
         match tally.remember(request).await {
             Ok(None) => Ok(()),
             Ok(Some(first)) if fingerprint.is_retry_of(&first, &self.subject) => {

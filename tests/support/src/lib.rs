@@ -14,6 +14,7 @@ pub mod framings;
 mod full;
 mod gateway;
 mod issuer;
+pub mod keyless;
 mod load;
 mod node;
 pub mod patterns;

@@ -15,6 +15,7 @@ mod jitter;
 mod key;
 mod key_id;
 mod key_source;
+mod keyless;
 mod peer;
 mod probed;
 mod receipt;

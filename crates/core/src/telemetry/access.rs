@@ -81,7 +81,7 @@ impl Access<'_> {
             upstream = self.upstream,
             request_id = self.request_id,
             idempotency_key = key.map(|(_, name)| &**name),
-            key_id = key.map(|(id, _)| display(id)),
+            key_id = key.map(|(id, _)| display(id.logged())),
             client = keyed.and_then(|keyed| keyed.client).map(display),
             differs = differs.map(|part| part.as_str()),
             "request ended"

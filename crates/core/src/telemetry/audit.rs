@@ -30,7 +30,7 @@ impl Audit {
         tracing::info!(
             target: TARGET,
             action = self.action.label(),
-            key_id = %self.key,
+            key_id = %self.key.logged(),
             fencing_token = self.attempt.map(FencingToken::get),
             result,
             operator = self.operator.as_deref(),

@@ -76,7 +76,7 @@ impl LockEvent<'_> {
                     target: TARGET,
                     event = self.event.label(),
                     idempotency_key = %self.key,
-                    znode_path = self.znode_path,
+                    znode_path = self.znode_path.map(KeyId::logged_in),
                     session_id = self.session_id.map(tracing::field::display),
                     route = self.route,
                     request_id = self.request_id,
@@ -136,7 +136,7 @@ impl fmt::Display for LoggedKey<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Name::Plain(key) => f.write_str(key),
-            Name::Hashed(id) => id.fmt(f),
+            Name::Hashed(id) => id.logged().fmt(f),
         }
     }
 }

@@ -86,7 +86,7 @@ impl Export {
             }
             Stored::Completed(record) => Key::completed(id, record),
             Stored::Intent { mut intent, ended_at } => {
-                self.rules.extend_retention(&mut intent);
+                self.rules.extend_retention_of(&id, &mut intent);
                 let note = decode_note(&self.file.store.note(place)?, intent.token);
                 let written_at = intent.begun_at;
                 Key { note, ..Key::unknown(id, intent, ended_at, written_at, Duration::ZERO) }

@@ -234,7 +234,7 @@ impl Runner {
                     metrics::conflict();
                     tracing::error!(
                         target: TARGET,
-                        key_id = %next.key,
+                        key_id = %next.key.logged(),
                         "a key may have run twice around a failover; check it in the API"
                     );
                 }

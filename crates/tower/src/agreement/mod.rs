@@ -1,6 +1,7 @@
 //! What decides which key a request has. Gateways that share a ledger must agree on it.
 
 pub mod index;
+mod keyless;
 mod order;
 mod paths;
 mod retire;
@@ -124,7 +125,8 @@ impl Agreement {
                 scope: route::scope_of(scope(rules), rules.verifier.as_ref()),
                 scope_missing: if scope(rules).anonymous { "anonymous" } else { "reject" }.into(),
                 namespace: rules.namespace.to_string(),
-                kept: rules.policy.retention.longest(),
+                kept: keyless::kept(rules),
+                keyless: keyless::rule(rules),
             }),
             watches: route.watched.is_some(),
             standing: retire::standing(route, routes),

@@ -51,6 +51,8 @@ pub(super) enum Standing {
 
 /// The parts of a route's `idempotency`, as in the file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+// The traits, in `keyless.rs`, call the derived functions.
+#[serde(remote = "Self")]
 pub(super) struct Keys {
     /// The methods of protected requests.
     pub(super) methods: Vec<String>,
@@ -58,6 +60,8 @@ pub(super) struct Keys {
     /// Where else requests have the key. Always one text, so that earlier releases see each change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) key_from: Option<String>,
+    #[serde(skip)]
+    pub(super) keyless: Option<String>,
     pub(super) scope: Value,
     pub(super) scope_missing: Value,
     pub(super) namespace: String,
@@ -211,6 +215,7 @@ impl Keys {
             .map(|(field, _)| format!("has another `{field}`"))
             .chain(issuer)
             .chain(self.client_key_change(now))
+            .chain(self.keyless_change(now))
             .collect()
     }
 }

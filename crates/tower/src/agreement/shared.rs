@@ -142,19 +142,19 @@ fn disputes_at(heir: &RouteRules, conflict: &Conflict<'_>) -> Vec<Dispute> {
     let dispute = |methods, place| Dispute {
         requests: Matcher { methods: Some(methods), ..route.matching() },
         except: earlier.clone(),
-        header: keys.header.clone(),
+        header: keys.header_name().to_owned(),
         place,
     };
     // The sender of a webhook can have a second name for the header.
-    let anywhere = if keys.key_from.is_some() || keys.is_webhook() {
+    let anywhere = if keys.key_from.is_some() || keys.keyless.is_some() || keys.is_webhook() {
         KeyPlace::Either
     } else {
         KeyPlace::Header
     };
-    let in_header = Keys { key_from: None, ..(*keys).clone() };
     // The header is no key that both sides share if one of them ignores it.
     let is_ignored = heir.keys.iter().chain([keys]).any(Keys::ignores_client_key);
-    let common = if is_ignored { keys } else { &in_header };
+    let key_from = keys.key_from.clone().filter(|_| is_ignored);
+    let common = Keys { key_from, keyless: None, ..(*keys).clone() };
     if !common.changes(heir).is_empty() {
         return vec![dispute(methods(&keys.methods), anywhere)];
     }

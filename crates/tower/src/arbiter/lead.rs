@@ -231,7 +231,7 @@ impl Arbiter {
                 target: TARGET,
                 route = &*call.origin.route,
                 request_id = &*call.origin.request_id,
-                key_id = %call.key,
+                key_id = %call.key.logged(),
                 error = &error as &dyn std::error::Error,
                 "could not take the key back, so the outcome of its call is not stored"
             ),

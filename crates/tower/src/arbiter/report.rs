@@ -59,7 +59,7 @@ impl Call {
             target: TARGET,
             route = &*self.origin.route,
             request_id = &*self.origin.request_id,
-            key_id = %self.key,
+            key_id = %self.key.logged(),
             error = error as &dyn std::error::Error,
             "could not acquire the key"
         );

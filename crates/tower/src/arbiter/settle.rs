@@ -187,7 +187,7 @@ async fn leave_unknown(call: &Call, hold: Hold, cause: Cause) -> Result<Ended, E
         target: TARGET,
         route = &*call.origin.route,
         request_id = &*call.origin.request_id,
-        key_id = %call.key,
+        key_id = %call.key.logged(),
         attempt,
         fencing_token = token.get(),
         %cause,
@@ -202,7 +202,7 @@ fn end_failed(call: &Call, error: &EndError, can_settle: bool) -> Refusal {
         target: TARGET,
         route = &*call.origin.route,
         request_id = &*call.origin.request_id,
-        key_id = %call.key,
+        key_id = %call.key.logged(),
         error = error as &dyn std::error::Error,
         "upstream answered, but the outcome could not be stored"
     );

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use http::{HeaderMap, Method, Request, Uri, header, request::Parts};
+use http::{HeaderMap, HeaderValue, Method, Request, Uri, header, request::Parts};
 use http_body::Body;
 use oncegate_core::{
     domain::{IdempotencyKey, KeyId, Origin, Scope, Subject},
@@ -14,7 +14,7 @@ use oncegate_core::{
 use tokio::time::Instant;
 
 use super::{
-    Shared,
+    Protection, Shared,
     annex::annex,
     caller::{caller_of, check_previous, claims_of, unidentified},
     fingerprint::fingerprint,
@@ -34,7 +34,7 @@ use crate::{
 pub(super) enum Admission {
     Keyed(Admitted),
     /// It has no key and needs none. The share counts it as in flight.
-    Keyless(Request<Bytes>, Share),
+    Unprotected(Request<Bytes>, Share),
 }
 
 /// A keyed request whose body has been read.
@@ -79,13 +79,15 @@ where
         .as_ref()
         .and_then(|it| it.scope.identify(caller, claims.as_ref().ok()?).ok());
     let access = parts.extensions.get::<KeyedAccess>();
-    let identify = |key: &IdempotencyKey| {
-        let id = KeyId::new(shared.secret.as_deref(), &settings.namespace, &scope, key);
+    let noted = |key: &IdempotencyKey, id: KeyId| {
         if let Some(access) = access {
             access.set_key(id, shared.key_naming.name(key, &id));
         }
         id
     };
+    let secret = shared.secret.as_deref();
+    let identify =
+        |key: &IdempotencyKey| noted(key, KeyId::new(secret, &settings.namespace, &scope, key));
     let known_id = key.as_ref().map(identify);
     // With `scope: none` all requests have the same scope, so the limits per caller don't apply.
     let caller = (!settings.scope.is_none()).then_some(scope);
@@ -94,43 +96,43 @@ where
     let threads = (caller, &shared.hashing);
     check_signature(&parts.headers, &body, settings, threads).await?;
     let received = ((parts.uri.path(), parts.uri.query()), &parts.headers, &body);
-    let Some(key) = key::in_request(key, received, settings, threads).await? else {
-        if let Some(misspelled) = parts.extensions.remove::<Problem>() {
-            return Err(misspelled);
-        }
+    let key = key::in_request(key, received, settings, threads).await?;
+    if key.is_none()
+        && let Some(misspelled) = parts.extensions.get::<Problem>()
+    {
+        return Err(misspelled.clone());
+    }
+    let keyless = settings.keyless.as_ref().filter(|_| key.is_none());
+    let Some(key) = key.or_else(|| keyless.map(|_| IdempotencyKey::absent())) else {
         // Anybody can send these requests, so they must not keep payments out.
         let permit = shared
             .in_flight
             .take_spare(1)
             .map_err(|_| overloaded("Too many requests are in flight.").without_key())?;
-        return Ok(Admission::Keyless(Request::from_parts(parts, body), permit));
+        return Ok(Admission::Unprotected(Request::from_parts(parts, body), permit));
     };
     if let Some(missing) = missing {
         return Err(missing);
     }
-    let key_id = known_id.unwrap_or_else(|| identify(&key));
+    let known_id = known_id.or_else(|| keyless.is_none().then(|| identify(&key)));
     check_previous(&parts.headers, settings)?;
     // Taken only now, so that a client that sends nothing can't keep others out.
-    let permit = shared.in_flight.take(caller, 1).map_err(|full| {
-        overloaded(match full {
-            Full::Total => "Too many requests are in flight.",
-            Full::Scope => "Too many requests of this caller are in flight.",
-        })
-    })?;
+    let permit = shared.in_flight.take(caller, 1).map_err(too_many)?;
     // Reserved before the request can run, so that its answer can always be stored.
     let room = buffered.another(settings.max_stored_body).map_err(out_of_memory)?;
 
-    let stored_key = settings.store_key.then(|| {
-        let header = parts.headers.get(&settings.header).cloned();
-        header
-            .filter(|_| !settings.ignores_key_header() && !settings.is_unverified())
-            .filter(|_| !settings.order.ignores_client_key)
-            .or_else(|| key.to_header().try_into().ok())
-    });
+    let stored_key = keyless.is_none().then(|| stored_key(&key, &parts.headers, settings));
     // Only a request that runs needs a copy of the headers.
     let headers = std::mem::take(&mut parts.headers);
     let subject = Arc::new(subject(&parts.method, &parts.uri, headers, body, shared));
-    let fingerprint = fingerprint(&subject, &settings.recipe, caller, &shared.hashing).await;
+    let (key_id, fingerprint) = if let Some(keyless) = keyless {
+        let payer = (&settings.scope, scope);
+        let (id, own) = keyless.identify(&subject, &settings.namespace, payer, threads.1).await;
+        (noted(&key, id), own)
+    } else {
+        let own = fingerprint(&subject, &settings.recipe, caller, threads.1).await;
+        (known_id.unwrap_or_else(|| identify(&key)), own)
+    };
     let trace: Trace = parts.extensions.get().cloned().unwrap_or_default();
     let origin = Origin {
         route: Arc::clone(&settings.route),
@@ -139,17 +141,18 @@ where
         trace: trace.point(),
     };
     trace.keyed(shared.key_naming.name(&key, &key_id));
+    let probe = settings.probe.as_ref().filter(|_| keyless.is_none());
     let call = Call {
         key: key_id,
         subject,
         fingerprint,
         origin,
         stored_key: stored_key.flatten(),
-        policy: Arc::clone(&settings.policy),
+        policy: Arc::clone(keyless.map_or(&settings.policy, |it| &it.policy)),
         wait_until: settings.wait.map(|wait| Instant::now() + wait),
         permit: Arc::new(permit),
         idempotency_key: key,
-        inquiry: settings.probe.as_ref().and_then(|_rule| shared.inquiry.clone()),
+        inquiry: probe.and_then(|_rule| shared.inquiry.clone()),
         key_naming: shared.key_naming,
         metrics: metrics.clone(),
         trace,
@@ -157,6 +160,25 @@ where
     let mut ids = previous::ids(&call, previous_scope, shared, settings).await;
     ids.annex = annex(&call, &claims.unwrap_or_default(), shared, settings).await;
     Ok(Admission::Keyed(Admitted { call, ids, parts, room: Arc::new(room) }))
+}
+
+fn too_many(full: Full) -> Problem {
+    overloaded(match full {
+        Full::Total => "Too many requests are in flight.",
+        Full::Scope => "Too many requests of this caller are in flight.",
+    })
+}
+
+fn stored_key(
+    key: &IdempotencyKey,
+    headers: &HeaderMap,
+    settings: &Protection,
+) -> Option<HeaderValue> {
+    let header = settings.store_key.then(|| headers.get(&settings.header).cloned())?;
+    header
+        .filter(|_| !settings.ignores_key_header() && !settings.is_unverified())
+        .filter(|_| !settings.order.ignores_client_key)
+        .or_else(|| key.to_header().try_into().ok())
 }
 
 /// The parts of a request that can be compared.

@@ -40,7 +40,8 @@ pub(super) async fn annex(
     };
     let references =
         references.filter(|it| !it.0.is_empty()).map(|it| StoredKey::Plain(it.0.into()));
-    let sighting = settings.probe_options.release.as_ref().map(|release| release.unseen());
+    let release = settings.probe_options.release.as_ref().filter(|_| !call.key.is_keyless());
+    let sighting = release.map(|release| release.unseen());
     let annex = Annex { resend, replaced, sighting, references };
     (annex != Annex::default()).then(|| Arc::new(annex))
 }

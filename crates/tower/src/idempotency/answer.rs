@@ -25,12 +25,13 @@ const TRUE: HeaderValue = HeaderValue::from_static("true");
 pub(super) fn answer<B>(
     verdict: Verdict<Live<B>>,
     settings: &Protection,
-    request_id: &RequestId,
+    (request_id, is_keyless): (&RequestId, bool),
     echoed: HeaderMap,
     room: Arc<Share>,
 ) -> Response<ResponseBody<B>> {
-    let refuse =
-        |problem: Problem| problem::refuse(&settings.worded(problem), settings.errors, request_id);
+    let refuse = |problem: Problem| {
+        problem::refuse(&settings.worded(problem, is_keyless), settings.errors, request_id)
+    };
     match verdict {
         Verdict::Executed { mut live, record } => {
             request_id.set_if_missing(live.headers_mut());

@@ -9,7 +9,7 @@ use http_body_util::BodyExt;
 use hyper::ext::ReasonPhrase;
 use oncegate_core::{
     BoxError,
-    domain::{NextHop, Receipt, StoredBody, StoredResponse, Subject},
+    domain::{KeyId, NextHop, Receipt, StoredBody, StoredResponse, Subject},
 };
 use oncegate_ledger::Replacement;
 use tower::Service;
@@ -42,6 +42,7 @@ pub(super) struct Reserved {
 
 /// What a request that is sent belongs to.
 pub(super) struct Sent<'a> {
+    pub(super) key: &'a KeyId,
     pub(super) subject: &'a Subject,
     pub(super) attempt: &'a Attempt,
     pub(super) receipted: Option<Receipted<'a>>,
@@ -52,7 +53,7 @@ pub(super) struct Sent<'a> {
 pub(super) async fn execute<S, ReqBody, ResBody>(
     service: &mut S,
     request: Request<ReqBody>,
-    Sent { subject, attempt, receipted, replacement }: Sent<'_>,
+    Sent { key, subject, attempt, receipted, replacement }: Sent<'_>,
     route: &KeyedRoute,
     Reserved { room, in_flight }: &Reserved,
 ) -> Execution<Live<ResBody>>
@@ -134,7 +135,10 @@ where
         body,
     }
     .compact();
-    if let Some(location) = NextHop::location(&subject.method, parts.status, &parts.headers) {
+    // Without a key, the next request has an id of its own. The note would only extend the window.
+    if let Some(location) = NextHop::location(&subject.method, parts.status, &parts.headers)
+        && !key.is_keyless()
+    {
         let next = Box::pin(redirect::next_hop(subject, location, scope, route)).await;
         next.write(&mut stored.headers);
     }

@@ -39,7 +39,7 @@ fn read_header(
         }
         key = key.or(read);
     }
-    if key.is_none() && settings.key_from.is_none() && settings.required {
+    if key.is_none() && settings.key_from.is_none() && settings.needs_key() {
         return Err(missing(headers, settings));
     }
     Ok(key)
@@ -49,7 +49,7 @@ fn read_header(
 /// `Idempotency_Key`. Its client relies on a key that would be ignored.
 pub(super) fn misspelled(headers: &HeaderMap, settings: &Protection) -> Option<Problem> {
     let own = &settings.header;
-    if settings.required || settings.ignores_key_header() || headers.contains_key(own) {
+    if settings.needs_key() || settings.ignores_key_header() || headers.contains_key(own) {
         return None;
     }
     let name = headers.keys().find(|name| is_same_variable(name.as_str(), own.as_str()))?;
@@ -123,6 +123,9 @@ async fn in_sources(
             "The header {} and {sources} are different idempotency keys.",
             settings.header
         ))),
+        (None, None) if settings.keyless.is_some() && !headers.contains_key(&settings.header) => {
+            Ok(None)
+        }
         (None, None) if settings.required => Err(missing(headers, settings)),
         // A request that names no order keeps the protection of its own key.
         (None, None) if settings.order.ignores_client_key => read_header(headers, settings),
@@ -134,10 +137,11 @@ async fn in_sources(
 async fn find(
     sources: &KeySources,
     ((path, query), headers, body): Received<'_>,
-    &Protection { key, required, ref order, .. }: &Protection,
+    settings: &Protection,
     (scope, threads): (Option<Scope>, &FairSemaphore),
 ) -> Result<Option<IdempotencyKey>, SourceError> {
-    let (path, query) = (order.path_values(path), query.unwrap_or_default());
+    let (key, required) = (settings.key, settings.needs_key());
+    let (path, query) = (settings.order.path_values(path), query.unwrap_or_default());
     if body.len() > MAX_JSON_AT_ONCE {
         let (sources, path, query) = (sources.clone(), path.clone(), query.to_owned());
         let (headers, body) = (headers.clone(), body.clone());

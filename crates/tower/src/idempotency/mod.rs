@@ -34,6 +34,7 @@ mod fingerprint;
 mod in_use;
 mod key;
 mod keyed_route;
+mod keyless;
 mod layer;
 mod mode;
 mod order;
@@ -60,6 +61,7 @@ pub use self::{
     fair_semaphore::FairSemaphore,
     fingerprint::fingerprint,
     key::{in_header, in_request},
+    keyless::Keyless,
     layer::IdempotencyLayer,
     mode::Mode,
     order::OrderRules,

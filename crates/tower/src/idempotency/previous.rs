@@ -18,6 +18,26 @@ pub(super) async fn ids(
     let (Some(rules), Some(scope)) = (&settings.previous, scope) else {
         return Ids { basis, ..Ids::default() };
     };
+    let was_keyless = call.key.is_keyless()
+        || settings.order.leaves_header && !call.subject.headers.contains_key(&settings.header);
+    if let Some(keyless) = settings.keyless.as_ref().filter(|_| was_keyless) {
+        let subject =
+            Arc::new(Subject { secret: rules.secret.clone(), ..Subject::clone(&call.subject) });
+        let (key, fingerprint) = keyless
+            .identify(&subject, &settings.namespace, (&rules.scope, scope), &shared.hashing)
+            .await;
+        let policy = Arc::clone(&keyless.policy);
+        let call = Call {
+            key,
+            subject,
+            fingerprint,
+            policy,
+            stored_key: None,
+            inquiry: None,
+            ..call.clone()
+        };
+        return Ids { basis, previous: Some(PreviousCall::new(call)), annex: None };
+    }
     let mut call = call.clone();
     if settings.order.leaves_header {
         let (headers, name) = (&call.subject.headers, &settings.header);

@@ -78,7 +78,7 @@ where
             request.headers_mut().insert(Receipt::HEADER, receipt.clone());
             Receipted { receipt, guarantee, is_retry: attempt.number > 1, is_resend: sends > 0 }
         });
-        let sent = Sent { subject, attempt: &attempt, receipted, replacement };
+        let sent = Sent { key: &key, subject, attempt: &attempt, receipted, replacement };
         match execute(&mut service, request, sent, route, &reserved).await {
             Execution::Interrupted => {}
             // The first send may have run.

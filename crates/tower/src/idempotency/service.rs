@@ -156,7 +156,7 @@ impl<S> Idempotency<S> {
 
     /// Whether a request can have its key outside the headers.
     pub fn reads_bodies(&self) -> bool {
-        self.route.settings.key_from.is_some()
+        self.route.settings.key_from.is_some() || self.route.settings.keyless.is_some()
     }
 }
 
@@ -200,9 +200,8 @@ where
                 Kind::Keyed(boxed(|| ready.keyed(request, key)))
             }
             Err(problem) => {
-                let errors = self.route.settings.errors;
-                let answer =
-                    refuse(&settings.worded(problem), errors, &RequestId::of(request.extensions()));
+                let id = RequestId::of(request.extensions());
+                let answer = refuse(&settings.worded(problem, false), settings.errors, &id);
                 Kind::Refused(Box::pin(std::future::ready(answer)))
             }
         };
@@ -234,6 +233,7 @@ impl<S> Idempotency<S> {
         ResBody::Error: Into<BoxError>,
     {
         let id = RequestId::of(request.extensions());
+        let is_keyless = self.route.settings.is_keyless(request.headers());
         match unprotected::choose(request, &id, &self.route).await {
             Ok((request, Way::Protect(key))) => self.keyed(request, key).await,
             Ok((request, Way::Forward(permit))) => {
@@ -241,7 +241,11 @@ impl<S> Idempotency<S> {
             }
             Err(problem) => {
                 let settings = &self.route.settings;
-                Handled::Answered(refuse(&settings.worded(problem), settings.errors, &id))
+                Handled::Answered(refuse(
+                    &settings.worded(problem, is_keyless),
+                    settings.errors,
+                    &id,
+                ))
             }
         }
     }
@@ -262,24 +266,23 @@ impl<S> Idempotency<S> {
         let Self { mut inner, route } = self;
         let KeyedRoute { shared, settings, .. } = &*route;
         let request_id = RequestId::of(request.extensions());
+        let is_keyless = settings.is_keyless(request.headers());
         let refused = |problem: &Problem| {
-            Handled::Answered(refuse(
-                &settings.worded(problem.clone()),
-                settings.errors,
-                &request_id,
-            ))
+            let problem = settings.worded(problem.clone(), is_keyless);
+            Handled::Answered(refuse(&problem, settings.errors, &request_id))
         };
         let access = request.extensions().get::<KeyedAccess>().cloned();
         let request = KeyedRequest { request, key, id: &request_id };
         let Admitted { call, ids, mut parts, room } = match admit::admit(request, &route).await {
             Ok(Admission::Keyed(admitted)) => admitted,
-            Ok(Admission::Keyless(request, permit)) => {
+            Ok(Admission::Unprotected(request, permit)) => {
                 return Handled::Passed(Box::pin(inner.call(request.map(ReqBody::from))), permit);
             }
             Err(problem) => return refused(&problem),
         };
         let (executing, subject) = (Arc::clone(&route), Arc::clone(&call.subject));
-        let digest = duplicates::digest(&call, &route);
+        let is_keyless = call.key.is_keyless();
+        let digest = if is_keyless { None } else { duplicates::digest(&call, &route) };
         let echoed = answer::echoed(&subject.headers, settings);
         let reserved = Reserved { room: Arc::clone(&room), in_flight: Arc::clone(&call.permit) };
         let permit = parts.extensions.get::<RequestPermit>().cloned();
@@ -339,7 +342,8 @@ impl<S> Idempotency<S> {
                 *refusal = refusal.settled_by_retry(true);
             }
         }
-        let mut response = answer::answer(verdict, settings, &request_id, echoed, room);
+        let mut response =
+            answer::answer(verdict, settings, (&request_id, is_keyless), echoed, room);
         cookies::restrict(response.headers_mut(), ids.previous.as_ref(), &route);
         Handled::Answered(response)
     }

@@ -103,6 +103,7 @@ impl Protection {
             verifier: None,
             key_from: None,
             order: OrderRules::default(),
+            keyless: None,
             required: true,
             key: KeyRules { max_length: 255, format: KeyFormat::Any },
             recipe: Arc::new(Recipe::new(BodyMode::Raw, Vec::new(), true)),
@@ -176,9 +177,15 @@ impl Protection {
         self.order.ignores_client_key || parts.any(|it| matches!(it, KeySource::Path(_)))
     }
 
-    /// Gives a problem the advice that fits this route.
-    pub(super) fn worded(&self, problem: Problem) -> Problem {
-        if self.has_order_keys() { problem.about_order() } else { problem }
+    /// Gives a problem the advice that fits this route and its request.
+    pub(super) fn worded(&self, problem: Problem, is_keyless: bool) -> Problem {
+        if is_keyless {
+            problem.about_equal_request()
+        } else if self.has_order_keys() {
+            problem.about_order()
+        } else {
+            problem
+        }
     }
 
     /// Whether nothing proves who sent an event. The digest of its body is then a part of its key.
@@ -193,14 +200,28 @@ impl Protection {
         [&self.header].into_iter().chain(other)
     }
 
+    /// Whether a request without a key is refused.
+    pub fn needs_key(&self) -> bool {
+        self.required && self.keyless.is_none()
+    }
+
+    /// Whether the headers alone show that `keyless` applies to a request.
+    pub(super) fn is_keyless(&self, headers: &HeaderMap) -> bool {
+        self.keyless.is_some() && self.key_from.is_none() && !headers.contains_key(&self.header)
+    }
+
     /// Whether a request needs a key or a signature, or can have a key.
     pub fn expects_key(&self, headers: &HeaderMap) -> bool {
-        self.required || self.reads_first() || headers.contains_key(&self.header)
+        self.required
+            || self.keyless.is_some()
+            || self.reads_first()
+            || headers.contains_key(&self.header)
     }
 
     /// Whether only the whole request shows if it has a key or passes without protection.
     pub fn may_pass(&self, headers: &HeaderMap) -> bool {
         !self.required
+            && self.keyless.is_none()
             && self.reads_first()
             && (self.ignores_key_header() || !self.key_headers().any(|it| headers.contains_key(it)))
     }

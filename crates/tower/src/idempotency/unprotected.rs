@@ -76,7 +76,7 @@ fn needs_body(headers: &HeaderMap, settings: &Protection) -> bool {
     let may_have_key = settings.reads_first() || headers.contains_key(&settings.header);
     settings.webhook().is_some()
         || settings.receipts.is_some() && may_have_key
-        || settings.mode == Mode::Retire && settings.reads_first()
+        || settings.mode == Mode::Retire && (settings.reads_first() || settings.is_keyless(headers))
         // Only a request with a key needs credentials there.
         || settings.verifier.is_some() && settings.may_pass(headers)
 }
@@ -96,7 +96,7 @@ async fn identify(
     };
     match admitted.await {
         Ok(Admission::Keyed(admitted)) => Ok(Some(admitted)),
-        Ok(Admission::Keyless(..)) => Ok(None),
+        Ok(Admission::Unprotected(..)) => Ok(None),
         Err(problem) if is_waived(&problem, &parts.headers, settings) => {
             // The refusal may have come before these checks.
             claims_of(parts, settings).await?;

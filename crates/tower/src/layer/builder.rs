@@ -41,6 +41,12 @@ impl Builder {
         self.set("idempotency.key.from", list(parts))
     }
 
+    /// Protects requests without a key: an equal request of the same caller gets the first one's
+    /// response for `window`, from a second to an hour. **That also stops a second purchase that was meant.**
+    pub fn keyless(self, window: std::time::Duration) -> Self {
+        self.set("idempotency.keyless.window", format!("{}ms", window.as_millis()))
+    }
+
     /// Protects these methods instead of POST and PATCH. Other requests pass through.
     pub fn methods(self, methods: impl IntoIterator<Item: AsRef<str>>) -> Self {
         self.set("methods", list(methods))

@@ -36,9 +36,26 @@ pub struct Problem {
     challenge: Option<Box<HeaderValue>>,
     /// Replaces that of the code, for clients whose protocol asks for another.
     status: Option<StatusCode>,
-    /// Whether the key is an order, so that advice about new keys doesn't apply.
-    is_about_order: bool,
+    topic: Topic,
 }
+
+/// What identifies the operation. Advice about new keys applies only if the client chooses them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Topic {
+    Key,
+    Order,
+    EqualRequest,
+}
+
+/// The phrases of refusals, and their words for a request without a key.
+const WITHOUT_KEY: [(&str, &str); 6] = [
+    ("A request with this key", "An equal request"),
+    ("An earlier attempt with this key", "An equal request"),
+    ("the one with this key", "an equal one"),
+    ("holds this key", "runs an equal request"),
+    ("this key's", "this request's"),
+    ("of this key", "of an equal request"),
+];
 
 /// The header that carries a key unless a route names another one.
 pub const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
@@ -82,7 +99,7 @@ impl Problem {
             extra_code: (exact != code.into()).then_some(exact),
             challenge: None,
             status: None,
-            is_about_order: false,
+            topic: Topic::Key,
             known: Some(known),
             detail: detail.into(),
             may_have_key: true,
@@ -119,7 +136,14 @@ impl Problem {
             let detail = self.detail.trim_end_matches(REUSE_ADVICE);
             self.detail = format!("This order has an earlier request. {detail}").into();
         }
-        Self { is_about_order: true, may_have_key: true, ..self }
+        Self { topic: Topic::Order, may_have_key: true, ..self }
+    }
+
+    #[must_use]
+    pub(crate) fn about_equal_request(self) -> Self {
+        let detail =
+            WITHOUT_KEY.iter().fold(self.detail.to_string(), |text, it| text.replace(it.0, it.1));
+        Self { topic: Topic::EqualRequest, detail: detail.into(), may_have_key: true, ..self }
     }
 
     /// Whether a retry with the same key can get an answer without a person's help.
@@ -215,8 +239,14 @@ impl Problem {
             return Cow::Borrowed(&self.detail);
         };
         let advice = match (known, self.retry_same_key()) {
-            (_, true) if self.is_about_order => "Send the same request again.",
-            (_, false) if self.is_about_order => {
+            (_, true) if self.topic == Topic::EqualRequest => {
+                "Send the same request again soon. A later or changed one can run the operation twice."
+            }
+            (_, false) if self.topic == Topic::EqualRequest => {
+                "A later or changed request counts as a new operation."
+            }
+            (_, true) if self.topic == Topic::Order => "Send the same request again.",
+            (_, false) if self.topic == Topic::Order => {
                 "Look the order up before you pay it in another way."
             }
             (KnownOutcome::NotSent, true) => "Send it again with the same key.",

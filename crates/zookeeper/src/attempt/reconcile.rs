@@ -54,7 +54,8 @@ pub(crate) async fn reconcile(core: &Core, session: &Session) -> Result<(), Requ
             found.insert(prefix);
             continue;
         }
-        tracing::warn!(target: TARGET, path, "deleting a stray lock node");
+        let logged = oncegate_core::domain::KeyId::logged_in(path);
+        tracing::warn!(target: TARGET, path = logged, "deleting a stray lock node");
         match session.client.delete(path).await {
             Ok(()) | Err(RequestError::Refused { error: ServerError::NoNode, .. }) => {}
             Err(error) => return Err(error),

@@ -69,7 +69,7 @@ impl Found {
                 if intent.token == UNSTAMPED {
                     intent.token = core.token(stat.mzxid);
                 }
-                core.settings.key_rules.extend_retention(intent);
+                core.settings.key_rules.extend_retention_of(key, intent);
                 let session_timeout = core.settings.ensemble.session_timeout;
                 expiry::of_intent(intent, *ended_at, written_at, session_timeout)
             }

@@ -78,7 +78,7 @@ impl Core {
         if let Some(session) = self.sessions.usable_until(&key, until).await
             && let Err(error) = create(self, &session, key, b"").await
         {
-            tracing::debug!(target: TARGET, fault = %error, key_id = %key, "could not add a hint");
+            tracing::debug!(target: TARGET, fault = %error, key_id = %key.logged(), "could not add a hint");
         }
     }
 }

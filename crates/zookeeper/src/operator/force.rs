@@ -53,7 +53,7 @@ pub(super) async fn force(
             let owner = format_args!("{:#x}", stat.ephemeral_owner);
             tracing::warn!(
                 target: TARGET,
-                znode_path = path,
+                znode_path = KeyId::logged_in(&path),
                 session_id = owner,
                 "lock deleted by force"
             );

@@ -9,6 +9,9 @@ use uuid::Uuid;
 #[cfg(test)]
 mod tests;
 
+/// Stands for the key and the id of a request without a key, in logs and traces.
+pub(super) const NO_KEY: &str = "(keyless)";
+
 /// A key that a client has chosen for one operation. It is compared and hashed, never interpreted.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct IdempotencyKey(Box<str>);
@@ -117,6 +120,12 @@ impl IdempotencyKey {
         let pieces = quoted.strip_suffix('"').ok_or(KeyError::Unterminated)?.split(r"\\");
         let pieces: Vec<_> = pieces.map(|it| it.replace("\\\"", "\"")).collect();
         Self::from_content(&pieces.join("\\"), rules)
+    }
+
+    /// Names a request without a key in the log. No id is made from it.
+    #[doc(hidden)]
+    pub fn absent() -> Self {
+        Self(NO_KEY.into())
     }
 
     pub fn as_str(&self) -> &str {

@@ -4,6 +4,7 @@ pub(crate) mod cookies;
 mod fingerprint;
 pub mod headers;
 mod key;
+mod keyless;
 mod order;
 pub mod policy;
 mod probe;

@@ -37,6 +37,7 @@ pub(super) fn read(rules: &Value<'_>, matching: Option<&Matcher>, is_webhook: bo
             check_retry(rules, replace.is_some());
             refuse_unsure_releases(rules);
         }
+        None if !is_webhook && rules.get("keyless").is_some() => refuse_unsure_releases(rules),
         None => {}
     }
     let parts = from.map(|it| if it.is_list() { it.items() } else { vec![it] });
@@ -91,7 +92,7 @@ fn check_retry(rules: &Value<'_>, replaces_key: bool) {
 }
 
 /// For routes on which the upstream can't recognise the request that follows a release.
-pub(super) fn refuse_unsure_releases(rules: &Value<'_>) {
+fn refuse_unsure_releases(rules: &Value<'_>) {
     each_response(rules, |then, applies| {
         let mut unsure = [408, 409].into_iter().chain(500..600);
         if then.text() == Some("release")

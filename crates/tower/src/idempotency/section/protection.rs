@@ -18,6 +18,7 @@ use super::{
     fingerprint::{self, FINGERPRINT},
     headers::{read_dropped, read_for_keys, read_own},
     key::{self, KEY},
+    keyless::{self, KEYLESS},
     order,
     policy::{self, IN_PROGRESS, RETENTION, UNKNOWN_OUTCOME},
     probe::{read as read_probe, read_options},
@@ -32,7 +33,7 @@ use super::{
 use crate::{
     arbiter::{Disposition, Policy},
     call::Guarantee,
-    idempotency::{Mode, OrderRules, ResponseRule, RouteVerifier},
+    idempotency::{Keyless, Mode, OrderRules, ResponseRule, RouteVerifier},
     message::ErrorFormat,
     probe,
 };
@@ -60,7 +61,7 @@ section! {
             "required",
             "true",
             Shape::Flag,
-            "If false, requests without a key are forwarded without protection.",
+            "If false, requests without a key are forwarded without protection, unless the route has `keyless`.",
         ),
         /// Identifies the caller. There is no default: without a scope, one caller could get another
         /// caller's answer.
@@ -107,6 +108,11 @@ section! {
             Shape::OneOf(&["header"]),
             "Moves a running route from the header to `key.from` with `client_key: ignore`. Retries still find the keys that were stored by their header.",
         ).extra() => Some(order::read(rules, route.matching, first.is_webhook)),
+        pub keyless: Option<Keyless> = Field::optional(
+            "keyless",
+            Shape::Section(KEYLESS),
+            "Protects requests without a key by their caller and fingerprint. It also stops an equal second purchase that was meant.",
+        ).extra() => Some(None),
         pub recipe: Arc<Recipe> = Field::default(
             "fingerprint",
             "{}",
@@ -268,7 +274,11 @@ pub fn read(rules: &Value<'_>, route: &RouteParts<'_>) -> Option<Protection> {
     let is_webhook = sender.is_some();
     receipts::check(rules, is_webhook);
     let references = references::read(rules, scope.as_ref(), verifier.as_ref().map(Option::as_ref));
-    Protection::read(rules, route, &First { header, scope, verifier, references, is_webhook })
+    let own =
+        Protection::read(rules, route, &First { header, scope, verifier, references, is_webhook })?;
+    let others = (&own.scope, &*own.policy, &own.recipe);
+    let keyless = rules.optional("keyless", |it| keyless::read(it, rules, others, is_webhook))?;
+    Some(Protection { keyless, ..own })
 }
 
 // === impl First ===

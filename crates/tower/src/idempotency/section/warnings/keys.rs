@@ -14,7 +14,10 @@ impl RouteWarnings<'_, '_> {
         // A part in the body survives a redirect, and a request with only some parts is refused.
         let is_only_in_query =
             |from: &KeySources| from.needed().all(|part| matches!(part, KeySource::Query(_)));
-        if !rules.required && rules.key_from.as_ref().is_some_and(is_only_in_query) {
+        if !rules.required
+            && rules.keyless.is_none()
+            && rules.key_from.as_ref().is_some_and(is_only_in_query)
+        {
             self.warn(
                 Name::KeyRedirect,
                 &["required"],

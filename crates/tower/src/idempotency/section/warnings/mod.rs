@@ -1,5 +1,6 @@
 //! Warns about the `idempotency` of one route.
 
+mod keyless;
 mod keys;
 mod outcomes;
 mod retries;
@@ -34,6 +35,7 @@ impl RouteWarnings<'_, '_> {
     ) {
         self.keys(rules, naming);
         self.scope(rules);
+        self.keyless(rules);
         self.duplicates(rules);
         self.webhook(rules);
         self.retention(rules, upstream);

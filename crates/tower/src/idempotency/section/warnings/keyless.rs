@@ -1,0 +1,33 @@
+//! Warns about a `keyless` that can merge two payments, or repeat one.
+
+use oncegate_core::{domain::ScopePart, settings::Name};
+
+use super::RouteWarnings;
+use crate::idempotency::Protection;
+
+impl RouteWarnings<'_, '_> {
+    pub(super) fn keyless(&mut self, rules: &Protection) {
+        let Some(keyless) = &rules.keyless else { return };
+        let is_payer =
+            |it: &ScopePart| it.identity.claim().is_some() || it.identity.cookie().is_some();
+        let parts = rules.scope.parts();
+        // A request has at least one part, even if all are optional.
+        if !parts.iter().all(is_payer) && !parts.iter().any(|it| is_payer(it) && !it.is_optional) {
+            self.warn(
+                Name::KeylessScope,
+                &["keyless"],
+                "unless the scope or the body names the payer, the equal requests of two customers \
+                 become one; add a claim or a cookie to `scope`, like `claim:sub`",
+            );
+        }
+        let retention = keyless.policy.retention;
+        if retention.unknown < Some(retention.completed) {
+            self.warn(
+                Name::RetentionShort,
+                &["keyless", "unknown"],
+                "a request whose outcome is unknown can run again within the window; write at least \
+                 the time of `window`",
+            );
+        }
+    }
+}

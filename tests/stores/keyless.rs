@@ -1,0 +1,31 @@
+//! Gateways with a shared ledger run equal requests without a key once.
+
+use oncegate_testing::{
+    Upstream, eventually,
+    keyless::{self, click},
+    post,
+};
+
+use crate::support::{Kind, Plan, Store};
+
+on_each_store!(
+    equal_requests_run_once_and_a_gateway_without_the_rule_refuses_them:
+    postgres Postgres, redis Redis, etcd Etcd, zookeeper ZooKeeper
+);
+
+async fn equal_requests_run_once_and_a_gateway_without_the_rule_refuses_them(kind: Kind) {
+    let (store, upstream) = (Store::single(kind).await, Upstream::holding());
+    let plan = Plan::initialized(&store, upstream.address).await.patient();
+    let plan = plan.with(|config| config.rules("required: false"));
+    let outdated = plan.start().await;
+    let plan = plan.with(keyless::routes);
+    let (one, other) = tokio::join!(plan.start(), plan.start());
+
+    keyless::runs_once_in_each_window([&one, &other], &upstream).await;
+
+    outdated.says("no longer has `keyless`").await;
+    let count = upstream.count();
+    assert_eq!((outdated.ask(&click()).await.status, upstream.count()), (503, count));
+    eventually("a payment", async || outdated.ask(&post("k").body("201")).await.status == 201)
+        .await;
+}
