@@ -13,6 +13,7 @@
 # jwt-seen, jwt-new    the same with a verifier and `claim:sub`; the second sends each token only once
 # fresh                new keys, stored in memory
 # fresh-path           the same with the key in the path, and `client_key: ignore`
+# fresh-content        the same with `keyless`: no key, and a new body each time
 # durable, durable-1   new keys, stored on disk; the second over one connection
 # fresh-sealed, durable-sealed
 #                      the same with encrypted responses
@@ -45,7 +46,7 @@ rounds=${ROUNDS:-3} duration=${DURATION:-5} connections=${CONNECTIONS:-64} threa
 keys=${KEYS:-1024}
 all=(direct direct-post nginx nginx-post haproxy haproxy-post floor floor-post
   plain plain-post nginx-tls haproxy-tls floor-tls plain-tls nginx-h2 haproxy-h2 floor-h2 plain-h2
-  replay replays jwt-ignored jwt-seen jwt-new fresh fresh-path fresh-sealed durable durable-sealed durable-1
+  replay replays jwt-ignored jwt-seen jwt-new fresh fresh-path fresh-content fresh-sealed durable durable-sealed durable-1
   fresh-receipts fresh-references durable-receipts durable-references reading reading-expect)
 cases=("${@:-${all[@]}}")
 oncegate=18080 admin=18081 nginx=18082 haproxy=18083 floor=18084
@@ -115,6 +116,7 @@ start_proxy() {
       sed -i -e 's|# @RULES@|key: { from: "path:id", client_key: ignore }|' \
         -e 's|path_prefix: /v1/charges|path: "/v1/charges/{id}/pay"|' "$file"
       ;;
+    *-content) sed -i 's|# @RULES@|keyless: { window: 1h }|' "$file" ;;
     *-expect) sed -i 's|# @RULES@|expect_continue: true|' "$file" ;;
     esac
     "$binary" serve --config "$file" >"$dir/log" 2>&1 &
@@ -161,6 +163,7 @@ run() {
   jwt-ignored | jwt-seen | jwt-new) mode=replay load_keys=$keys tokens=("$dir/tokens") ;;
   fresh | fresh-sealed | fresh-receipts | fresh-references) mode=fresh ;;
   fresh-path) mode=fresh path=/v1/charges/@/pay ;; # load.lua puts the key in place of the first @
+  fresh-content) mode=content ;;
   reading | reading-expect) mode=fresh path=/v1/charges/read ;;
   durable | durable-sealed | durable-receipts | durable-references) mode=fresh ledger="{ kind: embedded, embedded: { path: $dir/ledger.redb } }" ;;
   durable-1) mode=fresh ledger="{ kind: embedded, embedded: { path: $dir/ledger.redb } }" load_connections=1 load_threads=1 ;;

@@ -1,5 +1,5 @@
 -- Sends the requests of one case, and prints a line of figures at the end.
--- Arguments: get, post, fresh, hot, replay or steady; a prefix for the keys; the number of keys to
+-- Arguments: get, post, fresh, content, hot, replay or steady; a prefix for the keys; the number of keys to
 -- replay, or to send per second with steady.
 -- With hot, every tenth request has a key that others use at the same time.
 -- Replays can add a file of tokens, and then send its first. If the number of threads follows, they
@@ -66,6 +66,17 @@ function init(args)
   wrk.method, wrk.body = "POST", body
   wrk.headers["Content-Type"] = "application/json"
   if mode == "post" then return end
+  if mode == "content" then
+    -- The note changes but keeps its length, so the request is formatted only once.
+    local head, tail = string.match(wrk.format(), '^(.-)a hundred bytes of json, really(.*)$')
+    local count = 0
+    head = head .. string.format("%18s%3d", string.sub(nonce, -18), id)
+    function request()
+      count = count + 1
+      return head .. string.format("%10d", count) .. tail
+    end
+    return
+  end
 
   -- Formats the request only once and inserts the key, so that new keys take little time.
   local head, tail = string.match(

@@ -26,7 +26,7 @@ END {
     }
     for (i = 1; i <= cases; i++) {
         plain = order[i]
-        if (sub(/-(sealed|path|receipts|references|expect)$/, "", plain))
+        if (sub(/-(sealed|path|content|receipts|references|expect)$/, "", plain))
             printf "\n%s has %s × the rate of %s, and %s × its CPU time.\n", order[i],
                 ratio(order[i], plain, 3), plain, ratio(order[i], plain, 6)
     }
