@@ -73,6 +73,17 @@ routes:
       namespace: transfers
       receipts: true
 
+  # A browser sends no key. Equal requests of one session within 30 seconds run once, even if the buyer
+  # meant to pay twice.
+  - name: checkout
+    match: { path_prefix: /checkout }
+    upstream: payments
+    errors: html
+    idempotency:
+      scope: ["cookie:sessionid"]
+      namespace: checkout
+      keyless: { window: 30s }
+
   # All other requests are only forwarded.
   - name: everything-else
     match: { path_prefix: / }

@@ -11,7 +11,7 @@
 //! | `lost`   | breaks the connection without charging                             |
 //! | `busy`   | does nothing and answers 503 with `Retry-After`                    |
 //!
-//! `/v1/payments` does the same. There, a payment can also be found by its key.
+//! `/checkout` and `/v1/payments` do the same. At the latter, a payment can also be found by its key.
 
 use std::{
     io,
@@ -77,6 +77,7 @@ pub(super) async fn serve(listener: TcpListener, more: Router) {
         .route("/v1/charges", post(charge).get(list))
         .route("/v1/charges/{id}", get(show))
         .route("/v1/payments", post(charge).get(find))
+        .route("/checkout", post(charge))
         .route("/executions", get(count))
         .with_state(Charges::default())
         .merge(more);

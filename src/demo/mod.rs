@@ -153,7 +153,7 @@ mod tests {
             },
             ([127, 0, 0, 1], 9).into(),
         );
-        assert_eq!(config.routes.len(), 4);
+        assert_eq!(config.routes.len(), 5);
         assert_eq!(config.ledger.kind, LedgerKindModel::Embedded(Durability::Memory));
     }
 }

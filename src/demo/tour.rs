@@ -71,6 +71,13 @@ Paste these commands into a second terminal.
    curl -si {url}/v1/transfers -H 'X-Api-Key: shop-1' -H 'Idempotency-Key: order-11' -H 'X-Demo: crash-after' -d '{"amount": 11, "currency": "eur"}'
    curl -s http://{api}/v1/transfers
 
+11. A buyer clicks twice, and the browser sends no key. Sent straight to the API, that makes two charges.
+   Through the gateway, both clicks get the same charge. After 30 seconds, an equal request runs again:
+
+   seq 2 | xargs -P 2 -I{} curl -s http://{api}/checkout -b 'sessionid=buyer-1' -d '{"amount": 12, "currency": "eur"}'
+   seq 2 | xargs -P 2 -I{} curl -s {url}/checkout -b 'sessionid=buyer-1' -d '{"amount": 12, "currency": "eur"}'
+   curl -s http://{api}/v1/charges
+
 "#;
 
 /// What the demo prints if it sends requests itself. Then the tour's numbers would be wrong.

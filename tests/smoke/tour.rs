@@ -52,7 +52,7 @@ async fn each_line_of_the_tour_shows_what_its_step_claims() {
         }
         ran.push(answers);
     }
-    let [first, again, other, twenty, gives_up, breaks, busy, operator, settles, receipts] =
+    let [first, again, other, twenty, gives_up, breaks, busy, operator, settles, receipts, clicks] =
         &ran[..]
     else {
         panic!("the tour has other steps now:\n{}", demo.tour);
@@ -101,4 +101,10 @@ async fn each_line_of_the_tour_shows_what_its_step_claims() {
          amount 11: crashed after the commit\n\
          amount 11: found the receipt, and returned its response\n",
     );
+
+    for (ran, is_one_charge) in [(&clicks[0], false), (&clicks[1], true)] {
+        let (first, second) = ran.printed.trim_end().split_once('\n').unwrap();
+        assert_eq!(first == second, is_one_charge, "{}", ran.printed);
+    }
+    assert_eq!(clicks[2].printed.matches("\"amount\":12").count(), 3, "{}", clicks[2].printed);
 }
