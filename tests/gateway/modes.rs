@@ -108,6 +108,23 @@ async fn a_request_has_the_same_receipt_in_each_mode() {
 }
 
 #[tokio::test]
+async fn a_retired_route_finds_keys_that_come_from_the_body() {
+    for rules in ["keyless: { window: 1h }", "key: { from: /order, client_key: ignore }"] {
+        let upstream = Upstream::start();
+        let config = Config::to(upstream.address).rules(rules);
+        let (gateway, home) = Gateway::start(&config).await;
+        let order =
+            |id| post("k").without("Idempotency-Key").body(format!(r#"{{"order":"{id}"}}"#));
+        gateway.ask(&order(1)).await;
+        switch(&gateway, &home, &config, "retire").await;
+        for (id, count) in [(1, 1), (2, 2), (2, 3)] {
+            assert_eq!(gateway.ask(&order(id)).await.status, 201);
+            assert_eq!(upstream.count(), count, "{rules}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn verifiers_still_apply() {
     let (upstream, away) = (Upstream::start(), Refusing::new());
     let auth = format!("forward_auth: {{ url: 'http://{}' }}", away.address);
