@@ -95,7 +95,9 @@ impl Run {
         if let (None, Some(keyless)) = (key, &settings.keyless) {
             let payer = (&settings.scope, scope);
             let (id, own) = keyless.identify(subject, namespace, payer, &shared.hashing).await;
-            self.remember(id, &own, keyless.policy.retention.completed).await?;
+            let retention = keyless.policy.retention;
+            let unknown = retention.unknown.filter(|_| self.ending == Ending::Unknown);
+            self.remember(id, &own, unknown.unwrap_or(retention.completed)).await?;
         }
         let fingerprint = &fingerprint(subject, &settings.recipe, None, &shared.hashing).await;
         if let Some(key) = key {
