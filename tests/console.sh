@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Tests the console and `cors_origins` in a real browser, in front of a real gateway.
+# Tests the console, `cors_origins` and forms in a real browser, in front of real gateways.
 #
 #   tests/console.sh [ARGUMENTS OF node --test]      for example: tests/console.sh --test-name-pattern=phone
 #
-# Needs npm and a Rust toolchain. Installs chromium as root on Debian, and npm packages once, into
-# cargo's build folder.
+# Needs npm, Python and a Rust toolchain. Installs chromium and ZooKeeper as root on Debian, and Django and
+# npm packages once, into cargo's build folder.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -13,6 +13,7 @@ source tests/tools.sh
 trap 'rm -rf -- "$work"' EXIT
 
 tests/packages.sh chromium
+tests/servers/install.sh zookeeper
 
 packages=$PWD/tests/console
 install_packages() {
@@ -39,4 +40,18 @@ cargo test --locked --no-run --quiet --test config
 export ONCEGATE=$target/debug/oncegate ONCEGATE_CONSOLE_TOOLS=$tools/$name
 CHROMIUM=$(command -v chromium)
 export CHROMIUM
+
+# For forms.test.mjs.
+shop=shop-$(sha256sum <"$packages/shop/requirements.txt" | cut -c1-12)
+fetch "$shop" pip --requirement "$packages/shop/requirements.txt"
+export ONCEGATE_SHOP_PYTHON=$tools/$shop/bin/python ONCEGATE_SHOP_DATABASE=$work/shop.sqlite
+# shellcheck source=tests/servers/ports.sh
+. tests/servers/ports.sh
+reserve_ports ONCEGATE_ZK_PORT
+export ONCEGATE_ZK_DIR=$work/zookeeper ONCEGATE_ZK_SERVERS=1 ONCEGATE_ZK_TICK=2000
+trap 'tests/servers/ensemble.sh destroy; rm -rf -- "$work"' EXIT
+tests/servers/ensemble.sh start
+ONCEGATE_TEST_ZK=$(tests/servers/ensemble.sh servers)
+export ONCEGATE_TEST_ZK
+
 node --test --test-timeout=600000 "$@" tests/console/*.test.mjs

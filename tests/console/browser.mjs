@@ -10,7 +10,14 @@ const AXE = installed.resolve("axe-core/axe.min.js");
 
 export const browser = await chromium.launch({
   executablePath: process.env.CHROMIUM,
-  args: ["--disable-background-networking", "--disable-component-update", "--disable-sync"],
+  args: [
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-gpu",
+    "--disable-quic",
+    "--disable-sync",
+    "--no-first-run",
+  ],
 });
 after(() => browser.close());
 

@@ -22,7 +22,7 @@ export class Gateway {
   /**
    * `upstream` is an address, `token` the admin token. `access` has more fields of `admin`, `top` more
    * sections, and `timeouts` more fields of the upstream.
-   * With `durability: "memory"`, keys don't survive.
+   * With `durability: "memory"`, keys don't survive. `ledger` replaces that whole section.
    */
   static async start(settings) {
     const gateway = new Gateway();
@@ -67,12 +67,13 @@ export class Gateway {
   }
 
   #configuration() {
-    const { upstream, token, access, top, durability, routes, timeouts } = this.#settings;
+    const { upstream, token, access, top, durability, routes, timeouts, ledger } = this.#settings;
+    const embedded = `{ kind: embedded, embedded: ${durability === "memory" ? "{ durability: memory }" : `{ path: ${join(this.#folder, "ledger.redb")} }`} }`;
     return `
 listen: { address: "${this.address ?? "127.0.0.1:0"}" }
 admin: { address: "${this.admin ?? "127.0.0.1:0"}"${token ? `, token: ${token}` : ""}, ${access ?? ""} }
 ${top ?? ""}
-ledger: { kind: embedded, embedded: ${durability === "memory" ? "{ durability: memory }" : `{ path: ${join(this.#folder, "ledger.redb")} }`} }
+ledger: ${ledger ?? embedded}
 upstreams: { payments: { endpoints: ["http://${upstream}"], ${timeouts ?? ""} } }
 routes:${routes ?? this.#routes()}
 `;
@@ -118,7 +119,7 @@ ${prefix ? "  - { name: rest, match: { path_prefix: / }, upstream: payments }" :
 }
 
 /** Waits for a line of a program's output. Goes on reading, so that the program never waits. */
-function line(output, isWanted) {
+export function line(output, isWanted) {
   const read = [];
   return new Promise((resolve, reject) => {
     const lines = createInterface({ input: output });
