@@ -73,7 +73,7 @@ async fn a_request_without_an_order_is_refused_or_keeps_its_own_key() {
 #[tokio::test]
 async fn the_replaced_key_outlives_a_crash_and_changes_only_after_a_decline() {
     let upstream = Upstream::holding();
-    let rules = format!("{ORDER}, {RESENT}, references: {{ step: 'path:step' }}");
+    let rules = format!("{ORDER}, {RESENT}, references: {{ cart: 'path:cart' }}");
     let config = carts(&upstream, &rules).durable();
     let (gateway, home) = Gateway::start(&config).await;
     let _client = gateway.send(&pay("7", "a")).await;
@@ -83,7 +83,7 @@ async fn the_replaced_key_outlives_a_crash_and_changes_only_after_a_decline() {
 
     for (status, body) in [("402 Declined", "{}"), ("200 OK", r#"{"result":"refused"}"#)] {
         let uuid = upstream.last().key().to_owned();
-        let shown = serde_json::json!({ "forwarded_key": uuid, "step": "complete" });
+        let shown = serde_json::json!({ "forwarded_key": uuid, "cart": "7" });
         assert_eq!(look_up(&gateway, &home, "7").await["references"], shown);
         let before = upstream.count();
         for (status, body) in [("429 Busy", ""), ("400 Invalid", ""), (status, body)] {
