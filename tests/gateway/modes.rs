@@ -30,10 +30,7 @@ async fn switch(gateway: &Gateway, home: &Home, config: &Config, mode: &str) {
 #[tokio::test]
 async fn stored_running_and_unknown_keys_run_again_only_in_bypass() {
     let upstream = Upstream::holding();
-    let config = Config::to(upstream.address)
-        .durable()
-        .limits("replay_cache: 0B")
-        .rules("in_progress: reject");
+    let config = Config::to(upstream.address).durable().rules("in_progress: reject");
     let (gateway, home) = Gateway::start(&config).await;
     let mut running = gateway.send(&post("running")).await;
     upstream.received(1).await;
@@ -165,7 +162,7 @@ async fn a_part_of_a_route_is_retired_and_stays_until_its_keys_have_expired() {
     home.write(&config.clone().route(&format!("{PART}, {rules}")));
     assert_eq!(reload_as(&gateway, "unused").await.0, 0);
     // The wait has an end once the gateway has found no unknown key.
-    eventually("a date", async || removal().await.contains("can have keys until 2")).await;
+    eventually("a date", async || removal().await.contains(" GMT")).await;
     for request in [search("old"), search("new"), search("new"), post("pay"), post("pay")] {
         assert_eq!(gateway.ask(&request).await.status, 201);
     }

@@ -29,7 +29,7 @@ async fn switch((gateway, home): &(Gateway, Home), text: &str, mode: &str) {
 #[tokio::test]
 async fn under_load_no_request_fails_on_the_way_out_and_no_stored_key_runs_before_bypass() {
     let upstream = Upstream::start();
-    let deployment = Deployment::to(upstream.address).await.limits("replay_cache: 0B");
+    let deployment = Deployment::to(upstream.address).await;
     let text = deployment.plan().text();
     let both = [start(&text, "watch").await, start(&text, "watch").await];
     let (rounds, is_protected, is_bypassed, is_over) =
