@@ -181,7 +181,7 @@ run() {
     [ $mode = replay ] || break
     [ $(($(executed) - before_executed)) -gt 1 ] || break
   done
-  [ $mode = fresh ] || nonce=$nonce-warm
+  [[ $mode = fresh || $mode = content ]] || nonce=$nonce-warm
   [ "$case" != jwt-new ] || tokens+=("$load_threads")
 
   if [ -n "${PROFILE:-}" ] && [ -n "$proxy_pid" ]; then

@@ -36,9 +36,9 @@ async fn another_payer_content_or_key_is_another_request() {
         let upstream = Upstream::start();
         let (gateway, _home) = Gateway::start(&config(&upstream).rules(rules)).await;
         gateway.ask(&click()).await;
-        let key = gateway.ask_admin("/api/v1/keys?state=completed").await.json()["keys"][0].clone();
+        let key = gateway.ask_api("/api/v1/keys?state=completed").await["keys"][0].clone();
         // Gateways of all releases must compute this id.
-        assert_eq!(key["id"], "GOLDEN");
+        assert_eq!(key["id"], "08dba76f359f4aaf7f36e193ba9455dff97700006b65796c6573730000002e04");
         let others = [
             click().caller("bob"),
             click().header("Authorization", "Bearer ann"),

@@ -54,9 +54,8 @@ pub async fn runs_once_in_each_window([one, other]: [&Gateway; 2], upstream: &Up
     assert_eq!((refused.code(), upstream.count()), ("outcome-unknown".into(), count));
     assert!(detail.contains("equal request") && !detail.contains("key"), "{detail}");
 
-    let unknown = async || {
-        one.ask_admin("/api/v1/keys?state=unknown&route=charges").await.json()["keys"][0].clone()
-    };
+    let unknown =
+        async || one.ask_api("/api/v1/keys?state=unknown&route=charges").await["keys"][0].clone();
     eventually("the list", async || unknown().await["request"]["keyless"] == true).await;
     let key = unknown().await;
     assert!(key["expires_at"].is_string(), "{key}");
