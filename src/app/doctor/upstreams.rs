@@ -22,6 +22,12 @@ use crate::{
 /// The place of an upstream in the file, and of one of its endpoints.
 type Place = (usize, usize);
 
+const OWN_ADDRESS: &str =
+    "is the gateway's own address; write that of the API, or another port in `listen.address`";
+
+const ONLY_HTTP2: &str = "speaks only HTTP/2, but the gateway sends HTTP/1.1; enable HTTP/1.1 in \
+                          the API, or write a port that has it";
+
 /// One finding for each address, in the order of the file.
 pub(super) async fn upstreams(config: &Model, stop: &CancellationToken) -> Vec<Finding> {
     let mut checks = JoinSet::new();
@@ -48,7 +54,10 @@ pub(super) async fn upstreams(config: &Model, stop: &CancellationToken) -> Vec<F
 fn forgive_some(findings: &mut [(Place, Finding)]) {
     if findings.iter().any(|(_, finding)| finding.severity != Severity::Fail) {
         for (_, finding) in findings.iter_mut().filter(|(_, it)| it.severity == Severity::Fail) {
-            finding.severity = Severity::Warn;
+            // These accept connections, so they would still get payments.
+            if ![OWN_ADDRESS, ONLY_HTTP2].contains(&&*finding.detail) {
+                finding.severity = Severity::Warn;
+            }
         }
     }
 }
@@ -105,18 +114,14 @@ async fn check_address(
     let subject = format!("upstream {} {}", settings.name, endpoint.at(address));
     let limit = settings.connect_timeout;
     if is_own(address, listener) {
-        let detail = "is the gateway's own address; write that of the API, or another port in \
-                      `listen.address`";
-        return Finding::fail(subject, detail);
+        return Finding::fail(subject, OWN_ADDRESS);
     }
     let (is_http2, examined) = tokio::join!(
         speaks_only_http2(&settings, &endpoint, address),
         examine(&settings, &endpoint, address)
     );
     if is_http2 {
-        let detail = "speaks only HTTP/2, but the gateway sends HTTP/1.1; enable HTTP/1.1 in the \
-                      API, or write a port that has it";
-        return Finding::fail(subject, detail);
+        return Finding::fail(subject, ONLY_HTTP2);
     }
     let examined = match examined {
         Ok(examined) => examined,

@@ -188,7 +188,7 @@ fn a_warning_names_the_path_of_a_list_that_no_request_reaches() {
 }
 
 /// What one server does to a path before it routes or forwards it.
-const READINGS: [fn(&str) -> String; 10] = [
+const READINGS: [fn(&str) -> String; 9] = [
     |path| percent_encoding::percent_decode_str(path).decode_utf8_lossy().into_owned(),
     |path| path.replace("//", "/"),
     |path| path.replace('\\', "/"),
@@ -196,7 +196,6 @@ const READINGS: [fn(&str) -> String; 10] = [
     |path| path.split('?').next().unwrap().to_owned(),
     |path| path.replace(' ', ""),
     str::to_lowercase,
-    |path| path.strip_suffix(".json").unwrap_or(path).to_owned(),
     |path| match path.strip_prefix("//") {
         Some(rest) => format!("/{}", rest.split_once('/').unwrap_or_default().1),
         None => path.to_owned(),
@@ -240,8 +239,11 @@ proptest! {
         let finder = model.finder();
         for path in paths.iter().filter(|path| finder.find(&Method::POST, "one", path).is_ok()) {
             for reading in readings(path) {
-                let (_, namespace) = first(&model, "one", &(Method::POST, &reading)).unwrap();
-                prop_assert_eq!(namespace, None, "{} as {}", path, reading);
+                // Only the last server removes a format, when it has resolved any dot segments.
+                for routed in [&reading, reading.trim_end_matches(".json")] {
+                    let (_, namespace) = first(&model, "one", &(Method::POST, routed)).unwrap();
+                    prop_assert_eq!(namespace, None, "{} as {}", path, routed);
+                }
                 prop_assert!(!reading.split('/').any(|it| matches!(it, "." | "..")), "{}", path);
             }
         }
