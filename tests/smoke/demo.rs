@@ -22,8 +22,8 @@ pub(crate) struct Demo {
 /// How long a start may take on a busy machine.
 const TIMEOUT: Duration = Duration::from_mins(1);
 
-/// The last step of the tour, after which nothing more is printed.
-const LAST: &str = "/v1/transfers\n";
+/// The commands of the tour's last step have this. An empty line follows them.
+const LAST: &str = "/checkout ";
 
 impl Demo {
     pub(crate) async fn start() -> Self {
@@ -38,7 +38,7 @@ impl Demo {
         let mut stdout = BufReader::new(process.stdout.take().unwrap());
         let mut tour = String::new();
         let read = async {
-            while !tour.contains(LAST) {
+            while !(tour.contains(LAST) && tour.ends_with("\n\n")) {
                 let read = stdout.read_line(&mut tour).await.unwrap();
                 assert_ne!(read, 0, "the demo ended after\n{tour}");
             }
