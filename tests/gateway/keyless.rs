@@ -23,7 +23,8 @@ async fn reload(gateway: &Gateway, home: &Home, config: &Config, expected: &str)
 #[tokio::test]
 async fn equal_requests_run_once_in_each_window_also_after_a_crash() {
     let upstream = Upstream::holding();
-    let config = keyless::routes(Config::to(upstream.address).durable());
+    let config =
+        keyless::routes(Config::to(upstream.address).durable()).rules("in_progress: { wait: 3m }");
     let (gateway, home) = Gateway::start(&config).await;
     keyless::runs_once_in_each_window([&gateway; 2], &upstream).await;
     gateway.kill();

@@ -10,7 +10,7 @@ pub fn click() -> Request {
 /// One namespace, whose retention is shorter than the window of `charges`, and longer than that of `brief`.
 pub fn routes(config: Config) -> Config {
     config.top("log: { level: debug }")
-        .rules("keyless: { window: 1h }, retention: { completed: 1s }, in_progress: { wait: 3m }")
+        .rules("keyless: { window: 1h }, retention: { completed: 1s }")
         .route(
             "name: brief, match: { path_prefix: /brief }, idempotency: { scope: [X-Api-Key], \
              namespace: charges, keyless: { window: 1s, unknown: 1s }, retention: { unknown: never } }",
