@@ -13,14 +13,19 @@ use oncegate_tower::{
     idempotency::Protection,
     watch::Tally,
 };
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 
-use super::reload::{Reloader, Verdict};
 use crate::{
     admin::{self, KeyName, NameError, RouteSummary},
     config::{Model, RouteModel, Setup},
     gateway::probe::Prober,
 };
+
+/// The warnings about a configuration that was applied, or the reasons why it was refused.
+pub(super) type Verdict = Result<Vec<String>, Vec<String>>;
+
+/// Asks the gateway for a reload.
+type Reloader = mpsc::Sender<oneshot::Sender<Verdict>>;
 
 /// Always uses the latest configuration.
 #[derive(Clone, Debug)]

@@ -9,11 +9,12 @@ use oncegate_tower::{
     idempotency::{Protection, Shared},
     routing::Disputes,
 };
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::watch;
 
 use super::{
     build,
     descriptors::Descriptors,
+    directory::Verdict,
     modes::{self, Agreed, UnknownKeys},
     probe::keyed_routes,
     spans,
@@ -25,12 +26,6 @@ use crate::{
     server::Drain,
     telemetry,
 };
-
-/// The warnings about a configuration that was applied, or the reasons why it was refused.
-pub(super) type Verdict = Result<Vec<String>, Vec<String>>;
-
-/// Asks the gateway for a reload.
-pub(super) type Reloader = mpsc::Sender<oneshot::Sender<Verdict>>;
 
 /// The parts of a running gateway that a reload replaces.
 pub(super) struct Running {

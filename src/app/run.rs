@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     Addresses, RunError, build,
     descriptors::Descriptors,
-    directory::Directory,
+    directory::{Directory, Verdict},
     drain::Unfinished,
     handover::{Inherited, Predecessor, Sockets, Successor, notify, take_over, unless_ended},
     housekeeping::Housekeeping,
@@ -22,7 +22,7 @@ use super::{
     listen::{Listeners, cannot_listen, processors},
     modes::{self, Agreed},
     probe::start_prober,
-    reload::{Running, Verdict},
+    reload::Running,
     signals::{Request, Signals, unless_stopped},
     spans,
     workers::Workers,
