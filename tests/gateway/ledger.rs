@@ -68,13 +68,13 @@ async fn a_file_that_cannot_be_made_is_a_clear_error() {
 
 #[tokio::test]
 async fn an_address_that_is_taken_is_a_clear_error() {
-    let upstream = Upstream::start();
+    let (upstream, other) = (Upstream::start(), Upstream::start());
     let home = Home::new();
     let config = Config::to(upstream.address).text("");
     let (code, output) =
-        home.fail_with(&config.replacen("127.0.0.1:0", &upstream.address.to_string(), 1)).await;
+        home.fail_with(&config.replacen("127.0.0.1:0", &other.address.to_string(), 1)).await;
     assert_eq!(code, 1);
-    assert!(output.contains("listen.address") && output.contains(&upstream.address.to_string()));
+    assert!(output.contains("listen.address") && output.contains(&other.address.to_string()));
 }
 
 async fn is_ready(gateway: &Gateway) {
