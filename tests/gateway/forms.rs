@@ -190,3 +190,14 @@ async fn only_a_request_that_prefers_html_gets_a_page() {
     let page = String::from_utf8(gateway.ask(&marked).await.body).unwrap();
     assert!(page.contains("&lt;b&gt;&amp;") && !page.contains("<b>"), "{page}");
 }
+
+#[tokio::test]
+async fn the_id_that_a_cookie_makes_never_changes() {
+    let upstream = Upstream::start();
+    let config = config(&upstream, SCOPE).rules("namespace: c");
+    let config = config.top("key_secret: 9f2c41d87be05a63c1d4e7f8092b3a5c");
+    let (gateway, _home) = Gateway::start(&config).await;
+    gateway.ask(&post("2").header("Cookie", "sid=a")).await;
+    let id = "e368013bc77c3f3defa5cc9040b5e3a03628cc071af64784d33a83d3315f5dee";
+    assert!(keys(&gateway, &["show", id], "").await.text.contains("completed"));
+}
