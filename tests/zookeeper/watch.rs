@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use oncegate_testing::{Gateway, Home, Upstream, ask, eventually, get, post, soon};
+use oncegate_testing::{Gateway, Home, Upstream, ask, eventually, get, keyless::click, post, soon};
 
 use crate::support::{Deployment, KazooClient};
 
@@ -59,4 +59,36 @@ async fn a_gateway_does_not_watch_what_others_protect() {
     assert!(log.contains("route `charges` has `mode: watch`"), "{log}");
     assert_eq!(gateway.ask(&post("k")).await.status, 201);
     assert!(gateway.ask(&post("k")).await.is_replay());
+}
+
+#[tokio::test]
+async fn a_double_click_is_counted_although_an_expired_request_is_still_stored() {
+    let upstream = Upstream::start();
+    let deployment =
+        Deployment::to(upstream.address).await.rules("mode: watch, keyless: { window: 1h }");
+    let (gateway, home) = (deployment.gateway().await, Home::new());
+    let brief =
+        home.start_with(&deployment.plan().text().replace("window: 1h", "window: 1s")).await;
+    brief.ask(&click()).await;
+    let mut peer = KazooClient::of(&deployment.ensemble);
+    eventually("a record of the request", async || {
+        deployment.key_nodes(&mut peer).await.keys().any(|path| path.ends_with("/record"))
+    })
+    .await;
+    let mut paths = deployment.key_nodes(&mut peer).await.into_keys();
+    let record = paths.find(|path| path.ends_with("/record")).unwrap();
+    let first = peer.get(&record).await.unwrap().data;
+
+    eventually("a record for the next window", async || {
+        gateway.ask(&click()).await;
+        peer.get(&record).await.unwrap().data != first
+    })
+    .await;
+
+    gateway.ask(&click().header("X-Request-Id", "second-click")).await;
+    let is_duplicate = |event: &serde_json::Value| {
+        event["request_id"] == "second-click"
+            && event["message"].to_string().contains("a duplicate ran")
+    };
+    gateway.logged_where("the duplicate", is_duplicate).await;
 }

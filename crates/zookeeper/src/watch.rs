@@ -13,7 +13,7 @@ use zookeeper_client::CreateMode;
 use super::{
     ZooKeeper,
     core::Core,
-    entry::{read_entry, unavailable},
+    entry::{read, read_entry, unavailable},
     records,
     session::{
         Session,
@@ -51,8 +51,8 @@ async fn session(core: &Core, key: &KeyId) -> Result<Arc<Session>, LedgerError> 
     core.sessions.usable_until(key, until).await.ok_or_else(|| core.unavailable())
 }
 
-/// Creates a completed record without a lock. Only watched requests have such keys, so there is no intent to
-/// protect.
+/// Creates a completed record without a lock, or replaces an expired one. Only watched requests have such
+/// keys, so there is no intent to protect.
 async fn remember(
     core: &Core,
     request: WatchedRequest,
@@ -63,15 +63,19 @@ async fn remember(
         let entry = read_entry(core, &session, key).await?;
         Ok::<_, LedgerError>(entry.map(|entry| entry.fingerprint))
     };
-    if let Some(earlier) = earlier().await? {
+    let found = read(core, &session, key).await?.map(|(_, found)| found);
+    if found.as_ref().is_some_and(|found| !found.is_expired)
+        && let Some(earlier) = earlier().await?
+    {
         return Ok(Some(earlier));
     }
     let paths = core.layout.key(&key);
     let record = request.into_record(FencingToken::new(0), core.time().retention_start());
-    let mut ops = vec![
-        Op::CreateContainer { path: paths.node.clone() },
-        Op::Create { path: paths.record, data: core.codec.encode_record(&key, &record) },
-    ];
+    let (path, data) = (paths.record, core.codec.encode_record(&key, &record));
+    let mut ops = match found {
+        Some(expired) => vec![Op::SetData { path, data, version: expired.version }],
+        None => vec![Op::CreateContainer { path: paths.node }, Op::Create { path, data }],
+    };
     if let Some(store) = &core.records {
         let until = Instant::now() + core.settings.timeout;
         match store.look(&session, key, until).await? {
@@ -85,8 +89,11 @@ async fn remember(
     }
     match session.transact(Operation::MultiBegin, ops).await {
         Ok(_) => Ok(None),
-        // An equal request was faster, or the record has expired and is not deleted yet.
-        Err(RequestError::Refused { index: 0, error: ServerError::NodeExists }) => {
+        // An equal request was faster.
+        Err(RequestError::Refused {
+            index: 0,
+            error: ServerError::NodeExists | ServerError::BadVersion,
+        }) => {
             if !session.barrier().await {
                 return Err(core.unavailable());
             }
