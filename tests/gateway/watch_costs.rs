@@ -1,7 +1,7 @@
 //! The report counts the double charges that a key doesn't stop, and what protection would cost.
 
 use oncegate_testing::{
-    Config, Gateway, Home, Request, Step, Upstream, answer, chunked, get, post, run,
+    Config, Gateway, Home, Request, Step, Upstream, answer, chunked, eventually, get, post, run,
 };
 use rustix::process::Signal;
 
@@ -51,12 +51,19 @@ async fn a_protected_route_counts_new_keys_and_stores_that_when_it_stops() {
     for request in [post("a"), post("b"), post("a"), post("c").caller("bob")] {
         gateway.ask(&request).await;
     }
-    counted(&gateway, &[("equal_with_other_key", 1), ("requests", 0)]).await;
+    let has = async |gateway: &Gateway, count: u64| {
+        let report = gateway.ask_api("/api/v1/report").await;
+        assert_eq!(report["routes"].to_string(), "{}", "only watched routes are there");
+        report["equal_with_other_key"]["charges"] == count
+    };
+    eventually("the count", async || has(&gateway, 1).await).await;
+    assert_advice(&gateway, &["client_key: ignore"]).await;
     gateway.ask(&post("d")).await;
     assert_eq!(upstream.count(), 5);
     gateway.signal(Signal::TERM);
     assert_eq!(gateway.exit_code().await, 0);
-    counted(&home.start(&config).await, &[("equal_with_other_key", 2)]).await;
+    let gateway = home.start(&config).await;
+    eventually("the stored count", async || has(&gateway, 2).await).await;
 }
 
 #[tokio::test]
@@ -133,4 +140,14 @@ async fn with_keyless_a_double_click_of_one_session_is_a_duplicate() {
     let counts = [("requests", 4), ("duplicates", 1), ("without_scope", 1), ("without_key", 0)];
     counted(&gateway, &counts).await;
     counted(&gateway, &[("equal_without_key", 0)]).await;
+}
+
+#[tokio::test]
+async fn a_watched_route_that_gets_no_keys_is_not_called_unused() {
+    let upstream = Upstream::start();
+    let (gateway, _home) = Gateway::start(&watching(&upstream).rules("required: false")).await;
+    gateway.ask(&click()).await;
+    gateway.ask(&click()).await;
+    counted(&gateway, &[("equal_without_key", 1)]).await;
+    assert_advice(&gateway, &["REQUESTS", "keyless"]).await;
 }

@@ -23,17 +23,24 @@ pub(super) async fn show(State(api): State<Api>, RawQuery(query): RawQuery) -> A
         sum += &counts;
     }
     let possible = sum.take_possible_duplicates();
-    let observed = Observed::OF_ROUTES.map(|observed| (observed.member(), observed.take(&mut sum)));
-    for route in observed.iter().flat_map(|(_, counts)| counts.keys()) {
-        sum.0.entry(route.clone()).or_default();
+    let mut report = json!({ "days": days, "possible_duplicates": possible });
+    let observed = Observed::OF_ROUTES.map(|observed| (observed, observed.take(&mut sum)));
+    for (kind, counts) in &observed {
+        // Protected routes count this, too, and scripts expect only watched ones in `routes`.
+        if *kind == Observed::EqualWithOtherKey {
+            report[kind.member()] = json!(counts);
+        } else {
+            for route in counts.keys() {
+                sum.0.entry(route.clone()).or_default();
+            }
+        }
     }
     let mut routes = json!(sum);
     for route in sum.0.keys() {
-        for (member, counts) in &observed {
-            routes[route][member] = counts.get(route).copied().unwrap_or_default().into();
+        for (kind, counts) in &observed {
+            routes[route][kind.member()] = counts.get(route).copied().unwrap_or_default().into();
         }
     }
-    Ok(answer(
-        json!({ "days": days, "routes": routes, "possible_duplicates": possible }).to_string(),
-    ))
+    report["routes"] = routes;
+    Ok(answer(report.to_string()))
 }

@@ -63,8 +63,7 @@ pub(in crate::cli) async fn report(Report { api, days }: &Report) -> Result<Outp
 }
 
 fn text(report: &Value, days: u32) -> String {
-    // Protected routes count no requests.
-    let routes: Vec<_> = members(&report["routes"]).filter(|(_, it)| it["requests"] != 0).collect();
+    let routes: Vec<_> = members(&report["routes"]).collect();
     let duplicates = routes.iter().filter_map(|(_, counts)| counts["duplicates"].as_u64());
     let summary = format!(
         "{} would have been stopped in {}\n",
@@ -85,6 +84,9 @@ fn text(report: &Value, days: u32) -> String {
 
 fn findings(report: &Value) -> String {
     let of_routes = FINDINGS.map(|finding @ (observed, ..)| {
+        if let Some(of_all_routes) = report.get(observed.member()) {
+            return section(finding, members(of_all_routes));
+        }
         let routes = members(&report["routes"]);
         section(finding, routes.map(|(route, counts)| (route, &counts[observed.member()])))
     });
