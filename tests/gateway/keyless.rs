@@ -104,6 +104,30 @@ async fn a_reload_adds_it_but_never_changes_its_keys() {
 }
 
 #[tokio::test]
+async fn it_can_end_at_once_while_requests_with_a_key_stay_protected() {
+    let upstream = Upstream::start();
+    let (gateway, home) = Gateway::start(&config(&upstream)).await;
+    gateway.ask(&post("k")).await;
+    // The ledger remembers the rules that had the longer retention.
+    let plain = Config::to(upstream.address).rules("retention: { unknown: 2d }");
+    for (rules, verdict, count) in [
+        ("keyless: { window: 1h }", "reloaded", 2),
+        ("required: false", "`keyless: none`", 2),
+        ("keyless: none", "reloaded", 2),
+        ("keyless: none, required: false", "reloaded", 4),
+        ("required: false", "reloaded", 6),
+        ("keyless: { window: 1h }, fingerprint: { headers: [X-Api-Key] }", "reloaded", 7),
+    ] {
+        reload(&gateway, &home, &plain.clone().rules(rules), verdict).await;
+        gateway.ask(&click()).await;
+        gateway.ask(&click()).await;
+        assert!(gateway.ask(&post("k")).await.is_replay(), "{rules}");
+        assert_eq!(upstream.count(), count, "{rules}");
+    }
+    gateway.says("run each time").await;
+}
+
+#[tokio::test]
 async fn a_change_of_the_scope_the_secret_or_the_key_finds_earlier_requests() {
     for (old, new) in [
         ("scope:", "scope: [X-Account], previous_scope:"),

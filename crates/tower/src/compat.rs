@@ -107,6 +107,7 @@ impl From<Settings> for Protection {
             verifier: None,
             echo_headers: Vec::new(),
             keyless: None,
+            ends_keyless: false,
             replay_cookies: false,
             response_rules: Vec::new(),
             previous: None,

@@ -11,7 +11,7 @@ mod writes;
 
 use std::{ops::Range, time::Duration};
 
-use oncegate_testing::{Gateway, Home, Upstream, answer, eventually, post, run};
+use oncegate_testing::{Gateway, Home, Upstream, answer, eventually, keyless::click, post, run};
 use tokio::time::timeout;
 
 use self::restore::Lost;
@@ -120,16 +120,22 @@ async fn answers_in_postgresql_are_replayed_also_without_zookeeper() {
     let records = database.records(&[1, 2], "").replace("overlap", "timeout: 5s, overlap");
     let deployment = Deployment::on(Ensemble::single("").await, upstream.address)
         .ledger(&records)
-        .rules("max_stored_body: 16MiB");
+        .rules("max_stored_body: 16MiB, keyless: { window: 1h }");
     let gateways = [&deployment.gateway().await, &deployment.gateway().await];
-    // As many as may wait for the store.
-    for number in 0..20 {
+    // A request without a key runs again after a brief window, and is then stored for a long one.
+    let (home, text) = (Home::new(), deployment.plan().text().replace("window: 1h", "window: 1s"));
+    let brief = home.start_with(&text).await;
+    assert_eq!(brief.ask(&click()).await.status, 201);
+    eventually("the window's end", async || !gateways[0].ask(&click()).await.is_replay()).await;
+    // With it, as many as may wait for the store.
+    for number in 1..20 {
         let answer = gateways[0].ask(&post(&format!("payment-{number}"))).await;
         assert_eq!(answer.status, 201);
     }
-    moved(&gateways, 20).await;
+    moved(&[gateways[0], gateways[1], &brief], 20).await;
 
-    for number in 0..10 {
+    assert!(gateways[1].ask(&click()).await.is_replay());
+    for number in 1..10 {
         let answer = gateways[1].ask(&post(&format!("payment-{number}"))).await;
         assert!(answer.is_replay(), "{answer:?}");
     }
@@ -159,7 +165,7 @@ async fn answers_in_postgresql_are_replayed_also_without_zookeeper() {
     }
     let answer = gateways[1].ask(&post("new")).await;
     assert_eq!((answer.status, answer.code()), (503, "ledger-unavailable".into()));
-    assert_eq!(upstream.count(), 23);
+    assert_eq!(upstream.count(), 24);
 }
 
 #[tokio::test]

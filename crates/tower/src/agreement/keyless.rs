@@ -7,7 +7,13 @@ use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{route::Keys, short_digest};
+use super::{
+    Agreement, heirs_of,
+    index::MatchIndex,
+    index_of,
+    route::{Keys, RouteRules},
+    short_digest,
+};
 use crate::idempotency::Protection;
 
 /// No source of a key begins like this.
@@ -27,15 +33,43 @@ pub(super) fn kept(rules: &Protection) -> Option<Duration> {
     Some(rules.policy.retention.longest()?.max(keyless.unwrap_or_default()))
 }
 
+// === impl Agreement ===
+
+impl Agreement {
+    /// Drops this rule from each route whose requests all get `keyless: none` in `new`. Otherwise a former
+    /// route would keep it for the retention of requests with a key.
+    pub(super) fn forget_keyless(&mut self, new: &Self) {
+        let ends = |at: usize| new.routes[at].keys.as_ref().is_some_and(|it| it.ends_keyless);
+        if !(0..new.routes.len()).any(ends) {
+            return;
+        }
+        let (own_index, new_index) = (index_of(&self.routes), index_of(&new.routes));
+        let forget = |route: &mut RouteRules, old: &MatchIndex, count: usize| {
+            let Some(keys) = &route.keys else { return };
+            let heirs = heirs_of(&route.keyed(keys), old, count, &new_index);
+            if !heirs.is_empty() && heirs.into_iter().all(ends) {
+                route.keys = Some(Keys { keyless: None, ..keys.clone() });
+            }
+        };
+        for (at, route) in self.routes.iter_mut().enumerate() {
+            forget(route, &own_index, at);
+        }
+        for former in &mut self.former {
+            forget(&mut former.rules, &index_of(&former.earlier), former.earlier.len());
+        }
+    }
+}
+
 // === impl Keys ===
 
 impl Keys {
     /// A route can add `keyless`, because these requests had no keys before.
     pub(super) fn keyless_change(&self, now: &Self) -> Option<String> {
         let change = match (self.keyless.as_ref()?, &now.keyless) {
-            (_, None) => "no longer has `keyless`",
+            (_, None) if now.ends_keyless => return None,
+            (_, None) => "no longer has `keyless` (first give all gateways `keyless: none`)",
             (old, Some(new)) if old != new => {
-                "has another `fingerprint` or `match.host`, from which `keyless` makes its keys"
+                "has another `fingerprint` or `match.host`, from which `keyless` makes its keys (first give all gateways `keyless: none`)"
             }
             _ if self.key_from.is_none() && now.key_from.is_some() => {
                 "gives the requests of `keyless` other keys by `key.from` (add `client_key: ignore` and `previous_key: header`)"

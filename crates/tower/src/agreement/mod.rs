@@ -127,6 +127,7 @@ impl Agreement {
                 namespace: rules.namespace.to_string(),
                 kept: keyless::kept(rules),
                 keyless: keyless::rule(rules),
+                ends_keyless: rules.ends_keyless,
             }),
             watches: route.watched.is_some(),
             standing: retire::standing(route, routes),
@@ -222,7 +223,8 @@ impl Agreement {
     }
 
     /// The routes to remember when `new` takes over.
-    fn former_after(self, new: &Self, now: Timestamp) -> Vec<FormerRoute> {
+    fn former_after(mut self, new: &Self, now: Timestamp) -> Vec<FormerRoute> {
+        self.forget_keyless(new);
         let (own_index, new_index) = (index_of(&self.routes), index_of(&new.routes));
         // After a rollback, another route can take requests of one that is itself unchanged.
         let in_conflict: HashSet<_> =

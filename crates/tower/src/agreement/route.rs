@@ -62,6 +62,9 @@ pub(super) struct Keys {
     pub(super) key_from: Option<String>,
     #[serde(skip)]
     pub(super) keyless: Option<String>,
+    /// Whether this gateway's file has `keyless: none`.
+    #[serde(skip)]
+    pub(super) ends_keyless: bool,
     pub(super) scope: Value,
     pub(super) scope_missing: Value,
     pub(super) namespace: String,

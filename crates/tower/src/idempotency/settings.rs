@@ -104,6 +104,7 @@ impl Protection {
             key_from: None,
             order: OrderRules::default(),
             keyless: None,
+            ends_keyless: false,
             required: true,
             key: KeyRules { max_length: 255, format: KeyFormat::Any },
             recipe: Arc::new(Recipe::new(BodyMode::Raw, Vec::new(), true)),

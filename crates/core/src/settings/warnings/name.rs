@@ -41,6 +41,7 @@ names! {
     FingerprintsGuessable   "fingerprints-guessable"  "Responses are encrypted, but anyone who can read the ledger can test guesses about requests."
     InvisibleCharacter      "invisible-character"     "A name or a pointer has an invisible character. Unless you allow it, this is [usually an error](yaml.md#invisible-characters)."
     JwksUnusable            "jwks-unusable"           "The file of `jwks` has no key that can check a signature."
+    KeylessNone             "keyless-none"            "A route has ended the protection of requests without a key."
     KeylessScope            "keyless-scope"           "Equal requests of two customers can become one, because the scope may not name the payer."
     KeyLogged               "key-logged"              "A key in `X-Request-Id` is logged despite `log.keys: hashed`."
     KeyRedirect             "key-redirect"            "A redirect can drop an optional key from the query, so that each retry runs."

@@ -37,7 +37,9 @@ pub(super) fn read(rules: &Value<'_>, matching: Option<&Matcher>, is_webhook: bo
             check_retry(rules, replace.is_some());
             refuse_unsure_releases(rules);
         }
-        None if !is_webhook && rules.get("keyless").is_some() => refuse_unsure_releases(rules),
+        None if !is_webhook && rules.get("keyless").is_some_and(|it| it.is_section()) => {
+            refuse_unsure_releases(rules);
+        }
         None => {}
     }
     let parts = from.map(|it| if it.is_list() { it.items() } else { vec![it] });

@@ -110,9 +110,11 @@ section! {
         ).extra() => Some(order::read(rules, route.matching, first.is_webhook)),
         pub keyless: Option<Keyless> = Field::optional(
             "keyless",
-            Shape::Section(KEYLESS),
-            "Protects requests without a key by their caller and fingerprint. It also stops an equal second purchase that was meant.",
+            Shape::AnyOf(&[Shape::OneOf(&["none"]), Shape::Section(KEYLESS)]),
+            "Protects requests without a key by their caller and fingerprint. It also stops an equal second purchase that was meant. `none` ends this at once, so that you can then remove it.",
         ).extra() => Some(None),
+        /// Whether the route gives up the requests that `keyless` has stored.
+        pub ends_keyless: bool => Some(rules.get("keyless").is_some_and(|it| it.text() == Some("none"))),
         pub recipe: Arc<Recipe> = Field::default(
             "fingerprint",
             "{}",
@@ -276,6 +278,9 @@ pub fn read(rules: &Value<'_>, route: &RouteParts<'_>) -> Option<Protection> {
     let references = references::read(rules, scope.as_ref(), verifier.as_ref().map(Option::as_ref));
     let own =
         Protection::read(rules, route, &First { header, scope, verifier, references, is_webhook })?;
+    if own.ends_keyless {
+        return Some(own);
+    }
     let others = (&own.scope, &*own.policy, &own.recipe);
     let keyless = rules.optional("keyless", |it| keyless::read(it, rules, others, is_webhook))?;
     Some(Protection { keyless, ..own })

@@ -7,6 +7,16 @@ use crate::idempotency::Protection;
 
 impl RouteWarnings<'_, '_> {
     pub(super) fn keyless(&mut self, rules: &Protection) {
+        if rules.ends_keyless {
+            let text = if rules.required {
+                "requests without a key get 400, unless you write `required: false`; remove this \
+                 line once all gateways have it"
+            } else {
+                "requests without a key run each time, even if an equal one is stored or unknown; \
+                 remove this line once all gateways have it"
+            };
+            self.warn(Name::KeylessNone, &["keyless"], text);
+        }
         let Some(keyless) = &rules.keyless else { return };
         let is_payer =
             |it: &ScopePart| it.identity.claim().is_some() || it.identity.cookie().is_some();
