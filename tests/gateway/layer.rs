@@ -28,6 +28,24 @@ async fn a_key_runs_once_in_axum_and_in_hyper() {
 }
 
 #[tokio::test]
+async fn an_order_runs_once_under_any_client_key() {
+    let key = serde_json::json!({ "from": "/order", "client_key": "ignore" });
+    let layer = payments().memory().set("idempotency.key", key).build().await.unwrap();
+    let service = Service::default();
+    let server = service.with_axum(&layer).await;
+    for (key, body, status, runs) in [
+        ("a", r#"{"order":"7"}"#, 200, 1),
+        ("b", r#"{"order":"7"}"#, 200, 1),
+        ("c", r#"{"order":"7","card":2}"#, 422, 1),
+        ("d", "{}", 400, 1),
+        ("a", r#"{"order":"8"}"#, 200, 2),
+    ] {
+        let response = ask(server, &post(key).body(body)).await;
+        assert_eq!((response.status, service.count()), (status, runs), "{key} {body}");
+    }
+}
+
+#[tokio::test]
 async fn shutdown_stores_a_running_request_or_leaves_it_unknown() {
     for (drain, finishes) in [("1h", true), ("1ms", false)] {
         let (home, service) = (Home::new(), Service::default());

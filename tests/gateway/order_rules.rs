@@ -90,3 +90,62 @@ async fn ignore_is_not_added_while_a_scope_changes() {
     reload(&gateway, &home, &config(both, ""), "reloaded").await;
     reload(&gateway, &home, &config(both, "client_key: ignore"), "changes its ids").await;
 }
+
+#[tokio::test]
+async fn a_route_that_adds_key_from_first_still_needs_previous_key() {
+    let upstream = Upstream::start();
+    let config = |rules: &str| {
+        let mut config = carts(&upstream, rules);
+        config.routes = config.routes.replace("'/pay/:cart'", "'/pay/:cart', '/v1/charges/{cart}'");
+        config
+    };
+    let pay = |cart, key| post(key).to(&format!("/v1/charges/{cart}"));
+    // In the second file, another route has these requests.
+    for first in [config(""), Config::to(upstream.address)] {
+        let ((gateway, home), before) = (Gateway::start(&first).await, upstream.count());
+        gateway.ask(&pay("7", "a")).await;
+        reload(&gateway, &home, &config("key: { from: 'path:cart' }"), "reloaded").await;
+        gateway.ask(&pay("8", "8")).await;
+        reload(&gateway, &home, &config(ORDER), "previous_key: header").await;
+        for _ in 0..2 {
+            let moving = config(&format!("{ORDER}, previous_key: header"));
+            reload(&gateway, &home, &moving, "reloaded").await;
+            assert!(gateway.ask(&pay("9", "9")).await.status < 300);
+            for (cart, key) in [("7", "a"), ("8", "8"), ("8", "b"), ("9", "c")] {
+                assert!(gateway.ask(&pay(cart, key)).await.is_replay(), "{cart} {key}");
+            }
+        }
+        assert_eq!(upstream.count(), before + 3);
+    }
+}
+
+/// Releases without `replace` refuse a route whose stored header differs, if it has a `key_from`.
+#[tokio::test]
+async fn the_stored_rules_keep_earlier_releases_from_resending_a_replaced_key() {
+    let config = carts(&Upstream::start(), "forward_key: replace").durable();
+    let (gateway, home) = Gateway::start(&config).await;
+    gateway.ask(&pay("7", "a")).await;
+    gateway.kill();
+    let stored = std::fs::read(home.ledger()).unwrap();
+    let mark = r#""header":"replaced:idempotency-key","key_from":"""#;
+    assert!(String::from_utf8_lossy(&stored).contains(mark));
+}
+
+#[tokio::test]
+async fn orders_in_a_record_store_get_a_warning() {
+    let home = Home::new();
+    let store = "records: { postgres: { hosts: ['127.0.0.1:5432'], database: a, user: a } }";
+    for (store, key, warns) in [(store, ORDER, true), (store, "", false), ("", ORDER, false)] {
+        let routes = carts(&Upstream::start(), key).text("");
+        let text = format!(
+            "listen: {{ address: '127.0.0.1:0' }}\nadmin: {{ address: '127.0.0.1:0' }}\n\
+             ledger: {{ kind: zookeeper, zookeeper: {{ servers: ['127.0.0.1:2181'] }}, {store} }}\n{}",
+            &routes[routes.find("upstreams:").unwrap()..]
+        );
+        std::fs::write(home.file(), text).unwrap();
+        let output = run(&["check", "--config", home.file().to_str().unwrap()]).await;
+        assert!(output.status.success(), "{output:?}");
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert_eq!(said.contains("order-records"), warns, "{said}");
+    }
+}

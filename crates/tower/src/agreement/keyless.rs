@@ -82,6 +82,9 @@ impl Keys {
 
 impl Serialize for Keys {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if self.replaced {
+            return Serialize::serialize(&self.marked_as_replaced(), serializer);
+        }
         let Some(rule) = &self.keyless else { return Self::serialize(self, serializer) };
         let key_from =
             Some(format!("{PREFIX}{rule} {}", self.key_from.as_deref().unwrap_or_default()));
@@ -91,7 +94,7 @@ impl Serialize for Keys {
 
 impl<'de> Deserialize<'de> for Keys {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let keys = Self::deserialize(deserializer)?;
+        let keys = Self::deserialize(deserializer)?.unmarked();
         let parts = keys.key_from.as_ref().and_then(|it| it.strip_prefix(PREFIX)?.split_once(' '));
         let Some((rule, from)) = parts else { return Ok(keys) };
         let (keyless, key_from) =

@@ -127,6 +127,7 @@ impl Agreement {
                 namespace: rules.namespace.to_string(),
                 kept: keyless::kept(rules),
                 keyless: keyless::rule(rules),
+                replaced: rules.order.replaces_key,
                 ends_keyless: rules.ends_keyless,
             }),
             watches: route.watched.is_some(),
@@ -238,11 +239,11 @@ impl Agreement {
             let outlives_heir = || {
                 let heirs = heirs_of(&rules.keyed(keys), &own_index, index, &new_index);
                 let mut heirs = heirs.iter().filter_map(|heir| new.routes[*heir].keys.as_ref());
-                heirs.any(|heir| !heir.are_kept_as_long_as(keys))
+                heirs.any(|heir| !heir.stand_in_for(keys))
             };
             let is_current = |now: &RouteRules| {
                 rules.gives_the_keys_of(now)
-                    && now.keys.as_ref().is_some_and(|now| now.are_kept_as_long_as(keys))
+                    && now.keys.as_ref().is_some_and(|now| now.stand_in_for(keys))
             };
             let matching = own_index.at(index);
             if !in_conflict.contains(&ptr::from_ref(rules))

@@ -15,6 +15,10 @@ use crate::idempotency::Protection;
 /// way they see another header, and refuse all requests of the route.
 const IGNORED: &str = "ignored:";
 
+/// Does the same with `forward_key: replace`, because they would resend an unknown key without its UUID.
+/// Later releases check that for each key, so they see no conflict.
+const REPLACED: &str = "replaced:";
+
 /// Joins the names of the ids before and after a move.
 pub(super) const MOVES_TO: char = '>';
 
@@ -49,6 +53,30 @@ impl Keys {
         Self { header: format!("{IGNORED}{}", self.header_name()), ..self.clone() }
     }
 
+    /// The stored form. Without a `key_from`, earlier releases refuse only requests with that header.
+    pub(super) fn marked_as_replaced(&self) -> Self {
+        Self {
+            header: format!("{REPLACED}{}", self.header),
+            key_from: Some(self.key_from.clone().unwrap_or_default()),
+            replaced: false,
+            ..self.clone()
+        }
+    }
+
+    pub(super) fn unmarked(self) -> Self {
+        let Some(header) = self.header.strip_prefix(REPLACED).map(str::to_owned) else {
+            return self;
+        };
+        Self { header, key_from: self.key_from.filter(|it| !it.is_empty()), replaced: true, ..self }
+    }
+
+    /// Whether these rules refuse all that the `earlier` ones do, so that those can be forgotten.
+    pub(super) fn stand_in_for(&self, earlier: &Self) -> bool {
+        self.are_kept_as_long_as(earlier)
+            && (self.key_from.is_none() || earlier.key_from.is_some())
+            && (self.replaced || !earlier.replaced)
+    }
+
     /// A route with `key.from` can add `ignore`, because it has refused each header that differs.
     pub(super) fn client_key_change(&self, now: &Self) -> Option<String> {
         let change = match (self.ignores_client_key(), now.ignores_client_key()) {
@@ -65,6 +93,17 @@ impl Keys {
 // === impl RouteRules ===
 
 impl RouteRules {
+    /// Goes back to the `previous` rules. A moving route keeps a `key.from` that is already stored.
+    pub(super) fn revert(&mut self, previous: &Self, stored: &Agreement) {
+        let own = std::mem::replace(self, previous.clone()).keys.and_then(|it| it.key_from);
+        if let Some(keys) = self.keys.as_mut().filter(|it| it.key_from != own) {
+            let namesake = stored.routes.iter().find(|it| it.name == previous.name);
+            if namesake.and_then(|it| it.keys.as_ref()).is_some_and(|it| it.key_from == own) {
+                keys.key_from = own;
+            }
+        }
+    }
+
     /// Says if `heir` has the same `key.from`, but finds it in another part of the path.
     pub(super) fn placeholder_change(&self, heir: &Self) -> Option<String> {
         let from = self.keys.as_ref()?.key_from.as_ref()?;

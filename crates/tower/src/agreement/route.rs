@@ -62,6 +62,9 @@ pub(super) struct Keys {
     pub(super) key_from: Option<String>,
     #[serde(skip)]
     pub(super) keyless: Option<String>,
+    /// Whether it has `forward_key: replace`.
+    #[serde(skip)]
+    pub(super) replaced: bool,
     /// Whether this gateway's file has `keyless: none`.
     #[serde(skip)]
     pub(super) ends_keyless: bool,

@@ -167,7 +167,7 @@ impl Agreement {
                 let ids = ActiveIds::of(stored);
                 for (at, basis) in self.bases().into_iter().enumerate() {
                     if basis.is_some_and(|basis| ids.side(&basis) == Some(Side::Previous)) {
-                        own.routes[at].clone_from(&previous.routes[at]);
+                        own.routes[at].revert(&previous.routes[at], stored);
                     }
                 }
             }

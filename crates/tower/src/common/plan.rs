@@ -81,6 +81,13 @@ impl Plan<'_> {
                         about requests; set it, with `previous_key_secret: none` if the ledger has keys";
             warnings.warn(Name::FingerprintsGuessable, &["answer_secrets"], text);
         }
+        let records = ["ledger", "records"];
+        if warnings.has(&records) && self.protections().any(Protection::has_order_keys) {
+            let text = "nobody can release a stored response with a record store, so a stored error \
+                        blocks its order for `retention.completed`; add the number of the buyer's \
+                        try to `key.from`, or keep orders in a ledger without a record store";
+            warnings.warn(Name::OrderRecords, &records, text);
+        }
         warnings.bare_references();
         self.ledger.section().warn(warnings, ssl_mode);
     }

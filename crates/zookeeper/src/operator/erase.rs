@@ -65,7 +65,7 @@ pub(super) async fn release_completed(
 ) -> Result<(), EraseError> {
     const WITH_STORE: EraseError = EraseError::Unsupported(
         "the ledger has a record store, whose copy of a response is never deleted early and would be \
-         replayed; the client needs a new key",
+         replayed; the client needs a new key, or a new order if that is the key",
     );
     let (session, paths) = (fresh_session(core, &key).await?, core.layout.key(&key));
     match ensure_no_other_store(core, &session).await {

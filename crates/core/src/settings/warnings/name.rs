@@ -60,6 +60,7 @@ names! {
     ModeRetire              "mode-retire"             "A route stores no new keys, so their retries run again."
     NamespaceMissing        "namespace-missing"       "The name of a route is a part of its keys."
     NamespaceShared         "namespace-shared"        "Two routes with one namespace find keys or callers in other headers."
+    OrderRecords            "order-records"           "Nobody can release the stored response of an order, because the ledger has a record store."
     OrderScope              "order-scope"             "An order can be paid again with another token or cookie."
     PathPattern             "path-pattern"            "A `path_prefix`, or the fixed text of a `path`, looks like a pattern, such as `/[id]`, but is compared literally."
     PgSslMode               "pgsslmode"               "The variable `PGSSLMODE` asks for more than the file, and has no effect."
