@@ -1,4 +1,5 @@
 listen: { address: 127.0.0.1:8080 }
+admin: { address: 127.0.0.1:9090 }
 ledger: { kind: embedded, embedded: { path: /srv/oncegate.redb } }
 upstreams:
   api: { endpoints: ["http://127.0.0.1:9000"] }
