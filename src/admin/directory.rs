@@ -1,6 +1,6 @@
 //! What the operator's API needs to know about the running gateway.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{collections::HashMap, fmt, sync::Arc, time::Duration};
 
 use http::HeaderMap;
 use oncegate_core::domain::{
@@ -56,6 +56,12 @@ pub trait Directory: fmt::Debug + Send + Sync + 'static {
     #[doc(hidden)]
     fn release_condition(&self, _entry: &Entry) -> Option<(&'static str, String)> {
         None
+    }
+
+    /// The `mode` of each route that is retired or bypassed, by its name.
+    #[doc(hidden)]
+    fn switched_off(&self) -> HashMap<String, &'static str> {
+        HashMap::new()
     }
 
     /// Reloads the file. Returns the warnings, or the reasons for a refusal. A reload that has begun goes

@@ -1,6 +1,6 @@
 //! Answers the operator's API about the configuration in effect and running requests.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use http::{HeaderMap, HeaderValue};
 use oncegate_core::domain::{
@@ -15,6 +15,7 @@ use oncegate_tower::{
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
+use super::modes;
 use crate::{
     admin::{self, KeyName, NameError, RouteSummary},
     config::{Model, RouteModel, Setup},
@@ -133,6 +134,10 @@ impl admin::Directory for Directory {
         let (missing, text) =
             (entry.state == KeyState::Unknown).then(|| self.prober.missing(entry))??;
         Some((missing.code(), text))
+    }
+
+    fn switched_off(&self) -> HashMap<String, &'static str> {
+        modes::switched_off(&self.config.borrow())
     }
 
     fn reload(&self) -> BoxFuture<'_, Verdict> {

@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
-use oncegate_core::domain::Timestamp;
+use oncegate_core::{domain::Timestamp, settings::Words};
 use oncegate_ledger::{KeyRules, KeyState, Operator, Query};
 use oncegate_tower::{agreement::Agreement, idempotency::Mode};
 use tokio::time::sleep;
@@ -30,6 +30,11 @@ fn of(config: &Model) -> impl Iterator<Item = (&str, Mode)> {
 
 pub(super) fn has(config: &Model, mode: Mode) -> bool {
     of(config).any(|it| it.1 == mode)
+}
+
+pub(super) fn switched_off(config: &Model) -> HashMap<String, &'static str> {
+    let off = of(config).filter(|it| it.1 != Mode::Protect);
+    off.map(|(route, mode)| (route.to_owned(), mode.word())).collect()
 }
 
 pub(super) fn show(old: Option<&Model>, new: &Model, readiness: &Readiness) {

@@ -4,6 +4,8 @@ use oncegate_testing::{
     Config, Gateway, Home, Refusing, Upstream, answer, eventually, post, run_with,
 };
 
+use crate::{redirects::moved, webhooks::unsigned};
+
 /// Returns the exit code and all output.
 async fn reload_as(gateway: &Gateway, token: &str) -> (i32, String) {
     let url = format!("http://{}", gateway.admin);
@@ -185,5 +187,88 @@ async fn only_a_decider_reloads() {
         assert_eq!(reload_as(&gateway, token).await.0, code);
         gateway.ask(&post("k")).await;
         assert_eq!(upstream.count(), count);
+    }
+}
+
+#[tokio::test]
+async fn the_status_calls_no_retired_or_bypassed_route_protected() {
+    let upstream = Upstream::start();
+    let config = Config::to(upstream.address);
+    let (gateway, home) = Gateway::start(&config).await;
+    for mode in [Some("retire"), Some("bypass"), None] {
+        switch(&gateway, &home, &config, mode.unwrap_or("protect")).await;
+        let route = &gateway.ask_api("/api/v1/status").await["routes"][0];
+        assert_eq!(route["protected"], mode.is_none());
+        assert_eq!(route["mode"].as_str(), mode);
+    }
+}
+
+#[tokio::test]
+async fn a_retired_route_keeps_its_keys_and_redirects_through_a_change_of_scope() {
+    let upstream = Upstream::scripted(|it| match &*it.target {
+        "/v1/charges" => moved("charges/"),
+        _ => answer("201 Created", "", ""),
+    });
+    let with = |rules: &str| Config { rules: rules.into(), ..Config::to(upstream.address) };
+    let (gateway, home) = Gateway::start(&Config::to(upstream.address)).await;
+    gateway.ask(&post("k")).await;
+    for (rules, code) in [
+        ("scope: [X-Api-Key]", 0),
+        ("scope: [Host]", 1),
+        ("scope: [X-Api-Key], namespace: other", 1),
+        ("scope: [X-Api-Key], header: Other-Key", 1),
+        ("scope: [Host], previous_scope: [X-Api-Key]", 0),
+        ("scope: [Host]", 1),
+    ] {
+        home.write(&with(rules).rules("mode: retire"));
+        let verdict = reload_as(&gateway, "unused").await;
+        assert_eq!(verdict.0, code, "{rules}: {}", verdict.1);
+        assert_eq!(gateway.ask(&post("k")).await.status, 307);
+        assert_eq!(gateway.ask(&post("k").to("/v1/charges/")).await.status, 201);
+        assert_eq!(upstream.count(), 2, "{rules}");
+    }
+}
+
+#[tokio::test]
+async fn a_retired_webhook_handles_no_stored_event_again() {
+    let upstream = Upstream::start();
+    let rules = "verifier: v, key: { from: /id }".into();
+    let config = Config { rules, ..Config::to(upstream.address) }
+        .top("verifiers: { v: { webhook: { sender: unverified } } }");
+    let (gateway, home) = Gateway::start(&config).await;
+    let event = |id| unsigned().body(format!(r#"{{"id":"{id}"}}"#));
+    gateway.ask(&event(1)).await;
+    switch(&gateway, &home, &config, "retire").await;
+    for (id, count) in [(1, 1), (2, 2), (2, 3)] {
+        assert_eq!((gateway.ask(&event(id)).await.status, upstream.count()), (201, count));
+    }
+}
+
+#[tokio::test]
+async fn bypass_warns_that_receipts_change_with_the_ids() {
+    let upstream = Upstream::start();
+    let config = Config::to(upstream.address).rules("receipts: true, previous_scope: [Host]");
+    let (gateway, home) = Gateway::start(&config).await;
+    home.write(&config.rules("mode: bypass"));
+    let (code, text) = reload_as(&gateway, "unused").await;
+    assert!(code == 0 && text.contains("gets another receipt"), "{text}");
+}
+
+#[tokio::test]
+async fn an_upstream_at_the_own_address_is_refused_only_if_a_route_uses_it() {
+    let home = Home::new();
+    for (used, is_valid) in [("api", true), ("own", false)] {
+        let text = format!(
+            "listen: {{ address: '127.0.0.1:8080' }}\n\
+             admin: {{ address: '127.0.0.1:9090' }}\n\
+             ledger: {{ kind: embedded, embedded: {{ path: '{}' }} }}\n\
+             upstreams: {{ api: {{ endpoints: ['http://127.0.0.1:9000'] }}, \
+             own: {{ endpoints: ['http://127.0.0.1:8080'] }} }}\n\
+             routes: [{{ name: all, match: {{ path_prefix: / }}, upstream: {used} }}]\n",
+            home.ledger().display()
+        );
+        std::fs::write(home.file(), text).unwrap();
+        let output = run_with(&["check", "--config", home.file().to_str().unwrap()], &[], "").await;
+        assert_eq!(output.status.success(), is_valid, "{output:?}");
     }
 }

@@ -108,3 +108,20 @@ async fn behind_a_follower_that_is_cut_off_only_bypass_runs_a_stored_key() {
     }
     assert_eq!(upstream.count(), 4);
 }
+
+#[tokio::test]
+async fn only_bypass_forwards_what_the_ledger_protects_by_other_settings() {
+    let upstream = Upstream::start();
+    let deployment = Deployment::to(upstream.address).await;
+    let text = deployment.plan().text();
+    let behind = start(&text, "protect").await;
+    let ahead = start(&text, "protect, key: { from: /order }").await;
+    let order = post("k").without("Idempotency-Key").body(r#"{"order":"7"}"#);
+    assert_eq!(ahead.0.ask(&order).await.status, 201);
+    behind.0.metric_is("oncegate_key_rule_conflicts", &[], 1.0).await;
+
+    for (mode, status) in [("bypass", 201), ("protect", 503)] {
+        switch(&behind, &text, mode).await;
+        assert_eq!((behind.0.ask(&order).await.status, upstream.count()), (status, 2), "{mode}");
+    }
+}

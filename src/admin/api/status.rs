@@ -12,9 +12,17 @@ pub(super) async fn show(
 ) -> Response {
     let census = api.census(1).await.ok();
     let trouble = readiness.check(true).err().map(|reason| reason.to_string());
+    let switched_off = api.directory.switched_off();
     let routes = api.directory.routes().into_iter().map(
         |RouteSummary { name, is_protected, scope, has_probe }| {
-            json!({ "name": name, "protected": is_protected, "scope": scope, "probe": has_probe })
+            let mode = switched_off.get(&name);
+            let protected = is_protected && mode.is_none();
+            let mut route =
+                json!({ "name": name, "protected": protected, "scope": scope, "probe": has_probe });
+            if let Some(mode) = mode {
+                route["mode"] = json!(mode);
+            }
+            route
         },
     );
     let status = json!({

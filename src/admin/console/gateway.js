@@ -16,8 +16,9 @@ export function setGateway(status) {
   routes = new Map(status.routes.map((route) => [route.name, route]));
 }
 
-/** The routes whose requests need a key. */
-export const protectedRoutes = () => [...routes.values()].filter((route) => route.protected);
+/** The routes that can have keys, including retired and bypassed ones. */
+export const protectedRoutes = () =>
+  [...routes.values()].filter((route) => route.protected || route.mode);
 
 /** Whether the gateway can ask the API about keys of this route. */
 export const hasProbe = (route) => Boolean(routes.get(route)?.probe);

@@ -10,7 +10,7 @@ let ledger = null;
 export function showStatus(next) {
   status = next;
   showLine();
-  showIgnored(status.keys_ignored);
+  showIgnored(status.keys_ignored, status.routes);
   fill(
     find("version"),
     element("span", {}, `oncegate ${status.version}`),
@@ -23,16 +23,26 @@ export function showStatus(next) {
 /**
  * Warns about requests whose key had no effect.
  * @param {Record<string, number>} counts by route
+ * @param {{ name: string, mode?: string }[]} all the routes
  */
-function showIgnored(counts) {
+function showIgnored(counts, all) {
   const routes = Object.entries(counts).map(
     ([route, count]) => `${several(count, "request")} on route ${route}`,
   );
   const warning =
     `Idempotency keys were ignored in the last 15 minutes: ${routes.join(", ")}. ` +
     "Their retries run again. The log has an example with its path.";
-  write(find("ignored"), routes.length ? warning : "");
+  const modes = Object.entries(SWITCHED_OFF).flatMap(([mode, text]) => {
+    const names = all.filter((route) => route.mode === mode).map(({ name }) => name);
+    return names.length ? [`${text}: ${names.join(", ")}.`] : [];
+  });
+  write(find("ignored"), modes.concat(routes.length ? [warning] : []).join(" "));
 }
+
+const SWITCHED_OFF = {
+  bypass: "Every retry runs again on bypassed routes",
+  retire: "Retries of new keys run again on retired routes",
+};
 
 export function showLedger(next) {
   ledger = next;

@@ -39,8 +39,10 @@ pub(super) fn read(upstreams: &Value<'_>) -> Option<Vec<UpstreamModel>> {
 
 /// Refuses endpoints that would send each request back to the gateway.
 pub(super) fn refuse_loops(upstreams: &Value<'_>, config: &Model) {
-    for ((_, section), upstream) in upstreams.entries().into_iter().zip(&config.upstreams) {
+    let all = upstreams.entries().into_iter().zip(&config.upstreams);
+    for (index, ((_, section), upstream)) in all.enumerate() {
         if upstream.endpoints.iter().any(|endpoint| endpoint.is_at(config.listen.address))
+            && config.routes.iter().any(|route| route.upstream == index)
             && let Some(endpoints) = section.get("endpoints")
         {
             endpoints.error(

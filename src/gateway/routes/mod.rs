@@ -117,7 +117,8 @@ impl Routes {
 
 /// Refuses a request that other gateways protect, in any reading of its slashes.
 pub(super) fn check_disputes<B>(route: &Route, request: &Request<B>) -> Result<(), Problem> {
-    if route.disputes.is_empty() {
+    let is_bypassed = || route.keyed.as_ref().is_some_and(|it| it.bypasses(request.method()));
+    if route.disputes.is_empty() || is_bypassed() {
         return Ok(());
     }
     let path = path::decoded(request.uri().path());

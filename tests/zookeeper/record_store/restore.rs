@@ -1,6 +1,6 @@
 //! Somebody restores a backup of the database that lacks answers.
 
-use oncegate_testing::{Step, Upstream, answer, post};
+use oncegate_testing::{Home, Step, Upstream, answer, post};
 
 use super::{command, deployment, elected, moved, pay, refused, repeat};
 use crate::support::{Database, Ensemble};
@@ -28,6 +28,10 @@ pub(super) async fn stops_new_keys_until_the_loss_is_accepted(ensemble: &Ensembl
     }
     pay(&first, "lost", 0..5).await;
     moved(&[&first, &second], 5).await;
+    let (home, text) = (Home::new(), deployment.plan().text());
+    let retired = home.start_with(&text.replace("scope: [", "mode: retire, scope: [")).await;
+    retired.ready().await;
+    repeat(&retired, "lost", 1..2).await;
     let in_flight = post("kept-0");
     let mut client = first.send(&in_flight).await;
     upstream.received(6).await;
@@ -46,13 +50,14 @@ pub(super) async fn stops_new_keys_until_the_loss_is_accepted(ensemble: &Ensembl
     first.logged_where("the loss", is_report).await;
     refused(&second, "lost-0").await;
     refused(&second, "new-0").await;
+    refused(&retired, "lost-0").await;
     assert_eq!(upstream.count(), 6);
 
     let output = command(&deployment, &["records", "accept-loss", "--reason", "a test"]).await;
     pay(&second, "new", 0..1).await;
     // As the runbook says.
     pay(&second, "lost", 0..1).await;
-    moved(&[&first, &second], 6).await;
+    moved(&[&first, &second, &retired], 6).await;
     repeat(&second, "kept", 0..1).await;
     assert_eq!(upstream.count(), 8, "{output}");
 }

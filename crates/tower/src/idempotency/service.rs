@@ -83,6 +83,11 @@ impl<S> Idempotency<S> {
         self.route.settings.mode == Mode::Protect
     }
 
+    /// Whether requests with this method are forwarded whatever the ledger has.
+    pub fn bypasses(&self, method: &http::Method) -> bool {
+        self.route.settings.mode == Mode::Bypass && self.methods().contains(method)
+    }
+
     /// Whether this layer handles the request. It passes all others through unchanged.
     pub fn guards<B>(&self, request: &Request<B>) -> bool {
         self.route.settings.methods.contains(request.method()) && self.expects_key(request)

@@ -46,7 +46,7 @@ impl RouteWarnings<'_, '_> {
 
     /// Finds what matters only if the route stores keys.
     pub fn storage(&mut self, rules: &Protection, has_key_secret: bool) {
-        self.mode(rules.mode);
+        self.mode(rules);
         self.outcomes(rules, has_key_secret);
         if !self.all.has(&[self.section, &["namespace"]].concat()) {
             self.warn(
@@ -58,13 +58,19 @@ impl RouteWarnings<'_, '_> {
         }
     }
 
-    fn mode(&mut self, mode: Mode) {
-        let (name, text) = match mode {
+    fn mode(&mut self, rules: &Protection) {
+        let (name, text) = match rules.mode {
             Mode::Protect => return,
             Mode::Retire => (
                 Name::ModeRetire,
                 "new keys are not stored, so their retries run again; `oncegate doctor` shows when \
                  you can remove the route",
+            ),
+            // Only the ledger knows under which of its two ids a key has run.
+            Mode::Bypass if rules.receipts.is_some() && rules.previous.is_some() => (
+                Name::ModeBypass,
+                "every retry runs again, and a key with a previous id gets another receipt, so the \
+                 API can't recognize it; write `protect` or `retire` as soon as the ledger works",
             ),
             Mode::Bypass => (
                 Name::ModeBypass,
