@@ -88,6 +88,10 @@ fn each_warning_in_the_documentation_is_printed_with_its_name() {
             || name == "tracing-without-tls"
             // See `a_setting_for_lost_responses_is_warned_of`.
             || matches!(name, "receipts-guessable" | "reference-sensitive" | "probe-releases")
+            // See `tests/gateway/order_rules.rs`.
+            || matches!(name, "order-records" | "order-scope")
+            // See `tests/gateway/keyless.rs` and `an_end_of_protection_is_warned_of`.
+            || matches!(name, "keyless-scope" | "keyless-none" | "mode-bypass" | "mode-retire")
             // See `tests/gateway/encryption.rs`.
             || name == "fingerprints-guessable"
             // See `tests/gateway/invisible.rs` and `tests/gateway/mistakes.rs`.
@@ -103,6 +107,23 @@ fn each_warning_in_the_documentation_is_printed_with_its_name() {
     };
     for name in names.into_iter().filter(|name| !is_elsewhere(name)) {
         assert!(printed.contains(&format!("[{name}]\n")), "no file has the warning {name}");
+    }
+}
+
+#[test]
+fn an_end_of_protection_is_warned_of() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for (field, value) in [("keyless", "none"), ("mode", "bypass"), ("mode", "retire")] {
+        let text = format!(
+            "listen: {{ address: '127.0.0.1:0' }}\nadmin: {{ address: '127.0.0.1:0' }}\n\
+             ledger: {{ kind: zookeeper, zookeeper: {{ servers: ['127.0.0.1:2181'] }} }}\n\
+             upstreams: {{ api: {{ endpoints: ['http://127.0.0.1:9000'] }} }}\n\
+             routes: [{{ name: pay, match: {{ path_prefix: / }}, upstream: api, \
+             idempotency: {{ scope: [X-Api-Key], {field}: {value} }} }}]"
+        );
+        fs::write(file.path(), text).unwrap();
+        let report = format!("{:?}", config::check(file.path(), &BTreeMap::new()));
+        assert!(report.contains(&format!("[{field}-{value}]")), "{report}");
     }
 }
 
