@@ -66,9 +66,10 @@ fn text(report: &Value, days: u32) -> String {
     let routes: Vec<_> = members(&report["routes"]).collect();
     let duplicates = routes.iter().filter_map(|(_, counts)| counts["duplicates"].as_u64());
     let summary = format!(
-        "{} would have been stopped in {}\n",
+        "{} would have been stopped in {}\n{}",
         several(duplicates.sum(), "duplicate"),
-        several(u64::from(days), "day")
+        several(u64::from(days), "day"),
+        unstopped(report)
     );
     if routes.is_empty() {
         return format!("{summary}no request came to a route with `mode: watch`\n");
@@ -82,14 +83,26 @@ fn text(report: &Value, days: u32) -> String {
     format!("{summary}\n{}\n", table::aligned(&rows).join("\n"))
 }
 
+/// Follows the headline, whose 0 would otherwise read as "no duplicates".
+fn unstopped(report: &Value) -> String {
+    let equal = [Observed::EqualWithoutKey, Observed::EqualWithOtherKey];
+    let counts = equal.into_iter().flat_map(|observed| by_route(report, observed));
+    match counts.filter_map(|(_, count)| count.as_u64()).sum() {
+        0 => String::new(),
+        sum => format!("{} had no key or a new one; see below\n", several(sum, "likely duplicate")),
+    }
+}
+
+fn by_route(report: &Value, observed: Observed) -> Vec<(&String, &Value)> {
+    if let Some(of_all_routes) = report.get(observed.member()) {
+        return members(of_all_routes).collect();
+    }
+    members(&report["routes"]).map(|(route, counts)| (route, &counts[observed.member()])).collect()
+}
+
 fn findings(report: &Value) -> String {
-    let of_routes = FINDINGS.map(|finding @ (observed, ..)| {
-        if let Some(of_all_routes) = report.get(observed.member()) {
-            return section(finding, members(of_all_routes));
-        }
-        let routes = members(&report["routes"]);
-        section(finding, routes.map(|(route, counts)| (route, &counts[observed.member()])))
-    });
+    let of_routes = FINDINGS
+        .map(|finding @ (observed, ..)| section(finding, by_route(report, observed).into_iter()));
     let advice =
         "ran again under another scope; if credentials change between retries, use a `verifier`";
     let possible = Observed::PossibleDuplicates;
@@ -147,6 +160,11 @@ mod tests {
         );
         let one = json!({ "routes": { "charges": counts(1) } });
         assert!(text(&one, 1).starts_with("1 duplicate would have been stopped in 1 day\n"));
+        let equal = json!({
+            "routes": { "charges": { "equal_without_key": 1 } },
+            "equal_with_other_key": { "refunds": 2 },
+        });
+        assert!(text(&equal, 1).contains("in 1 day\n3 likely duplicates had no key"));
         assert!(text(&json!({ "routes": {} }), 7).contains("no request"));
     }
 }
