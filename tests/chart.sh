@@ -99,7 +99,8 @@ takes() {
 
   sed -i "s|/etc/oncegate/|$work/|g" "$work/config.yaml"
   # Only with the environment variables of the pod.
-  mapfile -t environment < <(sed 's|_URL$|&=postgres://me:x@db/keys|; t; s/$/=0123456789abcdef:x/' "$work/environment")
+  mapfile -t environment < <(sed -e "s|^ANSWER_SECRET$|&=$(openssl rand -base64 32)|; t" \
+    -e 's|_URL$|&=postgres://me:x@db/keys|; t; s/$/=0123456789abcdef:x/' "$work/environment")
   env -i HOSTNAME=pod "${environment[@]}" "$oncegate" check --config "$work/config.yaml" \
     >"$work/check" 2>&1 || fail "$case: the gateway refuses its configuration: $(cat "$work/check")"
   # Only these warnings are expected.
@@ -137,6 +138,7 @@ verifiers=(--values "$expected/verifiers.yaml")
 takes verifiers "${verifiers[@]}"
 outcomes=(--values "$expected/outcomes.yaml")
 takes outcomes "${outcomes[@]}"
+takes orders --values "$expected/orders.yaml"
 files=(--values "$expected/files.yaml")
 takes files "${files[@]}"
 tls=config.ledger.zookeeper.tls pair=/etc/oncegate/admin/tls
