@@ -11,7 +11,7 @@ const CATCH_ALL: &str = "  - name: rest\n    match: { path_prefix: / }\n    upst
 /// What to do about a change of keys.
 const REBIND: &str = "stop all gateways and run `oncegate keys rebind --config FILE`";
 
-const RETIRE: &str = "keep the old route with `mode: retire` until its keys have expired, or else ";
+const RETIRE: &str = "keep all settings of the old route, with `mode: retire`, until its keys have expired, or else ";
 
 fn conflicts(old: &str, new: &str) -> Vec<String> {
     read(old).reload_conflicts(&read(new))

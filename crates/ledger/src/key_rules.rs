@@ -112,13 +112,13 @@ pub fn safe_way(conflicts: &str) -> String {
         if conflicts.contains("needs both values") {
             return String::new();
         }
-        return "keep the old route with `mode: retire` until its keys have expired, or else "
+        return "keep all settings of the old route, with `mode: retire`, until its keys have expired, or else "
             .to_owned();
     };
     if conflicts.contains("needs both values") {
         format!("undo the change by swapping `{name}` and `previous_{name}`, or else ")
     } else {
-        format!("write the old value into `previous_{name}`, or else ")
+        format!("write the old value into `previous_{name}` (`none` if there was none), or else ")
     }
 }
 

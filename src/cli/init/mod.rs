@@ -149,6 +149,10 @@ pub(super) fn run(
             report += "note: adjust `signature` and `key` in the file to your sender\n";
         }
     }
+    if !arguments.key_from.is_empty() {
+        report += "note: add the status of your validation errors to `responses` in the file, or \
+                   such an error blocks its order\n";
+    }
     let (program, file) = (shell_word(&program()), shell_word(&file.to_string_lossy()));
     report.extend(verifier.as_ref().and_then(login::warning));
     report += &outcome.notes(&program);
