@@ -15,7 +15,7 @@ on_each_store!(
 
 async fn equal_requests_run_once_and_a_gateway_without_the_rule_refuses_them(kind: Kind) {
     let (store, upstream) = (Store::single(kind).await, Upstream::holding());
-    let plan = Plan::initialized(&store, upstream.address).await.patient();
+    let plan = Plan::initialized(&store, upstream.address).await.patient().session_timeout(10);
     let plan = plan.with(|config| config.rules("required: false"));
     let outdated = plan.start().await;
     let plan = plan.with(keyless::routes);

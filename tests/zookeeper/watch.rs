@@ -69,6 +69,7 @@ async fn a_double_click_is_counted_although_an_expired_request_is_still_stored()
     let (gateway, home) = (deployment.gateway().await, Home::new());
     let brief =
         home.start_with(&deployment.plan().text().replace("window: 1h", "window: 1s")).await;
+    brief.logged("session opened").await;
     brief.ask(&click()).await;
     let mut peer = KazooClient::of(&deployment.ensemble);
     eventually("a record of the request", async || {

@@ -125,8 +125,13 @@ async fn answers_in_postgresql_are_replayed_also_without_zookeeper() {
     // A request without a key runs again after a brief window, and is then stored for a long one.
     let (home, text) = (Home::new(), deployment.plan().text().replace("window: 1h", "window: 1s"));
     let brief = home.start_with(&text).await;
+    brief.ready().await;
     assert_eq!(brief.ask(&click()).await.status, 201);
-    eventually("the window's end", async || !gateways[0].ask(&click()).await.is_replay()).await;
+    eventually("the window's end", async || {
+        let answer = gateways[0].ask(&click()).await;
+        answer.status == 201 && !answer.is_replay()
+    })
+    .await;
     // With it, as many as may wait for the store.
     for number in 1..20 {
         let answer = gateways[0].ask(&post(&format!("payment-{number}"))).await;
