@@ -132,7 +132,7 @@ async fn a_token_that_breaks_a_rule_gets_no_replay_and_no_token_is_logged() {
         requests.push((pay(&issuer.sign(header, json!({})).await), reason));
     }
     for (claims, reason) in [
-        (json!({ "iss": null }), "another issuer"),
+        (json!({ "iss": null }), "no issuer"),
         (json!({ "iss": "https://id.test/" }), "another issuer"),
         (json!({ "iss": ["https://id.test"] }), "another issuer"),
         (json!({ "aud": null }), "audience"),
