@@ -157,14 +157,14 @@ impl Deployment {
         format!("{}/record", self.path(key))
     }
 
-    /// All nodes of keys, without those that a start creates.
+    /// All nodes of keys, without those that a start creates, and without the counts for reports.
     pub(crate) async fn key_nodes(&self, peer: &mut KazooClient) -> BTreeMap<String, Node> {
         let mut nodes = peer.tree(&self.root).await;
         nodes.retain(|path, _| {
             let below = &path[self.root.len() + 1..];
-            below
-                .split_once('/')
-                .is_some_and(|(parent, _)| !["gateways", "history", "unknown"].contains(&parent))
+            below.split_once('/').is_some_and(|(parent, _)| {
+                !["gateways", "history", "unknown", "watched"].contains(&parent)
+            })
         });
         nodes
     }
