@@ -73,7 +73,7 @@ impl BodyCopy {
         buffer.map(BodyBuffer::into_bytes)
     }
 
-    /// The body has at least so many bytes, whether they were copied or not.
+    /// A lower bound for the body's length, including bytes that were not copied.
     pub(super) fn length(&self) -> u64 {
         let state = self.state();
         state.announced_bytes.max(state.passed_bytes)

@@ -21,7 +21,7 @@ pub fn in_text(text: &str, fields: &[Field]) -> Vec<Span> {
     if is_known || text.starts_with(IGNORED_PREFIX) { Vec::new() } else { vec![EVERYTHING] }
 }
 
-/// The values of unknown fields, secrets, and what stands in place of a section with a secret.
+/// The values of unknown fields, secrets, and any value written instead of a section that has a secret.
 pub fn in_tree(tree: &Node, fields: &'static [Field]) -> Vec<Span> {
     let mut found = Vec::new();
     match tree.kind {

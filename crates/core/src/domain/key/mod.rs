@@ -9,7 +9,7 @@ use uuid::Uuid;
 #[cfg(test)]
 mod tests;
 
-/// Stands for the key and the id of a request without a key, in logs and traces.
+/// What logs and traces show as the key and the id of a keyless request.
 pub(super) const NO_KEY: &str = "(keyless)";
 
 /// A key that a client has chosen for one operation. It is compared and hashed, never interpreted.

@@ -1,4 +1,4 @@
-//! Finds names and pointers with a character that nobody sees, as text from a web page often has.
+//! Finds names and pointers with invisible characters, which text copied from a web page often has.
 //!
 //! Such a name matches nothing. Earlier releases accepted it, so the reader of a file only warns, and
 //! each user of the file decides whether to refuse it.
