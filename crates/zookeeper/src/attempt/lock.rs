@@ -170,7 +170,7 @@ impl Lock {
             return Ok(());
         };
         match self.session().client.watch(&path).await {
-            Ok(Some(watcher)) => drop(watcher.changed().await),
+            Ok(Some(watcher)) => watcher.changed().await,
             // It is gone already.
             Ok(None) => {}
             Err(_) => sleep(jitter(MAX_PAUSE)).await,

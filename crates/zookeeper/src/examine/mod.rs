@@ -135,9 +135,9 @@ impl Examination<'_> {
             let tls = self.tls.clone();
             self.opening.push_back(tokio::spawn(async move {
                 let only = std::slice::from_ref(&server);
-                let Connected { library, terms, acls, .. } =
+                let Connected { link, terms, acls, .. } =
                     connect(&settings, only, tls.as_deref()).await?;
-                let client = Client::new(library, acls, OperationMetrics::new());
+                let client = Client::new(link, acls, OperationMetrics::new());
                 Ok(Session { server, client: Arc::new(client), terms })
             }));
         }

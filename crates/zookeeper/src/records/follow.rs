@@ -51,7 +51,7 @@ impl Records {
                 continue;
             };
             tokio::select! {
-                _ = watcher.changed() => {}
+                () = watcher.changed() => {}
                 () = session.lost.cancelled() => {}
             }
         }

@@ -1,42 +1,36 @@
 //! The few requests that the ledger sends, with the limits that the client library lacks.
 //!
-//! A caller waits for [`REQUEST_TIMEOUT`] at most, but a request cannot be taken back: the library
-//! sends it anyway. Until its outcome is known, it counts as one in flight.
+//! A caller waits for [`REQUEST_TIMEOUT`] at most, but a request that was sent cannot be taken
+//! back. Until its outcome is known, it counts as one in flight.
 
 use std::{future::Future, sync::Arc};
 
 use oncegate_core::telemetry::ensemble::{Operation, OperationMetrics};
-use parking_lot::Mutex;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
-    time::{Instant, sleep, timeout},
+    time::{Instant, sleep, timeout, timeout_at},
 };
-use tokio_util::sync::CancellationToken;
-use zookeeper_client::{
-    Acl, Acls, AuthUser, CreateMode, Error, MultiWriteError, MultiWriteResult, OneshotWatcher,
-    SessionState, Stat, StateWatcher,
-};
+use zookeeper_client::{Acl, AuthUser, CreateMode, Error, MultiWriteResult, SessionState, Stat};
 
 pub(crate) use super::op::Op;
 use super::{
     group::{Servers, Transactions, Transactor},
     limits::{MAX_BYTES, MOVE_TIMEOUT, REQUEST_TIMEOUT},
+    link::{Link, StateWatcher, Watcher, catch_up, wire::Wire},
     op,
     request_error::{Closed, Overdue, RequestError, ServerError},
     witness::Fence,
 };
 
-/// The client of one session. The only other clones of the library's client are in requests, and
-/// [`close`](Self::close) drops those, too.
+/// The client of one session.
 #[derive(Debug)]
 pub(crate) struct Client {
-    library: Mutex<Option<zookeeper_client::Client>>,
+    link: Link,
     /// For all requests but transactions and heartbeats.
     permits: Arc<Semaphore>,
     transactions: Transactions,
     order: Arc<tokio::sync::Mutex<()>>,
     acls: Arc<[Acl]>,
-    closed: CancellationToken,
     metrics: OperationMetrics,
 }
 
@@ -63,46 +57,41 @@ const CLOSED: &str = "the session is closed";
 // === impl Client ===
 
 impl Client {
-    pub(crate) fn new(
-        library: zookeeper_client::Client,
-        acls: Arc<[Acl]>,
-        metrics: OperationMetrics,
-    ) -> Self {
+    pub(crate) fn new(link: Link, acls: Arc<[Acl]>, metrics: OperationMetrics) -> Self {
         Self {
-            library: Mutex::new(Some(library)),
+            link,
             permits: Arc::new(Semaphore::new(MAX_IN_FLIGHT - Transactions::MAX_IN_FLIGHT)),
             transactions: Transactions::new(),
             order: Arc::default(),
             acls,
-            closed: CancellationToken::new(),
             metrics,
         }
     }
 
-    /// Drops every clone, which closes the session. Requests in flight are in doubt.
+    /// Closes the session. Requests in flight are in doubt. `None` if it was closed before.
     pub(crate) fn close(&self) -> Option<StateWatcher> {
-        let library = self.library.lock().take();
-        self.closed.cancel();
-        library.map(|library| library.state_watcher())
+        let watcher = self.watcher();
+        self.link.closed.cancel();
+        watcher
     }
 
     pub(super) fn state(&self) -> SessionState {
-        self.library.lock().as_ref().map_or(SessionState::Closed, zookeeper_client::Client::state)
+        self.link.state()
     }
 
     /// Watches the state of the session. `None` once it is closed.
     pub(super) fn watcher(&self) -> Option<StateWatcher> {
-        self.library.lock().as_ref().map(zookeeper_client::Client::state_watcher)
+        (!self.link.closed.is_cancelled()).then(|| self.link.state_watcher())
     }
 
     /// Reads a node, if it exists.
     pub(crate) async fn get(&self, path: &str) -> Result<Option<Node>, RequestError> {
-        let node = self.call(Operation::GetData, |client| client.get_data(path)).await;
+        let node = self.call(Operation::GetData, |wire| wire.get_data(path)).await;
         Ok(if_exists(node)?.map(|(data, stat)| Node { data, stat }))
     }
 
     /// Watches a node, if it exists. The watcher resolves when the node changes or is deleted.
-    pub(crate) async fn watch(&self, path: &str) -> Result<Option<OneshotWatcher>, RequestError> {
+    pub(crate) async fn watch(&self, path: &str) -> Result<Option<Watcher>, RequestError> {
         Ok(self.get_and_watch(path).await?.map(|(_, watcher)| watcher))
     }
 
@@ -112,77 +101,46 @@ impl Client {
     pub(crate) async fn get_and_watch(
         &self,
         path: &str,
-    ) -> Result<Option<(Node, OneshotWatcher)>, RequestError> {
-        let path = path.to_owned();
-        let watched = self.call(Operation::GetData, |client| {
-            let client = client.clone();
-            async move { client.get_and_watch_data(&path).await }
-        });
+    ) -> Result<Option<(Node, Watcher)>, RequestError> {
+        let watched = self.call(Operation::GetData, |wire| wire.get_and_watch_data(path));
         let watched = if_exists(watched.await)?;
-        Ok(watched.map(|(data, stat, watcher)| (Node { data, stat }, watcher)))
+        Ok(watched.map(|(data, stat, watch)| (Node { data, stat }, self.link.watcher(watch))))
     }
 
     pub(crate) async fn exists(&self, path: &str) -> Result<Option<Stat>, RequestError> {
-        self.call(Operation::Exists, |client| client.check_stat(path)).await
+        self.call(Operation::Exists, |wire| wire.check_stat(path)).await
     }
 
     /// Lists the children of a node, if it exists.
     pub(crate) async fn children(&self, path: &str) -> Result<Option<Vec<String>>, RequestError> {
-        let listed = self.call(Operation::GetChildren, |client| client.get_children(path)).await;
-        Ok(if_exists(listed)?.map(|(children, _)| children))
+        if_exists(self.call(Operation::GetChildren, |wire| wire.get_children(path)).await)
     }
 
     /// Who may do what with a node.
     pub(crate) async fn acl(&self, path: &str) -> Result<Vec<Acl>, RequestError> {
-        let path = path.to_owned();
-        self.call(Operation::GetData, |client| {
-            let client = client.clone();
-            async move { client.get_acl(&path).await.map(|(acl, _)| acl) }
-        })
-        .await
+        self.call(Operation::GetData, |wire| wire.get_acl(path)).await
     }
 
     /// The users that the servers take this session for.
     pub(crate) async fn identities(&self) -> Result<Vec<AuthUser>, RequestError> {
-        self.call(Operation::GetData, zookeeper_client::Client::list_auth_users).await
+        self.call(Operation::GetData, |wire| wire.list_auth_users()).await
     }
 
     /// Lets later reads show everything that was written before this call, through any server.
-    ///
-    /// It is a transaction that changes nothing, because the leader answers ZooKeeper's own `sync`
-    /// before it has applied a commit that a follower has already acknowledged.
     pub(crate) async fn sync(&self, path: &str) -> Result<(), RequestError> {
         let path = path.to_owned();
-        self.call(Operation::GetData, |client| {
-            let client = client.clone();
-            async move {
-                let mut writer = client.new_multi_writer();
-                writer.add_check_version(&path, op::ANY_VERSION)?;
-                match writer.commit().await {
-                    // A check that fails has passed the quorum, too.
-                    Ok(_) | Err(MultiWriteError::OperationFailed { .. }) => Ok(()),
-                    Err(MultiWriteError::RequestFailed { source }) => Err(source),
-                }
-            }
-        })
-        .await
+        self.call(Operation::GetData, |wire| async move { catch_up(&*wire, &path).await }).await
     }
 
     /// The configuration of the ensemble, as the servers store it.
     pub(crate) async fn ensemble(&self) -> Result<String, RequestError> {
-        self.call(Operation::GetData, zookeeper_client::Client::get_config)
-            .await
-            .map(|(config, _)| String::from_utf8_lossy(&config).into_owned())
+        let config = self.call(Operation::GetData, |wire| wire.get_config()).await?;
+        Ok(String::from_utf8_lossy(&config).into_owned())
     }
 
     /// This session's ephemeral nodes below `path`.
     pub(crate) async fn ephemerals(&self, path: &str) -> Result<Vec<String>, RequestError> {
-        let path = path.to_owned();
-        self.call(Operation::GetChildren, |client| {
-            let client = client.clone();
-            async move { client.list_ephemerals(&path).await }
-        })
-        .await
+        self.call(Operation::GetChildren, |wire| wire.list_ephemerals(path)).await
     }
 
     /// Reads the nodes of a key in one round trip. `None` if the record changed in between.
@@ -196,13 +154,11 @@ impl Client {
     ) -> Result<Option<Snapshot>, RequestError> {
         let permits = self.permits(3).await?;
         let started = Instant::now();
-        let (first, children, second) = {
-            let client = self.library.lock();
-            let client = client.as_ref().ok_or(RequestError::NotSent(CLOSED))?;
-            (client.get_data(record), client.get_children(node), client.get_data(record))
+        let send = |wire: Arc<dyn Wire>| {
+            let sent = (wire.get_data(record), wire.get_children(node), wire.get_data(record));
+            async { tokio::join!(sent.0, sent.1, sent.2) }
         };
-        let replies = async { tokio::join!(first, children, second) };
-        let (first, children, second) = self.finish(replies, permits).await?;
+        let (first, children, second) = self.exchange(send, permits).await?;
         self.metrics.answered(Operation::GetData, started.elapsed());
         let first = if_exists(first.map_err(RequestError::from))?;
         let children = if_exists(children.map_err(RequestError::from))?;
@@ -210,7 +166,6 @@ impl Client {
         if first.map(|(_, stat)| stat.mzxid) != record.as_ref().map(|(_, stat)| stat.mzxid) {
             return Ok(None);
         }
-        let children = children.map(|(children, _)| children);
         let record = record.map(|(data, stat)| Node { data, stat });
         Ok(Some(Snapshot { children, record }))
     }
@@ -222,20 +177,7 @@ impl Client {
         data: &[u8],
         mode: CreateMode,
     ) -> Result<(String, Stat), RequestError> {
-        let (path, data, acls) = (path.to_owned(), data.to_vec(), Arc::clone(&self.acls));
-        self.call(Operation::Create, |client| {
-            let client = client.clone();
-            async move {
-                let options = mode.with_acls(Acls::new(&acls));
-                let (stat, sequence) = client.create(&path, &data, &options).await?;
-                let is_sequential = matches!(
-                    mode,
-                    CreateMode::EphemeralSequential | CreateMode::PersistentSequential
-                );
-                Ok((if is_sequential { format!("{path}{sequence}") } else { path }, stat))
-            }
-        })
-        .await
+        self.call(Operation::Create, |wire| wire.create(path, data, mode, &self.acls)).await
     }
 
     /// Replaces the data of a node if it has this version.
@@ -245,13 +187,12 @@ impl Client {
         data: &[u8],
         version: i32,
     ) -> Result<(), RequestError> {
-        let replaced =
-            self.call(Operation::Create, |client| client.set_data(path, data, Some(version)));
+        let replaced = self.call(Operation::Create, |wire| wire.set_data(path, data, version));
         replaced.await.map(drop)
     }
 
     pub(crate) async fn delete(&self, path: &str) -> Result<(), RequestError> {
-        self.call(Operation::Delete, |client| client.delete(path, None)).await
+        self.call(Operation::Delete, |wire| wire.delete(path)).await
     }
 
     /// Sends a heartbeat: a write to the quorum that does not count as one in flight. Waits for its
@@ -294,30 +235,35 @@ impl Client {
 
     /// Applies all of `ops` or none, without a fence. For a move, which has no witness.
     pub(crate) async fn apply(&self, ops: &[Op]) -> Result<(), RequestError> {
-        let library = self.library.lock().clone().ok_or(RequestError::NotSent(CLOSED))?;
-        let mut writer = library.new_multi_writer();
-        for op in ops {
-            op.add_to(&mut writer, Acls::new(&self.acls))?;
-        }
-        let reply = timeout(MOVE_TIMEOUT, writer.commit()).await;
+        self.ensure_open()?;
+        let reply = timeout(MOVE_TIMEOUT, async {
+            let wire = self.link.wire().await.ok_or(Error::ConnectionLoss)?;
+            let reply = wire.multi(&mut ops.iter(), &self.acls);
+            reply.await
+        });
+        let reply = reply.await;
         reply.map_err(|_elapsed| RequestError::InDoubt(Arc::new(Overdue)))??;
         Ok(())
     }
 
     fn servers(&self, fence: &Arc<Fence>) -> Result<Servers, RequestError> {
+        self.ensure_open()?;
         Ok(Servers {
-            library: self.library.lock().clone().ok_or(RequestError::NotSent(CLOSED))?,
+            link: self.link.clone(),
             acls: Arc::clone(&self.acls),
-            closed: self.closed.clone(),
             fence: Arc::clone(fence),
             order: Arc::clone(&self.order),
         })
     }
 
+    fn ensure_open(&self) -> Result<(), RequestError> {
+        if self.link.closed.is_cancelled() { Err(RequestError::NotSent(CLOSED)) } else { Ok(()) }
+    }
+
     async fn call<T, F>(
         &self,
         operation: Operation,
-        request: impl FnOnce(&zookeeper_client::Client) -> F,
+        request: impl FnOnce(Arc<dyn Wire>) -> F,
     ) -> Result<T, RequestError>
     where
         F: Future<Output = Result<T, Error>> + Send + 'static,
@@ -325,11 +271,7 @@ impl Client {
     {
         let permit = self.permits(1).await?;
         let started = Instant::now();
-        let reply = {
-            let client = self.library.lock();
-            request(client.as_ref().ok_or(RequestError::NotSent(CLOSED))?)
-        };
-        let reply = self.finish(reply, permit).await?;
+        let reply = self.exchange(request, permit).await?;
         self.metrics.answered(operation, started.elapsed());
         Ok(reply?)
     }
@@ -338,21 +280,27 @@ impl Client {
         let permits = Arc::clone(&self.permits).acquire_many_owned(number);
         tokio::select! {
             permits = permits => permits.map_err(|_closed| RequestError::NotSent(CLOSED)),
-            () = self.closed.cancelled() => Err(RequestError::NotSent(CLOSED)),
+            () = self.link.closed.cancelled() => Err(RequestError::NotSent(CLOSED)),
             () = sleep(REQUEST_TIMEOUT) => {
                 Err(RequestError::NotSent("too many requests of the session are in flight"))
             }
         }
     }
 
-    /// Waits for a reply until the timeout or the end of the session. Keeps `permit` until the
-    /// outcome is known.
-    async fn finish<T: Send + 'static>(
+    /// Waits for a connection and then for the reply, until the timeout or the end of the session.
+    /// Keeps `permit` until the outcome is known.
+    async fn exchange<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
         &self,
-        reply: impl Future<Output = T> + Send + 'static,
+        send: impl FnOnce(Arc<dyn Wire>) -> F,
         permit: impl Send + 'static,
     ) -> Result<T, RequestError> {
-        let closed = self.closed.clone();
+        self.ensure_open()?;
+        let until = Instant::now() + REQUEST_TIMEOUT;
+        // Callers try again after a doubt, but give up after a request that was not sent.
+        let wire = timeout_at(until, self.link.wire()).await;
+        let wire = wire.map_err(|_elapsed| RequestError::InDoubt(Arc::new(Overdue)))?;
+        let reply = send(wire.ok_or_else(|| RequestError::InDoubt(Arc::new(Closed)))?);
+        let closed = self.link.closed.clone();
         let mut reply = Box::pin(async move {
             let reply = tokio::select! {
                 biased;
@@ -362,7 +310,7 @@ impl Client {
             drop(permit);
             reply
         });
-        match timeout(REQUEST_TIMEOUT, &mut reply).await {
+        match timeout_at(until, &mut reply).await {
             Ok(reply) => reply,
             Err(_elapsed) => {
                 tokio::spawn(reply);

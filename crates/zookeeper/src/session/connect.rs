@@ -1,37 +1,34 @@
 //! Opens a session, or finds out why the servers give none.
 
-use std::{slice, sync::Arc};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-use oncegate_core::{domain::Secret, telemetry::ensemble::OperationMetrics};
+use oncegate_core::{
+    domain::{Secret, jitter},
+    telemetry::ensemble::OperationMetrics,
+};
 use oncegate_ledger::{Attempts, Server};
-use zookeeper_client::{self as library, Acl, Error};
+use zookeeper_client::{Acl, Error};
 
 use super::{
     ask,
     client::Client,
     error::OpenError,
-    id, kerberos,
+    id,
     lease::Terms,
-    login::{self, LoginError},
+    link::{self, Link, wire::DialError},
+    login,
 };
-use crate::{
-    paths::Layout,
-    settings::{Auth, Settings},
-    tls::Tls,
-};
+use crate::{paths::Layout, settings::Settings, tls::Tls};
 
 /// A session that has logged in.
 pub(crate) struct Connected {
-    pub(crate) library: library::Client,
+    pub(crate) link: Link,
     pub(crate) terms: Terms,
     /// The access list of the nodes that it creates.
     pub(crate) acls: Arc<[Acl]>,
-    /// The credentials of `sasl`. The library presents the same ones at each reconnection.
+    /// The credentials of `sasl`. The session presents the same ones at each reconnection.
     pub(crate) password: Option<Secret>,
 }
-
-/// If only one server accepts a login, this many tries for each server miss it once in 3,000 times.
-const TRIES_PER_SERVER: usize = 8;
 
 /// Opens a session with one of `addresses`, and checks that it is long enough for a lease.
 pub(crate) async fn connect(
@@ -49,71 +46,50 @@ pub(crate) async fn connect(
     }
 }
 
-/// Finds a server that accepts the login. The library picks one at random, and stops at a refusal.
+/// Tries each server once, in a random order, which the session keeps for its reconnections.
 async fn log_in(
     settings: &Settings,
     addresses: &[String],
     tls: Option<&Tls>,
     password: Option<&Secret>,
 ) -> Result<Connected, OpenError> {
-    let refusal = match once(settings, addresses, tls, password).await {
-        Err(error) if error.is_refusal() && addresses.len() > 1 => error,
-        connected => return connected,
-    };
-    for address in addresses {
-        if once(settings, slice::from_ref(address), tls, password).await.is_err() {
-            continue;
-        }
-        // A session must know all servers, so that it can move to another one.
-        for _ in 0..TRIES_PER_SERVER * addresses.len() {
-            match once(settings, addresses, tls, password).await {
-                Err(error) if error.is_refusal() => {}
-                connected => return connected,
-            }
-        }
-        return Err(LoginError::Uneven { accepting: address.clone() }.into());
-    }
-    Err(refusal)
-}
-
-async fn once(
-    settings: &Settings,
-    addresses: &[String],
-    tls: Option<&Tls>,
-    password: Option<&Secret>,
-) -> Result<Connected, OpenError> {
     let ensemble = &settings.ensemble;
-    let connector = login::connector(ensemble, password)
-        .with_session_timeout(ensemble.session_timeout)
-        .with_fail_eagerly();
-    let (cluster, options) = (addresses.join(","), tls.map(Tls::options));
-    let open = move |connector: library::Connector| async move {
-        match options {
-            Some(options) => connector.with_tls(options).secure_connect(&cluster).await,
-            None => connector.connect(&cluster).await,
-        }
-    };
-    let connected = if ensemble.has(Auth::KERBEROS) {
-        let addresses = addresses.to_vec();
-        let connecting = async move {
-            let connector = kerberos::connector(connector, &addresses)?;
-            Ok::<_, LoginError>(open(connector).await)
+    let dialer = link::dialer(ensemble, password, tls);
+    let mut servers = addresses.to_vec();
+    servers.sort_by_cached_key(|_| jitter(Duration::from_secs(1)));
+    let mut servers = VecDeque::from(servers);
+    let (mut refusal, mut local, mut source) = (None, None, Error::NoHosts);
+    for _ in 0..servers.len() {
+        servers.rotate_left(1);
+        let wire = match dialer.dial(&servers[0], link::silence(ensemble.session_timeout)).await {
+            Ok(wire) => wire,
+            Err(error) => {
+                match error {
+                    DialError::Server(Error::AuthFailed) => {
+                        refusal =
+                            Some(login::refusal(ensemble).map_or(OpenError::Auth, Into::into));
+                    }
+                    DialError::Server(error) => source = error,
+                    DialError::Local(error) => local = Some(error),
+                }
+                continue;
+            }
         };
-        kerberos::on_own_thread(connecting).await.map_err(OpenError::Threads)??
-    } else {
-        open(connector).await
-    };
-    let library = match connected {
-        Ok(library) => library,
-        Err(Error::AuthFailed) => {
-            return Err(login::refusal(ensemble).map_or(OpenError::Auth, OpenError::from));
+        let terms = Terms { timeout: wire.session_timeout(), tick: ensemble.tick_time };
+        ensure_lease(terms)?;
+        match login::acls(&*wire, ensemble).await.map_err(OpenError::from) {
+            Ok(acls) => {
+                let link = Link::new(wire, servers);
+                return Ok(Connected { link, terms, acls, password: password.cloned() });
+            }
+            Err(error) if error.is_refusal() => refusal = Some(error),
+            Err(error) => local = Some(error),
         }
-        Err(source) => return Err(diagnose(addresses, tls, source).await),
-    };
-    let terms = Terms { timeout: library.session_timeout(), tick: ensemble.tick_time };
-    ensure_lease(terms)?;
-    let acls = login::acls(&library, ensemble).await?;
-    Ok(Connected { library, terms, acls, password: password.cloned() })
+    }
+    match refusal.or(local) {
+        Some(error) => Err(error),
+        None => Err(diagnose(addresses, tls, source).await),
+    }
 }
 
 /// The library does not say which server failed, or why.
@@ -131,9 +107,9 @@ async fn diagnose(addresses: &[String], tls: Option<&Tls>, source: Error) -> Ope
 /// Opens a session for a few requests, apart from those of a running gateway.
 pub(crate) async fn visit(settings: &Settings) -> Result<(Client, Layout), OpenError> {
     let tls = settings.ensemble.tls.as_ref().map(Tls::load).transpose()?;
-    let Connected { library, acls, .. } =
+    let Connected { link, acls, .. } =
         connect(settings, &settings.ensemble.servers, tls.as_ref()).await?;
-    let client = Client::new(library, acls, OperationMetrics::new());
+    let client = Client::new(link, acls, OperationMetrics::new());
     let layout = Layout::new(&settings.ensemble.root);
     id::check(&client, &layout, &settings.key_rules.id).await?;
     Ok((client, layout))

@@ -38,37 +38,30 @@ pub(super) async fn on_own_thread<T: Send + 'static>(
     receiver.await.map_err(io::Error::other)?
 }
 
-/// Adds the login to `connector`. Blocks until it has a ticket for one of `addresses`, because the
+/// Adds the login to `connector`. Blocks until it has a ticket for `address`, because the
 /// library would not report why it has none.
 #[cfg(feature = "kerberos")]
-pub(super) fn connector(
-    connector: Connector,
-    addresses: &[String],
-) -> Result<Connector, LoginError> {
+pub(super) fn connector(connector: Connector, address: &str) -> Result<Connector, LoginError> {
     use libgssapi::{
         context::{ClientCtx, CtxFlags},
         name::Name,
         oid::{GSS_MECH_KRB5, GSS_NT_HOSTBASED_SERVICE},
     };
 
-    let mut failure = None;
-    for (host, _port) in addresses.iter().filter_map(|address| address.rsplit_once(':')) {
-        let service = format!("zookeeper@{host}");
-        let name = Name::new(service.as_bytes(), Some(&GSS_NT_HOSTBASED_SERVICE));
-        let ticket = name.and_then(|name| {
+    let host = address.rsplit_once(':').map_or(address, |(host, _port)| host);
+    let service = format!("zookeeper@{host}");
+    Name::new(service.as_bytes(), Some(&GSS_NT_HOSTBASED_SERVICE))
+        .and_then(|name| {
             ClientCtx::new(None, name, CtxFlags::empty(), Some(&GSS_MECH_KRB5)).step(None, None)
-        });
-        failure = ticket
-            .err()
-            .map(|error| LoginError::NoTicket { host: host.to_owned(), reason: error.to_string() });
-        if failure.is_none() {
-            break;
-        }
-    }
-    failure.map_or_else(|| Ok(connector.with_sasl(zookeeper_client::SaslOptions::gssapi())), Err)
+        })
+        .map_err(|error| LoginError::NoTicket {
+            host: host.to_owned(),
+            reason: error.to_string(),
+        })?;
+    Ok(connector.with_sasl(zookeeper_client::SaslOptions::gssapi()))
 }
 
 #[cfg(not(feature = "kerberos"))]
-pub(super) fn connector(_: Connector, _: &[String]) -> Result<Connector, LoginError> {
+pub(super) fn connector(_: Connector, _: &str) -> Result<Connector, LoginError> {
     Err(LoginError::NoKerberos)
 }

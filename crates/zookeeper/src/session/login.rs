@@ -7,6 +7,7 @@ use zookeeper_client::{
     Acl, Acls, AuthId, AuthUser, Client, Connector, Error, Permission, SaslOptions,
 };
 
+use super::link::wire::Wire;
 use crate::settings::{Auth, Ensemble};
 
 /// Why a login with `sasl`, `kerberos` or `x509` failed.
@@ -37,8 +38,6 @@ pub(super) enum LoginError {
     #[cfg_attr(feature = "kerberos", expect(dead_code, reason = "this build has Kerberos"))]
     #[error("this program was built without Kerberos; build it with `--features kerberos`")]
     NoKerberos,
-    #[error("{accepting} accepts the login, but others refuse it; give all servers the same users")]
-    Uneven { accepting: String },
     #[error(
         "the server did not name the identity of the session ({0}); the schemes sasl, kerberos and \
          x509 need ZooKeeper 3.7 or later"
@@ -67,12 +66,12 @@ pub(super) fn refusal(ensemble: &Ensemble) -> Option<LoginError> {
 /// The access list for the nodes of a new session.
 ///
 /// Fails if the session lacks an identity. A server without SASL reports success to every login.
-pub(super) async fn acls(library: &Client, ensemble: &Ensemble) -> Result<Arc<[Acl]>, LoginError> {
+pub(super) async fn acls(wire: &dyn Wire, ensemble: &Ensemble) -> Result<Arc<[Acl]>, LoginError> {
     if ensemble.auth.is_empty() {
         return Ok(Arc::from(&*Acls::anyone_all()));
     }
     let users = if ensemble.auth.iter().any(|auth| identity_of(auth).is_some()) {
-        library.list_auth_users().await.map_err(LoginError::NoAnswer)?
+        wire.list_auth_users().await.map_err(LoginError::NoAnswer)?
     } else {
         Vec::new()
     };
@@ -107,6 +106,6 @@ fn identity_of(auth: &Auth) -> Option<(&'static str, LoginError)> {
 impl LoginError {
     /// Whether no retry can help until somebody changes the configuration.
     pub(super) fn is_final(&self) -> bool {
-        !matches!(self, Self::NoTicket { .. } | Self::Uneven { .. } | Self::NoAnswer(_))
+        !matches!(self, Self::NoTicket { .. } | Self::NoAnswer(_))
     }
 }

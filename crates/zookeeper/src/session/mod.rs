@@ -13,6 +13,7 @@ pub(super) mod join;
 mod kerberos;
 pub(super) mod lease;
 pub(super) mod limits;
+pub(super) mod link;
 mod login;
 pub(super) mod op;
 pub(super) mod packets;
@@ -132,8 +133,7 @@ pub(super) struct WatchGuard {
 /// When a session ends, the servers list all of its nodes in one packet.
 const MAX_LOCKS: usize = 8_000;
 
-/// The library sends all watched paths again after a reconnection. Over 128 KiB of them would end
-/// the session.
+/// Limits the waiters of a session, which all read their keys again after a reconnection.
 const MAX_WATCHED_BYTES: usize = 100 * 1024;
 
 // === impl Session ===

@@ -108,7 +108,7 @@ impl PacketLimit {
     async fn accepts_at(&self, server: &String, bytes: usize) -> bool {
         let connecting = connect(&self.settings, slice::from_ref(server), self.tls.as_deref());
         let Ok(Ok(connected)) = timeout(PATIENCE, connecting).await else { return true };
-        let client = Client::new(connected.library, connected.acls, self.metrics.clone());
+        let client = Client::new(connected.link, connected.acls, self.metrics.clone());
         let accepts = accepts(&client, bytes).await;
         client.close();
         accepts

@@ -252,12 +252,12 @@ impl SessionPool {
     async fn open(&self, slot: usize) -> Result<(Arc<Session>, Option<Secret>), OpenError> {
         let settings = &self.settings;
         let requested_at = settings.clock.boot();
-        let Connected { library, terms, acls, password } =
+        let Connected { link, terms, acls, password } =
             connect(settings, &settings.ensemble.servers, self.tls.as_deref()).await?;
         // The session may move to the server that gives the shortest timeout.
         let shortest = self.shortest_timeout.get().unwrap_or(terms.timeout);
         ensure_lease(Terms { timeout: shortest.min(terms.timeout), ..terms })?;
-        let id = library.session_id().0;
+        let id = link.session_id;
         if terms.timeout != settings.ensemble.session_timeout {
             tracing::warn!(
                 target: TARGET,
@@ -266,7 +266,7 @@ impl SessionPool {
                 "the servers gave another session timeout than ledger.zookeeper.session_timeout"
             );
         }
-        let client = Client::new(library, acls, self.metrics.clone());
+        let client = Client::new(link, acls, self.metrics.clone());
         prepare_guarded(&client, &self.layout, &settings.key_rules.id).await?;
         let fence = self.history.admit(&client, settings).await?;
         let rules = settings.key_rules.get();

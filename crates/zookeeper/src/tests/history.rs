@@ -3,18 +3,18 @@
 use std::time::Duration;
 
 use oncegate_ledger::Ledger;
-use zookeeper_client::{Acl, AuthId, Permission};
+use zookeeper_client::{Acl, AuthId, Client, Permission};
 
 use super::harness::{new_root, open};
-use crate::session::{connect::connect, join::join_all, prepare::create};
+use crate::session::{join::join_all, prepare::create};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_nested_root_needs_rights_on_its_nearest_parent_only() {
     let top = new_root();
     let neighbour = open(&format!("{top}/apps/neighbour")).await;
-    let settings = &neighbour.core.settings;
-    let library = connect(settings, &settings.ensemble.servers, None).await.unwrap().library;
+    let servers = neighbour.core.settings.ensemble.servers.join(",");
+    let library = Client::connect(&servers).await.unwrap();
     library.set_acl(&top, &[Acl::new(Permission::READ, AuthId::anyone())], None).await.unwrap();
 
     open(&format!("{top}/apps/payments/ledger")).await.health().unwrap();

@@ -1,0 +1,220 @@
+//! Keeps one session connected: when its wire ends, it moves the session to another server.
+
+mod resume;
+mod socket;
+pub(crate) mod wire;
+
+use std::{collections::VecDeque, future::pending, sync::Arc, time::Duration};
+
+use oncegate_core::domain::Secret;
+use tokio::{sync::watch, time::sleep};
+use tokio_util::sync::{CancellationToken, DropGuard};
+use zookeeper_client::{Error, MultiWriteError, SessionState};
+
+pub(crate) use self::resume::silence;
+use self::{
+    resume::resume,
+    socket::Sockets,
+    wire::{Dialer, Watch, Wire},
+};
+use super::op::Op;
+use crate::{settings::Ensemble, tls::Tls};
+
+/// The way to one session. Dropping the last clone closes the session.
+///
+/// It tries to resume the session until it is closed, or a server says that the session is over.
+#[derive(Clone, Debug)]
+pub(crate) struct Link {
+    pub(crate) session_id: i64,
+    status: watch::Receiver<Status>,
+    /// Cancelled once the session is to be closed.
+    pub(super) closed: CancellationToken,
+    _last_clone: Arc<DropGuard>,
+}
+
+#[derive(Debug)]
+struct Status {
+    state: SessionState,
+    wire: Option<Arc<dyn Wire>>,
+}
+
+/// Follows the state of a session, without keeping it open. It can miss states that pass quickly.
+#[derive(Debug)]
+pub(crate) struct StateWatcher(watch::Receiver<Status>);
+
+/// Waits for a change of a node.
+pub(crate) struct Watcher {
+    watch: Watch,
+    status: watch::Receiver<Status>,
+}
+
+/// Opens new sessions. `password` is `user:password` for `sasl`.
+pub(super) fn dialer(
+    ensemble: &Ensemble,
+    password: Option<&Secret>,
+    tls: Option<&Tls>,
+) -> Box<dyn Dialer> {
+    Box::new(Sockets::new(ensemble, password, tls))
+}
+
+/// Lets later reads show everything that was written before this call, through any server.
+///
+/// It is a transaction that changes nothing, because the leader answers ZooKeeper's own `sync`
+/// before it has applied a commit that a follower has already acknowledged.
+pub(super) async fn catch_up(wire: &dyn Wire, path: &str) -> Result<(), Error> {
+    let check = Op::Check { path: path.to_owned() };
+    let reply = wire.multi(&mut std::iter::once(&check), &[]);
+    match reply.await {
+        // These failures of the check have passed the quorum, too.
+        Ok(_)
+        | Err(MultiWriteError::OperationFailed { source: Error::NoNode | Error::NoAuth, .. }) => {
+            Ok(())
+        }
+        Err(
+            MultiWriteError::OperationFailed { source, .. }
+            | MultiWriteError::RequestFailed { source },
+        ) => Err(source),
+    }
+}
+
+// === impl Link ===
+
+impl Link {
+    /// `wire` leads to the first of `servers`.
+    pub(super) fn new(wire: Arc<dyn Wire>, servers: VecDeque<String>) -> Self {
+        let (session_id, closed) = (wire.session_id(), CancellationToken::new());
+        let (sender, status) = watch::channel(Status::connected(&wire));
+        tokio::spawn(keep(wire, servers, sender, closed.clone()));
+        Self { session_id, status, _last_clone: Arc::new(closed.clone().drop_guard()), closed }
+    }
+
+    /// Waits while the session has no connection. `None` if it will never have one again.
+    pub(super) async fn wire(&self) -> Option<Arc<dyn Wire>> {
+        if let Some(wire) = self.status.borrow().open_wire() {
+            return (!self.closed.is_cancelled()).then(|| Arc::clone(wire));
+        }
+        let mut status = self.status.clone();
+        let settled = async { status.wait_for(Status::is_settled).await.ok()?.wire.clone() };
+        self.closed.run_until_cancelled(settled).await?
+    }
+
+    pub(super) fn state(&self) -> SessionState {
+        if self.closed.is_cancelled() {
+            return SessionState::Closed;
+        }
+        let status = self.status.borrow();
+        if status.is_settled() { status.state } else { SessionState::Disconnected }
+    }
+
+    pub(super) fn state_watcher(&self) -> StateWatcher {
+        let mut status = self.status.clone();
+        // A session that has ended already must still be reported.
+        if status.borrow_and_update().state.is_terminated() {
+            status.mark_changed();
+        }
+        StateWatcher(status)
+    }
+
+    pub(super) fn watcher(&self, watch: Watch) -> Watcher {
+        Watcher { watch, status: self.status.clone() }
+    }
+}
+
+/// Gives the session one wire after another, and closes it in the end.
+async fn keep(
+    mut wire: Arc<dyn Wire>,
+    mut servers: VecDeque<String>,
+    status: watch::Sender<Status>,
+    closed: CancellationToken,
+) {
+    let (dialer, session_timeout) = (wire.dialer(), wire.session_timeout());
+    let last = loop {
+        let state = serve(wire, &status, &closed).await;
+        if state != SessionState::Disconnected {
+            break state;
+        }
+        status.send_replace(Status { state, wire: None });
+        // A closed session is resumed, too, and closed again. Otherwise its locks would stay.
+        tokio::select! {
+            resumed = resume(&*dialer, &mut servers, session_timeout) => match resumed {
+                Ok(resumed) => wire = resumed,
+                Err(state) => break state,
+            },
+            () = after(&closed, session_timeout) => break SessionState::Closed,
+        }
+        if !closed.is_cancelled() {
+            status.send_replace(Status::connected(&wire));
+        }
+    };
+    status.send_replace(Status { state: last, wire: None });
+}
+
+/// Resolves when `wire` has ended. Drops it if the session is to be closed.
+async fn serve(
+    wire: Arc<dyn Wire>,
+    status: &watch::Sender<Status>,
+    closed: &CancellationToken,
+) -> SessionState {
+    let mut ended = wire.ended();
+    if let Some(state) = closed.run_until_cancelled(&mut ended).await {
+        return state;
+    }
+    // Watchers learn of the end only when the server has confirmed it.
+    status.send_if_modified(|status| {
+        status.wire = None;
+        false
+    });
+    drop(wire);
+    ended.await
+}
+
+async fn after(closed: &CancellationToken, time: Duration) {
+    closed.cancelled().await;
+    sleep(time).await;
+}
+
+// === impl Status ===
+
+impl Status {
+    fn connected(wire: &Arc<dyn Wire>) -> Self {
+        Self { state: SessionState::SyncConnected, wire: Some(Arc::clone(wire)) }
+    }
+
+    /// A wire ends a moment before the status shows it.
+    fn open_wire(&self) -> Option<&Arc<dyn Wire>> {
+        self.wire.as_ref().filter(|wire| wire.is_open())
+    }
+
+    /// Whether the session is connected or over.
+    fn is_settled(&self) -> bool {
+        self.state.is_terminated() || self.open_wire().is_some()
+    }
+}
+
+// === impl StateWatcher ===
+
+impl StateWatcher {
+    /// Returns the state, and takes it as seen.
+    pub(crate) fn state(&mut self) -> SessionState {
+        self.0.borrow_and_update().state
+    }
+
+    /// Waits for a state that it has not seen. After the last one, it never resolves.
+    pub(crate) async fn changed(&mut self) -> SessionState {
+        if self.0.changed().await.is_err() {
+            return pending().await;
+        }
+        self.state()
+    }
+}
+
+// === impl Watcher ===
+
+impl Watcher {
+    /// Resolves when the node changes or is deleted, or the session ends. A watch ends with its
+    /// wire, so it also resolves once the session has moved to another server.
+    pub(crate) async fn changed(mut self) {
+        self.watch.await;
+        drop(self.status.wait_for(Status::is_settled).await);
+    }
+}

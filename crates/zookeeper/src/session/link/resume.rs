@@ -1,0 +1,74 @@
+//! Finds another server for a session, as the Java client does: the failed server last, and with
+//! short pauses.
+
+use std::{collections::VecDeque, sync::Arc, time::Duration};
+
+use oncegate_core::domain::jitter;
+use tokio::time::{sleep, timeout};
+use zookeeper_client::{Error, SessionState};
+
+use super::{
+    catch_up,
+    wire::{DialError, Dialer, Wire},
+};
+
+const TARGET: &str = "oncegate::ledger::zookeeper::session::link";
+
+/// The shortest pause after all servers have failed. The longest is twice that.
+const PAUSE: Duration = Duration::from_millis(150);
+
+/// How long a server may be silent before a session leaves it. A slow disk also makes it silent,
+/// because pings wait behind writes.
+pub(crate) fn silence(session_timeout: Duration) -> Duration {
+    (session_timeout / 4).max(Duration::from_secs(3)).min(session_timeout * 2 / 5)
+}
+
+/// How long a server has to take a session over. While a leader hangs, all servers are silent, and
+/// this much is lost if the leader is tried just before the others have replaced it.
+fn patience(session_timeout: Duration) -> Duration {
+    (session_timeout / 6).max(Duration::from_secs(2))
+}
+
+/// Tries the servers in turn, until one takes the session or says that it is over. The first of
+/// `servers` has failed, and afterwards the first is the one in use.
+pub(super) async fn resume(
+    dialer: &dyn Dialer,
+    servers: &mut VecDeque<String>,
+    session_timeout: Duration,
+) -> Result<Arc<dyn Wire>, SessionState> {
+    loop {
+        let mut is_refused = false;
+        for _ in 0..servers.len() {
+            servers.rotate_left(1);
+            let server = &servers[0];
+            match take_over(dialer, server, session_timeout).await {
+                Ok(wire) => return Ok(wire),
+                Err(DialError::Server(Error::SessionExpired)) => return Err(SessionState::Expired),
+                Err(DialError::Server(Error::AuthFailed)) => is_refused = true,
+                Err(error) => tracing::debug!(target: TARGET, server, ?error, "not resumed"),
+            }
+        }
+        if is_refused {
+            return Err(SessionState::AuthFailed);
+        }
+        sleep(PAUSE + jitter(PAUSE)).await;
+    }
+}
+
+async fn take_over(
+    dialer: &dyn Dialer,
+    server: &str,
+    session_timeout: Duration,
+) -> Result<Arc<dyn Wire>, DialError> {
+    let dialing = timeout(patience(session_timeout), dialer.dial(server, silence(session_timeout)));
+    let wire = dialing.await.map_err(|_elapsed| DialError::Server(Error::Timeout))??;
+    // The library doesn't tell the new server what the session has seen, so it may lag behind that.
+    // An open wire must not be dropped, because that closes the session. It ends if it stays silent.
+    while let Err(error) = catch_up(&*wire, "/").await {
+        if !wire.is_open() {
+            return Err(DialError::Server(error));
+        }
+        sleep(PAUSE).await;
+    }
+    Ok(wire)
+}

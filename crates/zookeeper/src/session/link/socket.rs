@@ -1,0 +1,284 @@
+//! A wire over TCP, made from the client library.
+//!
+//! The library would reconnect by itself, slowly, and has no option against that. Dropping its
+//! client doesn't stop it either, and it would take the session back from the next wire. So this
+//! file runs the library's task, and stops it when the first connection has ended.
+
+use std::{
+    future::{poll_fn, ready},
+    pin::pin,
+    sync::Arc,
+    task::Poll,
+    time::Duration,
+};
+
+use oncegate_core::domain::Secret;
+use oncegate_ledger::BoxFuture;
+use parking_lot::Mutex;
+use spawns_core::{Spawn, Task};
+use tokio_util::sync::{CancellationToken, DropGuard};
+use zookeeper_client::{
+    Acl, Acls, AuthUser, Client, Connector, CreateMode, Error, MultiWriteError, MultiWriteResult,
+    SessionInfo, SessionState, Stat, StateWatcher, TlsOptions,
+};
+
+use super::wire::{DialError, Dialer, Reply, Watch, Wire};
+use crate::{
+    session::{error::OpenError, kerberos, login, op::Op},
+    settings::{Auth, Ensemble},
+    tls::Tls,
+};
+
+/// Connects to real servers.
+#[derive(Clone)]
+pub(crate) struct Sockets {
+    ensemble: Arc<Ensemble>,
+    password: Option<Secret>,
+    tls: Option<TlsOptions>,
+    session_timeout: Duration,
+    session: Option<SessionInfo>,
+}
+
+struct Socket {
+    client: Client,
+    life: Arc<Life>,
+    dialer: Sockets,
+}
+
+/// Whoever waits for the library's task holds this. The library panics if its task is dropped first.
+#[derive(Debug)]
+struct Life {
+    ended: CancellationToken,
+    _waiters: DropGuard,
+}
+
+/// Takes the task that the library spawns.
+#[derive(Default)]
+struct Catcher(Mutex<Option<Task>>);
+
+// === impl Sockets ===
+
+impl Sockets {
+    pub(crate) fn new(ensemble: &Ensemble, password: Option<&Secret>, tls: Option<&Tls>) -> Self {
+        Self {
+            ensemble: Arc::new(ensemble.clone()),
+            password: password.cloned(),
+            tls: tls.map(Tls::options),
+            session_timeout: ensemble.session_timeout,
+            session: None,
+        }
+    }
+
+    async fn open(self, connector: Connector, address: &str) -> Result<Arc<dyn Wire>, DialError> {
+        let mut connecting = pin!(async {
+            match self.tls.clone() {
+                Some(options) => connector.with_tls(options).secure_connect(address).await,
+                None => connector.connect(address).await,
+            }
+        });
+        let catcher = Catcher::default();
+        let connected = poll_fn(|cx| {
+            let _scope = spawns_core::enter(&catcher);
+            connecting.as_mut().poll(cx)
+        });
+        let client = connected.await.map_err(DialError::Server)?;
+        let Some(task) = catcher.0.into_inner() else {
+            let reason = "this version of zookeeper-client is not supported; build with --locked";
+            return Err(DialError::Local(OpenError::Threads(std::io::Error::other(reason))));
+        };
+        let (ended, unused) = (CancellationToken::new(), CancellationToken::new());
+        tokio::spawn(run(task, client.state_watcher(), ended.clone(), unused.clone()));
+        let dialer = Self {
+            session_timeout: client.session_timeout(),
+            session: Some(client.session().clone()),
+            ..self.clone()
+        };
+        let life = Arc::new(Life { ended, _waiters: unused.drop_guard() });
+        Ok(Arc::new(Socket { client, life, dialer }))
+    }
+}
+
+impl Dialer for Sockets {
+    fn dial<'a>(
+        &'a self,
+        address: &'a str,
+        silence: Duration,
+    ) -> BoxFuture<'a, Result<Arc<dyn Wire>, DialError>> {
+        let mut connector = login::connector(&self.ensemble, self.password.as_ref())
+            .with_session_timeout(self.session_timeout)
+            .with_connection_timeout(silence)
+            .with_fail_eagerly();
+        if let Some(session) = &self.session {
+            connector = connector.with_session(session.clone());
+        }
+        if !self.ensemble.has(Auth::KERBEROS) {
+            return Box::pin(self.clone().open(connector, address));
+        }
+        let (sockets, address) = (self.clone(), address.to_owned());
+        let connecting = kerberos::on_own_thread(async move {
+            let connector = kerberos::connector(connector, &address);
+            sockets.open(connector.map_err(|it| DialError::Local(it.into()))?, &address).await
+        });
+        Box::pin(async { connecting.await.map_err(|it| DialError::Local(OpenError::Threads(it)))? })
+    }
+}
+
+impl Spawn for Catcher {
+    fn spawn(&self, task: Task) {
+        *self.0.lock() = Some(task);
+    }
+}
+
+/// Runs the library's task until its connection ends, and keeps it until nobody waits for it.
+async fn run(task: Task, state: StateWatcher, ended: CancellationToken, unused: CancellationToken) {
+    let mut task = Box::into_pin(task.future);
+    let ended = ended.drop_guard();
+    poll_fn(|cx| match task.as_mut().poll(cx) {
+        Poll::Pending if state.peek_state() != SessionState::Disconnected => Poll::Pending,
+        Poll::Pending | Poll::Ready(()) => Poll::Ready(()),
+    })
+    .await;
+    drop(ended);
+    unused.cancelled().await;
+}
+
+// === impl Socket ===
+
+impl Socket {
+    /// Fails `reply` when the connection ends. The stopped task would never do that.
+    fn until_ended<'a, T, E: From<Error>>(
+        &self,
+        reply: impl Future<Output = Result<T, E>> + Send + 'a,
+    ) -> BoxFuture<'a, Result<T, E>> {
+        let life = Arc::clone(&self.life);
+        Box::pin(async move {
+            tokio::select! {
+                biased;
+                reply = reply => reply,
+                () = life.ended.cancelled() => Err(Error::ConnectionLoss.into()),
+            }
+        })
+    }
+
+    /// For the requests whose replies borrow the client.
+    fn owned(&self, path: &str) -> (Client, String) {
+        (self.client.clone(), path.to_owned())
+    }
+}
+
+impl Wire for Socket {
+    fn session_id(&self) -> i64 {
+        self.client.session_id().0
+    }
+
+    fn session_timeout(&self) -> Duration {
+        self.client.session_timeout()
+    }
+
+    fn dialer(&self) -> Box<dyn Dialer> {
+        Box::new(self.dialer.clone())
+    }
+
+    fn is_open(&self) -> bool {
+        self.client.state() == SessionState::SyncConnected
+    }
+
+    fn ended(&self) -> BoxFuture<'static, SessionState> {
+        let (ended, state) = (self.life.ended.clone(), self.client.state_watcher());
+        Box::pin(async move {
+            ended.cancelled().await;
+            // The task is only dropped with a connection if its runtime stops.
+            let state = state.peek_state();
+            if state == SessionState::SyncConnected { SessionState::Closed } else { state }
+        })
+    }
+
+    fn get_data(&self, path: &str) -> Reply<(Vec<u8>, Stat)> {
+        self.until_ended(self.client.get_data(path))
+    }
+
+    fn get_and_watch_data(&self, path: &str) -> Reply<(Vec<u8>, Stat, Watch)> {
+        let ((client, path), life) = (self.owned(path), Arc::clone(&self.life));
+        self.until_ended(async move {
+            let (data, stat, watcher) = client.get_and_watch_data(&path).await?;
+            let watch: Watch = Box::pin(async move {
+                life.ended.run_until_cancelled(watcher.changed()).await;
+            });
+            Ok((data, stat, watch))
+        })
+    }
+
+    fn check_stat(&self, path: &str) -> Reply<Option<Stat>> {
+        self.until_ended(self.client.check_stat(path))
+    }
+
+    fn get_children(&self, path: &str) -> Reply<Vec<String>> {
+        let reply = self.client.get_children(path);
+        self.until_ended(async { Ok(reply.await?.0) })
+    }
+
+    fn get_acl(&self, path: &str) -> Reply<Vec<Acl>> {
+        let (client, path) = self.owned(path);
+        self.until_ended(async move { Ok(client.get_acl(&path).await?.0) })
+    }
+
+    fn list_auth_users(&self) -> Reply<Vec<AuthUser>> {
+        self.until_ended(self.client.list_auth_users())
+    }
+
+    fn get_config(&self) -> Reply<Vec<u8>> {
+        let reply = self.client.get_config();
+        self.until_ended(async { Ok(reply.await?.0) })
+    }
+
+    fn list_ephemerals(&self, path: &str) -> Reply<Vec<String>> {
+        let (client, path) = self.owned(path);
+        self.until_ended(async move { client.list_ephemerals(&path).await })
+    }
+
+    fn create(
+        &self,
+        path: &str,
+        data: &[u8],
+        mode: CreateMode,
+        acls: &Arc<[Acl]>,
+    ) -> Reply<(String, Stat)> {
+        let ((client, path), data, acls) = (self.owned(path), data.to_vec(), Arc::clone(acls));
+        self.until_ended(async move {
+            let options = mode.with_acls(Acls::new(&acls));
+            let (stat, sequence) = client.create(&path, &data, &options).await?;
+            let is_sequential =
+                matches!(mode, CreateMode::EphemeralSequential | CreateMode::PersistentSequential);
+            Ok((if is_sequential { format!("{path}{sequence}") } else { path }, stat))
+        })
+    }
+
+    fn set_data(&self, path: &str, data: &[u8], version: i32) -> Reply<Stat> {
+        self.until_ended(self.client.set_data(path, data, Some(version)))
+    }
+
+    fn delete(&self, path: &str) -> Reply<()> {
+        self.until_ended(self.client.delete(path, None))
+    }
+
+    fn multi<'a>(
+        &'a self,
+        ops: &mut dyn Iterator<Item = &Op>,
+        acls: &[Acl],
+    ) -> BoxFuture<'a, Result<Vec<MultiWriteResult>, MultiWriteError>> {
+        let mut writer = self.client.new_multi_writer();
+        for (index, op) in ops.enumerate() {
+            if let Err(source) = op.add_to(&mut writer, Acls::new(acls)) {
+                return Box::pin(ready(Err(MultiWriteError::OperationFailed { index, source })));
+            }
+        }
+        self.until_ended(writer.commit())
+    }
+}
+
+/// Leaves out the login.
+impl std::fmt::Debug for Socket {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Socket").field("state", &self.client.state()).finish_non_exhaustive()
+    }
+}
