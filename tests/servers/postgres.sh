@@ -6,6 +6,7 @@
 #   postgres.sh sql N SQL [NAME]   runs SQL at server N as its owner, in the database NAME
 #   postgres.sh replicated N       waits until server N has what the primary has now
 #   postgres.sh detach N           ends the replication to server N
+#   postgres.sh stall N            lets server N answer, but receive nothing until `resume N`
 #   postgres.sh follow N M         replaces server N with a new standby of server M
 #   postgres.sh fill NAME          lets no table of the database NAME grow over 1 MiB, for connections
 #                                  that are open; `free NAME` ends that
@@ -162,6 +163,7 @@ bin=$(programs)
 case ${1:-} in
 sql) sql "$2" "${4:-postgres}" <<<"$3" ;;
 detach) configure "$2" "primary_conninfo = ''" "SELECT count(*) = 0 FROM pg_stat_wal_receiver" ;;
+stall) kill -STOP "$(sql "$2" postgres <<<"SELECT pid FROM pg_stat_wal_receiver")" ;;
 replicated)
   end=$(sql "$(leader)" postgres <<<"SELECT pg_current_wal_flush_lsn()")
   until_true "the replication to server $2" answers_true "$2" "SELECT pg_last_wal_replay_lsn() >= '$end'"

@@ -1,6 +1,11 @@
 //! Chooses between servers that all take writes.
 
-use super::{connection::Contact, history::History, settings::Settings, store::Status};
+use super::{
+    connection::Contact,
+    history::History,
+    settings::Settings,
+    store::{Status, server_name},
+};
 
 /// A server that takes writes.
 #[derive(Clone, Debug)]
@@ -24,7 +29,7 @@ pub(super) struct Choice<'a> {
 impl Primary {
     pub(super) fn name(&self) -> String {
         let former = if self.is_listed { "" } else { "the former " };
-        format!("{former}{}", self.status.address)
+        format!("{former}{}", server_name(&self.status.address, self.status.shared_address))
     }
 
     /// Whether a failover has gone from `old` to this server.

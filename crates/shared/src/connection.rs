@@ -146,7 +146,9 @@ impl Connection {
     /// Fails unless reads come from `server`. Passes over other servers that take writes.
     pub(super) async fn ensure_at(&mut self, server: &str) -> Result<(), Trouble> {
         self.refresh().await?;
-        for _ in 0..self.hosts {
+        let mut tried = 0;
+        while tried < self.servers() {
+            tried += 1;
             if self.server.as_deref() == Some(server) {
                 return Ok(());
             }
@@ -202,10 +204,15 @@ impl Connection {
         self.apply(&batch).await.map(drop)
     }
 
+    /// Grows when the driver finds that a host has several addresses.
+    fn servers(&self) -> u32 {
+        self.hosts.max(u32::try_from(self.store.addresses()).unwrap_or(1))
+    }
+
     /// Leaves a driver the time to pass over hosts that hang.
     fn limit(&self) -> Duration {
         self.patience
-            + if self.replied_at.is_some() { Duration::ZERO } else { MAX_LOGIN * self.hosts }
+            + if self.replied_at.is_some() { Duration::ZERO } else { MAX_LOGIN * self.servers() }
     }
 
     fn in_time<T>(

@@ -1,6 +1,6 @@
 //! What the protocol needs from a database: rows with versions, changed in guarded batches.
 
-use std::{fmt, time::Duration};
+use std::{fmt, net::SocketAddr, time::Duration};
 
 use bytes::Bytes;
 use oncegate_core::domain::Timestamp;
@@ -82,8 +82,58 @@ pub trait Store: fmt::Debug + Send + Sync {
         ))))
     }
 
+    /// Returns whether a standby has received the writes that the server of `mark` had acknowledged at
+    /// the first call with that mark. Later writes don't count, so a busy server can catch up.
+    ///
+    /// It changes nothing, and doesn't wait for the standby: call it again with the same mark. Take a
+    /// new mark after another write. It opens a connection to each host, so it can take 4 seconds longer
+    /// than other calls, and is too costly for more than a few calls a second.
+    ///
+    /// Fails with [`StoreError::Unavailable`] if it is connected to another server than that of `mark`,
+    /// or if that takes no writes anymore. The writes may then be lost, and need a check on the new one.
+    fn standby<'a>(
+        &'a mut self,
+        _mark: &'a mut Mark,
+    ) -> BoxFuture<'a, Result<Standby, StoreError>> {
+        Box::pin(std::future::ready(Ok(Standby::Absent)))
+    }
+
+    /// Returns a new connection for each address of its hosts, which tries no other. Can be empty.
+    fn split(&self) -> BoxFuture<'static, Vec<Box<dyn Store>>> {
+        Box::pin(std::future::ready(Vec::new()))
+    }
+
+    /// How many addresses it tries in turn, as far as it has looked them up.
+    fn addresses(&self) -> usize {
+        1
+    }
+
     /// Closes the connection. The next call begins with the next server.
     fn leave(&mut self);
+}
+
+/// The writes that [`Store::standby`] asks about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Mark {
+    /// The id of the server that has acknowledged them.
+    pub(crate) server: String,
+    /// Their end in the server's log. It begins as `None`, and the driver sets it once.
+    pub(crate) position: Option<u64>,
+}
+
+/// Whether a failover would keep some writes. A text gives the reason, for the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Standby {
+    /// Nothing shows that there is a standby, or the servers elect a leader that has all writes.
+    Absent,
+    /// At least one standby has them, and no other server in `hosts` takes writes.
+    Received,
+    /// Not yet, and waiting can help: no standby has them, or a second server takes writes. After
+    /// `SENTINEL FAILOVER`, it stays so until the old primary is demoted, and the call fails.
+    Behind(String),
+    /// There may be a standby, but waiting is unlikely to help: none is connected and a host doesn't
+    /// answer, or the gateway may not see its position.
+    Unknown(String),
 }
 
 /// A stored value.
@@ -194,6 +244,8 @@ pub struct Status {
     pub(crate) lacks_replicas: bool,
     /// The `host:port` that answered.
     pub(crate) address: String,
+    /// Where it answered, if that host has several addresses.
+    pub(crate) shared_address: Option<SocketAddr>,
     /// Like `15.4`.
     pub(crate) release: String,
     pub clock: Option<Timestamp>,
@@ -243,6 +295,11 @@ pub(crate) const MAX_BATCH_BYTES: usize = 1 << 20;
 
 /// The most rows of a scan or a read.
 pub(crate) const MAX_PAGE: usize = 128;
+
+/// Names a server in messages.
+pub(crate) fn server_name(host: &str, shared_address: Option<SocketAddr>) -> String {
+    shared_address.map_or_else(|| host.to_owned(), |address| format!("{host} ({})", address.ip()))
+}
 
 // === impl Change ===
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::{
     task::JoinSet,
-    time::{Instant, sleep, timeout},
+    time::{Instant, sleep, timeout, timeout_at},
 };
 
 use super::{
@@ -14,7 +14,7 @@ use super::{
     roster::Roster,
     rows::{HEAD, Head},
     settings::Settings,
-    store::MAX_LOGIN,
+    store::{MAX_LOGIN, Store},
     trouble::Trouble,
 };
 
@@ -39,7 +39,10 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// Connects a command to the right server. Fails if it can't choose one.
 pub(super) async fn steer(settings: &Settings, connection: &mut Connection) -> Result<(), Trouble> {
     if settings.driver.servers().len() < 2 {
-        return Ok(());
+        let addresses = timeout(MAX_LOGIN, settings.driver.connect().split()).await;
+        if addresses.unwrap_or_default().len() < 2 {
+            return Ok(());
+        }
     }
     let survey = Survey::first(settings).await;
     match survey.chosen() {
@@ -59,6 +62,17 @@ async fn ask(mut connection: Connection, is_listed: bool) -> Option<(Primary, Co
         Err(_) => None,
     };
     Some((Primary { status, contact, is_listed }, connection))
+}
+
+/// Asks each address of a host, because one name can lead to both servers of a failover.
+async fn ask_host(host: Box<dyn Store>, deadline: Instant) -> Vec<(Primary, Connection)> {
+    let mut stores = timeout_at(deadline, host.split()).await.unwrap_or_default();
+    if stores.is_empty() {
+        stores.push(host);
+    }
+    let ask = |store| timeout_at(deadline, ask(Connection::to_one(store, PATIENCE), true));
+    let asked: JoinSet<_> = stores.into_iter().map(ask).collect();
+    asked.join_all().await.into_iter().flatten().flatten().collect()
 }
 
 /// The places of the servers on which a session writes. Before it says none, it looks a second time.
@@ -104,17 +118,18 @@ impl Survey {
     ) -> Self {
         let patience = if before.is_some() { PATIENCE } else { MAX_LOGIN };
         let before = before.into_iter().flat_map(|it| it.servers.into_iter().zip(it.connections));
-        let kept =
-            before.filter(|(it, _)| history.is_at(&it.status.server)).map(|(_, it)| (it, false));
-        let new = settings.driver.connect_each().into_iter();
-        let mut asked = JoinSet::new();
-        for (connection, is_listed) in
-            kept.chain(new.map(|it| (Connection::to_one(it, PATIENCE), true)))
-        {
-            asked.spawn(timeout(patience, ask(connection, is_listed)));
+        let (mut asked, deadline) = (JoinSet::new(), Instant::now() + patience);
+        for (_, kept) in before.filter(|(it, _)| history.is_at(&it.status.server)) {
+            let answer = timeout_at(deadline, ask(kept, false));
+            asked.spawn(async { Vec::from_iter(answer.await.ok().flatten()) });
         }
-        let mut found: Vec<_> = asked.join_all().await.into_iter().flatten().flatten().collect();
-        found.sort_by_key(|(it, _)| (it.status.address.clone(), it.is_listed));
+        for host in settings.driver.connect_each() {
+            asked.spawn(ask_host(host, deadline));
+        }
+        let mut found: Vec<_> = asked.join_all().await.into_iter().flatten().collect();
+        found.sort_by_key(|(Primary { status, is_listed, .. }, _)| {
+            (status.address.clone(), *is_listed, status.shared_address)
+        });
         let has_several = found.iter().any(|(it, _)| it.status.server != found[0].0.status.server);
         let (mut servers, mut connections) = (Vec::<Primary>::new(), Vec::new());
         for (server, mut connection) in found {

@@ -1,6 +1,6 @@
 //! Connects to a server and logs in.
 
-use std::{future::poll_fn, time::Duration};
+use std::{future::poll_fn, net::SocketAddr, time::Duration};
 
 use oncegate_core::tls::{NameCheck, store_config};
 use tokio::{
@@ -74,7 +74,24 @@ pub async fn connect(
     server: &str,
     address: Address,
 ) -> Result<(Client, Task), Failure> {
-    let mut config = config(login, server, address)?;
+    connect_at(login, purpose, server, address, None).await
+}
+
+/// With a `socket`, the name of `server` is not looked up. A certificate must still have it.
+pub async fn connect_at(
+    login: &Login,
+    purpose: Purpose,
+    server: &str,
+    address: Address,
+    socket: Option<SocketAddr>,
+) -> Result<(Client, Task), Failure> {
+    let mut config = match socket.zip(server.rsplit_once(':')) {
+        Some((socket, (name, _))) => config(login, &format!("{name}:{}", socket.port()), address)?,
+        None => config(login, server, address)?,
+    };
+    if let Some(socket) = socket {
+        config.hostaddr(socket.ip());
+    }
     let mut attempts = Attempts::new(login.password.as_ref());
     loop {
         if let Some(password) = attempts.secret() {

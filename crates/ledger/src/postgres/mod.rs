@@ -14,6 +14,6 @@ pub use self::login::Login;
 pub(crate) use self::url::Beside;
 #[cfg(feature = "postgres")]
 pub use self::{
-    connect::{Address, CONNECT_TIMEOUT, Task, config, connect},
+    connect::{Address, CONNECT_TIMEOUT, Task, config, connect, connect_at},
     error::{Failure, Purpose, explained},
 };

@@ -1,19 +1,17 @@
 //! Opens connections to Redis and etcd, and tries the servers in turn.
 
-use std::{error::Error, fmt::Display, io, mem, net::SocketAddr, sync::Arc, time::Duration};
+use std::{error::Error, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use oncegate_core::{
     telemetry::Chain,
     tls::{self, Advice, NameCheck},
 };
 use rustls::pki_types::ServerName;
-use tokio::{
-    net::{TcpStream, lookup_host},
-    time::timeout,
-};
+use tokio::net::TcpStream;
 use tokio_rustls::{TlsConnector, client::TlsStream};
 use tokio_util::either::Either;
 
+use super::targets::{Target, Turns, within};
 use crate::store::StoreError;
 
 /// An open connection to a server that takes writes.
@@ -24,10 +22,7 @@ pub(super) trait Link {
 /// The servers of a store, and the connection to one of them.
 #[derive(Debug)]
 pub(super) struct Servers<L> {
-    hosts: Vec<String>,
-    current: usize,
-    /// Keeps two calls of [`leave`](Self::leave) from skipping a server.
-    has_tried_current: bool,
+    pub(super) turns: Turns,
     link: Option<L>,
 }
 
@@ -47,23 +42,15 @@ pub(super) struct Transport<'a> {
 pub(super) type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
 /// How long a server may take to accept a connection, check the password and answer.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Limits the time of the first exchanges with a server.
+#[cfg(feature = "etcd")]
 pub(super) async fn promptly<T>(
     host: &str,
     exchange: impl Future<Output = Result<T, StoreError>>,
 ) -> Result<T, StoreError> {
-    timeout(CONNECT_TIMEOUT, exchange).await.unwrap_or_else(|_| {
-        Err(StoreError::Unavailable(format!("{host} did not answer within {CONNECT_TIMEOUT:?}")))
-    })
-}
-
-/// The addresses of `host:port`. Never empty.
-pub(super) async fn resolve(host: &str) -> Result<Vec<SocketAddr>, StoreError> {
-    let failed = |error: &dyn Display| StoreError::Unavailable(format!("{host}: {error}"));
-    let addresses: Vec<_> = lookup_host(host).await.map_err(|error| failed(&error))?.collect();
-    if addresses.is_empty() { Err(failed(&"the name has no address")) } else { Ok(addresses) }
+    within(CONNECT_TIMEOUT, host, exchange).await
 }
 
 /// Whether a release like `7.0.15` is before a major and minor number. An unknown form is not.
@@ -75,8 +62,8 @@ pub(super) fn is_older(release: &str, oldest: (u32, u32)) -> bool {
 // === impl Servers ===
 
 impl<L: Link> Servers<L> {
-    pub(super) fn new(hosts: &[String]) -> Self {
-        Self { hosts: hosts.to_vec(), current: 0, has_tried_current: false, link: None }
+    pub(super) fn new(turns: Turns) -> Self {
+        Self { turns, link: None }
     }
 
     /// Returns the connection, or the first that opens. The error names each server.
@@ -84,24 +71,13 @@ impl<L: Link> Servers<L> {
     /// A closed connection is returned, too. Only its error tells the caller that the server can change.
     pub(super) async fn link<F: Future<Output = Result<L, StoreError>>>(
         &mut self,
-        open: impl Fn(String) -> F,
+        open: impl Fn(Target) -> F,
     ) -> Result<&mut L, StoreError> {
-        if let Some(link) = self.link.take() {
-            return Ok(self.link.insert(link));
-        }
-        let mut errors = Vec::new();
-        for _ in 0..self.hosts.len() {
-            self.has_tried_current = true;
-            let host = &self.hosts[self.current];
-            match promptly(host, open(host.clone())).await {
-                Ok(link) => return Ok(self.link.insert(link)),
-                Err(error) => errors.push(error),
-            }
-            self.leave();
-        }
-        let text = errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
-        let is_hopeless = errors.iter().all(|error| matches!(error, StoreError::Unusable(_)));
-        Err(if is_hopeless { StoreError::Unusable(text) } else { StoreError::Unavailable(text) })
+        let link = match self.link.take() {
+            Some(link) => link,
+            None => self.turns.first(CONNECT_TIMEOUT, open).await?,
+        };
+        Ok(self.link.insert(link))
     }
 
     /// Leaves a server that refused a call. After a broken connection, the same server is tried first.
@@ -116,20 +92,13 @@ impl<L: Link> Servers<L> {
 
     pub(super) fn leave(&mut self) {
         self.link = None;
-        if mem::take(&mut self.has_tried_current) {
-            self.current = (self.current + 1) % self.hosts.len();
-        }
+        self.turns.leave();
     }
 }
 
 // === impl Transport ===
 
 impl Transport<'_> {
-    #[cfg(feature = "etcd")]
-    pub(super) async fn open(self, host: &str) -> Result<Stream, StoreError> {
-        self.open_at(host, &resolve(host).await?).await
-    }
-
     /// Takes the first of the host's addresses that accepts a connection.
     pub(super) async fn open_at(
         self,

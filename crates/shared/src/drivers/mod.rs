@@ -16,5 +16,8 @@ pub mod postgres;
 #[cfg(feature = "redis")]
 pub mod redis;
 pub(super) mod section;
+#[cfg(any(feature = "postgres", feature = "redis"))]
+mod standby;
 #[cfg(test)]
 pub(crate) mod suite;
+mod targets;

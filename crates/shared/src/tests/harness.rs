@@ -84,7 +84,7 @@ pub(super) const START: Timestamp = Timestamp::from_millis(1_800_000_000_000);
 pub(super) const SESSION_TIMEOUT: Duration = Duration::from_secs(12);
 pub(super) const SECOND: Duration = Duration::from_secs(1);
 
-fn settings(driver: Arc<dyn Driver>, clock: Clock) -> Settings {
+pub(crate) fn settings(driver: Arc<dyn Driver>, clock: Clock) -> Settings {
     Settings {
         driver,
         options: Options {

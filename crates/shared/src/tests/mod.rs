@@ -14,4 +14,4 @@ mod primaries;
 mod sessions;
 mod write_back;
 
-pub(crate) use self::harness::{Fresh, StoreHarness, ledger_contract};
+pub(crate) use self::harness::{Fresh, StoreHarness, ledger_contract, settings};

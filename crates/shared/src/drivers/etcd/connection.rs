@@ -15,7 +15,10 @@ use super::{
     pager::{Pager, Span},
 };
 use crate::{
-    drivers::dial::{Servers, malformed},
+    drivers::{
+        dial::{Servers, malformed},
+        targets::Turns,
+    },
     store::{Applied, Batch, Range, Row, Scan, Status, Store, StoreError},
 };
 
@@ -58,12 +61,12 @@ impl Connection {
             pager: Pager::default(),
             was_full: None,
         };
-        Self { servers: Servers::new(&settings.hosts), logins: Logins::default(), keys }
+        Self { servers: Servers::new(Turns::new(&settings.hosts)), logins: Logins::default(), keys }
     }
 
     async fn link(&mut self) -> Result<(&mut Link, &mut Keys), StoreError> {
         let settings = &self.keys.settings;
-        let link = self.servers.link(|host| self.logins.open(settings, host)).await?;
+        let link = self.servers.link(|target| self.logins.open(settings, target)).await?;
         Ok((link, &mut self.keys))
     }
 }
@@ -106,6 +109,10 @@ impl Store for Connection {
             let result = keys.status(link).await;
             self.servers.after(result)
         })
+    }
+
+    fn addresses(&self) -> usize {
+        self.servers.turns.addresses()
     }
 
     fn leave(&mut self) {

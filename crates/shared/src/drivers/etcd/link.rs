@@ -1,6 +1,6 @@
 //! One gRPC connection to a member of etcd, and the meaning of its errors.
 
-use std::{error::Error, fmt};
+use std::{error::Error, fmt, net::SocketAddr};
 
 use bytes::{Buf, BufMut, Bytes};
 use http::{HeaderMap, HeaderValue, Request, header};
@@ -18,7 +18,10 @@ use super::{
     messages::{AnyReply, Call, Login, MemberStatus, StatusReply},
 };
 use crate::{
-    drivers::dial::{self, Transport, malformed},
+    drivers::{
+        dial::{self, Transport, malformed},
+        targets::resolve,
+    },
     store::{MAX_BATCH_BYTES, MAX_PAGE, StoreError},
 };
 
@@ -62,13 +65,18 @@ impl Link {
         settings: &Settings,
         host: String,
     ) -> Result<(Self, StatusReply), StoreError> {
-        let mut link = Self::reach(settings, host).await?;
+        let addresses: Vec<_> = resolve(&host).await?.iter().map(|it| it.address).collect();
+        let mut link = Self::reach(settings, host, &addresses).await?;
         let status = link.enter().await?;
         Ok((link, status))
     }
 
     /// Connects to a member, and waits for a first answer. A refusal counts as one.
-    pub(super) async fn reach(settings: &Settings, host: String) -> Result<Self, StoreError> {
+    pub(super) async fn reach(
+        settings: &Settings,
+        host: String,
+        addresses: &[SocketAddr],
+    ) -> Result<Self, StoreError> {
         let transport = Transport {
             section: "ledger.etcd",
             tls: settings.tls.as_ref(),
@@ -76,7 +84,7 @@ impl Link {
             protocol: Some("h2"),
             no_tls: "give it an https address in --listen-client-urls",
         };
-        let stream = TokioIo::new(transport.open(&host).await?);
+        let stream = TokioIo::new(transport.open_at(&host, addresses).await?);
         let hint = Some(transport.hint());
         let opened = handshake(TokioExecutor::new(), stream).await;
         let (sender, task) =

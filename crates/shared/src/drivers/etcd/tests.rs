@@ -199,7 +199,8 @@ async fn a_connection_moves_to_another_member_and_needs_a_majority() {
     eventually("the last member gives up", has_no_leader).await;
     let password = Some(Password::new(Secret::new(&b"sesame"[..])));
     let with_login = Settings { user: Some("oncegate".to_owned()), password, ..settings.clone() };
-    let member = Link::reach(&with_login, settings.hosts[2].clone()).await.unwrap();
+    let host = &settings.hosts[2];
+    let member = Link::reach(&with_login, host.clone(), &[host.parse().unwrap()]).await.unwrap();
     let refusal = member.into_voter().await.unwrap_err().to_string();
     assert!(refusal.contains("no leader"), "a login doesn't wait for a leader: {refusal}");
     assert!(matches!(store.read(&["before".into()]).await, Err(StoreError::Unavailable(_))));

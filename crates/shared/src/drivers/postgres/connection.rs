@@ -5,22 +5,26 @@ use std::fmt;
 use bytes::Bytes;
 use oncegate_ledger::{
     BoxFuture,
-    postgres::{Address, Failure, Login, Purpose, Task, connect, explained},
+    postgres::{Address, Login, Purpose, Task, connect_at, explained},
 };
-use tokio::time::timeout;
 use tokio_postgres::{
     Client, Error,
     error::{DbError, Severity, SqlState},
 };
 
-use super::statements;
-use crate::store::{Applied, Batch, MAX_LOGIN, Row, Scan, Status, Store, StoreError};
+use super::{standby::Primary, statements};
+use crate::{
+    drivers::{
+        standby::replaced,
+        targets::{Target, Turns},
+    },
+    store::{Applied, Batch, MAX_LOGIN, Mark, Row, Scan, Standby, Status, Store, StoreError},
+};
 
 /// Opens with its first call.
 pub(super) struct Connection {
     login: Login,
-    /// The index of the host that is connected, or tried first.
-    current: usize,
+    turns: Turns,
     open: Option<Open>,
 }
 
@@ -38,38 +42,21 @@ const LIMIT_SILENCE: &str =
 
 impl Connection {
     pub(super) fn new(login: Login) -> Self {
-        Self { login, current: 0, open: None }
+        Self { turns: Turns::new(&login.hosts), login, open: None }
     }
 
     /// Keeps a closed connection, so that a call fails before another server answers.
     pub(super) async fn open(&mut self) -> Result<&mut Open, StoreError> {
         let open = match self.open.take() {
             Some(open) => open,
-            None => self.find_primary().await?,
+            None => self.turns.first(MAX_LOGIN, |target| Open::new(&self.login, target)).await?,
         };
         Ok(self.open.insert(open))
     }
 
-    /// Counts the hosts in `self`, so that a caller who gives up on one can [`Store::leave`] it.
-    async fn find_primary(&mut self) -> Result<Open, StoreError> {
-        let mut failures = Vec::new();
-        for _ in 0..self.login.hosts.len() {
-            let host = &self.login.hosts[self.current];
-            match timeout(MAX_LOGIN, Open::new(&self.login, host)).await {
-                Ok(Ok(open)) => return Ok(open),
-                Ok(Err(failure)) => failures.push(failure),
-                Err(_) => failures.push(Failure::Unavailable(format!("{host} does not answer"))),
-            }
-            self.leave();
-        }
-        let text = failures.iter().map(Failure::to_string).collect::<Vec<_>>().join("; ");
-        let can_recover = failures.iter().any(|it| matches!(it, Failure::Unavailable(_)));
-        Err(if can_recover { StoreError::Unavailable(text) } else { StoreError::Unusable(text) })
-    }
-
     /// Explains the error of a statement. Leaves the server, unless the error would follow.
     fn failed(&mut self, error: &Error) -> StoreError {
-        let host = &self.login.hosts[self.current];
+        let host = &self.open.as_ref().map(|open| open.host.clone()).unwrap_or_default();
         let failed = match error.as_db_error().map(|said| (said.code(), said)) {
             Some((&SqlState::INVALID_SCHEMA_NAME | &SqlState::UNDEFINED_TABLE, _)) => {
                 StoreError::NoSchema
@@ -98,6 +85,16 @@ fn is_full(said: &DbError) -> bool {
     said.parsed_severity() == Some(Severity::Error)
         && (*said.code() == SqlState::DISK_FULL
             || matches!(said.routine(), Some("mdextend" | "mdzeroextend")))
+}
+
+/// Whether the server or its hosting service never allows the statement.
+fn is_forbidden(said: &DbError) -> bool {
+    [
+        SqlState::INSUFFICIENT_PRIVILEGE,
+        SqlState::FEATURE_NOT_SUPPORTED,
+        SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+    ]
+    .contains(said.code())
 }
 
 impl Store for Connection {
@@ -145,7 +142,9 @@ impl Store for Connection {
         Box::pin(async move {
             let Open { client, host, .. } = self.open().await?;
             match statements::status(client, host).await {
-                Ok(Some(status)) => Ok(status),
+                Ok(Some(status)) => {
+                    Ok(Status { shared_address: self.turns.shared_address(), ..status })
+                }
                 // A pooler can move to a standby and keep the connection.
                 Ok(None) => {
                     let error = StoreError::Unavailable(format!("{host} takes no writes anymore"));
@@ -164,9 +163,39 @@ impl Store for Connection {
         })
     }
 
+    fn standby<'a>(&'a mut self, mark: &'a mut Mark) -> BoxFuture<'a, Result<Standby, StoreError>> {
+        Box::pin(async move {
+            let Open { client, host, .. } = self.open().await?;
+            match Primary::read(client).await {
+                Ok(primary) if primary.server.as_ref() == Some(&mark.server) => {
+                    Ok(primary.standby(&self.login, mark).await)
+                }
+                Ok(_) => {
+                    let error = replaced(host);
+                    self.leave();
+                    Err(error)
+                }
+                Err(error) => match error.as_db_error().filter(|said| is_forbidden(said)) {
+                    Some(said) => Ok(Standby::Unknown(format!("{host}: {}", said.message()))),
+                    None => Err(self.failed(&error)),
+                },
+            }
+        })
+    }
+
+    fn split(&self) -> BoxFuture<'static, Vec<Box<dyn Store>>> {
+        let (login, turns) = (self.login.clone(), self.turns.split());
+        let only = move |turns| Self { login: login.clone(), turns, open: None };
+        Box::pin(async move { turns.await.into_iter().map(|it| Box::new(only(it)) as _).collect() })
+    }
+
+    fn addresses(&self) -> usize {
+        self.turns.addresses()
+    }
+
     fn leave(&mut self) {
         self.open = None;
-        self.current = (self.current + 1) % self.login.hosts.len();
+        self.turns.leave();
     }
 }
 
@@ -180,12 +209,15 @@ impl fmt::Debug for Connection {
 // === impl Open ===
 
 impl Open {
-    async fn new(login: &Login, host: &str) -> Result<Self, Failure> {
-        let (client, task) = connect(login, Purpose::Ledger, host, Address::Primary).await?;
+    async fn new(login: &Login, Target { host, address, .. }: Target) -> Result<Self, StoreError> {
+        let (client, task) =
+            connect_at(login, Purpose::Ledger, &host, Address::Primary, Some(address)).await?;
         match client.batch_execute(LIMIT_SILENCE).await {
             // Servers on some operating systems refuse the settings.
-            Err(error) if error.code().is_none() => Err(explained(Purpose::Ledger, host, &error)),
-            Ok(()) | Err(_) => Ok(Self { client, host: host.to_owned(), task }),
+            Err(error) if error.code().is_none() => {
+                Err(explained(Purpose::Ledger, &host, &error).into())
+            }
+            Ok(()) | Err(_) => Ok(Self { client, host, task }),
         }
     }
 }

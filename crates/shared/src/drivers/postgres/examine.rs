@@ -4,13 +4,18 @@ use std::time::{Duration, SystemTime};
 
 use oncegate_ledger::{
     Finding,
-    postgres::{Address, Login, Purpose, connect, explained},
+    postgres::{Address, Login, Purpose, connect_at, explained},
 };
-use tokio::time::timeout;
 use tokio_postgres::{Client, Error};
 
 use super::schema;
-use crate::store::StoreError;
+use crate::{
+    drivers::{
+        standby::HIDDEN_POSITIONS,
+        targets::{Target, ask_all},
+    },
+    store::StoreError,
+};
 
 /// What a server reports about itself.
 struct Server {
@@ -23,6 +28,7 @@ struct Server {
     has_autovacuum: bool,
     synchronous_standby_names: String,
     standbys: i64,
+    sees_positions: bool,
     /// The number of transactions since the oldest snapshot, and what holds it.
     oldest_snapshot: Option<(i32, String)>,
     missing_rights: Vec<String>,
@@ -39,7 +45,8 @@ const SERVER: &str = "SELECT split_part(current_setting('server_version'), ' ', 
     current_setting('transaction_read_only') = 'off', pg_postmaster_start_time(), \
     current_setting('ssl') = 'on', current_setting('default_transaction_isolation'), \
     current_setting('autovacuum') = 'on', current_setting('synchronous_standby_names'), \
-    (SELECT count(*) FROM pg_stat_replication), oldest.* \
+    (SELECT count(*) FROM pg_stat_replication), oldest.*, \
+    NOT EXISTS (SELECT FROM pg_stat_replication WHERE state IS NULL) \
     FROM (SELECT) always LEFT JOIN ( \
       SELECT greatest(age(backend_xmin), age(backend_xid)) AS age, 'process ' || pid \
         FROM pg_stat_activity \
@@ -63,22 +70,30 @@ const MISSING_RIGHTS: &str = "SELECT ARRAY( \
 
 pub(super) async fn examine(login: &Login) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let mut primaries: Vec<(&str, SystemTime)> = Vec::new();
-    for host in &login.hosts {
-        let subject = format!("postgres {host}");
-        let answer = Address::ask_best(|address| ask(login, host, address), |it| it.takes_writes);
-        match timeout(TIMEOUT, answer).await {
-            Ok(Ok(server)) => {
+    let mut primaries: Vec<(String, SystemTime)> = Vec::new();
+    let answers = ask_all(&login.hosts, TIMEOUT, |target| ask(login.clone(), target)).await;
+    let lists_standby = answers.iter().flat_map(|it| &it.result).any(|it| !it.takes_writes);
+    for answer in answers {
+        let name = answer.name();
+        let subject = format!("postgres {name}");
+        match answer.result {
+            Ok(server) => {
                 if server.takes_writes && primaries.iter().all(|(_, it)| *it != server.started) {
-                    primaries.push((host, server.started));
+                    primaries.push((name, server.started));
                 }
                 findings.extend(server.findings(login, &subject));
+                if !lists_standby
+                    && !server.sees_positions
+                    && server.synchronous_standby_names.is_empty()
+                {
+                    let effect = "a stopping gateway can't wait for a standby";
+                    findings.push(Finding::warn(subject, format!("{effect}: {HIDDEN_POSITIONS}")));
+                }
             }
-            Ok(Err(error)) => findings.push(error.into_finding(subject)),
-            Err(_elapsed) => findings.push(Finding::warn(subject, "does not answer")),
+            Err(error) => findings.push(error.into_finding(subject)),
         }
     }
-    let primaries: Vec<&str> = primaries.into_iter().map(|(host, _)| host).collect();
+    let primaries: Vec<String> = primaries.into_iter().map(|(name, _)| name).collect();
     let wrong = match primaries.as_slice() {
         [] => "no server takes writes, so protected requests get 503".to_owned(),
         [_] => return findings,
@@ -90,8 +105,10 @@ pub(super) async fn examine(login: &Login) -> Vec<Finding> {
     findings
 }
 
-async fn ask(login: &Login, host: &str, address: Address) -> Result<Server, StoreError> {
-    let (client, _task) = connect(login, Purpose::Ledger, host, address).await?;
+async fn ask(login: Login, target: Target) -> Result<Server, StoreError> {
+    let Target { host, address, .. } = &target;
+    let (client, _task) =
+        connect_at(&login, Purpose::Ledger, host, Address::First, Some(*address)).await?;
     let has_schema = schema::exists(&client, host).await?;
     let server = Server::read(&client, has_schema).await;
     Ok(server.map_err(|error| explained(Purpose::Ledger, host, &error))?)
@@ -112,6 +129,7 @@ impl Server {
             synchronous_standby_names: row.try_get(6)?,
             standbys: row.try_get(7)?,
             oldest_snapshot: row.try_get::<_, Option<i32>>(8)?.zip(row.try_get(9)?),
+            sees_positions: row.try_get(10)?,
             missing_rights: if has_schema {
                 client.query_typed_one(MISSING_RIGHTS, &[]).await?.try_get(0)?
             } else {

@@ -4,6 +4,7 @@ mod connection;
 mod examine;
 mod schema;
 mod section;
+mod standby;
 mod statements;
 #[cfg(test)]
 pub(crate) mod tests;

@@ -11,10 +11,12 @@ use crate::{
     drivers::{
         dial::{Servers, malformed},
         index,
+        standby::{PEER_TIMEOUT, Peer, judge, replaced},
+        targets::{Turns, ask_all},
     },
     store::{
-        ALONE, Applied, Batch, Expect, MAX_PAGE, Outcome, Range, Row, Scan, Status, Store,
-        StoreError,
+        ALONE, Applied, Batch, Expect, MAX_PAGE, Mark, Outcome, Range, Row, Scan, Standby, Status,
+        Store, StoreError,
     },
 };
 
@@ -118,11 +120,37 @@ async fn status(
     })
 }
 
+/// Needs only `INFO`. `WAIT` would count only the writes of its own connection.
+async fn standby(
+    link: &mut Link,
+    settings: &Settings,
+    mark: &mut Mark,
+) -> Result<Standby, StoreError> {
+    let info = link.info().await?;
+    if !info.is_primary() || info.server() != mark.server {
+        return Err(replaced(&link.host));
+    }
+    mark.position = mark.position.or(info.offset());
+    let ask = |target| {
+        let (settings, server) = (settings.clone(), mark.server.clone());
+        async move {
+            let info = Link::open(&settings, target).await?.info().await?;
+            Ok(match (info.is_primary(), info.server() == server) {
+                (true, true) => Peer::Same,
+                (true, false) => Peer::Primary,
+                (false, _) => Peer::Standby(None),
+            })
+        }
+    };
+    let peers = ask_all(&settings.hosts, PEER_TIMEOUT, ask).await;
+    Ok(judge(mark.position, &info.followers(), &peers))
+}
+
 // === impl Connection ===
 
 impl Connection {
     pub(super) fn new(settings: &Settings) -> Self {
-        Self { settings: settings.clone(), servers: Servers::new(&settings.hosts) }
+        Self { settings: settings.clone(), servers: Servers::new(Turns::new(&settings.hosts)) }
     }
 
     /// Works in pages, so that the server keeps answering. If it is cancelled, the store stays damaged.
@@ -148,7 +176,7 @@ impl Connection {
 
     async fn link(&mut self) -> Result<&mut Link, StoreError> {
         let settings = &self.settings;
-        self.servers.link(|host| Link::open_primary(settings, host)).await
+        self.servers.link(|target| Link::open_primary(settings, target)).await
     }
 
     async fn invoke<R: FromRedisValue, T>(
@@ -242,7 +270,8 @@ impl Store for Connection {
         Box::pin(async move {
             let Settings { durability, min_replicas, .. } = self.settings;
             let result = status(self.link().await?, durability, min_replicas).await;
-            self.servers.after(result)
+            let shared_address = self.servers.turns.shared_address();
+            self.servers.after(result).map(|status| Status { shared_address, ..status })
         })
     }
 
@@ -250,6 +279,24 @@ impl Store for Connection {
         let mut call = self.call(&RAISE);
         call.arg(version);
         Box::pin(async move { self.invoke(&call, |_, is_raised| Ok(is_raised)).await })
+    }
+
+    fn standby<'a>(&'a mut self, mark: &'a mut Mark) -> BoxFuture<'a, Result<Standby, StoreError>> {
+        Box::pin(async move {
+            let settings = self.settings.clone();
+            let result = standby(self.link().await?, &settings, mark).await;
+            self.servers.after(result)
+        })
+    }
+
+    fn split(&self) -> BoxFuture<'static, Vec<Box<dyn Store>>> {
+        let (settings, turns) = (self.settings.clone(), self.servers.turns.split());
+        let only = move |turns| Self { settings: settings.clone(), servers: Servers::new(turns) };
+        Box::pin(async move { turns.await.into_iter().map(|it| Box::new(only(it)) as _).collect() })
+    }
+
+    fn addresses(&self) -> usize {
+        self.servers.turns.addresses()
     }
 
     fn leave(&mut self) {

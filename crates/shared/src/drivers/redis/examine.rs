@@ -3,16 +3,22 @@
 use oncegate_ledger::Finding;
 
 use super::{Durability, Settings, info::Info, link::Link};
-use crate::{drivers::dial::promptly, store::StoreError};
+use crate::{
+    drivers::{
+        dial::CONNECT_TIMEOUT,
+        targets::{Target, ask_all},
+    },
+    store::StoreError,
+};
 
 /// The use of `maxmemory` that gets a warning.
 const NEARLY_FULL_PERCENT: u64 = 80;
 
 pub(super) async fn examine(settings: &Settings) -> Vec<Finding> {
     let (mut findings, mut primaries) = (Vec::new(), Vec::new());
-    for host in &settings.hosts {
-        let subject = format!("server {host}");
-        match promptly(host, ask(settings, host)).await {
+    for answer in ask_all(&settings.hosts, CONNECT_TIMEOUT, |it| ask(settings.clone(), it)).await {
+        let subject = format!("server {}", answer.name());
+        match answer.result {
             Ok((info, _)) if info.is_primary() => {
                 findings.push(Finding::ok(subject, format!("primary, version {}", info.release())));
                 primaries.push(info);
@@ -28,6 +34,7 @@ pub(super) async fn examine(settings: &Settings) -> Vec<Finding> {
         )),
         [primary, others @ ..] if others.iter().all(|other| other.server() == primary.server()) => {
             findings.extend([replicas(settings.min_replicas, primary), memory(primary)]);
+            findings.extend(cluster(primary));
         }
         _ => findings.push(Finding::fail(
             "primary",
@@ -45,8 +52,8 @@ pub(super) async fn examine(settings: &Settings) -> Vec<Finding> {
     findings
 }
 
-async fn ask(settings: &Settings, host: &str) -> Result<(Info, Vec<String>), StoreError> {
-    let mut link = Link::open(settings, host.to_owned()).await?;
+async fn ask(settings: Settings, target: Target) -> Result<(Info, Vec<String>), StoreError> {
+    let mut link = Link::open(&settings, target).await?;
     let info = link.info().await?;
     link.check_cluster(&info, &settings.prefix).await?;
     Ok((info, link.unsafe_settings(settings.durability).await?))
@@ -80,6 +87,13 @@ fn replicas(min_replicas: usize, primary: &Info) -> Finding {
     } else {
         Finding::ok("replicas", found)
     }
+}
+
+/// A majority of the other primaries elects a new one, and a cluster with one shard has none.
+fn cluster(primary: &Info) -> Option<Finding> {
+    let detail = "a Redis Cluster with one shard never fails over by itself; unless a managed \
+                  service promotes its replicas, use a primary with Sentinel instead";
+    (primary.mode() == Some("cluster")).then(|| Finding::warn("failover", detail))
 }
 
 fn memory(primary: &Info) -> Finding {

@@ -2,7 +2,10 @@
 
 use oncegate_core::domain::Timestamp;
 
-use crate::{drivers::dial, store::StoreError};
+use crate::{
+    drivers::{dial, standby::Followers},
+    store::StoreError,
+};
 
 /// Lines like `role:master`.
 #[derive(Debug)]
@@ -73,6 +76,26 @@ impl Info {
     pub(super) fn replicas(&self) -> usize {
         let is_online = |line: &&str| line.starts_with("slave") && line.contains("state=online");
         self.0.lines().filter(is_online).count()
+    }
+
+    /// The end of the replication stream.
+    pub(super) fn offset(&self) -> Option<u64> {
+        self.number("master_repl_offset")
+    }
+
+    /// Reads lines like `slave0:ip=10.0.0.2,port=6379,state=online,offset=42,lag=0`.
+    pub(super) fn followers(&self) -> Followers {
+        let lines =
+            self.0.lines().filter(|line| line.starts_with("slave") && line.contains("state="));
+        let confirmed = |line: &str| {
+            let offset = line.split(',').find_map(|it| it.strip_prefix("offset=")?.parse().ok());
+            Some(offset.filter(|_| line.contains("state=online")).unwrap_or(0))
+        };
+        Followers {
+            positions: lines.map(confirmed).collect(),
+            is_synchronous: false,
+            expects_one: self.field("repl_backlog_active") == Some("1"),
+        }
     }
 
     pub(super) fn check_supported(&self, host: &str) -> Result<(), StoreError> {

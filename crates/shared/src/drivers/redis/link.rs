@@ -1,6 +1,6 @@
 //! One connection to a Redis server, and the meaning of its errors.
 
-use std::{collections::HashMap, fmt, net::SocketAddr};
+use std::{collections::HashMap, fmt};
 
 use oncegate_core::domain::Secret;
 use oncegate_ledger::Attempts;
@@ -12,7 +12,10 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::{Durability, Settings, info::Info};
 use crate::{
-    drivers::dial::{self, Transport},
+    drivers::{
+        dial::{self, Transport},
+        targets::Target,
+    },
     store::StoreError,
 };
 
@@ -38,16 +41,8 @@ const LOGIN_REMEDY: &str = "correct ledger.redis.user and password";
 
 impl Link {
     /// Connects to a server of any role, and logs in.
-    pub(super) async fn open(settings: &Settings, host: String) -> Result<Self, StoreError> {
-        let addresses = dial::resolve(&host).await?;
-        Self::open_at(settings, host, &addresses).await
-    }
-
-    async fn open_at(
-        settings: &Settings,
-        host: String,
-        addresses: &[SocketAddr],
-    ) -> Result<Self, StoreError> {
+    pub(super) async fn open(settings: &Settings, target: Target) -> Result<Self, StoreError> {
+        let Target { host, address, .. } = target;
         let transport = Transport {
             section: "ledger.redis",
             tls: settings.tls.as_ref(),
@@ -55,7 +50,7 @@ impl Link {
             protocol: None,
             no_tls: "write the server's `tls-port` in ledger.redis.hosts",
         };
-        let stream = transport.open_at(&host, addresses).await?;
+        let stream = transport.open_at(&host, &[address]).await?;
         // The caller limits the time of each call.
         let config = AsyncConnectionConfig::new().set_response_timeout(None);
         let no_greeting = RedisConnectionInfo::default().set_skip_set_lib_name();
@@ -86,23 +81,15 @@ impl Link {
         }
     }
 
-    /// Connects to a server that takes writes. The name of a cluster also has the addresses of its replicas.
+    /// Connects to a server that takes writes.
     pub(super) async fn open_primary(
         settings: &Settings,
-        host: String,
+        target: Target,
     ) -> Result<Self, StoreError> {
-        let addresses = dial::resolve(&host).await?;
-        let mut rest = &addresses[..];
-        loop {
-            let mut link = Self::open_at(settings, host.clone(), rest).await?;
-            let info = link.info().await?;
-            rest = &rest[1..];
-            match info.check_primary(&host) {
-                Ok(()) => return link.check_cluster(&info, &settings.prefix).await.map(|()| link),
-                Err(error) if rest.is_empty() => return Err(error),
-                Err(_) => {}
-            }
-        }
+        let mut link = Self::open(settings, target).await?;
+        let info = link.info().await?;
+        info.check_primary(&link.host)?;
+        link.check_cluster(&info, &settings.prefix).await.map(|()| link)
     }
 
     /// Fails for a cluster in which the ledger's keys can be on several servers, or move between them.

@@ -14,7 +14,9 @@ use crate::{
         OwnServers, assert_finds, assert_unusable, eventually, has, insert, shared_hosts, trusting,
         write,
     },
-    store::{Applied, Batch, Driver, Range, Scan, StoreError},
+    drivers::suite::replicas::{self, Writer},
+    drivers::targets::resolve,
+    store::{Applied, Batch, Driver, Range, Scan, Standby, StoreError},
 };
 
 async fn fresh() -> Arc<dyn Driver> {
@@ -162,6 +164,55 @@ async fn a_batch_that_too_few_replicas_confirm_is_a_lost_reply() {
 
 #[tokio::test]
 #[ignore = "needs Redis: run tests/run.sh"]
+async fn writes_count_as_received_only_while_a_replica_has_them_and_none_is_promoted() {
+    let (servers, settings) = own(3).await;
+    let only_primary = Settings { hosts: settings.hosts[..1].to_vec(), ..settings.clone() };
+    servers.run("pause 2");
+    servers.run("pause 3");
+    let mut blind = Writer::new(&only_primary).await;
+    blind.assert_behind("no standby has received").await;
+    servers.run("resume 2");
+    blind.until_received().await;
+    servers.run("resume 3");
+
+    // As during `SENTINEL FAILOVER`, the third server still follows the old primary.
+    servers.run("promote 2");
+    let mut writer = Writer::new(&settings).await;
+    servers.run("replicated 3");
+    writer.assert_behind("also takes writes").await;
+    servers.run("kill 3");
+    let is_unknown = async || matches!(blind.standby().await, Ok(Standby::Unknown(_)));
+    eventually("the primary misses its replicas", is_unknown).await;
+    servers.run("follow 1 2");
+    // The second call reaches the new primary.
+    for _ in 0..2 {
+        assert!(matches!(writer.standby().await, Err(StoreError::Unavailable(_))));
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs Redis: run tests/run.sh"]
+async fn one_name_for_both_servers_hides_no_second_primary() {
+    let (servers, settings) = own(2).await;
+    let settings = Settings { hosts: replicas::one_name(&settings.hosts), ..settings };
+    let promote = || {
+        servers.run("replicated 2");
+        servers.run("promote 2");
+    };
+    replicas::the_promoted_one_is_chosen(Arc::new(settings), promote).await;
+}
+
+#[tokio::test]
+#[ignore = "needs Redis: run tests/run.sh"]
+async fn a_cluster_with_one_shard_gets_the_advice_to_use_sentinel() {
+    let (servers, settings) = own(1).await;
+    servers.run("cluster");
+    let settings = Settings { prefix: "{oncegate}".to_owned(), ..settings };
+    assert_finds(&settings, Severity::Warn, "never fails over by itself").await;
+}
+
+#[tokio::test]
+#[ignore = "needs Redis: run tests/run.sh"]
 async fn each_unsafe_setting_is_named_with_its_remedy() {
     let (servers, settings) = own(1).await;
     let unchecked = Settings { durability: Durability::Unchecked, ..settings.clone() };
@@ -205,12 +256,13 @@ async fn the_documented_rights_suffice_and_a_missing_one_damages_nothing() {
     let mut store = with("sesame").connect();
     write(&mut *store, vec![insert("row", 0, 1)], true).await.unwrap();
     assert_eq!(store.status().await.unwrap().unsafe_settings, [""; 0]);
+    assert_eq!(Writer::new(&with("sesame")).await.standby().await, Ok(Standby::Absent));
     servers.run("cli 1 DEL oncegate:names");
     with("sesame").repair().await.unwrap();
 
     servers.run("cli 1 ACL SETUSER oncegate -zadd");
     assert_unusable(write(&mut *store, vec![insert("new", 0, 1)], true).await, "docs/ledgers.md");
-    assert_eq!(store.scan(&last_by_rank(9)).await.unwrap().len(), 1);
+    assert_eq!(store.scan(&last_by_rank(9)).await.unwrap().len(), 2);
 
     servers.run("cli 1 CONFIG SET requirepass sesame");
     assert_unusable(settings.connect().status().await, "ledger.redis.user and password");
@@ -258,7 +310,8 @@ async fn a_server_whose_scripts_may_not_run_info_is_named_as_such() {
         &include_str!("apply.lua").replace("'INFO', 'server', 'replication'", "'SAVE'"),
     );
     let settings = at(shared_hosts("ONCEGATE_TEST_REDIS"));
-    let mut link = Link::open(&settings, settings.hosts[0].clone()).await.unwrap();
+    let target = resolve(&settings.hosts[0]).await.unwrap().remove(0);
+    let mut link = Link::open(&settings, target).await.unwrap();
 
     assert_unusable(link.invoke::<()>(&script.prepare_invoke()).await, "scripts may not run INFO");
 }

@@ -5,6 +5,8 @@
 
 pub(crate) mod batches;
 pub(crate) mod connections;
+#[cfg(any(feature = "postgres", feature = "redis"))]
+pub(crate) mod replicas;
 pub(crate) mod scans;
 
 use bytes::Bytes;

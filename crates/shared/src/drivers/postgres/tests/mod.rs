@@ -4,6 +4,7 @@ mod database;
 mod doctor;
 mod faults;
 mod setup;
+mod standby;
 
 use std::sync::Arc;
 
