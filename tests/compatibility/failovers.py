@@ -31,9 +31,10 @@ def accept_loss(ledger: Ledger) -> str:
     # No gateway runs, so there is no lease to wait for.
     done = ledger.attempt("accept-loss", "--reason=restored a recording", SESSION="3s")
     printed = (done.stdout + done.stderr).decode()
-    loss = re.search(r"from (\S+Z) to (\S+Z); keys written back: (\d+), keys gone: (\d+)", printed)
+    loss = re.search(r"from (\S+Z) to (\S+Z); keys written back: (\d+)", printed)
+    gone = re.search(r"keys gone: up to (\d+)", printed)
     assert done.returncode == 0 and loss, printed
-    return " ".join(loss.groups())
+    return " ".join([*loss.groups(), gone[1] if gone else "0"])
 
 
 def fail_over(ledger: Ledger) -> None:

@@ -68,7 +68,11 @@ async fn losses(
     let absent = roster.absent_from(&contact.server).filter(|_| is_awaited);
     let unknown =
         absent.map(|absent| format!("any number of the last keys of {absent} can be gone"));
-    Ok(loss.iter().map(Loss::to_string).chain(unknown).collect())
+    let mut lines = Vec::new();
+    if let Some(loss) = loss {
+        lines.extend([loss.to_string(), loss.uncounted(connection).await?]);
+    }
+    Ok(lines.into_iter().chain(unknown).collect())
 }
 
 async fn ledger(settings: &Settings, findings: &mut Vec<Finding>) -> Result<(), Trouble> {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     connection::{Connection, Contact, Pages},
-    rows::{self, LOSSES, SESSION_KEPT, SessionId},
+    rows::{self, LOSSES, SESSION_KEPT, SESSIONS, SessionId, SessionRow},
     store::{Change, Expect},
     trouble::Trouble,
 };
@@ -21,8 +21,11 @@ pub(super) struct Loss {
     pub(super) from: Timestamp,
     pub(super) to: Timestamp,
     pub(super) written_back: u64,
-    /// An upper bound on the keys that are gone.
+    /// An upper bound on the keys of these gateways that are gone. Others may have lost more.
     pub(super) gone: u64,
+    /// Whether the store has an earlier write of these gateways. Otherwise the loss began before `from`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_start: bool,
 }
 
 // === impl Loss ===
@@ -54,6 +57,26 @@ impl Loss {
         Ok(sum)
     }
 
+    /// Describes the keys that no gateway can count, because their gateways have stopped since.
+    pub(super) async fn uncounted(&self, connection: &mut Connection) -> Result<String, Trouble> {
+        let (mut pages, mut last) = (Pages::new(rows::all(SESSIONS)), None);
+        while let Some(page) = pages.next(connection).await? {
+            let sessions = page.iter().flat_map(|(_, row)| SessionRow::decode(&row.value));
+            let earlier = sessions.filter(|row| row.counter > 0 && row.clock <= self.from);
+            last = earlier.map(|row| row.clock).chain(last).max();
+        }
+        let keys = match last.or(self.has_start.then_some(self.from)) {
+            Some(last) => {
+                format!("if other gateways served after {}, their keys", last.to_rfc3339())
+            }
+            None => format!(
+                "all keys from before {}, and later ones of other gateways,",
+                self.from.to_rfc3339()
+            ),
+        };
+        Ok(format!("{keys} are gone; their number is unknown"))
+    }
+
     fn add(mut self, other: Self) -> Self {
         self.gateways.extend(other.gateways);
         Self {
@@ -61,6 +84,7 @@ impl Loss {
             to: self.to.max(other.to),
             written_back: self.written_back + other.written_back,
             gone: self.gone + other.gone,
+            has_start: self.has_start || other.has_start,
             ..self
         }
     }
@@ -72,9 +96,9 @@ impl fmt::Display for Loss {
         let (from, to) = (self.from.to_rfc3339(), self.to.to_rfc3339());
         write!(
             f,
-            "the store lost the writes of {gateways} from {from} to {to}; keys written back: {}, keys gone: ",
+            "the store lost the writes of {gateways} from {from} to {to}; keys written back: {}",
             self.written_back
         )?;
-        if self.gone == 0 { f.write_str("0") } else { write!(f, "up to {}", self.gone) }
+        if self.gone == 0 { Ok(()) } else { write!(f, ", their keys gone: up to {}", self.gone) }
     }
 }

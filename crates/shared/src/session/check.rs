@@ -106,8 +106,10 @@ impl Runner {
         let is_stopped = contact.head.stopped.is_some();
         if let Some(obstacle) = self.obstacle(contact, &gap).or(is_stopped.then_some("")) {
             let (from, to) = (gap.from.to_rfc3339(), gap.to.to_rfc3339());
-            let keys =
-                gap.beyond.map(|keys| format!(", with up to {keys} keys in this session alone"));
+            let keys = gap
+                .beyond
+                .filter(|keys| *keys > 0)
+                .map(|keys| format!(", with up to {keys} keys in this session alone"));
             let keys = keys.unwrap_or_default();
             self.lose(
                 &format!("the store has lost writes from {from} to {to} in a failover or a restore{keys}{obstacle}"),

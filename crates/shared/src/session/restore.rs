@@ -120,6 +120,7 @@ impl Runner {
                     to: gap.to,
                     written_back,
                     gone: gap.beyond.unwrap_or(0),
+                    has_start: gap.reached > 0,
                 };
                 loss.store((&mut self.connection, contact), self.witness.session()).await?;
             }

@@ -34,7 +34,8 @@ async fn a_gap_that_is_too_large_stops_the_ledger_and_accept_loss_keeps_all_that
     gateway.never_runs(1).await;
     assert!(gateway.trouble().contains("ledger.write_back had no room"), "{}", gateway.trouble());
     let (said, kept) = (assess(&world.settings()).await.unwrap().unwrap(), world.count(KEYS));
-    let gone: usize = said.rsplit("up to ").next().unwrap().trim().parse().unwrap();
+    let gone: usize =
+        said.rsplit("up to ").next().unwrap().lines().next().unwrap().parse().unwrap();
     assert!(kept > 0 && (40..=42).contains(&(kept + gone)), "{kept}: {said}");
     assert!(said.contains(&format!("keys written back: {kept},")), "{said}");
 
@@ -42,6 +43,35 @@ async fn a_gap_that_is_too_large_stops_the_ledger_and_accept_loss_keeps_all_that
     assert_eq!(gateway.replay(40).await, last);
     owner(begin(&gateway.ledger, request(1)).await);
     assert_eq!(assess(&world.settings()).await.unwrap(), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_lost_keys_of_a_stopped_gateway_are_not_counted_as_none() {
+    for is_wiped in [true, false] {
+        let world = World::new().await;
+        world.gateway().await.ledger.close().await;
+        let mut backup = world.cluster.backup();
+        let backed_up_at = world.clock.wall();
+        sleep(SECOND).await;
+        let earlier = world.gateway().await;
+        earlier.pay(1).await;
+        earlier.ledger.close().await;
+        let later = world.gateway().await;
+        later.pay(2).await;
+
+        if is_wiped {
+            backup.rows.clear();
+        }
+        world.cluster.servers()[0].rows = backup.rows;
+
+        later.never_runs(1).await;
+        let said = assess(&world.settings()).await.unwrap().unwrap();
+        assert!(said.contains("keys written back: 1\n"), "{said}");
+        assert!(said.contains("are gone; their number is unknown"), "{said}");
+        assert_eq!(said.contains("all keys from before"), is_wiped, "{said}");
+        let since = said.split("served after ").nth(1).and_then(|rest| rest.split(',').next());
+        assert!(since.is_none_or(|it| it <= &*backed_up_at.to_rfc3339()), "{said}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
