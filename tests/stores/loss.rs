@@ -155,6 +155,27 @@ async fn a_restored_backup_stops_the_ledger_until_the_loss_is_accepted(kind: Kin
 }
 
 #[tokio::test]
+async fn gateways_that_start_together_on_a_restored_volume_warn() {
+    const WARNING: &str = "the ledger has only dead sessions; if gateways served after its last write, the store was restored";
+    let (store, upstream) = (Store::single(Kind::Redis).await, upstream());
+    let plan = Plan::initialized(&store, upstream.address).await;
+    let earlier = plan.start().await;
+    let name = api(&earlier, "status").await["gateway"].clone();
+    store.backup().await;
+    earlier.stop().await;
+    store.restore().await;
+
+    let (one, two, three) = join!(plan.start_with(""), plan.start_with(""), plan.start_with(""));
+
+    let warning = tokio::select! {
+        warning = one.logged(WARNING) => warning,
+        warning = two.logged(WARNING) => warning,
+        warning = three.logged(WARNING) => warning,
+    };
+    assert_eq!(warning["gateway"], name);
+}
+
+#[tokio::test]
 async fn redis_stops_the_ledger_after_its_file_was_cut_off_and_after_an_eviction() {
     let (store, upstream) = (Store::single(Kind::Redis).await, upstream());
     let plan = Plan::initialized(&store, upstream.address).await.without_write_back();

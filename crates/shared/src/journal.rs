@@ -86,6 +86,10 @@ impl Journal {
         self.keys
     }
 
+    pub(super) fn began_at(&self) -> Option<Timestamp> {
+        self.began_at
+    }
+
     pub(super) fn sessions(&self) -> &VecDeque<(SessionId, SessionRow)> {
         &self.sessions
     }

@@ -55,10 +55,18 @@ impl Met {
         Ok(())
     }
 
-    /// Logs the last write of another gateway, so that a restored backup shows.
-    pub(super) fn report_idle(&self, own: &str) {
+    /// Logs the last write of another gateway, so that a restored backup shows. Logs nothing if an
+    /// earlier gateway is running, so of several that start together, the first one does it.
+    pub(super) fn report_idle(&self, own: &str, roster: &Roster) {
+        let own_rows = roster.0.values().map(|it| &it.row).filter(|row| row.gateway == own);
+        let began_at = own_rows.filter_map(|row| row.began_at).min();
+        // The rows of earlier releases have no time, which sorts first.
+        let is_earlier = |row: &SessionRow| row.gateway != own && row.began_at < began_at;
+        if roster.0.values().any(|it| it.is_active && is_earlier(&it.row)) {
+            return;
+        }
         let known = self.0.lock();
-        let others = known.sessions.values().filter(|row| row.gateway != own);
+        let others = known.sessions.values().filter(|row| is_earlier(row));
         let Some(last) = others.max_by_key(|row| row.clock) else { return };
         let (last_write, gateway) = (last.clock.to_rfc3339(), &last.gateway);
         if last.is_ended {

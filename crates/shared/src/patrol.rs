@@ -136,10 +136,7 @@ impl Patrol {
     fn look_around(&mut self, now: BootInstant) {
         if !self.has_looked_around && now.since(self.since) >= WATCH {
             self.has_looked_around = true;
-            let own = &*self.core.settings.gateway;
-            if !self.roster.0.values().any(|it| it.is_active && it.row.gateway != own) {
-                self.core.met.report_idle(own);
-            }
+            self.core.met.report_idle(&self.core.settings.gateway, &self.roster);
         }
     }
 

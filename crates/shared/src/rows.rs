@@ -63,6 +63,9 @@ pub(super) struct SessionRow {
     /// How many new keys the lane had stored before this batch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) keys: Option<u64>,
+    /// When the lane sent its first batch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) began_at: Option<Timestamp>,
 }
 
 /// The first bytes of a key's value. The codec's value follows.

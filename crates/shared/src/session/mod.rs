@@ -154,6 +154,7 @@ impl Runner {
             clock: settings.clock.wall(),
             is_ended,
             keys: Some(self.journal.keys()),
+            began_at: Some(self.journal.began_at().unwrap_or_else(|| settings.clock.wall())),
         };
         let (rank, row) = sent.encode(core.time.latest());
         self.journal.send(self.witness.session(), sent);
