@@ -73,7 +73,8 @@ EXPOSE 8080 9090
 # Set `--stop-timeout` to drain_delay + drain_timeout + ledger.timeout and 5 s more. Docker's default of 10 s
 # is too short.
 STOPSIGNAL SIGTERM
+# Swarm replaces an unhealthy container. In a failover, its memory can have the only copy of a key.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s --retries=3 \
-    CMD ["/usr/bin/oncegate", "health"]
+    CMD ["/usr/bin/oncegate", "health", "--exclude-ledger"]
 ENTRYPOINT ["/usr/bin/oncegate"]
 CMD ["serve", "--config", "/etc/oncegate/oncegate.yaml"]

@@ -116,7 +116,7 @@ said() { podman image inspect --format "$1" localhost/oncegate; }
 
 [[ $(said '{{.User}}') == 65532:65532 ]] || fail "the user is $(said '{{.User}}')"
 [[ $(said '{{.Config.StopSignal}}') == SIGTERM ]] || fail "the signal is $(said '{{.Config.StopSignal}}')"
-[[ $(said '{{.HealthCheck.Test}}') == '[CMD /usr/bin/oncegate health]' ]] ||
+[[ $(said '{{.HealthCheck.Test}}') == '[CMD /usr/bin/oncegate health --exclude-ledger]' ]] ||
   fail "the health check is $(said '{{.HealthCheck.Test}}')"
 
 # --- run ---

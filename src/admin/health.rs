@@ -24,16 +24,18 @@ const LIMITS: Limits = Limits { timeout: Duration::from_secs(3), max_answer: 409
 ///
 /// Cancel safe: it changes nothing.
 pub async fn health_check(url: &str) -> Result<(), HealthError> {
-    check_health(url, None).await
+    check_health(url, None, false).await
 }
 
 /// Like [`health_check`], with the CAs and the certificate in `tls`.
 pub(crate) async fn check_health(
     url: &str,
     tls: Option<Arc<ClientConfig>>,
+    excludes_ledger: bool,
 ) -> Result<(), HealthError> {
     let request = Request::get("/");
-    let (status, body) = exchange((url, tls), "/readyz", request, Bytes::new(), LIMITS).await?;
+    let target = if excludes_ledger { "/readyz?exclude=ledger" } else { "/readyz" };
+    let (status, body) = exchange((url, tls), target, request, Bytes::new(), LIMITS).await?;
     if status.is_success() {
         return Ok(());
     }

@@ -147,7 +147,14 @@ pub(super) enum Command {
     /// Ask a running gateway whether it is ready, for a container's HEALTHCHECK.
     ///
     /// Exits with 0 if it is ready, 1 if it isn't or doesn't answer.
-    Health(AdminAddress),
+    Health {
+        #[command(flatten)]
+        address: AdminAddress,
+        /// Succeed also while the ledger is unavailable. Use it if a failure replaces the gateway, which
+        /// then can't write back what a failover has lost.
+        #[arg(long)]
+        exclude_ledger: bool,
+    },
 }
 
 #[derive(Args, Debug)]

@@ -195,9 +195,9 @@ pub(super) fn print(text: impl Display) -> Exit {
     Exit::Success
 }
 
-pub(super) fn health(address: &AdminAddress) -> Exit {
+pub(super) fn health(address: &AdminAddress, excludes_ledger: bool) -> Exit {
     match address.tls() {
-        Ok(tls) => with_runtime(admin::check_health(&address.admin, tls)),
+        Ok(tls) => with_runtime(admin::check_health(&address.admin, tls, excludes_ledger)),
         Err(text) => misused(&text),
     }
 }

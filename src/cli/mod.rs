@@ -54,7 +54,7 @@ pub fn main() -> ExitCode {
         Command::Records(records) => commands::records(&records),
         Command::Completions { shell } => commands::print(manual::completions(shell)),
         Command::Man => commands::print(manual::page()),
-        Command::Health(address) => commands::health(&address),
+        Command::Health { address, exclude_ledger } => commands::health(&address, exclude_ledger),
     };
     exit.into()
 }

@@ -116,8 +116,11 @@ async fn the_exit_code_of_health_says_whether_the_gateway_is_ready() {
     let unready = run(&["health", "--admin", &url]).await;
     assert_eq!(unready.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&unready.stderr).contains("not ready"), "{unready:?}");
+    let of_image = ["health", "--exclude-ledger", "--admin", &url];
+    assert_eq!(run(&of_image).await.status.code(), Some(0));
     gateway.kill();
     assert_eq!(run(&["health", "--admin", &url]).await.status.code(), Some(1));
+    assert_eq!(run(&of_image).await.status.code(), Some(1));
 }
 
 /// The exit code and the output of `oncegate doctor`.
