@@ -249,6 +249,13 @@ under_load restart inside systemctl restart oncegate
 accepts the-token-in-the-environment >/dev/null || fail "it ignores the environment file: $(log)"
 inside rm /etc/oncegate/secrets
 
+printf '[Service]\nExecStart=sleep infinity\n' >"$root/etc/systemd/system/postgresql.service"
+inside systemctl daemon-reload
+inside systemctl start postgresql
+inside systemctl show --value --property Before postgresql | grep -qw oncegate.service ||
+  fail "a shutdown stops a local store together with the gateway"
+ok "the service is ordered after a local store"
+
 inside dpkg --remove oncegate >"$work/dpkg.log" 2>&1 || fail "$(cat "$work/dpkg.log")"
 ! near curl -s --max-time 2 http://127.0.0.1:8080/ || fail "it still runs after its removal"
 inside dpkg --purge oncegate >"$work/dpkg.log" 2>&1 || fail "$(cat "$work/dpkg.log")"
