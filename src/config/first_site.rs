@@ -25,6 +25,8 @@ pub(crate) struct FirstStore {
     pub(crate) kind: &'static str,
     /// A URL, which can have a password, or servers with commas between them.
     pub(crate) address: String,
+    /// Whether a failover promotes only a standby that has every commit.
+    pub(crate) is_synchronous: bool,
 }
 
 // === impl FirstSite ===
@@ -138,15 +140,27 @@ impl FirstStore {
 
     fn text(&self) -> String {
         let (kind, access) = (self.kind, self.access(&private(Self::URL)));
-        let login = if kind == "zookeeper" {
+        let allow = if self.is_synchronous {
+            "allow: [ledger-trust] # no warning about `after_restart`\n\n"
+        } else {
+            ""
+        };
+        let more = if kind == "zookeeper" {
             format!("    auth: [{{ scheme: digest, credentials: {} }}]\n", private(Self::LOGIN))
+        } else if kind == "postgres" {
+            format!(
+                "    # If a gateway dies around a failover, `verify` refuses payments until an operator decides.
+    # `trust` continues, which is safe if only a synchronous standby can be promoted.
+    after_restart: {}\n",
+                if self.is_synchronous { "trust" } else { "verify" }
+            )
         } else {
             String::new()
         };
         let (key_secret, answer_secret) = (private(Self::KEY_SECRET), private(Self::ANSWER_SECRET));
         format!(
             "\
-listen: {{ address: \"${{LISTEN:-127.0.0.1:8080}}\" }} # for clients; 0.0.0.0 lets other machines connect
+{allow}listen: {{ address: \"${{LISTEN:-127.0.0.1:8080}}\" }} # for clients; 0.0.0.0 lets other machines connect
 admin: {{ address: \"${{ADMIN:-127.0.0.1:9090}}\" }} # metrics, health checks and `oncegate keys`
 
 ledger:
@@ -155,7 +169,7 @@ ledger:
   # id: ID
   {kind}:
     {access}
-{login}
+{more}
 # All gateways need the same secrets. Back them up: without them, the stored keys are lost.
 key_secret: {key_secret} # keeps others from guessing keys
 answer_secrets: [{answer_secret}] # encrypts stored responses

@@ -20,6 +20,9 @@ config:
       user: oncegate
       password: ${file:secrets/postgres-password}
       tls: {}
+      # If a pod dies around a failover, `verify` refuses payments until an operator decides.
+      # Write `trust` if only a synchronous standby can be promoted.
+      after_restart: verify
   upstreams:
     api:
       endpoints: [http://api:8080]

@@ -18,6 +18,9 @@ config:
       hosts: [redis:6379]
       password: ${file:secrets/redis-password}
       tls: {}
+      # If a pod dies around a failover, `verify` refuses payments until an operator decides.
+      # Write `trust` and `min_replicas: 1` if all routes have receipts.
+      after_restart: verify
   upstreams:
     api:
       endpoints: [http://api:8080]

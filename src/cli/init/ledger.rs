@@ -24,7 +24,21 @@ pub(super) struct Ledger {
     /// or `REDIS_URL`.
     #[arg(long, value_name = "ADDRESS")]
     store: Option<String>,
+    /// A failover of PostgreSQL can promote only a synchronous standby. Then a gateway that dies in a
+    /// failover doesn't block the others.
+    #[arg(long)]
+    synchronous_standby: bool,
 }
+
+const STANDBY: Question<'_> = Question {
+    text: "\
+Can a failover promote only a synchronous standby? (docs/postgres.md)
+  yes  a gateway that dies in a failover doesn't block the others
+  no   payments then wait for an operator, because its keys may be lost
+Which applies?",
+    flag: "--synchronous-standby",
+    example: "no",
+};
 
 /// Each kind, the variable that usually has its URL, and an address.
 const STORES: [(&str, Option<&str>, &str); 4] = [
@@ -51,6 +65,10 @@ impl Ledger {
         environment: &dyn Environment,
         ask: Ask<'_>,
     ) -> Result<Option<FirstStore>, InitError> {
+        if self.synchronous_standby && self.ledger != "postgres" {
+            let mistake = "needs `--ledger postgres`".to_owned();
+            return Err(InitError::Mistake { flag: STANDBY.flag, mistake });
+        }
         let Some((kind, variable, example)) = STORES.into_iter().find(|it| it.0 == self.ledger)
         else {
             let mistake = "needs a `--ledger` like `postgres`".to_owned();
@@ -62,7 +80,11 @@ impl Ledger {
             (None, Some((name, url))) => (*name, Some(url)),
             (given, _) => ("--store", given.as_ref()),
         };
-        let store = |address: &str| FirstStore { kind, address: address.trim().to_owned() };
+        let store = |address: &str| FirstStore {
+            kind,
+            address: address.trim().to_owned(),
+            is_synchronous: self.synchronous_standby,
+        };
         let question = Question { text: "Where is the store?", flag, example };
         let address = question.answer(given.map(String::as_str), ask, |address| {
             let file = store(address).trial() + TRIAL;
@@ -71,6 +93,18 @@ impl Ledger {
         })?;
         Ok(Some(store(&address)))
     }
+}
+
+/// Asks about the standbys of PostgreSQL, unless the flag has answered.
+pub(super) fn asked(store: FirstStore, ask: Ask<'_>) -> FirstStore {
+    if store.kind != "postgres" || store.is_synchronous {
+        return store;
+    }
+    let mistake = |word: &str| {
+        (!["yes", "y", "no", "n"].contains(&word)).then(|| "write `yes` or `no`".to_owned())
+    };
+    let is_synchronous = STANDBY.answer(None, ask, mistake).is_ok_and(|it| it.starts_with('y'));
+    FirstStore { is_synchronous, ..store }
 }
 
 pub(super) fn create_secrets(

@@ -106,7 +106,8 @@ pub(super) fn run(
     let environment = &WithClientSecret(environment);
     let (answers, verifier) = answers(arguments, api.as_ref(), environment, ask)?;
     let store = arguments.ledger.store(environment, ask)?;
-    // A command line that has all other answers must not wait for this one.
+    // A command line that has all other answers must not wait for the next two.
+    let store = store.map(|it| if has_asked.get() { ledger::asked(it, ask) } else { it });
     let is_dialogue =
         has_asked.get() && arguments.webhook.is_none() && arguments.key_from.is_empty();
     let outcome = if is_dialogue { arguments.outcome.asked(ask) } else { arguments.outcome };

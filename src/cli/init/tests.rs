@@ -113,6 +113,7 @@ fn a_shared_ledger_gets_private_secrets_and_a_file_without_warnings() {
     for (flags, place, own) in [
         ("postgres", "postgres payments", Some("ledger-url")),
         ("postgres --store 127.0.0.1:5432", "postgres oncegate", None),
+        ("postgres --synchronous-standby", "postgres payments", Some("ledger-url")),
         ("redis --store redis://:horse@127.0.0.1/2", "redis 2/oncegate", Some("ledger-url")),
         ("etcd --store 127.0.0.1:1,127.0.0.1:2", "etcd /oncegate", None),
         (
@@ -153,6 +154,21 @@ fn a_shared_ledger_gets_private_secrets_and_a_file_without_warnings() {
 }
 
 #[test]
+fn only_a_synchronous_standby_leads_to_trust() {
+    for (flags, typed, wanted) in [
+        ("--store db:5432", &[][..], "verify"),
+        ("--store db:5432 --synchronous-standby", &[], "trust"),
+        ("--expect-continue", &["db:5432", ""], "verify"),
+        ("--expect-continue", &["db:5432", "maybe", "yes"], "trust"),
+        ("--expect-continue --synchronous-standby", &["db:5432"], "trust"),
+    ] {
+        let text =
+            init(&format!("--path /pay --caller X-Api-Key --ledger postgres {flags}"), typed);
+        assert!(text.contains(&format!("    after_restart: {wanted}\n")), "{flags}: {text}");
+    }
+}
+
+#[test]
 fn receipts_get_a_private_key_secret_with_an_embedded_ledger_too() {
     let folder = tempfile::tempdir().unwrap();
     let printed = init_in(folder.path(), "--receipts").unwrap();
@@ -171,6 +187,10 @@ fn receipts_get_a_private_key_secret_with_an_embedded_ledger_too() {
 fn a_mistake_names_its_flag_and_leaves_no_file() {
     for (flags, wanted) in [
         ("--store a:1", "--store: needs a `--ledger`"),
+        (
+            "--ledger redis --synchronous-standby",
+            "--synchronous-standby: needs `--ledger postgres`",
+        ),
         ("--ledger etcd", "--store is missing"),
         ("--ledger etcd --store http://me:horse@a:1", "--store: is a URL"),
         ("--ledger zookeeper --store zk", "--store: `zk` is not a server"),
