@@ -48,6 +48,10 @@ pub(super) struct Refusal(String);
 pub(super) const NO_SPACE_REMEDY: &str = "run `etcdctl compact`, `etcdctl defrag --cluster` and \
     `etcdctl alarm disarm`, and keep ledger.etcd.quota at or below --quota-backend-bytes";
 
+/// No permission on keys helps.
+const STATUS_NEEDS_ROOT: &str = "this release of etcd shows a member's status only to the role root; \
+    upgrade it to 3.5.32, 3.6.12 or later, or run `etcdctl user grant-role USER root` for ledger.etcd.user";
+
 /// The first release that reports how much of its file is in use.
 const OLDEST_RELEASE: (u32, u32) = (3, 4);
 
@@ -134,7 +138,7 @@ impl Link {
     }
 
     pub(super) async fn call<C: Call>(&mut self, request: &C) -> Result<C::Reply, StoreError> {
-        self.try_call(request).await?.map_err(|refusal| refusal.explained(&self.host))
+        self.try_call(request).await?.map_err(|refusal| refusal.of_call::<C>(&self.host))
     }
 
     /// Logs in again if the token has expired. A call with such a token changes nothing.
@@ -258,6 +262,13 @@ impl Refusal {
         texts.iter().any(|text| self.says(text))
     }
 
+    fn of_call<C: Call>(&self, host: &str) -> StoreError {
+        if C::PATH == MemberStatus::PATH && self.says("permission denied") {
+            return StoreError::Unusable(format!("{host}: {STATUS_NEEDS_ROOT}"));
+        }
+        self.explained(host)
+    }
+
     pub(super) fn explained(&self, host: &str) -> StoreError {
         let login = "correct ledger.etcd.user and password";
         let limits = "leave --max-txn-ops and --max-request-bytes at their defaults or above";
@@ -275,5 +286,19 @@ impl Refusal {
             Some((_, remedy)) => StoreError::Unusable(format!("{host}: {}; {remedy}", self.0)),
             None => StoreError::Unavailable(format!("{host}: {}", self.0)),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_refused_status_gets_the_advice_to_grant_root() {
+        let refusal = Refusal("etcdserver: permission denied".to_owned());
+        assert!(
+            refusal.of_call::<MemberStatus>("a:1").to_string().contains("grant-role USER root")
+        );
+        assert!(refusal.of_call::<Login>("a:1").to_string().contains("docs/ledgers.md"));
     }
 }
