@@ -17,9 +17,9 @@ use crate::config::{FirstSite, FirstStore, Setup};
 #[command(next_help_heading = "Several gateways")]
 pub(super) struct Ledger {
     /// Where keys are stored. Any kind but `embedded` also gets secret files, in `private` next to the new file.
-    #[arg(long, value_name = "KIND", default_value = "embedded")]
+    #[arg(long = "ledger", value_name = "KIND", default_value = "embedded")]
     #[arg(value_parser = ["embedded", "zookeeper", "postgres", "redis", "etcd"])]
-    ledger: String,
+    kind: String,
     /// Its servers, like `zk1:2181,zk2:2181`, or a URL of PostgreSQL or Redis. By default `DATABASE_URL`
     /// or `REDIS_URL`.
     #[arg(long, value_name = "ADDRESS")]
@@ -65,11 +65,11 @@ impl Ledger {
         environment: &dyn Environment,
         ask: Ask<'_>,
     ) -> Result<Option<FirstStore>, InitError> {
-        if self.synchronous_standby && self.ledger != "postgres" {
+        if self.synchronous_standby && self.kind != "postgres" {
             let mistake = "needs `--ledger postgres`".to_owned();
             return Err(InitError::Mistake { flag: STANDBY.flag, mistake });
         }
-        let Some((kind, variable, example)) = STORES.into_iter().find(|it| it.0 == self.ledger)
+        let Some((kind, variable, example)) = STORES.into_iter().find(|it| it.0 == self.kind)
         else {
             let mistake = "needs a `--ledger` like `postgres`".to_owned();
             let error = InitError::Mistake { flag: "--store", mistake };

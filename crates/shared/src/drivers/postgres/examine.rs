@@ -28,7 +28,8 @@ struct Server {
     has_autovacuum: bool,
     synchronous_standby_names: String,
     standbys: i64,
-    sees_positions: bool,
+    /// Those whose positions the role may not see.
+    hidden_standbys: i64,
     /// The number of transactions since the oldest snapshot, and what holds it.
     oldest_snapshot: Option<(i32, String)>,
     missing_rights: Vec<String>,
@@ -46,7 +47,7 @@ const SERVER: &str = "SELECT split_part(current_setting('server_version'), ' ', 
     current_setting('ssl') = 'on', current_setting('default_transaction_isolation'), \
     current_setting('autovacuum') = 'on', current_setting('synchronous_standby_names'), \
     (SELECT count(*) FROM pg_stat_replication), oldest.*, \
-    NOT EXISTS (SELECT FROM pg_stat_replication WHERE state IS NULL) \
+    (SELECT count(*) FROM pg_stat_replication WHERE state IS NULL) \
     FROM (SELECT) always LEFT JOIN ( \
       SELECT greatest(age(backend_xmin), age(backend_xid)) AS age, 'process ' || pid \
         FROM pg_stat_activity \
@@ -83,7 +84,7 @@ pub(super) async fn examine(login: &Login) -> Vec<Finding> {
                 }
                 findings.extend(server.findings(login, &subject));
                 if !lists_standby
-                    && !server.sees_positions
+                    && server.hidden_standbys > 0
                     && server.synchronous_standby_names.is_empty()
                 {
                     let effect = "a stopping gateway can't wait for a standby";
@@ -129,7 +130,7 @@ impl Server {
             synchronous_standby_names: row.try_get(6)?,
             standbys: row.try_get(7)?,
             oldest_snapshot: row.try_get::<_, Option<i32>>(8)?.zip(row.try_get(9)?),
-            sees_positions: row.try_get(10)?,
+            hidden_standbys: row.try_get(10)?,
             missing_rights: if has_schema {
                 client.query_typed_one(MISSING_RIGHTS, &[]).await?.try_get(0)?
             } else {
