@@ -14,7 +14,7 @@ use crate::{
 /// The first version with `getEphemerals`.
 const MIN_VERSION: (u32, u32, u32) = (3, 6, 0);
 
-const UPGRADE: &str = "upgrade it to 3.9.4 or later, or within 3.8 to 3.8.5 or later";
+const UPGRADE: &str = "upgrade it to 3.9.4 or later";
 
 // === impl Examination ===
 
@@ -135,6 +135,7 @@ fn judge(server: &Server) -> (Severity, String) {
 fn known_loss(release: (u32, u32, u32)) -> Option<&'static str> {
     match release {
         (3, 0..=7, _) | (3, 8, 0..=4) | (3, 9, 0..=1) => Some("ZOOKEEPER-4785"),
+        (3, 8, _) | (3, 9, 2) => Some("ZOOKEEPER-4712"),
         (3, 9, 3) => Some("ZOOKEEPER-4925"),
         _ => None,
     }
@@ -183,14 +184,14 @@ mod tests {
     #[test]
     fn versions_with_known_bugs_are_reported() {
         assert_eq!(severity_of("3.5.10"), Severity::Fail);
-        for good in ["3.8.5", "3.9.2", "3.9.4", "3.10.0", "4.0"] {
+        for good in ["3.9.4", "3.10.0", "4.0"] {
             assert_eq!(severity_of(good), Severity::Ok, "{good}");
         }
     }
 
     #[test]
     fn versions_that_can_lose_writes_in_an_election_are_reported() {
-        for version in ["3.6.0", "3.7.2", "3.8.0", "3.8.4", "3.9.0", "3.9.1", "3.9.3"] {
+        for version in ["3.6.0", "3.7.2", "3.8.0", "3.8.5", "3.9.0", "3.9.2", "3.9.3"] {
             let (severity, detail) = judge(&server("follower", version));
             assert_eq!(severity, Severity::Warn, "{version}");
             assert!(detail.contains("lose acknowledged writes"), "{detail}");
