@@ -14,6 +14,9 @@
 # are already running, set ONCEGATE_TEST_X to their addresses, and ONCEGATE_X_DIR and ONCEGATE_X_PORT as
 # for their start. X is ZK, PG, REDIS or ETCD.
 #
+# ZooKeeper is the one that servers/zookeeper-3.9.sh downloads. If that fails, or ONCEGATE_ZK_CLASSPATH is
+# set to nothing, it is the installed one, and the script says that the tests of elections did not run.
+#
 # Unless you set TMPDIR, all data is in /dev/shm, if that has 8 GiB free and may hold programs.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -25,6 +28,8 @@ export RUST_TEST_THREADS=${RUST_TEST_THREADS:-6}
 
 tests/servers/install.sh
 tests/callers.sh
+ONCEGATE_ZK_CLASSPATH=${ONCEGATE_ZK_CLASSPATH-$(tests/servers/zookeeper-3.9.sh || true)}
+export ONCEGATE_ZK_CLASSPATH
 export ONCEGATE_TEST_INSTALLED=yes
 
 # The tests `program::record` write the recording of a release.
@@ -90,17 +95,27 @@ run() { cargo test "${options[@]}" "$@" "${skipped[@]}" || code=1; }
 
 # These programs have `test = false`.
 programs=(--test compatibility --test stores --test zookeeper)
+# Elections must end within the default session, so no other tests take the processors from them.
+run_programs() {
+  run "${programs[@]}" -- --skip elections::
+  if [[ -n $ONCEGATE_ZK_CLASSPATH ]]; then
+    run --test zookeeper -- elections:: --test-threads=2
+  else
+    echo "did not run: the tests of elections, which need ZooKeeper 3.9.4 or later" >&2
+    ((code != 0)) || code=77
+  fi
+}
 case $* in
 '')
   run -- --include-ignored
-  run "${programs[@]}" --
+  run_programs
   destroy
   started=()
   tests/week.sh || code=1
   ;;
 --remaining)
   run --tests -- --ignored
-  run "${programs[@]}" --
+  run_programs
   ;;
 *)
   [[ " $* " == *' -- '* ]] || set -- "$@" --

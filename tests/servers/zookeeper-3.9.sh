@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# Downloads ZooKeeper 3.9 from Debian 13 and prints its class path. Debian 12 has only 3.8.0, which
-# can block a single write for seconds (ZOOKEEPER-4537).
+# Downloads ZooKeeper 3.9.4 or later from Debian 14, once, and prints its class path. Debian 12 has only
+# 3.8.0, which the manual doesn't recommend.
 #
-#   ONCEGATE_ZK_CLASSPATH=$(tests/servers/zookeeper-3.9.sh [FOLDER]) tests/run.sh --test zookeeper
+#   ONCEGATE_ZK_CLASSPATH=$(tests/servers/zookeeper-3.9.sh [FOLDER]) tests/servers/ensemble.sh start
 #
 # It does not change the package lists of the machine. Debian 12's package `zookeeper` must be
 # installed, because the other jars come from there.
 set -euo pipefail
 
-folder=${1:-${TMPDIR:-/tmp}/oncegate-zookeeper-3.9}
+folder=$(realpath -m "${1:-${CARGO_TARGET_DIR:-$(dirname "${BASH_SOURCE[0]}")/../../target}/tools/zookeeper-3.9}")
 java=/usr/share/java
 
 if ! compgen -G "$folder/usr/share/java/zookeeper-3*.jar" >/dev/null; then
@@ -17,9 +17,9 @@ if ! compgen -G "$folder/usr/share/java/zookeeper-3*.jar" >/dev/null; then
   chmod 755 "$scratch"
   mkdir -p "$scratch/lists/partial" "$scratch/cache/archives/partial" "$folder"
   # shellcheck disable=SC2016 # apt expands it
-  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' | head -n 1)
+  mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' 'Created-By: Packages' | grep -v security | sed -n 1p)
   keyring=/usr/share/keyrings/debian-archive-keyring.gpg
-  echo "deb [signed-by=$keyring] $mirror trixie main" >"$scratch/sources.list"
+  echo "deb [signed-by=$keyring] $mirror forky main" >"$scratch/sources.list"
   cat >"$scratch/apt.conf" <<END
 Dir::Etc::sourcelist "$scratch/sources.list";
 Dir::Etc::sourceparts "/nonexistent";

@@ -10,6 +10,7 @@ mod costs;
 mod crash;
 mod doctor;
 mod duplicates;
+mod elections;
 mod groups;
 mod layer;
 mod ledger_id;

@@ -16,6 +16,7 @@ pub(crate) struct Deployment {
     /// The folders of the gateways, which must outlive them.
     homes: Mutex<Vec<Home>>,
     session_timeout: &'static str,
+    tick_time: &'static str,
     sessions: usize,
     rules: String,
     limits: &'static str,
@@ -53,6 +54,12 @@ impl Deployment {
         Self::on(Ensemble::alone().await, endpoint)
     }
 
+    /// The same, with the default times of ZooKeeper and of the gateway.
+    pub(crate) async fn with_defaults(endpoint: SocketAddr) -> Self {
+        let deployment = Self::on(Ensemble::with_defaults().await, endpoint);
+        Self { session_timeout: "12s", tick_time: "2s", sessions: 2, ..deployment }
+    }
+
     /// Uses a server whose sessions outlast every wait of a test. So if the nodes of a session
     /// vanish, it was closed. `lines` are added to the server's configuration.
     pub(crate) async fn without_expiry(endpoint: SocketAddr, lines: &str) -> Self {
@@ -67,6 +74,7 @@ impl Deployment {
             endpoint,
             homes: Mutex::default(),
             session_timeout: SESSION_TIMEOUT,
+            tick_time: "500ms",
             sessions: 1,
             rules: "scope: [X-Api-Key]".into(),
             limits: "",
@@ -237,7 +245,7 @@ impl Plan<'_> {
     }
 
     pub(crate) fn text(&self) -> String {
-        let Deployment { root, session_timeout, sessions, .. } = self.deployment;
+        let Deployment { root, session_timeout, tick_time, sessions, .. } = self.deployment;
         let Deployment { rules, limits, upstream, admin, top, .. } = self.deployment;
         let servers: Vec<_> = self.servers.iter().map(|server| format!("'{server}'")).collect();
         let servers = servers.join(", ");
@@ -253,7 +261,7 @@ ledger:
     servers: [{servers}]
     root: {root}
     session_timeout: {session_timeout}
-    tick_time: 500ms
+    tick_time: {tick_time}
     sessions: {sessions}
     {zookeeper}
   {ledger}

@@ -33,7 +33,7 @@ struct Own {
 }
 
 /// The servers that a command applies to.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Which {
     All,
     Number(usize),
@@ -69,6 +69,12 @@ impl Ensemble {
     /// Starts three more servers, which the test may break.
     pub(crate) async fn alone() -> Self {
         Self::start(Ports::reserve().await, 3, "maxSessionTimeout=60000", Vec::new()).await
+    }
+
+    /// The same, with the times of ZooKeeper's sample configuration instead of short ones.
+    pub(crate) async fn with_defaults() -> Self {
+        let lines = "tickTime=2000\ninitLimit=10\nsyncLimit=5\nforceSnapshotSync=false";
+        Self::start(Ports::reserve().await, 3, lines, Vec::new()).await
     }
 
     /// Starts three more servers that are connected through `Wires`.
@@ -272,6 +278,16 @@ impl Ensemble {
             }
         }
         received
+    }
+
+    /// The server that this session is connected to.
+    pub(crate) async fn server_of(&self, session: &str) -> Which {
+        for (index, server) in self.servers.iter().enumerate() {
+            if word(*server, "cons").await.contains(&format!("sid={session},")) {
+                return Which::Number(index + 1);
+            }
+        }
+        panic!("no server has the session {session}");
     }
 
     /// Waits until somebody watches this node.

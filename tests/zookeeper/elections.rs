@@ -1,0 +1,200 @@
+//! Elections and hung servers, with the default times of ZooKeeper and of the gateway.
+//!
+//! The servers must be back within a session, so tests/run.sh runs these tests after all others.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
+
+use oncegate_testing::{Client, Gateway, Upstream, ask, eventually, post, soon};
+use tokio::{
+    sync::watch,
+    task::JoinSet,
+    time::{Instant, sleep, sleep_until},
+};
+
+use crate::support::{Deployment, KazooClient, Which, show};
+
+/// Longer than a session, so each call is still running when its lease would end.
+const CALL: Duration = Duration::from_secs(13);
+
+const CALLS_PER_GATEWAY: usize = 13;
+
+/// Three gateways in the middle of slow payments.
+struct Payments {
+    upstream: Upstream,
+    deployment: Deployment,
+    gateways: Vec<Gateway>,
+    clients: Vec<Client>,
+    began: Instant,
+}
+
+// === impl Payments ===
+
+impl Payments {
+    /// The calls of each gateway hold their locks through another server.
+    async fn start() -> Self {
+        let upstream = Upstream::holding();
+        let deployment = Deployment::with_defaults(upstream.address).await;
+        let (mut gateways, mut used) = (Vec::new(), Vec::new());
+        // A gateway picks its server at random.
+        eventually("a gateway at each server", async || {
+            let gateway = deployment.gateway().await;
+            let is_first =
+                |it: &serde_json::Value| it["message"] == "session opened" && it["slot"] == 0;
+            let opened = gateway.logged_where("the first session", is_first).await;
+            let server =
+                deployment.ensemble.server_of(opened["session_id"].as_str().unwrap()).await;
+            if !used.contains(&server) {
+                used.push(server);
+                gateways.push(gateway);
+            }
+            gateways.len() == 3
+        })
+        .await;
+        let mut clients = Vec::new();
+        for number in 0..CALLS_PER_GATEWAY * gateways.len() {
+            clients.push(gateways[number % 3].send(&post(&format!("k-{number}"))).await);
+        }
+        upstream.received(clients.len()).await;
+        Self { upstream, deployment, gateways, clients, began: Instant::now() }
+    }
+
+    /// The leader, and a follower.
+    async fn roles(&self) -> (Which, Which) {
+        let leader = self.deployment.ensemble.leader().await;
+        (leader, Which::Number(if leader == Which::Number(1) { 2 } else { 1 }))
+    }
+
+    /// Each client gets its response, and so does its retry at another gateway.
+    async fn all_complete(mut self, fault: &str) {
+        sleep_until(self.began + CALL).await;
+        self.clients.iter().for_each(|_| self.upstream.go());
+        let mut failed = Vec::new();
+        for client in &mut self.clients {
+            failed.extend(Some(client.answer().await).filter(|answer| answer.status != 201));
+        }
+        show(&format!("{fault}: {} of {} calls failed", failed.len(), self.clients.len()));
+        assert!(failed.is_empty(), "{:?}", failed[0]);
+        for number in 0..self.clients.len() {
+            let retry = self.gateways[(number + 1) % 3].ask(&post(&format!("k-{number}"))).await;
+            assert_eq!((retry.status, retry.is_replay()), (201, true), "{retry:?}");
+        }
+        assert_eq!(self.upstream.count(), self.clients.len());
+    }
+}
+
+/// One server refuses connections, one is silent, and one has no leader.
+#[tokio::test]
+async fn nine_seconds_without_a_quorum_leave_no_key_unknown() {
+    let payments = Payments::start().await;
+    let ((leader, follower), ensemble) = (payments.roles().await, &payments.deployment.ensemble);
+    ensemble.pause(follower).await;
+    // The length of the outage is what is tested, so there is no event to wait for.
+    tokio::join!(ensemble.kill(leader), sleep(Duration::from_secs(9)));
+    ensemble.resume(follower).await;
+    payments.all_complete("9 s without a quorum").await;
+}
+
+#[tokio::test]
+async fn a_follower_that_hangs_leaves_no_key_unknown() {
+    let payments = Payments::start().await;
+    payments.deployment.ensemble.pause(payments.roles().await.1).await;
+    payments.all_complete("a hung follower").await;
+}
+
+#[tokio::test]
+async fn a_leader_that_hangs_until_it_is_replaced_leaves_no_key_unknown() {
+    let payments = Payments::start().await;
+    payments.deployment.ensemble.pause(payments.roles().await.0).await;
+    payments.all_complete("a hung leader").await;
+}
+
+// CURATOR-652: after an election there were two leaders.
+#[tokio::test]
+async fn a_leader_killed_under_load_costs_no_request_and_repeats_none() {
+    const WORKERS: usize = 16;
+    let upstream = Upstream::start();
+    let deployment = Deployment::with_defaults(upstream.address).await;
+    let gateways =
+        [deployment.gateway().await, deployment.gateway().await, deployment.gateway().await];
+    let is_over = Arc::new(AtomicBool::new(false));
+    let (asked, answered) = (Arc::<AtomicUsize>::default(), watch::Sender::new(0));
+    let mut workers = JoinSet::new();
+    for worker in 0..WORKERS {
+        let address = gateways[worker % 3].address;
+        let (is_over, asked) = (Arc::clone(&is_over), Arc::clone(&asked));
+        let answered = answered.clone();
+        workers.spawn(async move {
+            while !is_over.load(Ordering::Relaxed) {
+                let number = asked.fetch_add(1, Ordering::Relaxed);
+                let answer = ask(address, &post(&format!("k-{number}"))).await;
+                assert_eq!(answer.status, 201, "{answer:?}");
+                assert!(!answer.is_replay());
+                answered.send_modify(|count| *count += 1);
+            }
+        });
+    }
+    let mut counts = answered.subscribe();
+    let mut reaches = async |count: usize| {
+        drop(soon("answers under load", counts.wait_for(|now| *now >= count)).await.unwrap());
+    };
+    reaches(200).await;
+    let leader = deployment.ensemble.leader().await;
+    let silence = async {
+        let (mut counts, mut longest) = (answered.subscribe(), Duration::ZERO);
+        let goal = *counts.borrow_and_update() + 500;
+        let mut last = Instant::now();
+        while *counts.borrow() < goal {
+            counts.changed().await.unwrap();
+            longest = longest.max(last.elapsed());
+            last = Instant::now();
+            counts.mark_unchanged();
+        }
+        longest
+    };
+    let silence = soon("answers after the leader's end", silence);
+    let (silence, ()) = tokio::join!(silence, deployment.ensemble.kill(leader));
+    show(&format!("leader killed: nobody was answered for {silence:?}"));
+    is_over.store(true, Ordering::Relaxed);
+    soon("the workers", workers.join_all()).await;
+
+    let keys = asked.load(Ordering::Relaxed);
+    assert_eq!(upstream.count(), keys);
+    let answer = gateways[0].ask(&post("k-0")).await;
+    assert!(answer.is_replay());
+    let mut peer = KazooClient::of(&deployment.ensemble);
+    assert_eq!(deployment.locks(&mut peer).await, <[String; 0]>::default());
+}
+
+#[tokio::test]
+async fn a_leader_killed_while_upstreams_work_costs_no_request() {
+    let upstream = Upstream::holding();
+    let deployment =
+        Deployment::with_defaults(upstream.address).await.rules("in_progress: { wait: 60s }");
+    let (holder, others) =
+        (deployment.gateway().await, [deployment.gateway().await, deployment.gateway().await]);
+    let mut client = holder.send(&post("k")).await;
+    upstream.received(1).await;
+    let mut waiters = Vec::new();
+    for other in &others {
+        let waiter = other.send(&post("k")).await;
+        waiters.push(waiter);
+    }
+    let mut peer = KazooClient::of(&deployment.ensemble);
+    eventually("the waiters' nodes", async || deployment.locks(&mut peer).await.len() >= 3).await;
+    let leader = deployment.ensemble.leader().await;
+    deployment.ensemble.kill(leader).await;
+    upstream.go();
+
+    assert_eq!(client.answer().await.status, 201);
+    for waiter in &mut waiters {
+        let answer = waiter.answer().await;
+        assert_eq!((answer.status, answer.is_replay()), (201, true), "{answer:?}");
+    }
+    assert_eq!(upstream.count(), 1);
+}
