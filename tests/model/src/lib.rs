@@ -15,7 +15,8 @@
 //! [`world`] has the whole state, [`task`] what a gateway is doing, [`setup`] what a search starts with and the mistakes that can be
 //! planted, [`promises`] what is checked, and [`search`] the search itself.
 //!
-//! [`switch`] is a model of its own, for a change of the scope or `key_secret`. [`shared`] has the models
+//! [`pause`] is a model of its own, with a clock, for a call that outlives its lease. [`switch`] is
+//! another, for a change of the scope or `key_secret`. [`shared`] has the models
 //! of the ledgers in PostgreSQL, Redis and etcd, and of a move between ledgers. [`outcomes`] has those of
 //! `receipts`, `expect_continue`, `release_after` and `keys release --completed`.
 
@@ -23,6 +24,7 @@ pub mod lost_replies;
 pub mod mover;
 pub mod nodes;
 pub mod outcomes;
+pub mod pause;
 pub mod promises;
 pub mod queue;
 pub mod record_store;

@@ -48,6 +48,10 @@ pub enum Harm {
     AnswerChanges,
     /// The stored answer contradicts the API's table of payments.
     AnswerIsFalse,
+    /// The gateway gave up a response that it could have stored.
+    AnswerIsLost,
+    /// A client still waits although its session is lost.
+    ClientWaits,
     TokenDoesNotGrow,
     /// The ledger shows another token than the upstream got.
     TokenChanges,
