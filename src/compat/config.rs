@@ -88,9 +88,14 @@ pub fn parse(
     convert(file, Setup::parse(file, bytes, environment)?)
 }
 
-fn convert(file: &str, setup: Setup) -> Result<Loaded, Vec<ConfigError>> {
+fn convert(file: &str, mut setup: Setup) -> Result<Loaded, Vec<ConfigError>> {
     if !setup.refusals.is_empty() {
         return Err(setup.refusals);
+    }
+    // A `Config` can't say `pause`, so its routes keep the default of their release.
+    let routes = setup.config.routes.iter_mut();
+    for rules in routes.filter_map(|route| route.idempotency.as_mut().or(route.watched.as_mut())) {
+        rules.pauses_within = None;
     }
     // An old setting can have a new form of value, which the conversion loses.
     let config = Config::of(setup.config.clone()).filter(|config| config.model() == setup.config);

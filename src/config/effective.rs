@@ -217,7 +217,11 @@ fn rules(rules: &idempotency::Protection, mode: &str) -> Value {
             Takeover::Never => json!("reject"),
             Takeover::UpTo(attempts) => json!({ "retry": { "attempts": attempts.min(idempotency::section::policy::MAX_ATTEMPTS) } }),
         },
-        "on_session_loss": if policy.settles_within.is_some() { "settle" } else { "abort" },
+        "on_session_loss": match (policy.settles_within, rules.pauses_within) {
+            (Some(_), _) => "settle",
+            (None, Some(_)) => "pause",
+            (None, None) => "abort",
+        },
         "retention": retention(policy.retention),
         "max_request_body": size(rules.max_request_body),
         "max_stored_body": size(rules.max_stored_body),

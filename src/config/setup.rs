@@ -115,6 +115,7 @@ impl Setup {
         );
         let config = reader::read(&tree, &diagnostics);
         reader::paths::refuse_lists(&tree, &refusals);
+        extra::refuse_pause(&tree, &refusals);
         let errors = diagnostics.into_errors();
         match config {
             Some(config) if errors.is_empty() => {

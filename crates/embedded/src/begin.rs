@@ -176,8 +176,9 @@ async fn prolong(
 
 /// Reads what is stored, and where. Only for the owner of the claim, so no attempt holds the key.
 fn key_status(core: &Core, request: &Begin) -> Result<(KeyStatus, Option<Place>), ReadError> {
+    let age = |intent: &Intent| core.time_for_expiry().since(intent.begun_at);
     let (value, place) = match core.store.find(&request.key).map_err(ReadError::Store)? {
-        Found::Nothing => return Ok((judge(request, State::Absent), None)),
+        Found::Nothing => return Ok((judge(request, State::Absent, age), None)),
         // Its holder left without an end, or the next start would have settled it.
         Found::Held(value) => (value, None),
         Found::Settled(place, value) => (value, Some(place)),
@@ -187,7 +188,7 @@ fn key_status(core: &Core, request: &Begin) -> Result<(KeyStatus, Option<Place>)
     let is_expired = place.is_some_and(|place| {
         is_expired(&core.rules, &request.key, place, &value, core.time_for_expiry())
     });
-    Ok((judge(request, State::of(stored, Seen { is_held: false, is_expired })), place))
+    Ok((judge(request, State::of(stored, Seen { is_held: false, is_expired }), age), place))
 }
 
 fn stamp(core: &Core) -> Stamp {

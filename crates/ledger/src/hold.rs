@@ -65,6 +65,17 @@ pub trait Held: Send + Sync {
         Box::pin(std::future::ready(Err(EndError::LockLost)))
     }
 
+    /// See [`Hold::set_pausing`]. By default, an attempt always ends with its lease.
+    #[doc(hidden)]
+    fn set_pausing(&mut self, _pauses: bool) {}
+
+    /// Whether the attempt pauses, and its call may take another step. Must be right even if this
+    /// process was paused just now.
+    #[doc(hidden)]
+    fn may_go_on(&self) -> bool {
+        false
+    }
+
     /// No earlier attempt had an effect, so [`End::Release`] may free the key.
     #[doc(hidden)]
     fn rule_out_earlier_attempts(&mut self) {}
@@ -153,6 +164,22 @@ impl Hold {
             Some(held) => held.lost(),
             None => Box::pin(std::future::pending()),
         }
+    }
+
+    /// Whether the attempt outlives its lease. Then [`lost`](Self::lost) and the end of the attempt wait
+    /// for as long as the session may have survived. The call needs a lease again after the
+    /// [time that the intent names](Intent::settles_within).
+    #[doc(hidden)]
+    pub fn set_pausing(&mut self, pauses: bool) {
+        if let Some(held) = &mut self.held {
+            held.set_pausing(pauses);
+        }
+    }
+
+    /// Whether the call may take another step. Its first byte always needs the lease.
+    #[doc(hidden)]
+    pub fn may_go_on(&self) -> bool {
+        self.gate.is_leased() || self.held.as_ref().is_some_and(|held| held.may_go_on())
     }
 
     /// Stores the answer and frees the lock in one step. Cancel safe: see [`Held`].

@@ -189,7 +189,7 @@ pub struct Begin {
     /// Stored with the intent, for those who look the operation up later.
     pub client_request: Option<Arc<ClientRequest>>,
     pub retention: Retention,
-    /// How long the call may take if it goes on after its lock is lost. `None` if it is aborted.
+    /// How long the call may take if it goes on after its lease has lapsed. `None` if it is aborted.
     pub settles_within: Option<Duration>,
     pub takeover: Takeover,
     /// How long to wait for another holder. With `None`, a key in progress is reported at once.

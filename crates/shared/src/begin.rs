@@ -129,7 +129,9 @@ async fn look_at(
     };
     let found = look.interpret(&request.key, row).await?;
     let (expect, awaited) = (found.expect, found.held);
-    let opening = match judge(request, found.into_state(core)) {
+    let opening = match judge(request, found.into_state(core), |it| {
+        core.time.earliest().since(it.begun_at)
+    }) {
         KeyStatus::Closed(begun) => return Ok(Step::Done(begun)),
         KeyStatus::Held => return awaited.map(Step::Held).ok_or(Interrupted::Again),
         KeyStatus::Open(opening) => opening,

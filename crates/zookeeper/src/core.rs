@@ -128,7 +128,7 @@ impl Core {
     pub(super) async fn close(&self) {
         self.closing.cancel();
         self.ends.close();
-        // An end is repeated for as long as its lease runs, which may be longer than this.
+        // An end is repeated for as long as its session lasts, which may be longer than this.
         drop(tokio::time::timeout(self.settings.timeout, self.ends.wait()).await);
         self.sessions.close().await;
     }

@@ -25,6 +25,10 @@ pub(super) async fn change(core: &Core, rules: Arc<dyn KeyRules>) -> Result<(), 
         if !Following::may_change_alone(&*current, &*rules, past, now) {
             return Err(OpenError::Overdue);
         }
+        // A paused session would give out keys again without that check.
+        for session in core.sessions.all() {
+            session.outdate();
+        }
     }
     core.settings.key_rules.set(rules);
     for session in core.sessions.all() {

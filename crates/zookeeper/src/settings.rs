@@ -11,7 +11,7 @@ use crate::record_store::{Pace, RecordStore};
 #[derive(Clone, Debug)]
 pub struct Settings {
     pub ensemble: Ensemble,
-    /// How long a `begin` waits for a usable session. An end waits as long as its lease runs.
+    /// How long a `begin` waits for a usable session. An end waits as long as its session lasts.
     pub timeout: Duration,
     /// The name of this process, with a random suffix.
     pub gateway: Arc<str>,

@@ -18,7 +18,7 @@ use std::net::{IpAddr, SocketAddr};
 use ipnet::IpNet;
 use oncegate_core::settings::{Diagnostics, Value, tree::Node};
 use oncegate_tower::{
-    common::{LedgerModel, Limits, read_answer_secrets, read_previous},
+    common::{LedgerModel, Limits, read_answer_secrets, read_pause, read_previous},
     idempotency::{Protection, RouteVerifier, section::route::refuse_certificates},
     message::headers::TrustedProxies,
 };
@@ -93,6 +93,13 @@ pub(super) fn read(tree: &Node, diagnostics: &Diagnostics<'_>) -> Option<Model> 
         Some((rules, field.get("idempotency")?, is_protected))
     });
     read_previous(&file, config.key_secret.as_ref(), sections);
+    for (route, field) in config.routes.iter_mut().zip(routes.items()) {
+        let longest_call = config.upstreams[route.upstream].settings.request_timeout;
+        let rules = route.idempotency.as_mut().or(route.watched.as_mut());
+        if let Some((rules, section)) = rules.zip(field.get("idempotency")) {
+            read_pause(rules, &section, &config.ledger, longest_call);
+        }
+    }
     check_routes(&file, &routes, &config);
     upstreams::refuse_loops(&file.get("upstreams")?, &config);
     Some(config)

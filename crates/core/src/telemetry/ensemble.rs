@@ -28,7 +28,7 @@ pub enum Operation {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SessionState {
     Connected,
-    /// Disconnected, with a lease that has not ended.
+    /// Disconnected, or without a lease. It may have survived.
     Suspended,
     Lost,
 }
@@ -38,7 +38,7 @@ pub enum SessionState {
 pub enum SessionLoss {
     /// The servers ended it.
     Expired,
-    /// Its lease ended.
+    /// Its lease ended, and the gateway could not resume it in time.
     Lease,
     /// The servers do not accept the credentials.
     Auth,
@@ -67,6 +67,11 @@ pub fn watch_notified(root: &str) {
 /// Counts a lost session.
 pub fn session_lost(loss: SessionLoss) {
     counter!(names::ZK_SESSION_EXPIRED, "reason" => loss.label()).increment(1);
+}
+
+/// Counts a lease that has lapsed. Its session may survive.
+pub fn lease_lapsed() {
+    counter!(names::ZK_LEASE_LAPSES).increment(1);
 }
 
 /// Counts a lock that this gateway released. It does not know who waits for it on other gateways.
@@ -100,6 +105,7 @@ pub fn rule_conflicts(count: usize) {
 pub fn register(root: &str) {
     super::loss::ledger_stopped(false);
     rule_conflicts(0);
+    counter!(names::ZK_LEASE_LAPSES).absolute(0);
     counter!(names::ZK_WATCH_NOTIFICATIONS, "prefix" => root.to_owned()).absolute(0);
     for loss in [SessionLoss::Expired, SessionLoss::Lease, SessionLoss::Auth] {
         counter!(names::ZK_SESSION_EXPIRED, "reason" => loss.label()).absolute(0);

@@ -142,6 +142,8 @@ table! {
     pub(crate) STORE_FILE_QUOTA = "oncegate_store_file_quota_bytes", Gauge of Bytes;
     /// Sessions that were lost, by reason.
     pub ZK_SESSION_EXPIRED = "zk_session_expired_total", Counter of Count;
+    /// Leases that ended although their session was not known to be lost.
+    pub(crate) ZK_LEASE_LAPSES = "zk_lease_lapses_total", Counter of Count;
     /// Watch notifications received.
     pub ZK_WATCH_NOTIFICATIONS = "zk_watch_notifications_total", Counter of Count;
     /// Released locks (waiters=no), and locks that a waiting request took over (waiters=yes).

@@ -7,7 +7,7 @@ use oncegate_core::domain::{
     Timestamp,
 };
 
-use super::state::{State, Unknown};
+use super::state::State;
 use crate::{Begin, Begun, KeyState, Takeover};
 
 /// What a key is for one request.
@@ -47,14 +47,24 @@ pub struct Stamp {
 }
 
 /// Refuses a different request before it reveals anything else about the key.
-pub fn judge(request: &Begin, state: State) -> KeyStatus {
+///
+/// `age` returns how long ago an intent was written, at least.
+pub fn judge(request: &Begin, state: State, age: impl FnOnce(&Intent) -> Duration) -> KeyStatus {
     match state {
         State::Absent => KeyStatus::Open(Opening::first(request)),
         State::InProgress(intent) => mismatch(request, KeyState::InProgress, &intent.fingerprint)
             .map_or(KeyStatus::Held, KeyStatus::Closed),
-        State::Unknown(Unknown { intent, .. }) => {
-            mismatch(request, KeyState::Unknown, &intent.fingerprint)
-                .map_or_else(|| take_over(request, intent), KeyStatus::Closed)
+        State::Unknown(unknown) => {
+            if let Some(refusal) = mismatch(request, KeyState::Unknown, &unknown.intent.fingerprint)
+            {
+                return KeyStatus::Closed(refusal);
+            }
+            let is_call_open = !unknown.call_left(age(&unknown.intent)).is_zero();
+            match take_over(request, unknown.intent) {
+                // Its route had other settings, with which the call can outlive its lock.
+                KeyStatus::Open(_) if is_call_open => KeyStatus::Closed(Begun::InProgress),
+                status => status,
+            }
         }
         State::Completed(record) => KeyStatus::Closed(replay(request, record)),
     }

@@ -71,8 +71,8 @@ pub fn ensure_unseen(
 
 /// Fails while the call may go on without its lock. The intent was written at least `age` ago.
 pub fn ensure_releasable(unknown: &Unknown, age: Duration) -> Result<(), DecideError> {
-    let left = unknown.intent.settles_within.unwrap_or_default().saturating_sub(age);
-    if unknown.ended_at.is_some() || left.is_zero() {
+    let left = unknown.call_left(age);
+    if left.is_zero() {
         return Ok(());
     }
     Err(DecideError::CallOpen { left: Duration::from_secs(left.as_secs() + 1) })

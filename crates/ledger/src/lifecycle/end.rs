@@ -51,7 +51,8 @@ impl Ending {
             }
             End::Abandon(cause) => cause,
         };
-        Self::Abandon(Box::new(Intent { cause: Some(cause), ..intent }))
+        // The call is over. Without its latest end, every release can read the intent.
+        Self::Abandon(Box::new(Intent { cause: Some(cause), settles_within: None, ..intent }))
     }
 
     /// Keeps what the `stored` intent of this attempt says about another one that may have run.

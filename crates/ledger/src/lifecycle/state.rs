@@ -1,5 +1,7 @@
 //! Derives the state of a key from its stored value.
 
+use std::time::Duration;
+
 use oncegate_core::domain::{Cause, Intent, Record, Timestamp};
 
 use crate::codec::Stored;
@@ -36,6 +38,12 @@ impl Unknown {
     /// When its attempt ended, or else when it began.
     pub fn since(&self) -> Timestamp {
         self.ended_at.unwrap_or(self.intent.begun_at)
+    }
+
+    /// How much longer its call may go on without the lock. The intent was written at least `age` ago.
+    pub fn call_left(&self, age: Duration) -> Duration {
+        let call = self.intent.settles_within.filter(|_| self.ended_at.is_none());
+        call.unwrap_or_default().saturating_sub(age)
     }
 }
 

@@ -24,6 +24,7 @@ use oncegate_core::domain::{AttemptId, Cause, FencingToken, Intent, StoredRespon
 
 const CALL: Duration = Duration::from_secs(30);
 const SESSION: Duration = Duration::from_secs(12);
+const LATEST_END: Duration = CALL.saturating_add(SESSION);
 const RELEASE_AFTER: Duration = Duration::from_mins(10);
 const MOMENT: Duration = Duration::from_millis(1);
 
@@ -60,7 +61,7 @@ const TRANSITIONS: &[(&str, &str, &[Event], &[Event])] = &[
     ("the attempt", "is stored", &[Request], &[Commit]),
     ("the attempt", "Nothing was sent", &[Request], &[Free]),
     ("the attempt", "call failed", &[Request], &[Abandon]),
-    ("the attempt", "sent nothing", &[Request, Die, Retry], &[Free]),
+    ("the attempt", "sent nothing", &[Request, Die, Wait(LATEST_END), Retry], &[Free]),
     ("–", "died", &[Request], &[Die]),
     ("an operator", "--force", &[Request, Wait(CALL), Wait(SESSION)], &[Force]),
     ("a retry", "unknown_outcome", &[Request, Abandon], &[Retry]),
@@ -71,7 +72,7 @@ const TRANSITIONS: &[(&str, &str, &[Event], &[Event])] = &[
     ("the probe", "operation", &[Request, Abandon], &[Resolve]),
     ("an operator", "resolve", &[Request, Die], &[Resolve]),
     ("an operator", "release", &[Request, Abandon], &[Release]),
-    ("a retry", "receipts", &[Receipted, Abandon, Receipted, Die], &[Receipted]),
+    ("a retry", "receipts", &[Receipted, Abandon, Receipted, Die, Wait(LATEST_END)], &[Receipted]),
     ("the probe", "has seen", &[Tracked, Abandon], &[Sight]),
     ("the probe", "release_after", &[Tracked, Abandon, Wait(RELEASE_AFTER)], &[ReleaseUnseen]),
     ("an operator", "--completed", &[Request, Fail], &[ReleaseCompleted]),
@@ -93,11 +94,13 @@ const REFUSALS: &[(&[Event], &[Event], &str)] = &[
     (&[Request, Abandon, Wait(UNKNOWN.saturating_sub(MOMENT))], &[Request], "unknown"),
     (&[Request, Abandon, Retry, Abandon], &[Request, Retry], "unknown"),
     (&[Request, Abandon, Wait(UNKNOWN)], &[Resolve, Release], "key-absent"),
-    (&[Request, Die, Wait(CALL)], &[Release], "call-open"),
+    (&[Request, Die, Wait(LATEST_END.saturating_sub(MOMENT))], &[Release, Retry], "call-open"),
+    (&[Receipted, Die, Wait(CALL)], &[Receipted], "call-open"),
+    (&[Request, Die], &[Request], "unknown"),
     (&[Request, Die, Wait(CALL), Wait(UNKNOWN)], &[Request], "unknown"),
     (&[Request, Abandon], &[Receipted], "unknown"),
     (&[Receipted, Abandon, Retry, Abandon], &[Receipted], "unknown"),
-    (&[Receipted, Die, Wait(CALL), Receipted, Die, Wait(UNKNOWN)], &[Receipted], "unknown"),
+    (&[Receipted, Die, Wait(LATEST_END), Receipted, Die, Wait(UNKNOWN)], &[Receipted], "unknown"),
     (&[Tracked, Abandon, Wait(CALL)], &[ReleaseUnseen], "call-open"),
     (
         &[Tracked, Abandon, Sight, Tracked, Abandon, Wait(RELEASE_AFTER)],
@@ -213,10 +216,11 @@ impl Key {
 
     fn begin(&mut self, request: Begin) -> Result<(), &'static str> {
         let request = Begin { settles_within: Some(CALL), ..request };
-        let opening = match judge(&request, self.state()) {
+        let opening = match judge(&request, self.state(), |_| self.age()) {
             KeyStatus::Open(opening) => opening,
             KeyStatus::Held => return Err("wait"),
             KeyStatus::Closed(Begun::Completed(_)) => return Err("replay"),
+            KeyStatus::Closed(Begun::InProgress) => return Err("call-open"),
             KeyStatus::Closed(Begun::Unknown(_)) => return Err("unknown"),
             KeyStatus::Closed(Begun::FingerprintMismatch(..)) => return Err("mismatch"),
             KeyStatus::Closed(begun) => panic!("only a ledger returns {begun:?}"),

@@ -17,6 +17,11 @@ pub trait Section {
     /// `None` if the ledger has no sessions.
     fn session_timeout(&self) -> Option<Duration>;
 
+    /// Whether a session can outlive its lease, so that calls can pause.
+    fn resumes_sessions(&self) -> bool {
+        false
+    }
+
     /// The largest `max_stored_body`, if the ledger has a limit of its own.
     fn body_limit(&self) -> Option<BodyLimit>;
 

@@ -109,7 +109,7 @@ fn request(call: &Call, ids: &Ids, queue: &Arc<QueueWait>) -> Begin {
         origin: call.origin.clone(),
         client_request: client_request(call, ids.annex.as_deref()),
         retention: call.policy.retention,
-        settles_within: call.policy.settles_within,
+        settles_within: call.policy.settles_within.or(ids.pauses_within),
         takeover: call.policy.takeover,
         wait_until: call.wait_until,
         observer: Some(queue.clone()),

@@ -1,4 +1,5 @@
-//! What a call has no field for: its annex, and its second id while a scope or `key_secret` changes.
+//! What a call has no field for: its annex, its pause, and its second id while a scope or `key_secret`
+//! changes.
 
 use std::{
     array,
@@ -6,6 +7,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
 use oncegate_core::domain::{Annex, KeyId};
@@ -20,6 +22,8 @@ pub(crate) struct Ids {
     pub(crate) previous: Option<PreviousCall>,
     /// Its references are not encrypted yet, because that depends on the id.
     pub(crate) annex: Option<Arc<Annex>>,
+    /// Set if the call goes on while its session is suspended. It takes at most this long.
+    pub(crate) pauses_within: Option<Duration>,
 }
 
 /// The same request by the previous scope and secret.

@@ -74,19 +74,20 @@ impl Arbiter {
                     call.log(Transition::Created, place.as_ref(), attempt);
                 }
                 call.log(Transition::Acquired, place.as_ref(), attempt);
-                let verdict = match self.execute(&call, hold, execute).await {
-                    CallResult::Ended(verdict) => verdict,
-                    CallResult::LockLost(execution, hold, until) => {
-                        call.log(Transition::SessionExpired, place.as_ref(), attempt);
-                        // The client gets its refusal now. Once the key is reacquired, a retry
-                        // waits for the call's answer.
-                        let reason = Unanswered::SessionLost;
-                        let refusal = Refusal::Unanswered { reason, can_settle: true };
-                        leader.end(fingerprint, Ending::Refused(refusal));
-                        drop(reply.send(Verdict::Refused(refusal).into()));
-                        return self.finish_without_lock(&call, hold, execution, until).await;
-                    }
-                };
+                let verdict =
+                    match self.execute(&call, hold, ids.pauses_within.is_some(), execute).await {
+                        CallResult::Ended(verdict) => verdict,
+                        CallResult::LockLost(execution, hold, until) => {
+                            call.log(Transition::SessionExpired, place.as_ref(), attempt);
+                            // The client gets its refusal now. Once the key is reacquired, a retry
+                            // waits for the call's answer.
+                            let reason = Unanswered::SessionLost;
+                            let refusal = Refusal::Unanswered { reason, can_settle: true };
+                            leader.end(fingerprint, Ending::Refused(refusal));
+                            drop(reply.send(Verdict::Refused(refusal).into()));
+                            return self.finish_without_lock(&call, hold, execution, until).await;
+                        }
+                    };
                 let is_lost = matches!(
                     verdict,
                     Verdict::Refused(
@@ -123,7 +124,13 @@ impl Arbiter {
     }
 
     /// Calls the upstream while the lock is held, then stores the outcome.
-    async fn execute<L, E, F>(&self, call: &Call, hold: Hold, execute: E) -> CallResult<L, F>
+    async fn execute<L, E, F>(
+        &self,
+        call: &Call,
+        mut hold: Hold,
+        pauses: bool,
+        execute: E,
+    ) -> CallResult<L, F>
     where
         E: FnOnce(Granted) -> F,
         F: Future<Output = Execution<L>>,
@@ -162,13 +169,28 @@ impl Arbiter {
             }
             ended
         } else {
-            self.watch(call, &hold, pin!(execute(attempt))).await
+            let mut execution = pin!(execute(attempt));
+            let mut may_pause = pauses;
+            loop {
+                match self.watch(call, &hold, execution.as_mut()).await {
+                    // The session may have survived its lease.
+                    Err(Aborted::LockLost) if may_pause && hold.gate().is_passed() => {
+                        may_pause = false;
+                        hold.set_pausing(true);
+                    }
+                    ended => break ended,
+                }
+            }
             // An aborted call is dropped here, which closes its connection to the upstream.
         };
+        // Only a response is worth the wait for a suspended session.
+        let pauses =
+            pauses && matches!(execution, Ok(Execution::Answered { .. } | Execution::InUse { .. }));
+        hold.set_pausing(pauses);
         let started = Instant::now();
         let _span = call.trace.begin(Step::Commit);
         let verdict = match execution {
-            Ok(execution) => self.settle(call, hold, execution).await,
+            Ok(execution) => self.settle(call, hold, execution, pauses).await,
             Err(aborted) => Verdict::Refused(abort(call, hold, &aborted).await),
         };
         call.metrics.ledger_phase(Phase::Commit, started.elapsed());
@@ -184,9 +206,9 @@ impl Arbiter {
     ) -> Result<Execution<L>, Aborted> {
         // Asks the lease before each step of the call. After this process was paused, the lease may
         // be over although nothing has reported that yet. Then the call must not go on.
-        let mut is_sent = false;
+        let mut is_sent = hold.gate().is_passed();
         let execution = poll_fn(|cx| {
-            if !hold.gate().is_leased() {
+            if !hold.may_go_on() {
                 return Poll::Ready(Err(Aborted::LockLost));
             }
             let polled = execution.as_mut().poll(cx);
@@ -223,7 +245,7 @@ impl Arbiter {
         match both {
             Ok((hold, execution)) => {
                 let (place, attempt) = (hold.place(), Some(numbers(&hold)));
-                drop(self.settle(call, hold, execution).await);
+                drop(self.settle(call, hold, execution, false).await);
                 call.log(Transition::Released, place.as_ref(), attempt);
             }
             // The client has its refusal.

@@ -24,11 +24,13 @@ impl Arbiter {
         call: &Call,
         hold: Hold,
         execution: Execution<L>,
+        pauses: bool,
     ) -> Verdict<L> {
         let can_settle = call.can_settle(&hold, true);
         let refusal = match execution {
             Execution::Answered { stored, disposition: Disposition::Store, live } => {
-                return self.commit(call, hold, stored, live).await;
+                // The ledger stores the answer of a paused call even if its session is lost.
+                return self.commit(call, hold, (stored, live), can_settle || pauses).await;
             }
             Execution::Answered { stored, disposition: Disposition::Release, live } => {
                 let ended = free(call, hold).await;
@@ -58,10 +60,9 @@ impl Arbiter {
         &self,
         call: &Call,
         hold: Hold,
-        response: StoredResponse,
-        live: L,
+        (response, live): (StoredResponse, L),
+        can_settle: bool,
     ) -> Verdict<L> {
-        let can_settle = call.can_settle(&hold, true);
         let response = self.drop_if_full(call, response);
         let (stored, clear) = match self.0.sealing.seal(&call.key, hold.token(), &response) {
             Some(sealed) => (sealed, Some(response)),

@@ -4,6 +4,7 @@ mod answer_secrets;
 mod invisible;
 mod ledger;
 mod limits;
+mod pause;
 mod plan;
 mod previous;
 
@@ -16,6 +17,7 @@ pub use self::{
     answer_secrets::read_answer_secrets,
     ledger::{LedgerKindModel, LedgerModel},
     limits::Limits,
+    pause::read_pause,
     plan::{Deadlines, Plan},
     previous::read_previous,
 };

@@ -158,6 +158,7 @@ where
         trace,
     };
     let mut ids = previous::ids(&call, previous_scope, shared, settings).await;
+    ids.pauses_within = settings.pauses_within;
     ids.annex = annex(&call, &claims.unwrap_or_default(), shared, settings).await;
     Ok(Admission::Keyed(Admitted { call, ids, parts, room: Arc::new(room) }))
 }

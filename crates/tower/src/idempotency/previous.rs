@@ -36,7 +36,7 @@ pub(super) async fn ids(
             inquiry: None,
             ..call.clone()
         };
-        return Ids { basis, previous: Some(PreviousCall::new(call)), annex: None };
+        return Ids { basis, previous: Some(PreviousCall::new(call)), ..Ids::default() };
     }
     let mut call = call.clone();
     if settings.order.leaves_header {
@@ -55,5 +55,5 @@ pub(super) async fn ids(
         own = fingerprint(&subject, &settings.recipe, call.permit.scope(), &shared.hashing).await;
     }
     let call = Call { key, subject, fingerprint: own, ..call };
-    Ids { basis, previous: Some(PreviousCall::new(call)), annex: None }
+    Ids { basis, previous: Some(PreviousCall::new(call)), ..Ids::default() }
 }

@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use crate::{
     agreement::RouteView,
-    common::{self, LedgerModel, Limits, Plan, read_answer_secrets, read_previous},
+    common::{self, LedgerModel, Limits, Plan, read_answer_secrets, read_pause, read_previous},
     idempotency::{
         OpensGate, Program, Protection, RouteVerifier,
         section::{
@@ -61,6 +61,8 @@ pub(super) fn read(tree: &Node, diagnostics: &Diagnostics<'_>) -> Option<LayerSe
     let mut settings = LayerSettings::read(&file, read_route(&file, &section))?;
     let rules = &mut settings.route.1;
     read_previous(&file, settings.key_secret.as_ref(), [(&mut *rules, section.clone(), true)]);
+    // A layer has no `request_timeout`, but its requests must fit into a drain.
+    read_pause(rules, &section, &settings.ledger, settings.drain_timeout);
     let right = "check them in your program, and insert their names as `Claims`";
     refuse_certificates(
         rules,

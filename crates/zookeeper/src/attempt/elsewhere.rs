@@ -32,11 +32,12 @@ impl HeldKey {
                 return find_stored(&core, &key, &paths, &record).await;
             };
             record.attempt_id = intent.attempt_id;
-            self = Self { core, key, paths, lock, intent, version, earlier_cause };
+            self =
+                Self { core, key, paths, lock, intent, version, earlier_cause, pauses_until: None };
             let (refused, _refusal) = oneshot::channel();
             let mut change = Ending::Complete(Box::new(record.clone()));
             let ended = self.store(&mut change, refused).await;
-            if ended.is_ok() || self.lock.session().is_leased() {
+            if ended.is_ok() || !self.lock.session().lost.is_cancelled() {
                 return ended;
             }
         }

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use oncegate_core::{
     boxed,
-    domain::{Cause, Intent, KeyId, Record, jitter},
+    domain::{BootInstant, Cause, Intent, KeyId, Record, jitter},
     telemetry::ensemble::{self, Operation},
 };
 use oncegate_ledger::{
@@ -50,6 +50,8 @@ pub(super) struct HeldKey {
     pub(super) version: i32,
     /// Why the outcome of the attempt before this one is unknown.
     pub(super) earlier_cause: Option<Cause>,
+    /// Until then the call needs no lease. `None` unless the attempt pauses.
+    pub(super) pauses_until: Option<BootInstant>,
 }
 
 /// The longest pause before an end is repeated.
@@ -83,8 +85,8 @@ impl HeldKey {
         Hold::new(&self.intent.clone(), gate, Box::new(self))
     }
 
-    /// Stores the end. Repeats the transaction while the lease runs, until a server has applied or
-    /// refused it.
+    /// Stores the end. Repeats the transaction while the session lasts, until a server has applied or
+    /// refused it. That needs no lease, because the transaction fails without our lock.
     ///
     /// If the servers refuse it for longer than a caller waits, reports the reason to `refused`
     /// and goes on trying.
@@ -98,7 +100,7 @@ impl HeldKey {
         let mut lost_replies = 0_u32;
         let mut with_container = true;
         loop {
-            if !self.lock.guard.is_leased() {
+            if self.lock.guard.is_lost() {
                 return Err(if lost_replies > 0 { reply_lost() } else { EndError::LockLost });
             }
             let bytes = fit(change, self.core.sessions.packets.max());
@@ -132,10 +134,11 @@ impl HeldKey {
                     }
                 }
                 // The session was lost while the transaction waited for the one before.
-                Err(RequestError::NotSent(_)) if !self.lock.guard.is_leased() => {}
+                Err(RequestError::NotSent(_)) if self.lock.guard.is_lost() => {}
                 Err(error @ (RequestError::Refused { .. } | RequestError::NotSent(_))) => {
                     tracing::debug!(target: TARGET, fault = %error, "end of an attempt failed");
                     if Instant::now() >= patience
+                        && self.lock.session().is_connected()
                         && let Some(refused) = refused.take()
                     {
                         let reason = error.explained();
@@ -215,7 +218,7 @@ impl HeldKey {
                         break records::find(&self.core, self.key).await;
                     }
                 },
-                Err(_) if !self.lock.guard.is_leased() => return Err(reply_lost()),
+                Err(_) if self.lock.guard.is_lost() => return Err(reply_lost()),
                 Err(_) => sleep(jitter(MAX_PAUSE)).await,
             }
         };
@@ -247,33 +250,39 @@ pub(super) fn reply_lost() -> EndError {
 impl Held for HeldKey {
     fn end(mut self: Box<Self>, end: End) -> BoxFuture<'static, Result<Ended, EndError>> {
         let core = Arc::clone(&self.core);
-        let lost = self.lock.guard.lost();
+        let (pauses, lost, lapsed) =
+            (self.pauses_until.is_some(), self.lock.guard.lost(), self.lock.guard.lapsed());
         let now = core.time().retention_start();
         let mut change = Ending::of(end, self.intent.clone(), self.earlier_cause, now);
         let (reply, mut response) = oneshot::channel();
         let (refused, refusal) = oneshot::channel();
         self.lock.guard.set_lock(false);
-        // An answer that comes after the lease is over comes too late: the key may be another's.
-        let can_move = matches!(change, Ending::Complete(_)) && self.lock.guard.is_leased();
+        // Without a lease, the key may be another's already.
+        let is_in_time = self.lock.session().is_leased() && !self.lock.guard.is_lost();
+        let is_answer = matches!(change, Ending::Complete(_));
         core.spawn_end(boxed(|| async move {
             let body = match &mut change {
                 Ending::Complete(record) => records::body::put(&self.core, &self.key, record).await,
                 Ending::Abandon(_) | Ending::Free => None,
             };
             let ended = self.store(&mut change, refused).await;
+            let ended = ended.map_err(|error| if is_in_time { error } else { EndError::LockLost });
             if let (Err(error), Ending::Complete(record)) = (&ended, &change)
-                && can_move
-                && !self.lock.session().is_leased()
+                && (is_in_time || pauses)
+                && self.lock.session().lost.is_cancelled()
             {
                 tracing::debug!(
                     target: TARGET,
                     fault = %error,
                     "storing the answer with another session"
                 );
+                // If the answer came too late, its client learns of the loss, and a retry gets it.
+                let reply = is_in_time.then_some(reply);
                 let (core, key) = (Arc::clone(&self.core), self.key);
                 let ended = self.store_elsewhere((**record).clone()).await;
                 core.hint_after(key, false, &ended).await;
-                drop(reply.send(ended.map(|ended| records::body::restore(ended, body.as_ref()))));
+                let ended = ended.map(|ended| records::body::restore(ended, body.as_ref()));
+                drop(reply.map(|reply| reply.send(ended)));
                 return;
             }
             self.core.hint_after(self.key, matches!(change, Ending::Free), &ended).await;
@@ -287,19 +296,22 @@ impl Held for HeldKey {
             drop(reply.send(ended.map(|ended| records::body::restore(ended, body.as_ref()))));
         }));
         Box::pin(async move {
+            let lost = async { if pauses { lost.await } else { lapsed.await } };
             let response = tokio::select! {
                 biased;
                 response = &mut response => Some(response),
                 () = lost => {
-                    let patience = if can_move { core.settings.timeout } else { GRACE };
+                    let patience = if is_answer && is_in_time { core.settings.timeout } else { GRACE };
                     timeout(patience, &mut response).await.ok()
                 }
                 Ok(reason) = refusal => return Err(EndError::NotStored { reason }),
             };
             match response {
                 Some(Ok(ended)) => ended,
-                Some(Err(_dropped)) => Err(EndError::LockLost),
-                None => Err(EndError::NotStored { reason: "the session was lost".to_owned() }),
+                None if is_in_time => {
+                    Err(EndError::NotStored { reason: "the session was lost".to_owned() })
+                }
+                Some(Err(_)) | None => Err(EndError::LockLost),
             }
         })
     }
@@ -316,7 +328,9 @@ impl Held for HeldKey {
             let core = Arc::clone(&task);
             let hold = reacquired.map(|Reacquired { lock, intent, version }| {
                 let gate = gate.with_lease(lock.guard.lease());
-                let held = Self { core, key, paths, lock, intent, version, earlier_cause };
+                let pauses_until = None;
+                let held =
+                    Self { core, key, paths, lock, intent, version, earlier_cause, pauses_until };
                 held.into_hold_behind(gate)
             });
             // A hold that nobody takes leaves the key unknown.
@@ -334,6 +348,21 @@ impl Held for HeldKey {
     }
 
     fn lost(&self) -> BoxFuture<'static, ()> {
-        Box::pin(self.lock.guard.lost())
+        match self.pauses_until {
+            Some(until) => Box::pin(self.lock.guard.pause_ended(until)),
+            None => Box::pin(self.lock.guard.lapsed()),
+        }
+    }
+
+    fn set_pausing(&mut self, pauses: bool) {
+        // The intent adds a session timeout to the time of the call. Half of that allows for clocks.
+        let margin = self.core.settings.ensemble.session_timeout / 2;
+        let stored = self.intent.settles_within.filter(|_| pauses);
+        self.pauses_until =
+            stored.map(|it| self.lock.guard.since().after(it.saturating_sub(margin)));
+    }
+
+    fn may_go_on(&self) -> bool {
+        self.pauses_until.is_some_and(|until| self.lock.guard.may_go_on(until))
     }
 }

@@ -1,4 +1,4 @@
-//! Takes the lock of a running call again after its session was lost.
+//! Takes the lock of a running call again after its lease has lapsed.
 
 use std::{sync::Arc, time::Duration};
 
@@ -81,7 +81,10 @@ async fn try_once(
         Err(NotQueued::Failed(_)) => return Err(Failed::Retry),
     };
     claim.ours.push(lock.guard.attempt());
-    claim.former = None;
+    // The former session may have survived, and its lock with it.
+    if let Some(former) = claim.former.take().filter(|former| !former.guard.is_lost()) {
+        former.leave(core).await;
+    }
     let lowest = lock.wait_until_lowest(paths, |name| lock.wait_for_change(paths, name)).await;
     let written = match lowest {
         Ok(_children) => write(core, session, paths, &lock, claim).await,
@@ -92,6 +95,7 @@ async fn try_once(
     match written {
         Ok((intent, version)) => {
             lock.count(&intent.origin.route);
+            lock.guard.renew();
             Ok(Reacquired { lock, intent, version })
         }
         Err(failed) => {

@@ -56,8 +56,7 @@ enum Tried {
 /// Tries in the background until the key is free, or the ledger closes.
 pub(crate) fn start(core: &Arc<Core>, key: KeyId, guard: AttemptGuard) {
     let (attempt, former) = (guard.attempt(), guard.session().heartbeat_path.clone());
-    // Asks the lease, because it may have ended a moment before `lost` is cancelled.
-    let former = (!guard.session().is_leased()).then_some(former);
+    let former = guard.session().lost.is_cancelled().then_some(former);
     let task = Arc::clone(core);
     core.spawn_end(async move {
         tokio::select! {

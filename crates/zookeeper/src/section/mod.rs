@@ -113,6 +113,10 @@ impl Section for Configured {
         Some(self.ensemble.session_timeout)
     }
 
+    fn resumes_sessions(&self) -> bool {
+        true
+    }
+
     fn body_limit(&self) -> Option<BodyLimit> {
         self.records.is_none().then(|| BodyLimit {
             bytes: MAX_ZOOKEEPER_BODY,

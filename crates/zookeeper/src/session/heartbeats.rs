@@ -1,8 +1,8 @@
-//! Keeps the lease of a session, until it is over.
+//! Renews the lease of a session, and waits for the session while it has none.
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_core::telemetry::ensemble::SessionMetrics;
+use oncegate_core::telemetry::ensemble::{self, SessionLoss, SessionMetrics, SessionState};
 use tokio::time::{sleep, timeout};
 
 use super::{
@@ -47,14 +47,71 @@ pub(super) async fn beat(session: &Arc<Session>) {
     }
 }
 
-/// Resolves when the lease is over.
-pub(super) async fn lapsed(session: &Session, metrics: &SessionMetrics) {
-    loop {
-        let left = session.lease_left();
-        metrics.lease(left);
-        if left.is_zero() {
-            return;
-        }
-        sleep(left.min(LEASE_CHECK_INTERVAL)).await;
+/// Follows the leases of a session until the gateway gives it up. Calls `leased` when one begins.
+///
+/// Returns `None` if the session is only replaced, and has no attempts.
+pub(super) async fn follow(
+    session: &Session,
+    metrics: &SessionMetrics,
+    leased: impl Fn(),
+) -> Option<SessionLoss> {
+    let (slot, session_id) = (session.slot, format!("{:#x}", session.id));
+    let mut is_paused = review(session, metrics).is_zero();
+    if is_paused {
+        tracing::warn!(
+            target: TARGET,
+            slot,
+            session_id,
+            "new session is not used yet, because the servers reply slowly"
+        );
     }
+    loop {
+        let since = session.clock.boot();
+        while review(session, metrics).is_zero() {
+            let is_idle = session.attempt_count() == 0;
+            if is_idle && session.standing.lock().is_outdated() {
+                return None;
+            }
+            // Its server acknowledges writes, but too slowly for a lease. Another may be faster.
+            let is_slow = is_idle && session.clock.boot().since(since) >= session.terms.timeout;
+            if is_slow || session.is_overdue() {
+                return Some(SessionLoss::Lease);
+            }
+            sleep(LEASE_CHECK_INTERVAL).await;
+        }
+        let lease = session.standing.lock().lease();
+        leased();
+        if is_paused {
+            let waited = session.clock.boot().since(since);
+            tracing::info!(target: TARGET, slot, session_id, ?waited, "session has a lease, and takes new keys");
+        }
+        let mut left = session.lease_left();
+        while !lease.is_cancelled() {
+            sleep(left.min(LEASE_CHECK_INTERVAL)).await;
+            left = review(session, metrics);
+        }
+        is_paused = true;
+        ensemble::lease_lapsed();
+        tracing::warn!(
+            target: TARGET,
+            slot,
+            session_id,
+            attempts = session.attempt_count(),
+            "lease lapsed, so the session sends nothing new until the servers acknowledge its writes"
+        );
+    }
+}
+
+/// Ends or begins a lease, and returns what is left of it.
+fn review(session: &Session, metrics: &SessionMetrics) -> Duration {
+    let left = {
+        let mut standing = session.standing.lock();
+        let now = session.clock.boot();
+        standing.review(now);
+        standing.lease_left(now)
+    };
+    let is_working = !left.is_zero() && session.is_connected();
+    metrics.state(if is_working { SessionState::Connected } else { SessionState::Suspended });
+    metrics.lease(left);
+    left
 }

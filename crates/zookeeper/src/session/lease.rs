@@ -81,11 +81,13 @@ impl Beats {
         Self { terms, counted: requested_at, waiting: Vec::new() }
     }
 
-    /// Never renews a lease that has ended: attempts that saw the end rely on the session ending, too.
+    pub(super) fn terms(&self) -> Terms {
+        self.terms
+    }
+
+    /// Also counts after the end of the lease, because the servers acknowledge no write of a session
+    /// that has expired.
     pub(crate) fn acknowledged(&mut self, sent: BootInstant, acknowledged: BootInstant) {
-        if acknowledged >= self.lease_until() {
-            return;
-        }
         let proof = self.terms.proof();
         let is_proved = |beat: &Beat| beat.acknowledged.after(proof) <= sent;
         for beat in self.waiting.iter().filter(|beat| is_proved(beat)) {

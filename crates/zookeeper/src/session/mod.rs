@@ -6,6 +6,7 @@ pub(super) mod connect;
 mod end;
 pub(super) mod error;
 mod group;
+mod guard;
 mod heartbeats;
 pub(super) mod history;
 pub(super) mod id;
@@ -22,6 +23,7 @@ pub(super) mod prepare;
 pub(super) mod request_error;
 pub(super) mod root;
 mod rotation;
+mod standing;
 #[cfg(test)]
 mod tests;
 pub(super) mod time;
@@ -42,20 +44,21 @@ use oncegate_core::{
     domain::{AttemptId, BootInstant, Clock},
     telemetry::ensemble::Operation,
 };
-use oncegate_ledger::{Lease, LedgerError};
+use oncegate_ledger::LedgerError;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 use zookeeper_client::{MultiWriteResult, SessionState};
 
-pub(super) use self::group::MAX_STEPS;
 use self::{
     client::{Client, Op},
-    lease::{Beats, Terms},
+    lease::Terms,
     request_error::RequestError,
+    standing::Standing,
     time::ServerTime,
     witness::Fence,
 };
+pub(super) use self::{group::MAX_STEPS, guard::AttemptGuard};
 
 /// One session. Once lost it stays lost, and its slot in the pool opens another.
 pub(crate) struct Session {
@@ -68,14 +71,14 @@ pub(crate) struct Session {
     heartbeat: Vec<u8>,
     /// Its node in the election of the sweeper, if it is a candidate.
     pub(crate) candidate: Option<String>,
-    /// Cancelled when the lease or the session ends. From then on its locks may be another's.
+    /// Cancelled when the session has ended, or the gateway has given it up. A lease ends earlier.
     pub(crate) lost: CancellationToken,
     pub(crate) terms: Terms,
     pub(crate) root: root::KnownRoot,
     fence: Arc<Fence>,
     clock: Clock,
     time: Arc<ServerTime>,
-    beats: Mutex<Beats>,
+    standing: Mutex<Standing>,
     attempts: Mutex<HashMap<AttemptId, Attempt>>,
     /// Notified whenever an attempt leaves.
     left: Notify,
@@ -113,16 +116,6 @@ struct Attempt {
     has_lock: bool,
 }
 
-/// Registers an attempt with its session, from before its lock is created until its outcome is
-/// known.
-#[derive(Debug)]
-pub(crate) struct AttemptGuard {
-    session: Arc<Session>,
-    attempt: AttemptId,
-    /// Cancelled when its lock has vanished, though the session goes on.
-    lock_gone: CancellationToken,
-}
-
 /// Counts a watched path.
 #[derive(Debug)]
 pub(super) struct WatchGuard {
@@ -153,6 +146,7 @@ impl Session {
             clock,
             time,
         } = opened;
+        let standing = Standing::new(terms, requested_at, clock.boot(), fence.lost.clone());
         Self {
             id,
             slot,
@@ -166,7 +160,7 @@ impl Session {
             terms,
             clock,
             time,
-            beats: Mutex::new(Beats::new(terms, requested_at)),
+            standing: Mutex::new(standing),
             attempts: Mutex::default(),
             left: Notify::new(),
             wanted: Notify::new(),
@@ -179,18 +173,29 @@ impl Session {
     /// Whether its locks are ours at this moment. Cheap, and right even if this process was paused
     /// just now.
     pub(crate) fn is_leased(&self) -> bool {
-        !self.lost.is_cancelled() && !self.lease_left().is_zero()
+        !self.lease_left().is_zero()
     }
 
     pub(crate) fn lease_left(&self) -> Duration {
         // Reads the clock under the lock, like `record_write`. So no renewal follows a result of zero.
-        let beats = self.beats.lock();
-        beats.lease_until().since(self.clock.boot())
+        let standing = self.standing.lock();
+        standing.lease_left(self.clock.boot())
+    }
+
+    /// Whether the gateway has waited long enough for the session. Right even if this process was
+    /// paused just now.
+    fn is_overdue(&self) -> bool {
+        self.standing.lock().give_up_at() <= self.clock.boot()
     }
 
     /// Shortens the lease if it relies on a longer session timeout. Returns whether it did.
     pub(super) fn limit_timeout(&self, timeout: Duration) -> bool {
-        self.beats.lock().limit_timeout(timeout)
+        self.standing.lock().limit_timeout(timeout)
+    }
+
+    /// Begins nothing in this session anymore. Another replaces it once its attempts have ended.
+    pub(crate) fn outdate(&self) {
+        self.standing.lock().outdate();
     }
 
     /// The generation of the ledger in which it was opened.
@@ -200,6 +205,14 @@ impl Session {
 
     pub(crate) fn is_connected(&self) -> bool {
         self.client.state() == SessionState::SyncConnected
+    }
+
+    fn set_connected(&self, is_connected: bool) {
+        self.standing.lock().set_connected(is_connected, self.clock.boot());
+        if is_connected {
+            // The next lease begins with the first write.
+            self.wanted.notify_one();
+        }
     }
 
     /// Sends a heartbeat, which renews the lease.
@@ -248,10 +261,7 @@ impl Session {
     }
 
     pub(crate) fn register(self: &Arc<Self>, attempt: AttemptId) -> AttemptGuard {
-        let entry = Attempt::default();
-        let lock_gone = entry.lock_gone.clone();
-        self.attempts.lock().insert(attempt, entry);
-        AttemptGuard { session: Arc::clone(self), attempt, lock_gone }
+        AttemptGuard::new(self, attempt)
     }
 
     /// Fails if the session has as many locks as it can have.
@@ -309,8 +319,8 @@ impl Session {
     }
 
     fn record_write(&self, sent: BootInstant) {
-        let mut beats = self.beats.lock();
-        beats.acknowledged(sent, self.clock.boot());
+        let mut standing = self.standing.lock();
+        standing.acknowledged(sent, self.clock.boot());
     }
 }
 
@@ -327,69 +337,5 @@ impl fmt::Debug for Session {
 impl Drop for WatchGuard {
     fn drop(&mut self) {
         self.session.watched.fetch_sub(self.bytes, Ordering::Relaxed);
-    }
-}
-
-// === impl AttemptGuard ===
-
-impl AttemptGuard {
-    pub(crate) fn session(&self) -> &Arc<Session> {
-        &self.session
-    }
-
-    pub(crate) fn attempt(&self) -> AttemptId {
-        self.attempt
-    }
-
-    /// Records whether the attempt's lock node must exist. Say false before deleting it.
-    pub(crate) fn set_lock(&self, exists: bool) {
-        if let Some(entry) = self.session.attempts.lock().get_mut(&self.attempt) {
-            entry.has_lock = exists;
-        }
-    }
-
-    /// Resolves when the lock may be another's.
-    pub(crate) fn lost(&self) -> impl Future<Output = ()> + Send + 'static {
-        let (session_lost, lock_gone) = (self.session.lost.clone(), self.lock_gone.clone());
-        async move {
-            tokio::select! {
-                () = session_lost.cancelled() => {}
-                () = lock_gone.cancelled() => {}
-            }
-        }
-    }
-
-    pub(crate) fn lease(&self) -> Arc<dyn Lease> {
-        Arc::new(LockLease {
-            session: Arc::clone(&self.session),
-            lock_gone: self.lock_gone.clone(),
-        })
-    }
-
-    /// Whether the lock is ours at this moment.
-    pub(crate) fn is_leased(&self) -> bool {
-        self.session.is_leased() && !self.lock_gone.is_cancelled()
-    }
-}
-
-impl Drop for AttemptGuard {
-    fn drop(&mut self) {
-        self.session.attempts.lock().remove(&self.attempt);
-        self.session.left.notify_waiters();
-    }
-}
-
-/// The lease of one lock. Unlike the guard, it may outlive the attempt.
-#[derive(Debug)]
-struct LockLease {
-    session: Arc<Session>,
-    lock_gone: CancellationToken,
-}
-
-// === impl LockLease ===
-
-impl Lease for LockLease {
-    fn is_running(&self) -> bool {
-        self.session.is_leased() && !self.lock_gone.is_cancelled()
     }
 }

@@ -20,7 +20,7 @@ use super::{
     end::end,
     error::OpenError,
     group::MAX_STEPS,
-    heartbeats::{beat, lapsed},
+    heartbeats::{beat, follow},
     history::History,
     id::prepare_guarded,
     lease::Terms,
@@ -46,7 +46,7 @@ pub(crate) struct SessionPool {
     layout: Layout,
     pub(crate) tls: Option<Arc<Tls>>,
     slots: Vec<watch::Sender<Option<Arc<Session>>>>,
-    /// Incremented whenever a slot changes.
+    /// Incremented whenever a slot changes, or its session gets a lease.
     changed: watch::Sender<u64>,
     /// Why the last attempt to open a session failed.
     trouble: watch::Sender<Option<Arc<OpenError>>>,
@@ -333,12 +333,12 @@ impl SessionPool {
         let retired = self.rotation.retire(session, password, &self.settings, self.tls.as_deref());
         let mut turn = None;
         let metrics = SessionMetrics::new(session.slot);
-        metrics.state(ensemble::SessionState::Connected);
         let loss = tokio::select! {
-            loss = self.ended(session, &metrics) => Some(loss),
+            biased;
+            loss = self.ended(session) => Some(loss),
             () = beat(session) => Some(SessionLoss::Expired),
             () = session.lost.cancelled() => Some(SessionLoss::Expired),
-            () = lapsed(session, &metrics) => Some(SessionLoss::Lease),
+            loss = follow(session, &metrics, || self.changed.send_modify(|it| *it += 1)) => loss,
             () = self.closing.cancelled() => None,
             taken = retired => {
                 turn = Some(taken);
@@ -365,7 +365,7 @@ impl SessionPool {
     }
 
     /// Resolves when the servers have ended the session.
-    async fn ended(&self, session: &Session, metrics: &SessionMetrics) -> SessionLoss {
+    async fn ended(&self, session: &Session) -> SessionLoss {
         let Some(mut watcher) = session.client.watcher() else { return SessionLoss::Expired };
         loop {
             match watcher.changed().await {
@@ -373,11 +373,11 @@ impl SessionPool {
                 SessionState::AuthFailed => return SessionLoss::Auth,
                 SessionState::Disconnected => {
                     tracing::warn!(target: TARGET, slot = session.slot, "session suspended");
-                    metrics.state(ensemble::SessionState::Suspended);
+                    session.set_connected(false);
                 }
                 SessionState::SyncConnected | SessionState::ConnectedReadOnly => {
                     tracing::info!(target: TARGET, slot = session.slot, "session connected");
-                    metrics.state(ensemble::SessionState::Connected);
+                    session.set_connected(true);
                     self.shortest_timeout.ask_again();
                 }
             }

@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use oncegate_core::domain::{BootInstant, Clock, Timestamp};
 use proptest::prelude::*;
+use tokio_util::sync::CancellationToken;
 use zookeeper_client::{MultiWriteResult, Stat};
 
 use super::{
     lease::{Beats, Terms},
     op::Op,
+    standing::Standing,
     witness::{Fence, Witness},
 };
 
@@ -49,14 +51,67 @@ fn a_write_counts_once_a_later_one_proves_that_the_leader_knows() {
     assert_eq!(left(&beats, 0), Duration::from_secs(11));
 }
 
+/// A session that was requested at zero, and is open at `now`.
+fn opened(now: u64) -> Standing {
+    let mut standing = Standing::new(TERMS, at(0), at(now), CancellationToken::new());
+    standing.review(at(now));
+    standing
+}
+
+fn write(standing: &mut Standing, sent: u64, acknowledged: u64) {
+    standing.acknowledged(at(sent), at(acknowledged));
+    standing.review(at(acknowledged));
+}
+
 #[test]
 fn a_late_heartbeat_does_not_revive_a_lease_that_has_ended() {
-    for (reply, lease_until) in [(9_999, 11_000), (10_000, 10_000), (10_001, 10_000)] {
-        let mut beats = Beats::new(TERMS, at(0));
-        beats.acknowledged(at(1_000), at(1_010));
-        beats.acknowledged(at(3_000), at(reply));
-        assert_eq!(beats.lease_until(), at(lease_until), "{reply}");
+    for (reply, left) in [(9_999, 1_001), (10_000, 0), (10_001, 0)] {
+        let mut standing = opened(0);
+        write(&mut standing, 1_000, 1_010);
+        write(&mut standing, 3_000, reply);
+        assert_eq!(standing.lease_left(at(reply)), Duration::from_millis(left), "{reply}");
     }
+}
+
+#[test]
+fn a_session_that_has_survived_gets_another_lease_and_the_first_stays_ended() {
+    let mut standing = opened(0);
+    let first = standing.lease();
+    write(&mut standing, 11_000, 11_010);
+    assert_eq!(standing.lease_left(at(11_010)), Duration::ZERO);
+    write(&mut standing, 12_510, 12_520);
+    assert_eq!(standing.lease_left(at(12_520)), Duration::from_millis(8_480));
+    assert!(first.is_cancelled() && !standing.lease().is_cancelled());
+
+    standing.outdate();
+    write(&mut standing, 14_020, 14_030);
+    assert_eq!(standing.lease_left(at(14_030)), Duration::ZERO);
+}
+
+#[test]
+fn a_new_session_is_used_only_once_it_has_its_shortest_lease_left() {
+    assert_eq!(opened(3_000).lease_left(at(3_000)), TERMS.shortest_lease());
+    let mut standing = opened(8_600);
+    assert_eq!(standing.lease_left(at(8_600)), Duration::ZERO);
+    write(&mut standing, 8_600, 8_610);
+    assert_eq!(standing.lease_left(at(8_610)), Duration::ZERO);
+    write(&mut standing, 10_110, 10_120);
+    assert!(standing.lease_left(at(10_120)) >= TERMS.shortest_lease());
+}
+
+#[test]
+fn a_session_is_given_up_a_whole_timeout_after_its_connection_was_lost() {
+    let mut standing = opened(0);
+    write(&mut standing, 1_000, 1_010);
+    for failed in [2_000, 5_000] {
+        standing.set_connected(false, at(failed));
+        assert_eq!(standing.give_up_at(), at(14_000));
+    }
+    // A connection proves nothing until a write is acknowledged.
+    standing.set_connected(true, at(13_000));
+    assert_eq!(standing.give_up_at(), at(1_000 + 8_000 + 12_000));
+    standing.set_connected(false, at(20_000));
+    assert_eq!(standing.give_up_at(), at(21_000));
 }
 
 // A gateway pauses for 8 s and sends one heartbeat. Then its follower loses the leader.

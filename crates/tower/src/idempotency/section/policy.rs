@@ -129,7 +129,10 @@ fn read_takeover(policy: &Value<'_>) -> Option<Takeover> {
 
 /// Reads whether a call may finish after the gateway has lost its session.
 fn read_settles(rules: &Value<'_>, takeover: Option<Takeover>) -> Option<bool> {
-    let settles = rules.word("on_session_loss", &[("abort", false), ("settle", true)])?;
+    let settles = match rules.get("on_session_loss") {
+        Some(field) => field.text()? == "settle",
+        None => false,
+    };
     if let (true, Some(Takeover::UpTo(_)), Some(field)) =
         (settles, takeover, rules.get("on_session_loss"))
     {

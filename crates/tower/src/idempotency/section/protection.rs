@@ -134,12 +134,13 @@ section! {
             "reject",
             Shape::AnyOf(&[Shape::OneOf(&["reject", "retry"]), Shape::Section(UNKNOWN_OUTCOME)]),
             "What a retry gets if the first request may have run, but its answer was lost. `reject` answers 409. `retry` sends the request again, up to 3 times in all.",
-        ); Field::default(
+        ); Field::optional(
             "on_session_loss",
-            "abort",
-            Shape::OneOf(&["abort", "settle"]),
-            "What happens to a running request if the gateway loses its session with the ledger. `abort` aborts it. `settle` lets it finish and stores the answer for retries.",
+            Shape::OneOf(&["pause", "abort", "settle"]),
+            "What happens to a running request if the gateway's lease on its key lapses. `pause` lets it go on until the session is lost. `abort` aborts it. `settle` answers 503, but lets it finish and stores the answer for retries. The default is `pause` with ZooKeeper, unless the route has `retry`, `receipts` or a webhook. Otherwise it is `abort`.",
         ); Field::default("retention", "{}", Shape::Section(RETENTION), "How long keys are remembered.") => first.policy(rules, route),
+        /// Set with `on_session_loss: pause`: how long a call may take without a lease.
+        pub pauses_within: Option<Duration> => Some(None),
         /// The most bytes of a request's body. A larger request is refused.
         pub max_request_body: u64 = Field::default(
             "max_request_body",

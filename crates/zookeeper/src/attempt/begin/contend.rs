@@ -59,6 +59,8 @@ impl BeginRequest<'_> {
         let mut has_requeued = false;
         loop {
             let next = match self.wait_until_lowest(&lock).await {
+                // A paused session begins nothing, but keeps its places in the queues.
+                Ok(_) if !lock.guard.renew() => Next::Retry,
                 Ok(children) => self.decide(&lock, &children, has_requeued).await,
                 Err(NotLowest::GivenUp(step)) => Next::Leave(step),
                 Err(NotLowest::Refused(error)) => Next::Leave(again(&error)),
@@ -149,7 +151,7 @@ impl BeginRequest<'_> {
             Ok(None) => None,
             Err(_) => return Next::Retry,
         };
-        let mut status = key_status(self.request, children, found.as_ref());
+        let mut status = key_status(self.request, children, found.as_ref(), self.core.time());
         if found.is_none() {
             match self.find_moved(lock.session()).await {
                 Ok(moved) => status = moved.unwrap_or(status),

@@ -9,12 +9,18 @@ use oncegate_ledger::{
     },
 };
 
-use crate::attempt::stored::Found;
+use crate::{attempt::stored::Found, session::time::ServerTime};
 
 /// `children` are those of the key's node. `found` is its record, read after them or unchanged
 /// since.
-pub(super) fn key_status(request: &Begin, children: &[String], found: Option<&Found>) -> KeyStatus {
-    judge(request, found.map_or(State::Absent, |found| found.clone().into_state(children)))
+pub(super) fn key_status(
+    request: &Begin,
+    children: &[String],
+    found: Option<&Found>,
+    time: &ServerTime,
+) -> KeyStatus {
+    let state = found.map_or(State::Absent, |found| found.clone().into_state(children));
+    judge(request, state, |_| found.map(|it| time.min_age(it.written_at)).unwrap_or_default())
 }
 
 /// Whether the record is an intent that has not ended. If its gateway sent nothing, or still waits

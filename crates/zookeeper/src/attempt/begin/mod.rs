@@ -110,6 +110,7 @@ impl BeginRequest<'_> {
             intent,
             version,
             earlier_cause,
+            pauses_until: None,
         };
         Step::Done(Ok(Begun::Owner(held.into_hold())))
     }

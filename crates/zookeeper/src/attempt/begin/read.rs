@@ -53,7 +53,7 @@ impl BeginRequest<'_> {
             Err(unreadable) => return Some(Step::Done(Err(unreadable))),
         };
         // Whether an intent is held cannot be said without the children. An answer needs none.
-        let status = key_status(self.request, &[], Some(&found));
+        let status = key_status(self.request, &[], Some(&found), self.core.time());
         if !status.is_final()
             && let KeyStatus::Closed(replay @ Begun::Completed(_)) = status
         {
@@ -73,7 +73,7 @@ impl BeginRequest<'_> {
             };
             let contenders = paths::contenders(&children);
             self.core.contention.record(&self.request.origin.route, contenders);
-            let status = key_status(self.request, &children, found.as_ref());
+            let status = key_status(self.request, &children, found.as_ref(), self.core.time());
             if status.is_final() && !is_confirmed {
                 if !session.barrier().await {
                     return Step::Again;

@@ -1,0 +1,142 @@
+//! Ties an attempt to its session, and to one lease of it.
+
+use std::sync::Arc;
+
+use oncegate_core::domain::{AttemptId, BootInstant};
+use oncegate_ledger::Lease;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use super::{Attempt, Session};
+
+/// Registers an attempt with its session, from before its lock is created until its outcome is
+/// known.
+#[derive(Debug)]
+pub(crate) struct AttemptGuard {
+    attempt: AttemptId,
+    lease: LockLease,
+    /// When it took its lease. It writes its intent after that.
+    since: BootInstant,
+}
+
+/// The lease of one lock. Once it has ended, it stays so, even if the session gets another. Unlike the
+/// guard, it may outlive the attempt.
+#[derive(Clone, Debug)]
+struct LockLease {
+    session: Arc<Session>,
+    ended: CancellationToken,
+    /// Cancelled when the lock has vanished, though the session goes on.
+    lock_gone: CancellationToken,
+}
+
+// === impl AttemptGuard ===
+
+impl AttemptGuard {
+    pub(super) fn new(session: &Arc<Session>, attempt: AttemptId) -> Self {
+        let entry = Attempt::default();
+        let lock_gone = entry.lock_gone.clone();
+        session.attempts.lock().insert(attempt, entry);
+        let ended = session.standing.lock().lease();
+        let lease = LockLease { session: Arc::clone(session), ended, lock_gone };
+        Self { attempt, lease, since: session.clock.boot() }
+    }
+
+    pub(crate) fn session(&self) -> &Arc<Session> {
+        &self.lease.session
+    }
+
+    pub(crate) fn attempt(&self) -> AttemptId {
+        self.attempt
+    }
+
+    pub(crate) fn since(&self) -> BootInstant {
+        self.since
+    }
+
+    /// Records whether the attempt's lock node must exist. Say false before deleting it.
+    pub(crate) fn set_lock(&self, exists: bool) {
+        if let Some(entry) = self.session().attempts.lock().get_mut(&self.attempt) {
+            entry.has_lock = exists;
+        }
+    }
+
+    /// Takes the session's newest lease, for a waiter that has not written its intent yet. Returns
+    /// whether that lease runs.
+    pub(crate) fn renew(&mut self) -> bool {
+        self.lease.ended = self.lease.session.standing.lock().lease();
+        self.since = self.session().clock.boot();
+        self.is_leased()
+    }
+
+    pub(crate) fn lease(&self) -> Arc<dyn Lease> {
+        Arc::new(self.lease.clone())
+    }
+
+    /// Whether its lease runs, so that the lock is ours at this moment.
+    pub(crate) fn is_leased(&self) -> bool {
+        self.lease.is_running()
+    }
+
+    /// Whether the lock is gone, or was given up with its session.
+    pub(crate) fn is_lost(&self) -> bool {
+        self.session().lost.is_cancelled() || self.lease.lock_gone.is_cancelled()
+    }
+
+    /// Whether a call may go on that needs no lease `until` then.
+    pub(crate) fn may_go_on(&self, until: BootInstant) -> bool {
+        let session = self.session();
+        !self.is_lost()
+            && (session.is_leased() || session.clock.boot() < until && !session.is_overdue())
+    }
+
+    /// Resolves when its lease ends, so that the lock may be another's.
+    pub(crate) fn lapsed(&self) -> impl Future<Output = ()> + Send + use<> {
+        either(self.lease.ended.clone(), self.lease.lock_gone.clone())
+    }
+
+    /// Resolves once it [`is_lost`](Self::is_lost).
+    pub(crate) fn lost(&self) -> impl Future<Output = ()> + Send + use<> {
+        either(self.session().lost.clone(), self.lease.lock_gone.clone())
+    }
+
+    /// Resolves when a call must end that needs no lease `until` then.
+    pub(crate) fn pause_ended(
+        &self,
+        until: BootInstant,
+    ) -> impl Future<Output = ()> + Send + use<> {
+        let LockLease { session, lock_gone, .. } = self.lease.clone();
+        async move {
+            tokio::select! {
+                biased;
+                () = either(session.lost.clone(), lock_gone.clone()) => return,
+                () = sleep(until.since(session.clock.boot())) => {}
+            }
+            let newest = session.standing.lock().lease();
+            either(newest, lock_gone).await;
+        }
+    }
+}
+
+impl Drop for AttemptGuard {
+    fn drop(&mut self) {
+        self.session().attempts.lock().remove(&self.attempt);
+        self.session().left.notify_waiters();
+    }
+}
+
+// === impl LockLease ===
+
+impl Lease for LockLease {
+    fn is_running(&self) -> bool {
+        // In this order, because a lease is cancelled before the session gets the next.
+        self.session.is_leased() && !self.ended.is_cancelled() && !self.lock_gone.is_cancelled()
+    }
+}
+
+async fn either(one: CancellationToken, other: CancellationToken) {
+    tokio::select! {
+        biased;
+        () = one.cancelled() => {}
+        () = other.cancelled() => {}
+    }
+}

@@ -1,0 +1,107 @@
+//! Decides whether a session is leased, paused or to be given up.
+//!
+//! The end of a lease is not the end of the session. Until the servers acknowledge writes again, the
+//! session is *paused*: nothing new begins in it. If it has survived, it gets another lease.
+
+use std::time::Duration;
+
+use oncegate_core::domain::BootInstant;
+use tokio_util::sync::CancellationToken;
+
+use super::lease::{Beats, Terms};
+
+/// What the gateway knows about the life of one session.
+#[derive(Debug)]
+pub(super) struct Standing {
+    beats: Beats,
+    /// The newest lease. It is cancelled when it ends, and never runs again.
+    lease: CancellationToken,
+    /// The parent of each lease.
+    lost: CancellationToken,
+    /// When the newest acknowledged write was sent.
+    confirmed: BootInstant,
+    disconnected: Option<BootInstant>,
+    /// Whether it gets no lease anymore.
+    is_outdated: bool,
+}
+
+// === impl Standing ===
+
+impl Standing {
+    /// The session was requested at `requested_at`, and is open `now`. Its first lease begins with a
+    /// [`review`](Self::review).
+    pub(super) fn new(
+        terms: Terms,
+        requested_at: BootInstant,
+        now: BootInstant,
+        lost: CancellationToken,
+    ) -> Self {
+        let lease = lost.child_token();
+        lease.cancel();
+        let beats = Beats::new(terms, requested_at);
+        Self { beats, lease, lost, confirmed: now, disconnected: None, is_outdated: false }
+    }
+
+    pub(super) fn lease(&self) -> CancellationToken {
+        self.lease.clone()
+    }
+
+    /// Zero while the session is paused.
+    pub(super) fn lease_left(&self, now: BootInstant) -> Duration {
+        if self.lease.is_cancelled() { Duration::ZERO } else { self.beats.lease_until().since(now) }
+    }
+
+    /// Ends a lease that is over. Begins one only if it is as long as in normal operation, because a
+    /// shorter one could lapse during its first call.
+    pub(super) fn review(&mut self, now: BootInstant) {
+        let (left, shortest) = (self.beats.lease_until().since(now), self.shortest_lease());
+        if left.is_zero() {
+            self.lease.cancel();
+        } else if self.lease.is_cancelled() && left >= shortest && !self.is_outdated() {
+            self.lease = self.lost.child_token();
+        }
+    }
+
+    pub(super) fn acknowledged(&mut self, sent: BootInstant, now: BootInstant) {
+        // An attempt may have seen the end of the lease, and relies on it.
+        if now >= self.beats.lease_until() {
+            self.lease.cancel();
+        }
+        self.beats.acknowledged(sent, now);
+        self.confirmed = self.confirmed.max(sent);
+    }
+
+    pub(super) fn set_connected(&mut self, is_connected: bool, now: BootInstant) {
+        self.disconnected = if is_connected { None } else { self.disconnected.or(Some(now)) };
+    }
+
+    /// A whole session timeout after the connection was lost.
+    ///
+    /// A connection can stay open although no write is acknowledged, and a frozen process notices
+    /// nothing. So it also counts as lost after two thirds of the timeout, as in the Java client.
+    pub(super) fn give_up_at(&self) -> BootInstant {
+        let timeout = self.beats.terms().timeout;
+        let silent = self.confirmed.after(timeout * 2 / 3);
+        self.disconnected.map_or(silent, |at| at.max(self.confirmed).min(silent)).after(timeout)
+    }
+
+    /// See [`Beats::limit_timeout`].
+    pub(super) fn limit_timeout(&mut self, timeout: Duration) -> bool {
+        self.beats.limit_timeout(timeout)
+    }
+
+    /// Ends the lease, and grants no other.
+    pub(super) fn outdate(&mut self) {
+        self.is_outdated = true;
+        self.lease.cancel();
+    }
+
+    /// Whether it gets no other lease. A server can also have made its timeout too short for one.
+    pub(super) fn is_outdated(&self) -> bool {
+        self.is_outdated || self.shortest_lease().is_zero()
+    }
+
+    fn shortest_lease(&self) -> Duration {
+        self.beats.terms().shortest_lease()
+    }
+}
