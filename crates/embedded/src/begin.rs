@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use oncegate_core::{domain::AttemptId, telemetry};
+use oncegate_core::{
+    domain::{AttemptId, Intent},
+    telemetry,
+};
 use oncegate_ledger::{
     Begin, Begun, Candidates, Ended, Hold, KeyState, LedgerError, Side,
     lifecycle::{

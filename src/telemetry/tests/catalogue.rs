@@ -55,7 +55,6 @@ fn rendered() -> String {
         UpstreamMetrics::new("payments").call_ended(None, Duration::from_secs(1));
         ensemble::watch_notified("/dedup");
         ensemble::session_lost(ensemble::SessionLoss::Lease);
-        ensemble::lease_lapsed();
         ensemble::lock_released("charges");
         ensemble::lock_inherited("charges");
         ensemble::locks_of_a_key("charges", 2.0);

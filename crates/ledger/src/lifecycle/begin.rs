@@ -60,11 +60,12 @@ pub fn judge(request: &Begin, state: State, age: impl FnOnce(&Intent) -> Duratio
                 return KeyStatus::Closed(refusal);
             }
             let is_call_open = !unknown.call_left(age(&unknown.intent)).is_zero();
-            match take_over(request, unknown.intent) {
+            let status = take_over(request, unknown.intent);
+            if is_call_open && matches!(status, KeyStatus::Open(_)) {
                 // Its route had other settings, with which the call can outlive its lock.
-                KeyStatus::Open(_) if is_call_open => KeyStatus::Closed(Begun::InProgress),
-                status => status,
+                return KeyStatus::Closed(Begun::InProgress);
             }
+            status
         }
         State::Completed(record) => KeyStatus::Closed(replay(request, record)),
     }

@@ -250,6 +250,8 @@ pub(super) fn reply_lost() -> EndError {
 impl Held for HeldKey {
     fn end(mut self: Box<Self>, end: End) -> BoxFuture<'static, Result<Ended, EndError>> {
         let core = Arc::clone(&self.core);
+        // Without a lease, the key may be another's already.
+        let is_in_time = self.lock.guard.renew();
         let (pauses, lost, lapsed) =
             (self.pauses_until.is_some(), self.lock.guard.lost(), self.lock.guard.lapsed());
         let now = core.time().retention_start();
@@ -257,8 +259,6 @@ impl Held for HeldKey {
         let (reply, mut response) = oneshot::channel();
         let (refused, refusal) = oneshot::channel();
         self.lock.guard.set_lock(false);
-        // Without a lease, the key may be another's already.
-        let is_in_time = self.lock.session().is_leased() && !self.lock.guard.is_lost();
         let is_answer = matches!(change, Ending::Complete(_));
         core.spawn_end(boxed(|| async move {
             let body = match &mut change {

@@ -60,8 +60,7 @@ impl AttemptGuard {
         }
     }
 
-    /// Takes the session's newest lease, for a waiter that has not written its intent yet. Returns
-    /// whether that lease runs.
+    /// Takes the session's newest lease, before a call or after it. Returns whether that lease runs.
     pub(crate) fn renew(&mut self) -> bool {
         self.lease.ended = self.lease.session.standing.lock().lease();
         self.since = self.session().clock.boot();
@@ -89,7 +88,11 @@ impl AttemptGuard {
             && (session.is_leased() || session.clock.boot() < until && !session.is_overdue())
     }
 
-    /// Resolves when its lease ends, so that the lock may be another's.
+    pub(crate) async fn lease_ended(&self) {
+        self.lease.ended.cancelled().await;
+    }
+
+    /// Resolves when its lease ends or its lock vanishes, so that the lock may be another's.
     pub(crate) fn lapsed(&self) -> impl Future<Output = ()> + Send + use<> {
         either(self.lease.ended.clone(), self.lease.lock_gone.clone())
     }

@@ -97,7 +97,7 @@ pub(super) async fn follow(
             slot,
             session_id,
             attempts = session.attempt_count(),
-            "lease lapsed, so the session sends nothing new until the servers acknowledge its writes"
+            "lease lapsed, so the session sends nothing new"
         );
     }
 }

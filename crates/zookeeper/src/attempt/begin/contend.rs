@@ -70,7 +70,14 @@ impl BeginRequest<'_> {
                         source: None,
                     }));
                 }
-                Err(NotLowest::SessionLost) => return Step::Done(Err(LedgerError::SessionLost)),
+                Err(NotLowest::SessionLost) => {
+                    // The session may have survived its lease, and the node with it.
+                    if !lock.guard.is_lost() {
+                        let core = Arc::clone(self.core);
+                        self.core.spawn_end(async move { lock.leave(&core).await });
+                    }
+                    return Step::Done(Err(LedgerError::SessionLost));
+                }
             };
             match next {
                 Next::Own(opening, stat) => {
@@ -117,7 +124,8 @@ impl BeginRequest<'_> {
         Ok(lock)
     }
 
-    /// Waits for the lock, within the limits of the request and as long as somebody wants it.
+    /// Waits for the lock, within the limits of the request and as long as somebody wants it. If its
+    /// call could not outlive a lease, the wait doesn't either.
     async fn wait_until_lowest(&mut self, lock: &Lock) -> Result<Vec<String>, NotLowest<Step>> {
         let (core, request, paths) = (self.core, self.request, self.paths);
         let mut has_waited = false;
@@ -127,6 +135,9 @@ impl BeginRequest<'_> {
         });
         let lowest = tokio::select! {
             biased;
+            () = lock.guard.lease_ended(), if request.settles_within.is_none() => {
+                Err(NotLowest::SessionLost)
+            }
             lowest = lowest => lowest,
             () = self.caller.closed() => Err(NotLowest::GivenUp(in_progress())),
             () = core.closing.cancelled() => Err(NotLowest::GivenUp(in_progress())),
