@@ -193,7 +193,7 @@ ok "after its ticket has expired, a session reconnects with a new one"
 outlast_tickets
 kill -STOP "$kdc"
 tests/servers/ensemble.sh restart 1
-within 60 "the end of the lease" logged 'session lost'
+within 60 "the end of the lease" logged 'lease lapsed'
 # The client library logs this when GSSAPI gives up.
 ! logged 'fail to open sasl session' || fail "the lease waited for the KDC: $(cat "$work/gateway.log")"
 charge third 503 2

@@ -5,7 +5,7 @@ use rustix::process::Signal;
 
 use crate::{
     doctor::examine,
-    support::{Deployment, KazooClient, Link, lapse},
+    support::{Deployment, KazooClient, Link, lost_sessions},
 };
 
 #[tokio::test]
@@ -99,7 +99,7 @@ async fn gateways_without_an_added_route_refuse_only_its_requests() {
 
     let lost = behind.logged("session opened").await;
     link.stall();
-    lapse(&behind).await;
+    lost_sessions(&behind, 1).await;
     link.flow();
     behind
         .logged_where("session opened", |event| {

@@ -181,7 +181,7 @@ async fn a_takeover_whose_upstream_refuses_does_not_free_what_may_have_run() {
 #[tokio::test]
 async fn a_gateway_paused_beyond_its_session_answers_503_and_commits_nothing() {
     let upstream = Upstream::holding();
-    let deployment = deployment(upstream.address).await;
+    let deployment = deployment(upstream.address).await.rules("on_session_loss: abort");
     let (holder, other) = (deployment.gateway().await, deployment.gateway().await);
     let mut client = holder.send(&post("k")).await;
     upstream.received(1).await;

@@ -98,6 +98,7 @@ async fn the_end_of_a_session_is_logged_and_counted() {
     let event = event(&gateway, "session_expired").await;
     is_complete(&event, "INFO", &deployment);
     gateway.metric_is("zk_session_expired_total", &[("reason", "lease")], 1.0).await;
+    gateway.metric_is("zk_lease_lapses_total", &[], 1.0).await;
     let lost = [("session", "0"), ("state", "lost")];
     gateway.metric_is("zk_session_state", &lost, 1.0).await;
     link.flow();

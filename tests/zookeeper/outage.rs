@@ -77,7 +77,7 @@ async fn nothing_is_sent_during_a_minute_without_servers_and_then_everything_wor
 }
 
 /// The gateway sends a limited number of transactions at once. Answers wait for their turn as long as
-/// the lease runs.
+/// the session lasts.
 #[tokio::test]
 async fn hundreds_of_payments_that_are_answered_while_the_servers_pause_are_all_stored() {
     const PAYMENTS: usize = 400;

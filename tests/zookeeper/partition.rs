@@ -33,8 +33,9 @@ impl Cut {
         let at = |number: usize| ensemble.servers()[number - 1];
         let link = Link::to_these(&[at(follower)]).await;
         let mut witness = KazooClient::at(&[at(leader)]);
-        let deployment =
-            Deployment::on(ensemble, upstream.address).session_timeout(session_timeout);
+        let deployment = Deployment::on(ensemble, upstream.address)
+            .session_timeout(session_timeout)
+            .rules("on_session_loss: abort");
         let holder = deployment.gateway_via(&link).await;
         let client = holder.send(&post("k")).await;
         upstream.received(1).await;

@@ -6,7 +6,8 @@ use oncegate_testing::{Answer, Client, Upstream, ask, eventually, poll_interval,
 use tokio::time::Instant;
 
 use crate::support::{
-    Deployment, Ensemble, Fate, Full, KazooClient, Kind, Link, SlowLink, hang_up, lost_sessions,
+    Deployment, Ensemble, Fate, Full, KazooClient, Kind, Link, SlowLink, hang_up, lapse,
+    lost_sessions,
 };
 
 /// Waits until no node of a key is left.
@@ -126,7 +127,7 @@ async fn with_retry_a_waiter_gets_an_answer_in_hand_and_does_not_run() {
     let mut peer = KazooClient::of(&deployment.ensemble);
     eventually("the waiter", async || deployment.locks(&mut peer).await.len() >= 2).await;
     link.stall();
-    gateway.logged("session lost").await;
+    lapse(&gateway).await;
     // The server never gets the first commit.
     link.flow();
 
@@ -193,7 +194,7 @@ async fn a_begin_in_doubt_when_its_session_is_lost_is_undone() {
 #[tokio::test]
 async fn a_holder_cut_off_from_the_servers_answers_before_they_drop_its_lock() {
     let upstream = Upstream::holding();
-    let deployment = Deployment::to(upstream.address).await;
+    let deployment = Deployment::to(upstream.address).await.rules("on_session_loss: abort");
     let link = Link::to(&deployment.ensemble).await;
     let (holder, other) = (deployment.gateway_via(&link).await, deployment.gateway().await);
     let mut peer = KazooClient::of(&deployment.ensemble);
@@ -221,7 +222,9 @@ async fn a_holder_cut_off_from_the_servers_answers_before_they_drop_its_lock() {
 async fn a_holder_whose_session_became_shorter_answers_before_the_servers_drop_its_lock() {
     let upstream = Upstream::holding();
     let (ensemble, _wires) = Ensemble::own_with("maxSessionTimeout=30000", &[]).await;
-    let deployment = Deployment::on(ensemble, upstream.address).session_timeout("30s");
+    let deployment = Deployment::on(ensemble, upstream.address)
+        .session_timeout("30s")
+        .rules("on_session_loss: abort");
     let link = Link::to_these(&deployment.ensemble.servers()[2..]).await;
     let holder = deployment.gateway_via(&link).await;
     deployment.ensemble.configure(3, "maxSessionTimeout=12000").await;
@@ -245,7 +248,9 @@ async fn a_holder_whose_session_became_shorter_answers_before_the_servers_drop_i
 async fn a_session_survives_servers_that_reply_late() {
     let upstream = Upstream::holding();
     let (ensemble, _wires) = Ensemble::own_with("maxSessionTimeout=30000", &[]).await;
-    let deployment = Deployment::on(ensemble, upstream.address).session_timeout("20s");
+    let deployment = Deployment::on(ensemble, upstream.address)
+        .session_timeout("20s")
+        .rules("on_session_loss: abort");
     let link = SlowLink::to(&deployment.ensemble).await;
     let gateway = deployment.plan().at(link.servers()).start().await;
     let mut client = gateway.send(&post("k")).await;
@@ -263,7 +268,10 @@ async fn a_session_survives_servers_that_reply_late() {
 #[tokio::test]
 async fn a_waiter_whose_session_is_lost_gets_in_progress() {
     let upstream = Upstream::holding();
-    let deployment = Deployment::to(upstream.address).await.rules("in_progress: { wait: 20s }");
+    let deployment = Deployment::to(upstream.address)
+        .await
+        .rules("in_progress: { wait: 20s }")
+        .rules("on_session_loss: abort");
     let link = Link::to(&deployment.ensemble).await;
     let (holder, other) = (deployment.gateway().await, deployment.gateway_via(&link).await);
     let mut client = holder.send(&post("k")).await;

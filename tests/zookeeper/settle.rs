@@ -47,7 +47,7 @@ async fn reacquired(
 }
 
 #[tokio::test]
-async fn with_settle_the_answer_of_a_call_outlives_two_sessions() {
+async fn with_settle_the_answer_of_a_call_outlives_a_lease_and_then_a_session() {
     let upstream = Upstream::holding();
     let deployment = deployment(&upstream).await;
     let link = Link::to(&deployment.ensemble).await;
@@ -62,7 +62,7 @@ async fn with_settle_the_answer_of_a_call_outlives_two_sessions() {
     link.flow();
     let second = reacquired(&deployment, &mut peer, &first).await;
     link.stall();
-    lost_sessions(&holder, 2).await;
+    lost_sessions(&holder, 1).await;
     link.flow();
     reacquired(&deployment, &mut peer, &second).await;
     let mut retry = other.send(&post("k")).await;

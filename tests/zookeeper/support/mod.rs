@@ -30,9 +30,9 @@ pub(crate) fn show(figure: &str) {
     println!("{figure}");
 }
 
-/// Waits until this gateway logs that its session is lost, which it does as soon as the lease ends.
+/// Waits until this gateway logs the end of a lease. Its session may survive that.
 pub(crate) async fn lapse(gateway: &oncegate_testing::Gateway) -> tokio::time::Instant {
-    gateway.logged("session lost").await;
+    gateway.logged("lease lapsed, so the session sends nothing new").await;
     tokio::time::Instant::now()
 }
 
