@@ -36,7 +36,7 @@ async fn servers_that_pause_for_less_than_the_lease_only_delay() {
 #[tokio::test]
 async fn a_leader_paused_for_longer_than_the_lease_costs_what_is_in_flight() {
     let upstream = Upstream::holding();
-    let deployment = Deployment::alone(upstream.address).await;
+    let deployment = Deployment::alone(upstream.address).await.rules("on_session_loss: abort");
     let gateway = deployment.gateway().await;
     gateway.ready().await;
     let mut client = gateway.send(&post("k")).await;
