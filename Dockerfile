@@ -44,6 +44,7 @@ COPY crates/ledger/Cargo.toml crates/ledger/
 COPY crates/shared/Cargo.toml crates/shared/
 COPY crates/tower/Cargo.toml crates/tower/
 COPY crates/zookeeper/Cargo.toml crates/zookeeper/
+COPY tests/simulation/Cargo.toml tests/simulation/
 COPY tests/support/Cargo.toml tests/support/
 RUN for crate in . crates/* tests/support; do mkdir "$crate/src" && touch "$crate/src/lib.rs" || exit; done \
     && echo 'fn main() {}' >src/main.rs \

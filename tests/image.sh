@@ -98,7 +98,7 @@ ok "the image builds: $(podman image inspect --format '{{.Size}}' localhost/once
 # Break a source file, and make it look old. Cargo must still compile it.
 for source in crates/core/src/lib.rs src/lib.rs; do
   context=$(mktemp -d -p "$work")
-  cp -r --parents Dockerfile .dockerignore Cargo.* LICENSE-* benches config crates src tests/support "$context"
+  cp -r --parents Dockerfile .dockerignore Cargo.* LICENSE-* benches config crates src tests/simulation tests/support "$context"
   [[ ! -e oncegate.profdata ]] || cp oncegate.profdata "$context"
   echo 'compile_error!("seen");' >>"$context/$source"
   find "$context" -exec touch --date=2000-01-01 {} +

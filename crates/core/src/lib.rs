@@ -7,9 +7,12 @@
 mod boxed;
 pub mod domain;
 mod error;
+mod in_process;
 pub mod settings;
+#[cfg(any(test, feature = "testing"))]
+pub mod simulation;
 pub mod telemetry;
 pub mod text;
 pub mod tls;
 
-pub use self::{boxed::boxed, error::BoxError};
+pub use self::{boxed::boxed, error::BoxError, in_process::in_process};

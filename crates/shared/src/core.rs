@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use oncegate_core::domain::KeyId;
+use oncegate_core::{domain::KeyId, in_process};
 use oncegate_ledger::LedgerError;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{
@@ -193,7 +193,7 @@ impl Core {
         &self,
         task: impl Future<Output = T> + Send + 'static,
     ) -> JoinHandle<T> {
-        self.tasks.spawn_on(task, &self.runtime)
+        self.tasks.spawn_on(in_process(task), &self.runtime)
     }
 
     /// Makes every session send a batch now, so that it notices a new head.

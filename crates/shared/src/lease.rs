@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use oncegate_core::{
     domain::{BootInstant, Clock},
-    telemetry,
+    in_process, telemetry,
 };
 use oncegate_ledger::Lease;
 use parking_lot::Mutex;
@@ -38,7 +38,7 @@ impl SessionLease {
             lost: CancellationToken::new(),
         });
         let watched = Arc::clone(&lease);
-        drop(tokio::spawn(async move {
+        drop(tokio::spawn(in_process(async move {
             while let Some(left) = watched.left() {
                 sleep(left.min(CHECK_INTERVAL)).await;
             }
@@ -50,7 +50,7 @@ impl SessionLease {
                 );
                 watched.revoke();
             }
-        }));
+        })));
         lease
     }
 

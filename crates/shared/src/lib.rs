@@ -41,6 +41,9 @@ mod settings;
 mod store;
 mod survey;
 mod sweep;
+#[cfg(any(test, feature = "testing"))]
+#[allow(clippy::panic, clippy::unwrap_used, reason = "tests may panic")]
+pub mod testing;
 #[cfg(test)]
 pub(crate) mod tests;
 mod time;
@@ -56,7 +59,7 @@ use std::{sync::Arc, time::Duration};
 use oncegate_core::{
     BoxError, boxed,
     domain::{KeyId, Record},
-    telemetry,
+    in_process, telemetry,
 };
 use oncegate_ledger::{
     Begin, Begun, BoxFuture, Candidates, KeyRules, Ledger, LedgerError, Side,
@@ -115,6 +118,10 @@ impl Shared {
     ///
     /// Only if the configuration or the settings of the store must change.
     pub(crate) async fn open(settings: Settings) -> Result<Self, BoxError> {
+        #[cfg(feature = "testing")]
+        if oncegate_core::simulation::Process::current().is_some() {
+            return Ok(Self::start(settings, &Handle::current()).opened().await?);
+        }
         let mut builder = runtime::Builder::new_multi_thread();
         let runtime = builder.worker_threads(1).thread_name("ledger").enable_all().build()?;
         let mut ledger = Self::start(settings, runtime.handle());
@@ -128,7 +135,8 @@ impl Shared {
         let (sessions, stopped) = (TaskTracker::new(), CancellationToken::new());
         for slot in 0..core.lanes.len() {
             let session = session::run(Arc::clone(&core), slot);
-            drop(sessions.spawn_on(stopped.clone().run_until_cancelled_owned(session), runtime));
+            let session = stopped.clone().run_until_cancelled_owned(session);
+            drop(sessions.spawn_on(in_process(session), runtime));
         }
         sessions.close();
         let tasks: [BoxFuture<'static, ()>; 5] = [
@@ -139,7 +147,7 @@ impl Shared {
             Box::pin(poll::run(Arc::clone(&core))),
         ];
         for task in tasks {
-            drop(runtime.spawn(core.closed.clone().run_until_cancelled_owned(task)));
+            drop(runtime.spawn(in_process(core.closed.clone().run_until_cancelled_owned(task))));
         }
         Self { core, sessions, stopped, runtime: None }
     }

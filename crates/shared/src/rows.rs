@@ -3,7 +3,7 @@
 use std::{fmt, time::Duration};
 
 use bytes::{BufMut, Bytes};
-use oncegate_core::domain::{KeyId, Timestamp};
+use oncegate_core::domain::{KeyId, Timestamp, random_id};
 use oncegate_ledger::{
     Day,
     transfer::{Phase, Standing},
@@ -168,7 +168,7 @@ pub(super) fn overwrite(name: Bytes, value: Option<Bytes>) -> Change {
 
 /// Makes all gateways empty their replay caches, if the row is still as it was `found`.
 pub(super) fn announcement(found: Option<&Row>, now: Timestamp) -> Change {
-    let value = Bytes::copy_from_slice(Uuid::new_v4().as_bytes());
+    let value = Bytes::copy_from_slice(random_id().as_bytes());
     let put = Some((expiry_rank(now.after(NOTE_KEPT)), value));
     Change { name: ERASED, expect: Expect::of(found), put }
 }
@@ -184,7 +184,7 @@ impl Head {
     pub(super) fn new(phase: Phase, lineage: Option<String>, now: Timestamp) -> Self {
         Self {
             format: FORMAT,
-            id: Uuid::new_v4(),
+            id: random_id(),
             created_at: now,
             phase,
             stopped: None,
@@ -253,7 +253,7 @@ impl Head {
 
 impl SessionId {
     pub(super) fn random() -> Self {
-        let (high, low) = Uuid::new_v4().as_u64_pair();
+        let (high, low) = random_id().as_u64_pair();
         Self((high ^ low) >> 1)
     }
 

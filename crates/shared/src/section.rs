@@ -14,7 +14,7 @@ use oncegate_ledger::{
 
 use super::{
     drivers::{self, section::StoreSection},
-    settings::{AfterRestart, MAX_STORED_BODY, Options, ROLL_CALL, Settings},
+    settings::{AfterRestart, MAX_STORED_BODY, Options, Settings},
     store::Driver,
 };
 
@@ -112,18 +112,7 @@ impl Configured {
 
 impl Section for Configured {
     fn backend(&self, common: Common) -> Box<dyn Backend> {
-        let Common { timeout, gateway, clock, key_rules, has_receipts } = common;
-        let (driver, options, roll_call) = (self.driver(), self.options, ROLL_CALL);
-        Box::new(Settings {
-            driver,
-            options,
-            timeout,
-            gateway,
-            clock,
-            key_rules,
-            has_receipts,
-            roll_call,
-        })
+        Box::new(Settings::new(self.driver(), self.options, common))
     }
 
     fn session_timeout(&self) -> Option<Duration> {

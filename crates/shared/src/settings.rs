@@ -11,7 +11,7 @@ use oncegate_core::{
     },
     words,
 };
-use oncegate_ledger::CurrentRules;
+use oncegate_ledger::{CurrentRules, section::Common};
 
 use super::store::Driver;
 
@@ -87,3 +87,13 @@ pub(crate) const MIN_SESSION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The largest `max_stored_body`, in bytes.
 pub(crate) const MAX_STORED_BODY: usize = 512 * 1024;
+
+// === impl Settings ===
+
+impl Settings {
+    pub(crate) fn new(driver: Arc<dyn Driver>, options: Options, common: Common) -> Self {
+        let Common { timeout, gateway, clock, key_rules, has_receipts } = common;
+        let roll_call = ROLL_CALL;
+        Self { driver, options, timeout, gateway, clock, key_rules, has_receipts, roll_call }
+    }
+}

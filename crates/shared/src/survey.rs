@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use oncegate_core::in_process;
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep, timeout, timeout_at},
@@ -71,7 +72,7 @@ async fn ask_host(host: Box<dyn Store>, deadline: Instant) -> Vec<(Primary, Conn
         stores.push(host);
     }
     let ask = |store| timeout_at(deadline, ask(Connection::to_one(store, PATIENCE), true));
-    let asked: JoinSet<_> = stores.into_iter().map(ask).collect();
+    let asked: JoinSet<_> = stores.into_iter().map(ask).map(in_process).collect();
     asked.join_all().await.into_iter().flatten().flatten().collect()
 }
 
@@ -121,10 +122,10 @@ impl Survey {
         let (mut asked, deadline) = (JoinSet::new(), Instant::now() + patience);
         for (_, kept) in before.filter(|(it, _)| history.is_at(&it.status.server)) {
             let answer = timeout_at(deadline, ask(kept, false));
-            asked.spawn(async { Vec::from_iter(answer.await.ok().flatten()) });
+            asked.spawn(in_process(async { Vec::from_iter(answer.await.ok().flatten()) }));
         }
         for host in settings.driver.connect_each() {
-            asked.spawn(ask_host(host, deadline));
+            asked.spawn(in_process(ask_host(host, deadline)));
         }
         let mut found: Vec<_> = asked.join_all().await.into_iter().flatten().collect();
         found.sort_by_key(|(Primary { status, is_listed, .. }, _)| {

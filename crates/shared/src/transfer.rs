@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use oncegate_core::{
     BoxError,
-    domain::{FencingToken, jitter},
+    domain::{FencingToken, jitter, random_id},
 };
 use oncegate_ledger::{
     BoxFuture, Counts, KEPT,
@@ -228,7 +228,7 @@ impl Importer {
     /// The first batch replaces the row of any earlier import, which can then write no more.
     async fn apply(&mut self, mut changes: Vec<Change>) -> Result<(), BoxError> {
         for _ in 0..MAX_TRIES {
-            let row = Bytes::copy_from_slice(Uuid::new_v4().as_bytes());
+            let row = Bytes::copy_from_slice(random_id().as_bytes());
             let mut batch = self.contact.batch(changes);
             batch.has_new_keys = batch.changes.iter().any(|change| change.expect == Expect::Absent);
             batch.guards.extend(self.row.clone().map(|row| (IMPORTER, Some(row))));

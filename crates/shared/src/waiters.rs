@@ -1,6 +1,6 @@
 //! The requests that wait for the holder of a key. They have no order.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use oncegate_core::domain::KeyId;
 use parking_lot::Mutex;
@@ -10,8 +10,8 @@ use super::rows::SessionId;
 
 #[derive(Debug, Default)]
 pub(super) struct Waiters {
-    /// Dropping a sender wakes the waiters of its key.
-    keys: Mutex<HashMap<KeyId, (Awaited, watch::Sender<()>)>>,
+    /// Dropping a sender wakes the waiters of its key. It is sorted, so that a simulation repeats the order.
+    keys: Mutex<BTreeMap<KeyId, (Awaited, watch::Sender<()>)>>,
     pub(super) added: Notify,
 }
 

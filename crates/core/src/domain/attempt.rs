@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::TracePoint;
+use super::{TracePoint, random_id};
 
 /// Identifies one attempt, in its record and in the name of its lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -31,7 +31,7 @@ impl AttemptId {
     }
 
     pub fn random() -> Self {
-        Self(Uuid::new_v4())
+        Self(random_id())
     }
 }
 

@@ -48,7 +48,8 @@ enum Source {
     #[cfg(any(test, feature = "testing"))]
     Tokio {
         start: tokio::time::Instant,
-        wall: Timestamp,
+        /// Has the wall time at `start`.
+        control: ClockControl,
     },
     /// Moved by the test, where tokio's clock cannot be paused.
     #[cfg(any(test, feature = "testing"))]
@@ -155,7 +156,14 @@ impl Clock {
     /// A clock for tests that starts at `wall` and moves with tokio's clock.
     #[cfg(any(test, feature = "testing"))]
     pub fn following_tokio(wall: Timestamp) -> Self {
-        Self(Source::Tokio { start: tokio::time::Instant::now(), wall })
+        Self::with_steps(wall).0
+    }
+
+    /// Like [`following_tokio`](Self::following_tokio). The control steps the wall time of its start.
+    #[cfg(any(test, feature = "testing"))]
+    pub fn with_steps(wall: Timestamp) -> (Self, ClockControl) {
+        let (start, (_, control)) = (tokio::time::Instant::now(), Self::manual(wall));
+        (Self(Source::Tokio { start, control: control.clone() }), control)
     }
 
     /// A clock for tests. It stays at `wall` until the test moves it.
@@ -174,7 +182,7 @@ impl Clock {
                 Timestamp(0).after(now.unwrap_or_default())
             }
             #[cfg(any(test, feature = "testing"))]
-            Source::Tokio { start, wall } => wall.after(start.elapsed()),
+            Source::Tokio { start, control } => control.read().0.after(start.elapsed()),
             #[cfg(any(test, feature = "testing"))]
             Source::Manual(control) => control.read().0,
         }

@@ -11,13 +11,13 @@ mod decided_by;
 mod digest;
 mod fingerprint;
 mod intent;
-mod jitter;
 mod key;
 mod key_id;
 mod key_source;
 mod keyless;
 mod peer;
 mod probed;
+mod random;
 mod receipt;
 mod record;
 mod redirect;
@@ -51,12 +51,12 @@ pub use self::{
         text_member, without_bom,
     },
     intent::{Intent, Retention},
-    jitter::jitter,
     key::{IdempotencyKey, KeyError, KeyFormat, KeyRules},
     key_id::{KeyId, NotKeyId},
     key_source::{KeyCarrier, KeyPart, KeySource, KeySources, PathValues, SourceError},
     peer::{Connection, Peer},
     probed::{ProbeResult, Probed},
+    random::{jitter, random_id},
     receipt::Receipt,
     record::Record,
     redirect::NextHop,

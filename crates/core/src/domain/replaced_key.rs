@@ -2,6 +2,8 @@
 
 use uuid::Uuid;
 
+use super::random_id;
+
 /// It is random, and stored in the first intent. So it lasts exactly until the key is freed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplacedKey {
@@ -14,7 +16,7 @@ pub struct ReplacedKey {
 
 impl ReplacedKey {
     pub fn random() -> Self {
-        Self { uuid: Uuid::new_v4(), attempts: 1 }
+        Self { uuid: random_id(), attempts: 1 }
     }
 
     pub(super) fn next(self) -> Self {

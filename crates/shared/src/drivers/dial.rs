@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::{TlsConnector, client::TlsStream};
 use tokio_util::either::Either;
 
-use super::targets::{Target, Turns, within};
+use super::targets::{Target, Turns};
 use crate::store::StoreError;
 
 /// An open connection to a server that takes writes.
@@ -50,7 +50,7 @@ pub(super) async fn promptly<T>(
     host: &str,
     exchange: impl Future<Output = Result<T, StoreError>>,
 ) -> Result<T, StoreError> {
-    within(CONNECT_TIMEOUT, host, exchange).await
+    super::targets::within(CONNECT_TIMEOUT, host, exchange).await
 }
 
 /// Whether a release like `7.0.15` is before a major and minor number. An unknown form is not.

@@ -1,7 +1,6 @@
 //! A store in memory whose servers and links fail when a test says so.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
@@ -10,25 +9,12 @@ use bytes::Bytes;
 use oncegate_ledger::{BoxFuture, Finding};
 use tokio::time::sleep;
 
-use crate::store::{
-    Applied, Batch, Driver, Expect, MAX_LOGIN, Outcome, Range, Row, Scan, Status, Store, StoreError,
-};
+use crate::store::{Applied, Batch, Driver, MAX_LOGIN, Row, Scan, Status, Store, StoreError};
+pub(super) use crate::testing::server::Server;
 
 /// The servers. A gateway tries them from the first to the last.
 #[derive(Clone, Debug)]
 pub(super) struct Cluster(Arc<Mutex<Vec<Server>>>);
-
-/// A clone is a backup, or a standby that gets no more writes.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Server {
-    pub(super) status: Status,
-    pub(super) rows: BTreeMap<Bytes, Row>,
-    version: u64,
-    pub(super) is_down: bool,
-    /// Accepts connections, but no login.
-    pub(super) hangs: bool,
-    pub(super) is_full: bool,
-}
 
 /// The way of one gateway to the cluster.
 #[derive(Clone, Debug)]
@@ -109,76 +95,6 @@ impl Cluster {
     pub(super) fn fail_over_to(&self, mut standby: Server) {
         standby.promote();
         self.servers()[0] = standby;
-    }
-}
-
-// === impl Server ===
-
-impl Server {
-    pub(super) fn restart(&mut self) {
-        self.status.server = uuid::Uuid::new_v4().to_string();
-        self.status.promoted_from = None;
-        self.status.release = "1".to_owned();
-        self.status.size = 1;
-    }
-
-    pub(super) fn promote(&mut self) {
-        self.restart();
-        self.status.promoted_from = self.status.lineage.take();
-        self.status.lineage = Some(self.status.server.clone());
-    }
-
-    fn apply(&mut self, batch: &Batch, is_busy: bool) -> Result<Applied, StoreError> {
-        let names: BTreeSet<_> = batch.changes.iter().map(|change| &change.name).collect();
-        assert_eq!(names.len(), batch.changes.len(), "a batch has a name twice");
-        let value = |name| self.rows.get(name).map(|row| row.value.clone());
-        let guards: Vec<_> = batch.guards.iter().map(|(name, _)| value(name)).collect();
-        if batch.server != self.status.server
-            || !guards.iter().eq(batch.guards.iter().map(|it| &it.1))
-        {
-            return Ok(Applied::Refused { server: self.status.server.clone(), guards });
-        }
-        if self.is_full && batch.has_new_keys {
-            return Err(StoreError::Full);
-        }
-        self.version += 1;
-        let outcomes = batch.changes.iter().map(|change| {
-            let row = self.rows.get(&change.name);
-            match change.expect {
-                _ if is_busy && change.name.starts_with(b"k") => return Outcome::Busy,
-                Expect::Any { rank } => assert!(row.is_none_or(|row| row.rank == rank)),
-                expect if expect == Expect::of(row) => {}
-                Expect::Version { version, .. } if row.is_some_and(|it| it.version == version) => {
-                    panic!("the change names the wrong rank: {change:?}")
-                }
-                Expect::Absent | Expect::Version { .. } | Expect::Nothing => {
-                    return Outcome::Found(row.cloned());
-                }
-            }
-            let (name, version) = (change.name.clone(), self.version);
-            match change.put.clone() {
-                Some((rank, value)) => self.rows.insert(name, Row { version, rank, value }),
-                None => self.rows.remove(&name),
-            };
-            Outcome::Done(version)
-        });
-        Ok(Applied::Yes(outcomes.collect()))
-    }
-
-    fn scan(&self, scan: &Scan) -> Vec<(Bytes, Row)> {
-        let mut rows: Vec<_> = self.rows.clone().into_iter().collect();
-        match &scan.range {
-            Range::Names { from, to } => rows.retain(|(name, _)| (from..to).contains(&name)),
-            Range::Ranks { from, to, descending } => {
-                rows.retain(|(name, row)| (from..to).contains(&&(row.rank, name.clone())));
-                rows.sort_by_key(|(_, row)| row.rank);
-                if *descending {
-                    rows.reverse();
-                }
-            }
-        }
-        rows.truncate(scan.limit);
-        rows
     }
 }
 

@@ -9,6 +9,7 @@ use std::{
 use oncegate_core::{
     boxed,
     domain::{KeyId, Record, StoredBody},
+    in_process,
     telemetry::{self, Happened, RouteMetrics, trace::Step},
 };
 use oncegate_ledger::{KeyState, Takeover};
@@ -82,7 +83,8 @@ impl Arbiter {
                     let (reply, response) = oneshot::channel();
                     let can_settle = call.inquiry.is_some();
                     let (arbiter, call) = (self.clone(), (call, ids.clone()));
-                    self.0.attempts.spawn(boxed(|| arbiter.lead(call, leader, execute, reply)));
+                    let attempt = boxed(|| arbiter.lead(call, leader, execute, reply));
+                    self.0.attempts.spawn(in_process(attempt));
                     // If the task panicked, the request may have been sent or not. The answer must
                     // assume that it was.
                     let reason = Unanswered::Interrupted;

@@ -18,7 +18,7 @@ pub use self::{
     ledger::{LedgerKindModel, LedgerModel},
     limits::Limits,
     pause::read_pause,
-    plan::{Deadlines, Plan},
+    plan::{Deadlines, Plan, Surroundings},
     previous::read_previous,
 };
 

@@ -3,7 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use oncegate_core::{
-    domain::{Cause, Clock, Secret},
+    domain::{Cause, Clock, Secret, random_id},
+    in_process,
     settings::{Name, Value, Warnings},
     telemetry::{KeyNaming, trace::Tracer, unknown_keys},
 };
@@ -43,6 +44,12 @@ pub struct Plan<'a> {
     pub drain: Duration,
 }
 
+/// The clock and the store of a layer, which a simulation replaces.
+pub struct Surroundings<'a> {
+    pub clock: Clock,
+    pub backend: &'a (dyn Fn(&LedgerModel, Common) -> Box<dyn Backend> + Sync),
+}
+
 /// How long a shutdown may take.
 #[derive(Clone, Copy, Debug)]
 pub struct Deadlines {
@@ -58,6 +65,15 @@ const SESSIONS_CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Between two reminders that the file of the ledger is not free.
 const REMINDER_INTERVAL: Duration = Duration::from_mins(1);
+
+// === impl Surroundings ===
+
+impl Surroundings<'_> {
+    pub(crate) const REAL: Self = Self {
+        clock: Clock::system(),
+        backend: &|ledger, common| ledger.section().backend(common),
+    };
+}
 
 // === impl Plan ===
 
@@ -94,7 +110,7 @@ impl Plan<'_> {
 
     /// The configured id with a random suffix, so that each start has its own.
     pub fn new_gateway_id(&self) -> Arc<str> {
-        let suffix = Uuid::new_v4().simple().to_string();
+        let suffix = random_id().simple().to_string();
         Arc::from(format!("{}-{}", self.gateway_id, &suffix[..8]))
     }
 
@@ -104,17 +120,24 @@ impl Plan<'_> {
 
     /// The ledger, for a command or a comparison. Connects to nothing yet.
     pub fn backend(&self) -> Box<dyn Backend> {
-        self.construct(self.new_gateway_id()).0
+        self.construct(self.new_gateway_id(), &Surroundings::REAL).0
     }
 
-    fn construct(&self, gateway: Arc<str>) -> (Box<dyn Backend>, Disputes) {
-        let backend = self.ledger.section().backend(Common {
-            timeout: self.ledger.timeout,
-            gateway,
-            clock: Clock::system(),
-            key_rules: CurrentRules::for_ledger(self.ledger_id),
-            has_receipts: self.protections().all(|it| it.receipts.is_some()),
-        });
+    pub(crate) fn construct(
+        &self,
+        gateway: Arc<str>,
+        around: &Surroundings<'_>,
+    ) -> (Box<dyn Backend>, Disputes) {
+        let backend = (around.backend)(
+            self.ledger,
+            Common {
+                timeout: self.ledger.timeout,
+                gateway,
+                clock: around.clock.clone(),
+                key_rules: CurrentRules::for_ledger(self.ledger_id),
+                has_receipts: self.protections().all(|it| it.receipts.is_some()),
+            },
+        );
         let (rules, disputes) = self.key_rules(&*backend);
         backend.rules().set(rules);
         backend.rules().set_retention(self.unknown_retention());
@@ -128,17 +151,26 @@ impl Plan<'_> {
         gateway: &Arc<str>,
         if_in_use: IfInUse,
     ) -> Result<(Opened, Disputes), OpenError> {
-        let (backend, disputes) = self.construct(Arc::clone(gateway));
+        self.open_in(gateway, if_in_use, &Surroundings::REAL).await
+    }
+
+    pub(crate) async fn open_in(
+        &self,
+        gateway: &Arc<str>,
+        if_in_use: IfInUse,
+        around: &Surroundings<'_>,
+    ) -> Result<(Opened, Disputes), OpenError> {
+        let (backend, disputes) = self.construct(Arc::clone(gateway), around);
         let mut opened = backend.open(if_in_use).await?;
         opened.operator = opened.rules.sealing.around(opened.operator);
         let (operator, local, usual) =
             (Arc::clone(&opened.operator), opened.local.clone(), self.drain);
-        tokio::spawn(async move {
+        tokio::spawn(in_process(async move {
             if let Some(embedded) = local {
                 report_delay(&*embedded, usual).await;
             }
             report_unknown(operator).await;
-        });
+        }));
         Ok((opened, disputes))
     }
 
@@ -161,7 +193,16 @@ impl Plan<'_> {
     }
 
     pub fn arbiter(&self, ledger: Arc<dyn Ledger>, rules: &CurrentRules) -> Arbiter {
-        Arbiter::sealing(ledger, rules.sealing.clone(), self.limits.of_arbiter(), Clock::system())
+        self.arbiter_with(ledger, rules, Clock::system())
+    }
+
+    pub(crate) fn arbiter_with(
+        &self,
+        ledger: Arc<dyn Ledger>,
+        rules: &CurrentRules,
+        clock: Clock,
+    ) -> Arbiter {
+        Arbiter::sealing(ledger, rules.sealing.clone(), self.limits.of_arbiter(), clock)
     }
 
     /// What the layer needs without a gateway around it.

@@ -6,14 +6,15 @@ use super::{
     options::{Error, Options},
     service::IdempotencyLayer,
 };
+use crate::common::Surroundings;
 
 /// Builds an [`IdempotencyLayer`]. It needs a [`scope`](Self::scope) and a ledger. All other settings
 /// have the defaults of the configuration file.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Builder {
-    name: String,
-    options: Options,
+    pub(super) name: String,
+    pub(super) options: Options,
 }
 
 // === impl IdempotencyLayer ===
@@ -167,7 +168,7 @@ impl Builder {
     pub async fn build(self) -> Result<IdempotencyLayer, Error> {
         let (settings, invisible) = self.options.read(&self.name)?;
         settings.plan().refuse_new(&invisible).await.map_err(|error| Error::of(&error))?;
-        IdempotencyLayer::open(&settings).await
+        IdempotencyLayer::open(&settings, &Surroundings::REAL).await
     }
 
     /// Lets [`build`](Self::build) use a ledger whose keys have other rules, like `oncegate keys rebind`.

@@ -5,6 +5,8 @@ mod options;
 mod section;
 mod service;
 mod settle;
+#[cfg(feature = "testing")]
+mod testing;
 
 pub use self::{
     builder::Builder,

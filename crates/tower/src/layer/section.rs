@@ -39,7 +39,7 @@ section! {
         key_secret: Option<Secret> = common::KEY_SECRET,
         answer_secrets: AnswerSecrets = common::ANSWER_SECRETS => read_answer_secrets(file),
         drain_timeout: Duration = common::DRAIN_TIMEOUT,
-        route: (Matcher, Protection) = ROUTE_NAME; METHODS; ERRORS; IDEMPOTENCY => route,
+        pub(super) route: (Matcher, Protection) = ROUTE_NAME; METHODS; ERRORS; IDEMPOTENCY => route,
         pub(super) has_error_pages: bool => Some(has_error_pages(file)),
         others: Matcher => Some(everything(None)),
     }

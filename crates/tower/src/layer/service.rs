@@ -20,7 +20,7 @@ use tower::{Layer, Service};
 use super::{options::Error, section::LayerSettings, settle::UnknownKeys};
 use crate::{
     arbiter::Arbiter,
-    common::Deadlines,
+    common::{Deadlines, Surroundings},
     idempotency::{self, Protection, ResponseFuture},
     message::{ResponseBody, page},
     routing::Disputes,
@@ -36,7 +36,7 @@ pub struct IdempotencyLayer {
     disputes: Arc<Disputes>,
     has_error_pages: bool,
     arbiter: Arbiter,
-    ledger: Arc<dyn Ledger>,
+    pub(super) ledger: Arc<dyn Ledger>,
     rules: CurrentRules,
     limits: Deadlines,
     unknown: UnknownKeys,
@@ -54,18 +54,21 @@ pub struct Idempotency<S> {
 
 impl IdempotencyLayer {
     /// If this is cancelled, the ledger closes in the background.
-    pub(super) async fn open(settings: &LayerSettings) -> Result<Self, Error> {
+    pub(super) async fn open(
+        settings: &LayerSettings,
+        around: &Surroundings<'_>,
+    ) -> Result<Self, Error> {
         let plan = settings.plan();
         let basis = plan.agreement().bases().into_iter().flatten().next();
         let protection = Protection { basis, ..settings.protection().clone() };
         let id = plan.new_gateway_id();
-        let opened = plan.open(&id, IfInUse::Fail).await;
+        let opened = plan.open_in(&id, IfInUse::Fail, around).await;
         let (Opened { ledger, operator, rules, .. }, disputes) = opened.map_err(|error| {
             // A program with a layer has no file to pass to the command.
             let Error(text) = Error::of(&error);
             Error(text.replace("oncegate keys rebind --config FILE", "Builder::rebind"))
         })?;
-        let arbiter = plan.arbiter(Arc::clone(&ledger), &rules);
+        let arbiter = plan.arbiter_with(Arc::clone(&ledger), &rules, around.clock.clone());
         let shared = plan.shared(arbiter.clone(), id);
         let unknown = UnknownKeys {
             operator,

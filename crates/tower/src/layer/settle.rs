@@ -6,6 +6,7 @@ use bytes::Bytes;
 use http::Response;
 use oncegate_core::{
     domain::{FencingToken, KeyId, References, Secret, StoredKey, Timestamp},
+    in_process,
     telemetry::{Act, Audit, Chain},
 };
 use oncegate_ledger::{BoxFuture, DecideError, Entry, KeyState, ListError, Operator, Query};
@@ -180,11 +181,11 @@ impl UnknownKeys {
         work: impl FnOnce(&dyn Operator) -> BoxFuture<'_, Result<(), DecideError>> + Send + 'static,
     ) -> Result<(), SettleError> {
         let operator = Arc::clone(&self.operator);
-        let task = tokio::spawn(async move {
+        let task = tokio::spawn(in_process(async move {
             let decided = work(&*operator).await;
             audit.log(decided.as_ref().err().map_or("done", DecideError::code));
             decided
-        });
+        }));
         let lost = |error: tokio::task::JoinError| {
             Err(DecideError::NotStored { reason: error.to_string() })
         };

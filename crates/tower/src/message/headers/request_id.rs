@@ -1,7 +1,8 @@
 //! Reads or generates the id that identifies a request in the logs of all servers.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
-use uuid::{Uuid, fmt::Simple};
+use oncegate_core::domain::random_id;
+use uuid::fmt::Simple;
 
 pub const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
@@ -33,6 +34,6 @@ fn is_acceptable(id: &HeaderValue) -> bool {
 
 fn generate() -> HeaderValue {
     let mut text = [0; Simple::LENGTH];
-    let text = Uuid::new_v4().simple().encode_lower(&mut text);
+    let text = random_id().simple().encode_lower(&mut text);
     HeaderValue::from_str(text).expect("hexadecimal digits are visible ASCII")
 }

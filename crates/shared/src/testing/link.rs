@@ -1,0 +1,349 @@
+//! The driver for a [`Pair`]. It causes the faults of a process's [`Path`](super::pair::Path).
+
+use std::{future::pending, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use oncegate_core::simulation::{Random, outside};
+use oncegate_ledger::{BoxFuture, Finding, backend::Backend, section::Common};
+use tokio::time::{Instant, sleep};
+
+use super::pair::{Pair, State};
+use crate::{
+    rows::{HEAD, Head, SESSIONS},
+    settings::{Options, Settings},
+    store::{
+        Applied, Batch, Driver, MAX_LOGIN, Mark, Row, Scan, Standby, Status, Store, StoreError,
+    },
+};
+
+#[derive(Clone, Debug)]
+struct Link {
+    pair: Pair,
+    process: usize,
+    hosts: Arc<[String]>,
+}
+
+#[derive(Debug)]
+struct Connection {
+    link: Link,
+    id: u64,
+    random: Random,
+    server: usize,
+    /// Whether it tries no other server.
+    is_pinned: bool,
+    /// The run of the server that it is connected to.
+    run: Option<u64>,
+}
+
+/// What happens to one call on a flaky path.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Mishap {
+    LostRequest,
+    LostReply,
+    /// The sender gets an error at once, and the server gets the batch later.
+    Late,
+    SlowRequest,
+    SlowReply,
+    /// Another transaction has the keys.
+    Busy,
+}
+
+/// Between two looks at a fault that blocks a call.
+const STEP: Duration = Duration::from_millis(100);
+
+/// The longest delay on a flaky path.
+const MAX_DELAY: Duration = Duration::from_secs(3);
+
+/// The ledger of one process.
+pub fn backend(pair: &Pair, process: usize, options: Options, common: Common) -> Box<dyn Backend> {
+    let hosts = ["memory:0".to_owned(), "memory:1".to_owned()].into();
+    drop(pair.path(process));
+    Box::new(Settings::new(Arc::new(Link { pair: pair.clone(), process, hosts }), options, common))
+}
+
+fn broken() -> StoreError {
+    StoreError::Unavailable("the connection broke".to_owned())
+}
+
+// === impl Link ===
+
+impl Link {
+    fn connection(&self, server: usize, is_pinned: bool) -> Box<dyn Store> {
+        let mut random = self.pair.state().random.fork();
+        let (link, id) = (self.clone(), random.number());
+        Box::new(Connection { link, id, random, server, is_pinned, run: None })
+    }
+
+    fn is_silent(&self, state: &State, server: usize) -> bool {
+        state.paths[&self.process].drops[server] > 0
+            || (state.faults.hangs[server] > 0 && state.nodes[server].crashes == 0)
+    }
+
+    /// The run of the server, if it takes writes from this process.
+    fn run(&self, state: &State, server: usize) -> Option<u64> {
+        let node = &state.nodes[server];
+        let is_reached = node.crashes == 0 && state.paths[&self.process].refuses[server] == 0;
+        (is_reached && !node.is_standby).then_some(node.run)
+    }
+
+    /// Judges as the drivers do: by what the server knows, and by asking the other one.
+    fn standby(&self, state: &State, server: usize, mark: &mut Mark) -> Option<Standby> {
+        let (own, other) = (&state.nodes[server].server, &state.nodes[1 - server]);
+        if own.status.server != mark.server {
+            return None;
+        }
+        let position = *mark.position.get_or_insert(own.version);
+        let answers = other.crashes == 0
+            && !self.is_silent(state, 1 - server)
+            && state.paths[&self.process].refuses[1 - server] == 0;
+        let is_followed = server == state.primary && state.is_followed();
+        Some(if answers && !other.is_standby {
+            Standby::Behind("the other server also takes writes".to_owned())
+        } else if state.setup.is_synchronous || (is_followed && other.server.version >= position) {
+            Standby::Received
+        } else if answers || is_followed {
+            Standby::Behind("no standby has received the last writes".to_owned())
+        } else {
+            Standby::Unknown("the other server doesn't answer".to_owned())
+        })
+    }
+}
+
+impl Driver for Link {
+    fn kind(&self) -> &'static str {
+        "memory"
+    }
+
+    fn place(&self) -> String {
+        "memory".to_owned()
+    }
+
+    fn servers(&self) -> &[String] {
+        &self.hosts
+    }
+
+    fn connect(&self) -> Box<dyn Store> {
+        self.connection(0, false)
+    }
+
+    fn connect_each(&self) -> Vec<Box<dyn Store>> {
+        vec![self.connection(0, true), self.connection(1, true)]
+    }
+
+    fn is_promoted(&self, new: &Status, old: &Status) -> bool {
+        let timeline = |status: &Status| status.lineage.as_ref()?.parse::<u64>().ok();
+        new.promoted_from.as_ref() == Some(&old.server)
+            || timeline(new).zip(timeline(old)).is_some_and(|(new, old)| new > old)
+    }
+
+    fn examine(&self) -> BoxFuture<'_, Vec<Finding>> {
+        Box::pin(async { Vec::new() })
+    }
+}
+
+// === impl Connection ===
+
+impl Connection {
+    /// Tries the servers in turn, until one takes writes.
+    async fn open(&mut self) -> Result<(), StoreError> {
+        for _ in 0..if self.is_pinned { 1 } else { 2 } {
+            let started = Instant::now();
+            self.travel().await;
+            while self.is_silent() && started.elapsed() < MAX_LOGIN {
+                sleep(STEP).await;
+            }
+            let run = self.link.run(&self.link.pair.state(), self.server);
+            self.run = run.filter(|_| !self.is_silent());
+            if self.run.is_some() {
+                return Ok(());
+            }
+            self.leave();
+        }
+        Err(StoreError::Unavailable("no server takes writes".to_owned()))
+    }
+
+    fn is_silent(&self) -> bool {
+        self.link.is_silent(&self.link.pair.state(), self.server)
+    }
+
+    async fn travel(&mut self) {
+        let latency = self.link.pair.state().setup.latency;
+        sleep(self.random.up_to(latency).max(Duration::from_millis(1))).await;
+    }
+
+    /// Waits until the server answers and `is_ready`. Fails once the connection is broken.
+    async fn reach(&mut self, is_ready: impl Fn(&State) -> bool) -> Result<(), StoreError> {
+        loop {
+            let (run, is_ready) = {
+                let state = self.link.pair.state();
+                let is_heard = !self.link.is_silent(&state, self.server);
+                (is_heard.then(|| self.link.run(&state, self.server)), is_ready(&state))
+            };
+            match run {
+                Some(run) if run != self.run => return Err(self.break_off().await),
+                Some(_) if is_ready => return Ok(()),
+                Some(_) | None => sleep(STEP).await,
+            }
+        }
+    }
+
+    /// A sender can learn of a loss at once, or only by its timeout.
+    async fn break_off(&mut self) -> StoreError {
+        if self.link.pair.path(self.link.process).is_flaky > 0 && self.random.percent(20) {
+            pending::<()>().await;
+        }
+        self.leave();
+        broken()
+    }
+
+    fn mishap(&mut self) -> Option<Mishap> {
+        use Mishap::{Busy, Late, LostReply, LostRequest, SlowReply, SlowRequest};
+        let is_hit = self.link.pair.path(self.link.process).is_flaky > 0 && self.random.percent(25);
+        is_hit.then(|| {
+            self.random.pick(&[LostRequest, LostReply, Late, SlowRequest, SlowReply, Busy])
+        })
+    }
+
+    /// `work` gets the number of the server. If it writes, the reply waits until that is durable.
+    async fn call<T>(
+        &mut self,
+        mishap: Option<Mishap>,
+        work: impl FnOnce(&mut State, usize) -> T,
+    ) -> Result<T, StoreError> {
+        if self.run.is_none() {
+            self.open().await?;
+        }
+        self.travel().await;
+        match mishap {
+            Some(Mishap::LostRequest | Mishap::Late) => return Err(self.break_off().await),
+            Some(Mishap::SlowRequest) => sleep(self.random.up_to(MAX_DELAY)).await,
+            Some(Mishap::LostReply | Mishap::SlowReply | Mishap::Busy) | None => {}
+        }
+        self.reach(|_| true).await?;
+        let server = self.server;
+        let (result, written) = {
+            let mut state = self.link.pair.state();
+            let before = state.nodes[server].server.version;
+            let (result, after) = (work(&mut state, server), state.nodes[server].server.version);
+            (result, (after != before).then_some(after))
+        };
+        self.travel().await;
+        self.reach(|state| written.is_none_or(|version| state.is_durable(server, version))).await?;
+        match mishap {
+            Some(Mishap::LostReply) => return Err(self.break_off().await),
+            Some(Mishap::SlowReply) => sleep(self.random.up_to(MAX_DELAY)).await,
+            Some(_) | None => {}
+        }
+        Ok(result)
+    }
+
+    /// The batch arrives even if its sender has died.
+    fn send_late(&mut self, batch: Batch) {
+        let (link, server, run) = (self.link.clone(), self.server, self.run);
+        let delay = self.random.up_to(MAX_DELAY);
+        tokio::spawn(outside(async move {
+            sleep(delay).await;
+            let mut state = link.pair.state();
+            if run.is_some() && link.run(&state, server) == run {
+                drop(state.apply((server, link.process), &batch, false));
+            }
+        }));
+    }
+
+    /// Notes what the simulation needs to know why a gateway may have lost its lease.
+    fn observe(&self, batch: &Batch, applied: &Applied, sent_at: Instant) {
+        let mut path = self.link.pair.path(self.link.process);
+        match applied {
+            Applied::Yes(_) if own_session(batch).is_some() => {
+                let before = path.renewed_at.insert(self.id, sent_at);
+                let silence = before.map(|at| (at, Instant::now()));
+                path.silences
+                    .extend(silence.filter(|(from, to)| *to - *from > Duration::from_millis(1500)));
+            }
+            Applied::Refused { guards, .. } if batch.guards[0].0 == HEAD => {
+                let head = guards[0].as_ref().and_then(|head| Head::decode(head).ok());
+                if head.is_some_and(|head| head.stopped.is_some()) {
+                    path.saw_stop_at = Some(Instant::now());
+                }
+            }
+            Applied::Yes(_) | Applied::Refused { .. } => {}
+        }
+    }
+}
+
+/// The session that a batch renews. Such a batch guards and writes its row.
+fn own_session(batch: &Batch) -> Option<&Bytes> {
+    let (name, change) = (&batch.guards.get(1)?.0, batch.changes.last()?);
+    let is_renewed = change.put.as_ref().map(|it| &it.1) != batch.guards[1].1.as_ref();
+    (*name == change.name && is_renewed).then_some(name)
+}
+
+impl Store for Connection {
+    fn apply<'a>(&'a mut self, batch: &'a Batch) -> BoxFuture<'a, Result<Applied, StoreError>> {
+        Box::pin(async move {
+            let (mishap, writer, sent_at) = (self.mishap(), self.link.process, Instant::now());
+            if mishap == Some(Mishap::Late) {
+                self.send_late(batch.clone());
+            }
+            self.link.pair.path(writer).sessions.extend(own_session(batch).cloned());
+            let is_busy = mishap == Some(Mishap::Busy);
+            let apply = |state: &mut State, server| state.apply((server, writer), batch, is_busy);
+            let applied = self.call(mishap, apply).await??;
+            self.observe(batch, &applied, sent_at);
+            Ok(applied)
+        })
+    }
+
+    fn read<'a>(
+        &'a mut self,
+        names: &'a [Bytes],
+    ) -> BoxFuture<'a, Result<Vec<Option<Row>>, StoreError>> {
+        let mishap = self.mishap();
+        Box::pin(self.call(mishap, |state, server| {
+            names.iter().map(|name| state.nodes[server].server.rows.get(name).cloned()).collect()
+        }))
+    }
+
+    fn scan<'a>(
+        &'a mut self,
+        scan: &'a Scan,
+    ) -> BoxFuture<'a, Result<Vec<(Bytes, Row)>, StoreError>> {
+        Box::pin(async {
+            let mishap = self.mishap();
+            let rows = self.call(mishap, |state, at| state.nodes[at].server.scan(scan)).await?;
+            let sessions = rows.iter().map(|(name, _)| name).filter(|name| name[0] == SESSIONS);
+            self.link.pair.path(self.link.process).met.extend(sessions.cloned());
+            Ok(rows)
+        })
+    }
+
+    fn status(&mut self) -> BoxFuture<'_, Result<Status, StoreError>> {
+        let mishap = self.mishap();
+        Box::pin(self.call(mishap, |state, server| state.status(server)))
+    }
+
+    fn raise(&mut self, version: u64) -> BoxFuture<'_, Result<bool, StoreError>> {
+        let (mishap, writer) = (self.mishap(), self.link.process);
+        Box::pin(self.call(mishap, move |state, server| {
+            let own = &mut state.nodes[server].server.version;
+            *own = version.max(*own);
+            state.commit((server, writer), Vec::new());
+            true
+        }))
+    }
+
+    fn standby<'a>(&'a mut self, mark: &'a mut Mark) -> BoxFuture<'a, Result<Standby, StoreError>> {
+        Box::pin(async move {
+            let (mishap, link) = (self.mishap(), self.link.clone());
+            let standby = self.call(mishap, |state, at| link.standby(state, at, mark)).await?;
+            standby.ok_or_else(|| {
+                self.leave();
+                broken()
+            })
+        })
+    }
+
+    fn leave(&mut self) {
+        (self.server, self.run) = ((self.server + usize::from(!self.is_pinned)) % 2, None);
+    }
+}

@@ -1,0 +1,13 @@
+//! Stores in memory: one server for the unit tests, and a primary with its standby for the simulation.
+
+#[cfg(feature = "testing")]
+mod link;
+#[cfg(feature = "testing")]
+mod pair;
+pub(crate) mod server;
+
+#[cfg(feature = "testing")]
+pub use self::{
+    link::backend,
+    pair::{Faults, Lost, Pair, Path, Setup},
+};

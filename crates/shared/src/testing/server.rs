@@ -1,0 +1,93 @@
+//! One server in memory: its rows, and how it applies batches.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use oncegate_core::domain::random_id;
+
+use crate::store::{Applied, Batch, Expect, Outcome, Range, Row, Scan, Status, StoreError};
+
+/// A clone is a backup, or a standby that gets no more writes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Server {
+    pub(crate) status: Status,
+    pub(crate) rows: BTreeMap<Bytes, Row>,
+    pub(crate) version: u64,
+    #[cfg(test)]
+    pub(crate) is_down: bool,
+    /// Accepts connections, but no login.
+    #[cfg(test)]
+    pub(crate) hangs: bool,
+    pub(crate) is_full: bool,
+}
+
+// === impl Server ===
+
+impl Server {
+    pub(crate) fn restart(&mut self) {
+        self.status.server = random_id().to_string();
+        self.status.promoted_from = None;
+        "1".clone_into(&mut self.status.release);
+        self.status.size = 1;
+    }
+
+    #[cfg(test)]
+    pub(crate) fn promote(&mut self) {
+        self.restart();
+        self.status.promoted_from = self.status.lineage.take();
+        self.status.lineage = Some(self.status.server.clone());
+    }
+
+    pub(crate) fn apply(&mut self, batch: &Batch, is_busy: bool) -> Result<Applied, StoreError> {
+        let names: BTreeSet<_> = batch.changes.iter().map(|change| &change.name).collect();
+        assert_eq!(names.len(), batch.changes.len(), "a batch has a name twice");
+        let value = |name| self.rows.get(name).map(|row| row.value.clone());
+        let guards: Vec<_> = batch.guards.iter().map(|(name, _)| value(name)).collect();
+        if batch.server != self.status.server
+            || !guards.iter().eq(batch.guards.iter().map(|it| &it.1))
+        {
+            return Ok(Applied::Refused { server: self.status.server.clone(), guards });
+        }
+        if self.is_full && batch.has_new_keys {
+            return Err(StoreError::Full);
+        }
+        self.version += 1;
+        let outcomes = batch.changes.iter().map(|change| {
+            let row = self.rows.get(&change.name);
+            match change.expect {
+                _ if is_busy && change.name.starts_with(b"k") => return Outcome::Busy,
+                Expect::Any { rank } => assert!(row.is_none_or(|row| row.rank == rank)),
+                expect if expect == Expect::of(row) => {}
+                Expect::Version { version, .. } if row.is_some_and(|it| it.version == version) => {
+                    panic!("the change names the wrong rank: {change:?}")
+                }
+                Expect::Absent | Expect::Version { .. } | Expect::Nothing => {
+                    return Outcome::Found(row.cloned());
+                }
+            }
+            let (name, version) = (change.name.clone(), self.version);
+            match change.put.clone() {
+                Some((rank, value)) => self.rows.insert(name, Row { version, rank, value }),
+                None => self.rows.remove(&name),
+            };
+            Outcome::Done(version)
+        });
+        Ok(Applied::Yes(outcomes.collect()))
+    }
+
+    pub(crate) fn scan(&self, scan: &Scan) -> Vec<(Bytes, Row)> {
+        let mut rows: Vec<_> = self.rows.iter().collect();
+        match &scan.range {
+            Range::Names { from, to } => rows.retain(|(name, _)| (from..to).contains(name)),
+            Range::Ranks { from, to, descending } => {
+                let ranks = (from.0, &from.1)..(to.0, &to.1);
+                rows.retain(|(name, row)| ranks.contains(&(row.rank, *name)));
+                rows.sort_by_key(|(_, row)| row.rank);
+                if *descending {
+                    rows.reverse();
+                }
+            }
+        }
+        rows.into_iter().take(scan.limit).map(|(name, row)| (name.clone(), row.clone())).collect()
+    }
+}

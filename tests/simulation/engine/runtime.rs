@@ -1,0 +1,64 @@
+//! Gives one seed a thread and a runtime in which nothing else is random.
+
+use std::{sync::Arc, thread, time::Duration};
+
+use oncegate_core::simulation::{Random, seed_ids};
+use tokio::{runtime::Builder, time::timeout};
+use tracing::Level;
+
+use super::{
+    log::Log,
+    simulate,
+    store::NewStore,
+    world::{Report, World},
+};
+
+/// No simulation takes that long, unless something waits for ever.
+const MAX_TIME: Duration = Duration::from_mins(20);
+
+/// Its trace has the gateways' log from `level` on.
+pub(super) fn run(new_store: NewStore, seed: u64, level: Level) -> Report {
+    let simulation = move || {
+        let mut random = Random::new(seed);
+        seed_ids(Some(random.fork()));
+        let mut builder = Builder::new_current_thread();
+        make_repeatable(builder.enable_time().start_paused(true), random.number());
+        let runtime = builder.build().unwrap();
+        let world = Arc::new(runtime.block_on(async { World::new() }));
+        let log = tracing::subscriber::set_default(Log { world: Arc::clone(&world), level });
+        let report = runtime.block_on(async {
+            let simulation = Box::pin(simulate(Arc::clone(&world), new_store, random));
+            if timeout(MAX_TIME, simulation).await.is_err() {
+                world.violation("the simulation does not end");
+            }
+            Report { simulated: world.elapsed(), ..std::mem::take(&mut *world.report.lock()) }
+        });
+        drop(log);
+        report
+    };
+    thread::scope(|scope| scope.spawn(simulation).join()).unwrap_or_else(|_panic| Report {
+        violations: vec!["a task has panicked; its message is above".to_owned()],
+        ..Report::default()
+    })
+}
+
+#[cfg(tokio_unstable)]
+fn make_repeatable(builder: &mut Builder, seed: u64) {
+    use oncegate_core::simulation::has_escaped;
+    use tokio::runtime::{RngSeed, UnhandledPanic};
+
+    builder.rng_seed(RngSeed::from_bytes(&seed.to_be_bytes()));
+    builder.unhandled_panic(UnhandledPanic::ShutdownRuntime);
+    builder.on_task_spawn(|task| {
+        let place = task.spawned_at();
+        assert!(!has_escaped(), "wrap the future that {place} spawns in `in_process`");
+    });
+}
+
+#[cfg(not(tokio_unstable))]
+fn make_repeatable(_: &mut Builder, _seed: u64) {
+    static NOTICE: std::sync::Once = std::sync::Once::new();
+    NOTICE.call_once(|| {
+        println!("this build can't repeat a seed; add `--cfg tokio_unstable` to RUSTFLAGS");
+    });
+}
