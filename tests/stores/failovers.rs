@@ -10,6 +10,7 @@ on_each_store!(gateways_write_back_what_a_failover_has_lost: postgres Postgres, 
 on_each_store!(a_new_gateway_passes_over_an_old_primary_that_returns: postgres Postgres, redis Redis);
 on_each_store!(gateways_follow_a_name_to_a_promoted_replica: postgres Postgres, redis Redis);
 on_each_store!(a_gateway_that_stops_during_a_failover_blocks_nobody: postgres Postgres, redis Redis);
+on_each_store!(a_replaced_gateway_waits_for_a_standby_that_lags: postgres Postgres, redis Redis);
 
 const SECRET: &str = "answer_secrets: b2xkIHNlY3JldCBvZiB0aGlydHktdHdvIGJ5dGVzISE=";
 
@@ -122,4 +123,21 @@ async fn a_gateway_that_stops_during_a_failover_blocks_nobody(kind: Kind) {
     store.run("kill 2").await;
     hasty.signal(Signal::TERM);
     eventually("an error", async || hasty.log_text().contains("could not end the sessions")).await;
+}
+
+async fn a_replaced_gateway_waits_for_a_standby_that_lags(kind: Kind) {
+    let (store, upstream) = (Store::replicated(kind).await, upstream());
+    let plan = Plan::initialized(&store, upstream.address).await.patient().session_timeout(30);
+    let gateway = plan.start().await;
+    store.fall_behind().await;
+    let paid = pay(&gateway, "paid").await;
+
+    let _replacement = gateway.replace().await;
+    gateway.logged("waiting for a standby").await;
+    store.lose_writes().await;
+
+    assert_eq!(gateway.process_ended().await, 0);
+    assert_eq!((settle(&gateway, "paid").await.body, upstream.count()), (paid, 1));
+    // The failover has left no standby.
+    assert!(gateway.log_text().contains("could not confirm that a standby has the last writes"));
 }

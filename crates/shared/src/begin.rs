@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::{
     core::{Core, closed},
     held::{HeldKey, place},
-    lane::Reply,
+    lane::{Reply, Terms},
     look::{Interrupted, Look},
     rows::{self, Holder},
     rules,
@@ -176,7 +176,7 @@ async fn write(
         value::of_intent(&core.settings, &key, (&intent, None), Holder::Beginning(view.session));
     let (name, put) = (rows::key_name(&key), Some((rank, value.clone())));
     let reply = look.send(Change { name: name.clone(), expect, put }).await;
-    let terms = view.base();
+    let terms = Terms::Epoch(view.epoch);
     let (owner, slot, view) = (Arc::clone(core), look.slot, Arc::clone(view));
     // If its lease is over, the hold can only free the key.
     let hold = move |version| {

@@ -8,8 +8,8 @@ use tokio::time::{Instant, error::Elapsed, timeout};
 use super::{
     rows::{self, HEAD, Head},
     store::{
-        Applied, Batch, Change, Driver, MAX_LOGIN, MAX_PAGE, Outcome, Range, Row, Scan, Status,
-        Store, StoreError,
+        Applied, Batch, Change, Driver, MAX_LOGIN, MAX_PAGE, Mark, Outcome, Range, Row, Scan,
+        Standby, Status, Store, StoreError,
     },
     trouble::Trouble,
 };
@@ -95,6 +95,12 @@ impl Connection {
     pub(super) async fn status(&mut self) -> Result<Status, StoreError> {
         let status = timeout(self.limit(), self.store.status()).await;
         self.in_time(status)
+    }
+
+    /// Leaves the driver the time to ask the other hosts.
+    pub(super) async fn standby(&mut self, mark: &mut Mark) -> Result<Standby, StoreError> {
+        let standby = timeout(self.limit() + MAX_LOGIN, self.store.standby(mark)).await;
+        self.in_time(standby)
     }
 
     /// Makes all later versions higher than `version`.

@@ -77,6 +77,10 @@ pub(super) struct Seen {
     pub(super) silent: Option<String>,
     /// The servers that take writes, if the gateway can't choose one.
     pub(super) undecided: Option<String>,
+    /// Why the stopping gateway has last waited for a standby.
+    pub(super) behind: Option<String>,
+    /// Why it could not find out whether a standby has its writes.
+    pub(super) unconfirmed: Option<String>,
     /// The last trouble in the log.
     logged: Option<String>,
 }

@@ -34,7 +34,7 @@ pub(super) async fn decide<T, E: From<DecideError> + From<LedgerError>>(
         let (expect, marker) = (found.expect, found.marker(&core, &key));
         let (put, decided) = decide(&core, found.into_state(&core))?;
         let change = Change { name: rows::key_name(&key), expect, put };
-        let terms = look.view.base();
+        let terms = Terms::Epoch(look.view.epoch);
         let writer = (Arc::clone(&core), look.slot);
         let stored = core.spawn(async move { store(writer, change, marker, terms).await });
         match timeout_at(until.max(Instant::now() + core.settings.timeout / 2), stored).await {

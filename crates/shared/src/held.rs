@@ -68,13 +68,13 @@ impl HeldKey {
         self.core.lanes[self.slot].holds.fetch_sub(1, Ordering::Relaxed);
     }
 
-    /// Goes on in later sessions, until a loss is accepted or the ledger is closed.
+    /// Goes on in later sessions, also after an accepted loss, until the ledger is closed.
     async fn store(mut self, mut ending: Ending) -> Result<Ended, EndError> {
-        let (core, token_base) = (Arc::clone(&self.core), self.view.contact.head.token_base);
+        let core = Arc::clone(&self.core);
         let lane = &core.lanes[self.slot];
         let ((mut change, mut marker), mut is_in_doubt) = (self.change(&ending), false);
         let other = loop {
-            let (terms, epoch) = (Terms::Base { token_base, epoch: self.epoch }, lane.epoch());
+            let (terms, epoch) = (Terms::Epoch(self.epoch), lane.epoch());
             match lane.send_marked(change.clone(), marker.clone(), terms).await {
                 Reply::Done(_) => break None,
                 Reply::Found(row) => {
@@ -161,14 +161,10 @@ impl HeldKey {
     /// Names the lane's next usable session in the intent. `None` once the key is another's.
     async fn hold_again(mut self) -> Option<Self> {
         let (core, caller) = (Arc::clone(&self.core), Arc::new(()));
-        let token_base = self.view.contact.head.token_base;
-        while !core.closing.is_cancelled() && core.history.token_base() <= token_base {
+        while !core.closing.is_cancelled() {
             let Ok(view) = core.view(self.slot, Instant::now() + SESSION_WAIT).await else {
                 continue;
             };
-            if view.contact.head.token_base != token_base {
-                break;
-            }
             let holder = Holder::Session(view.session);
             let (rank, value) =
                 value::of_intent(&core.settings, &self.key, (&self.intent, None), holder);

@@ -49,10 +49,8 @@ pub(super) struct View {
 pub(super) enum Terms {
     /// While the lane has this view, and the caller exists.
     View(Arc<View>, Weak<()>),
-    /// In any session, until a loss is accepted: the head must have this token base. Goes first.
-    ///
-    /// In a later [epoch](Lane::epoch), the change only reads.
-    Base { token_base: u64, epoch: u64 },
+    /// In any session. Goes first. In a later [epoch](Lane::epoch), the change only reads.
+    Epoch(u64),
 }
 
 /// What became of a change.
@@ -101,7 +99,8 @@ impl Lane {
         }
     }
 
-    /// Grows with each write-back. A lost version can come again, so it only counts in its epoch.
+    /// Grows with each write-back and each accepted loss. A lost version can come again, so it only counts
+    /// in its epoch.
     pub(super) fn epoch(&self) -> u64 {
         self.epoch.load(Ordering::SeqCst)
     }
@@ -193,10 +192,10 @@ impl Lane {
     }
 
     /// Takes the changes of the next batch, and voids those whose terms no longer hold.
-    pub(super) fn take(&self, token_base: u64) -> Vec<Queued> {
+    pub(super) fn take(&self) -> Vec<Queued> {
         let view = self.usable().ok();
         let is_wanted = |queued: &Queued| match &queued.terms {
-            Terms::Base { token_base: base, .. } => *base == token_base,
+            Terms::Epoch(_) => true,
             Terms::View(planned, caller) => {
                 view.as_ref().is_some_and(|view| Arc::ptr_eq(view, planned))
                     && caller.strong_count() > 0
@@ -212,7 +211,7 @@ impl Lane {
             if !is_wanted(&queued) {
                 continue;
             }
-            if matches!(queued.terms, Terms::Base { epoch, .. } if epoch != self.epoch()) {
+            if matches!(queued.terms, Terms::Epoch(epoch) if epoch != self.epoch()) {
                 queued.change.expect = Expect::Nothing;
             }
             let size = queued.change.put.as_ref().map_or(0, |(_, value)| value.len());
@@ -237,21 +236,12 @@ impl Lane {
     }
 }
 
-// === impl View ===
-
-impl View {
-    /// For a change by a version that this view has shown.
-    pub(super) fn base(&self) -> Terms {
-        Terms::Base { token_base: self.contact.head.token_base, epoch: self.epoch }
-    }
-}
-
 // === impl Queue ===
 
 impl Queue {
     fn of(&mut self, terms: &Terms) -> &mut VecDeque<Queued> {
         match terms {
-            Terms::Base { .. } => &mut self.ends,
+            Terms::Epoch(_) => &mut self.ends,
             Terms::View(..) => &mut self.others,
         }
     }

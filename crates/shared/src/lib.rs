@@ -185,6 +185,30 @@ impl Shared {
         Box::pin(async { task.await.unwrap_or_else(|_stopped| Err(closed().into())) })
     }
 
+    /// Logs what a close has left undone.
+    fn report_end(&self, is_in_time: bool) {
+        let seen = self.core.seen();
+        match (is_in_time, &seen.behind, &seen.unconfirmed) {
+            (true, _, None) => {}
+            (true, _, Some(reason)) => tracing::warn!(
+                target: TARGET,
+                reason,
+                "could not confirm that a standby has the last writes; a failover now can lose them"
+            ),
+            (false, Some(reason), _) => tracing::error!(
+                target: TARGET,
+                reason,
+                "could not hand the last writes to a standby within drain_timeout; a failover now can \
+                 lose them, and their keys can then run again"
+            ),
+            (false, None, _) => tracing::error!(
+                target: TARGET,
+                "could not end the sessions, because the store is away; after a failover, the other \
+                 gateways can need `oncegate ledger accept-loss`"
+            ),
+        }
+    }
+
     /// Acts like `kill -9`: aborts all calls, and writes nothing more.
     fn stop(&self) {
         self.stopped.cancel();
@@ -261,13 +285,7 @@ impl Ledger for Shared {
             core.closed.cancel();
             core.wake_sessions();
             let until = until.max(Instant::now() + LAST_BATCH);
-            if timeout_at(until, self.sessions.wait()).await.is_err() {
-                tracing::error!(
-                    target: TARGET,
-                    "could not end the sessions, because the store is away; after a failover, the other \
-                     gateways can need `oncegate ledger accept-loss`"
-                );
-            }
+            self.report_end(timeout_at(until, self.sessions.wait()).await.is_ok());
             self.stop();
             has_stored
         })

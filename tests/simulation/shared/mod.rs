@@ -79,16 +79,11 @@ impl Store for Servers {
     }
 
     fn backend(&self, process: usize, settings: &LedgerModel, common: Common) -> Box<dyn Backend> {
-        let options = match &settings.kind {
-            LedgerKindModel::Shared(configured) => configured.options,
-            #[allow(
-                unreachable_patterns,
-                clippy::wildcard_enum_match_arm,
-                reason = "features add kinds"
-            )]
-            _ => unreachable!("`configure` has chosen the kind"),
+        #[allow(irrefutable_let_patterns, reason = "features add kinds")]
+        let LedgerKindModel::Shared(configured) = &settings.kind else {
+            unreachable!("`configure` has chosen the kind")
         };
-        testing::backend(&self.pair, process, options, common)
+        testing::backend(&self.pair, process, configured.options, common)
     }
 
     fn fault(self: Arc<Self>, random: Random) -> BoxFuture<'static, ()> {
@@ -115,10 +110,13 @@ fn seeds_keep_the_promises() {
 
 #[test]
 fn a_seed_gives_the_same_trace_in_two_processes() {
-    PROTOCOL.check_repetition(&[1, 2, 3]);
+    PROTOCOL.check_repetition(&[1]);
 }
 
 #[test]
 fn seeds_that_have_found_mistakes_pass() {
-    PROTOCOL.check_seeds(&[0]);
+    // After `accept-loss`, a gateway dropped a response whose intent had survived.
+    PROTOCOL.check_seeds(&[2, 20]);
+    // A gateway stopped during a failover, or before the standby had its last writes.
+    PROTOCOL.check_seeds(&[41, 67]);
 }

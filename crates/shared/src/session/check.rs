@@ -70,11 +70,13 @@ impl Runner {
             match verdict {
                 Verdict::Whole | Verdict::Lost => {}
                 Verdict::Ended => {
-                    tracing::warn!(
-                        target: TARGET,
-                        slot = self.slot,
-                        "session ended by another gateway"
-                    );
+                    if !self.core.closed.is_cancelled() {
+                        tracing::warn!(
+                            target: TARGET,
+                            slot = self.slot,
+                            "session ended by another gateway"
+                        );
+                    }
                     self.lane().revoke();
                     self.trusted = self.trusted.as_deref().cloned().map(Arc::new);
                 }
@@ -190,6 +192,9 @@ impl Runner {
         telemetry::ledger_created(head.created_at);
         if let Some(same) = self.trusted.clone().filter(|it| **it == contact) {
             return Ok(same);
+        }
+        if self.trusted.as_ref().is_none_or(|it| it.head.token_base != head.token_base) {
+            self.lane().begin_epoch();
         }
         self.rules = None;
         Ok(Arc::clone(self.trusted.insert(Arc::new(contact))))

@@ -1,6 +1,7 @@
 //! Runs the sessions of one lane: sends its batches, one at a time, and checks each new server.
 
 mod check;
+mod end;
 mod restore;
 
 use std::{sync::Arc, time::Duration};
@@ -119,7 +120,7 @@ impl Runner {
             self.ensure_current(&contact)?;
             self.publish(&contact).await?;
             if is_verified && self.witness.is_open() {
-                changes = self.lane().take(contact.head.token_base);
+                changes = self.lane().take();
             }
             contact
         } else {
@@ -351,43 +352,5 @@ impl Runner {
         self.lane().withdraw(trouble);
         let pause = PAUSES.1.min(PAUSES.0 * 2_u32.pow(self.failures.min(8)));
         pause / 2 + jitter(pause / 2)
-    }
-
-    /// Marks the session as ended, so that it blocks no roll call, and others need not wait for its timeout.
-    /// Goes on trying while the store is away.
-    async fn end(&mut self) {
-        let mut has_stopped = false;
-        loop {
-            match self.try_to_end().await {
-                Ok(false) => {}
-                Err(trouble)
-                    if trouble.is_brief() || matches!(trouble, Trouble::TwoPrimaries(_)) =>
-                {
-                    sleep(self.fail(trouble)).await;
-                }
-                // After its stop, the ledger still gets what the journal has.
-                Err(Trouble::Stopped(_)) if !has_stopped => has_stopped = true,
-                Ok(true) | Err(Trouble::Stopped(_) | Trouble::Move(_)) => break,
-                Err(trouble) => {
-                    tracing::error!(
-                        target: TARGET,
-                        slot = self.slot,
-                        fault = %trouble,
-                        "could not end a session"
-                    );
-                    break;
-                }
-            }
-        }
-        self.lane().revoke();
-    }
-
-    /// Returns whether no session is left. The check writes back first.
-    async fn try_to_end(&mut self) -> Result<bool, Trouble> {
-        if !self.witness.has_sent() && !self.witness.has_writes() {
-            return Ok(true);
-        }
-        let contact = self.check().await?;
-        Ok(!self.witness.has_sent() || self.send(&contact, Vec::new(), true).await?)
     }
 }

@@ -57,6 +57,25 @@ async fn without_write_back_a_lost_key_stops_all_gateways_until_the_loss_is_acce
 }
 
 #[tokio::test(start_paused = true)]
+async fn after_accept_loss_a_response_is_stored_if_its_intent_has_survived() {
+    let world = World::without_write_back().await;
+    let (one, dying) = tokio::join!(world.gateway(), world.gateway());
+    let survived = executing(&one.ledger, request(1)).await;
+    let standby = world.cluster.backup();
+    let lost = executing(&one.ledger, request(2)).await;
+    dying.shared.stop();
+    world.cluster.fail_over_to(standby);
+    drop(tokio::join!(survived.commit(answer("receipt")), lost.commit(answer("lost"))));
+
+    accept_loss(&world.settings(), "test").await.unwrap();
+
+    let newcomer = world.gateway().await;
+    sleep(SECOND).await;
+    assert_eq!(newcomer.replay(1).await.response, answer("receipt"));
+    owner(begin(&newcomer.ledger, request(2)).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_silent_gateway_blocks_the_roll_call_and_does_not_stop_the_ledger_again() {
     let world = World::new().await;
     let (one, other) = tokio::join!(world.gateway(), world.gateway());

@@ -9,7 +9,9 @@ use bytes::Bytes;
 use oncegate_ledger::{BoxFuture, Finding};
 use tokio::time::sleep;
 
-use crate::store::{Applied, Batch, Driver, MAX_LOGIN, Row, Scan, Status, Store, StoreError};
+use crate::store::{
+    Applied, Batch, Driver, MAX_LOGIN, Mark, Row, Scan, Standby, Status, Store, StoreError,
+};
 pub(super) use crate::testing::server::Server;
 
 /// The servers. A gateway tries them from the first to the last.
@@ -36,6 +38,8 @@ pub(super) struct Plan {
     pub(super) repeats: bool,
     /// The number of keys in each batch that had some.
     pub(super) sizes: Vec<usize>,
+    /// The id of a server whose standby gets nothing.
+    pub(super) lagging: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -238,6 +242,17 @@ impl Store for Session {
             server.version = server.version.max(version);
             true
         }))
+    }
+
+    fn standby<'a>(&'a mut self, mark: &'a mut Mark) -> BoxFuture<'a, Result<Standby, StoreError>> {
+        Box::pin(async {
+            let server = self.call(|server| server.status.server.clone()).await?;
+            if server != mark.server {
+                return Err(broken());
+            }
+            let lags = self.link.plan().lagging == Some(server);
+            Ok(if lags { Standby::Behind("it lags".to_owned()) } else { Standby::Absent })
+        })
     }
 
     fn leave(&mut self) {

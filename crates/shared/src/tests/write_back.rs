@@ -240,3 +240,33 @@ fn the_journal_stays_within_its_memory_whatever_the_sizes_are() {
         "{used:?}"
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_stopping_gateway_waits_for_the_standby_and_writes_back_after_a_failover() {
+    let world = World::new().await;
+    let (stopping, other) = join!(world.gateway(), world.gateway());
+    let standby = world.cluster.backup();
+    stopping.link.plan().lagging = Some(standby.status.server.clone());
+    let paid = stopping.pay(1).await;
+
+    let deadline = Instant::now() + 30 * SECOND;
+    join!(stopping.ledger.close_by(SECOND, deadline), async {
+        sleep(20 * SECOND).await;
+        world.cluster.fail_over_to(standby);
+    });
+
+    assert!(Instant::now() < deadline);
+    assert_eq!(other.replay(1).await, paid);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stopping_gateway_waits_for_the_standby_only_until_its_deadline() {
+    let world = World::new().await;
+    let stopping = world.gateway().await;
+    stopping.link.plan().lagging = Some(world.cluster.backup().status.server);
+
+    let deadline = Instant::now() + 30 * SECOND;
+    stopping.ledger.close_by(SECOND, deadline).await;
+
+    assert_eq!(Instant::now(), deadline);
+}

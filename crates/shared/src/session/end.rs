@@ -1,0 +1,97 @@
+//! Ends a lane's session, and waits until a failover would keep the lane's writes.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::{Runner, TARGET};
+use crate::{
+    connection::Contact,
+    store::{Mark, Standby},
+    trouble::Trouble,
+};
+
+/// The pause between two questions about the standby doubles from the first to the second.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
+
+// === impl Runner ===
+
+impl Runner {
+    /// Marks the session as ended, so that it blocks no roll call, and others need not wait for its timeout.
+    /// Goes on trying while the store is away, and until the journal is no longer needed.
+    pub(super) async fn end(&mut self) {
+        let mut has_stopped = false;
+        loop {
+            let ended = match self.try_to_end().await {
+                // After its stop, the ledger still gets what the journal has.
+                Err(Trouble::Stopped(_)) if !has_stopped => {
+                    has_stopped = true;
+                    continue;
+                }
+                Err(Trouble::Stopped(_)) => match self.connection.contact().await {
+                    Ok(contact) => self.hand_over(&contact).await,
+                    Err(trouble) => Err(trouble),
+                },
+                ended => ended,
+            };
+            has_stopped = false;
+            match ended {
+                Ok(false) => {}
+                Err(trouble)
+                    if trouble.is_brief() || matches!(trouble, Trouble::TwoPrimaries(_)) =>
+                {
+                    sleep(self.fail(trouble)).await;
+                }
+                Ok(true) | Err(Trouble::Move(_)) => break,
+                Err(trouble) => {
+                    tracing::error!(
+                        target: TARGET,
+                        slot = self.slot,
+                        fault = %trouble,
+                        "could not end a session"
+                    );
+                    break;
+                }
+            }
+        }
+        self.lane().revoke();
+    }
+
+    /// Returns whether nothing is left to do. The check writes back first.
+    async fn try_to_end(&mut self) -> Result<bool, Trouble> {
+        if self.journal.began_at().is_none() {
+            return Ok(true);
+        }
+        let contact = self.check().await?;
+        if self.witness.has_sent() && !self.send(&contact, Vec::new(), true).await? {
+            return Ok(false);
+        }
+        self.hand_over(&contact).await
+    }
+
+    /// Waits until one primary is left, and a standby has all writes so far. Returns `false` if the server
+    /// or the head changes, because the writes then need another check.
+    async fn hand_over(&mut self, contact: &Contact) -> Result<bool, Trouble> {
+        let mut mark = Mark { server: contact.server.clone(), position: None };
+        let mut pause = PAUSES.0;
+        loop {
+            match self.connection.standby(&mut mark).await? {
+                Standby::Absent | Standby::Received => return Ok(true),
+                Standby::Unknown(reason) => {
+                    self.core.seen().unconfirmed = Some(reason);
+                    return Ok(true);
+                }
+                Standby::Behind(reason) => {
+                    if self.core.seen().behind.replace(reason.clone()).is_none() {
+                        tracing::info!(target: TARGET, reason, "waiting for a standby");
+                    }
+                }
+            }
+            sleep(pause).await;
+            pause = PAUSES.1.min(2 * pause);
+            if self.connection.contact().await? != *contact {
+                return Ok(false);
+            }
+        }
+    }
+}
