@@ -11,7 +11,7 @@ work=$(realpath -m "${CARGO_TARGET_DIR:-target}/mistakes")
 export CARGO_TARGET_DIR=$work/target
 rm -rf "$work/source"
 mkdir -p "$work/source"
-cp -r .cargo Cargo.* README.md benches config crates docs examples src tests/{simulation,support} "$work/source"
+cp -R .cargo Cargo.* README.md benches config crates docs examples src tests/{simulation,support} "$work/source"
 cd "$work/source"
 mkdir tests && mv simulation support tests
 

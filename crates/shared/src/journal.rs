@@ -1,8 +1,11 @@
 //! Remembers a lane's last acknowledged changes of keys, so that it can write them back.
 
-use std::collections::{HashSet, LinkedList, VecDeque};
+use std::{
+    collections::{HashSet, LinkedList, VecDeque},
+    time::Duration,
+};
 
-use oncegate_core::domain::{KeyId, Timestamp};
+use oncegate_core::domain::{BootInstant, KeyId, Timestamp};
 
 use super::{
     rows::{self, ERASED, SessionId, SessionRow},
@@ -25,6 +28,8 @@ pub(super) struct Journal {
     /// The time of the first batch.
     began_at: Option<Timestamp>,
     acknowledged: Option<Acknowledged>,
+    /// The counter and the time of one acknowledged batch in each second, oldest first.
+    ticks: VecDeque<(u64, BootInstant)>,
     /// How many new keys the lane has stored.
     keys: u64,
     /// The highest counter that had no room, and the number of new keys up to it.
@@ -55,6 +60,8 @@ pub(super) struct Gap {
     pub(super) reached: u64,
     pub(super) from: Timestamp,
     pub(super) to: Timestamp,
+    /// Its length to a second, on a clock that never steps. It counts up to about two minutes.
+    pub(super) span: Duration,
     /// The highest version that the lane has seen.
     pub(super) version: u64,
     /// An upper bound on the new keys that the journal lacks. `None` if it has every change.
@@ -64,6 +71,9 @@ pub(super) struct Gap {
 
 /// One read returns all their rows.
 const MAX_SESSIONS: usize = 64;
+
+const TICK: Duration = Duration::from_secs(1);
+const MAX_TICKS: usize = 128;
 
 // === impl Entry ===
 
@@ -106,6 +116,17 @@ impl Journal {
         }
     }
 
+    /// Notes when the last batch was sent, once it is acknowledged.
+    pub(super) fn tick(&mut self, at: BootInstant) {
+        let is_due = self.ticks.back().is_none_or(|(_, last)| at.since(*last) >= TICK);
+        if let Some(acknowledged) = self.acknowledged.filter(|_| is_due) {
+            self.ticks.push_back((acknowledged.counter, at));
+            if self.ticks.len() > MAX_TICKS {
+                self.ticks.pop_front();
+            }
+        }
+    }
+
     /// Notes that the last batch was applied with this version, and the names and rows that it has written.
     /// The flag is set for a new key.
     pub(super) fn acknowledge<'a>(
@@ -145,10 +166,13 @@ impl Journal {
         let (reached, keys) = last.map_or((0, 0), |row| (row.counter, row.keys.unwrap_or(0)));
         let Acknowledged { version, at, .. } =
             self.acknowledged.filter(|it| it.counter > reached)?;
+        let first = self.ticks.iter().rfind(|it| it.0 <= reached).or(self.ticks.front());
+        let span = first.zip(self.ticks.back()).map(|(first, last)| last.1.since(first.1));
         Some(Gap {
             reached,
             from: last.map(|row| row.clock).or(self.began_at).unwrap_or(at),
             to: at,
+            span: span.unwrap_or_default(),
             version,
             beyond: (self.forgotten.0 > reached).then(|| self.forgotten.1.saturating_sub(keys)),
             has_erasure: self.announced > reached,

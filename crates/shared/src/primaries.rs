@@ -26,16 +26,14 @@ pub(super) async fn run(core: Arc<Core>) {
             && let Some(contact) =
                 chosen.contact.as_ref().filter(|it| it.head.replaced_by.is_none())
             && (survey.has_seen(|server| core.history.is_at(server)) || has_its_name(chosen))
+            && go_on(&core, &chosen.status, contact.head.token_base)
         {
-            let lineage = chosen.status.lineage.clone();
-            if core.history.arrive(&contact.server, lineage, contact.head.token_base) {
-                tracing::warn!(
-                    target: TARGET,
-                    server = chosen.name(),
-                    "moving to the new primary of a failover"
-                );
-                core.wake_sessions();
-            }
+            tracing::warn!(
+                target: TARGET,
+                server = chosen.name(),
+                "moving to the new primary of a failover"
+            );
+            core.wake_sessions();
         }
     }
 }
@@ -55,8 +53,17 @@ pub(super) async fn arrive(core: &Core, status: Status, token_base: u64) -> Resu
         Some(_) => {}
         None => survey.ensure_single()?,
     }
-    let has_arrived = core.history.arrive(&status.server, status.lineage, token_base);
-    if has_arrived { Ok(()) } else { Err(Trouble::OldServer) }
+    if go_on(core, &status, token_base) { Ok(()) } else { Err(Trouble::OldServer) }
+}
+
+/// Also refuses the server that the gateway's own has replaced, even if the gateway has never used it.
+fn go_on(core: &Core, status: &Status, token_base: u64) -> bool {
+    let is_replaced = core.seen().status.as_ref().is_some_and(|(own, _)| {
+        core.history.is_at(&own.server) && core.settings.driver.is_promoted(own, status)
+    });
+    let is_reopened = token_base > core.history.token_base();
+    (!is_replaced || is_reopened)
+        && core.history.arrive(&status.server, status.lineage.clone(), token_base)
 }
 
 /// Fails if another server has the ledger, so that it is not lost because this one lacks it.

@@ -76,18 +76,20 @@ async fn ask_host(host: Box<dyn Store>, deadline: Instant) -> Vec<(Primary, Conn
     asked.join_all().await.into_iter().flatten().flatten().collect()
 }
 
-/// The places of the servers on which a session writes. Before it says none, it looks a second time.
+/// The places of the servers on which a session may write, and of those among them that have stopped
+/// answering. Before it says none, it looks a second time.
 async fn advancing(
     settings: &Settings,
     connections: &mut [Connection],
     places: &[usize],
-) -> Vec<usize> {
+) -> (Vec<usize>, Vec<usize>) {
     let mut rosters: Vec<_> = places.iter().map(|at| (*at, Roster::default())).collect();
-    let mut advancing = Vec::new();
+    let (mut advancing, mut silent) = (Vec::new(), Vec::new());
     for round in 0..3 {
         for (at, roster) in &mut rosters {
             // A server that is slow to answer has not shown that it is idle.
             let has_failed = roster.scan(&mut connections[*at], settings).await.is_err();
+            silent.extend(has_failed.then_some(*at));
             advancing.extend(
                 (has_failed || roster.0.values().any(|member| member.is_active)).then_some(*at),
             );
@@ -97,7 +99,7 @@ async fn advancing(
         }
         sleep(WATCH).await;
     }
-    advancing
+    (advancing, silent)
 }
 
 // === impl Survey ===
@@ -154,11 +156,17 @@ impl Survey {
         }
         let mut choice = Choice::new(&servers, settings, history);
         if choice.left.len() > 1 {
-            let mut advancing = advancing(settings, &mut connections, &choice.left).await;
+            let (mut advancing, silent) = advancing(settings, &mut connections, &choice.left).await;
             advancing.extend(
                 servers.iter().position(|it| is_serving && history.is_at(&it.status.server)),
             );
             choice.narrow(&advancing, settings);
+            // It may have been demoted, and a gateway never returns to the server that it leaves.
+            let is_doubtful =
+                |at: usize| silent.contains(&at) && !history.is_at(&servers[at].status.server);
+            if choice.only().is_some_and(is_doubtful) {
+                choice.left.clear();
+            }
         }
         let chosen = choice.only();
         Self { servers, connections, chosen, ended_at: Instant::now() }

@@ -122,7 +122,7 @@ impl Simulation {
             while Instant::now() < until {
                 sleep(of_operator.millis(0..=4000)).await;
                 if let Some(gateway) = self.any_gateway(&mut of_operator).filter(|_| percent > 0) {
-                    self.decide(&gateway, percent, &mut of_operator).await;
+                    self.decide(&gateway, (percent, false), &mut of_operator).await;
                 }
                 if is_hasty && of_operator.percent(20) {
                     is_hasty = false;
@@ -175,7 +175,8 @@ impl Simulation {
                 if Instant::now() > until {
                     return self.world.violation(format_args!("nobody can decide about k{key}"));
                 }
-                self.decide(&fresh, 100, &mut random).await;
+                let is_overdue = Instant::now() + self.plan.recovery() / 4 > until;
+                self.decide(&fresh, (100, is_overdue), &mut random).await;
                 sleep(RETRY_PAUSE).await;
             }
         }

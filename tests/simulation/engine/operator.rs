@@ -73,8 +73,13 @@ impl Simulation {
         }
     }
 
-    /// Lists the unknown keys, and decides about so many of 100.
-    pub(super) async fn decide(&self, gateway: &Gateway, percent: usize, random: &mut Random) {
+    /// Lists the unknown keys, and decides about so many of 100. If that `is_overdue`, it may resolve all.
+    pub(super) async fn decide(
+        &self,
+        gateway: &Gateway,
+        (percent, is_overdue): (usize, bool),
+        random: &mut Random,
+    ) {
         let Some(Ok(page)) = gateway.run(gateway.layer.unknown_keys().list(None)).await else {
             return;
         };
@@ -85,6 +90,8 @@ impl Simulation {
                 sleep(random.millis(0..=300)).await;
                 // Some operators are wrong, and release a key that has run.
                 let is_release = !self.book.lock().has_run(key) || random.percent(25);
+                // A clock that was ahead delays the release of a call that can outlive its lock.
+                let is_release = is_release && !(is_overdue && self.plan.has_wrong_clocks());
                 self.decide_key(gateway, (key, unknown), is_release).await;
             }
         }

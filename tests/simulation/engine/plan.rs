@@ -52,7 +52,7 @@ impl Plan {
         faults.retain(|_| random.percent(55));
         faults.extend(vec![Store; 1 + faults.len()]);
         let longest_call = session_timeout + Duration::from_secs(3);
-        Self {
+        let mut plan = Self {
             session_timeout,
             drain_timeout: random.pick(&[session_timeout / 2, longest_call, 2 * longest_call]),
             ledger_timeout: Duration::from_secs(random.pick(&[1, 5, 5])),
@@ -62,7 +62,14 @@ impl Plan {
             slow_calls: random.pick(&[0, 10, 40]),
             fault_interval: Duration::from_secs(random.pick(&[3, 6, 12])),
             faults,
-        }
+        };
+        // A gateway refuses both together.
+        plan.settles_within.take_if(|_| plan.retries);
+        plan
+    }
+
+    pub(super) fn has_wrong_clocks(&self) -> bool {
+        self.faults.iter().any(|fault| matches!(fault, Fault::Clock))
     }
 
     /// For how long new faults and new keys begin.

@@ -84,6 +84,11 @@ impl World {
         self.trace(format_args!("FAULT {name}: {details}"));
     }
 
+    /// Whether such a fault has begun.
+    pub(crate) fn has_had(&self, fault: &'static str) -> bool {
+        self.report.lock().counts.contains_key(&(Count::Fault, fault))
+    }
+
     pub(crate) fn event(&self, name: &'static str) {
         self.count(Count::Event, name);
     }

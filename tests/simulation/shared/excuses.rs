@@ -3,14 +3,18 @@
 use std::time::Duration;
 
 use oncegate_core::domain::KeyId;
-use oncegate_shared::testing::Lost;
 use tokio::time::Instant;
 
-use super::Servers;
+use super::{Options, Servers};
 use crate::engine::{Excuse, Outage};
 
 /// A lease is this much shorter than its session.
 const MARGIN: Duration = Duration::from_secs(1);
+
+/// After this time, a gateway has noticed that only one server takes writes.
+const MAX_SURVEY: Duration = Duration::from_secs(8);
+
+const FELL_BACK: Excuse = "person: gateways fell back on an old primary";
 
 // === impl Servers ===
 
@@ -29,21 +33,46 @@ impl Servers {
 
     pub(super) fn lost_lock(&self, process: usize, since: Instant) -> Option<Excuse> {
         let saw_stop = self.pair.path(process).saw_stop_at.is_some_and(|at| at >= since);
-        let finds_loss =
-            || self.pair.lost().iter().any(|lost| lost.writer == process && self.must_stop(lost));
         if self.has_lapsed(process, since) {
             Some("lost lock: the lease has lapsed")
-        } else if saw_stop || self.world.has_accepted_loss(since) || finds_loss() {
+        } else if saw_stop
+            || self.world.has_accepted_loss(since)
+            || self.may_stop(process).is_some()
+        {
             Some("lost lock: the ledger was stopped")
         } else {
             None
         }
     }
 
-    /// Whether its writer stops the ledger instead of writing it back.
-    fn must_stop(&self, lost: &Lost) -> bool {
-        let before = lost.at.checked_sub(self.options.session_timeout).unwrap_or(lost.at);
-        !self.options.writes_back || self.world.has_accepted_loss(before)
+    /// Why the process may stop the ledger instead of writing back.
+    fn may_stop(&self, process: usize) -> Option<Excuse> {
+        let Options { trusts, writes_back, session_timeout, .. } = self.options;
+        let (lost, has_lost_roll_call) = (self.pair.lost(), self.pair.has_lost_roll_call());
+        if self.pair.path(process).has_fallen_back && (!writes_back || has_lost_roll_call) {
+            return Some(FELL_BACK);
+        }
+        lost.iter().filter(|lost| lost.writer == process).find_map(|lost| {
+            let before = lost.at.checked_sub(session_timeout).unwrap_or(lost.at);
+            let is_new = lost.witnesses.is_some();
+            if !writes_back || self.world.has_accepted_loss(before) {
+                Some("person: a loss without write-back, or around accept-loss")
+            } else if has_lost_roll_call && (is_new || (trusts && self.has_lapsed(process, before)))
+            {
+                Some("person: a late gateway, after a lost roll call")
+            } else if trusts && is_new && self.world.has_had("wrong clock") {
+                Some("person: a wrong clock makes a new gateway's gap too long for `trust`")
+            } else {
+                None
+            }
+        })
+    }
+
+    /// Whether the process can have left the only primary for an older one.
+    fn is_stranded(&self, process: usize, reason: &str) -> bool {
+        let has_left = reason.contains("has left") && self.pair.path(process).has_fallen_back;
+        self.pair.settled_for() > Some(MAX_SURVEY)
+            && (has_left || (self.pair.is_fenced() && self.pair.has_lost_roll_call()))
     }
 
     pub(super) fn lost_key(&self, key: KeyId) -> Option<Excuse> {
@@ -66,7 +95,7 @@ impl Servers {
         })
     }
 
-    pub(super) fn outage(&self, reason: &str) -> Outage {
+    pub(super) fn outage(&self, process: usize, reason: &str) -> Outage {
         let gateways = self.world.gateways();
         let named: Vec<_> = gateways.iter().filter(|life| reason.contains(&life.name)).collect();
         if reason.contains("may lack the last writes of") {
@@ -86,14 +115,10 @@ impl Servers {
             }
             Outage::NeedsPerson("person: accept-loss was interrupted")
         } else if reason.contains("has lost writes") {
-            let is_named = |lost: &&Lost| named.iter().any(|life| life.process.id() == lost.writer);
-            let lost = self.pair.lost();
-            if lost.iter().filter(is_named).any(|lost| self.must_stop(lost)) {
-                return Outage::NeedsPerson(
-                    "person: a loss without write-back, or around accept-loss",
-                );
-            }
-            Outage::Needless
+            let excuse = named.iter().find_map(|life| self.may_stop(life.process.id()));
+            excuse.map_or(Outage::Needless, Outage::NeedsPerson)
+        } else if reason.contains("is gone for good") && self.is_stranded(process, reason) {
+            Outage::NeedsPerson(FELL_BACK)
         } else {
             Outage::Passing
         }

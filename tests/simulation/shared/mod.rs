@@ -98,8 +98,8 @@ impl Store for Servers {
         self.lost_key(key)
     }
 
-    fn judge_outage(&self, _process: usize, reason: &str) -> Outage {
-        self.outage(reason)
+    fn judge_outage(&self, process: usize, reason: &str) -> Outage {
+        self.outage(process, reason)
     }
 }
 
@@ -119,4 +119,10 @@ fn seeds_that_have_found_mistakes_pass() {
     PROTOCOL.check_seeds(&[2, 20]);
     // A gateway stopped during a failover, or before the standby had its last writes.
     PROTOCOL.check_seeds(&[41, 67]);
+    // A stopping gateway trusted an end that it had only read.
+    PROTOCOL.check_seeds(&[2886]);
+    // A gateway moved to a server that had just been demoted, or to the one that its own had replaced.
+    PROTOCOL.check_seeds(&[249, 409]);
+    // A step of the clock made a gap too long for `trust`.
+    PROTOCOL.check_seeds(&[594, 2348]);
 }

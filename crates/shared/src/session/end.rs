@@ -20,11 +20,12 @@ impl Runner {
     /// Marks the session as ended, so that it blocks no roll call, and others need not wait for its timeout.
     /// Goes on trying while the store is away, and until the journal is no longer needed.
     pub(super) async fn end(&mut self) {
-        let mut has_stopped = false;
+        let (mut has_stopped, mut ended_at) = (false, String::new());
         loop {
-            let ended = match self.try_to_end().await {
+            let ended = match self.try_to_end(&mut ended_at).await {
                 // After its stop, the ledger still gets what the journal has.
-                Err(Trouble::Stopped(_)) if !has_stopped => {
+                Err(trouble @ Trouble::Stopped(_)) if !has_stopped => {
+                    self.core.report(Some(&trouble));
                     has_stopped = true;
                     continue;
                 }
@@ -58,13 +59,19 @@ impl Runner {
     }
 
     /// Returns whether nothing is left to do. The check writes back first.
-    async fn try_to_end(&mut self) -> Result<bool, Trouble> {
+    ///
+    /// `ended_at` is the server that has acknowledged an end. Reading one is not enough, because a read can
+    /// see a commit that a synchronous standby lacks.
+    async fn try_to_end(&mut self, ended_at: &mut String) -> Result<bool, Trouble> {
         if self.journal.began_at().is_none() {
             return Ok(true);
         }
         let contact = self.check().await?;
-        if self.witness.has_sent() && !self.send(&contact, Vec::new(), true).await? {
-            return Ok(false);
+        if self.witness.has_sent() || *ended_at != contact.server {
+            if !self.send(&contact, Vec::new(), true).await? {
+                return Ok(false);
+            }
+            ended_at.clone_from(&contact.server);
         }
         self.hand_over(&contact).await
     }

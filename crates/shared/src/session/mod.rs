@@ -169,11 +169,12 @@ impl Runner {
         let trouble = match applied {
             Ok(Applied::Yes(outcomes)) if !core.history.has_left(&contact.server) => {
                 count(BatchResult::Applied);
-                if !self.witness.is_open() {
+                if !self.witness.is_open() && !is_ended {
                     self.opened();
                 }
                 self.witness.acknowledge(row, sent_at);
                 self.remember(&queued, &outcomes);
+                self.journal.tick(sent_at);
                 self.renew(contact, sent_at);
                 // A batch without keys says nothing about a change that keeps failing.
                 if !queued.is_empty() || !contact.is_verified() || self.lane().waiting() == 0 {

@@ -64,7 +64,10 @@ impl Runner {
                 .filter(|row| row.counter > 0 && row.clock < gap.from)
                 .map(|row| row.clock)
                 .max();
-            gap.from = last.unwrap_or(gap.from);
+            let from = last.unwrap_or(gap.from);
+            // The gateway's own clock can have been ahead.
+            let now = self.connection.status().await?.clock.unwrap_or(gap.from);
+            (gap.from, gap.span) = (from, gap.span + gap.from.min(now).since(from));
         }
         Ok(Some(gap))
     }
@@ -77,9 +80,7 @@ impl Runner {
             Some("")
         } else if gap.beyond.is_some() {
             Some(", which ledger.write_back had no room for")
-        } else if options.after_restart == AfterRestart::Trust
-            && gap.to.since(gap.from) > MAX_TRUSTED_LAG
-        {
+        } else if options.after_restart == AfterRestart::Trust && gap.span > MAX_TRUSTED_LAG {
             Some(", which is too long a span for `after_restart: trust`")
         } else if self.has_seen_move
             || head.generation < trusted.generation

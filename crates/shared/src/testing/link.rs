@@ -223,7 +223,13 @@ impl Connection {
         let server = self.server;
         let (result, written) = {
             let mut state = self.link.pair.state();
-            let before = state.nodes[server].server.version;
+            let (before, timeline) =
+                (state.nodes[server].server.version, state.nodes[server].timeline);
+            if let Some(path) = state.paths.get_mut(&self.link.process).filter(|_| !self.is_pinned)
+            {
+                path.has_fallen_back |= timeline < path.timeline;
+                path.timeline = timeline.max(path.timeline);
+            }
             let (result, after) = (work(&mut state, server), state.nodes[server].server.version);
             (result, (after != before).then_some(after))
         };

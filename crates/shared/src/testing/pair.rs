@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use super::server::Server;
 use crate::{
-    rows::{self, SESSIONS},
+    rows::{self, HEAD, Head, SESSIONS},
     store::{Applied, Batch, Outcome, Row, Status, StoreError},
 };
 
@@ -61,6 +61,10 @@ pub struct Path {
     pub silences: Vec<(Instant, Instant)>,
     /// When a server has last shown it a stopped ledger.
     pub saw_stop_at: Option<Instant>,
+    /// Whether it has turned to an old primary after it had reached a newer one.
+    pub has_fallen_back: bool,
+    /// The highest timeline that it has reached.
+    pub(super) timeline: u64,
     /// The sessions that its scans have shown.
     pub(super) met: BTreeSet<Bytes>,
     /// Its own.
@@ -93,6 +97,8 @@ pub(super) struct State {
     pub(super) paths: BTreeMap<usize, Path>,
     lost: Vec<Lost>,
     promoted_at: Option<Instant>,
+    rejoined_at: Option<Instant>,
+    has_lost_roll_call: bool,
     /// The sessions that the standby had when it was promoted.
     known: BTreeSet<Bytes>,
     /// The standby only lags from the first key on, so that it has the ledger and its rules.
@@ -108,7 +114,7 @@ pub(super) struct Node {
     /// Grows whenever its connections break.
     pub(super) run: u64,
     /// Grows with each promotion.
-    timeline: u64,
+    pub(super) timeline: u64,
 }
 
 #[derive(Debug)]
@@ -140,6 +146,8 @@ impl Pair {
             promoted_at,
             known,
             has_keys: false,
+            rejoined_at: None,
+            has_lost_roll_call: false,
         })))
     }
 
@@ -156,6 +164,27 @@ impl Pair {
 
     pub fn promoted_at(&self) -> Option<Instant> {
         self.state().promoted_at
+    }
+
+    /// For how long the last failover has been over. `None` during one, and before the first.
+    pub fn settled_for(&self) -> Option<Duration> {
+        let state = self.state();
+        state
+            .rejoined_at
+            .filter(|_| state.nodes[1 - state.primary].is_standby)
+            .map(|at| at.elapsed())
+    }
+
+    /// Whether a roll call has ended on an old primary, and the primary doesn't know that.
+    pub fn has_lost_roll_call(&self) -> bool {
+        self.state().has_lost_roll_call
+    }
+
+    /// Whether gateways have stopped the primary in favour of the other server.
+    pub fn is_fenced(&self) -> bool {
+        let state = self.state();
+        let head = state.nodes[state.primary].server.rows.get(&HEAD);
+        head.is_some_and(|row| Head::decode(&row.value).unwrap().replaced_by.is_some())
     }
 
     pub fn faults(&self) -> MappedMutexGuard<'_, Faults> {
@@ -209,6 +238,7 @@ impl Pair {
         let old = &mut state.nodes[1 - state.primary];
         (old.server, old.is_standby, old.run) = (server, true, old.run + 1);
         state.unsent.clear();
+        state.rejoined_at = Some(Instant::now());
     }
 }
 
@@ -292,6 +322,9 @@ impl State {
     }
 
     fn lose(&mut self, commit: &Commit) {
+        let head = commit.rows.iter().find(|(name, _)| *name == HEAD).and_then(|it| it.1.as_ref());
+        self.has_lost_roll_call |=
+            head.is_some_and(|row| Head::decode(&row.value).unwrap().stopped.is_none());
         // It was never acknowledged.
         if self.setup.is_synchronous {
             return;

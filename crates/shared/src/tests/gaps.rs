@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use oncegate_core::domain::Clock;
 use oncegate_ledger::suite::requests::{begin, owner, request, unknown};
 use tokio::{join, time::sleep};
 use uuid::Uuid;
 
-use super::harness::{Gateway, SECOND, SESSION_TIMEOUT, World};
+use super::harness::{Gateway, SECOND, SESSION_TIMEOUT, START, World};
 use crate::{
     AfterRestart, accept_loss,
     admin::Admin,
@@ -208,4 +209,21 @@ async fn a_holder_does_not_free_a_key_that_a_late_gateway_may_have_run() {
     unsent.release().await.unwrap();
 
     assert!(unknown(begin(&other.ledger, request(1)).await).may_have_run);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_step_of_the_wall_clock_does_not_make_a_gap_too_long_for_trust() {
+    let (world, (clock, control)) = (World::new().await, Clock::with_steps(START));
+    let gateway = world
+        .gateway_with(|settings, _| {
+            (settings.clock, settings.options.after_restart) = (clock, AfterRestart::Trust);
+        })
+        .await;
+    let standby = world.cluster.backup();
+    control.step_wall(START.after(3600 * SECOND));
+    let paid = gateway.pay(1).await;
+
+    world.cluster.fail_over_to(standby);
+
+    assert_eq!(gateway.replay(1).await, paid);
 }

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use oncegate_ledger::{BoxFuture, Finding};
 use tokio::time::sleep;
 
+use crate::rows::SESSIONS;
 use crate::store::{
     Applied, Batch, Driver, MAX_LOGIN, Mark, Row, Scan, Standby, Status, Store, StoreError,
 };
@@ -38,6 +39,8 @@ pub(super) struct Plan {
     pub(super) repeats: bool,
     /// The number of keys in each batch that had some.
     pub(super) sizes: Vec<usize>,
+    /// Whether the reply to the next batch that ends a session is lost.
+    pub(super) loses_end: bool,
     /// The id of a server whose standby gets nothing.
     pub(super) lagging: Option<String>,
 }
@@ -113,6 +116,12 @@ impl Link {
         let keys = batch.changes.iter().filter(|change| change.name.starts_with(b"k")).count();
         let mut plan = self.plan();
         plan.sizes.extend(Some(keys).filter(|keys| *keys > 0));
+        let is_end = batch.changes.last().is_some_and(|it| {
+            it.name[0] == SESSIONS && it.put.as_ref().is_some_and(|(rank, _)| *rank != 0)
+        });
+        if is_end && std::mem::take(&mut plan.loses_end) {
+            return Some(Fault::LostReply);
+        }
         if keys == 0 || plan.faults.is_empty() {
             return None;
         }

@@ -9,6 +9,7 @@ use super::{
 use crate::{
     AfterRestart, accept_loss,
     rows::{HEAD, Head, KEYS},
+    survey::Survey,
 };
 
 /// Adds a second server with the data of the first.
@@ -181,4 +182,37 @@ async fn a_promoted_replica_that_missed_a_roll_call_is_not_fenced() {
     world.cluster.servers()[0].is_down = true;
 
     assert_eq!(gateway.replay(1).await, paid);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_that_started_on_the_promoted_server_never_falls_back_on_the_old_one() {
+    let world = World::new().await;
+    let only = |server: usize| {
+        let mut servers = world.cluster.servers();
+        (servers[server].is_down, servers[1 - server].is_down) = (false, true);
+    };
+    add(&world, Server::promote);
+    only(1);
+    let gateway = world.gateway().await;
+    let paid = gateway.pay(1).await;
+
+    only(0);
+    gateway.never_runs(2).await;
+    only(1);
+
+    assert_eq!(gateway.replay(1).await, paid);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_that_goes_away_during_a_survey_is_not_chosen() {
+    let world = World::new().await;
+    add(&world, Server::restart);
+    let settings = world.settings();
+
+    let (survey, ()) = join!(Survey::first(&settings), async {
+        sleep(SECOND).await;
+        world.cluster.servers()[1].is_down = true;
+    });
+
+    assert!(survey.several().is_some() && survey.chosen().is_none(), "{survey:?}");
 }

@@ -270,3 +270,14 @@ async fn a_stopping_gateway_waits_for_the_standby_only_until_its_deadline() {
 
     assert_eq!(Instant::now(), deadline);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_stopping_gateway_writes_again_if_its_end_was_not_acknowledged() {
+    let world = World::new().await;
+    let stopping = world.gateway_with(|settings, _| settings.options.sessions = 1).await;
+    stopping.link.plan().loses_end = true;
+
+    stopping.ledger.close().await;
+
+    assert_eq!(world.count(rows::SESSIONS), 2);
+}
