@@ -68,6 +68,13 @@ impl Servers {
         })
     }
 
+    /// On a fenced server, the command keeps the reason of the stop.
+    fn is_left_by_accept_loss(&self, reason: &str) -> bool {
+        let start = Instant::now() - self.world.elapsed();
+        reason.contains("an operator accepts a loss")
+            || (reason.contains("a failover has replaced") && self.world.has_accepted_loss(start))
+    }
+
     /// Whether the process can have left the only primary for an older one.
     fn is_stranded(&self, process: usize, reason: &str) -> bool {
         let has_left = reason.contains("has left") && self.pair.path(process).has_fallen_back;
@@ -89,6 +96,11 @@ impl Servers {
                 Some("lost key: `trust` has passed over its gateway")
             } else if is_unseen && (writer.has_died() || writer.exit.is_none()) {
                 Some("lost key: no server or gateway has seen its session")
+            } else if !self.options.setup.keeps_lineage
+                && self.pair.has_lost_roll_call()
+                && self.pair.path(lost.writer).has_gone_back
+            {
+                Some("lost key: its gateway fell back on an old Redis that had restarted")
             } else {
                 None
             }
@@ -109,7 +121,7 @@ impl Servers {
                 return Outage::NeedsPerson("person: a gateway died around a failover");
             }
             Outage::Needless
-        } else if reason.contains("an operator accepts a loss") {
+        } else if self.is_left_by_accept_loss(reason) {
             if self.world.has_accepted_loss(Instant::now()) {
                 return Outage::Passing;
             }

@@ -63,6 +63,10 @@ pub struct Path {
     pub saw_stop_at: Option<Instant>,
     /// Whether it has turned to an old primary after it had reached a newer one.
     pub has_fallen_back: bool,
+    /// Whether it has written on an old primary after it had written on a newer one.
+    pub has_gone_back: bool,
+    /// The highest timeline that it has written on.
+    written_timeline: u64,
     /// The highest timeline that it has reached.
     pub(super) timeline: u64,
     /// The sessions that its scans have shown.
@@ -312,7 +316,11 @@ impl State {
         rows: Vec<(Bytes, Option<Row>)>,
     ) {
         self.has_keys |= rows.iter().any(|(name, _)| rows::key_of(name).is_some());
-        let version = self.nodes[server].server.version;
+        let (version, timeline) = (self.nodes[server].server.version, self.nodes[server].timeline);
+        if let Some(path) = self.paths.get_mut(&writer) {
+            path.has_gone_back |= timeline < path.written_timeline;
+            path.written_timeline = timeline.max(path.written_timeline);
+        }
         let commit = Commit { at: Instant::now(), writer, version, rows };
         if server != self.primary {
             self.lose(&commit);
