@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc};
 
-use oncegate_core::{domain::FencingToken, telemetry::ensemble};
+use oncegate_core::{domain::FencingToken, in_process, telemetry::ensemble};
 use oncegate_ledger::{LedgerError, codec::Codec};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
@@ -87,12 +87,12 @@ impl Core {
 
     /// Runs a task to its end, even if nobody waits for it.
     pub(super) fn spawn(&self, attempt: impl Future<Output = ()> + Send + 'static) {
-        drop(self.runtime.spawn(attempt));
+        drop(self.runtime.spawn(in_process(attempt)));
     }
 
     /// Like [`spawn`](Self::spawn), but a close waits for the task.
     pub(super) fn spawn_end(&self, end: impl Future<Output = ()> + Send + 'static) {
-        drop(self.ends.spawn_on(end, &self.runtime));
+        drop(self.ends.spawn_on(in_process(end), &self.runtime));
     }
 
     pub(super) fn health(&self) -> Result<(), LedgerError> {

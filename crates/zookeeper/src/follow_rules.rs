@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use oncegate_core::in_process;
 use oncegate_ledger::{Following, KeyRules};
 
 use super::{agreement::agree, core::Core, session::error::OpenError, switch::Switch};
@@ -12,7 +13,7 @@ type Version = (i64, Vec<i64>);
 
 pub(super) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
     let following = core.closing.clone().run_until_cancelled_owned(run(Arc::clone(core)));
-    drop(runtime.spawn(following));
+    drop(runtime.spawn(in_process(following)));
 }
 
 /// Changes the rules of a running gateway, for a reload. Without a session, the next one checks them

@@ -19,6 +19,8 @@ mod examine;
 mod follow_rules;
 mod hints;
 mod loss;
+#[cfg(any(test, feature = "testing"))]
+pub mod memory;
 mod moving;
 mod operator;
 mod paths;
@@ -42,7 +44,7 @@ use oncegate_core::{
     domain::{KeyId, Record},
 };
 use oncegate_ledger::{Begin, Begun, BoxFuture, Candidates, KeyRules, Ledger, LedgerError, Side};
-use tokio::time::timeout;
+use tokio::{runtime::Handle, time::timeout};
 
 pub use self::{
     agreement::{RebindError, identity, rebind},
@@ -76,9 +78,12 @@ pub use oncegate_core::tls::can_be_certified;
 #[derive(Debug)]
 pub struct ZooKeeper {
     core: Arc<Core>,
-    /// Sessions have a thread of their own, so that a busy gateway does not delay their heartbeats.
-    runtime: Option<tokio::runtime::Runtime>,
+    _runtime: OwnRuntime,
 }
+
+/// Sessions have a thread of their own, so that a busy gateway does not delay their heartbeats.
+#[derive(Debug)]
+struct OwnRuntime(Option<tokio::runtime::Runtime>);
 
 /// What is left of a lease in normal operation, just before a heartbeat is acknowledged. Zero if
 /// such a session is too short for a lease.
@@ -105,29 +110,42 @@ impl ZooKeeper {
     /// Only for problems that no retry can fix: refused credentials, a root without permission,
     /// sessions too short for a lease, unusable TLS files.
     pub async fn open(settings: Settings) -> Result<Self, Arc<OpenError>> {
+        #[cfg(any(test, feature = "testing"))]
+        // Servers in memory need the caller's paused time.
+        if settings.ensemble.servers.iter().any(|server| memory::parse(server).is_some()) {
+            return Self::start(settings, &Handle::current(), OwnRuntime(None)).await;
+        }
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .thread_name("zookeeper")
             .enable_all()
             .build()
             .map_err(|source| Arc::new(OpenError::Threads(source)))?;
+        Self::start(settings, &runtime.handle().clone(), OwnRuntime(Some(runtime))).await
+    }
+
+    async fn start(
+        settings: Settings,
+        runtime: &Handle,
+        own: OwnRuntime,
+    ) -> Result<Self, Arc<OpenError>> {
         let patience = settings.timeout;
         let tls = settings.ensemble.tls.as_ref().map(Tls::load).transpose();
         let tls = tls.map_err(|mistake| Arc::new(mistake.into()))?.map(Arc::new);
-        let core = Core::new(settings, tls.clone(), runtime.handle().clone());
+        let core = Core::new(settings, tls.clone(), runtime.clone());
         if let Some(tls) = tls {
             drop(runtime.spawn(tls.follow(core.closing.clone())));
         }
-        core.sessions.start(runtime.handle());
-        reconcile::start(&core, runtime.handle());
-        follow_rules::start(&core, runtime.handle());
-        erasures::start(&core, runtime.handle());
-        sweep::start(&core, runtime.handle());
-        hints::search::start(&core, runtime.handle());
-        records::follow::start(&core, runtime.handle());
-        records::mover::start(&core, runtime.handle());
-        server_status::start(&core, runtime.handle());
-        let ledger = Self { core, runtime: Some(runtime) };
+        core.sessions.start(runtime);
+        reconcile::start(&core, runtime);
+        follow_rules::start(&core, runtime);
+        erasures::start(&core, runtime);
+        sweep::start(&core, runtime);
+        hints::search::start(&core, runtime);
+        records::follow::start(&core, runtime);
+        records::mover::start(&core, runtime);
+        server_status::start(&core, runtime);
+        let ledger = Self { core, _runtime: own };
         match timeout(patience, ledger.core.sessions.first()).await {
             Ok(Err(error)) => return Err(error),
             // Keys are spread over all sessions, so the others should be open from the start, too.
@@ -208,7 +226,12 @@ impl Ledger for ZooKeeper {
 impl Drop for ZooKeeper {
     fn drop(&mut self) {
         self.core.stop();
-        if let Some(runtime) = self.runtime.take() {
+    }
+}
+
+impl Drop for OwnRuntime {
+    fn drop(&mut self) {
+        if let Some(runtime) = self.0.take() {
             runtime.shutdown_background();
         }
     }

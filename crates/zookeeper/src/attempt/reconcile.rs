@@ -2,6 +2,7 @@
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
+use oncegate_core::in_process;
 use tokio::time::sleep;
 
 use crate::{
@@ -19,7 +20,7 @@ const INTERVAL: Duration = Duration::from_secs(30);
 
 pub(crate) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
     let core = Arc::clone(core);
-    drop(runtime.spawn(async move {
+    drop(runtime.spawn(in_process(async move {
         loop {
             tokio::select! {
                 () = sleep(INTERVAL) => {}
@@ -35,13 +36,15 @@ pub(crate) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
                 }
             }
         }
-    }));
+    })));
 }
 
 /// Deletes nodes without an attempt, and aborts attempts without their node.
 pub(crate) async fn reconcile(core: &Core, session: &Session) -> Result<(), RequestError> {
     // Read before the list: the node of a later attempt may be missing in it.
-    let with_lock = session.attempts_with_lock();
+    let mut with_lock = session.attempts_with_lock();
+    // A simulation must repeat the order of their aborts.
+    with_lock.sort_by_cached_key(|attempt| paths::prefix(*attempt));
     let nodes = session.client.ephemerals(core.layout.root()).await?;
     // Read after the list: an attempt is registered before its node is created.
     let live: HashSet<String> = session.attempts().into_iter().map(paths::prefix).collect();

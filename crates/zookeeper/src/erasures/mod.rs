@@ -7,6 +7,7 @@ pub(super) mod known;
 
 use std::{sync::Arc, time::Duration};
 
+use oncegate_core::in_process;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
@@ -18,12 +19,12 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
     let (closing, core) = (core.closing.clone(), Arc::clone(core));
-    drop(runtime.spawn(closing.run_until_cancelled_owned(async move {
+    drop(runtime.spawn(in_process(closing.run_until_cancelled_owned(async move {
         loop {
             sleep(INTERVAL).await;
             look(&core).await;
         }
-    })));
+    }))));
 }
 
 /// Call it once the tombstone is stored.

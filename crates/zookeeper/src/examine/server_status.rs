@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_core::telemetry::ensemble;
+use oncegate_core::{in_process, telemetry::ensemble};
 use oncegate_ledger::{Server, SessionView};
 use tokio::time::sleep;
 
@@ -15,7 +15,7 @@ const INTERVAL: Duration = Duration::from_secs(5);
 
 pub(crate) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
     let core = Arc::clone(core);
-    drop(runtime.spawn(async move {
+    drop(runtime.spawn(in_process(async move {
         loop {
             let servers = servers(&core).await;
             let serving = servers.iter().filter(|server| server.serves()).count();
@@ -26,7 +26,7 @@ pub(crate) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
                 () = core.closing.cancelled() => return,
             }
         }
-    }));
+    })));
 }
 
 /// Asks all servers that vote, or those of the configuration if not all addresses are known.

@@ -8,6 +8,7 @@ use std::{
 
 use oncegate_core::{
     domain::{Intent, KeyId},
+    in_process,
     telemetry::unknown_keys,
 };
 use oncegate_ledger::codec::Stored;
@@ -28,13 +29,13 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(crate) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
     let core = Arc::clone(core);
-    drop(runtime.spawn(async move {
+    drop(runtime.spawn(in_process(async move {
         tokio::select! {
             () = run(&core) => {}
             () = count::report(&core) => {}
             () = core.closing.cancelled() => {}
         }
-    }));
+    })));
 }
 
 async fn run(core: &Core) {

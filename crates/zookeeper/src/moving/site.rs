@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use oncegate_core::BoxError;
+use oncegate_core::{BoxError, domain::random_id};
 use oncegate_ledger::transfer::{Phase, Refusal, Standing, marked};
 use tokio::runtime::Handle;
 use uuid::Uuid;
@@ -118,7 +118,7 @@ impl Site {
 
     /// Learns the servers' time from a short-lived node. Returns the transaction that created it.
     pub(super) async fn stamp(&self) -> Result<i64, BoxError> {
-        let path = format!("{}/clock-{}", self.core.layout.root(), Uuid::new_v4().simple());
+        let path = format!("{}/clock-{}", self.core.layout.root(), random_id().simple());
         let created = self.client.create(&path, b"", CreateMode::Ephemeral).await;
         let (_, stat) = created.map_err(|error| self.failed(&error))?;
         self.core.time().observe(stat.mtime);

@@ -7,7 +7,7 @@ use std::mem;
 
 use oncegate_core::{
     BoxError,
-    domain::{KeyId, Record},
+    domain::{KeyId, Record, random_id},
 };
 use oncegate_ledger::{
     BoxFuture,
@@ -137,7 +137,7 @@ impl Import {
             let value = to.codec.encode_record(&key, &record);
             rows.push(Copied { key, expires_at: record.expires_at, value });
         }
-        let mark = Uuid::new_v4();
+        let mark = random_id();
         to.store.copy(&rows, mark).await?;
         if to.store.has([self.mark.unwrap_or(mark), mark]).await? != [true; 2] {
             return Err("the record store has lost records during the import".into());

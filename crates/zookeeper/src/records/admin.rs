@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use oncegate_core::domain::{KeyId, Timestamp};
+use oncegate_core::domain::{KeyId, Timestamp, random_id};
 use uuid::Uuid;
 use zookeeper_client::CreateMode;
 
@@ -70,7 +70,7 @@ pub async fn accept_loss(settings: &Settings, reason: &str) -> Result<(), Record
     let desk = Desk::open(settings).await?;
     loop {
         let node = desk.read().await?;
-        let mark = Uuid::new_v4();
+        let mark = random_id();
         let named = node.moved.mark.ok_or(RecordsError::NothingLost)?;
         let [_, has_named] = desk.store.has([mark, named]).await?;
         if has_named {
@@ -112,7 +112,7 @@ pub(crate) async fn adopt(
         return Err(incomplete("has lost records, too, or ZooKeeper's data is over a day old"));
     }
     // The mark in a backup does not cover the records that left ZooKeeper later.
-    let mark = Uuid::new_v4();
+    let mark = random_id();
     store.add_mark(mark).await?;
     let has_gaps = !has_mark(store, mark).await?;
     let moved = Moved {
@@ -166,7 +166,7 @@ impl Desk {
         moved::bind(&client, &layout, &*store).await?;
         // The servers' stamp on a short-lived node shows their time.
         let time = ServerTime::new(settings.clock.clone());
-        let probe = format!("{}/clock-{}", layout.root(), Uuid::new_v4().simple());
+        let probe = format!("{}/clock-{}", layout.root(), random_id().simple());
         let created = client.create(&probe, b"", CreateMode::Ephemeral).await.map_err(refused)?;
         time.observe(created.1.mtime);
         client.delete(&probe).await.map_err(refused)?;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use oncegate_core::in_process;
 use tokio::time::sleep;
 
 use super::{MAX_PAUSE, MIN_PAUSE, Records, moved::MovedNode};
@@ -11,10 +12,10 @@ use crate::core::Core;
 pub(crate) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
     let Some(records) = &core.records else { return };
     let (following, records) = (Arc::clone(core), Arc::clone(records));
-    drop(runtime.spawn(async move {
+    drop(runtime.spawn(in_process(async move {
         let closing = following.closing.clone();
         closing.run_until_cancelled(records.follow(&following)).await;
-    }));
+    })));
 }
 
 // === impl Records ===

@@ -3,7 +3,8 @@
 use std::{collections::HashSet, sync::Arc};
 
 use oncegate_core::{
-    domain::KeyId,
+    domain::{KeyId, random_id},
+    in_process,
     telemetry::{self, ensemble::Operation},
 };
 use tokio::{task::JoinSet, time::Instant};
@@ -95,7 +96,7 @@ const MAX_DELETED: usize = 250;
 
 impl Batch {
     pub(super) fn new(named: Option<Uuid>) -> Self {
-        Self { mark: Uuid::new_v4(), named, copied_at: Instant::now(), entries: Vec::new() }
+        Self { mark: random_id(), named, copied_at: Instant::now(), entries: Vec::new() }
     }
 }
 
@@ -269,10 +270,10 @@ async fn unchanged(session: &Arc<Session>, entries: &[Entry]) -> Result<Vec<Entr
         let mut asked: JoinSet<Result<Option<Entry>, RequestError>> = JoinSet::new();
         for entry in entries.iter().cloned() {
             let session = Arc::clone(session);
-            asked.spawn(async move {
+            asked.spawn(in_process(async move {
                 let stat = session.client.exists(&entry.paths.record).await?;
                 Ok(stat.is_some_and(|stat| stat.mzxid == entry.zxid).then_some(entry))
-            });
+            }));
         }
         for answer in asked.join_all().await {
             same.extend(answer?);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use oncegate_core::domain::random_id;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use zookeeper_client::CreateMode;
@@ -145,7 +146,7 @@ pub(crate) async fn bind(
             }
             moved.store = Some(store.claim(deployment).await.map_err(OpenError::Records)?);
         } else {
-            moved.deployment = Some(Uuid::new_v4());
+            moved.deployment = Some(random_id());
         }
         match client.replace(&layout.moved(), &encode(&moved), node.version).await {
             // Another gateway was faster.

@@ -5,12 +5,12 @@
 //! any record has left since its copy was verified.
 
 use std::{
-    collections::{HashMap, HashSet, VecDeque},
+    collections::{BTreeMap, HashMap, HashSet, VecDeque},
     sync::Arc,
     time::Duration,
 };
 
-use oncegate_core::{domain::KeyId, telemetry};
+use oncegate_core::{domain::KeyId, in_process, telemetry};
 use oncegate_ledger::codec::Stored;
 use tokio::{
     task::JoinSet,
@@ -37,7 +37,7 @@ const TARGET: &str = "oncegate::ledger::zookeeper::records::mover";
 #[derive(Debug, Default)]
 pub(crate) struct Mover {
     /// By shard.
-    keys: HashMap<usize, HashMap<KeyId, Seen>>,
+    keys: HashMap<usize, BTreeMap<KeyId, Seen>>,
     /// Copied records, oldest first.
     batches: VecDeque<Batch>,
     departures: Departures,
@@ -79,10 +79,10 @@ const MAX_OPEN_PAUSE: Duration = Duration::from_mins(1);
 /// Starts to move records whenever this gateway is elected, if the ledger has a record store.
 pub(crate) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
     let core = Arc::clone(core);
-    drop(runtime.spawn(async move {
+    drop(runtime.spawn(in_process(async move {
         let closing = core.closing.clone();
         closing.run_until_cancelled(run(&core)).await;
-    }));
+    })));
 }
 
 async fn run(core: &Core) {
@@ -264,7 +264,7 @@ impl Mover {
 
     /// Counts the records that wait, and tells all gateways from time to time.
     async fn report(&mut self, records: &Records, session: &Session) -> Result<(), MoveError> {
-        let waiting = self.keys.values().flat_map(HashMap::values);
+        let waiting = self.keys.values().flat_map(BTreeMap::values);
         let waiting = waiting.filter(|seen| !matches!(seen.state, State::Open { .. }));
         let (mut number, mut oldest) = (0_u32, Duration::ZERO);
         for seen in waiting {
@@ -345,7 +345,8 @@ impl Reads {
             && let Some((key, path)) = self.due.pop()
         {
             let session = Arc::clone(&self.session);
-            self.running.spawn(async move { Ok((key, session.client.get(&path).await?)) });
+            self.running
+                .spawn(in_process(async move { Ok((key, session.client.get(&path).await?)) }));
         }
         self.running.join_next().await?.ok()
     }

@@ -24,8 +24,10 @@ pub(crate) async fn ask_all(
     addresses: impl IntoIterator<Item = String>,
     tls: Option<&Tls>,
 ) -> Vec<Server> {
+    let addresses = addresses.into_iter();
+    #[cfg(any(test, feature = "testing"))]
+    let addresses = addresses.filter(|address| crate::memory::parse(address).is_none());
     let asked: Vec<_> = addresses
-        .into_iter()
         .map(|address| {
             let tls = tls.map(Tls::config);
             tokio::spawn(async move { ask(&address, tls).await })

@@ -5,7 +5,10 @@
 
 use std::{future::Future, sync::Arc};
 
-use oncegate_core::telemetry::ensemble::{Operation, OperationMetrics};
+use oncegate_core::{
+    in_process,
+    telemetry::ensemble::{Operation, OperationMetrics},
+};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     time::{Instant, sleep, timeout, timeout_at},
@@ -313,7 +316,7 @@ impl Client {
         match timeout_at(until, &mut reply).await {
             Ok(reply) => reply,
             Err(_elapsed) => {
-                tokio::spawn(reply);
+                tokio::spawn(in_process(reply));
                 Err(RequestError::InDoubt(Arc::new(Overdue)))
             }
         }

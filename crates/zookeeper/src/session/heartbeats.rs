@@ -2,7 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_core::telemetry::ensemble::{self, SessionLoss, SessionMetrics, SessionState};
+use oncegate_core::{
+    in_process,
+    telemetry::ensemble::{self, SessionLoss, SessionMetrics, SessionState},
+};
 use tokio::time::{sleep, timeout};
 
 use super::{
@@ -23,7 +26,7 @@ pub(super) async fn beat(session: &Arc<Session>) {
     loop {
         // In a task of its own: a reply renews the lease even if it comes after the next heartbeat.
         let beating = Arc::clone(session);
-        let beating = tokio::spawn(async move { beating.beat().await });
+        let beating = tokio::spawn(in_process(async move { beating.beat().await }));
         let Ok(Ok(reply)) = timeout(session.terms.heartbeat(), beating).await else { continue };
         match reply {
             Ok(()) => {

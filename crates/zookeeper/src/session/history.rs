@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use oncegate_core::telemetry;
+use oncegate_core::{domain::random_id, telemetry};
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -238,7 +238,7 @@ impl History {
         let mut names = client.children(&self.layout.history()).await?.unwrap_or_default();
         let surplus = names.len().saturating_sub(KEPT_WITNESSES).min(MAX_EXAMINED);
         // At random, so that live witnesses don't hide the others for good.
-        names.sort_by_cached_key(|_| Uuid::new_v4());
+        names.sort_by_cached_key(|_| random_id());
         let mut deletions = Vec::new();
         for name in &names[..surplus] {
             let path = self.layout.witness(name);
@@ -283,7 +283,7 @@ impl History {
 }
 
 fn new_witness(layout: &Layout, generation: u64) -> Arc<Witness> {
-    Arc::new(Witness::new(layout.witness(Uuid::new_v4().simple()), generation))
+    Arc::new(Witness::new(layout.witness(random_id().simple()), generation))
 }
 
 /// Not final: the gateway starts, reports the reason, and continues once that is gone.

@@ -4,6 +4,7 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use oncegate_core::{
     domain::{KeyId, Secret},
+    in_process,
     telemetry::ensemble::{self, OperationMetrics, SessionLoss, SessionMetrics},
 };
 use tokio::{
@@ -93,7 +94,7 @@ impl SessionPool {
     pub(crate) fn start(self: &Arc<Self>, runtime: &tokio::runtime::Handle) {
         for slot in 0..self.slots.len() {
             let sessions = Arc::clone(self);
-            self.tasks.spawn_on(async move { sessions.keep(slot).await }, runtime);
+            self.tasks.spawn_on(in_process(async move { sessions.keep(slot).await }), runtime);
         }
         let pool = Arc::clone(self);
         let comparing = async move {
@@ -101,7 +102,7 @@ impl SessionPool {
             let comparing = shortest_timeout.compare(settings, tls.as_deref(), || pool.all());
             closing.run_until_cancelled(comparing).await;
         };
-        self.tasks.spawn_on(comparing, runtime);
+        self.tasks.spawn_on(in_process(comparing), runtime);
         self.tasks.close();
     }
 
@@ -227,7 +228,7 @@ impl SessionPool {
                     if self.closing.is_cancelled() {
                         ending.await;
                     } else {
-                        self.tasks.spawn(ending);
+                        self.tasks.spawn(in_process(ending));
                     }
                 }
                 Err(error) => {

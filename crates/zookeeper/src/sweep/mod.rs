@@ -4,7 +4,7 @@ mod key;
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_core::telemetry;
+use oncegate_core::{in_process, telemetry};
 use tokio::{
     task::JoinSet,
     time::{Instant, MissedTickBehavior, interval, sleep},
@@ -67,12 +67,12 @@ impl Pass {
 
 pub(super) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
     let core = Arc::clone(core);
-    drop(runtime.spawn(async move {
+    drop(runtime.spawn(in_process(async move {
         tokio::select! {
             () = run(&core) => {}
             () = core.closing.cancelled() => {}
         }
-    }));
+    })));
 }
 
 async fn run(core: &Arc<Core>) {
@@ -149,7 +149,9 @@ async fn walk(
             }
             let paths = core.layout.key(&key);
             let (core, session) = (Arc::clone(core), Arc::clone(session));
-            progress.tasks.spawn(async move { key::sweep(&core, &session, &paths).await });
+            progress
+                .tasks
+                .spawn(in_process(async move { key::sweep(&core, &session, &paths).await }));
         }
     }
     Ok(true)

@@ -1,4 +1,4 @@
-//! Starts and kills ledgers in one real ensemble. Each test has a root of its own.
+//! Starts and kills ledgers in one real ensemble, or in one in memory. Each test has a root of its own.
 
 use std::{sync::Arc, time::Duration};
 
@@ -11,11 +11,12 @@ use uuid::Uuid;
 
 use crate::{
     Ensemble, Settings, Sweep, ZooKeeper,
+    memory::Servers,
     record_store::{Pace, memory::Memory},
 };
 
 /// The servers of the ensemble.
-pub(super) fn servers() -> Vec<String> {
+pub(crate) fn servers() -> Vec<String> {
     let servers = std::env::var("ONCEGATE_TEST_ZK").unwrap_or_default();
     assert!(
         !servers.is_empty(),
@@ -25,19 +26,23 @@ pub(super) fn servers() -> Vec<String> {
 }
 
 pub(super) fn settings(root: &str) -> Settings {
+    settings_with(root, servers(), Clock::system())
+}
+
+fn settings_with(root: &str, servers: Vec<String>, clock: Clock) -> Settings {
     Settings {
         ensemble: Ensemble {
-            servers: servers(),
+            servers,
             root: root.to_owned(),
             session_timeout: Duration::from_secs(8),
-            tick_time: Duration::from_millis(500),
+            tick_time: TICK,
             sessions: 2,
             tls: None,
             auth: Vec::new(),
         },
         timeout: Duration::from_secs(10),
         gateway: format!("gateway-{}", &Uuid::new_v4().simple().to_string()[..8]).into(),
-        clock: Clock::system(),
+        clock,
         sweep: Sweep::default(),
         key_rules: CurrentRules::default(),
         records: None,
@@ -63,11 +68,14 @@ pub(super) fn with_records(root: &str, store: &Arc<Memory>, pace: Pace) -> Setti
 }
 
 /// With `MOVES`, completed records leave the ensemble at once, while the test goes on.
-pub(super) struct EnsembleHarness<const MOVES: bool> {
+pub(super) struct EnsembleHarness<const MOVES: bool, const IN_MEMORY: bool = false> {
     ledger: Arc<ZooKeeper>,
     settings: Settings,
     dead: Vec<Arc<ZooKeeper>>,
+    _servers: Option<Servers>,
 }
+
+const TICK: Duration = Duration::from_millis(500);
 
 const AT_ONCE: Pace = Pace {
     interval: Duration::from_millis(200),
@@ -78,7 +86,7 @@ const AT_ONCE: Pace = Pace {
 
 // === impl EnsembleHarness ===
 
-impl<const MOVES: bool> EnsembleHarness<MOVES> {
+impl<const MOVES: bool, const IN_MEMORY: bool> EnsembleHarness<MOVES, IN_MEMORY> {
     /// Starts another gateway after the former one has ended.
     async fn replace(&mut self) -> Arc<ZooKeeper> {
         let passed = self.ledger.core.time().passed();
@@ -89,7 +97,9 @@ impl<const MOVES: bool> EnsembleHarness<MOVES> {
     }
 }
 
-impl<const MOVES: bool> OperatorHarness for EnsembleHarness<MOVES> {
+impl<const MOVES: bool, const IN_MEMORY: bool> OperatorHarness
+    for EnsembleHarness<MOVES, IN_MEMORY>
+{
     const HAS_RECORD_STORE: bool = MOVES;
 
     fn operator(&self) -> Arc<dyn Operator> {
@@ -97,17 +107,20 @@ impl<const MOVES: bool> OperatorHarness for EnsembleHarness<MOVES> {
     }
 }
 
-impl<const MOVES: bool> Harness for EnsembleHarness<MOVES> {
+impl<const MOVES: bool, const IN_MEMORY: bool> Harness for EnsembleHarness<MOVES, IN_MEMORY> {
     async fn start() -> Self {
         let root = new_root();
-        let settings = if MOVES {
-            with_records(&root, &Arc::new(Memory::new()), AT_ONCE)
+        let (mut settings, servers) = if IN_MEMORY {
+            let clock = Clock::following_tokio(Clock::system().wall());
+            let servers = Servers::start(1, clock.clone(), TICK, Duration::ZERO);
+            (settings_with(&root, Servers::addresses(0), clock), Some(servers))
         } else {
-            settings(&root)
+            (settings(&root), None)
         };
+        settings.records = MOVES.then(|| (Arc::new(Memory::new()) as _, AT_ONCE));
         let ledger = ZooKeeper::open(settings.clone()).await;
         let ledger = Arc::new(ledger.expect("the ensemble gives a session"));
-        Self { ledger, settings, dead: Vec::new() }
+        Self { ledger, settings, dead: Vec::new(), _servers: servers }
     }
 
     fn ledger(&self) -> Arc<dyn Ledger> {

@@ -5,7 +5,7 @@
 mod blocked;
 mod contract;
 mod faults;
-mod harness;
+pub(crate) mod harness;
 mod history;
 mod moved;
 mod queue;

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use oncegate_core::in_process;
 use oncegate_ledger::{
     LedgerError,
     lifecycle::begin::{KeyStatus, replay},
@@ -57,7 +58,8 @@ impl BeginRequest<'_> {
     pub(super) fn look_up(&self, session: &Arc<Session>) -> Look {
         let task = self.core.records.clone().map(|records| {
             let (session, key, until) = (Arc::clone(session), self.request.key, self.patience);
-            let look = tokio::spawn(async move { records.look(&session, key, until).await });
+            let look =
+                tokio::spawn(in_process(async move { records.look(&session, key, until).await }));
             AbortOnDropHandle::new(look)
         });
         Look { task, looked: None }

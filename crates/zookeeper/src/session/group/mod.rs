@@ -18,7 +18,7 @@ use std::{
     },
 };
 
-use oncegate_core::telemetry::ensemble::Operation;
+use oncegate_core::{in_process, telemetry::ensemble::Operation};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, oneshot},
@@ -140,7 +140,7 @@ impl Queue {
         let ops = Ops::from(ops);
         let (reply, mut replied) = oneshot::channel();
         match self.push(Step { ops: Arc::clone(&ops), reply }) {
-            Some(turn) => drop(tokio::spawn(self.clone().send_all(turn, servers))),
+            Some(turn) => drop(tokio::spawn(in_process(self.clone().send_all(turn, servers)))),
             // Would keep the session open.
             None => drop(servers),
         }

@@ -2,11 +2,13 @@
 
 mod resume;
 mod socket;
+#[cfg(test)]
+mod tests;
 pub(crate) mod wire;
 
 use std::{collections::VecDeque, future::pending, sync::Arc, time::Duration};
 
-use oncegate_core::domain::Secret;
+use oncegate_core::{domain::Secret, in_process};
 use tokio::{sync::watch, time::sleep};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use zookeeper_client::{Error, MultiWriteError, SessionState};
@@ -49,11 +51,15 @@ pub(crate) struct Watcher {
 }
 
 /// Opens new sessions. `password` is `user:password` for `sasl`.
-pub(super) fn dialer(
+pub(crate) fn dialer(
     ensemble: &Ensemble,
     password: Option<&Secret>,
     tls: Option<&Tls>,
 ) -> Box<dyn Dialer> {
+    #[cfg(any(test, feature = "testing"))]
+    if let Some(dialer) = crate::memory::wire::dialer(ensemble) {
+        return dialer;
+    }
     Box::new(Sockets::new(ensemble, password, tls))
 }
 
@@ -84,7 +90,7 @@ impl Link {
     pub(super) fn new(wire: Arc<dyn Wire>, servers: VecDeque<String>) -> Self {
         let (session_id, closed) = (wire.session_id(), CancellationToken::new());
         let (sender, status) = watch::channel(Status::connected(&wire));
-        tokio::spawn(keep(wire, servers, sender, closed.clone()));
+        tokio::spawn(in_process(keep(wire, servers, sender, closed.clone())));
         Self { session_id, status, _last_clone: Arc::new(closed.clone().drop_guard()), closed }
     }
 

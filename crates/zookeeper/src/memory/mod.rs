@@ -1,0 +1,196 @@
+//! An ensemble of three servers in memory, whose faults a test chooses. For tests in paused time.
+//!
+//! It imitates what the ledger relies on, and what it must not rely on: servers answer reads and
+//! pings from their own state, even when they lag or have lost their leader. It has no logins and no
+//! access lists. The same seed and the same calls give the same run.
+
+mod client;
+mod cluster;
+mod log;
+mod network;
+mod quorum;
+mod server;
+mod story;
+#[cfg(test)]
+pub(crate) mod tests;
+pub(crate) mod wire;
+
+use std::{
+    cell::RefCell,
+    collections::BTreeSet,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use oncegate_core::domain::Clock;
+use parking_lot::Mutex;
+use tokio::{
+    sync::Notify,
+    time::{Instant, timeout_at},
+};
+use tokio_util::task::AbortOnDropHandle;
+use zookeeper_client::Stat;
+
+use self::{
+    cluster::Cluster,
+    network::{Millis, Network, millis},
+    quorum::SERVERS,
+};
+pub use self::{network::Fault, story::Story};
+
+/// The servers. A ledger on the same thread reaches them at their [`addresses`](Self::addresses).
+#[derive(Debug)]
+pub struct Servers {
+    shared: Arc<Shared>,
+    _running: AbortOnDropHandle<()>,
+}
+
+/// What the servers had committed at one moment.
+#[derive(Clone, Copy, Debug)]
+pub struct Backup(usize);
+
+/// What a restore has lost.
+#[derive(Debug, Default)]
+pub struct Lost {
+    pub zxids: Vec<i64>,
+    /// The nodes that these transactions changed.
+    pub paths: BTreeSet<String>,
+}
+
+#[derive(Debug)]
+struct Shared {
+    cluster: Mutex<Cluster>,
+    start: Instant,
+    /// Notified when an event is due earlier than all others.
+    sooner: Notify,
+}
+
+thread_local! {
+    /// The settings of a ledger are public, so they can only name the servers.
+    static CURRENT: RefCell<Weak<Shared>> = const { RefCell::new(Weak::new()) };
+}
+
+/// No real host has this name (RFC 2606).
+const DOMAIN: &str = ".memory.invalid:2181";
+
+/// The host that uses this address, and its server. `None` for the address of a real server.
+pub(crate) fn parse(address: &str) -> Option<(usize, usize)> {
+    let (server, host) = address.strip_suffix(DOMAIN)?.strip_prefix("zk")?.split_once(".from")?;
+    Some((host.parse().ok()?, server.parse().ok()?))
+}
+
+// === impl Servers ===
+
+impl Servers {
+    /// Starts the servers of this thread. Each message takes up to `latency`.
+    pub fn start(seed: u64, clock: Clock, tick: Duration, latency: Duration) -> Self {
+        let cluster = Cluster::new(Network::new(seed, millis(latency)), millis(tick), clock);
+        let (cluster, start) = (Mutex::new(cluster), Instant::now());
+        let shared = Arc::new(Shared { cluster, start, sooner: Notify::new() });
+        CURRENT.set(Arc::downgrade(&shared));
+        Self { _running: AbortOnDropHandle::new(tokio::spawn(Arc::clone(&shared).run())), shared }
+    }
+
+    /// What `ledger.zookeeper.servers` is for the process on `host`.
+    pub fn addresses(host: usize) -> Vec<String> {
+        (0..SERVERS).map(|server| format!("zk{server}.from{host}{DOMAIN}")).collect()
+    }
+
+    pub fn leader(&self) -> Option<usize> {
+        self.shared.with(|cluster| cluster.quorum.leader.as_ref().map(|leader| leader.server))
+    }
+
+    pub fn cause(&self, fault: Fault) {
+        self.shared.with(|cluster| {
+            cluster.network.faults.push(fault);
+            cluster.supervise();
+        });
+    }
+
+    /// A fault that was caused twice must be healed twice.
+    pub fn heal(&self, fault: Fault) {
+        self.shared.with(|cluster| {
+            let faults = &mut cluster.network.faults;
+            faults.iter().position(|it| *it == fault).map(|at| faults.remove(at));
+            cluster.supervise();
+            cluster.network.release();
+        });
+    }
+
+    /// Resets all connections of `host`. Its sessions stay until they expire.
+    pub fn disconnect(&self, host: usize) {
+        self.shared.with(|cluster| {
+            let sockets = cluster.dialed.keys().filter(|socket| socket.host == host);
+            for socket in sockets.copied().collect::<Vec<_>>() {
+                cluster.hang_up(socket);
+            }
+        });
+    }
+
+    /// Ends the sessions of `host` before their time, as an operator can.
+    pub fn expire(&self, host: usize) {
+        self.shared.with(|cluster| {
+            for (session, _) in cluster.sessions.iter().filter(|(_, story)| story.host == host) {
+                cluster.quorum.expire(&mut cluster.network, *session);
+            }
+        });
+    }
+
+    /// All sessions that `host` has had.
+    pub fn stories(&self, host: usize) -> Vec<Story> {
+        self.shared.with(|it| it.sessions.values().filter(|it| it.host == host).cloned().collect())
+    }
+
+    /// The committed content of a node.
+    pub fn node(&self, path: &str) -> Option<(Vec<u8>, Stat)> {
+        self.shared.with(|cluster| {
+            let node = cluster.quorum.log.node(path, cluster.quorum.committed)?;
+            Some((node.data.to_vec(), node.stat))
+        })
+    }
+
+    pub fn backup(&self) -> Backup {
+        Backup(self.shared.with(|cluster| cluster.quorum.committed))
+    }
+
+    /// Restarts all servers with the nodes and the sessions of `backup`.
+    pub fn restore(&self, backup: Backup) -> Lost {
+        self.shared.with(|cluster| {
+            let (mut lost, kept) = (Lost::default(), backup.0.min(cluster.quorum.committed));
+            for (zxid, paths) in cluster.quorum.log.changes_after(kept) {
+                lost.zxids.push(zxid);
+                lost.paths.extend(paths.cloned());
+            }
+            cluster.quorum.restore(&mut cluster.network, kept);
+            cluster.supervise();
+            lost
+        })
+    }
+}
+
+// === impl Shared ===
+
+impl Shared {
+    /// Changes the cluster at the present time.
+    fn with<T>(&self, change: impl FnOnce(&mut Cluster) -> T) -> T {
+        let mut cluster = self.cluster.lock();
+        cluster.network.now = millis(self.start.elapsed());
+        let before = cluster.network.next_at();
+        let result = change(&mut cluster);
+        if cluster.network.next_at() < before {
+            self.sooner.notify_one();
+        }
+        result
+    }
+
+    async fn run(self: Arc<Self>) {
+        loop {
+            let next = self.with(|cluster| {
+                cluster.run();
+                cluster.network.next_at()
+            });
+            let next = self.start + Duration::from_millis(next.unwrap_or(Millis::from(u32::MAX)));
+            drop(timeout_at(next, self.sooner.notified()).await);
+        }
+    }
+}

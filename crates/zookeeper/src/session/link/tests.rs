@@ -1,0 +1,139 @@
+//! How a session finds another server, in paused time.
+
+use std::{collections::VecDeque, sync::Arc, time::Duration};
+
+use oncegate_ledger::BoxFuture;
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep, timeout};
+use zookeeper_client::{CreateMode, SessionState};
+
+use super::{
+    Link, resume, silence,
+    wire::{DialError, Dialer, Wire},
+};
+use crate::memory::{
+    Fault, Servers, parse,
+    tests::{TIMEOUT, create, dial, roles, start},
+};
+
+/// Notes which server is tried, and when.
+struct Recorder {
+    dialer: Box<dyn Dialer>,
+    tries: Mutex<Vec<(usize, Instant)>>,
+}
+
+impl Dialer for Recorder {
+    fn dial<'a>(
+        &'a self,
+        address: &'a str,
+        silence: Duration,
+    ) -> BoxFuture<'a, Result<Arc<dyn Wire>, DialError>> {
+        self.tries.lock().push((parse(address).unwrap().1, Instant::now()));
+        self.dialer.dial(address, silence)
+    }
+}
+
+fn addresses(order: [usize; 3]) -> VecDeque<String> {
+    order.into_iter().map(|server| Servers::addresses(0).remove(server)).collect()
+}
+
+/// A session of host 0 at the first of these servers, which has the node `/lock`.
+async fn link(order: [usize; 3]) -> Link {
+    let servers = addresses(order);
+    let first = dial(&servers[0]).await;
+    let wire = first.dialer().dial(&servers[0], silence(TIMEOUT)).await.unwrap();
+    create(&*wire, "/lock", CreateMode::Ephemeral).await.unwrap();
+    Link::new(wire, servers)
+}
+
+/// Waits for the next wire, if there is none.
+async fn has_lock(link: &Link) -> bool {
+    link.wire().await.unwrap().check_stat("/lock").await.unwrap().is_some()
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_failed_server_is_tried_last_and_no_pause_is_longer_than_a_second() {
+    let servers = start();
+    let wire = dial(&Servers::addresses(0)[1]).await;
+    let recorder = Recorder { dialer: wire.dialer(), tries: Mutex::default() };
+    (0..3).for_each(|server| servers.cause(Fault::Killed { server }));
+    let mut order = addresses([1, 0, 2]);
+    assert!(timeout(5 * TIMEOUT, resume(&recorder, &mut order, TIMEOUT)).await.is_err());
+
+    let mut tries = recorder.tries.into_inner();
+    assert!(tries.iter().zip([0, 2, 1].iter().cycle()).all(|((tried, _), next)| tried == next));
+    assert!(tries.len() < 20 * 60, "{} tries in a minute", tries.len());
+    tries.push((0, Instant::now()));
+    let longest = tries.windows(2).map(|pair| pair[1].1 - pair[0].1).max().unwrap();
+    assert!(longest <= Duration::from_secs(1), "{longest:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_session_leaves_a_hung_server_within_a_quarter_of_its_timeout() {
+    let servers = start();
+    let [leader, follower, last] = roles(&servers);
+    let link = link([follower, last, leader]).await;
+    servers.cause(Fault::Hung { server: follower });
+    let hung_at = Instant::now();
+    assert!(link.wire().await.unwrap().delete("/lock").await.is_err());
+    assert!(has_lock(&link).await);
+    assert!(hung_at.elapsed() < TIMEOUT / 4 + Duration::from_millis(100));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hung_server_delays_the_search_for_another_by_two_seconds() {
+    let servers = start();
+    let [leader, follower, last] = roles(&servers);
+    let link = link([follower, last, leader]).await;
+    servers.cause(Fault::Hung { server: last });
+    servers.disconnect(0);
+    let cut_at = Instant::now();
+    assert!(has_lock(&link).await);
+    assert!(cut_at.elapsed() < Duration::from_millis(2_100), "{:?}", cut_at.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_session_outlives_a_long_time_without_a_quorum() {
+    let servers = start();
+    let link = link([0, 1, 2]).await;
+    (0..2).for_each(|server| servers.cause(Fault::Killed { server }));
+    sleep(5 * TIMEOUT).await;
+    assert_eq!(link.state(), SessionState::Disconnected);
+    servers.heal(Fault::Killed { server: 1 });
+    assert!(has_lock(&link).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_session_is_expired_only_once_a_server_says_so() {
+    let servers = start();
+    let link = link([0, 1, 2]).await;
+    servers.cause(Fault::CutOff { host: 0 });
+    sleep(5 * TIMEOUT).await;
+    assert_eq!((link.state(), servers.node("/lock")), (SessionState::Disconnected, None));
+    servers.heal(Fault::CutOff { host: 0 });
+    assert!(link.wire().await.is_none());
+    assert_eq!(link.state(), SessionState::Expired);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_write_whose_reply_was_lost_is_seen_at_a_server_that_lags() {
+    let servers = start();
+    let [leader, follower, last] = roles(&servers);
+    let link = link([leader, follower, last]).await;
+    servers.cause(Fault::Lagging { server: follower, by: Duration::from_secs(1) });
+    let wire = link.wire().await.unwrap();
+    let reply = wire.delete("/lock");
+    servers.disconnect(0);
+    assert!(reply.await.is_err());
+    assert!(!has_lock(&link).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_session_that_is_closed_without_a_connection_still_gives_up_its_locks() {
+    let servers = start();
+    let link = link([0, 1, 2]).await;
+    servers.disconnect(0);
+    drop(link);
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(servers.node("/lock"), None);
+}
