@@ -6,3 +6,4 @@
 
 mod engine;
 mod shared;
+mod zookeeper;

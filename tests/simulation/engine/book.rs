@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::{
     plan::{MAX_ATTEMPTS, Plan},
     store::{Excuse, Store},
-    world::World,
+    world::{Exit, World},
 };
 
 pub(super) struct Book {
@@ -126,7 +126,7 @@ impl Book {
         let (process, started) = (call.process, call.started);
         if is_aborted {
             self.world.event("aborted calls");
-            let excuse = self.excuse_lost_lock(process, started);
+            let excuse = self.excuse_lost_lock(key, process, started);
             self.world.judge(excuse, format_args!("g{process} aborts the call of k{key}"));
         }
     }
@@ -161,7 +161,7 @@ impl Book {
         let of_request = |(process, since): &(usize, Instant)| {
             let has_died = self.world.life(*process).has_died();
             let death = has_died.then_some("unknown: its gateway died");
-            death.or_else(|| self.excuse_lost_lock(*process, *since))
+            death.or_else(|| self.excuse_lost_lock(key, *process, *since))
         };
         let excuse = is_broken.then_some("unknown: the call broke");
         let excuse = excuse.or_else(|| own.open.iter().find_map(of_request));
@@ -192,11 +192,21 @@ impl Book {
         self.keys[key].decisions.pop();
     }
 
-    fn excuse_lost_lock(&self, process: usize, since: Instant) -> Option<Excuse> {
-        let stopping = self.world.life(process).stopping_since;
+    fn excuse_lost_lock(&self, key: usize, process: usize, since: Instant) -> Option<Excuse> {
+        let life = self.world.life(process);
+        let stopping = life.stopping_since.filter(|_| life.exit != Some(Exit::Clean));
         let is_overdue = stopping.is_some_and(|at| at.elapsed() >= self.plan.drain_timeout);
         let drain = is_overdue.then_some("lost lock: drain_timeout has passed");
-        drain.or_else(|| self.store.excuse_lost_lock(process, since))
+        drain.or_else(|| {
+            let Plan { pauses, drain_timeout, session_timeout, .. } = *self.plan;
+            // A layer pauses a call only for as long as it would drain it.
+            let limit = drain_timeout + session_timeout / 2;
+            let mut requests = self.keys[key].open.iter().filter(|(other, _)| *other == process);
+            if pauses && requests.all(|(_, at)| at.elapsed() < limit) {
+                return self.store.excuse_ended_pause(process, since);
+            }
+            self.store.excuse_lost_lock(process, since)
+        })
     }
 
     /// Only a loss of the key's writes excuses this.

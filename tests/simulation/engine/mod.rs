@@ -58,7 +58,7 @@ const MAX_RECOVERIES: u32 = 4;
 
 async fn simulate(world: Arc<World>, new_store: NewStore, mut random: Random) {
     let store = new_store(&world, random.fork());
-    let plan = Arc::new(Plan::draw(&mut random.fork(), store.session_timeout()));
+    let plan = Arc::new(Plan::draw(&mut random.fork(), store.session_timeout(), store.can_pause()));
     world.trace(format_args!("{plan:?}"));
     let book = Mutex::new(Book::new(Arc::clone(&world), Arc::clone(&store), Arc::clone(&plan)));
     let (serving, all, is_calm, is_over) = Default::default();

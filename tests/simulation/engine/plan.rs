@@ -23,6 +23,8 @@ pub(super) struct Plan {
     pub(super) retries: bool,
     /// Set for `on_session_loss: settle`.
     pub(super) settles_within: Option<Duration>,
+    /// Whether the route has `on_session_loss: pause`.
+    pub(super) pauses: bool,
     /// Whether a retry waits for a running request.
     waits: bool,
     /// How many of 100 calls take seconds.
@@ -46,7 +48,7 @@ pub(super) enum Fault {
 // === impl Plan ===
 
 impl Plan {
-    pub(super) fn draw(random: &mut Random, session_timeout: Duration) -> Self {
+    pub(super) fn draw(random: &mut Random, session_timeout: Duration, can_pause: bool) -> Self {
         use Fault::{Clock, HotRestart, Kill, Pause, RollingRestart, Store};
         let mut faults = vec![Kill, Pause, Clock, RollingRestart, HotRestart];
         faults.retain(|_| random.percent(55));
@@ -58,6 +60,7 @@ impl Plan {
             ledger_timeout: Duration::from_secs(random.pick(&[1, 5, 5])),
             retries: random.percent(25),
             settles_within: random.percent(20).then_some(longest_call),
+            pauses: false,
             waits: random.percent(70),
             slow_calls: random.pick(&[0, 10, 40]),
             fault_interval: Duration::from_secs(random.pick(&[3, 6, 12])),
@@ -65,6 +68,8 @@ impl Plan {
         };
         // A gateway refuses both together.
         plan.settles_within.take_if(|_| plan.retries);
+        plan.pauses =
+            can_pause && !plan.retries && plan.settles_within.is_none() && random.percent(75);
         plan
     }
 
@@ -88,7 +93,8 @@ impl Plan {
             .scope([CALLER])
             .set("drain_timeout", text(self.drain_timeout))
             .set("ledger.timeout", text(self.ledger_timeout))
-            .set("idempotency.unknown_outcome", if self.retries { "retry" } else { "reject" });
+            .set("idempotency.unknown_outcome", if self.retries { "retry" } else { "reject" })
+            .set("idempotency.on_session_loss", if self.pauses { "pause" } else { "abort" });
         if self.waits { builder } else { builder.set("idempotency.in_progress", "reject") }
     }
 }

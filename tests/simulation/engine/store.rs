@@ -23,6 +23,11 @@ pub(crate) trait Store: Send + Sync {
     /// Faults and bounds are multiples of it.
     fn session_timeout(&self) -> Duration;
 
+    /// Whether it allows `on_session_loss: pause`.
+    fn can_pause(&self) -> bool {
+        false
+    }
+
     /// Sets `ledger`, and anything else that only this store allows. It is called last.
     fn configure(&self, builder: Builder) -> Builder;
 
@@ -37,6 +42,11 @@ pub(crate) trait Store: Send + Sync {
 
     /// Why the process may have aborted its calls, or lost its locks, between `since` and now.
     fn excuse_lost_lock(&self, process: usize, since: Instant) -> Option<Excuse>;
+
+    /// The same under `on_session_loss: pause`, where the end of a lease is no excuse.
+    fn excuse_ended_pause(&self, _process: usize, _since: Instant) -> Option<Excuse> {
+        None
+    }
 
     /// Why the ledger may have forgotten a write of this key.
     fn excuse_lost_key(&self, key: KeyId) -> Option<Excuse>;
