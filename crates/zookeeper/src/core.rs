@@ -4,6 +4,7 @@ use std::{fmt, sync::Arc};
 
 use oncegate_core::{domain::FencingToken, in_process, telemetry::ensemble};
 use oncegate_ledger::{LedgerError, codec::Codec};
+use tokio::time::{Instant, timeout_at};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
@@ -30,6 +31,8 @@ pub(super) struct Core {
     pub(super) closing: CancellationToken,
     /// Tasks that a close waits for: ends of attempts, and the cleanup of failed ones.
     pub(super) ends: TaskTracker,
+    /// Counts the tasks whose keys can become unknown if the sessions end before them.
+    pub(super) outcomes: TaskTracker,
     /// The sessions' runtime. Attempts run on it, too, so that a request to the servers needs no
     /// other thread. Requests of clients are served elsewhere.
     runtime: tokio::runtime::Handle,
@@ -62,6 +65,7 @@ impl Core {
             layout,
             closing: CancellationToken::new(),
             ends: TaskTracker::new(),
+            outcomes: TaskTracker::new(),
             runtime,
             contention: Contention::default(),
             erasures: Erasures::default(),
@@ -125,12 +129,17 @@ impl Core {
         self.sessions.stop();
     }
 
-    pub(super) async fn close(&self) {
+    /// Waits for outcomes until `deadline`, and for at least the ledger's timeout. Returns whether
+    /// none is left.
+    pub(super) async fn close(&self, deadline: Instant) -> bool {
         self.closing.cancel();
         self.ends.close();
-        // An end is repeated for as long as its session lasts, which may be longer than this.
-        drop(tokio::time::timeout(self.settings.timeout, self.ends.wait()).await);
+        self.outcomes.close();
+        let patience = Instant::now() + self.settings.timeout;
+        let has_stored = timeout_at(deadline.max(patience), self.outcomes.wait()).await.is_ok();
+        drop(timeout_at(patience, self.ends.wait()).await);
         self.sessions.close().await;
+        has_stored
     }
 }
 

@@ -44,7 +44,10 @@ use oncegate_core::{
     domain::{KeyId, Record},
 };
 use oncegate_ledger::{Begin, Begun, BoxFuture, Candidates, KeyRules, Ledger, LedgerError, Side};
-use tokio::{runtime::Handle, time::timeout};
+use tokio::{
+    runtime::Handle,
+    time::{Instant, timeout},
+};
 
 pub use self::{
     agreement::{RebindError, identity, rebind},
@@ -219,7 +222,14 @@ impl Ledger for ZooKeeper {
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.core.close())
+        Box::pin(async {
+            self.core.close(Instant::now()).await;
+        })
+    }
+
+    /// Its own limits end it in time.
+    fn close_by(&self, _limit: Duration, deadline: Instant) -> BoxFuture<'_, bool> {
+        Box::pin(self.core.close(deadline))
     }
 }
 

@@ -260,7 +260,9 @@ impl Held for HeldKey {
         let (refused, refusal) = oneshot::channel();
         self.lock.guard.set_lock(false);
         let is_answer = matches!(change, Ending::Complete(_));
+        let outcome = core.outcomes.token();
         core.spawn_end(boxed(|| async move {
+            let _outcome = outcome;
             let body = match &mut change {
                 Ending::Complete(record) => records::body::put(&self.core, &self.key, record).await,
                 Ending::Abandon(_) | Ending::Free => None,

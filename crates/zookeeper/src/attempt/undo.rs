@@ -57,8 +57,9 @@ enum Tried {
 pub(crate) fn start(core: &Arc<Core>, key: KeyId, guard: AttemptGuard) {
     let (attempt, former) = (guard.attempt(), guard.session().heartbeat_path.clone());
     let former = guard.session().lost.is_cancelled().then_some(former);
-    let task = Arc::clone(core);
+    let (task, outcome) = (Arc::clone(core), core.outcomes.token());
     core.spawn_end(async move {
+        let _outcome = outcome;
         tokio::select! {
             () = undo(&task, key, Undone { attempt, former, guard: Some(guard) }) => {}
             () = task.sessions.closing() => {}

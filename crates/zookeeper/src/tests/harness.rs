@@ -29,7 +29,7 @@ pub(super) fn settings(root: &str) -> Settings {
     settings_with(root, servers(), Clock::system())
 }
 
-fn settings_with(root: &str, servers: Vec<String>, clock: Clock) -> Settings {
+pub(super) fn settings_with(root: &str, servers: Vec<String>, clock: Clock) -> Settings {
     Settings {
         ensemble: Ensemble {
             servers,
@@ -75,7 +75,7 @@ pub(super) struct EnsembleHarness<const MOVES: bool, const IN_MEMORY: bool = fal
     _servers: Option<Servers>,
 }
 
-const TICK: Duration = Duration::from_millis(500);
+pub(super) const TICK: Duration = Duration::from_millis(500);
 
 const AT_ONCE: Pace = Pace {
     interval: Duration::from_millis(200),

@@ -8,6 +8,7 @@ mod faults;
 pub(crate) mod harness;
 mod history;
 mod moved;
+mod outages;
 mod queue;
 mod records;
 mod retention;

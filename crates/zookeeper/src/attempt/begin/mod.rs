@@ -79,8 +79,9 @@ pub(crate) async fn begin(core: &Arc<Core>, ids: Candidates) -> Result<(Side, Be
     // After this the task cleans up on its own, if a request is still in doubt.
     let deadline =
         ids.current.wait_until.map_or(now, |until| until.max(now)) + core.settings.timeout;
-    let task = Arc::clone(core);
+    let (task, outcome) = (Arc::clone(core), core.outcomes.token());
     core.spawn(boxed(|| async move {
+        let _outcome = outcome;
         let begun = visits::run(&task, &ids, &mut caller).await;
         // A hold that nobody takes is dropped here or in the channel, which releases the key.
         drop(caller.send(begun));

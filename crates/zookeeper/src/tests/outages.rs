@@ -1,0 +1,56 @@
+//! Faults that overlap, on servers in memory.
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_core::domain::{Clock, Timestamp};
+use oncegate_ledger::{
+    Ledger,
+    suite::requests::{answer, begin, completed, executing, patient, request},
+};
+use tokio::time::{Instant, sleep};
+
+use super::harness::{TICK, settings_with};
+use crate::{
+    ZooKeeper,
+    memory::{Fault, Servers},
+};
+
+const NO_QUORUM: [Fault; 2] = [Fault::Killed { server: 0 }, Fault::Killed { server: 1 }];
+
+/// Longer than a session and the ledger's timeout together.
+const OUTAGE: Duration = Duration::from_secs(25);
+
+/// The servers, and the ledgers of the hosts 0 and 1.
+async fn start() -> (Servers, Arc<dyn Ledger>, Arc<dyn Ledger>) {
+    let clock = Clock::following_tokio(Timestamp::from_millis(1_800_000_000_000));
+    let servers = Servers::start(1, clock.clone(), TICK, Duration::ZERO);
+    let open = async |host| {
+        let settings = settings_with("/dedup", Servers::addresses(host), clock.clone());
+        Arc::new(ZooKeeper::open(settings).await.unwrap())
+    };
+    (servers, open(0).await, open(1).await)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_without_a_quorum_waits_to_store_a_response_or_says_that_it_could_not() {
+    for (drain, is_in_time) in [(2 * OUTAGE, true), (OUTAGE / 2, false)] {
+        let (servers, first, second) = start().await;
+        let hold = executing(&first, request(1)).await;
+        for fault in NO_QUORUM {
+            servers.cause(fault);
+        }
+        let (_, has_stored, ()) = tokio::join!(
+            biased;
+            hold.commit(answer("paid")),
+            first.close_by(OUTAGE, Instant::now() + drain),
+            async {
+                sleep(OUTAGE).await;
+                servers.heal(NO_QUORUM[0]);
+            }
+        );
+        assert_eq!(has_stored, is_in_time);
+        if has_stored {
+            completed(begin(&second, patient(1)).await);
+        }
+    }
+}
