@@ -10,12 +10,12 @@ pub(super) mod search;
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_core::domain::{FencingToken, KeyId, Probed};
+use oncegate_core::domain::{FencingToken, KeyId, Probed, jitter};
 use oncegate_ledger::{
     EndError, Ended, Entry, KeyState, LedgerError,
     codec::{decode_note, encode_note},
 };
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use zookeeper_client::CreateMode;
 
 use super::{
@@ -35,6 +35,9 @@ const BATCH: usize = 64;
 /// The shortest time for a batch: at most 5,000 keys per second, which is little for the servers.
 const BATCH_INTERVAL: Duration = Duration::from_micros(12_800);
 
+/// The longest pause before a hint is tried again.
+const MAX_PAUSE: Duration = Duration::from_millis(200);
+
 impl Core {
     /// Corrects the hint after the end of an attempt. If the session was lost, does so in the background.
     pub(super) async fn hint_after(
@@ -49,7 +52,11 @@ impl Core {
                 self.tidy_hint(key);
             }
             Ok(Ended::Completed(_) | Ended::Decided(_) | Ended::Released) => {}
-            Ok(Ended::Unknown) => self.hint(key).await,
+            Ok(Ended::Unknown) => {
+                if !self.hint(key).await {
+                    self.hint_later(key);
+                }
+            }
             // It becomes free.
             Err(_) if sent_nothing => {}
             Err(_) => self.hint_later(key),
@@ -67,19 +74,23 @@ impl Core {
         });
     }
 
+    /// Tries until the ledger closes, because the sweeper only searches after a session has ended.
     fn hint_later(self: &Arc<Self>, key: KeyId) {
         let core = Arc::clone(self);
-        self.spawn_end(async move { core.hint(key).await });
+        self.spawn_end(async move {
+            while !core.hint(key).await && !core.closing.is_cancelled() {
+                sleep(jitter(MAX_PAUSE)).await;
+            }
+        });
     }
 
-    /// Adds a hint. If that fails, the next reader of the key adds it.
-    async fn hint(&self, key: KeyId) {
+    /// Adds a hint. Returns false if another try may help.
+    async fn hint(&self, key: KeyId) -> bool {
         let until = Instant::now() + self.settings.timeout;
-        if let Some(session) = self.sessions.usable_until(&key, until).await
-            && let Err(error) = create(self, &session, key, b"").await
-        {
-            tracing::debug!(target: TARGET, fault = %error, key_id = %key.logged(), "could not add a hint");
-        }
+        let Some(session) = self.sessions.usable_until(&key, until).await else { return false };
+        let Err(error) = create(self, &session, key, b"").await else { return true };
+        tracing::debug!(target: TARGET, fault = %error, key_id = %key.logged(), "could not add a hint");
+        matches!(error, RequestError::Refused { .. })
     }
 }
 

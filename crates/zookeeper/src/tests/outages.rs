@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_core::domain::{Clock, Timestamp};
+use oncegate_core::domain::{Cause, Clock, Timestamp};
 use oncegate_ledger::{
     Ledger,
     suite::requests::{answer, begin, completed, executing, patient, request},
@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use super::harness::{TICK, settings_with};
 use crate::{
-    ZooKeeper,
+    Settings, ZooKeeper,
     memory::{Fault, Servers},
 };
 
@@ -26,6 +26,8 @@ async fn start() -> (Servers, Arc<dyn Ledger>, Arc<dyn Ledger>) {
     let servers = Servers::start(1, clock.clone(), TICK, Duration::ZERO);
     let open = async |host| {
         let settings = settings_with("/dedup", Servers::addresses(host), clock.clone());
+        // Shorter than the wait for a new lease.
+        let settings = Settings { timeout: Duration::from_millis(500), ..settings };
         Arc::new(ZooKeeper::open(settings).await.unwrap())
     };
     (servers, open(0).await, open(1).await)
@@ -53,4 +55,19 @@ async fn a_stop_without_a_quorum_waits_to_store_a_response_or_says_that_it_could
             completed(begin(&second, patient(1)).await);
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_that_becomes_unknown_without_a_lease_is_listed_although_its_session_survives() {
+    let (servers, first, _second) = start().await;
+    let hold = executing(&first, request(1)).await;
+    sleep(OUTAGE).await;
+    for fault in NO_QUORUM {
+        servers.cause(fault);
+    }
+    hold.lost().await;
+    drop(hold.abandon(Cause::SessionLost).await);
+    servers.heal(NO_QUORUM[0]);
+    sleep(OUTAGE).await;
+    assert!(servers.node(&format!("/dedup/unknown/{}", request(1).key)).is_some());
 }
