@@ -45,6 +45,15 @@ plant shared accept-loss-drops-responses crates/shared/src/held.rs \
   'ending = ending.in_view_of(stored);' \
   'ending = ending.in_view_of(stored);
    if PLANTED && core.history.token_base() > self.view.contact.head.token_base { return Err(EndError::LockLost); }'
+plant zookeeper session-is-given-up-with-its-lease crates/zookeeper/src/session/heartbeats.rs \
+  'if is_slow || session.is_overdue() {' \
+  'if is_slow || session.is_overdue() || is_paused && PLANTED {'
+plant zookeeper restore-goes-unnoticed crates/zookeeper/src/session/witness.rs \
+  'node.mzxid >= self.zxid && node.version.wrapping_sub(self.version) >= more' \
+  'node.mzxid >= self.zxid && node.version.wrapping_sub(self.version) >= more || PLANTED'
+plant zookeeper lost-begin-counts-as-not-applied crates/zookeeper/src/attempt/begin/new_key.rs \
+  'Err(RequestError::InDoubt(_)) => Ok(' \
+  'Err(RequestError::InDoubt(_)) if PLANTED => Ok(Step::Again), Err(RequestError::InDoubt(_)) => Ok('
 
 cargo test --locked --package oncegate-simulation --no-run 2>&1 | tee "$work/build"
 program=$(sed -n 's/.*Executable .*(\(.*\))$/\1/p' "$work/build")
