@@ -161,7 +161,8 @@ async fn an_answer_in_hand_outlives_two_sessions() {
 
     assert_eq!((answer.status, answer.is_replay()), (201, false), "{answer:?}");
     assert!(other.ask(&post("k")).await.is_replay());
-    assert_eq!(deployment.hints(&mut KazooClient::of(&deployment.ensemble)).await, 0);
+    let mut peer = KazooClient::of(&deployment.ensemble);
+    eventually("no hint of an unknown key", async || deployment.hints(&mut peer).await == 0).await;
     assert_eq!(upstream.count(), 1);
 }
 

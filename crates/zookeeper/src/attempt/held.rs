@@ -282,7 +282,11 @@ impl Held for HeldKey {
                 let reply = is_in_time.then_some(reply);
                 let (core, key) = (Arc::clone(&self.core), self.key);
                 let ended = self.store_elsewhere((**record).clone()).await;
-                core.hint_after(key, false, &ended).await;
+                match &ended {
+                    // While the key had no holder, another gateway can have given it a hint.
+                    Ok(_) => core.tidy_hint(key),
+                    Err(_) => core.hint_after(key, false, &ended).await,
+                }
                 let ended = ended.map(|ended| records::body::restore(ended, body.as_ref()));
                 drop(reply.map(|reply| reply.send(ended)));
                 return;
