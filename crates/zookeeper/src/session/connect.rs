@@ -77,7 +77,7 @@ async fn log_in(
         };
         let terms = Terms { timeout: wire.session_timeout(), tick: ensemble.tick_time };
         ensure_lease(terms)?;
-        match login::acls(&*wire, ensemble).await.map_err(OpenError::from) {
+        match login::acls(|| wire.list_auth_users(), ensemble).await.map_err(OpenError::from) {
             Ok(acls) => {
                 let link = Link::new(wire, servers);
                 return Ok(Connected { link, terms, acls, password: password.cloned() });

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use oncegate_core::domain::Secret;
+use oncegate_ledger::BoxFuture;
 use zookeeper_client::{
     Acl, Acls, AuthId, AuthUser, Client, Connector, Error, Permission, SaslOptions,
 };
 
-use super::link::wire::Wire;
 use crate::settings::{Auth, Ensemble};
 
 /// Why a login with `sasl`, `kerberos` or `x509` failed.
@@ -66,12 +66,15 @@ pub(super) fn refusal(ensemble: &Ensemble) -> Option<LoginError> {
 /// The access list for the nodes of a new session.
 ///
 /// Fails if the session lacks an identity. A server without SASL reports success to every login.
-pub(super) async fn acls(wire: &dyn Wire, ensemble: &Ensemble) -> Result<Arc<[Acl]>, LoginError> {
+pub(super) async fn acls(
+    list_users: impl FnOnce() -> BoxFuture<'static, Result<Vec<AuthUser>, Error>>,
+    ensemble: &Ensemble,
+) -> Result<Arc<[Acl]>, LoginError> {
     if ensemble.auth.is_empty() {
         return Ok(Arc::from(&*Acls::anyone_all()));
     }
     let users = if ensemble.auth.iter().any(|auth| identity_of(auth).is_some()) {
-        wire.list_auth_users().await.map_err(LoginError::NoAnswer)?
+        list_users().await.map_err(LoginError::NoAnswer)?
     } else {
         Vec::new()
     };
