@@ -289,7 +289,7 @@ fn other_events_leave_a_key_as_it_is() {
 #[test]
 fn a_takeover_that_sends_nothing_keeps_the_earlier_cause() {
     for (end, cause) in [(Abandon, Cause::TimedOut), (Die, Cause::HolderGone)] {
-        let intent = Key::after(&[Request, end, Retry, Free]).intent();
+        let intent = Key::after(&[Request, end, Wait(LATEST_END), Retry, Free]).intent();
         assert_eq!((intent.attempt, intent.may_have_run, intent.cause), (2, true, Some(cause)));
     }
 }
