@@ -94,10 +94,13 @@ async fn nine_seconds_without_a_quorum_leave_no_key_unknown() {
     let payments = Payments::start().await;
     let ((leader, follower), ensemble) = (payments.roles().await, &payments.deployment.ensemble);
     ensemble.pause(follower).await;
+    let began = Instant::now();
     // The length of the outage is what is tested, so there is no event to wait for.
     tokio::join!(ensemble.kill(leader), sleep(Duration::from_secs(9)));
     ensemble.resume(follower).await;
-    payments.all_complete("9 s without a quorum").await;
+    ensemble.serves().await;
+    let fault = format!("{:.1?} without a quorum", began.elapsed());
+    payments.all_complete(&fault).await;
 }
 
 #[tokio::test]

@@ -197,6 +197,11 @@ impl Ensemble {
         self.control("resume", which).await;
     }
 
+    /// Waits until all running servers work.
+    pub(crate) async fn serves(&self) {
+        self.control("wait", Which::All).await;
+    }
+
     /// Adds a line to the configuration of one of its [`own`](Self::own) servers, and restarts it.
     pub(crate) async fn configure(&self, number: usize, line: &str) {
         let Some(Own { folder, .. }) = &self.own else {
