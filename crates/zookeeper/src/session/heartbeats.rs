@@ -72,12 +72,15 @@ pub(super) async fn follow(
         let since = session.clock.boot();
         while review(session, metrics).is_zero() {
             let is_idle = session.attempt_count() == 0;
-            if is_idle && session.standing.lock().is_outdated() {
+            let is_outdated = session.standing.lock().is_outdated();
+            if is_idle && is_outdated {
                 return None;
             }
-            // Its server acknowledges writes, but too slowly for a lease. Another may be faster.
-            let is_slow = is_idle && session.clock.boot().since(since) >= session.terms.timeout;
-            if is_slow || session.is_overdue() {
+            // If it is idle, its server is too slow for a lease, and another may be faster. If it is
+            // outdated, its attempts may be waiting for the session that replaces it.
+            let has_waited = session.clock.boot().since(since) >= session.terms.timeout;
+            let is_stuck = has_waited && (is_idle || is_outdated);
+            if is_stuck || session.is_overdue() {
                 return Some(SessionLoss::Lease);
             }
             sleep(LEASE_CHECK_INTERVAL).await;

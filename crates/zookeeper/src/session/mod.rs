@@ -193,7 +193,8 @@ impl Session {
         self.standing.lock().limit_timeout(timeout)
     }
 
-    /// Begins nothing in this session anymore. Another replaces it once its attempts have ended.
+    /// Begins nothing in this session anymore. Another replaces it once its attempts have ended, or a
+    /// session timeout after its lease.
     pub(crate) fn outdate(&self) {
         self.standing.lock().outdate();
     }
