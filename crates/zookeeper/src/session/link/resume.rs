@@ -5,6 +5,7 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use oncegate_core::domain::jitter;
 use tokio::time::{sleep, timeout};
+use tracing::{Dispatch, instrument::WithSubscriber};
 use zookeeper_client::{Error, SessionState};
 
 use super::{
@@ -36,13 +37,17 @@ pub(super) async fn resume(
     servers: &mut VecDeque<String>,
     session_timeout: Duration,
 ) -> Result<Arc<dyn Wire>, SessionState> {
+    let mut log = Dispatch::default();
     loop {
         let mut is_refused = false;
         for _ in 0..servers.len() {
             servers.rotate_left(1);
             let server = &servers[0];
-            match take_over(dialer, server, session_timeout).await {
-                Ok(wire) => return Ok(wire),
+            match take_over(dialer, server, session_timeout).with_subscriber(log.clone()).await {
+                Ok(wire) => {
+                    tracing::info!(target: TARGET, server, "session resumed");
+                    return Ok(wire);
+                }
                 Err(DialError::Server(Error::SessionExpired)) => return Err(SessionState::Expired),
                 Err(DialError::Server(Error::AuthFailed)) => is_refused = true,
                 Err(error) => tracing::debug!(target: TARGET, server, ?error, "not resumed"),
@@ -51,6 +56,8 @@ pub(super) async fn resume(
         if is_refused {
             return Err(SessionState::AuthFailed);
         }
+        // The library warns about each try, which would flood the log during an election.
+        log = Dispatch::none();
         sleep(PAUSE + jitter(PAUSE)).await;
     }
 }
