@@ -193,9 +193,8 @@ ok "after its ticket has expired, a session reconnects with a new one"
 outlast_tickets
 kill -STOP "$kdc"
 tests/servers/ensemble.sh restart 1
-within 60 "the end of the lease" logged 'lease lapsed'
-# The client library logs this when GSSAPI gives up.
-! logged 'fail to open sasl session' || fail "the lease waited for the KDC: $(cat "$work/gateway.log")"
+# That is the session's timeout. GSSAPI gives up later.
+within 20 "the end of the lease" logged 'lease lapsed'
 charge third 503 2
 kill -CONT "$kdc"
 within 60 "readiness" is_ready
