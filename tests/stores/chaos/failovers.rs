@@ -73,13 +73,16 @@ impl Run {
         if !self.is_trusting {
             self.recover(if self.has_vanished(began) { risk } else { Risk::None }).await;
         }
-        // With two primaries, the stop would take all of `drain_timeout`.
-        self.gateways.remove(target).stop().await;
+        // A stop takes all of `drain_timeout` with two primaries, or without a synchronous standby.
+        if !self.is_trusting {
+            self.gateways.remove(target).stop().await;
+        }
         self.store.run(&format!("restart {old}")).await;
         self.zombie = Some(old);
         if self.is_trusting {
             sleep(time).await;
             self.tidy_up().await;
+            self.gateways.remove(target).stop().await;
         }
         self.replace(target).await;
         self.gateways[target].ready().await;
