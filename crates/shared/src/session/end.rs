@@ -83,6 +83,12 @@ impl Runner {
         let mut pause = PAUSES.0;
         loop {
             match self.connection.standby(&mut mark).await? {
+                // A promotion disconnects the standby, and `hosts` need not lead to it yet.
+                Standby::Absent if pause > PAUSES.0 => {
+                    let reason = "the standby has disconnected, maybe for its promotion";
+                    self.core.seen().unconfirmed = Some(reason.to_owned());
+                    return Ok(true);
+                }
                 Standby::Absent | Standby::Received => return Ok(true),
                 Standby::Unknown(reason) => {
                     self.core.seen().unconfirmed = Some(reason);
