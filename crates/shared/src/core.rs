@@ -77,6 +77,8 @@ pub(super) struct Seen {
     pub(super) silent: Option<String>,
     /// The servers that take writes, if the gateway can't choose one.
     pub(super) undecided: Option<String>,
+    /// The gateway's server, if it was promoted or has only restarted since.
+    pub(super) promoted: Option<Status>,
     /// Why the stopping gateway has last waited for a standby.
     pub(super) behind: Option<String>,
     /// Why it could not find out whether a standby has its writes.

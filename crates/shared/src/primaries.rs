@@ -5,7 +5,10 @@ use std::{sync::Arc, time::Duration};
 use oncegate_core::telemetry::shared as metrics;
 use tokio::time::sleep;
 
-use super::{choice::Primary, core::Core, store::Status, survey::Survey, trouble::Trouble};
+use super::{
+    choice::Primary, connection::Contact, core::Core, store::Status, survey::Survey,
+    trouble::Trouble,
+};
 
 const TARGET: &str = "oncegate::ledger::shared::primaries";
 
@@ -26,7 +29,7 @@ pub(super) async fn run(core: Arc<Core>) {
             && let Some(contact) =
                 chosen.contact.as_ref().filter(|it| it.head.replaced_by.is_none())
             && (survey.has_seen(|server| core.history.is_at(server)) || has_its_name(chosen))
-            && go_on(&core, &chosen.status, contact.head.token_base)
+            && go_on(&core, &chosen.status, Some(contact))
         {
             tracing::warn!(
                 target: TARGET,
@@ -39,7 +42,11 @@ pub(super) async fn run(core: Arc<Core>) {
 }
 
 /// Goes on to a server, unless the gateway has left it, or another one has the ledger.
-pub(super) async fn arrive(core: &Core, status: Status, token_base: u64) -> Result<(), Trouble> {
+pub(super) async fn arrive(
+    core: &Core,
+    status: Status,
+    contact: Option<&Contact>,
+) -> Result<(), Trouble> {
     // Under this lock, no survey moves the gateway by what it has seen before.
     let mut last = core.survey.lock().await;
     if core.history.is_at(&status.server) {
@@ -53,17 +60,40 @@ pub(super) async fn arrive(core: &Core, status: Status, token_base: u64) -> Resu
         Some(_) => {}
         None => survey.ensure_single()?,
     }
-    if go_on(core, &status, token_base) { Ok(()) } else { Err(Trouble::OldServer) }
+    if go_on(core, &status, contact) { Ok(()) } else { Err(Trouble::OldServer) }
 }
 
 /// Also refuses the server that the gateway's own has replaced, even if the gateway has never used it.
-fn go_on(core: &Core, status: &Status, token_base: u64) -> bool {
+fn go_on(core: &Core, status: &Status, contact: Option<&Contact>) -> bool {
+    let token_base = contact.map_or(0, |it| it.head.token_base);
+    let promoted = core.seen().promoted.clone();
+    let is_old = promoted
+        .as_ref()
+        .zip(contact)
+        .is_some_and(|(own, it)| is_restarted_before(own, status, it));
     let is_replaced = core.seen().status.as_ref().is_some_and(|(own, _)| {
         core.history.is_at(&own.server) && core.settings.driver.is_promoted(own, status)
     });
     let is_reopened = token_base > core.history.token_base();
-    (!is_replaced || is_reopened)
-        && core.history.arrive(&status.server, status.lineage.clone(), token_base)
+    let has_arrived = (is_reopened || !(is_replaced || is_old))
+        && core.history.arrive(&status.server, status.lineage.clone(), token_base);
+    if has_arrived {
+        let is_promoted = status.promoted_from.is_some()
+            || promoted.is_some_and(|own| own.address == status.address);
+        core.seen().promoted = is_promoted.then(|| status.clone());
+    }
+    has_arrived
+}
+
+/// Whether a server looks like the old primary of `own` after a restart, which gives Redis a new lineage.
+/// A replica of `own` shows its promotion, or has the head of its roll call.
+fn is_restarted_before(own: &Status, status: &Status, contact: &Contact) -> bool {
+    let head = &contact.head;
+    status.promoted_from.is_none()
+        && status.address != own.address
+        && head.server != own.server
+        && !head.earlier.contains(&own.server)
+        && !contact.is_verified()
 }
 
 /// Fails if another server has the ledger, so that it is not lost because this one lacks it.

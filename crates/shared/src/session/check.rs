@@ -33,7 +33,7 @@ impl Runner {
                 Err(error) => return Err(self.unreadable(error).await),
             };
         if head.is_none() {
-            self.arrive(&server, 0).await?;
+            self.arrive(&server, None).await?;
             self.salvaged = None;
             return Err(self.without_head(&server).await);
         }
@@ -47,7 +47,7 @@ impl Runner {
         };
         contact.head.ensure_not_replaced()?;
         let token_base = contact.head.token_base;
-        if let Err(trouble) = self.arrive(&contact.server, token_base).await {
+        if let Err(trouble) = self.arrive(&contact.server, Some(&contact)).await {
             // An operator is opening an old primary again. It needs the keys before that.
             let is_own = self.trusted.as_ref().is_some_and(|it| it.head.id == contact.head.id);
             if matches!(trouble, Trouble::OldServer) && is_own && contact.head.stopped.is_some() {
@@ -159,7 +159,7 @@ impl Runner {
         trusted.head.token_base < head.token_base && (trusted.head.id == head.id || is_later)
     }
 
-    async fn arrive(&mut self, server: &str, token_base: u64) -> Result<(), Trouble> {
+    async fn arrive(&mut self, server: &str, contact: Option<&Contact>) -> Result<(), Trouble> {
         if self.core.history.is_at(server) {
             return Ok(());
         }
@@ -167,7 +167,7 @@ impl Runner {
         if status.server != server {
             return Err(Trouble::RollCall);
         }
-        primaries::arrive(&self.core, status, token_base).await
+        primaries::arrive(&self.core, status, contact).await
     }
 
     async fn trust(&mut self, contact: Contact) -> Result<Arc<Contact>, Trouble> {

@@ -216,3 +216,27 @@ async fn a_server_that_goes_away_during_a_survey_is_not_chosen() {
 
     assert!(survey.several().is_some() && survey.chosen().is_none(), "{survey:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_never_falls_back_on_an_old_redis_that_has_restarted() {
+    let world = World::new().await;
+    let only = |server: usize| {
+        let mut servers = world.cluster.servers();
+        (servers[server].is_down, servers[1 - server].is_down) = (false, true);
+    };
+    let gateway = world.gateway().await;
+    add(&world, Server::promote);
+    only(1);
+    sleep(SESSION_TIMEOUT).await;
+    let paid = gateway.pay(1).await;
+
+    world.cluster.servers()[0].restart();
+    world.cluster.servers()[0].status.lineage = Some("restarted".to_owned());
+    only(0);
+    sleep(SESSION_TIMEOUT).await;
+    gateway.never_runs(2).await;
+    only(1);
+    sleep(SESSION_TIMEOUT).await;
+
+    assert_eq!(gateway.replay(1).await, paid);
+}
