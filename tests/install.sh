@@ -32,7 +32,7 @@ cargo install "${quickly[@]}" --root "$work/git" --git "file://$PWD" oncegate
 replays "$work/git"
 
 git clone --quiet . "$work/clone"
-(cd "$work/clone" && cargo package --workspace --exclude oncegate-testing --locked --no-verify)
+(cd "$work/clone" && cargo package --workspace --exclude oncegate-testing --exclude oncegate-simulation --locked --no-verify)
 mkdir "$work/crates"
 patches=()
 for package in "$CARGO_TARGET_DIR"/package/*.crate; do
