@@ -2,6 +2,7 @@
 
 mod agreement;
 mod keys;
+mod pause;
 mod secrets;
 mod stores;
 mod webhooks;
