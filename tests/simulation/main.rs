@@ -5,5 +5,6 @@
 #![expect(clippy::unwrap_used, clippy::print_stdout, reason = "a test may panic and print")]
 
 mod engine;
+mod pause;
 mod shared;
 mod zookeeper;

@@ -1,0 +1,259 @@
+//! Checks `on_session_loss: pause` with one fault at a time, on ZooKeeper's servers in memory.
+
+use std::{
+    convert::Infallible,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::SeqCst},
+    },
+    time::Duration,
+};
+
+use http::{Request, Response};
+use http_body_util::BodyExt;
+use oncegate_core::domain::{Clock, Timestamp};
+use oncegate_ledger::section::Section;
+use oncegate_tower::{
+    Builder, IdempotencyLayer, RequestBody,
+    common::{LedgerKindModel, LedgerModel, Surroundings},
+};
+use oncegate_zookeeper::memory::{Fault, Servers};
+use serde_json::{Value, json};
+use tokio::{
+    task::JoinHandle,
+    time::{Instant, sleep, sleep_until},
+};
+use tower::{Layer, ServiceExt, service_fn};
+
+/// The defaults of a layer.
+const SESSION: Duration = Duration::from_secs(12);
+const DRAIN: Duration = Duration::from_secs(40);
+
+/// Every lease has lapsed after this long without an acknowledged write.
+const LEASE: Duration = Duration::from_secs(9);
+
+const SECOND: Duration = Duration::from_secs(1);
+const PAID: &str = "200 paid";
+const SESSION_LOST: &str = "503 session-lost";
+const UNKNOWN: &str = "409 outcome-unknown";
+
+/// Three servers, and an API that counts its calls.
+struct Site {
+    servers: Servers,
+    clock: Clock,
+    begun: Arc<AtomicUsize>,
+    finished: Arc<AtomicUsize>,
+}
+
+// === impl Site ===
+
+impl Site {
+    fn new() -> Self {
+        let clock = Clock::following_tokio(Timestamp::from_millis(1_800_000_000_000));
+        let servers = Servers::start(1, clock.clone(), 2 * SECOND, Duration::ZERO);
+        Self { servers, clock, begun: Arc::default(), finished: Arc::default() }
+    }
+
+    /// Starts a layer on `host`, with these fields of `idempotency`.
+    async fn layer(&self, host: usize, rules: Value) -> IdempotencyLayer {
+        let rules = rules.as_object().unwrap().clone().into_iter();
+        let builder = rules.fold(builder(host), |builder, (name, value)| {
+            builder.set(&format!("idempotency.{name}"), value)
+        });
+        let backend = |settings: &LedgerModel, common| {
+            let LedgerKindModel::ZooKeeper(configured) = &settings.kind else {
+                unreachable!("`builder` has chosen the kind")
+            };
+            configured.backend(common)
+        };
+        let around = Surroundings { clock: self.clock.clone(), backend: &backend };
+        builder.build_in(&around, |_| {}).await.unwrap()
+    }
+
+    /// Sends a payment that `takes` this long. Returns the status, with the error code or the body.
+    fn pay(&self, layer: &IdempotencyLayer, key: &str, takes: Duration) -> JoinHandle<String> {
+        let counters = (Arc::clone(&self.begun), Arc::clone(&self.finished));
+        let api = service_fn(move |_: Request<RequestBody>| {
+            let (begun, finished) = counters.clone();
+            async move {
+                begun.fetch_add(1, SeqCst);
+                sleep(takes).await;
+                finished.fetch_add(1, SeqCst);
+                Ok::<_, Infallible>(Response::new("paid".to_owned()))
+            }
+        });
+        let request = Request::post("/").header("caller", "alice").header("idempotency-key", key);
+        let response = layer.layer(api).oneshot(request.body(String::new()).unwrap());
+        tokio::spawn(async move {
+            let (head, body) = response.await.unwrap().into_parts();
+            let body = String::from_utf8(body.collect().await.unwrap().to_bytes().into()).unwrap();
+            let problem = serde_json::from_str::<Value>(&body).unwrap_or_default();
+            format!("{} {}", head.status.as_u16(), problem["code"].as_str().unwrap_or(&body))
+        })
+    }
+
+    /// Returns once the API works on the key `k`.
+    async fn begin(&self, layer: &IdempotencyLayer, takes: Duration) -> JoinHandle<String> {
+        let client = self.pay(layer, "k", takes);
+        sleep(SECOND).await;
+        assert_eq!(self.calls(), (1, 0));
+        client
+    }
+
+    async fn retry(&self, layer: &IdempotencyLayer) -> String {
+        self.pay(layer, "k", Duration::ZERO).await.unwrap()
+    }
+
+    /// How many calls have begun, and how many of them have finished.
+    fn calls(&self) -> (usize, usize) {
+        (self.begun.load(SeqCst), self.finished.load(SeqCst))
+    }
+
+    /// Calls `Servers::cause` or `Servers::heal` for the death of all servers.
+    fn outage(&self, change: fn(&Servers, Fault)) {
+        (0..3).for_each(|server| change(&self.servers, Fault::Killed { server }));
+    }
+}
+
+fn builder(host: usize) -> Builder {
+    let builder = IdempotencyLayer::builder("payments").scope(["caller"]);
+    builder.zookeeper(Servers::addresses(host), "/dedup")
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_outlives_its_lease_and_its_client_gets_the_response() {
+    // The response comes before the lapse, during it, and under the next lease.
+    for takes in [3 * SECOND, LEASE + SECOND, 30 * SECOND] {
+        let site = Site::new();
+        let layer = site.layer(0, json!({})).await;
+        let client = site.begin(&layer, takes).await;
+        site.outage(Servers::cause);
+        sleep(LEASE + SECOND / 2).await;
+        assert!(layer.health().is_err() && !client.is_finished(), "{takes:?}");
+        site.outage(Servers::heal);
+
+        assert_eq!(client.await.unwrap(), PAID, "{takes:?}");
+        assert_eq!(site.retry(&site.layer(1, json!({})).await).await, PAID);
+        assert_eq!(site.calls(), (1, 1));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn nothing_is_sent_until_the_session_has_a_lease_again() {
+    let site = Site::new();
+    let layer = site.layer(0, json!({})).await;
+    // The session is connected again, but its writes are too slow for a lease.
+    let slow = Fault::Slow { host: 0, by: Duration::from_millis(1_000) };
+    site.outage(Servers::cause);
+    sleep(LEASE).await;
+    site.servers.cause(slow);
+    site.outage(Servers::heal);
+    for _ in 0..2 {
+        assert_eq!(site.retry(&layer).await, "503 ledger-unavailable");
+    }
+    assert_eq!(site.calls(), (0, 0));
+
+    site.servers.heal(slow);
+    sleep(SESSION).await;
+    assert_eq!((site.retry(&layer).await, site.calls()), (PAID.into(), (1, 1)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_paused_call_is_aborted_when_a_server_reports_that_the_session_has_expired() {
+    let site = Site::new();
+    let layer = site.layer(0, json!({})).await;
+    let client = site.begin(&layer, 30 * SECOND).await;
+    let (cut, cut_at) = (Fault::CutOff { host: 0 }, Instant::now());
+    site.servers.cause(cut);
+    sleep(LEASE).await;
+    site.servers.expire(0);
+    assert!(!client.is_finished());
+    site.servers.heal(cut);
+
+    assert_eq!(client.await.unwrap(), SESSION_LOST);
+    assert!(cut_at.elapsed() < SESSION, "{:?}", cut_at.elapsed());
+    sleep(DRAIN).await;
+    assert_eq!((site.retry(&layer).await, site.calls()), (UNKNOWN.into(), (1, 0)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_session_is_given_up_a_whole_timeout_after_its_connection_was_lost() {
+    // A response that has arrived by then is stored with the next session.
+    for (takes, retry, finished) in [(30 * SECOND, UNKNOWN, 0), (SESSION, PAID, 1)] {
+        let site = Site::new();
+        let layer = site.layer(0, json!({})).await;
+        let client = site.begin(&layer, takes).await;
+        site.outage(Servers::cause);
+        let lost_at = Instant::now();
+
+        assert_eq!(client.await.unwrap(), SESSION_LOST);
+        let waited = lost_at.elapsed();
+        assert!((SESSION..SESSION + SECOND / 4).contains(&waited), "{waited:?}");
+        site.outage(Servers::heal);
+        sleep(DRAIN).await;
+        assert_eq!((site.retry(&layer).await, site.calls()), (retry.into(), (1, finished)));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn with_abort_retry_or_receipts_a_call_ends_with_its_lease() {
+    for rules in [
+        json!({ "on_session_loss": "abort" }),
+        json!({ "unknown_outcome": "retry" }),
+        json!({ "receipts": true }),
+    ] {
+        let site = Site::new();
+        let layer = site.layer(0, rules.clone()).await;
+        let client = site.begin(&layer, 13 * SECOND).await;
+        site.outage(Servers::cause);
+        sleep(LEASE).await;
+        assert!(client.is_finished(), "{rules}");
+        site.outage(Servers::heal);
+
+        assert_eq!(client.await.unwrap(), SESSION_LOST, "{rules}");
+        sleep(SESSION).await;
+        assert_eq!(site.calls(), (1, 0), "{rules}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_route_that_retries_waits_for_the_latest_end_of_a_paused_call() {
+    let site = Site::new();
+    let pausing = site.layer(0, json!({})).await;
+    let retrying = site.layer(1, json!({ "unknown_outcome": "retry" })).await;
+    let latest_end = Instant::now() + DRAIN + SESSION;
+    let _client = site.begin(&pausing, 30 * SECOND).await;
+    site.servers.cause(Fault::CutOff { host: 0 });
+    site.servers.expire(0);
+
+    for at in [Instant::now() + SECOND, latest_end - SECOND] {
+        sleep_until(at).await;
+        assert_eq!((site.retry(&retrying).await, site.calls()), ("409 in-progress".into(), (1, 0)));
+    }
+    sleep(SESSION).await;
+    assert_eq!((site.retry(&retrying).await, site.calls()), (PAID.into(), (2, 1)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_session_whose_first_replies_were_slow_is_not_used_early() {
+    // The gateway would be ready with a lease that lapses during its first call.
+    for slow_for in (0..20).map(|it| 3 * SECOND + it * SECOND / 2) {
+        let site = Site::new();
+        drop(site.layer(1, json!({})).await);
+        let slow = Fault::Slow { host: 0, by: Duration::from_millis(900) };
+        site.servers.cause(slow);
+        let healed = async {
+            sleep(slow_for).await;
+            site.servers.heal(slow);
+        };
+        let paid = async {
+            let layer = site.layer(0, json!({ "on_session_loss": "abort" })).await;
+            while layer.health().is_err() {
+                sleep(SECOND / 100).await;
+            }
+            site.pay(&layer, "k", 5 * SECOND).await.unwrap()
+        };
+        let ((), paid) = tokio::join!(healed, paid);
+        assert_eq!((paid, site.calls()), (PAID.into(), (1, 1)), "{slow_for:?}");
+    }
+}
