@@ -143,7 +143,7 @@ async fn nothing_is_sent_until_the_session_has_a_lease_again() {
     let site = Site::new();
     let layer = site.layer(0, json!({})).await;
     // The session is connected again, but its writes are too slow for a lease.
-    let slow = Fault::Slow { host: 0, by: Duration::from_millis(1_000) };
+    let slow = Fault::Slow { host: 0, by: Duration::from_secs(1) };
     site.outage(Servers::cause);
     sleep(LEASE).await;
     site.servers.cause(slow);
