@@ -79,6 +79,8 @@ impl Runner {
     /// Waits until one primary is left, and a standby has all writes so far. Returns `false` if the server
     /// or the head changes, because the writes then need another check.
     async fn hand_over(&mut self, contact: &Contact) -> Result<bool, Trouble> {
+        // Otherwise it would lapse during the wait, with a warning about calls that don't exist.
+        self.lane().revoke();
         let mut mark = Mark { server: contact.server.clone(), position: None };
         let mut pause = PAUSES.0;
         loop {
