@@ -3,10 +3,14 @@
 use std::{sync::Arc, time::Duration};
 
 use oncegate_core::telemetry::shared as metrics;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::{
-    choice::Primary, connection::Contact, core::Core, store::Status, survey::Survey,
+    choice::Primary,
+    connection::{Connection, Contact},
+    core::Core,
+    store::{Mark, Standby, Status},
+    survey::Survey,
     trouble::Trouble,
 };
 
@@ -14,6 +18,9 @@ const TARGET: &str = "oncegate::ledger::shared::primaries";
 
 /// Between two surveys.
 const INTERVAL: Duration = Duration::from_secs(3);
+
+/// How long a replica has to show that it follows a server.
+const MAX_LAG: Duration = Duration::from_secs(5);
 
 /// Leaves a server that another has replaced.
 pub(super) async fn run(core: Arc<Core>) {
@@ -60,17 +67,31 @@ pub(super) async fn arrive(
         Some(_) => {}
         None => survey.ensure_single()?,
     }
+    // No replica follows an old primary, so this one was promoted in turn, and has then restarted.
+    if looks_restarted_before(core, &status, contact) && has_standby(core, &status).await {
+        core.seen().promoted = None;
+    }
     if go_on(core, &status, contact) { Ok(()) } else { Err(Trouble::OldServer) }
+}
+
+/// Whether a replica receives the server's writes.
+async fn has_standby(core: &Core, status: &Status) -> bool {
+    let mut mark = Mark { server: status.server.clone(), position: None };
+    let mut connection = Connection::new(&*core.settings.driver, INTERVAL);
+    let until = Instant::now() + MAX_LAG;
+    loop {
+        match connection.standby(&mut mark).await {
+            Ok(Standby::Behind(_)) if Instant::now() < until => sleep(MAX_LAG / 10).await,
+            standby => return matches!(standby, Ok(Standby::Received)),
+        }
+    }
 }
 
 /// Also refuses the server that the gateway's own has replaced, even if the gateway has never used it.
 fn go_on(core: &Core, status: &Status, contact: Option<&Contact>) -> bool {
     let token_base = contact.map_or(0, |it| it.head.token_base);
     let promoted = core.seen().promoted.clone();
-    let is_old = promoted
-        .as_ref()
-        .zip(contact)
-        .is_some_and(|(own, it)| is_restarted_before(own, status, it));
+    let is_old = looks_restarted_before(core, status, contact);
     let is_replaced = core.seen().status.as_ref().is_some_and(|(own, _)| {
         core.history.is_at(&own.server) && core.settings.driver.is_promoted(own, status)
     });
@@ -85,9 +106,10 @@ fn go_on(core: &Core, status: &Status, contact: Option<&Contact>) -> bool {
     has_arrived
 }
 
-/// Whether a server looks like the old primary of `own` after a restart, which gives Redis a new lineage.
-/// A replica of `own` shows its promotion, or has the head of its roll call.
-fn is_restarted_before(own: &Status, status: &Status, contact: &Contact) -> bool {
+/// Whether a server looks like the old primary of the gateway's own after a restart, which gives Redis a
+/// new lineage. A replica of its own shows its promotion, or has the head of its roll call.
+fn looks_restarted_before(core: &Core, status: &Status, contact: Option<&Contact>) -> bool {
+    let Some((own, contact)) = core.seen().promoted.clone().zip(contact) else { return false };
     let head = &contact.head;
     status.promoted_from.is_none()
         && status.address != own.address

@@ -123,6 +123,8 @@ fn seeds_that_have_found_mistakes_pass() {
     PROTOCOL.check_seeds(&[2886]);
     // A gateway moved to a server that had just been demoted, or to the one that its own had replaced.
     PROTOCOL.check_seeds(&[249, 409]);
+    // A gateway fell back on an old Redis that had restarted, or refused a new one that had.
+    PROTOCOL.check_seeds(&[9251, 73, 1872]);
     // A step of the clock made a gap too long for `trust`.
     PROTOCOL.check_seeds(&[594, 2348]);
 }
