@@ -171,8 +171,10 @@ impl Simulation {
         let until = Instant::now() + self.plan.recovery();
         for key in unknown {
             let gateway = self.any_gateway(&mut random).unwrap();
+            // With ZooKeeper each decision can wait for a lease, so an early round can end late.
+            let mut round_began = None;
             while self.insist(&gateway, key, &mut random).await == Outcome::Unknown {
-                if Instant::now() > until {
+                if round_began.replace(Instant::now()).is_some_and(|began| began > until) {
                     return self.world.violation(format_args!("nobody can decide about k{key}"));
                 }
                 let is_overdue = Instant::now() + self.plan.recovery() / 4 > until;
