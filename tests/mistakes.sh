@@ -46,8 +46,8 @@ plant shared accept-loss-drops-responses crates/shared/src/held.rs \
   'ending = ending.in_view_of(stored);
    if PLANTED && core.history.token_base() > self.view.contact.head.token_base { return Err(EndError::LockLost); }'
 plant zookeeper session-is-given-up-with-its-lease crates/zookeeper/src/session/heartbeats.rs \
-  'if is_slow || session.is_overdue() {' \
-  'if is_slow || session.is_overdue() || is_paused && PLANTED {'
+  'if is_stuck || session.is_overdue() {' \
+  'if is_stuck || session.is_overdue() || is_paused && PLANTED {'
 plant zookeeper restore-goes-unnoticed crates/zookeeper/src/session/witness.rs \
   'node.mzxid >= self.zxid && node.version.wrapping_sub(self.version) >= more' \
   'node.mzxid >= self.zxid && node.version.wrapping_sub(self.version) >= more || PLANTED'
