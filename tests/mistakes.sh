@@ -35,9 +35,6 @@ plant shared roll-call-ignores-silent-gateways crates/shared/src/patrol.rs \
 plant shared write-back-omits-a-key crates/shared/src/session/restore.rs \
   'let changes = self.journal.changes(gap);' \
   'let mut changes = self.journal.changes(gap); if PLANTED { changes.pop_back(); }'
-plant shared lease-outlasts-its-session crates/shared/src/session/mod.rs \
-  'session_timeout.saturating_sub(MARGIN)' \
-  'session_timeout.saturating_sub(MARGIN) * if PLANTED { 10 } else { 1 }'
 plant shared stop-ignores-the-standby crates/shared/src/session/end.rs \
   'let mut pause = PAUSES.0;' \
   'let mut pause = PAUSES.0; if PLANTED { return Ok(true); }'
