@@ -88,16 +88,18 @@ impl Payments {
     }
 }
 
-/// One server refuses connections, one is silent, and one has no leader.
+/// Both followers hang. If one hung and the leader died, the other's pauses between votes would grow
+/// meanwhile, and the election could add 13 seconds.
 #[tokio::test]
 async fn nine_seconds_without_a_quorum_leave_no_key_unknown() {
     let payments = Payments::start().await;
-    let ((leader, follower), ensemble) = (payments.roles().await, &payments.deployment.ensemble);
-    ensemble.pause(follower).await;
+    let (leader, ensemble) = (payments.roles().await.0, &payments.deployment.ensemble);
+    let followers: Vec<_> = (1..=3).map(Which::Number).filter(|it| *it != leader).collect();
+    tokio::join!(ensemble.pause(followers[0]), ensemble.pause(followers[1]));
     let began = Instant::now();
     // The length of the outage is what is tested, so there is no event to wait for.
-    tokio::join!(ensemble.kill(leader), sleep(Duration::from_secs(9)));
-    ensemble.resume(follower).await;
+    sleep(Duration::from_secs(9)).await;
+    ensemble.resume(Which::All).await;
     ensemble.serves().await;
     let fault = format!("{:.1?} without a quorum", began.elapsed());
     payments.all_complete(&fault).await;
