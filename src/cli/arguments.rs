@@ -31,7 +31,7 @@ pub(super) enum Command {
     /// Exits with 0 after it was stopped, 2 if the configuration has errors, 1 if it can't start.
     Serve {
         /// The configuration file.
-        #[arg(long, value_name = "FILE")]
+        #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
         config: PathBuf,
         /// Create the ledger in PostgreSQL, Redis or etcd if it is missing. A wiped store then looks
         /// like a new one, so set `ledger.id` after the first start.
@@ -57,7 +57,7 @@ pub(super) enum Command {
     /// Exits with 0 if the file is valid, 1 if there is such an operation, 2 if a file has errors.
     Check {
         /// The configuration file.
-        #[arg(long, value_name = "FILE")]
+        #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
         config: PathBuf,
         /// Print the route of a request like 'POST /v1/charges', and where its key and caller come
         /// from. Write a URL to name a host. Exits with 1 if the gateway would refuse the request.
@@ -82,7 +82,7 @@ pub(super) enum Command {
     #[command(verbatim_doc_comment)]
     Doctor {
         /// The configuration file.
-        #[arg(long, value_name = "FILE")]
+        #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
         config: PathBuf,
     },
     /// Let a running gateway reload its configuration file, and print its verdict.
@@ -117,7 +117,7 @@ pub(super) enum Command {
         #[arg(long, value_name = "VALUE")]
         reference: Option<String>,
         /// The configuration file.
-        #[arg(long, value_name = "FILE")]
+        #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
         config: PathBuf,
     },
     /// Test an API for `idempotency.receipts`.
@@ -195,7 +195,7 @@ pub(super) enum Records {
     /// retention. The command refuses while PostgreSQL has an answer that has not expired.
     Leave {
         /// The configuration file.
-        #[arg(long, value_name = "FILE")]
+        #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
         config: PathBuf,
     },
     /// Go on although PostgreSQL has lost answers, for example after a restore.
@@ -203,7 +203,7 @@ pub(super) enum Records {
     /// Retries of the lost requests run again. First try to bring the data back.
     AcceptLoss {
         /// The configuration file.
-        #[arg(long, value_name = "FILE")]
+        #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
         config: PathBuf,
         /// The reason. It is stored with the decision.
         #[arg(long, value_name = "TEXT")]

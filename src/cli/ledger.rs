@@ -12,7 +12,7 @@ pub(super) enum Ledger {
     /// It is safe to run again, also while gateways are working. With `ledger.id`, it creates nothing.
     Init {
         /// The configuration file.
-        #[arg(long, value_name = "FILE")]
+        #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
         config: PathBuf,
         /// Create it as the target of a move. Its gateways refuse keys until an import has ended.
         #[arg(long)]
@@ -26,7 +26,7 @@ pub(super) enum Ledger {
     /// secret. It is safe to run again with the same id.
     Export {
         /// The configuration file of the old ledger.
-        #[arg(long, value_name = "FILE")]
+        #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
         config: PathBuf,
         /// The id that `oncegate ledger init --importing` printed for the new ledger.
         #[arg(long, value_name = "ID")]
@@ -37,7 +37,7 @@ pub(super) enum Ledger {
     /// It is safe to run again.
     Import {
         /// The configuration file of the new ledger.
-        #[arg(long, value_name = "FILE")]
+        #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
         config: PathBuf,
         /// Keep a key without its response if the body is too large for the new ledger. Its retries
         /// get 409 not-replayable.
@@ -49,7 +49,7 @@ pub(super) enum Ledger {
     /// Fails if the new ledger has ever been open.
     Unseal {
         /// The configuration file of the old ledger.
-        #[arg(long, value_name = "FILE")]
+        #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
         config: PathBuf,
         #[command(flatten)]
         target: UnsealTarget,
@@ -63,7 +63,7 @@ pub(super) enum Ledger {
     /// stops a healthy ledger. It refuses while two servers take writes.
     AcceptLoss {
         /// The configuration file.
-        #[arg(long, value_name = "FILE")]
+        #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
         config: PathBuf,
         /// The reason, as one line of up to 1000 bytes. It is stored with the decision.
         #[arg(long, value_name = "TEXT", value_parser = reason)]

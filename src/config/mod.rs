@@ -29,7 +29,7 @@ pub(crate) use self::{
     first_verifier::{FirstVerifier, WithClientSecret},
     model::{CollectorUrl, Model, RouteModel, TracingModel, UpstreamModel},
     otel::Otlp,
-    setup::Setup,
+    setup::{DEFAULT_FILE, Setup},
 };
 pub use self::{
     first::FirstConfig,

@@ -40,6 +40,9 @@ pub(crate) struct Setup {
 /// The sections that a reload can't change.
 const FIXED: [&str; 3] = ["listen.", "admin.tls", "ledger."];
 
+/// The file that `init` writes, and that commands read without `--config`.
+pub(crate) const DEFAULT_FILE: &str = "oncegate.yaml";
+
 /// The largest configuration file, in bytes.
 pub(super) const MAX_FILE: u64 = 1 << 20;
 
@@ -57,8 +60,7 @@ impl Setup {
         environment: &dyn Environment,
     ) -> Result<Self, Vec<ConfigError>> {
         let file = path.display().to_string();
-        let bytes =
-            read_file(path).map_err(|error| vec![ConfigError::unreadable(&file, &error)])?;
+        let bytes = read_file(path).map_err(|error| vec![unreadable(path, &file, &error)])?;
         Self::read(&file, &bytes, &References::new(environment, folder_of(path)))
     }
 
@@ -214,6 +216,14 @@ impl Deref for Setup {
     fn deref(&self) -> &Model {
         &self.config
     }
+}
+
+fn unreadable(path: &Path, file: &str, error: &io::Error) -> ConfigError {
+    if error.kind() != io::ErrorKind::NotFound || path != Path::new(DEFAULT_FILE) {
+        return ConfigError::unreadable(file, error);
+    }
+    let right = "write it with `oncegate init`, or name another file with `--config`";
+    ConfigError::of_file(file, &format!("cannot be read: {error}"), right)
 }
 
 fn folder_of(file: &Path) -> &Path {

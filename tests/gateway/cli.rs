@@ -37,7 +37,6 @@ async fn a_file_that_is_missing_and_words_that_are_wrong_are_usage_errors() {
     for arguments in [
         &["check", "--config", "/nowhere/oncegate.yaml"][..],
         &["serve", "--config", "/nowhere/oncegate.yaml"],
-        &["serve"],
         &["nonsense"],
         &[],
     ] {
@@ -46,6 +45,26 @@ async fn a_file_that_is_missing_and_words_that_are_wrong_are_usage_errors() {
     }
     assert_eq!(run(&["--version"]).await.status.code(), Some(0));
     assert_eq!(run(&["--help"]).await.status.code(), Some(0));
+}
+
+#[tokio::test]
+async fn without_config_a_command_reads_the_file_of_init() {
+    let home = Home::new();
+    let check = async || {
+        let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_oncegate"));
+        let ended = command.arg("check").current_dir(home.file().parent().unwrap()).output().await;
+        let ended = ended.unwrap();
+        (ended.status.code(), String::from_utf8([ended.stdout, ended.stderr].concat()).unwrap())
+    };
+    let (code, text) = check().await;
+    assert!(code == Some(2) && text.contains("`oncegate init`"), "{text}");
+
+    home.write(&Config::to(([127, 0, 0, 1], 9000).into()).rules("ttl: 1h"));
+    let (code, text) = check().await;
+    assert!(code == Some(2) && text.contains("did you mean `retention`?"), "{text}");
+
+    home.write(&Config::to(([127, 0, 0, 1], 9000).into()));
+    assert_eq!(check().await.0, Some(0));
 }
 
 #[tokio::test]

@@ -57,7 +57,7 @@ pub(super) struct Init {
     #[arg(conflicts_with_all = ["webhook", "openapi", "receipts"])]
     key_from: Vec<String>,
     /// The new file.
-    #[arg(long, value_name = "FILE", default_value = "oncegate.yaml")]
+    #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
     config: PathBuf,
     #[command(flatten)]
     api: OpenApi,

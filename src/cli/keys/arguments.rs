@@ -52,7 +52,7 @@ pub(crate) enum Keys {
     /// With `previous_scope` or `previous_key_secret`, a second line has the previous place.
     Path {
         /// The configuration file.
-        #[arg(long, value_name = "FILE")]
+        #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
         config: PathBuf,
         #[command(flatten)]
         name: Name,
@@ -67,7 +67,7 @@ pub(crate) enum Keys {
     /// asks first at a terminal.
     Rebind {
         /// The new configuration file.
-        #[arg(long, value_name = "FILE")]
+        #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
         config: PathBuf,
         /// Don't ask.
         #[arg(long)]
