@@ -68,10 +68,11 @@ ok "the schema contains the gateway's schema"
   "$chart/Chart.yaml" "$chart/values.yaml" "$chart"/examples/*.yaml "$expected"/*.yaml
 ok "yamllint finds nothing"
 
-# Leaves out the alert rules and the dashboard. validate.py compares them.
+# Leaves out the alert rules, the dashboard and the pod's copy of the configuration. validate.py compares them.
 shortened() {
   awk '/^---$/ { skip = 0; head = $0 ORS; next }
     /^# Source: .*(prometheusrule|dashboard)\.yaml/ { skip = 1 }
+    /^ *oncegate\/config: / { next }
     !skip { printf "%s%s\n", head, $0; head = "" }' "$1"
 }
 
@@ -147,7 +148,7 @@ takes x509 "${files[@]}" --set-json 'config.ledger.zookeeper.auth=[{"scheme": "x
 # Only the image's build of the gateway accepts this scheme.
 render --set-json 'config.ledger.zookeeper.auth=[{"scheme": "kerberos"}]' >/dev/null
 
-without_configuration() { sed '/^  oncegate.yaml: |$/,/^---$/d; /checksum\/config/d' "$work/$1.yaml"; }
+without_configuration() { sed '/^  oncegate.yaml: |$/,/^---$/d; /checksum\/config/d; /oncegate\/config:/d' "$work/$1.yaml"; }
 diff -u <(without_configuration default) <(without_configuration spellings) ||
   fail "other spellings give other manifests"
 ok "other spellings give the same manifests"
@@ -171,7 +172,7 @@ ok "the output is as expected"
 while read -r values; do
   echo "# $values"
   render --set "$values" >"$work/partial.yaml"
-  diff "$work/default.yaml" "$work/partial.yaml" | grep '^[<>]' | grep -v checksum/config || true
+  diff "$work/default.yaml" "$work/partial.yaml" | grep '^[<>]' | grep -v -e checksum/config -e oncegate/config: || true
 done <"$expected/partial.txt" >"$work/partial.golden"
 same_as "$expected/partial.golden" "$work/partial.golden"
 for case in embedded postgres; do
@@ -311,6 +312,54 @@ refuses "at '/persistence/size': '8' does not match" --set-string persistence.si
 refuses "at '/secretFiles/0/path': 'tls' does not match" --set 'secretFiles[0].secret=a,secretFiles[0].path=tls'
 refuses "at '/serviceMonitor/interval': got number, want string" --set serviceMonitor.interval=30
 refuses "at '/podLabels/tier': got number, want string" --set podLabels.tier=1
+
+refuses 'enabled: `false` only works if a parent chart' --set enabled=false
+refuses "at '/image/tag': got number" --set-json image.tag=1.10
+refuses "invalid propertyName 'app.kubernetes.io/name'" --set-json 'commonLabels={"app.kubernetes.io/name": "a"}'
+refuses "at '/prometheusRule/docsUrl': 'wiki' does not match" --set prometheusRule.docsUrl=wiki
+
+for flag in --set --set-json --set-string; do
+  [[ $(render "$flag" image.tag=20260131) == *$'image: oncegate:20260131\n'* ]] || fail "$flag: another tag"
+done
+ok "a tag can be a number"
+
+render --values "$expected/full.yaml" --set commonLabels.team=pay,podLabels.team=own,dashboard.labels.team=own \
+  --set prometheusRule.docsUrl=https://example.com/manual/ >"$work/labelled.yaml"
+[[ $(grep -c '^ *team: own$' "$work/labelled.yaml") == 2 &&
+$(grep -c '^ *team: pay$' "$work/labelled.yaml") == $(($(grep -c '^kind: ' "$work/labelled.yaml") - 1)) ]] ||
+  fail "commonLabels are not on each object once"
+ok "commonLabels are on every object, unless it has its own value"
+diff <(sed -n 's|^ *runbook_url: docs/||p' "$chart/rules/oncegate.yaml") \
+  <(sed -n 's|^ *runbook_url: https://example.com/manual/||p' "$work/labelled.yaml") || fail "an alert ignores docsUrl"
+ok "alerts link to docsUrl"
+
+printf 'config: {routes: [{name: all, upstream: payments, match: {path_prefix: /%0250000d}}]}\n' 0 | render --values - >"$work/large.yaml"
+grep -q 'oncegate/config' "$work/large.yaml" && fail "an annotation is too large for Kubernetes"
+grep -q '^ *configMap:$' "$work/large.yaml" || fail "a large configuration is not mounted"
+ok "a large configuration comes from the ConfigMap"
+
+# upgrade ARGUMENTS...: renders the chart for a cluster that has the default release.
+upgrade() {
+  "$python" "$expected/cluster.py" "$work/default.yaml" \
+    "$helm" template api "$chart" --namespace payments --dry-run=server --disable-openapi-validation "$@" >/dev/null
+}
+for values in replicas=2 abandonLedger=postgres; do
+  upgrade "${postgres[@]}" --set "$values" 2>"$work/said" && fail "$values: an upgrade changes the kind of ledger"
+  grep -qF 'changes from `zookeeper` to `postgres`' "$work/said" || fail "$values: $(cat "$work/said")"
+done
+upgrade --set config.log.level=warn
+upgrade "${postgres[@]}" --set abandonLedger=zookeeper
+upgrade "${postgres[@]}" --set movingLedger=true,initLedger=false
+upgrade "${postgres[@]}" --set fullnameOverride=new
+ok "an upgrade changes the kind of ledger only if a value allows it"
+
+mkdir "$work/readme"
+ln -s "$PWD/charts" "$work/readme"
+cp "$chart/examples/zookeeper.yaml" "$work/readme/values.yaml"
+sed -n '/^helm template /,/^oncegate check /p' "$chart/README.md" >"$work/readme/commands"
+(cd "$work/readme" && PATH=${helm%/*}:${oncegate%/*}:$PATH bash -e commands >/dev/null 2>said && [[ -s oncegate.yaml ]]) ||
+  fail "the README's check fails: $(cat "$work/readme/said")"
+ok "the README's commands check the rendered file"
 
 # grace WANTED ARGUMENTS...: the pods' grace period is WANTED seconds.
 grace() {

@@ -2,12 +2,16 @@
 # defaults need a Secret `oncegate` with the keys `admin-token` and `zookeeper-auth`. README.md
 # shows how to create it, and examples/ has a complete values file for each kind of ledger.
 
+# For the `condition` of a parent chart that has this one as a dependency.
+# enabled: true
+
 # The number of gateways. If `autoscaling` is enabled, it decides.
 replicas: 2
 
 image:
   repository: oncegate
-  # The default is the chart's appVersion.
+  # The default is the chart's appVersion. Quote a tag like "1.0" or "0123", because YAML reads it
+  # as another number.
   tag: ""
   # sha256:…; if it is set, the tag is ignored.
   digest: ""
@@ -66,6 +70,8 @@ config:
       idempotency:
         scope: [X-Api-Key]
         namespace: charges
+        # Lets operators see which request an unknown key belongs to.
+        # store_key: true
         # So that a lost response needs no person: see README.md.
         # receipts: { within: 23h, attempts: 5 }
         # expect_continue: true
@@ -85,6 +91,10 @@ initLedger: false
 
 # Lets pods start while their ledger waits for an import. Set it only during a move: see README.md.
 movingLedger: false
+
+# To change `config.ledger.kind` without a move, write the old kind here. Retries of its keys then
+# run again. Remove it after the upgrade.
+abandonLedger: ""
 
 # Environment variables that are no secrets, like OTEL_SERVICE_NAME or KRB5_CONFIG.
 env: {}
@@ -169,6 +179,8 @@ serviceMonitor:
 prometheusRule:
   enabled: false
   labels: {}
+  # The URL of your copy of the folder docs/. Each alert's `runbook_url` links to runbook.md there.
+  docsUrl: ""
 
 # A ConfigMap that the sidecar of the Grafana chart finds.
 dashboard:
@@ -200,6 +212,8 @@ nameOverride: ""
 fullnameOverride: ""
 serviceAccountName: ""
 priorityClassName: ""
+# For every object and the pods. They are not part of any selector.
+commonLabels: {}
 podAnnotations: {}
 podLabels: {}
 nodeSelector: {}

@@ -105,7 +105,12 @@ for scaler in kinds.get("HorizontalPodAutoscaler", []):
 volumes = {volume["name"]: volume for volume in pod["volumes"]}
 mounts = [mount["name"] for it in [container, *init_containers] for mount in it.get("volumeMounts", [])]
 expect(set(mounts) == set(volumes), "a volume is not mounted, or a mount has no volume")
-configured = by_name[f"ConfigMap/{volumes['config']['configMap']['name']}"]
+configured = by_name[f"ConfigMap/{deployment['metadata']['name']}"]
+# An upgrade changes the ConfigMap, so a pod must read its own copy.
+[projected] = volumes["config"]["downwardAPI"]["items"]
+annotations = {f"metadata.annotations['{key}']": text for key, text in template["metadata"]["annotations"].items()}
+own_copy = {projected["path"]: annotations[projected["fieldRef"]["fieldPath"]]}
+expect(own_copy == configured["data"], "the pod's configuration differs from the ConfigMap")
 for claim in kinds.get("PersistentVolumeClaim", []):
     mounted = volumes["data"]["persistentVolumeClaim"]["claimName"]
     expect(claim["metadata"]["name"] == mounted, f"{name(claim)}: is not mounted")

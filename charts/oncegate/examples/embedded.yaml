@@ -25,6 +25,7 @@ config:
       idempotency:
         scope: [X-Api-Key]
         namespace: charges
+        store_key: true # lets operators look up an unknown outcome
     - name: everything-else
       match: { path_prefix: / }
       upstream: api

@@ -32,6 +32,15 @@
     {{- $wrong = append $wrong (printf "config.ledger.%s: does not work with `kind: %s`; remove it from your values, or change config.ledger.kind" $section $kind) -}}
   {{- end -}}
 {{- end -}}
+{{- /* `lookup` finds nothing without a cluster, as in `helm template`. */ -}}
+{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "oncegate.fullname" .) -}}
+{{- $before := dig "data" "oncegate.yaml" "" $installed | fromYaml | dig "ledger" "kind" $kind -}}
+{{- if and (ne $before $kind) (not .Values.movingLedger) (ne $before (.Values.abandonLedger | default "")) -}}
+  {{- $wrong = append $wrong (printf "config.ledger.kind: changes from `%s` to `%s`, which doesn't know the stored keys, so retries would run again; move the keys with movingLedger (see README.md), or set abandonLedger to `%s` to give them up" $before $kind $before) -}}
+{{- end -}}
+{{- if eq (toString .Values.enabled) "false" -}}
+  {{- $wrong = append $wrong "enabled: `false` only works if a parent chart names it in the `condition` of this dependency; add the condition, or remove the value" -}}
+{{- end -}}
 {{- if not $config.upstreams -}}
   {{- $wrong = append $wrong "config.upstreams: is missing; write the upstreams that config.routes name" -}}
 {{- end -}}

@@ -5,10 +5,7 @@ kind: ConfigMap
 metadata:
   name: {{ include "oncegate.fullname" $ }}-dashboard
   labels:
-    {{- include "oncegate.labels" $ | nindent 4 }}
-    {{- with $.Values.dashboard.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "oncegate.labelsWith" (list $ $.Values.dashboard.labels) | nindent 4 }}
 data:
   oncegate.json: |
     {{- . | nindent 4 }}

@@ -1,6 +1,11 @@
 {{- include "oncegate.checks" . -}}
 {{- $embedded := eq .Values.config.ledger.kind "embedded" -}}
 {{- $secretEnvironment := include "oncegate.secretEnvironment" . | fromYaml -}}
+{{- /*
+Each pod has its own copy of the configuration, so that it can restart after a failed upgrade.
+Kubernetes allows 256 KiB of annotations, so a larger file comes from the ConfigMap.
+*/ -}}
+{{- $ownCopy := lt (print (include "oncegate.config" .) (toJson .Values.podAnnotations) | len) 250000 -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -28,12 +33,15 @@ spec:
     metadata:
       annotations:
         checksum/config: {{ include "oncegate.config" . | sha256sum }}
+        {{- if $ownCopy }}
+        oncegate/config: {{ print (include "oncegate.config" .) "\n" | quote }}
+        {{- end }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
       labels:
         {{- include "oncegate.selector" . | nindent 8 }}
-        {{- with .Values.podLabels }}
+        {{- with merge (dict) (.Values.podLabels | default dict) (.Values.commonLabels | default dict) }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
@@ -158,8 +166,16 @@ spec:
             {{- end }}
       volumes:
         - name: config
+          {{- if $ownCopy }}
+          downwardAPI:
+            items:
+              - path: oncegate.yaml
+                fieldRef:
+                  fieldPath: metadata.annotations['oncegate/config']
+          {{- else }}
           configMap:
             name: {{ include "oncegate.fullname" . }}
+          {{- end }}
         {{- if $embedded }}
         - name: data
           persistentVolumeClaim:

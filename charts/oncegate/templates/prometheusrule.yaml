@@ -5,11 +5,9 @@ kind: PrometheusRule
 metadata:
   name: {{ include "oncegate.fullname" $ }}
   labels:
-    {{- include "oncegate.labels" $ | nindent 4 }}
-    {{- with $.Values.prometheusRule.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "oncegate.labelsWith" (list $ $.Values.prometheusRule.labels) | nindent 4 }}
 spec:
-  {{- . | nindent 2 }}
+  {{- $docs := $.Values.prometheusRule.docsUrl | default "docs" | trimSuffix "/" }}
+  {{- replace "runbook_url: docs/" (printf "runbook_url: %s/" $docs) . | nindent 2 }}
 {{- end }}
 {{- end }}

@@ -4,10 +4,7 @@ kind: ServiceMonitor
 metadata:
   name: {{ include "oncegate.fullname" . }}
   labels:
-    {{- include "oncegate.labels" . | nindent 4 }}
-    {{- with .Values.serviceMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "oncegate.labelsWith" (list . .Values.serviceMonitor.labels) | nindent 4 }}
 spec:
   # The alert rules expect one job for all gateways that share a ledger.
   jobLabel: app.kubernetes.io/instance
