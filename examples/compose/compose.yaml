@@ -1,0 +1,61 @@
+# Three ZooKeeper servers, two gateways and the demo's payment API. See README.md.
+name: oncegate
+
+x-zookeeper: &zookeeper
+  image: zookeeper:3.9
+  restart: unless-stopped
+
+x-ensemble: &ensemble
+  ZOO_SERVERS: server.1=zk1:2888:3888;2181 server.2=zk2:2888:3888;2181 server.3=zk3:2888:3888;2181
+  ZOO_TICK_TIME: 2000
+  ZOO_SYNC_LIMIT: 5
+  ZOO_AUTOPURGE_PURGEINTERVAL: 1
+
+x-oncegate: &oncegate
+  build: ../..
+  read_only: true
+  restart: unless-stopped
+
+x-gateway: &gateway
+  <<: *oncegate
+  depends_on: [zk1, zk2, zk3, api]
+  environment:
+    ONCEGATE_ADMIN_TOKEN: ${ONCEGATE_ADMIN_TOKEN:?set it to a random text, as README.md shows}
+  volumes: ["./oncegate.yaml:/etc/oncegate/oncegate.yaml:ro"]
+  # Long enough to finish the payments in flight.
+  stop_grace_period: 60s
+
+services:
+  zk1:
+    <<: *zookeeper
+    environment: { <<: *ensemble, ZOO_MY_ID: 1 }
+    volumes: ["zk1-data:/data", "zk1-log:/datalog"]
+  zk2:
+    <<: *zookeeper
+    environment: { <<: *ensemble, ZOO_MY_ID: 2 }
+    volumes: ["zk2-data:/data", "zk2-log:/datalog"]
+  zk3:
+    <<: *zookeeper
+    environment: { <<: *ensemble, ZOO_MY_ID: 3 }
+    volumes: ["zk3-data:/data", "zk3-log:/datalog"]
+
+  # The demo also starts a gateway of its own, which stays unused inside this container.
+  api:
+    <<: *oncegate
+    command: [demo, --api, "0.0.0.0:9000"]
+    ports: ["127.0.0.1:9000:9000"]
+
+  gateway1:
+    <<: *gateway
+    ports: ["127.0.0.1:8081:8080", "127.0.0.1:9091:9090"]
+  gateway2:
+    <<: *gateway
+    ports: ["127.0.0.1:8082:8080", "127.0.0.1:9092:9090"]
+
+volumes:
+  zk1-data:
+  zk1-log:
+  zk2-data:
+  zk2-log:
+  zk3-data:
+  zk3-log:
