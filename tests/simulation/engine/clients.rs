@@ -29,7 +29,7 @@ pub(super) enum Outcome {
     Nothing(String),
 }
 
-/// Tells the book whether the gateway has waited for the end of a call.
+/// Records in the book whether the gateway let a call finish or aborted it.
 struct Waiting {
     simulation: Arc<Simulation>,
     key: usize,

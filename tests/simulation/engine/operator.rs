@@ -73,7 +73,7 @@ impl Simulation {
         }
     }
 
-    /// Lists the unknown keys, and decides about so many of 100. If that `is_overdue`, it may resolve all.
+    /// Decides about `percent` percent of the unknown keys. Once `is_overdue`, it may resolve instead of releasing.
     pub(super) async fn decide(
         &self,
         gateway: &Gateway,

@@ -51,7 +51,7 @@ impl Random {
         range.start + usize::try_from(self.number() % range.len() as u64).unwrap_or_default()
     }
 
-    /// Is true in so many of 100 cases.
+    /// Returns `true` with a chance of `percent` percent.
     pub fn percent(&mut self, percent: usize) -> bool {
         self.within(0..100) < percent
     }

@@ -65,7 +65,7 @@ impl Dialed {
         }
     }
 
-    /// When the request was sent whose reply comes next. `None` if nobody reads it.
+    /// When the oldest unanswered request was sent. `None` if nobody reads its reply.
     pub(super) fn awaits(&self) -> Option<Millis> {
         let (sent_at, _) = self.waiting.front()?;
         (!self.is_dead && !self.is_paused()).then_some(*sent_at)

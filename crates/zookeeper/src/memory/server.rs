@@ -11,7 +11,7 @@ use super::{
 pub(super) struct Accepted {
     socket: Socket,
     pub(super) session: i64,
-    /// The requests without a reply. `None` stands for one that went to the leader.
+    /// The unanswered requests. `None` marks one that was forwarded to the leader.
     waiting: VecDeque<Option<Request>>,
     /// Each watched node, with the transaction that wrote it last.
     watches: Vec<(String, i64)>,

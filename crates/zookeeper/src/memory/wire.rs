@@ -60,7 +60,7 @@ fn write_of(op: &Op) -> Write {
     }
 }
 
-/// The value in a reply that matches the pattern, or the error that the reply stands for.
+/// Extracts the value from a reply that matches the pattern. Any other reply becomes an error.
 macro_rules! expected {
     ($reply:expr, $pattern:pat => $value:expr) => {{
         let reply = $reply;
