@@ -24,6 +24,7 @@ fn documents() -> BTreeMap<PathBuf, String> {
         "fuzz",
         "middleware/node",
         "middleware/python",
+        "tests",
     ]
     .map(|folder| root().join(folder));
     let entries = folders.iter().flat_map(|folder| fs::read_dir(folder).unwrap());
