@@ -194,6 +194,22 @@ test("a stored 5xx is found and released after a warning, and a 201 is not", asy
   await page.getByText("No key has a stored 5xx.").waitFor();
 });
 
+test("a stored 404 is released as a failure", async () => {
+  const { upstream, gateway } = await start();
+  await gateway.pay("order-1", { "X-Test": "404" });
+  const page = await open(gateway, { expected: REFUSALS });
+  await page.locator("#rows").getByRole("button").click();
+
+  await page.getByRole("button", { name: "Let it run again…" }).click();
+  await page.getByLabel("Reason").fill("the deploy lacked the path");
+  await page.getByLabel("this request changed nothing").check();
+  await page.getByRole("button", { name: "Release the key" }).click();
+
+  await page.getByText("discarded its stored answer: status 404").waitFor();
+  assert.equal((await gateway.pay("order-1")).status, 201);
+  assert.equal(upstream.count(), 2);
+});
+
 test("the release of a stored 5xx never frees a later attempt", async () => {
   const { upstream, gateway } = await start();
   await gateway.pay("order-1", FAILS);

@@ -1,4 +1,4 @@
-//! `keys release --completed` lets a stored 5xx run again, and no other response of a payment.
+//! `keys release --completed` lets a stored 5xx, 404 or 405 run again, and no other response of a payment.
 
 use oncegate_testing::{Config, Gateway, Upstream, answer, post};
 
@@ -49,6 +49,27 @@ async fn only_a_stored_5xx_of_the_attempt_that_was_looked_at_is_released() {
     assert_eq!(upstream.executions("500"), 2);
     let event = gateway.logged_where("the release", |it| it["result"] == "done").await;
     assert_eq!((&event["action"], &event["status"]), (&"release".into(), &500.into()));
+}
+
+#[tokio::test]
+async fn the_404_and_405_that_a_deploy_leaves_are_released_and_no_other_4xx() {
+    let upstream = upstream();
+    let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
+    let keys = ["400", "402", "404", "405", "410", "422"];
+    let pay_all = async || {
+        for key in keys {
+            gateway.ask(&post(key)).await;
+        }
+        keys.map(|key| upstream.executions(key))
+    };
+    pay_all().await;
+    assert_eq!(pay_all().await, [1; 6]);
+    assert!(gateway.keys("list --status 404").await.1.contains(" 404 "));
+
+    let (_, text) = gateway.keys("release --completed --status 4xx --reason deploy --yes").await;
+
+    assert!(text.contains("left out 4") && text.contains("released 2 of 2 keys"), "{text}");
+    assert_eq!(pay_all().await, [1, 1, 2, 2, 1, 1]);
 }
 
 #[tokio::test]

@@ -3,7 +3,10 @@
 use std::{borrow::Cow, collections::BTreeMap, fmt::Write, time::Duration};
 
 use oncegate_core::{
-    domain::{BodyMode, Cause, Clock, DecidedBy, KeyId, Probed, StoredResponse, Timestamp},
+    domain::{
+        BodyMode, Cause, Clock, DecidedBy, KeyId, Probed, StoredResponse, Timestamp,
+        is_releasable_failure,
+    },
     telemetry::{Act, Noted, noted},
 };
 use oncegate_ledger::{Answer, Entry, KeyState, Page};
@@ -222,7 +225,7 @@ fn response(answer: &Answer, is_event: bool, is_order: bool) -> Value {
         "headers": headers,
         "body_bytes": answer.body,
         "replayable": answer.body.is_some(),
-        "releasable": is_event || is_order || answer.status.is_server_error(),
+        "releasable": is_event || is_order || is_releasable_failure(answer.status),
         "encrypted": answer.headers.contains(&StoredResponse::SEALED),
         "erased": answer.headers.contains(&StoredResponse::ERASED),
     });

@@ -1,4 +1,4 @@
-// Offers to release a completed key: a stored 5xx, an order, or an event of a webhook.
+// Offers to release a completed key: a stored failure, an order, or an event of a webhook.
 // @ts-check
 
 import { element, fill } from "./dom.js";
@@ -19,6 +19,11 @@ const FAILURE = {
   checked: "I have checked at the API that this request changed nothing.",
 };
 
+const NOT_FOUND = {
+  ...FAILURE,
+  warning: "The API can send this status after a part of its work. That part then runs twice.",
+};
+
 const ORDER = {
   title: "This order has a stored response",
   state: "Its requests don’t reach the API until this key expires, or until you release it.",
@@ -35,13 +40,19 @@ const EVENT = {
   checked: "I have checked that this event may be handled again.",
 };
 
+/** @param {Stored} response */
+function textsOf({ status, order }) {
+  if (status >= 500) return FAILURE;
+  if (order) return ORDER;
+  return [404, 405].includes(status) ? NOT_FOUND : EVENT;
+}
+
 /**
  * @param {Key} key
  * @param {End} end
  */
 export function releaseOfCompleted(key, end) {
-  const handled = key.response.order ? ORDER : EVENT;
-  const texts = key.response.status >= 500 ? FAILURE : handled;
+  const texts = textsOf(key.response);
   const place = element("div.for-decider");
   const showForm = () => {
     fill(place, form(key, end, texts));

@@ -169,8 +169,8 @@ pub(crate) struct Released {
     /// working on them anymore.
     #[arg(long, conflicts_with_all = ["id", "fencing_token"])]
     pub(super) not_found: bool,
-    /// Release completed keys in place of unknown ones: a stored 5xx, an order, or an event of a webhook. Never any
-    /// other response. With `--status`, all keys that fit. A 500 can follow a payment that has run.
+    /// Release completed keys in place of unknown ones: a stored 5xx, 404 or 405, an order, or an event of a webhook.
+    /// Never any other response. With `--status`, all keys that fit. A 500 can follow a payment that has run.
     #[arg(long, conflicts_with = "not_found")]
     pub(super) completed: bool,
 }

@@ -100,7 +100,7 @@ pub(super) async fn release(
     Ok(Output { note, ..Output::decided(api, &key) })
 }
 
-/// Frees a stored 5xx, an order or an event of a webhook. Always warns, also in a script.
+/// Frees a stored failure, an order or an event of a webhook. Always warns, also in a script.
 pub(super) async fn release_completed(
     api: &ApiArguments,
     id: &str,

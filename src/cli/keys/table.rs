@@ -1,5 +1,7 @@
 //! Formats the API's JSON for people.
 
+use http::StatusCode;
+use oncegate_core::domain::is_releasable_failure;
 use serde_json::Value;
 
 type Column = (&'static str, fn(&Value) -> String);
@@ -73,9 +75,11 @@ fn request(key: &Value) -> String {
     format!("{} {}", word(&request["method"]), word(&request["path"]))
 }
 
-/// The status of a stored 5xx.
+/// The status of a stored failure.
 fn failure(key: &Value) -> String {
-    word(&key["response"]["status"].as_u64().filter(|status| *status >= 500).into())
+    let status = key["response"]["status"].as_u64();
+    let status = status.and_then(|it| StatusCode::from_u16(it.try_into().ok()?).ok());
+    word(&status.filter(|it| is_releasable_failure(*it)).map(|it| it.as_u16()).into())
 }
 
 fn references(key: &Value) -> String {

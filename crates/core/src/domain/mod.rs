@@ -70,7 +70,7 @@ pub use self::{
         ScopeRule, ScopeSource, Unidentified,
     },
     secret::Secret,
-    status::{StatusRange, is_turned_away},
+    status::{StatusRange, is_releasable_failure, is_turned_away},
     stored_key::StoredKey,
     token::FencingToken,
     trace::TracePoint,

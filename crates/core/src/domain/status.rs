@@ -17,6 +17,12 @@ pub fn is_turned_away(status: StatusCode) -> bool {
     matches!(status.as_u16(), 401 | 403 | 407 | 421 | 425 | 429)
 }
 
+/// Whether an operator may release a key with this stored status: a 5xx, or the 404 or 405 of a server that
+/// lacks the path during a deploy.
+pub fn is_releasable_failure(status: StatusCode) -> bool {
+    status.is_server_error() || matches!(status.as_u16(), 404 | 405)
+}
+
 // === impl StatusRange ===
 
 impl StatusRange {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use oncegate_core::domain::{Annex, FencingToken, Intent, Record, Sighting};
+use oncegate_core::domain::{Annex, FencingToken, Intent, Record, Sighting, is_releasable_failure};
 
 use super::state::{State, Unknown};
 use crate::{DecideError, EraseError};
@@ -40,7 +40,7 @@ pub fn ensure_repeatable(
         State::Completed(record) => record,
     };
     DecideError::unless_same(Some(looked_at), record.token)?;
-    if is_event || record.response.status.is_server_error() {
+    if is_event || is_releasable_failure(record.response.status) {
         Ok(())
     } else {
         Err(DecideError::Completed.into())
