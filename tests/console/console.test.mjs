@@ -117,6 +117,16 @@ test("many keys with one cause are decided with one reason", async () => {
   assert.equal(upstream.count(), 12 + 11);
 });
 
+test("the count of a cause stands apart from its status", async () => {
+  const { gateway } = await start();
+  await gateway.cut("order-1");
+  await gateway.pay("order-2", { "X-Test": "502" });
+
+  const page = await open(gateway, { expected: REFUSALS });
+
+  await page.getByRole("button", { name: "The API answered 502 (1)", exact: true }).waitFor();
+});
+
 test("decisions about many keys do not wait for each other", async () => {
   const { gateway } = await start();
   const orders = Array.from({ length: 8 }, (_, number) => `order-${number}`);

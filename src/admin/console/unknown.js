@@ -169,7 +169,7 @@ function showCauses() {
       find("causes").querySelector('[aria-pressed="true"]')?.focus();
     };
     // A part of the keys says little about the number of all.
-    const number = isAll && element("span.count", {}, ` ${count}`);
+    const number = isAll && element("span.count", {}, ` (${count})`);
     return element(
       "button.choice",
       { type: "button", "aria-pressed": String(only === code), click },
