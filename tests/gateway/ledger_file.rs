@@ -11,7 +11,9 @@ async fn a_start_warns_if_it_creates_a_ledger() {
     let (config, home) = (Config::to(upstream.address).durable(), Home::new());
     let warns = async || home.start(&config).await.log_text().contains("created a new ledger");
 
-    assert!(warns().await);
+    let log = home.start(&config).await.log_text();
+    let first = log.lines().find(|line| line.contains("created a new ledger")).unwrap();
+    assert!(first.contains("normal at the first start") && !first.contains("run again"), "{first}");
     assert!(!warns().await);
     fs::write(home.ledger(), "").unwrap();
     assert!(warns().await);

@@ -266,11 +266,12 @@ impl FileStore {
                 FileKind::Foreign => return Err(OpenError::Foreign { path: path() }.into()),
                 FileKind::Blank => {
                     guard.check(None).map_err(wrong)?;
+                    // A first start looks just like a lost volume.
                     tracing::warn!(
                         target: TARGET,
                         path = %opener.absolute.display(),
-                        "created a new ledger, because the file was missing or empty; retries of \
-                         earlier requests run again"
+                        "created a new ledger, because the file was missing or empty; that is \
+                         normal at the first start, and otherwise the earlier keys are missing"
                     );
                     Identity::new()
                 }
