@@ -50,6 +50,8 @@ impl Api {
 
         let (mut notes, mut unprotected, mut refused) = (Vec::new(), Vec::new(), Vec::new());
         let (mut protected, mut forwarded) = (Vec::new(), Vec::new());
+        let (mut skipped, mut others) = (self.unreadable.len(), 0);
+        // Each operation is counted once, so that the summary adds up.
         for (operation, route) in &routed {
             match judge(model, operation, route) {
                 Ok(Some((key, rules))) if key.is_borrowed && lent.contains(&rules.namespace) => {
@@ -65,11 +67,15 @@ impl Api {
                     let remarks = remarks.chain(stricter(key, rules));
                     notes.extend(remarks.map(|text| format!("note: {operation}: {text}")));
                 }
+                Ok(None) if operation.is_keyed_read || operation.declared.remark.is_some() => {
+                    skipped += 1;
+                }
                 Ok(None) => {
                     let passes = route.as_ref().is_ok_and(|it| !it.is_keyed(&operation.method));
-                    if passes && operation.is_keyless_write() && operation.declared.remark.is_none()
-                    {
+                    if passes && operation.is_keyless_write() {
                         forwarded.push(*operation);
+                    } else {
+                        others += 1;
                     }
                 }
                 Err(Mismatch::Unprotected(text)) => {
@@ -82,20 +88,18 @@ impl Api {
         }
         notes.extend(notes::ignored_headers(&protected));
         notes.extend(notes::forwarded(&forwarded));
-        let (skipped, reads) = (self.skipped(), self.keyed_reads().len());
         let summary = format!(
-            "operations: {} in all, {} protected, {} unprotected, {} refused, {} skipped, \
-             {} writes without a key",
-            routed.len(),
+            "operations: {} in all, {} protected, {} unprotected, {} refused, {skipped} skipped, \
+             {} writes without a key, {others} others",
+            routed.len() + self.unreadable.len(),
             protected.len(),
             unprotected.len(),
             refused.len(),
-            skipped.lines().count() + reads.saturating_sub(1),
             forwarded.len(),
         );
         let passes = unprotected.is_empty() && refused.is_empty();
         let found = [notes, unprotected, refused, vec![summary]];
-        Report { text: skipped + &lines(found.into_iter().flatten()), passes }
+        Report { text: self.skipped() + &lines(found.into_iter().flatten()), passes }
     }
 
     /// A line for each operation that may have a key, but not one that a route can read.
@@ -103,15 +107,12 @@ impl Api {
         let without = self.operations.values().filter(|it| it.declared.key.is_none());
         let reasons =
             without.filter_map(|it| Some(format!("{it}: {}", it.declared.remark.as_ref()?)));
-        let reads = Some(self.keyed_reads()).filter(|reads| !reads.is_empty());
+        let reads: Vec<_> = self.operations.values().filter(|it| it.is_keyed_read).collect();
+        let reads = Some(reads).filter(|reads| !reads.is_empty());
         let reads =
             reads.map(|it| notes::first_few(&it) + ": it changes nothing, so it needs no key");
         let all = self.unreadable.iter().cloned().chain(reasons).chain(reads);
         lines(all.map(|it| format!("skipped: {it}")))
-    }
-
-    fn keyed_reads(&self) -> Vec<&Operation> {
-        self.operations.values().filter(|it| it.is_keyed_read).collect()
     }
 
     /// The hosts that clients name: those of the API that have routes, or else any.

@@ -105,9 +105,27 @@ fn writes_without_a_key_and_reads_with_one_take_a_line_each() {
     let lines: Vec<_> = text.lines().collect();
     assert!(lines[0].starts_with("skipped: GET /0, GET /1, GET /2 and 2 more: "), "{text}");
     assert!(lines[1].starts_with("note: POST /0, POST /1, POST /2 and 2 more: no key"), "{text}");
-    assert!(lines[2].ends_with("5 skipped, 5 writes without a key"), "{text}");
+    assert!(lines[2].ends_with("5 skipped, 5 writes without a key, 0 others"), "{text}");
 
     api.protect_all_writes(false);
     assert_eq!(route(&api, "POST /0"), "post-optional-header.idempotency-key");
-    assert!(report(&api, &written(&api)).ends_with("0 writes without a key\n"));
+    assert!(report(&api, &written(&api)).contains(" 0 writes without a key"));
+}
+
+#[test]
+fn the_counts_of_the_summary_add_up() {
+    let paths = json!({
+        "/pay": { "post": keyed(&[]), "get": {}, "delete": {} },
+        "/pay/search": { "post": {}, "get": keyed(&[]) },
+        "/pay/far": { "post": { "requestBody": { "$ref": "other.yaml#/body" } } },
+        "/elsewhere": { "$ref": "other.yaml#/path" },
+    });
+    let api = read(&file(&paths, &Value::Null));
+    let fitting = written(&api);
+    for routes in [fitting.replace("path: /pay", "path_prefix: /pay"), fitting] {
+        let text = api.audit(&load(&routes).config).text;
+        let summary = text.lines().last().unwrap();
+        let counts: Vec<usize> = summary.split(' ').filter_map(|it| it.parse().ok()).collect();
+        assert_eq!((counts[0], counts[1..].iter().sum()), (7, 7), "{text}");
+    }
 }
