@@ -70,7 +70,7 @@ pub(super) const SESSION_TIMEOUT: Field = Field::default(
     "session_timeout",
     "12s",
     Shape::Number(Measure::Duration, MIN_SESSION_TIMEOUT.as_secs() * SECOND..=HOUR),
-    "When a gateway dies, its keys stay in progress for this long. A gateway that can't reach the store for a second less gives up its running requests.",
+    "When a gateway dies, its keys stay in progress for this long. A gateway that can't reach the store gives up its running requests one second before that.",
 );
 
 pub(super) const AFTER_RESTART: Field = Field::default(

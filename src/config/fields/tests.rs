@@ -25,6 +25,8 @@ this line at the top of your file. Editors with a YAML language server then comp
 # yaml-language-server: $schema=./oncegate.schema.json
 ```
 
+If gateways of an older release share the ledger, read [Upgrading](upgrading.md) before you use a newer setting.
+
 A test generates this page from the source code.
 ";
 
@@ -90,20 +92,36 @@ fn values(shape: &Shape) -> String {
                 Measure::Size => "size",
                 Measure::Count => "number",
             };
-            format!("{kind}, {} to {}", measure.show(*bounds.start()), measure.show(*bounds.end()))
+            let (least, most) = (measure.show(*bounds.start()), measure.show(*bounds.end()));
+            format!("a {kind} from {least} to {most}")
         }
         Shape::Section(_) => "a section".to_owned(),
         Shape::Named(_) => "one section per name".to_owned(),
-        Shape::List(item) | Shape::Filled(item) => format!("a list of: {}", values(item)),
-        Shape::Statuses(words) => {
-            format!("`\"404\"` or `5xx`, each with {}", one_of(words, "or"))
+        Shape::List(Shape::Section(_)) | Shape::Filled(Shape::Section(_)) => {
+            "a list of sections".to_owned()
         }
+        Shape::List(item) | Shape::Filled(item) => format!("a list. Each item is {}", values(item)),
+        Shape::Statuses(words) => format!(
+            "a mapping. Each key is a status like `\"404\"`, or a class like `5xx`. Each value is {}",
+            one_of(words, "or")
+        ),
         Shape::Map(key, value) => {
             let key = key.form.trim_start_matches("write ");
-            format!("{key}, each with {}", values(value))
+            // The meaning of the field says what such a value is compared with.
+            let value = if let Shape::AnyOf([Shape::Text(_), Shape::Flag, number]) = value {
+                format!("text, `true`, `false` or {}", values(number))
+            } else {
+                values(value)
+            };
+            format!("a mapping. Each key is {key}. Each value is {value}")
         }
-        Shape::AnyOf(shapes) => shapes.iter().map(values).collect::<Vec<_>>().join("; or "),
-        Shape::Secret => "visible ASCII characters; use `${file:PATH}`".to_owned(),
+        Shape::AnyOf([one, Shape::List(item) | Shape::Filled(item)])
+            if values(one) == values(item) =>
+        {
+            format!("{}. It can also be a list of these", values(one))
+        }
+        Shape::AnyOf(shapes) => shapes.iter().map(values).collect::<Vec<_>>().join(", or "),
+        Shape::Secret => "visible ASCII text, preferably from `${file:PATH}`".to_owned(),
         Shape::Flag | Shape::Text(_) | Shape::Password | Shape::OneOf(_) | Shape::NotBuilt(_) => {
             shape.form().trim_start_matches("write ").to_owned()
         }

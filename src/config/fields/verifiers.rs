@@ -32,7 +32,7 @@ pub(super) const VERIFIER: &[Field] = &[
     Field::optional(
         "require",
         CLAIMS,
-        "Claims that must equal or list these values. Other callers get 403. `scope` and `scp` are split at spaces. A name that begins with `/` is a JSON pointer.",
+        "Each of these claims must have its value, or be a list that contains it. Other callers get 403. `scope` and `scp` are split at spaces. A name that begins with `/` is a JSON pointer.",
     ),
     Field::default("timeout", "2s", TIMEOUT, "How long one call of the verifier may take."),
     Field::optional("tls", Shape::Section(TLS), "Certificates for an `https` URL."),
@@ -94,7 +94,7 @@ const AUD: Shape =
 const AUDIENCE: Field = Field::mandatory(
     "audience",
     Shape::AnyOf(&[AUD, Shape::Filled(&AUD)]),
-    "What the `aud` of a token must be or list. Of up to 64, one is enough. `none` accepts any, and needs `require`.",
+    "A token is accepted if its `aud` has one of these values, of which there can be 64. `none` accepts any audience, and needs `require`.",
 );
 
 const URL: Shape = Shape::Text(Text {

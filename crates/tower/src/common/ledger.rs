@@ -52,7 +52,7 @@ pub(super) const FIELDS: &[Field] = &[
             pattern: "[0-9A-Fa-f]{8}(-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}",
             form: "write the id that `oncegate doctor` prints",
         }),
-        "The id that `oncegate doctor` prints. With it, the gateway never creates a ledger, and uses no other one. Set it in production, after the first start.",
+        "The id that `oncegate doctor` prints. With it, the gateway never creates a ledger, and uses no other one. In production, set it as soon as the ledger exists: after `oncegate ledger init`, or after the first start.",
     )
     .extra(),
     #[cfg(any(feature = "postgres", feature = "redis", feature = "etcd"))]

@@ -75,7 +75,7 @@ names! {
     RouteUnreachable        "route-unreachable"       "An earlier route takes all requests of this one."
     RunsAgain               "runs-again"              "`unknown_outcome: retry` can run a request more than once."
     ScopeAnonymous          "scope-anonymous"         "Callers that don't identify themselves share their keys."
-    ScopeAuthorization      "scope-authorization"     "A caller is another one after its token or session was renewed."
+    ScopeAuthorization      "scope-authorization"     "A caller who renews its token or session counts as a new caller, so its retries run again."
     ScopeForgeable          "scope-forgeable"         "Any client can set the header that identifies the caller."
     ScopeNone               "scope-none"              "All callers share their keys."
     SecretShort             "secret-short"            "A secret has less than 16 characters."

@@ -21,7 +21,7 @@ pub(super) const FINGERPRINT: &[Field] = &[
             pattern: "(/([^~]|~[01])*)+|(query|form):[^&=%*;]+",
             form: "write a JSON pointer like `/meta/sent_at`, `query:NAME` or `form:NAME`",
         })),
-        "What a retry may change: parameters of the query, fields of a form (with `body: raw` or `form`), and parts of the JSON (with `body: json`). Upgrade all gateways before you use `query:` or `form:`.",
+        "What a retry may change: parameters of the query, fields of a form (with `body: raw` or `form`), and parts of the JSON (with `body: json`).",
     ),
     Field::optional("headers", HEADERS, "More headers that a retry must repeat."),
     Field::default(

@@ -17,7 +17,7 @@ pub(super) const KEYLESS: &[Field] = &[
     Field::mandatory(
         "window",
         Shape::Number(Measure::Duration, SECOND..=HOUR),
-        "For how long after a response equal requests get it, too.",
+        "For this long after a response, equal requests get a replay of it.",
     ),
     Field::default(
         "unknown",

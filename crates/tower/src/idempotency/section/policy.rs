@@ -45,7 +45,7 @@ const RETRY: &[Field] = &[
     Field::optional(
         "within",
         WITHIN,
-        "You guarantee that the upstream honours the forwarded key for this long. Retries are sent only that long after a key's first attempt. Then it needs a person.",
+        "You guarantee that the upstream honours the forwarded key for this long. Retries are sent only that long after a key's first attempt. After that, an operator must decide the key.",
     )
     .extra(),
 ];

@@ -28,7 +28,7 @@ pub(super) const PROBE: &[Field] = &[
                 form: "write the value of a header, like `Bearer ${PROBE_TOKEN}`",
             }),
         ),
-        "More headers of this request, like credentials. `{scope.X-Api-Key}` inserts the caller's own value. The gateway has that only while a client retries, so it only asks then.",
+        "More headers of this request, like credentials. `{scope.X-Api-Key}` inserts the caller's own value. The gateway knows that value only while the client retries, so such a probe asks only then.",
     ),
     Field::optional(
         "list",
@@ -38,7 +38,7 @@ pub(super) const PROBE: &[Field] = &[
     Field::optional(
         "more",
         PLACE,
-        "A JSON pointer to the flag or cursor by which the API announces another page of `list`. Such a list proves nothing. The gateway also knows common signs, like `has_more`.",
+        "A JSON pointer to the flag or cursor by which the API announces another page of `list`. The probe draws no conclusion from a list that has another page. The gateway also knows common signs, like `has_more`.",
     )
     .extra(),
     Field::optional(
@@ -77,7 +77,7 @@ pub(super) const PROBE: &[Field] = &[
     Field::optional(
         "release_after",
         Shape::Number(Measure::Duration, SECOND..=30 * DAY),
-        "Frees a key that the API still doesn't know after this time. You guarantee that no request starts or commits that late, and that the search shows every operation. At least twice the `request_timeout`. First upgrade all gateways.",
+        "Frees a key that the API still doesn't know after this time. You guarantee that no request starts or commits that late, and that the search shows every operation. At least twice the `request_timeout`.",
     )
     .extra(),
 ];

@@ -169,7 +169,7 @@ section! {
         pub receipts: Option<Guarantee> = Field::optional(
             "receipts",
             RECEIPTS,
-            "If true, you guarantee that every server of the API records `Idempotency-Receipt` in the transaction of the payment. Retries of unknown keys are then sent, and each payment runs exactly once. A section guarantees the same, and limits those retries. First upgrade all gateways.",
+            "If true, you guarantee that every server of the API records `Idempotency-Receipt` in the transaction of the payment. Retries of unknown keys are then sent, and each payment runs exactly once. A section in place of `true` gives the same guarantee, and also limits those retries.",
         ).extra() => Some(guarantee(rules, route.name, "receipts")),
         /// Set with limits in `receipts`, or with `retry.within`.
         pub resend_limits: Option<ResendLimits> => Some(resend::read(rules, first.header.as_ref(), route.upstream)),
@@ -177,13 +177,13 @@ section! {
         pub references: Option<Arc<ReferenceRules>> = Field::optional(
             "references",
             Shape::Map(&REFERENCE_NAME, &REFERENCE_SOURCE),
-            "Up to 8 named values that show operators which payment a key is. Each comes from a JSON pointer, `path:NAME`, `query:NAME`, `form:NAME`, `claim:NAME` or `header:NAME`, and has up to 128 bytes. With `key_secret`, they are encrypted. First upgrade all gateways.",
+            "Up to 8 named values that show operators which payment a key is. Each comes from a JSON pointer, `path:NAME`, `query:NAME`, `form:NAME`, `claim:NAME` or `header:NAME`, and has up to 128 bytes. With `key_secret`, they are encrypted.",
         ).extra() => first.references.clone(),
         /// Set if the handler fails without the whole body, which then waits for `100 Continue`.
         pub expect_continue: Option<Guarantee> = Field::optional(
             "expect_continue",
             Shape::Flag,
-            "If true, you guarantee that the handler fails if the body is missing or cut off. Beware of optional fields. The body then waits for `100 Continue`. A request that the API turns away before that goes to another server, or its key is free.",
+            "If true, you guarantee that the handler fails if the body is missing or cut off. A handler whose fields are all optional may not fail. The gateway then sends the body only after `100 Continue`. If the API turns the request away before that, the gateway tries another server, or frees the key.",
         ).extra() => Some(guarantee(rules, route.name, "expect_continue")),
         /// How to ask the upstream about unknown outcomes. Needs `store_key` and `forward_key`.
         pub probe: Option<Arc<probe::Rule>> = Field::optional(
@@ -197,14 +197,14 @@ section! {
             "store_key",
             "false",
             Shape::Flag,
-            "If true, the ledger stores the method, path and key of each request until it is answered, so that operators can look up an unknown outcome. With `key_secret`, the key is encrypted. First upgrade all gateways.",
+            "If true, the ledger stores the method, path and key of each request until it is answered, so that operators can look up an unknown outcome. With `key_secret`, the key is encrypted.",
         ) => rules.flag("store_key").map(|it| it || rules.get("probe").is_some()),
         /// Whether the wrapped service gets the key header.
         pub forward_key: bool = Field::default(
             "forward_key",
             "pass",
             Shape::OneOf(&["pass", "strip", "replace"]),
-            "`pass` forwards the key to the upstream, `strip` does not. `replace` sends a UUID in its header, which stays the same until the key is freed. Upgrade all gateways before you use that.",
+            "`pass` forwards the key to the upstream, `strip` does not. `replace` sends a UUID in its header, which stays the same until the key is freed.",
         ) => rules.word("forward_key", &[("pass", true), ("strip", false), ("replace", true)]),
         /// Set to `true` on replayed answers.
         pub replay_header: HeaderName = Field::default(

@@ -16,12 +16,12 @@ const RECEIPT_LIMITS: &[Field] = &[
     Field::optional(
         "within",
         WITHIN,
-        "For how long after a key's first attempt its retries are sent. Then it needs a person. Write less than the time for which your handler's providers keep their keys.",
+        "For how long after a key's first attempt its retries are sent. After that, an operator must decide the key. Write less than the time for which your handler's providers keep their keys.",
     ),
     Field::optional(
         "attempts",
         ATTEMPTS,
-        "How many attempts of a key may reach the API, including the first. Then it needs a person.",
+        "How many attempts of a key may reach the API, including the first. After that, an operator must decide the key.",
     ),
 ];
 
