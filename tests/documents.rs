@@ -21,6 +21,7 @@ fn documents() -> BTreeMap<PathBuf, String> {
         "docs",
         "docs/decisions",
         "charts/oncegate",
+        "crates/tower",
         "fuzz",
         "middleware/node",
         "middleware/python",

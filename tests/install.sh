@@ -39,9 +39,13 @@ for package in "$CARGO_TARGET_DIR"/package/*.crate; do
   name=$(basename "$package" | sed 's/-[0-9].*//')
   mkdir "$work/crates/$name"
   tar -xzf "$package" -C "$work/crates/$name" --strip-components=1
+  for file in LICENSE-APACHE LICENSE-MIT; do
+    cmp "$file" "$work/crates/$name/$file" || fail "the package $name lacks $file"
+  done
   # No registry has these versions yet.
   [[ $name == oncegate ]] || patches+=(--config "patch.crates-io.$name.path='$work/crates/$name'")
 done
+grep -qx 'readme = "README.md"' "$work/crates/oncegate-tower/Cargo.toml" || fail "oncegate-tower has no README"
 cargo install "${quickly[@]}" --root "$work/packaged" --path "$work/crates/oncegate" "${patches[@]}"
 replays "$work/packaged"
 echo "install: ok"

@@ -109,3 +109,8 @@ pub use self::{
     },
     message::ResponseBody,
 };
+
+/// Compiles the example of the README.
+#[cfg(all(doctest, feature = "embedded"))]
+#[doc = include_str!("../README.md")]
+struct Readme;
