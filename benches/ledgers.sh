@@ -7,6 +7,8 @@
 # rate   new keys per second through one gateway and through three, the processor time per key, and the
 #        latency over one connection. A *bare client* has no HTTP to do. For PostgreSQL, it is pgbench
 #        with one INSERT and one UPDATE for each key, as a middleware sends them. For ZooKeeper, see bare.rs.
+# latency  the time that one gateway adds to a payment, at a steady RATE of new keys per second. Its rounds
+#        alternate with those of the upstream alone, and last for SECONDS_PER_ROUND. One store runs at a time.
 # size   the rate and the memory of one gateway with KEYS stored keys, and with ten times as many. An
 #        import fills each ledger, and an export ends it, so this also measures both sides of a move.
 #        The export also has the keys of the rounds.
@@ -20,7 +22,7 @@
 # PostgreSQL and Redis one. Each rate is the median of several rounds. ZooKeeper first runs for WARM
 # seconds, because Java compiles its code meanwhile. On two slow cores, that takes two minutes.
 #
-# ROUNDS=3 DURATION=4 IN_FLIGHT=64 WARM=20 KEYS=100000 LOST=10000
+# ROUNDS=3 DURATION=4 IN_FLIGHT=64 WARM=20 KEYS=100000 LOST=10000 RATE=200 SECONDS_PER_ROUND=15
 # ONCEGATE=FILE      the program; by default the script builds it
 # BEFORE=FILE        an earlier program, for `versus` and `write-back`
 # BARE=FILE          the bare client of ZooKeeper; by default the script builds it
@@ -34,6 +36,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 rounds=${ROUNDS:-3} duration=${DURATION:-4} in_flight=${IN_FLIGHT:-64} keys=${KEYS:-100000}
+rate=${RATE:-200} seconds_per_round=${SECONDS_PER_ROUND:-15}
 
 # The servers of the tests are too small for a million keys.
 export ONCEGATE_ZK_HEAP=${ONCEGATE_ZK_HEAP:-4g}
@@ -47,7 +50,7 @@ export ONCEGATE_ETCD_FLAGS=${ONCEGATE_ETCD_FLAGS:---quota-backend-bytes $((8 << 
 parts=() kinds=()
 for word in "$@"; do
   case $word in
-  rate | size | versus | write-back) parts+=("$word") ;;
+  rate | latency | size | versus | write-back) parts+=("$word") ;;
   embedded | zookeeper | postgres | redis | etcd) kinds+=("$word") ;;
   *) fail "unknown part or ledger $word; see the first lines of $0" ;;
   esac
@@ -136,6 +139,33 @@ part_rate() {
     done
   done
   destroy_servers
+}
+
+# paced CASE PORT: adds a round of payments at a steady rate.
+paced() {
+  local before count=$((rate * seconds_per_round))
+  before=$(executed)
+  python3 benches/compare/paced.py "$2" "$rate" "$count" "paced-$((++measurements))" >"$dir/figures"
+  (($(executed) - before - 1 == count)) || fail "$1: the upstream did not run each of $count payments once"
+  awk -v OFS='\t' -v case="$1" '{ print case, $1, $2, $3 }' "$dir/figures" | tee -a "$dir/all" >&2
+}
+
+part_latency() {
+  local kind round
+  for kind in "${kinds[@]}"; do
+    start_store "$kind"
+    use "$kind"
+    quietly "$program" ledger init --config "$config" >/dev/null
+    warm_up "$kind"
+    start_gateways 1
+    seconds_per_round=3 paced warm-up "$first_port"
+    for round in $(seq "$rounds"); do
+      seconds_per_round=$((seconds_per_round / 3 + 1)) paced "$kind direct" "$upstream"
+      paced "$kind" "$first_port"
+    done
+    stop_gateways
+    destroy_servers
+  done
 }
 
 part_versus() {
@@ -255,7 +285,7 @@ part_write-back() {
   done
 }
 
-tests/packages.sh wrk curl nginx-light=nginx time=/usr/bin/time
+tests/packages.sh wrk curl python3 nginx-light=nginx time=/usr/bin/time
 build_gateway
 start_upstream
 measurements=0
@@ -263,8 +293,9 @@ for part in "${parts[@]}"; do
   : >"$dir/all"
   "part_$part"
   echo
-  echo "$in_flight in flight, medians of $rounds rounds of $duration s; $(nproc) processors for everything;" \
-    "$("$program" --version)"
+  load="$in_flight in flight, medians of $rounds rounds of $duration s"
+  [[ $part != latency ]] || load="$rate payments a second, medians of $rounds rounds of $seconds_per_round s"
+  echo "$load; $(nproc) processors for everything; $("$program" --version)"
   echo
   [[ $part == versus ]] && report=versus || report=ledgers
   awk -F '\t' -v part="$part" -v kinds="${kinds[*]}" -f benches/compare/median.awk \

@@ -16,6 +16,13 @@ function rates(kind,    one) {
         ratio(one, kind " bare"), ratio(kind " 3", one), figure("%.0f", one, 6, 1), figure("%.0f", one, 7, 1)
 }
 
+function latencies(kind,    direct) {
+    direct = kind " direct"
+    printf "| %s | %.1f | %.1f | %.1f | %.1f |\n", kind,
+        (median(kind, 3) - median(direct, 3)) / 1000, (median(kind, 4) - median(direct, 4)) / 1000,
+        median(direct, 3) / 1000, median(direct, 4) / 1000
+}
+
 function sizes(kind, size,    case) {
     case = kind " " size
     printf "| %s | %s | %s | %s | %s | %s | %s | %s | %s |\n", kind, figure("%.0f", case " import", 4, 1),
@@ -44,6 +51,10 @@ END {
         print "| ledger | keys/s | p50 ms | p99 ms | p50 ms alone | × bare client | three gateways × one | gateway µs | store µs |"
         print "|---|--:|--:|--:|--:|--:|--:|--:|--:|"
         for (row = 1; row <= count; row++) rates(names[row])
+    } else if (part == "latency") {
+        print "| ledger | added p50 ms | added p99 ms | upstream alone, p50 ms | p99 ms |"
+        print "|---|--:|--:|--:|--:|"
+        for (row = 1; row <= count; row++) latencies(names[row])
     } else if (part == "write-back") {
         print "| ledger | keys/s | × off | × before | gateway MiB | MiB if off | lost keys | seconds to the next payment |"
         print "|---|--:|--:|--:|--:|--:|--:|--:|"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the types in examples/receipts and tests/week, and lints their JavaScript.
+# Checks the types in benches, examples/receipts and tests/week, and lints their JavaScript.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
@@ -7,7 +7,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 . tests/week/install.sh
 
 "$python" -m mypy --strict --cache-dir "$venv/mypy-cache" \
-  examples/receipts/*.py tests/week/*.py tests/week/apps/*.py
+  benches/compare/*.py examples/receipts/*.py tests/week/*.py tests/week/apps/*.py
 
 cp tests/console/eslint.config.mjs "$work"
 cd "$work"
