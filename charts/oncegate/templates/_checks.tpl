@@ -34,6 +34,16 @@
 {{- end -}}
 {{- /* `lookup` finds nothing without a cluster, as in `helm template`. */ -}}
 {{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "oncegate.fullname" .) -}}
+{{- if and .Release.IsUpgrade (not $installed) -}}
+  {{- /* The upgrade can also change `fullnameOverride`. */ -}}
+  {{- $selector := include "oncegate.selector" . | fromYaml -}}
+  {{- range (lookup "v1" "ConfigMap" .Release.Namespace "").items -}}
+    {{- $labels := pick (.metadata.labels | default dict) "app.kubernetes.io/name" "app.kubernetes.io/instance" -}}
+    {{- if and (deepEqual $labels $selector) (dig "data" "oncegate.yaml" "" .) -}}
+      {{- $installed = . -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
 {{- $before := dig "data" "oncegate.yaml" "" $installed | fromYaml | dig "ledger" "kind" $kind -}}
 {{- if and (ne $before $kind) (not .Values.movingLedger) (ne $before (.Values.abandonLedger | default "")) -}}
   {{- $wrong = append $wrong (printf "config.ledger.kind: changes from `%s` to `%s`, which doesn't know the stored keys, so retries would run again; move the keys with movingLedger (see README.md), or set abandonLedger to `%s` to give them up" $before $kind $before) -}}
