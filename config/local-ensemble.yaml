@@ -26,4 +26,5 @@ routes:
     idempotency:
       scope: [X-Api-Key]
       namespace: charges
+      store_key: true # shows operators the key of a payment that needs a decision
       in_progress: { wait: 20s }

@@ -86,6 +86,7 @@ routes:
       # refreshed: a retry with a new token would run again. Those need a verifier (docs/callers.md).
       scope: [X-Api-Key]
       namespace: charges
+      store_key: true # shows operators the key of a payment that needs a decision
       # Retries may format their JSON differently. The mobile app also changes `sent_at` each time.
       fingerprint: { body: json, ignore: [/meta/sent_at] }
       in_progress: { wait: 20s }
@@ -108,6 +109,7 @@ routes:
       required: false
       scope: [X-Api-Key]
       namespace: webhooks
+      store_key: true
       key: { max_length: 64, format: uuid }
       # Creating a webhook twice does no harm, so a retry may run again if the answer was lost.
       # `oncegate check` warns about this, because it would be wrong for payments.

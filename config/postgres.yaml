@@ -44,6 +44,7 @@ routes:
     idempotency:
       scope: [X-Api-Key]
       namespace: charges
+      store_key: true # shows operators the key of a payment that needs a decision
       # This ledger can store answers of up to 512KiB.
       max_stored_body: 64KiB
 

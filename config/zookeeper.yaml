@@ -69,6 +69,7 @@ routes:
     idempotency:
       scope: [X-Api-Key]
       namespace: charges
+      store_key: true # shows operators the key of a payment that needs a decision
       fingerprint: { body: json, ignore: [/meta/sent_at] }
       in_progress: { wait: 20s }
       # If an answer is lost, a person decides whether the payment runs again. With a `probe`, the
