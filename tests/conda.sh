@@ -6,7 +6,13 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-declare -A versions=([traefik]=3.7 ["cargo-deny"]=0.19)
+declare -A packages=(
+  [traefik]=traefik=3.7
+  ["cargo-deny"]=cargo-deny=0.19
+  ["kube-apiserver"]=kubernetes-server=1.34
+  [kubectl]=kubernetes-client=1.34
+  [helm]=kubernetes-helm=4.2
+)
 
 if found=$(command -v "$1"); then
   dirname "$found"
@@ -15,7 +21,7 @@ fi
 . tests/tools.sh
 trap 'rm -rf -- "$work"' EXIT
 command -v micromamba >/dev/null || cannot_run "put $1 or micromamba on the PATH"
-name=$1-${versions[$1]}
+name=${packages[$1]/=/-}
 fetch "$name" micromamba create --quiet --yes --prefix ./root --override-channels --channel conda-forge \
-  "$1=${versions[$1]}"
+  "${packages[$1]}"
 echo "$tools/$name/root/bin"

@@ -7,10 +7,12 @@ initContainers:
   - name: fetch
     image: registry.example.com/fetch
     volumeMounts: [{ name: vault, mountPath: /out }]
+    securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
   - name: proxy
     image: registry.example.com/proxy
     restartPolicy: Always
     volumeMounts: [{ name: proxy, mountPath: /etc/proxy }]
+    securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
 extraEnv:
   - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
   - { name: PG_PASSWORD, valueFrom: { secretKeyRef: { name: postgres, key: password } } }
