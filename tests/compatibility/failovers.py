@@ -13,6 +13,7 @@ from pathlib import Path
 
 from harness import Api, Gateway, run, until
 from ledgers import Ledger, compare, observe
+from recording import UNENCRYPTED
 from stores import servers
 
 # The release wrote the second one back.
@@ -88,7 +89,7 @@ def record(ledger: Ledger) -> None:
     ledger.config = ledger.work / "oncegate.yaml"
     ledger.config.write_text(both)
     run(store.SCRIPT, "replicated", "2")
-    with ledger.start(FIRST_SECRET="none") as gateway:
+    with ledger.start(**UNENCRYPTED) as gateway:
         for key in (KEYS[0], RELEASED):
             gateway.pay("raw", key)
         fail_over(ledger)

@@ -3,25 +3,22 @@
 import collections
 import contextlib
 import hashlib
-import hmac
 import http.client
 import http.server
 import json
 import subprocess
 import threading
 import time
-import uuid
 from email.utils import parsedate_to_datetime
 from pathlib import Path
+from urllib.parse import unquote
+
+from payments import AMOUNT, ending, request, scope, whole_key
 
 ROOT = Path(__file__).resolve().parents[2]
 
 # Seconds. Anything slower is a hang.
 PATIENCE = 120
-
-AMOUNT = 5
-
-WEBHOOK_SECRET = b"the-secret-of-this-webhook"
 
 # These differ between two replays of one response.
 FRESH_HEADERS = {"date", "x-request-id", "connection", "traceresponse"}
@@ -56,43 +53,17 @@ def ask(address, method, path, headers=None, body=None):
         return response, response.read()
 
 
-def ending(key: str) -> str:
-    """What becomes of a key: `paid` for both `paid` and `encrypted.paid`."""
-    return key.rpartition(".")[2]
-
-
-def content(route: str, key: str, amount: int) -> tuple[str, str]:
-    """The type and the body of a payment."""
-    if route == "form":
-        return "application/x-www-form-urlencoded", f"b[]=2&a={amount}&b[]=1"
-    if route == "multipart":
-        part = f'Content-Disposition: form-data; name="amount"\r\n\r\n{amount}'
-        return "multipart/form-data; boundary=x", f"--x\r\n{part}\r\n--x--"
-    members = {"ref": key, "amount": amount}
-    if key.startswith("event."):
-        members["event"] = "capture"
-    return "application/json", json.dumps(members)
-
-
-def whole_key(route: str, key: str) -> str:
-    """The key with the parts that its route adds."""
-    if route == "optional":
-        return f"{key}/capture" if key.startswith("event.") else f"{key}/"
-    if route == "unverified":
-        return f"{key}/{hashlib.sha256(content(route, key, AMOUNT)[1].encode()).hexdigest()}"
-    return key
-
-
 class Handler(http.server.BaseHTTPRequestHandler):
     """The ending of a request's key says how the API responds."""
 
     def do_POST(self):
         self.rfile.read(int(self.headers["Content-Length"]))
-        key = self.headers.get("Idempotency-Key", self.headers.get("X-Order", ""))
-        name = self.path.partition("?")[0], key
+        key = unquote(self.headers.get("X-Order", ""))
+        name = "/" + self.path.partition("?")[0].split("/")[1], key
         # Without a key, the request has spans for the collector.
         if key:
             self.server.executions[name] += 1
+            self.server.forwarded[name].add(self.headers["Idempotency-Key"])
         if receipt := self.headers["Idempotency-Receipt"]:
             self.server.receipts[name].add(receipt)
         key = "paid" if self.server.pays_all else ending(key)
@@ -107,6 +78,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.send_response(*statuses.get(key, (201,)))
         if receipt:
             self.send_header("Idempotency-Receipt", receipt)
+        if name[0] == "/cookies":
+            self.send_header("Set-Cookie", "messages=paid")
         for line in ("first", "second"):
             self.send_header("X-Receipt", line)
         self.finish_with(body)
@@ -138,6 +111,8 @@ class Api(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.executions = collections.Counter()
         self.receipts = collections.defaultdict(set)
+        # The key headers that it got, or `None`.
+        self.forwarded = collections.defaultdict(set)
         # Whether it ignores the endings of keys.
         self.pays_all = False
         self.url = f"http://127.0.0.1:{self.server_port}"
@@ -153,6 +128,7 @@ class Gateway:
     def __init__(self, binary, config, variables, folder, is_open: bool = True):
         self.readiness = "/readyz" if is_open else "/readyz?exclude=ledger"
         self.has_zookeeper = "kind: zookeeper" in Path(config).read_text()
+        self.keyless_ids: dict[str, str] = {}
         self.log = folder / "gateway.log"
         with self.log.open("w") as log:
             command = [binary, "serve", "--config", config]
@@ -190,35 +166,26 @@ class Gateway:
         is_json = "json" in response.getheader("Content-Type", "")
         return response.status, json.loads(content) if is_json else content.decode()
 
+    def keyless_id(self, key: str) -> str:
+        """Only its reference names such a request. The search is slow in ZooKeeper."""
+        if key not in self.keyless_ids:
+            keys = self.operate("/api/v1/keys?route=keyless")[1]["keys"]
+            self.keyless_ids |= {it["references"].get("order"): it["id"] for it in keys}
+        return self.keyless_ids[key]
+
     def lookup(self, route, key):
-        scope = {} if route == "unverified" else {"X-Api-Key": "shop-1"}
-        question = {"route": route, "key": whole_key(route, key), "scope": scope}
+        if route == "keyless":
+            return self.operate(f"/api/v1/keys/{self.keyless_id(key)}")[1]
+        question = {"route": route, "key": whole_key(route, key), "scope": scope(route, key)}
         status, entry = self.operate("/api/v1/keys/lookup", question)
         assert status == 200, (route, key, entry)
         return entry
 
-    def pay(self, route, key, amount=AMOUNT):
+    def pay(self, route, key, amount=AMOUNT, key_header: str | None = None):
         """Sends a payment. Returns the parts of the response that must last."""
-        kind, body = content(route, key, amount)
-        headers = {
-            "Host": "api.example.com",
-            "X-Api-Key": "shop-1",
-            "Idempotency-Key": key,
-            "Content-Type": kind,
-        }
-        path = f"/{route}"
-        if route == "ignoring":
-            path += f"?currency=eur&sent_at={uuid.uuid4()}"
-        if route == "optional":
-            # A key header would have to equal the whole key.
-            headers["X-Order"] = headers.pop("Idempotency-Key")
-        if route == "signed":
-            headers["X-Signature"] = hmac.new(WEBHOOK_SECRET, body.encode(), "sha256").hexdigest()
-        if route == "unverified":
-            # Another body would be another key.
-            path, body = f"{path}?amount={amount}", content(route, key, AMOUNT)[1]
-        if ending(key) == "bom":
-            body = f"\ufeff{body}".encode()
+        path, headers, body = request(route, key, amount)
+        if key_header:
+            headers["Idempotency-Key"] = key_header
         response, body = ask(self.address, "POST", path, headers, body)
         if "problem" in response.getheader("Content-Type", ""):
             return {"status": response.status, "code": json.loads(body)["code"]}

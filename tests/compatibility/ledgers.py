@@ -1,9 +1,9 @@
-"""Records a ledger that a release writes, or checks that a binary reads all of it.
+"""Checks that a binary reads all of a ledger that a release wrote.
 
-ledgers.py record|check|check-move|check-export BINARY FOLDER
+ledgers.py check|check-move|check-export BINARY FOLDER
 """
 
-import concurrent.futures
+import copy
 import json
 import re
 import subprocess
@@ -12,24 +12,11 @@ import tempfile
 import uuid
 from pathlib import Path
 
+import counts
 import exports
-from harness import FOUND, PATIENCE, Api, Gateway, ending, run, until
-from stores import Embedded, Postgres, RecordStore, pack, store_of, unpack
-
-# The keys of a route, unless it has its own. Each route also gets `killed`.
-KEYS = ["paid", "broken"]
-
-OWN_KEYS = {
-    "raw": ["paid", "declined", "phrase", "large", "too-large", "broken", "resolved"],
-    "stored-key": ["paid", "broken", "resolved"],
-    "receipts": ["paid", "declined", "broken", "failed", "twice.failed"],
-    "references": ["paid", "broken", "resolved", "failed", "failed-phrase"],
-    "probed": ["broken", "seen", "found"],
-    "searched": ["broken", "seen"],
-    "optional": ["paid", "event.paid", "broken"],
-    "signed": ["paid"],
-    "unverified": ["paid"],
-}
+import rules
+from harness import PATIENCE, Api, Gateway, run, until
+from stores import Embedded, Postgres, RecordStore, store_of, unpack
 
 # What operators see of a key, whichever server and root it is restored to.
 LASTING = ["id", "state", "route", "gateway", "attempt", "request", "trace_id"]
@@ -44,9 +31,6 @@ IMPORTED = ["imported.paid", "imported.broken", "traced.resolved", "untraced.res
 # The last token of that ledger. No store and no clock gets this high by itself.
 IMPORTED_TOKEN = 2**52
 
-# A route and a key.
-Name = tuple[str, str]
-
 
 class Ledger:
     """A new store, for the configuration in `folder`."""
@@ -59,10 +43,20 @@ class Ledger:
         self.variables = self.store.variables | {"API": api.url}
         # The release that added this setting also added erasures, moves and `oncegate ledger`.
         self.is_recent = "answer_secrets" in self.config.read_text()
-        self.has_references = "references:" in self.config.read_text()
+        # The same release added `keyless`, `mode: retire` and limits for resends.
+        self.has_orders = "client_key:" in self.config.read_text()
 
     def another(self) -> "Ledger":
-        return Ledger(self.binary, self.folder, self.work, self.api)
+        other = Ledger(self.binary, self.folder, self.work, self.api)
+        other.config = self.config
+        return other
+
+    def with_config(self, text: str) -> "Ledger":
+        """The same store, for gateways with another configuration."""
+        other = copy.copy(self)
+        other.config = self.work / f"{uuid.uuid4()}.yaml"
+        other.config.write_text(text)
+        return other
 
     def start(self, is_open: bool = True, **variables: str) -> Gateway:
         return Gateway(self.binary, self.config, self.variables | variables, self.work, is_open)
@@ -125,134 +119,14 @@ def erase(gateway: Gateway, route: str, key: str) -> None:
 
 def observe(gateway, route, key):
     # A retry would take such a key over.
-    is_awaited = route == "receipts" and gateway.lookup(route, key)["state"] == "unknown"
+    is_awaited = gateway.lookup(route, key).get("awaits_retry_until")
     retry, entry = {} if is_awaited else gateway.pay(route, key), gateway.lookup(route, key)
     shown = {name: entry[name] for name in LASTING if entry.get(name) is not None}
     if condition := entry.get("release_after"):
         shown["mark"] = MARKS.get(condition["missing"], "not seen")
+    if refusal := entry.get("not_resent"):
+        shown["not_resent"] = {"reason": refusal["reason"]}
     return {"route": route, "key": key, "retry": retry, "shown": shown}
-
-
-def write(ledger: Ledger, gateway: Gateway, names: list[Name]) -> list[Name]:
-    for route, key in names:
-        gateway.pay(route, key)
-        if ending(key) == "resolved":
-            resolve(ledger.binary, gateway, route, key)
-        if ending(key) == "erased":
-            erase(gateway, route, key)
-        # A second attempt, or a retry that waits for the probe.
-        if key.startswith("twice.") or ending(key) in FOUND:
-            gateway.pay(route, key)
-    return names
-
-
-def record_move(target: Ledger) -> list[Name]:
-    """Fills a ledger by a move, and saves both sides in the middle of it."""
-    source = target.another()
-    source.create()
-    with source.start() as gateway:
-        for key in IMPORTED:
-            gateway.pay("raw", key)
-        ids = {key: gateway.lookup("raw", key)["id"] for key in IMPORTED}
-    target.create("--importing")
-    target_id = target.init()
-    frames = exports.split(source.command("export", "--seal-for", target_id))
-    source.save("sealed")
-    (source.folder / "sealed/target.txt").write_text(f"{target_id}\n")
-    cut_off = exports.join(exports.cut_off(frames, ids["imported.broken"]))
-    assert target.attempt("import", export=cut_off).returncode
-    target.save("importing")
-    frames = exports.aged(frames, ids["traced.resolved"], has_trace=True)
-    frames = exports.aged(frames, ids["untraced.resolved"], has_trace=False)
-    target.command("import", export=exports.join(exports.with_token(frames, IMPORTED_TOKEN)))
-    if not isinstance(target.store, Embedded):
-        target.command("accept-loss", "--reason=restored a backup")
-    return [("raw", key) for key in IMPORTED]
-
-
-def record_recent(ledger: Ledger) -> list[Name]:
-    """Writes the kinds of values that the first two releases did not have."""
-    names = record_move(ledger)
-    # Encrypted bodies can't be compressed, so only the store that keeps a large one apart gets one.
-    keys = ["paid", "declined", "phrase", "too-large", "resolved", "erased"]
-    keys += ["apart"] * isinstance(ledger.store, RecordStore)
-    older = re.search(r"SECOND_SECRET:-(.*)}", ledger.config.read_text())[1]
-    with ledger.start(
-        FIRST_SECRET=older, SECOND_SECRET="none", OTEL_SDK_DISABLED="true"
-    ) as gateway:
-        names += write(ledger, gateway, [("raw", f"encrypted.{key}") for key in keys])
-    with ledger.start() as gateway:
-        for key in IMPORTED[2:]:
-            resolve(ledger.binary, gateway, "raw", key)
-        names += write(ledger, gateway, [("stored-key", "rotated.paid"), ("json", "rotated.bom")])
-    with ledger.start(FIRST_SECRET="none") as gateway:
-        names += write(ledger, gateway, [("raw", "erased"), ("json", "bom")])
-    return names
-
-
-def record_references(ledger: Ledger) -> list[Name]:
-    """Writes the record versions with references that need other settings."""
-    untraced = {"OTEL_SDK_DISABLED": "true"}
-    names = []
-    for variables, keys in (
-        ({}, ["encrypted.failed"]),
-        (untraced, ["encrypted.untraced.failed"]),
-        (
-            untraced | {"FIRST_SECRET": "none"},
-            ["untraced.broken", "untraced.failed", "untraced.failed-phrase"],
-        ),
-    ):
-        with ledger.start(**variables) as gateway:
-            names += write(ledger, gateway, [("references", key) for key in keys])
-    return names
-
-
-def record(ledger):
-    folder, api = ledger.folder, ledger.api
-    routes = re.findall(r"name: ([\w-]+)", ledger.config.read_text())
-    if ledger.is_recent:
-        names = record_recent(ledger)
-        routes.remove("watched")
-    else:
-        ledger.create()
-        names = []
-    if ledger.has_references:
-        names += record_references(ledger)
-    pool = concurrent.futures.ThreadPoolExecutor(len(routes))
-    with pool, ledger.start(FIRST_SECRET="none") as gateway:
-        if ledger.is_recent:
-            gateway.pay("watched", "paid")
-            until(
-                "the counts",
-                lambda: '"requests": 1' in json.dumps(gateway.operate("/api/v1/report")),
-            )
-            del api.executions["/watched", "paid"]
-        for route in routes:
-            names += write(ledger, gateway, [(route, key) for key in OWN_KEYS.get(route, KEYS)])
-        ledger.store.settle()
-        for route in routes:
-            pool.submit(gateway.pay, route, "killed")
-            names.append((route, "killed"))
-        until("the open calls", lambda: len(api.executions) == len(names))
-    ledger.store.save(folder)
-    with ledger.start() as gateway:
-
-        def are_unknown():
-            states = (gateway.lookup(route, "killed")["state"] for route in routes)
-            return all(state == "unknown" for state in states)
-
-        until("the end of the killed gateway's locks", are_unknown)
-        cases = [observe(gateway, route, key) for route, key in names]
-    assert {n for name, n in api.executions.items() if name not in api.receipts} == {1}
-    for case in cases:
-        if not case["retry"]:
-            [case["receipt"]] = api.receipts[f"/{case['route']}", case["key"]]
-        if ending(case["key"]) in FOUND:
-            assert case["shown"].get("mark") != "not seen", case
-    lines = (json.dumps(case) + "\n" for case in cases)
-    pack(folder / "expected.jsonl.gz", "".join(lines).encode())
-    if ledger.is_recent and isinstance(ledger.store, Embedded):
-        pack(folder / "export.gz", ledger.command("export", "--seal-for", str(uuid.uuid4())))
 
 
 def cases_of(folder: Path) -> list[dict]:
@@ -270,25 +144,32 @@ def contains(seen, expected):
 
 
 def compare(gateway, case):
+    if case["route"] == "keyless":
+        gateway.keyless_ids[case["key"]] = case["shown"]["id"]
     seen = observe(gateway, case["route"], case["key"])
     # In ZooKeeper, retention counts from the writing of a node, so from the restore. But a node with a
     # transaction id below that of the recorded import has the gateway's time, which is a moment earlier.
     slack = 1 if gateway.has_zookeeper else 0
     assert seen["retry"].get("expires", 0) + slack >= case["retry"].get("expires", 0), seen
     seen["retry"]["expires"] = case["retry"].get("expires")
-    # Only the API sees the receipt.
-    assert contains(seen, case | {"receipt": None}), (case, seen)
-    assert gateway.pay(case["route"], case["key"], amount=6)["status"] == 422, case
+    # Only the API sees the receipt and the forwarded key.
+    assert contains(seen, case | {"receipt": None, "forwarded": None}), (case, seen)
+    hidden = {"set-cookie", "oncegate-cookies-at"}
+    assert hidden.isdisjoint(seen["retry"].get("headers", {})), seen
+    # Without a key, another amount is another payment.
+    if case["route"] != "keyless":
+        assert gateway.pay(case["route"], case["key"], amount=6)["status"] == 422, case
 
 
 def take_over(ledger: Ledger, gateway: Gateway) -> None:
-    """Each key that awaits a retry runs once more, with the receipt that the release sent."""
+    """Each key that awaits a retry runs once more, with the receipt or key that the release sent."""
     api = ledger.api
     api.pays_all = True
-    for case in (case for case in cases_of(ledger.folder) if "receipt" in case):
+    for case in (case for case in cases_of(ledger.folder) if not case["retry"]):
         route, key = case["route"], case["key"]
         assert [gateway.pay(route, key)["status"] for _ in range(2)] == [201, 201], case
-        assert api.receipts[f"/{route}", key] == {case["receipt"]}, (case, api.receipts)
+        for member, got in (("receipt", api.receipts), ("forwarded", api.forwarded)):
+            assert member not in case or got[f"/{route}", key] == {case[member]}, (case, got)
         assert api.executions[f"/{route}", key] == 1, case
         assert gateway.lookup(route, key)["attempt"] == case["shown"]["attempt"] + 1, case
 
@@ -316,16 +197,33 @@ def replace_function(ledger: Ledger, gateway: Gateway) -> None:
         assert ledger.api.executions["/raw", key] == 1
 
 
+def refuses_unsafe_edits(ledger: Ledger) -> None:
+    """The key rules that the release stored keep out a gateway that would run its keys again."""
+    for route, pattern, text in rules.UNSAFE_EDITS:
+        other = ledger.with_config(rules.edited(ledger.config.read_text(), route, pattern, text))
+        command = [ledger.binary, "serve", "--config", other.config]
+        options = {"env": ledger.variables, "text": True, "timeout": PATIENCE}
+        done = subprocess.run(command, capture_output=True, check=False, **options)
+        assert done.returncode and f"route `{route}`" in done.stderr, (pattern, done.stderr)
+
+
 def check(ledger):
     cases = cases_of(ledger.folder)
     ledger.store.restore(ledger.folder)
     if ledger.store.needs_accepted_loss:
         ledger.command("accept-loss", "--reason=restored a recording")
+    # All ledgers store the same text, and this one needs no session.
+    if ledger.has_orders and isinstance(ledger.store, Embedded):
+        refuses_unsafe_edits(ledger)
+    if has_counts := (ledger.folder / counts.FILE).exists():
+        counts.move_to_today(ledger.store)
     # The second start reads whatever the first one has migrated.
     for is_second in (False, True):
         with ledger.start() as gateway:
             for case in cases:
                 compare(gateway, case)
+            if has_counts:
+                counts.compare(gateway, ledger.folder)
             if is_second:
                 go_on(ledger, gateway)
             if is_second and isinstance(ledger.store, Postgres):
@@ -367,8 +265,7 @@ def check_move(target: Ledger) -> None:
 
 
 def main(action, binary, name):
-    actions = {"record": record, "check": check}
-    actions |= {"check-move": check_move, "check-export": check_export}
+    actions = {"check": check, "check-move": check_move, "check-export": check_export}
     with tempfile.TemporaryDirectory() as work:
         actions[action](Ledger(binary, Path(name), Path(work), Api()))
 

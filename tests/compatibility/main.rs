@@ -25,6 +25,12 @@ mod v0_2_0 {
     mod program;
 }
 
+#[path = "releases/0.3.0"]
+mod v0_3_0 {
+    mod names;
+    mod program;
+}
+
 use std::{
     path::{Path, PathBuf},
     process::Command,

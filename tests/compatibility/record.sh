@@ -45,15 +45,15 @@ record() {
 reserve_ports ONCEGATE_ZK_PORT
 start ZK tests/servers/ensemble.sh "$ONCEGATE_ZK_PORT" 1
 start PG tests/servers/postgres.sh $((ONCEGATE_ZK_PORT + 40)) 2
-start REDIS tests/servers/redis.sh $((ONCEGATE_ZK_PORT + 50)) 2
+start REDIS tests/servers/redis.sh $((ONCEGATE_ZK_PORT + 50)) 1
 start ETCD tests/servers/etcd.sh $((ONCEGATE_ZK_PORT + 60)) 1
 
-record ledgers.py zookeeper-records zookeeper postgres redis etcd embedded
-# A move takes long to check, and these ledgers store it as they did in e9ff9d30.
-rm -r -- "$folder"/{zookeeper-records,zookeeper,postgres,redis,etcd}/{sealed,importing}
+record recording.py zookeeper-records zookeeper postgres redis etcd embedded
+# A move takes long to check, and the ledgers store it as they did in e9ff9d30.
+rm -r -- "$folder"/*/{sealed,importing}
 record interface.py embedded zookeeper-records postgres
-# These kill servers, so they come last.
-record failovers.py postgres redis
+# This kills servers, so it comes last. Redis stores the same rows.
+record failovers.py postgres
 
 rm -rf -- "$folder/config"
 mkdir "$folder/config"
