@@ -125,7 +125,7 @@ in_namespace ledgers
 accepts helm install api "$first"
 objects >"$work/objects"
 postgres=(--values tests/chart/postgres.yaml)
-for values in replicas=2 abandonLedger=postgres fullnameOverride=renamed; do
+for values in replicas=2 abandonLedger=postgres fullnameOverride=renamed nameOverride=renamed; do
   refuses 'changes from `zookeeper` to `postgres`' upgrade "${postgres[@]}" --set "$values"
 done
 refuses "at '/replicas'" upgrade --set replicas=0,config.log.level=debug
@@ -139,6 +139,9 @@ accepts upgrade "${postgres[@]}" --set movingLedger=true,initLedger=false
 accepts upgrade "${postgres[@]}"
 # This also changes the Deployment's strategy, in both directions.
 accepts upgrade --values tests/chart/embedded.yaml --set abandonLedger=postgres
+embedded=(--values tests/chart/embedded.yaml --set fullnameOverride=renamed)
+refuses 'would get an empty volume' upgrade "${embedded[@]}"
+accepts upgrade "${embedded[@]}" --set persistence.existingClaim=api-oncegate
 accepts helm rollback api 1
 accepts kube get persistentvolumeclaim api-oncegate
 ok "movingLedger and abandonLedger allow it, and the claim of an embedded ledger stays"

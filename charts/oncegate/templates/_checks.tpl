@@ -35,11 +35,11 @@
 {{- /* `lookup` finds nothing without a cluster, as in `helm template`. */ -}}
 {{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "oncegate.fullname" .) -}}
 {{- if and .Release.IsUpgrade (not $installed) -}}
-  {{- /* The upgrade can also change `fullnameOverride`. */ -}}
-  {{- $selector := include "oncegate.selector" . | fromYaml -}}
+  {{- /* The upgrade can also change `nameOverride` or `fullnameOverride`. */ -}}
   {{- range (lookup "v1" "ConfigMap" .Release.Namespace "").items -}}
-    {{- $labels := pick (.metadata.labels | default dict) "app.kubernetes.io/name" "app.kubernetes.io/instance" -}}
-    {{- if and (deepEqual $labels $selector) (dig "data" "oncegate.yaml" "" .) -}}
+    {{- $labels := .metadata.labels | default dict -}}
+    {{- $isOfChart := regexMatch (printf "^%s-[0-9]+\\." $.Chart.Name) (get $labels "helm.sh/chart") -}}
+    {{- if and $isOfChart (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) (dig "data" "oncegate.yaml" "" .) -}}
       {{- $installed = . -}}
     {{- end -}}
   {{- end -}}
@@ -47,6 +47,11 @@
 {{- $before := dig "data" "oncegate.yaml" "" $installed | fromYaml | dig "ledger" "kind" $kind -}}
 {{- if and (ne $before $kind) (not .Values.movingLedger) (ne $before (.Values.abandonLedger | default "")) -}}
   {{- $wrong = append $wrong (printf "config.ledger.kind: changes from `%s` to `%s`, which doesn't know the stored keys, so retries would run again; move the keys with movingLedger (see README.md), or set abandonLedger to `%s` to give them up" $before $kind $before) -}}
+{{- end -}}
+{{- $name := include "oncegate.fullname" . -}}
+{{- $nameBefore := dig "metadata" "name" $name $installed -}}
+{{- if and (eq $before "embedded") (eq $kind "embedded") (ne $nameBefore $name) (not .Values.persistence.existingClaim) (ne (.Values.abandonLedger | default "") "embedded") -}}
+  {{- $wrong = append $wrong (printf "persistence.existingClaim: the new name `%s` would get an empty volume, so retries would run again; set it to `%s`, or set abandonLedger to `embedded` to give the keys up" $name $nameBefore) -}}
 {{- end -}}
 {{- if eq (toString .Values.enabled) "false" -}}
   {{- $wrong = append $wrong "enabled: `false` only works if a parent chart names it in the `condition` of this dependency; add the condition, or remove the value" -}}
