@@ -1,5 +1,7 @@
 //! `keys release --completed` lets a stored 5xx, 404 or 405 run again, and no other response of a payment.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use oncegate_testing::{Config, Gateway, Upstream, answer, post};
 
 /// The key is the status.
@@ -66,10 +68,39 @@ async fn the_404_and_405_that_a_deploy_leaves_are_released_and_no_other_4xx() {
     assert_eq!(pay_all().await, [1; 6]);
     assert!(gateway.keys("list --status 404").await.1.contains(" 404 "));
 
-    let (_, text) = gateway.keys("release --completed --status 4xx --reason deploy --yes").await;
+    for (status, wanted, executions) in [
+        ("4xx", "left out 2, which need --status 404", [1; 6]),
+        ("402", "left out 1", [1; 6]),
+        ("404", "after a part of its work", [1, 1, 2, 1, 1, 1]),
+        ("405", "released 1 of 1", [1, 1, 2, 2, 1, 1]),
+    ] {
+        let (_, text) =
+            gateway.keys(&format!("release --completed --status {status} --reason r --yes")).await;
+        assert!(text.contains(wanted), "{status}: {text}");
+        assert_eq!(pay_all().await, executions, "{status}");
+    }
+}
 
-    assert!(text.contains("left out 4") && text.contains("released 2 of 2 keys"), "{text}");
-    assert_eq!(pay_all().await, [1, 1, 2, 2, 1, 1]);
+#[tokio::test]
+async fn the_404_of_a_resend_is_final_because_the_first_attempt_may_have_run() {
+    let is_deploying = AtomicBool::new(false);
+    let upstream = Upstream::scripted(move |_| {
+        let status =
+            if is_deploying.swap(true, Ordering::SeqCst) { "404 Gone" } else { "502 Lost" };
+        answer(status, "", "body")
+    });
+    let config = Config::to(upstream.address).rules("unknown_outcome: retry");
+    let (gateway, _home) = Gateway::start(&config).await;
+    gateway.ask(&post("key")).await;
+    assert_eq!(gateway.ask(&post("key")).await.status, 404);
+    assert_eq!(gateway.look_up("key").await["response"]["releasable"], false);
+
+    let release = format!("release {} --completed --reason r --yes", id(&gateway, "key").await);
+    let (exit, text) = gateway.keys(&release).await;
+
+    assert!(exit == 1 && text.contains("key-completed"), "{text}");
+    assert!(gateway.ask(&post("key")).await.is_replay());
+    assert_eq!(upstream.executions("key"), 2);
 }
 
 #[tokio::test]

@@ -123,10 +123,9 @@ fn view(entry: &Entry, directory: &dyn Directory) -> View {
         waiters: directory.waiters(&entry.key),
         request: request(entry, directory),
         references: directory.references(entry).into_iter().collect(),
-        response: entry
-            .answer
-            .as_ref()
-            .map(|it| response(it, directory.is_event(entry), directory.is_order(entry))),
+        response: entry.answer.as_ref().map(|it| {
+            response(it, entry.attempt, directory.is_event(entry), directory.is_order(entry))
+        }),
     }
 }
 
@@ -216,7 +215,7 @@ fn hex(bytes: &[u8]) -> String {
     })
 }
 
-fn response(answer: &Answer, is_event: bool, is_order: bool) -> Value {
+fn response(answer: &Answer, attempt: u32, is_event: bool, is_order: bool) -> Value {
     let marks = [StoredResponse::SEALED, StoredResponse::ERASED, StoredResponse::ANNEX];
     let headers = answer.headers.iter().filter(|it| !marks.contains(it) && !DecidedBy::is_note(it));
     let headers: Vec<&str> = headers.map(http::HeaderName::as_str).collect();
@@ -225,7 +224,7 @@ fn response(answer: &Answer, is_event: bool, is_order: bool) -> Value {
         "headers": headers,
         "body_bytes": answer.body,
         "replayable": answer.body.is_some(),
-        "releasable": is_event || is_order || is_releasable_failure(answer.status),
+        "releasable": is_event || is_order || is_releasable_failure(answer.status, attempt),
         "encrypted": answer.headers.contains(&StoredResponse::SEALED),
         "erased": answer.headers.contains(&StoredResponse::ERASED),
     });

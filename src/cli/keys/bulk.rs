@@ -51,6 +51,14 @@ pub(super) async fn release(
         if !others.is_empty() {
             note = format!("left out {}, because their answers are final\n", others.len());
         }
+        // They are often the API's real answer, so a class of statuses doesn't select them.
+        if filter.status.as_deref() == Some("4xx") {
+            let unnamed = keys.extract_if(.., |key| table::is_missing_path(key)).count();
+            if unnamed > 0 {
+                note =
+                    format!("{note}left out {unnamed}, which need --status 404 or --status 405\n");
+            }
+        }
     } else {
         let unknown = list(&client, &filter.query(Some("unknown")), u64::MAX, None).await?;
         let unknown = unknown["keys"].as_array().cloned().unwrap_or_default();

@@ -17,6 +17,9 @@ const NOT_ASKED: &str = "warning: there is no terminal, so the command did not a
 const RUNS_AGAIN: &str =
     "the API has handled this request, and a 500 can follow a commit; the next retry runs it again";
 
+const MAY_HAVE_WORKED: &str =
+    "an API can send a 404 or 405 after a part of its work; the next retry runs that part again";
+
 const MAY_BE_PAID: &str =
     "an order with a stored 2xx or 3xx may be paid; if it is, the next request pays it twice";
 
@@ -127,7 +130,13 @@ pub(super) async fn release_completed(
 /// The warning about a release of these completed keys.
 pub(super) fn risk(keys: &[Value]) -> &'static str {
     let mut orders = keys.iter().map(|key| &key["response"]).filter(|it| it["order"] == true);
-    if orders.any(|it| it["status"].as_u64() < Some(400)) { MAY_BE_PAID } else { RUNS_AGAIN }
+    if orders.any(|it| it["status"].as_u64() < Some(400)) {
+        MAY_BE_PAID
+    } else if keys.iter().all(table::is_missing_path) {
+        MAY_HAVE_WORKED
+    } else {
+        RUNS_AGAIN
+    }
 }
 
 /// Takes the lock of a key from a holder that can't be working anymore.

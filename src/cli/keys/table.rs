@@ -1,7 +1,5 @@
 //! Formats the API's JSON for people.
 
-use http::StatusCode;
-use oncegate_core::domain::is_releasable_failure;
 use serde_json::Value;
 
 type Column = (&'static str, fn(&Value) -> String);
@@ -77,9 +75,15 @@ fn request(key: &Value) -> String {
 
 /// The status of a stored failure.
 fn failure(key: &Value) -> String {
-    let status = key["response"]["status"].as_u64();
-    let status = status.and_then(|it| StatusCode::from_u16(it.try_into().ok()?).ok());
-    word(&status.filter(|it| is_releasable_failure(*it)).map(|it| it.as_u16()).into())
+    let is_failure = |status: &u64| *status >= 500 || is_missing_path(key);
+    word(&key["response"]["status"].as_u64().filter(is_failure).into())
+}
+
+/// Whether the key can be released only because it has a 404 or a 405.
+pub(super) fn is_missing_path(key: &Value) -> bool {
+    let response = &key["response"];
+    let is_of_a_deploy = matches!(response["status"].as_u64(), Some(404 | 405));
+    is_of_a_deploy && response["releasable"] == true && response["order"] != true
 }
 
 fn references(key: &Value) -> String {

@@ -18,9 +18,9 @@ pub fn is_turned_away(status: StatusCode) -> bool {
 }
 
 /// Whether an operator may release a key with this stored status: a 5xx, or the 404 or 405 of a server that
-/// lacks the path during a deploy.
-pub fn is_releasable_failure(status: StatusCode) -> bool {
-    status.is_server_error() || matches!(status.as_u16(), 404 | 405)
+/// lacks the path during a deploy. After a resend, those two look harmless although an earlier attempt may have run.
+pub fn is_releasable_failure(status: StatusCode, attempt: u32) -> bool {
+    status.is_server_error() || attempt == 1 && matches!(status.as_u16(), 404 | 405)
 }
 
 // === impl StatusRange ===

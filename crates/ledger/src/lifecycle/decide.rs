@@ -40,7 +40,7 @@ pub fn ensure_repeatable(
         State::Completed(record) => record,
     };
     DecideError::unless_same(Some(looked_at), record.token)?;
-    if is_event || is_releasable_failure(record.response.status) {
+    if is_event || is_releasable_failure(record.response.status, record.attempt) {
         Ok(())
     } else {
         Err(DecideError::Completed.into())
