@@ -8,7 +8,7 @@
 #        latency over one connection. A *bare client* has no HTTP to do. For PostgreSQL, it is pgbench
 #        with one INSERT and one UPDATE for each key, as a middleware sends them. For ZooKeeper, see bare.rs.
 # latency  the time that one gateway adds to a payment, at a steady RATE of new keys per second. Its rounds
-#        alternate with those of the upstream alone, and last for SECONDS_PER_ROUND. One store runs at a time.
+#        last for SECONDS_PER_ROUND, and alternate with shorter ones of the upstream alone. One store runs at a time.
 # size   the rate and the memory of one gateway with KEYS stored keys, and with ten times as many. An
 #        import fills each ledger, and an export ends it, so this also measures both sides of a move.
 #        The export also has the keys of the rounds.

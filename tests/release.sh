@@ -26,6 +26,7 @@ reserve_ports port
 checkout=$PWD
 
 if [[ -z $release ]]; then
+  [[ -z $(git status --porcelain) ]] || cannot_run "a release is made of a commit, so commit your changes first"
   # Tests also build the program, so after the step `test` this builds nothing.
   cargo test --locked --no-run --quiet --test config
   release=$(ONCEGATE=$target/debug/oncegate CARGO_TARGET_DIR=$target/unoptimised COMPRESSION=gzip \
