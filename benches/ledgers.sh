@@ -22,7 +22,7 @@
 # PostgreSQL and Redis one. Each rate is the median of several rounds. ZooKeeper first runs for WARM
 # seconds, because Java compiles its code meanwhile. On two slow cores, that takes two minutes.
 #
-# ROUNDS=3 DURATION=4 IN_FLIGHT=64 WARM=20 KEYS=100000 LOST=10000 RATE=200 SECONDS_PER_ROUND=15
+# ROUNDS=3 DURATION=4 IN_FLIGHT=64 WARM=20 KEYS=100000 LOST=10000 RATE=200 SECONDS_PER_ROUND=60
 # ONCEGATE=FILE      the program; by default the script builds it
 # BEFORE=FILE        an earlier program, for `versus` and `write-back`
 # BARE=FILE          the bare client of ZooKeeper; by default the script builds it
@@ -36,7 +36,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 rounds=${ROUNDS:-3} duration=${DURATION:-4} in_flight=${IN_FLIGHT:-64} keys=${KEYS:-100000}
-rate=${RATE:-200} seconds_per_round=${SECONDS_PER_ROUND:-15}
+rate=${RATE:-200} seconds_per_round=${SECONDS_PER_ROUND:-60}
 
 # The servers of the tests are too small for a million keys.
 export ONCEGATE_ZK_HEAP=${ONCEGATE_ZK_HEAP:-4g}
@@ -152,15 +152,19 @@ paced() {
 
 part_latency() {
   local kind round
+  # As in production. The collector and the compactions of the tests stop a server for tenths of a second.
+  local -x ONCEGATE_ZK_GC=${ONCEGATE_ZK_GC:-G1} ONCEGATE_ZK_HEAP=1g
+  local -x ONCEGATE_ETCD_FLAGS="$ONCEGATE_ETCD_FLAGS --auto-compaction-retention 5m"
   for kind in "${kinds[@]}"; do
     start_store "$kind"
     use "$kind"
     quietly "$program" ledger init --config "$config" >/dev/null
     warm_up "$kind"
     start_gateways 1
-    seconds_per_round=3 paced warm-up "$first_port"
+    # Java compiles its code again for the lighter load.
+    seconds_per_round=$([[ $kind == zookeeper ]] && echo "${WARM:-20}" || echo 3) paced warm-up "$first_port"
     for round in $(seq "$rounds"); do
-      seconds_per_round=$((seconds_per_round / 3 + 1)) paced "$kind direct" "$upstream"
+      seconds_per_round=$((seconds_per_round / 10 + 1)) paced "$kind direct" "$upstream"
       paced "$kind" "$first_port"
     done
     stop_gateways

@@ -26,6 +26,7 @@
 #   ONCEGATE_ZK_TICK       tickTime in ms; a low one ends failures sooner  (500)
 #   ONCEGATE_ZK_TIER       1 starts quickly, 4 is faster after a while     (1)
 #   ONCEGATE_ZK_HEAP       heap of each server                             (128m)
+#   ONCEGATE_ZK_GC         garbage collector, like G1 or Z                 (Serial)
 #   ONCEGATE_ZK_CLASSPATH  another version of ZooKeeper: see zookeeper-3.9.sh
 #   ONCEGATE_ZK_CONFIG     additional lines for each zoo.cfg
 #   ONCEGATE_ZK_ENV        "NAME=VALUE ...": environment variables for each server
@@ -150,7 +151,7 @@ start_server() {
   (: <"/dev/tcp/127.0.0.1/$port") 2>/dev/null &&
     fail "port $port is in use; set ONCEGATE_ZK_PORT to another base"
   # shellcheck disable=SC2086 # each word is a variable
-  setsid env ${ONCEGATE_ZK_ENV:-} java -Xmx"$heap" -Xms"$heap" -XX:+UseSerialGC "-XX:TieredStopAtLevel=${ONCEGATE_ZK_TIER:-1}" \
+  setsid env ${ONCEGATE_ZK_ENV:-} java -Xmx"$heap" -Xms"$heap" "-XX:+Use${ONCEGATE_ZK_GC:-Serial}GC" "-XX:TieredStopAtLevel=${ONCEGATE_ZK_TIER:-1}" \
     -Dzookeeper.jmx.log4j.disable=true \
     -Dorg.slf4j.simpleLogger.showDateTime=true \
     "-Dorg.slf4j.simpleLogger.dateTimeFormat=yyyy-MM-dd'T'HH:mm:ss.SSS" \
