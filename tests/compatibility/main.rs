@@ -27,6 +27,8 @@ mod v0_2_0 {
 
 #[path = "releases/0.3.0"]
 mod v0_3_0 {
+    #[rustfmt::skip]
+    mod items;
     mod names;
     mod program;
 }
