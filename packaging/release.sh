@@ -15,10 +15,10 @@
 #
 # Needs rustup, and helm or micromamba. As root on Debian, the script installs the rest.
 set -euo pipefail
-(($# <= 1)) && [[ ${1:-} != -* ]] || {
+if (($# > 1)) || [[ ${1:-} == -* ]]; then
   sed -n '2,/^set -/{/^#/s/^# \{0,1\}//p}' "$0" >&2
   exit 2
-}
+fi
 folder=${1:+$(realpath -m "$1")}
 program=${ONCEGATE:+$(realpath -e "$ONCEGATE")}
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
