@@ -17,6 +17,8 @@ from mkdocs.utils import get_relative_url
 log = logging.getLogger("mkdocs.hooks.oncegate")
 
 MERMAID = "assets/mermaid/mermaid.min.js"
+STYLE = "assets/manual.css"
+POINTER_LINES = 4
 LIST_ITEM = re.compile(r"(?:[-*]|\d+\.) +")
 OUTWARD_LINK = re.compile(r"\[((?:[^\[\]`]|`[^`]*`)+)\]\((\.\./[^)#]*)[^)]*\)")
 
@@ -47,6 +49,7 @@ def navigation(docs: Path) -> list[Any]:
 
 def on_config(config: MkDocsConfig) -> None:
     config.mdx_configs["toc"]["slugify"] = slugify
+    config.extra_css.append(STYLE)
     config.nav = navigation(Path(config.docs_dir))
 
 
@@ -57,6 +60,8 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
     for name in ["mermaid.min.js", "LICENSE"]:
         uri = posixpath.join(posixpath.dirname(MERMAID), name)
         files.append(File.generated(config, uri, abs_src_path=os.path.join(folder, name)))
+    style = Path(__file__).with_name(posixpath.basename(STYLE))
+    files.append(File.generated(config, STYLE, abs_src_path=str(style)))
 
 
 def indent_lists(markdown: str) -> Iterator[str]:
@@ -83,9 +88,17 @@ def indent_lists(markdown: str) -> Iterator[str]:
         is_code ^= text.startswith("```")
 
 
+def is_searched(page: Page, markdown: str) -> bool:
+    """Leaves out decision records, which would outrank answers, and pointers to moved pages."""
+    is_pointer = len(markdown.splitlines()) <= POINTER_LINES
+    return not is_pointer and not page.file.src_uri.startswith("decisions/")
+
+
 def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Files) -> str:
     """Replaces each link that leaves docs/ with the file's path, since the site lacks the file."""
     docs = Path(config.docs_dir).resolve()
+    if not is_searched(page, markdown):
+        page.meta["search"] = {"exclude": True}
 
     def replace(link: re.Match[str]) -> str:
         target = ((docs / page.file.src_uri).parent / link[2]).resolve()
