@@ -165,6 +165,10 @@ impl<T> Answer<T> {
         Self { host: host.to_owned(), target: None, result: Err(error) }
     }
 
+    #[cfg_attr(
+        not(any(feature = "postgres", feature = "redis")),
+        expect(dead_code, reason = "etcd has no standby")
+    )]
     pub(super) fn name(&self) -> String {
         self.target.as_ref().map_or_else(|| self.host.clone(), Target::to_string)
     }
@@ -258,6 +262,10 @@ impl Turns {
     }
 
     /// See [`Target::shared_address`]. It is that of the last connection.
+    #[cfg_attr(
+        not(any(feature = "postgres", feature = "redis")),
+        expect(dead_code, reason = "etcd has no standby")
+    )]
     pub(super) fn shared_address(&self) -> Option<SocketAddr> {
         self.opened.as_ref().and_then(Target::shared_address)
     }
