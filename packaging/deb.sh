@@ -35,15 +35,16 @@ done
 } | put 644 /dev/stdin usr/share/doc/oncegate/copyright
 
 # The newest version of the C library that the program needs.
-glibc=$(objdump -T "$program" | grep -o 'GLIBC_[0-9.]*' | sort -uV | tail -n 1)
-kerberos=
+# A static one needs none.
+glibc=$(objdump -T "$program" | sed -n 's/.*GLIBC_\([0-9][0-9.]*\).*/\1/p' | sort -uV | tail -n 1)
+libraries=${glibc:+libc6 (>= $glibc), libgcc-s1, }
 if [[ $(objdump -p "$program") == *libgssapi_krb5* ]]; then
-  kerberos=", libgssapi-krb5-2"
+  libraries+="libgssapi-krb5-2, "
 fi
 size=$(du -sk "$root" | cut -f 1)
 mkdir -m 755 "$root/DEBIAN"
 sed -e "s/@VERSION@/$version/; s/@ARCHITECTURE@/$architecture/; s/@SIZE@/$size/" \
-  -e "s/@GLIBC@/${glibc#GLIBC_}/; s/@KERBEROS@/$kerberos/" packaging/debian/control >"$root/DEBIAN/control"
+  -e "s/@LIBRARIES@/$libraries/" packaging/debian/control >"$root/DEBIAN/control"
 echo /etc/oncegate/oncegate.yaml >"$root/DEBIAN/conffiles"
 for script in postinst prerm postrm; do
   put 755 "packaging/debian/$script" "DEBIAN/$script"

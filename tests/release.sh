@@ -62,6 +62,8 @@ replays empty /oncegate
 chroot empty /oncegate check --config /config/oncegate.yaml >/dev/null
 [[ -s empty/LICENSE-MIT && -s empty/docs/README.md ]] || fail "the archive lacks a licence or the manual"
 ok "the archive's binary replays a charge, on a system without any library"
+static=$(COMPRESSION=none "$checkout/packaging/deb.sh" empty/oncegate . 2>deb.log) || fail "$(cat deb.log)"
+[[ $(dpkg-deb --field "$static" Depends) == passwd ]] || fail "a package of the static binary needs a library"
 
 # shellcheck disable=SC2016 # apt expands it
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' | head -n 1)
