@@ -8,7 +8,10 @@ use std::{
 
 use bytes::{Bytes, BytesMut};
 use oncegate_core::domain::Peer;
-use tokio::{io::AsyncReadExt, time::timeout};
+use tokio::{
+    io::AsyncReadExt,
+    time::{Instant, sleep_until, timeout},
+};
 use tokio_util::sync::CancellationToken;
 
 use super::connection::{Protocol, Transport};
@@ -22,9 +25,13 @@ const HANDSHAKE: &[u8] = &[22, 3];
 /// Most heads fit, so that they are read at once.
 const MAX_READ: usize = 4096;
 
+/// How long a new connection may take for its first byte, even if the drain begins meanwhile. Its client
+/// has connected in order to send, and doesn't retry as it would on an idle connection.
+const GRACE: Duration = Duration::from_millis(250);
+
 /// Reads until the bytes differ from the preface of HTTP/2, or contain it. Returns the bytes too.
 ///
-/// Returns `None` if the client sends nothing within `time_limit` or before the drain.
+/// Returns `None` if the client sends nothing within `time_limit` or before both the drain and the end of [`GRACE`].
 pub(super) async fn recognize<T: Transport>(
     stream: &mut T,
     time_limit: Duration,
@@ -42,11 +49,16 @@ pub(super) async fn recognize<T: Transport>(
         }
         Ok::<_, io::Error>(Protocol::Http1)
     };
+    let end_of_grace = Instant::now() + GRACE;
+    let drained = async {
+        drain.cancelled().await;
+        sleep_until(end_of_grace).await;
+    };
     let protocol = tokio::select! {
         // First, so that a request that arrived before the drain is still served.
         biased;
         protocol = timeout(time_limit, reading) => protocol.unwrap_or(Ok(Protocol::Http1))?,
-        () = drain.cancelled() => Protocol::Http1,
+        () = drained => Protocol::Http1,
     };
     Ok((!bytes.is_empty()).then(|| (protocol, bytes.freeze())))
 }

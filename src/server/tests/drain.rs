@@ -3,13 +3,15 @@
 use std::{io, time::Duration};
 
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
+    io::{AsyncReadExt, AsyncWriteExt, duplex},
     net::TcpStream,
     time::{Instant, sleep, timeout},
 };
 
+use tokio_util::sync::CancellationToken;
+
 use super::support::{DRAIN, SOON, connect, draining, read_to_end, read_until, settings, start};
-use crate::server::{Drain, Drained};
+use crate::server::{Drain, Drained, first_bytes::recognize};
 
 #[tokio::test]
 async fn requests_in_flight_are_answered_and_the_answers_close_their_connections() {
@@ -38,6 +40,24 @@ async fn requests_in_flight_are_answered_and_the_answers_close_their_connections
     drop((busy, idle));
     let drained = timeout(SOON, stopping).await.unwrap().unwrap();
     assert_eq!(drained, Drained { finished: true, open: 0 });
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_that_closely_follows_its_connection_is_read_although_the_drain_has_begun() {
+    let drain = CancellationToken::new();
+    drain.cancel();
+    for (milliseconds, is_read) in [(10, true), (1000, false)] {
+        let (mut client, mut server) = duplex(64);
+        let sending = async {
+            sleep(Duration::from_millis(milliseconds)).await;
+            client.write_all(b"GET /x").await.unwrap();
+        };
+
+        let (first, ()) =
+            tokio::join!(recognize(&mut server, Duration::from_secs(10), &drain), sending);
+
+        assert_eq!(first.unwrap().is_some(), is_read, "after {milliseconds} ms");
+    }
 }
 
 #[tokio::test]
