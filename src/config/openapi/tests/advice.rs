@@ -109,7 +109,7 @@ fn writes_without_a_key_and_reads_with_one_take_a_line_each() {
 
     api.protect_all_writes(false);
     assert_eq!(route(&api, "POST /0"), "post-optional-header.idempotency-key");
-    assert!(report(&api, &written(&api)).contains(" 0 writes without a key"));
+    assert!(report(&api, &written(&api)).ends_with(" 0 writes without a key, 0 others\n"));
 }
 
 #[test]
