@@ -145,7 +145,7 @@ impl Examination<'_> {
         let mut others_without = Vec::new();
         for session in &others {
             let seen = async {
-                session.client.sync(probe).await?;
+                session.client.catch_up(probe).await?;
                 session.client.exists(probe).await
             };
             // A server that fails now is reported elsewhere.

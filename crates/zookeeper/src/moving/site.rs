@@ -71,7 +71,7 @@ impl Site {
     /// taken keys from a source, or the opening from a target.
     pub(super) async fn read(&self) -> Result<State, BoxError> {
         let (client, layout) = (&self.client, &self.core.layout);
-        patiently(|| client.sync(layout.root())).await.map_err(|error| self.failed(&error))?;
+        patiently(|| client.catch_up(layout.root())).await.map_err(|error| self.failed(&error))?;
         let root = patiently(|| client.get(layout.root())).await;
         let root = root.map_err(|error| self.failed(&error))?.ok_or(Refusal::NoLedger)?;
         let head = Head::read(client, layout).await?;

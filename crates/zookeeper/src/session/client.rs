@@ -130,7 +130,7 @@ impl Client {
     }
 
     /// Lets later reads show everything that was written before this call, through any server.
-    pub(crate) async fn sync(&self, path: &str) -> Result<(), RequestError> {
+    pub(crate) async fn catch_up(&self, path: &str) -> Result<(), RequestError> {
         let path = path.to_owned();
         self.call(Operation::GetData, |wire| async move { catch_up(&*wire, &path).await }).await
     }

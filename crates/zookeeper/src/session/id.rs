@@ -17,7 +17,7 @@ use crate::paths::Layout;
 pub(crate) async fn read(client: &Client, layout: &Layout) -> Result<Option<Uuid>, OpenError> {
     let failed = |error| OpenError::root(layout, &error);
     // A follower may not have the node yet.
-    client.sync(layout.root()).await.map_err(failed)?;
+    client.catch_up(layout.root()).await.map_err(failed)?;
     let shard = client.exists(&layout.shard(0)).await.map_err(failed)?;
     Ok(shard.map(|shard| derive(shard.czxid, shard.ctime)))
 }
