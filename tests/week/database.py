@@ -2,8 +2,9 @@
 
 import os
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
+from pathlib import Path
 from typing import Any, Literal
 
 import psycopg
@@ -13,8 +14,11 @@ from processes import ROOT
 Stage = Literal["written", "committing"]
 
 PORT = int(os.environ["ONCEGATE_PG_PORT"]) + 1
-SCHEMA = [ROOT / "examples/receipts/receipts.sql", ROOT / "tests/week/apps/payments.sql"]
+TABLE = ROOT / "examples/receipts/receipts.sql"
 GUARDS = ROOT / "examples/receipts/guards.sql"
+CLEAN_UP = ROOT / "examples/receipts/clean-up.sql"
+OLD_FILES = [ROOT / f"tests/week/apps/{name}-0.3.0.sql" for name in ["receipts", "guards"]]
+SCHEMA = [TABLE, ROOT / "tests/week/apps/payments.sql"]
 BLOCKED = "SELECT count(*) FROM pg_locks WHERE NOT granted AND %s = ANY(pg_blocking_pids(pid))"
 
 
@@ -29,7 +33,7 @@ def control(command: Literal["stop", "restart"]) -> None:
 class Database:
     """A new database with the tables of the application."""
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, files: Sequence[Path] = SCHEMA) -> None:
         self.name = name
         self.url = f"postgres://postgres@127.0.0.1:{PORT}/{name}"
         self.env = {
@@ -40,7 +44,7 @@ class Database:
         }
         with connect("postgres") as db:
             db.execute(f'CREATE DATABASE "{name}"')
-        for file in SCHEMA:
+        for file in files:
             self.query(file.read_text())
 
     def query(self, statement: str, *values: object) -> list[Any]:

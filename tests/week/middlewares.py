@@ -9,7 +9,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from typing import ClassVar
 
 import psycopg
-from database import GUARDS, SCHEMA, Database, Stage
+from database import CLEAN_UP, GUARDS, Database, Stage
 from processes import (
     FIRST_PORT,
     PATIENCE_SECONDS,
@@ -20,6 +20,7 @@ from processes import (
     eventually,
     exit_on_sigterm,
 )
+from sql_files import SqlFiles  # noqa: F401 (unittest finds it here)
 from wire import Response, send
 
 BLOCKED = """pg_locks JOIN pg_stat_activity USING (pid)
@@ -183,10 +184,9 @@ class Middleware(Application):
 
     def test_the_clean_up_keeps_a_receipt_for_both_retentions(self) -> None:
         self.pay()
-        text = SCHEMA[0].read_text()
         for age, left in [("8 days 1 hour", [201]), ("10 days", [])]:
             self.database.query("UPDATE receipts SET created = now() - %s::interval", age)
-            self.database.query(text[text.index("DELETE FROM") :])
+            self.database.query(CLEAN_UP.read_text())
             self.assertEqual(self.receipts(), left)
 
     def test_a_body_that_is_cut_off_keeps_nothing(self) -> None:
@@ -243,7 +243,7 @@ class Guarded(Middleware):
 
     def test_a_guarded_table_takes_only_writes_of_receipts_and_jobs(self) -> None:
         (line,) = [it for it in GUARDS.read_text().splitlines() if "TRIGGER guard" in it]
-        self.database.query(line.removeprefix("--"))
+        self.database.query(line.strip(" -"))
         self.addCleanup(self.database.query, "DROP TRIGGER guard ON payments")
         self.assert_paid_once(self.pay())
         with self.assertRaisesRegex(psycopg.Error, "outside the transaction"):
