@@ -7,7 +7,10 @@
 
 const RELEASED = [401, 403, 407, 421, 425, 429];
 const MAX_BODY_BYTES = 2 << 20;
-const CLAIM = "INSERT INTO receipts (caller, receipt) VALUES ($1, $2) ON CONFLICT DO NOTHING";
+const TABLE = "receipts";
+// With RETURNING, an unrelated table of the same name gives an error before anything runs.
+const CLAIM = `INSERT INTO ${TABLE} (caller, receipt) VALUES ($1, $2) ON CONFLICT DO NOTHING
+  RETURNING status, headers, encode(body, 'hex')`;
 const ROW = "WHERE caller = $1 AND receipt = $2";
 
 /** @typedef {{ status: number, headers: string, body: Buffer, replayed?: true }} Stored */
@@ -73,7 +76,7 @@ const runOnce = async (db, pair, run) => {
   await db.query("BEGIN; SET LOCAL lock_timeout = '5s'");
   // A duplicate waits here.
   if ((await db.query(CLAIM, pair)).rowCount === 0) {
-    const [row] = (await db.query(`SELECT * FROM receipts ${ROW}`, pair)).rows;
+    const [row] = (await db.query(`SELECT * FROM ${TABLE} ${ROW}`, pair)).rows;
     if (!row?.status) throw new Error("the receipt has no response");
     await db.query("ROLLBACK");
     return { ...row, replayed: true };
@@ -84,7 +87,7 @@ const runOnce = async (db, pair, run) => {
     await db.query("ROLLBACK");
   } else {
     if (status >= 400) await db.query("ROLLBACK TO handler");
-    const store = `UPDATE receipts SET status = $3, headers = $4, body = $5 ${ROW}`;
+    const store = `UPDATE ${TABLE} SET status = $3, headers = $4, body = $5 ${ROW}`;
     await db.query(store, [...pair, status, headers, body]);
     await db.query("COMMIT");
   }

@@ -15,10 +15,13 @@ from django.http import HttpRequest, HttpResponse
 Handler = Callable[[HttpRequest], HttpResponse]
 
 RELEASED = {401, 403, 407, 421, 425, 429}
-CLAIM = "INSERT INTO receipts (caller, receipt) VALUES (%s, %s) ON CONFLICT DO NOTHING"
+TABLE = "receipts"
+# With RETURNING, an unrelated table of the same name gives an error before anything runs.
+CLAIM = f"""INSERT INTO {TABLE} (caller, receipt) VALUES (%s, %s) ON CONFLICT DO NOTHING
+    RETURNING status, headers, encode(body, 'hex')"""
 ROW = "WHERE caller = %s AND receipt = %s"
-LOAD = f"SELECT status, headers, body FROM receipts {ROW} AND status IS NOT NULL"
-STORE = f"UPDATE receipts SET status = %s, headers = %s, body = %s {ROW}"
+LOAD = f"SELECT status, headers, body FROM {TABLE} {ROW} AND status IS NOT NULL"
+STORE = f"UPDATE {TABLE} SET status = %s, headers = %s, body = %s {ROW}"
 
 
 def middleware(handler: Handler) -> Handler:

@@ -19,7 +19,10 @@ use tokio_postgres::{Client, Config, NoTls};
 
 const RELEASED: [i32; 6] = [401, 403, 407, 421, 425, 429];
 const MAX_BODY_BYTES: usize = 1 << 20;
-const CLAIM: &str = "INSERT INTO receipts (caller, receipt) VALUES ($1, $2) ON CONFLICT DO NOTHING";
+// If your table has another name, change it in these three statements. With RETURNING, an unrelated
+// table of the same name gives an error before anything runs.
+const CLAIM: &str = "INSERT INTO receipts (caller, receipt) VALUES ($1, $2) ON CONFLICT DO NOTHING
+                     RETURNING status, headers, encode(body, 'hex')";
 const LOAD: &str = "SELECT status, headers, body FROM receipts WHERE caller = $1 AND receipt = $2";
 const STORE: &str = "UPDATE receipts SET status = $3, headers = $4, body = $5
                      WHERE caller = $1 AND receipt = $2";
