@@ -24,6 +24,15 @@ EXAMPLES = HERE.parents[2] / "examples/receipts"
 PG_PORT = int(os.environ["ONCEGATE_PG_PORT"]) + 1
 POSTGRES = f"postgresql://postgres@127.0.0.1:{PG_PORT}"
 PATIENCE_SECONDS = 60
+OTHER_TABLE = 'Billing."Our receipts"'
+# A shop's own table, which would accept the INSERT of a receipt.
+SHOP_TABLE = """
+CREATE TABLE receipts (
+    id serial, caller text, receipt text UNIQUE, created timestamptz, status text, body text
+);
+INSERT INTO receipts (receipt, created) VALUES ('R-1', '2001-01-01')
+"""
+SHOP_ROWS = "SELECT receipt, last_value FROM receipts, receipts_id_seq"
 
 
 class Reply(NamedTuple):
@@ -51,7 +60,7 @@ class Provider(BaseHTTPRequestHandler):
 
 
 class App:
-    """`mode` is default, options (a caller and rollback_4xx), or without (no middleware)."""
+    """`mode` is default, options (a caller, rollback_4xx and a table), or without."""
 
     def __init__(self, module: str, driver: str, mode: str) -> None:
         name = f"shop_{secrets.token_hex(4)}"
@@ -61,6 +70,9 @@ class App:
         self.database = psycopg.connect(self.url, autocommit=True)
         self.sql = self.database.execute
         self.sql("CREATE TABLE payments (id serial PRIMARY KEY, ref text NOT NULL)")
+        if mode == "options":
+            self.sql(f"CREATE SCHEMA billing; SET oncegate.receipts_table = '{OTHER_TABLE}'")
+            self.sql(SHOP_TABLE)
         for file in ("receipts.sql", "guards.sql"):
             self.sql((EXAMPLES / file).read_text())
 
@@ -86,6 +98,7 @@ class App:
             "PGDATABASE": name,
             "DRIVER": driver,
             "MODE": mode,
+            "TABLE": OTHER_TABLE,
             "PROVIDER_PORT": str(self.provider.server_port),
         }
         self.output = tempfile.NamedTemporaryFile("ab")

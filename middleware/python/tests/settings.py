@@ -21,5 +21,6 @@ if os.environ["MODE"] != "without":
 if os.environ["MODE"] == "options":
     ONCEGATE_RECEIPTS = {
         "rollback_4xx": True,
+        "table": os.environ["TABLE"],
         "caller": lambda request: request.headers.get("Account"),
     }

@@ -41,6 +41,7 @@ def create_app(engine) -> FastAPI:
             Receipts,
             engine=engine,
             rollback_4xx=True,
+            table=os.environ["TABLE"],
             caller=lambda scope: Request(scope).headers.get("Account"),
         )
     return app

@@ -9,7 +9,7 @@ import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import EXAMPLES, App, Reply, eventually
+from harness import EXAMPLES, OTHER_TABLE, SHOP_ROWS, SHOP_TABLE, App, Reply, eventually
 
 SESSIONS = "FROM pg_stat_activity WHERE datname = current_database()"
 
@@ -204,6 +204,16 @@ class Defaults(Case):
         self.assertEqual((self.rows(), self.app.keys[self.ref]), (0, []))
         self.assertIn("run receipts.sql and guards.sql", self.app.log())
 
+    def test_nothing_runs_with_a_shop_s_own_table(self) -> None:
+        self.app.sql("CREATE SCHEMA away; ALTER TABLE receipts SET SCHEMA away")
+        self.addCleanup(self.app.sql, "ALTER TABLE away.receipts SET SCHEMA public")
+        self.app.sql(SHOP_TABLE)
+        self.addCleanup(self.app.sql, "DROP TABLE receipts")
+        self.send("charge/", 500)
+        self.assertEqual(self.app.keys[self.ref], [])
+        self.assertEqual(self.app.sql(SHOP_ROWS).fetchall(), [("R-1", 1)])
+        self.assertIn('"receipts" is not a table of oncegate receipts', self.app.log())
+
     def test_a_guarded_table_accepts_only_writes_with_a_receipt(self) -> None:
         self.app.sql(
             "CREATE TRIGGER g BEFORE INSERT ON payments EXECUTE FUNCTION receipt_required()"
@@ -245,6 +255,13 @@ class Sessions(Defaults):
 
 class Options(Case):
     mode = "options"
+
+    def test_the_table_can_have_another_name_and_schema(self) -> None:
+        first, second = self.send("", 201), self.send("", 201)
+        self.assertEqual((second.body, self.rows()), (first.body, 1))
+        stored = self.app.sql(f"SELECT FROM {OTHER_TABLE} WHERE receipt = %s", [self.receipt])
+        self.assertEqual(stored.rowcount, 1)
+        self.assertEqual(self.app.sql(SHOP_ROWS).fetchall(), [("R-1", 1)])
 
     def test_rollback_4xx_keeps_only_the_response(self) -> None:
         self.send("later/", 402, status=402)
@@ -311,6 +328,7 @@ class SyncPsycopg2(Sessions, unittest.TestCase):
         self.app.during_call[self.ref] = block
         self.send("locked/", 201)
         self.assertEqual(self.rows(), 2)
+        self.assertIn("so it waits at most 5 seconds for a lock; write `def`", self.app.log())
 
 
 class SyncPsycopgOptions(Options, unittest.TestCase):

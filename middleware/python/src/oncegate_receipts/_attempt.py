@@ -17,27 +17,33 @@ MAX_BODY_BYTES = 16 * 1024 * 1024
 # Each open savepoint with writes holds a lock. Releasing them in batches saves round trips.
 MAX_SAVEPOINTS = 16
 
-# `needs_index` inserts nothing, but fails without the unique index. The real insert names no
-# index, because a duplicate can hit the primary key first. It waits up to 5 seconds for another
-# attempt, and then restores the application's lock timeout. It returns the table's full name,
-# because the handler can change `search_path`.
+# The name of a table or a schema. PostgreSQL would cut off a longer one.
+NAME = re.compile(r'([A-Za-z_]\w{0,62})|"([\w -]{1,63})"', re.ASCII)
+
+# `needs_table` inserts nothing. It makes PostgreSQL refuse the whole statement if the table lacks
+# our columns or the unique index. The real insert names no index, because a duplicate can hit the
+# primary key first. It waits up to 5 seconds for another attempt, and then restores the
+# application's lock timeout. It returns the table's full name, because the handler can change
+# `search_path`.
 CLAIM = """
-WITH needs_index AS (
-    INSERT INTO receipts (caller, receipt) SELECT '', '' WHERE false
-    ON CONFLICT (receipt) DO NOTHING
+WITH needs_table AS (
+    INSERT INTO {table} (caller, receipt) SELECT '', '' WHERE false
+    ON CONFLICT (receipt) DO NOTHING RETURNING status, headers, encode(body, 'hex')
 ), usual AS MATERIALIZED (SELECT current_setting('lock_timeout') AS timeout)
-INSERT INTO receipts (caller, receipt)
+INSERT INTO {table} (caller, receipt)
 SELECT $1::text, $2::text FROM usual WHERE timeout || set_config('lock_timeout', '5s', true) <> ''
 ON CONFLICT DO NOTHING
 RETURNING (pg_identify_object('pg_class'::regclass, tableoid, 0)).identity,
     set_config('lock_timeout', (SELECT timeout FROM usual), true)
 """
-LOAD = "SELECT caller, status, headers, body FROM receipts WHERE receipt = $1"
+LOAD = "SELECT caller, status, headers, body FROM {table} WHERE receipt = $1"
 STORE = """
 UPDATE {table} SET status = $1, headers = $2, body = $3
 WHERE receipt = $4 AND status IS NULL RETURNING true
 """
-NO_TABLE_OR_INDEX = {"42P01", "42P10"}
+NO_TABLE_OR_INDEX = {"3F000", "42P01", "42P10"}
+# A column is missing or has another type, or the relation is no table.
+ANOTHER_TABLE = {"22007", "22P02", "42703", "42804", "42809", "42883"}
 
 
 class ReceiptError(RuntimeError):
@@ -64,13 +70,29 @@ def collect(body: bytearray, chunk: bytes, max_bytes: int) -> None:
     body += chunk
 
 
+def quote_table(name: object) -> str:
+    """Reads the name of a table as PostgreSQL does, and returns a form that is safe in SQL."""
+    parts = [NAME.fullmatch(part) for part in name.split(".")] if isinstance(name, str) else [None]
+    if len(parts) > 2 or not all(parts):
+        raise ReceiptError("table must be a name like oncegate_receipts or billing.receipts")
+    return ".".join(f'"{part[2] or part[1].lower()}"' for part in parts if part)
+
+
+def demand(library: str, owner: object, *names: str) -> None:
+    """Refuses a library at the start if it lacks something that the package calls or replaces."""
+    for name in names:
+        if not hasattr(owner, name):
+            raise ReceiptError(f"a library lacks the attribute {name}; use {library}")
+
+
 class Attempt:
     """The transaction of one request. `caller` is None if the application names no callers."""
 
-    def __init__(self, receipt: str, caller: str | None, rollback_4xx: bool) -> None:
+    def __init__(self, receipt: str, caller: str | None, rollback_4xx: bool, table: str) -> None:
         if not RECEIPT.fullmatch(receipt):
             raise ReceiptError("Idempotency-Receipt must appear once, with 64 hex digits")
         self.receipt, self.caller, self.rollback_4xx = receipt, caller, rollback_4xx
+        self.table = table
         self.connection: Any = None
         self.numbered_parameters = False
         self.savepoints = 0
@@ -95,23 +117,29 @@ class Attempt:
     def claim(self) -> Response | None:
         """Inserts the receipt, or returns its stored response."""
         try:
-            inserted = self.sql(CLAIM, self.caller or "", self.receipt)
+            inserted = self.sql(CLAIM.format(table=self.table), self.caller or "", self.receipt)
         except Exception as error:
-            if getattr(error, "sqlstate", getattr(error, "pgcode", None)) in NO_TABLE_OR_INDEX:
+            code = getattr(error, "sqlstate", getattr(error, "pgcode", None))
+            if code in ANOTHER_TABLE:
                 self.refuse(
-                    "the table receipts or its unique index on receipt is missing; "
+                    f"{self.table} is not a table of oncegate receipts; "
+                    "create one with another name, and set the option table"
+                )
+            if code in NO_TABLE_OR_INDEX:
+                self.refuse(
+                    f"the table {self.table} or its unique index on receipt is missing; "
                     "run receipts.sql and guards.sql"
                 )
             raise
         if not inserted:
             return self.replay()
-        self.table: str = inserted[0]
+        self.table = inserted[0]
         if self.rollback_4xx:
             self.sql("SAVEPOINT oncegate_handler")
         return None
 
     def replay(self) -> Response:
-        row = self.sql(LOAD, self.receipt)
+        row = self.sql(LOAD.format(table=self.table), self.receipt)
         if row is None or row[1] is None:
             self.refuse("the receipt has no response; check whether its request has paid")
         caller, status, stored, body = row

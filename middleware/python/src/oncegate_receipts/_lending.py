@@ -4,6 +4,7 @@ All of this is synchronous. For an async engine it runs in a greenlet, as SQLAlc
 """
 
 import asyncio
+import functools
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -14,7 +15,7 @@ from sqlalchemy import Connection, Engine, event
 from sqlalchemy.orm import Session
 from sqlalchemy.util import await_only
 
-from ._attempt import CURRENT, Attempt, Response
+from ._attempt import CURRENT, LOG, Attempt, Response
 from ._statements import Kind, classify
 
 POLL_SECONDS = 0.002
@@ -33,9 +34,9 @@ class Lender(Attempt):
     """Shares one connection among a request's sessions. Only one has uncommitted writes."""
 
     def __init__(
-        self, engine: Engine, receipt: str, caller: str | None, rollback_4xx: bool
+        self, engine: Engine, receipt: str, caller: str | None, rollback_4xx: bool, table: str
     ) -> None:
-        super().__init__(receipt, caller, rollback_4xx)
+        super().__init__(receipt, caller, rollback_4xx, table)
         self.pool: Any = engine.pool
         self.is_async = engine.dialect.is_async
         self.numbered_parameters = engine.dialect.paramstyle == "numeric_dollar"
@@ -315,7 +316,17 @@ def check_statement(connection: Connection, cursor: object, statement: str, *_: 
     dialect = connection.dialect
     if OPEN and dialect.name == "postgresql" and not dialect.is_async and running_task():
         if classify(statement) in (Kind.LOCK, Kind.WRITE, Kind.SESSION_LOCK):
+            warn_of_limit()
             connection.exec_driver_sql(LIMIT_LOCK_WAIT).close()
+
+
+@functools.cache
+def warn_of_limit() -> None:
+    LOG.warning(
+        "a sync session writes on the event loop while a receipt is open, so it waits at most "
+        "5 seconds for a lock; write `def` instead of `async def`, or use an async engine "
+        "(this is logged only once)"
+    )
 
 
 @event.listens_for(Session, "after_transaction_create")

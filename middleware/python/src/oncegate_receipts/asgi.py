@@ -8,10 +8,21 @@ from collections.abc import Awaitable, Callable, MutableMapping
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any, TypeVar
 
+import sqlalchemy.pool
 from sqlalchemy import Engine, NullPool, Pool, QueuePool
 from sqlalchemy.util import greenlet_spawn
 
-from ._attempt import CURRENT, MAX_BODY_BYTES, RECEIPT, ReceiptError, Response, collect, failure
+from ._attempt import (
+    CURRENT,
+    MAX_BODY_BYTES,
+    RECEIPT,
+    ReceiptError,
+    Response,
+    collect,
+    demand,
+    failure,
+    quote_table,
+)
 from ._lending import Lender
 from ._threads import follow_into_executors
 
@@ -26,6 +37,7 @@ _Receive = Callable[[], Awaitable[_Message]]
 _Send = Callable[[_Message], Awaitable[None]]
 
 _HEADER = b"idempotency-receipt"
+_SQLALCHEMY = "SQLAlchemy 2.0 or 2.1"
 _MAX_QUEUE_SECONDS = 30
 _MAX_UNPOOLED_REQUESTS = 100
 
@@ -34,7 +46,7 @@ class Receipts:
     """Runs a request with a receipt in one transaction, which all sessions of `engine` join.
 
     `caller` gets the ASGI scope, and can be async. `rollback_4xx` undoes the writes of a stored
-    4xx. `max_body_bytes` limits the request and the response.
+    4xx. `max_body_bytes` limits the request and the response. `table` can have a schema.
     """
 
     def __init__(
@@ -45,12 +57,15 @@ class Receipts:
         caller: Callable[[_Message], object] | None = None,
         rollback_4xx: bool = False,
         max_body_bytes: int = MAX_BODY_BYTES,
+        table: str = "receipts",
     ) -> None:
-        self._app, self._caller = app, caller
+        self._app, self._caller, self._table = app, caller, quote_table(table)
         self._rollback_4xx, self._max_body_bytes = rollback_4xx, max_body_bytes
         self._engine = engine if isinstance(engine, Engine) else engine.sync_engine
         if self._engine.driver not in ("psycopg", "psycopg2", "asyncpg"):
             raise ReceiptError("receipts need PostgreSQL, with psycopg, psycopg2 or asyncpg")
+        # Under another name, this call would pass a `Loan`, and close the receipt's connection.
+        demand(_SQLALCHEMY, getattr(sqlalchemy.pool, "_ConnectionFairy", None), "_close_special")
         capacity = _capacity(self._engine.pool)
         self._slots = asyncio.Semaphore(capacity)
         # With a thread for each slot, a commit never queues behind duplicates that wait for it.
@@ -66,7 +81,8 @@ class Receipts:
         receipt = b",".join(values).decode("latin1")
         try:
             body = await self._read_body(receive)
-            lender = Lender(self._engine, receipt, await self._identify(scope), self._rollback_4xx)
+            caller = await self._identify(scope)
+            lender = Lender(self._engine, receipt, caller, self._rollback_4xx, self._table)
             response = await self._run_once(lender, scope, body)
         except Exception:
             return await _respond(send, failure(), receipt)
@@ -167,6 +183,8 @@ def _capacity(pool: Pool) -> int:
     """Leaves a connection to other requests, which would block all threads waiting for one."""
     if not isinstance(pool, QueuePool | NullPool):
         raise ReceiptError("this pool shares connections between requests; use the default pool")
+    if isinstance(pool, QueuePool):
+        demand(_SQLALCHEMY, pool, "_max_overflow")
     if isinstance(pool, NullPool) or pool._max_overflow < 0:
         return _MAX_UNPOOLED_REQUESTS
     return max(1, pool.size() + pool._max_overflow - 1)

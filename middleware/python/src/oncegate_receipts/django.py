@@ -20,12 +20,18 @@ from ._attempt import (
     ReceiptError,
     Response,
     collect,
+    demand,
     failure,
+    quote_table,
 )
 from ._statements import Kind
 from ._threads import follow_into_executors
 
 __all__ = ["Receipts"]
+
+# If Django renamed a method that `_Attempt` replaces, a view's commit would become a real one.
+_REPLACED = ("_set_autocommit", "_commit", "_rollback", "on_commit", "connect", "_close")
+_USED = ("close_if_health_check_failed", "execute_wrappers", "wrap_database_errors")
 
 
 @dataclass(frozen=True)
@@ -34,6 +40,7 @@ class _Options:
     rollback_4xx: bool = False
     max_body_bytes: int = MAX_BODY_BYTES
     database: str = "default"
+    table: str = "receipts"
 
 
 class Receipts:
@@ -42,8 +49,11 @@ class Receipts:
     def __init__(self, get_response: Callable[[HttpRequest], HttpResponseBase]) -> None:
         self._view = get_response
         self._options = _Options(**getattr(settings, "ONCEGATE_RECEIPTS", {}))
-        if connections[self._options.database].vendor != "postgresql":
+        self._table = quote_table(self._options.table)
+        database = connections[self._options.database]
+        if database.vendor != "postgresql":
             raise ReceiptError("receipts need a PostgreSQL database")
+        demand("Django 4.2 or 5", database, *_REPLACED, *_USED)
         connection_created.connect(_watch)
         follow_into_executors()
 
@@ -65,7 +75,7 @@ class Receipts:
         if options.caller:
             name = options.caller(request)
             caller = "" if name is None else str(name)
-        attempt = _Attempt(receipt, caller, options.rollback_4xx)
+        attempt = _Attempt(receipt, caller, options.rollback_4xx, self._table)
         for connection in connections.all():
             _watch(connection)
         token = CURRENT.set(attempt)
