@@ -4,7 +4,7 @@ const { AsyncLocalStorage, AsyncResource } = require("node:async_hooks");
 const { subscribe } = require("node:diagnostics_channel");
 const { Client, Pool } = require("pg");
 const { callQuery, classify } = require("./sql.js");
-const { Lock, fault, within } = require("./waiting.js");
+const { Lock, fault } = require("./waiting.js");
 
 /** @import { ServerResponse } from "node:http" */
 /** @import { Attempt } from "./attempt.js" */
@@ -26,6 +26,11 @@ const jobs = new WeakMap();
 const LATE = "a query came after the response; await it first, or use withoutReceipt";
 const FOREIGN = "the handler writes through another connection; use the pool of the middleware, or withoutReceipt";
 const LOST = "a write has lost the async context of its request; use AsyncResource.bind, or withoutReceipt for a job";
+const WAITS =
+  "a write that belongs to no open request waits for the running handlers, and fails if one times out; " +
+  "wrap a job in withoutReceipt, and a handler's task in AsyncResource.bind (this is logged only once)";
+
+let hasWarned = false;
 
 /** @param {ServerResponse} response */
 function contextOf(response) {
@@ -56,25 +61,36 @@ const guardedQuery = (client, query, args) => {
   const suspect = writes && (attempt || (unclaimed && running.size > 0 && !job?.admitted));
   if (!suspect && !delayed.get(client)?.users) return query(...args.map(bound));
   const refusal = suspect && attempt?.refuse(attempt.closed ? LATE : FOREIGN);
-  if (args[0]?.submit) throw refusal || fault(LOST);
+  const isStream = Boolean(args[0]?.submit);
+  if (isStream && refusal) throw refusal;
 
   // A write without a request is a job's, or that of a running handler. If these handlers all finish without it,
-  // none of them was waiting for it.
+  // none of them was waiting for it. Their timeouts limit the wait.
   const handlers = suspect && !refusal ? [...running] : [];
-  const order = delayed.get(client) ?? new Lock();
-  delayed.set(client, order);
-  return callQuery(args, (config, values) =>
-    order.run(async () => {
-      const ended = !refusal && (await within(Promise.all(handlers.map((it) => it.done))));
-      if (ended && !handlers.some((it) => it.timedOut)) {
-        if (job && writes) job.admitted = true;
-        return query(config, values);
-      }
+  if (handlers.length > 0 && !hasWarned) {
+    hasWarned = true;
+    console.warn(fault(WAITS).message);
+  }
+  const admit = async () => {
+    await Promise.all(handlers.map((it) => it.done));
+    if (refusal || handlers.some((it) => it.timedOut)) {
       // Like any failed statement, this one must abort the transaction that it is in.
       await query("DO $$ BEGIN RAISE 'oncegate-receipts refused a write'; END $$").catch(() => {});
       throw refusal || fault(LOST);
-    }),
-  );
+    }
+    if (job && writes) job.admitted = true;
+  };
+  const order = delayed.get(client) ?? new Lock();
+  delayed.set(client, order);
+  if (!isStream) return callQuery(args, (config, values) => order.run(() => admit().then(() => query(config, values))));
+
+  // A cursor or a stream is its own result. `pg` passes it the error that its `submit` returns.
+  const boundArgs = args.map(bound);
+  order.run(async () => {
+    await admit().catch((error) => (args[0].submit = () => error));
+    query(...boundArgs);
+  });
+  return args[0];
 };
 
 let installed = false;

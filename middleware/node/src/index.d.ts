@@ -4,6 +4,8 @@ import type { Request, RequestHandler, Response } from "express";
 export interface Options {
   /** Returns the caller that the route's `scope` names, or nothing for a guest. */
   caller?: (req: Request, res: Response) => string | number | bigint | null | undefined;
+  /** The table of receipts, as in SQL. It can have a schema. The default is `receipts`. */
+  table?: string;
   /** Undoes all writes of a handler that responds with a 4xx. The default is false. */
   rollback4xx?: boolean;
   /** The isolation level of the whole request. The default is the connection's. */

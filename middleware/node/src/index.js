@@ -22,6 +22,7 @@ const MAX_LIMIT = 2 ** 31 - 1;
 /** @param {Public.Options} options */
 function readOptions({
   caller,
+  table: tableName = "receipts",
   rollback4xx = false,
   isolation,
   timeoutMs = 60_000,
@@ -40,7 +41,7 @@ function readOptions({
   if (typeof rollback4xx !== "boolean") throw fault("rollback4xx must be true or false");
   if (!isLimit(timeoutMs) || !isLimit(maxBodyBytes))
     throw fault(`timeoutMs and maxBodyBytes must be from 1 to ${MAX_LIMIT}`);
-  return { caller, rollback4xx, isolation, timeoutMs, maxBodyBytes, onError };
+  return { caller, table: table.quote(tableName), rollback4xx, isolation, timeoutMs, maxBodyBytes, onError };
 }
 
 /** @type {typeof Public.receipts} */
@@ -91,9 +92,10 @@ const receipts = (db, options = {}) => {
     const onBreak = (/** @type {Error} */ error) => (attempt.failure ??= error);
     client.on("error", onBreak);
     try {
-      if (!tableChecked) await table.check(client);
+      if (!tableChecked) await table.check(client, settings.table);
       tableChecked = true;
-      const claimed = await table.claim(client, receipt, settings.caller && String(caller), settings.isolation);
+      const named = settings.caller && String(caller);
+      const claimed = await table.claim(client, settings.table, receipt, named, settings.isolation);
       const isReplay = typeof claimed !== "string";
       const response = isReplay ? claimed : await runHandler(attempt, req, res, next);
       if (isReplay || response.status >= 500 || RELEASED.includes(response.status)) await client.query("ROLLBACK");

@@ -13,8 +13,20 @@ const { fault } = require("./waiting.js");
  * @property {(client: any) => void} destroy
  */
 
+/** The messages with which table.js sends several statements at once. */
+const PROTOCOL = ["parse", "bind", "describe", "execute", "sync"];
+
 /** @type {WeakMap<object, Source>} */
 const adopted = new WeakMap();
+
+/**
+ * Refuses a library at the start. Otherwise a method that only an error needs would be missed during an outage.
+ * @type {(library: string, owner: any, methods: string[]) => void}
+ */
+const demand = (library, owner, methods) => {
+  const missing = methods.find((name) => typeof owner?.[name] !== "function");
+  if (missing) throw fault(`a library lacks the method ${missing}; use ${library}`);
+};
 
 /** @type {(owner: any, method: string, giveBack: Omit<Source, "acquire">) => Source} */
 const lendFrom = (owner, method, giveBack) => {
@@ -42,6 +54,7 @@ const lendFrom = (owner, method, giveBack) => {
 /** @type {(db: any) => Source} */
 const adopt = (db) => {
   const { client: knex, connectionManager: sequelize } = db ?? {};
+  demand("pg 8.11 or later", Reflect.get(pg, "Connection")?.prototype, PROTOCOL);
   if (db?.Client === pg.Client && db.connect) {
     return lendFrom(db, "connect", {
       release: (client) => client.release(),
@@ -49,6 +62,7 @@ const adopt = (db) => {
     });
   }
   if (knex?.driver?.Client === pg.Client && !db.isTransaction) {
+    demand("Knex 3", knex, ["acquireConnection", "releaseConnection"]);
     return lendFrom(knex, "acquireConnection", {
       release: (client) => knex.releaseConnection(client),
       destroy(client) {
@@ -59,6 +73,7 @@ const adopt = (db) => {
     });
   }
   if (sequelize?.lib?.Client === pg.Client) {
+    demand("Sequelize 6.20.1 or a later 6.x", sequelize, ["getConnection", "releaseConnection", "destroyConnection"]);
     return lendFrom(sequelize, "getConnection", {
       release: (client) => sequelize.releaseConnection(client),
       destroy: (client) => sequelize.destroyConnection(client).catch(() => {}),

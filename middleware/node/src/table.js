@@ -8,15 +8,24 @@ const { MAX_WAIT_MS, fault } = require("./waiting.js");
 /** Ignores the application's type parsers. */
 const AS_TEXT = { getTypeParser: () => String };
 
-const UNIQUE_INDEX = `SELECT FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[0]
-  WHERE indrelid = to_regclass('receipts') AND attname = 'receipt' AND indnkeyatts = 1
-  AND indisunique AND indisvalid AND indimmediate AND indpred IS NULL`;
+/** The name of a table or a schema. PostgreSQL would cut off a longer one. */
+const NAME = /^(?:([a-z_]\w{0,62})|"([\w -]{1,63})")$/i;
+
+const INSPECT = `SELECT
+  (SELECT count(*) = 5 FROM pg_attribute WHERE attrelid = found
+    AND (attname IN ('caller', 'receipt', 'status', 'headers') OR attname = 'body' AND atttypid = 'bytea'::regtype)
+  ) AS ours,
+  EXISTS (SELECT FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[0]
+    WHERE indrelid = found AND attname = 'receipt' AND indnkeyatts = 1
+    AND indisunique AND indisvalid AND indimmediate AND indpred IS NULL
+  ) AS indexed
+  FROM to_regclass($1) found WHERE found IS NOT NULL`;
 const LIMIT_WAIT = `SELECT set_config('oncegate.lock_timeout', current_setting('lock_timeout'), true),
   set_config('lock_timeout', '${MAX_WAIT_MS}', true)`;
-const CLAIM = `INSERT INTO receipts (caller, receipt) VALUES ($1, $2) ON CONFLICT DO NOTHING
+const CLAIM = `(caller, receipt) VALUES ($1, $2) ON CONFLICT DO NOTHING
   RETURNING set_config('lock_timeout', current_setting('oncegate.lock_timeout'), true),
   (pg_identify_object('pg_class'::regclass, tableoid, 0)).identity`;
-const FIND = "SELECT caller, status, headers, encode(body, 'base64') AS body FROM receipts WHERE receipt = $1";
+const FIND = "SELECT caller, status, headers, encode(body, 'base64') AS body";
 const STORE = "SET status = $2, headers = $3, body = $4 WHERE receipt = $1";
 
 /**
@@ -41,30 +50,49 @@ const pipeline = (client, statements) =>
     client.query(Object.assign(new pg.Query("-- oncegate-receipts"), { submit, callback }));
   });
 
-/** @param {pg.Client} client */
-async function check(client) {
-  if ((await client.query(UNIQUE_INDEX)).rowCount) return;
-  throw fault(
-    "the table receipts is missing, or has no unique index on receipt alone; run receipts.sql and guards.sql",
-  );
+/**
+ * Reads the name of a table as PostgreSQL does, and returns it in a form that is safe in SQL.
+ * @param {unknown} name
+ */
+function quote(name) {
+  const parts = typeof name === "string" ? name.split(".").map((part) => NAME.exec(part)) : [null];
+  if (parts.length > 2 || parts.includes(null))
+    throw fault("table must be a name like oncegate_receipts or billing.receipts");
+  return parts.map((part) => `"${part?.[1]?.toLowerCase() ?? part?.[2]}"`).join(".");
 }
+
+/**
+ * Throws unless this is a table of receipts. The application can have a table of its own with the same name.
+ * @type {(client: pg.Client, table: string) => Promise<void>}
+ */
+const check = async (client, table) => {
+  const [row] = (await client.query({ text: INSPECT, values: [table], types: AS_TEXT })).rows;
+  if (row?.ours === "f")
+    throw fault(`${table} is not a table of oncegate receipts; create one with another name, and set the option table`);
+  if (row?.indexed !== "t")
+    throw fault(
+      `the table ${table} is missing, or has no unique index on receipt alone; run receipts.sql and guards.sql`,
+    );
+};
 
 /**
  * Begins the transaction, and inserts the receipt. If it exists, returns its response. A duplicate waits here.
  * Otherwise returns the table's full name for `commit`, because the handler can change `search_path`.
  * `caller` is empty for a guest, and undefined if the application names no callers.
- * @type {(client: pg.Client, receipt: string, caller?: string, isolation?: string) => Promise<Stored | string>}
+ * @type {(client: pg.Client, table: string, receipt: string, caller?: string, isolation?: string) =>
+ *   Promise<Stored | string>}
  */
-const claim = async (client, receipt, caller, isolation) => {
+const claim = async (client, table, receipt, caller, isolation) => {
   const [, , inserted] = await pipeline(client, [
     [isolation ? `BEGIN ISOLATION LEVEL ${isolation}` : "BEGIN"],
     [LIMIT_WAIT],
-    [CLAIM, caller ?? "", receipt],
+    [`INSERT INTO ${table} ${CLAIM}`, caller ?? "", receipt],
     ["SAVEPOINT oncegate_handler"],
     ["SAVEPOINT oncegate_step"],
   ]);
   if (inserted.rowCount === 1) return inserted.rows[0].identity;
-  const [row] = (await client.query({ text: FIND, values: [receipt], types: AS_TEXT })).rows;
+  const text = `${FIND} FROM ${table} WHERE receipt = $1`;
+  const [row] = (await client.query({ text, values: [receipt], types: AS_TEXT })).rows;
   if (!row?.status) throw fault("the receipt has no response");
   if (row.caller && caller !== undefined && row.caller !== caller) throw fault("the receipt belongs to another caller");
   return {
@@ -86,4 +114,4 @@ const commit = (client, name, receipt, { status, headers, body }, undoWrites) =>
     ["COMMIT"],
   ]);
 
-module.exports = { check, claim, commit };
+module.exports = { check, claim, commit, quote };

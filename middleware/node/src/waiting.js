@@ -1,7 +1,7 @@
 // @ts-check
 // Errors, locks and waits with a limit.
 
-/** The longest wait for another attempt, transaction or handler. */
+/** The longest wait for another attempt or transaction. */
 const MAX_WAIT_MS = 5000;
 
 /** @param {string} message */

@@ -1,5 +1,4 @@
 // A payment API. Its arguments are a library, a version of Express, a database, and `bare` to leave out the package.
-import { AsyncResource } from "node:async_hooks";
 import { once } from "node:events";
 import { receipts, stableId, withoutReceipt } from "oncegate-receipts";
 import pg from "pg";
@@ -13,6 +12,7 @@ const other = new pg.Pool({ connectionString: url, max: 2 });
 const INSERT = "INSERT INTO payments (ref) VALUES ($1)";
 
 const report = (ref, event) => process.send({ ref, event });
+console.warn = (message) => report("warning", message);
 const ignore = () => {};
 const fail = () => Promise.reject(new Error("a fault of the handler"));
 const pause = (ref) => {
@@ -25,10 +25,27 @@ process.on("message", (ref) => process.emit(`resume ${ref}`)).on("disconnect", (
 const tasks = [];
 setInterval(() => tasks.splice(0).forEach((task) => task()), 20);
 const inWorker = (work) => new Promise((resolve) => tasks.push(() => resolve(work())));
-// These let a write without a context start at once, so before any timeout.
-const startup = new AsyncResource("startup");
 const spare = new pg.Client(url);
 await spare.connect();
+
+// A handler behind /overdue times out as soon as an INSERT has reached the package's guard.
+const NEVER_MS = 2 ** 31 - 1;
+const startTimer = setTimeout;
+let timeOut = ignore;
+globalThis.setTimeout = (callback, ms, ...rest) => {
+  if (ms === NEVER_MS) timeOut = callback;
+  return startTimer(callback, ms, ...rest);
+};
+function timeOutAtInsert() {
+  const { query } = pg.Client.prototype;
+  pg.Client.prototype.query = function (...args) {
+    if (/^insert into "?payments/i.test(args[0].text ?? args[0])) {
+      pg.Client.prototype.query = query;
+      setImmediate(timeOut);
+    }
+    return query.apply(this, args);
+  };
+}
 
 const handlers = {
   insert: (ref) => insert(ref),
@@ -65,11 +82,17 @@ const handlers = {
   foreignRead: () => other.query("SELECT 1").then(ignore),
   audit: (ref) => withoutReceipt(() => raw(`INSERT INTO payments (ref) VALUES ('${ref}')`)).then(ignore),
   escape: (ref) => other.query("SELECT pay($1)", [ref]).then(() => insert(ref)),
-  lost: (ref) => inWorker(() => insert(ref)),
-  job: (ref) =>
+  async lost(ref, req) {
+    timeOutAtInsert();
+    const write = req.body.stream ? () => once(spare.query(new pg.Query(INSERT, [ref])), "end") : () => insert(ref);
+    await inWorker(write).catch((error) => report(ref, error.message));
+  },
+  job: (ref, req) =>
     inWorker(async () => {
       const client = await other.connect();
-      const written = client.query(INSERT, [ref]);
+      const written = req.body.stream
+        ? once(client.query(new pg.Query(INSERT, [ref])), "end")
+        : client.query(INSERT, [ref]);
       report(ref, "started");
       await written.finally(() => client.release());
     }),
@@ -85,10 +108,6 @@ const handlers = {
     report(ref, "started");
     await raw(req.body.sql);
     await insert(ref);
-  },
-  async overdue(ref) {
-    await startup.runInAsyncScope(() => spare.query(INSERT, [ref])).catch(ignore);
-    report(ref, "ended");
   },
   async slow(ref, req, res) {
     await pause(ref);
@@ -158,6 +177,8 @@ app.use("/caller", json, protect({ caller: (req) => req.get("Caller") }), router
 app.use("/rollback", json, protect({ rollback4xx: true }), router);
 app.use("/serializable", json, protect({ isolation: "serializable" }), router);
 app.use("/impatient", json, protect({ timeoutMs: 200 }), router);
+app.use("/overdue", json, protect({ timeoutMs: NEVER_MS }), router);
+app.use("/named", json, protect({ table: 'Billing."Our receipts"' }), router);
 app.use("/small", protect({ maxBodyBytes: 4 }), json, router);
 app.use("/twice", json, protect(), protect(), router);
 app.post("/example", json, signIn, example(other), (req, res, next) =>

@@ -13,11 +13,12 @@ const file = (name) => new URL(name, import.meta.url);
 
 export const newReceipt = () => randomBytes(32).toString("hex");
 
-export async function createDatabase(name, files = ["receipts.sql", "guards.sql"]) {
+export async function createDatabase(name, files = ["receipts.sql", "guards.sql"], before = "") {
   const admin = new pg.Pool({ connectionString: `${SERVER}/postgres` });
   await admin.query(`CREATE DATABASE ${name}`);
   await admin.end();
-  const db = new pg.Pool({ connectionString: `${SERVER}/${name}`, max: 1, allowExitOnIdle: true });
+  const db = new pg.Pool({ connectionString: `${SERVER}/${name}`, max: 1, idleTimeoutMillis: 0, allowExitOnIdle: true });
+  await db.query(before);
   for (const sql of files) await db.query(readFileSync(file(sql), "utf8"));
   await db.query(`CREATE TABLE payments (id serial PRIMARY KEY, ref text NOT NULL, code text UNIQUE);
     CREATE FUNCTION pay(text) RETURNS void LANGUAGE sql AS 'INSERT INTO payments (ref) VALUES ($1)'`);

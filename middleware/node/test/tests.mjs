@@ -5,7 +5,9 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { receipts, stableId } from "oncegate-receipts";
+import pg from "pg";
 import { App, createDatabase, newReceipt } from "./harness.mjs";
+import * as stacks from "./stacks.mjs";
 
 /** Only ends a test that hangs. */
 const timeout = 120_000;
@@ -23,6 +25,12 @@ async function expect(app, path, receipt, body, status, rows, headers) {
 async function expectRefusal(app, path, receipt, body, reason) {
   await expect(app, path, receipt, body, 500, 0);
   await app.event("error", reason);
+}
+
+async function expectLost(app, receipt, body) {
+  await expectRefusal(app, "/overdue/lost", receipt, body, /timeoutMs/);
+  await app.event(receipt, /lost the async context/);
+  equal(await app.rows(receipt), 0);
 }
 
 function sendRaw(app, path, receipt, length, body) {
@@ -178,7 +186,12 @@ const cases = {
     await expect(app, "/usual/beside", receipt, { sql: "SELECT count(*) FROM payments" }, 201, 1);
   },
   // These share a test, because each waits for five seconds.
-  async "an open transaction is undone, and writes beside one or without a context fail"(app, receipt) {
+  async "an open transaction is undone, a write beside one fails, and a job waits for longer"(app, receipt) {
+    const [slow, ref] = [newReceipt(), newReceipt()];
+    const payment = expect(app, "/usual/pay", slow, { then: "pause" }, 201, 1);
+    await app.event(slow);
+    const jobs = [false, true].map((stream) => app.post("/usual/job", undefined, { ref, stream }));
+    await Promise.race([Promise.all([app.event(ref), app.event(ref)]), ...jobs]);
     await Promise.all([
       expect(app, "/usual/open", newReceipt(), { status: 402 }, 402, 1),
       expectRefusal(app, "/usual/open", newReceipt(), {}, /did not commit/),
@@ -189,8 +202,12 @@ const cases = {
         { sql: `SELECT pay('${receipt}')` },
         /waits for another transaction/,
       ),
-      expect(app, "/usual/lost", newReceipt(), {}, 500, 0),
     ]);
+    equal(await app.rows(ref), 0);
+    app.child.send(slow);
+    await Promise.all([payment, ...jobs]);
+    equal(await app.rows(ref), 2);
+    equal(app.events.filter((it) => it.ref === "warning" && /withoutReceipt/.test(it.event)).length, 1);
   },
   async "a job writes after the running handlers, and another request doesn't wait"(app, receipt) {
     const ref = newReceipt();
@@ -221,12 +238,10 @@ const cases = {
       equal(await app.rows(ref), 1);
     }
     // The job's connection is guarded again.
-    await expect(app, "/usual/lost", newReceipt(), {}, 500, 0);
+    await expectLost(app, newReceipt(), {});
   },
   async "a write without a context fails when its handler times out"(app, receipt) {
-    equal((await app.post("/impatient/overdue", receipt)).status, 500);
-    await app.event(receipt);
-    equal(await app.rows(receipt), 0);
+    for (const stream of [false, true]) await expectLost(app, receipt, { stream });
   },
   async "a response after the timeout doesn't throw"(app, receipt) {
     await expectRefusal(app, "/impatient/slow", receipt, {}, /timeoutMs/);
@@ -333,10 +348,43 @@ await test("a table without the unique index is refused", { timeout }, async (t)
   await expectRefusal(app, "/usual/pay", newReceipt(), {}, /unique index/);
 });
 
+await test("a shop's own table stays as it is, and ours can have another name", { timeout }, async (t) => {
+  // It would accept the INSERT of a receipt.
+  const shop = `CREATE TABLE receipts (id serial, caller text, receipt text UNIQUE, status text, body text);
+    INSERT INTO receipts (receipt) VALUES ('R-1');
+    CREATE SCHEMA billing; SET oncegate.receipts_table = 'billing."Our receipts"'`;
+  const app = await new App(await createDatabase("shop", undefined, shop), "pg").start();
+  t.after(() => app.kill());
+  const receipt = newReceipt();
+  await expect(app, "/usual/charge", receipt, {}, 500, 0);
+  await expect(app, "/example", receipt, {}, 500, 0, { Caller: "a" });
+  const { rows } = await app.db.query("SELECT receipt, last_value FROM receipts, receipts_id_seq");
+  deepEqual(rows, [{ receipt: "R-1", last_value: "1" }]);
+  await app.event("error", /"receipts" is not a table of oncegate receipts/);
+  await expect(app, "/named/pay", receipt, {}, 201, 1);
+  ok((await expect(app, "/named/pay", receipt, {}, 201, 1)).replayed);
+  equal((await app.db.query('SELECT FROM billing."Our receipts"')).rowCount, 1);
+});
+
+await test("a library that lacks a method is refused at the start", async (t) => {
+  const url = "postgres://127.0.0.1/unused";
+  const [{ db: sequelize }, { db: knex }] = [await stacks.sequelize(url), await stacks.knex(url)];
+  sequelize.connectionManager.destroyConnection = undefined;
+  throws(() => receipts(sequelize), /lacks the method destroyConnection; use Sequelize 6.20.1/);
+  knex.client.releaseConnection = undefined;
+  throws(() => receipts(knex), /lacks the method releaseConnection; use Knex/);
+  const { sync } = pg.Connection.prototype;
+  t.after(() => (pg.Connection.prototype.sync = sync));
+  pg.Connection.prototype.sync = undefined;
+  throws(() => receipts(new pg.Pool()), /lacks the method sync; use pg/);
+});
+
 await test("wrong calls throw at once", () => {
   throws(() => stableId("charge"), /only during a request/);
   throws(() => receipts({}), /pass a Pool/);
   throws(() => receipts({}, { rollback_4xx: true }), /no option rollback_4xx/);
   throws(() => receipts({}, { isolation: "snapshot" }), /isolation must/);
   throws(() => receipts({}, { timeoutMs: Infinity }), /must be from/);
+  for (const table of ["", "a.b.c", "a.", "a; DROP TABLE b", 'a"b', "a\n", "a".repeat(64), null])
+    throws(() => receipts({}, { table }), /table must be a name/);
 });
