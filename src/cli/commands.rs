@@ -56,7 +56,8 @@ pub(super) fn serve(file: &Path, init: bool) -> Exit {
 }
 
 pub(super) fn init(arguments: &Init) -> Exit {
-    match init::run(arguments, &ProcessEnvironment, &question) {
+    let folder = env::current_dir().unwrap_or_default();
+    match init::run(arguments, &folder, &ProcessEnvironment, &question) {
         Ok(text) => print(text),
         Err(error) => {
             say(io::stderr(), format_args!("oncegate: {}\n", Chain(&error)));

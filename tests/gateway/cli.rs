@@ -92,8 +92,13 @@ async fn init_writes_a_configuration_that_runs_and_never_changes_a_file() {
 
     let written = init(&answers).await;
     assert_eq!(written.status.code(), Some(0), "{written:?}");
-    let next = format!("{} serve --config", env!("CARGO_BIN_EXE_oncegate"));
-    assert!(String::from_utf8_lossy(&written.stdout).contains(&next), "{written:?}");
+    // The next command can be pasted, also if the program's path has a space.
+    let printed = String::from_utf8(written.stdout).unwrap();
+    let next = printed.lines().find(|line| line.contains(" serve --config")).unwrap();
+    let mut shell = std::process::Command::new("bash");
+    let words = shell.args(["-c", &format!("printf '%s|' {next}")]).output().unwrap().stdout;
+    let wanted = format!("{}|serve|--config|{}|", env!("CARGO_BIN_EXE_oncegate"), file.display());
+    assert_eq!(String::from_utf8(words).unwrap(), wanted);
     let checked = run(&["check", "--config", file.to_str().unwrap()]).await;
     assert_eq!(checked.status.code(), Some(0), "{checked:?}");
     let output = String::from_utf8(checked.stdout).unwrap();

@@ -86,9 +86,10 @@ const CALLER: Question<'_> = Question {
     example: "X-Api-Key",
 };
 
-/// Writes the file, and returns what to do next.
+/// Writes the file, and returns what to do next. An embedded ledger will be in `folder`.
 pub(super) fn run(
     arguments: &Init,
+    folder: &Path,
     environment: &dyn Environment,
     ask: Ask<'_>,
 ) -> Result<String, InitError> {
@@ -111,9 +112,8 @@ pub(super) fn run(
     let is_dialogue =
         has_asked.get() && arguments.webhook.is_none() && arguments.key_from.is_empty();
     let outcome = if is_dialogue { arguments.outcome.asked(ask) } else { arguments.outcome };
-    let folder = env::current_dir().unwrap_or_default();
     let site = FirstSite {
-        folder: &folder,
+        folder,
         store: store.as_ref(),
         has_receipts: outcome.receipts,
         ..arguments.site()
