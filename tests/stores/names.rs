@@ -1,6 +1,6 @@
 //! Servers whose certificates don't have the host as a subject alternative name.
 
-use oncegate_testing::{certificates::Authority, run, store_certificates::Recipe};
+use oncegate_testing::{Home, certificates::Authority, run, store_certificates::Recipe};
 use tokio::join;
 
 use crate::support::{Kind, Plan, Store, pay, upstream};
@@ -73,4 +73,24 @@ async fn a_record_store_takes_verify_ca_from_its_url() {
     pay(&*right.start().await, "k").await;
     assert!(right.command(&["doctor"]).await.1.contains("(primary)"));
     assert_eq!(upstream.count(), 1);
+}
+
+#[tokio::test]
+async fn receipts_verify_takes_a_private_ca_from_its_url() {
+    let (store, home) = (Store::single(Kind::Postgres).await, Home::new());
+    let (authority, another) = (Authority::new(), Authority::new());
+    let server = store.secure(&authority.sign("store", "IP:127.0.0.1")).await[0];
+    home.save("pay.http", "POST /pay\n");
+    let file = home.path().join("pay.http");
+    for (ca, payments) in [(another.certificate(), 0), (authority.certificate(), 1)] {
+        let upstream = upstream();
+        let api = format!("http://{}", upstream.address);
+        let query = format!("sslmode=verify-full&sslrootcert={}", ca.display());
+        let database = format!("--database=postgres://postgres@{server}/postgres?{query}");
+        let done =
+            run(&["receipts", "verify", &api, "--request", file.to_str().unwrap(), &database])
+                .await;
+        // The command reads the database before its first request.
+        assert_eq!(upstream.count(), payments, "{done:?}");
+    }
 }

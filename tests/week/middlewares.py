@@ -1,6 +1,5 @@
 """Tests the middlewares in examples/receipts. The oracle is the application's table of payments."""
 
-import os
 import secrets
 import socket
 import subprocess
@@ -9,37 +8,24 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from typing import ClassVar
 
 import psycopg
+import sql_files
+import verifying
 from database import CLEAN_UP, GUARDS, Database, Stage
 from processes import (
     FIRST_PORT,
     PATIENCE_SECONDS,
     ROOT,
-    WORK,
     Server,
     application,
     eventually,
     exit_on_sigterm,
 )
-from sql_files import SqlFiles  # noqa: F401 (unittest finds it here)
+from verifying import verify
 from wire import Response, send
 
 BLOCKED = """pg_locks JOIN pg_stat_activity USING (pid)
     WHERE NOT granted AND datname = current_database()"""
 WAITING = f"SELECT count(*) FROM {BLOCKED} AND locktype = 'transactionid'"
-REQUEST = """POST %s HTTP/1.1
-X-Account: shop-1
-Content-Type: application/json
-
-{"reference": "%s", "amount": 1999}"""
-
-
-def verify(api: Server, path: str, reference: str, *flags: str) -> subprocess.CompletedProcess[str]:
-    file = WORK / f"request-{api.port}.txt"
-    file.write_text(REQUEST % (path, reference))
-    url = f"http://127.0.0.1:{api.port}"
-    command = [os.environ["ONCEGATE_BIN"], "receipts", "verify", url, "--request", str(file)]
-    command += flags
-    return subprocess.run(command, capture_output=True, text=True, timeout=2 * PATIENCE_SECONDS)
 
 
 class Application(unittest.TestCase):
@@ -218,7 +204,7 @@ class Unguarded(Middleware):
         self.assertEqual((self.pay().status, self.payments()), (500, []))
 
     def test_verify_asks_for_the_guards(self) -> None:
-        self.assert_ends(self.verify("--database", self.database.url), 1, "not proven.*guards.sql")
+        self.assert_ends(self.verify("--database", self.database.url), 0, "not proven.*guards.sql")
 
 
 class Guarded(Middleware):
@@ -253,7 +239,7 @@ class Guarded(Middleware):
 
     def test_verify_proves_it(self) -> None:
         self.assert_ends(self.verify("--database", self.database.url), 0, "^ok +proven")
-        self.assertEqual(len(self.payments()), 37)
+        self.assertEqual(len(self.payments()), 44)
 
 
 class Django(Unguarded):
@@ -301,9 +287,11 @@ class Checkout(Application):
 
     def test_a_sound_handler_passes(self) -> None:
         before = send(self.server.port, "GET", "/charges").json()
-        self.assert_ends(self.prove("/sound"), 0, "^ok +proven")
+        result = self.prove("/sound")
+        self.assert_ends(result, 0, "^ok +proven")
+        self.assertRegex(result.stdout, "warn +no receipt +skipped: the handler needs a receipt")
         charges = send(self.server.port, "GET", "/charges").json() - before
-        self.assertEqual((len(self.payments()), charges), (37, 37))
+        self.assertEqual((len(self.payments()), charges), (41, 41))
 
     def test_each_faulty_handler_fails_at_its_step(self) -> None:
         for path, line in [
@@ -329,11 +317,12 @@ class Checkout(Application):
         insert = "INSERT INTO baskets DEFAULT VALUES RETURNING id"
         prepare = f"'{ROOT}/tests/servers/postgres.sh' sql 1 '{insert}' {self.database.name}"
         self.assert_ends(self.prove("/basket", "--prepare", prepare), 0, "^ok +proven")
-        self.assertEqual(self.database.query("TABLE baskets"), [])
+        # Only the request without a receipt has left its basket.
+        self.assertEqual(len(self.database.query("TABLE baskets")), 1)
 
     def test_the_wrong_database_proves_nothing(self) -> None:
         result = self.verify("--database", Database("unused").url, path="/other-connection")
-        self.assert_ends(result, 1, "not proven: a request changes no table")
+        self.assert_ends(result, 0, "not proven +a request changes no table")
 
     def test_a_later_parser_gets_a_long_body(self) -> None:
         order = {"note": "x" * 90_000, "reference": self.reference}
@@ -343,6 +332,7 @@ class Checkout(Application):
 
 def setUpModule() -> None:
     """Starts `verify` for a pool that hangs. It waits for a minute, while the other tests run."""
+    verifying.start()
     database = Database("shared_pool")
     database.query(GUARDS.read_text())
     database.query('CREATE TABLE "Balance" AS SELECT 0 AS t')
@@ -371,6 +361,13 @@ class WithoutMiddleware(Application):
         result = self.verify()
         self.assertEqual(result.returncode, 1, result.stdout + result.stderr)
         self.assertTrue(self.payments(), "the command did not reach the application")
+
+
+def load_tests(
+    loader: unittest.TestLoader, tests: unittest.TestSuite, _: object
+) -> unittest.TestSuite:
+    tests.addTests(map(loader.loadTestsFromModule, [sql_files, verifying]))
+    return tests
 
 
 # They have no application, so unittest must not find them.

@@ -105,7 +105,7 @@ class Server:
 
 
 def application(kind: str, port: int, env: dict[str, str]) -> Server:
-    """Returns a server of an application. `kind` is Django, Express, axum, checkout or a stack."""
+    """Returns a server of an application. `kind` is a stack, or one of the commands below."""
     apps, stacks = WORK / "tests/week/apps", WORK / "tests/week/stacks"
     name = f"{kind}-{port - FIRST_PORT + 1}" if kind in STACKS else kind
     gunicorn = [sys.executable, "-m", "gunicorn", "--preload"]
@@ -120,6 +120,7 @@ def application(kind: str, port: int, env: dict[str, str]) -> Server:
         "Django": [*gunicorn, "payments:application"],
         "Express": ["node", str(apps / "payments.mjs")],
         "checkout": ["node", str(apps / "checkout.mjs")],
+        "orders": ["node", str(apps / "orders.mjs")],
         "axum": [os.environ["ONCEGATE_EXAMPLE_BIN"]],
     }
     url = "postgres://{PGUSER}@{PGHOST}:{PGPORT}/{PGDATABASE}?application_name=".format_map(env)

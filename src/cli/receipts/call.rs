@@ -8,7 +8,7 @@ use oncegate_core::{domain::Receipt, telemetry::Chain};
 use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 
-use super::{Plan, TIMEOUT, shell};
+use super::{Plan, TIMEOUT, sample::unique, shell};
 use crate::client;
 
 const MAX_BODY: usize = 16 << 20;
@@ -23,6 +23,8 @@ pub(super) struct Failure(pub(super) String, pub(super) &'static str);
 /// A request with its receipt, equal for all attempts.
 pub(super) struct Call {
     receipt: String,
+    /// The value of `{unique}`.
+    order: String,
     pub(super) request: Request<Bytes>,
 }
 
@@ -91,6 +93,14 @@ pub(super) fn new_receipt() -> String {
     format!("{}{}", Uuid::new_v4().simple(), Uuid::new_v4().simple())
 }
 
+// === impl Failure ===
+
+impl Failure {
+    pub(super) fn describe(&self) -> String {
+        format!("{}; {}", self.0, self.1)
+    }
+}
+
 // === impl Call ===
 
 impl Call {
@@ -99,18 +109,32 @@ impl Call {
     }
 
     pub(super) async fn with(plan: &Plan, receipt: String) -> Result<Self, Failure> {
-        let prepared = match &plan.prepare {
-            Some(command) => Some(shell::line(command).await.map_err(|error| {
+        let order = match &plan.prepare {
+            Some(command) => shell::line(command).await.map_err(|error| {
                 Failure(
                     format!("--prepare failed: {error}"),
                     "it must print the value of `{unique}`",
                 )
-            })?),
-            None => None,
+            })?,
+            None => unique(&receipt).to_owned(),
         };
-        let request = plan.sample.with(&receipt, prepared.as_deref());
+        Self::build(plan, receipt, order)
+    }
+
+    /// Returns the same request with another receipt, as from a client that has made a new key.
+    pub(super) fn for_same_order(&self, plan: &Plan) -> Result<Self, Failure> {
+        Self::build(plan, new_receipt(), self.order.clone())
+    }
+
+    pub(super) fn without_receipt(mut self) -> Self {
+        self.request.headers_mut().remove(Receipt::HEADER);
+        self
+    }
+
+    fn build(plan: &Plan, receipt: String, order: String) -> Result<Self, Failure> {
+        let request = plan.sample.with(&receipt, &order);
         let request = request.map_err(|wrong| Failure(wrong, "correct the file or --prepare"))?;
-        Ok(Self { receipt, request })
+        Ok(Self { receipt, order, request })
     }
 }
 

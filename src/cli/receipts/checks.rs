@@ -23,8 +23,8 @@ const INSERT_FIRST: &str = "insert the receipt before the handler runs, in its t
 /// One finding for each check. Stops at the first failure.
 pub(in crate::cli) async fn verify(plan: &Plan) -> Vec<Finding> {
     let mut findings = Vec::new();
-    if let Err((subject, Failure(text, remedy))) = check_all(plan, &mut findings).await {
-        findings.push(Finding::fail(subject, format!("{text}; {remedy}")));
+    if let Err((subject, failure)) = check_all(plan, &mut findings).await {
+        findings.push(Finding::fail(subject, failure.describe()));
     }
     findings
 }
@@ -34,7 +34,14 @@ async fn check_all(
     findings: &mut Vec<Finding>,
 ) -> Result<(), (&'static str, Failure)> {
     // A wrong URL or command shows before the first payment.
-    State::read(plan).await.map_err(|it| ("effects", it))?;
+    let state = State::read(plan).await.map_err(|it| ("effects", it))?;
+    if let Some(name) = plan.tables.iter().find(|name| !state.has_table(name)) {
+        let text = format!("the database has no table {name}");
+        return Err((
+            "effects",
+            Failure(text, "name a table of the application that is not ignored"),
+        ));
+    }
     let call = Call::new(plan).await.map_err(|it| ("prepare", it))?;
     let started = Instant::now();
     let first = run(&call).await.map_err(|it| ("echo", it))?;
@@ -58,7 +65,8 @@ async fn check_all(
         Finding::ok("another", "with another receipt, the request runs again")
     });
     if plan.counts_effects() {
-        return proof::prove(plan, findings).await;
+        proof::prove(plan, findings).await;
+        return Ok(());
     }
     let text = "responses don't show whether a payment survives a rollback and runs again; add \
                 --database or --count";

@@ -3,75 +3,205 @@
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
 const NOT_IN_URL: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`');
+const METHODS: [&str; 7] = ["DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"];
+
+const VARIABLES: &str = "variables are not supported; write the value, or `{unique}`";
+const SECOND_REQUEST: &str = "a second request begins here; keep only one";
 
 /// A line with its number and its line break.
 pub(super) type Line<'a> = (usize, &'a str);
 
-/// Returns the lines of the file's only request, from its request line on.
-pub(super) fn request(text: &str) -> Result<Vec<Line<'_>>, String> {
-    let (mut lines, mut has_ended) = (Vec::new(), false);
-    for (number, line) in (1..).zip(text.split_inclusive('\n')) {
-        has_ended |= line.starts_with("###") && !lines.is_empty();
-        if line.trim().is_empty() || is_comment(line) {
-            if has_ended || lines.is_empty() {
-                continue;
-            }
-        } else if has_ended {
-            return Err(format!("line {number}: a second request follows `###`; keep only one"));
-        } else if let Some(wrong) = unsupported(line.trim(), lines.is_empty()) {
-            return Err(format!("line {number}: {wrong}"));
-        }
-        lines.push((number, line));
-    }
-    Ok(lines)
+/// Decides which lines of a body can be an editor's syntax, because they can't be data.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Format {
+    Json,
+    Form,
+    Multipart,
+    Xml,
+    Text,
 }
 
-pub(super) fn is_comment(line: &str) -> bool {
+/// Returns the request line with the headers, without comments, and all lines after them.
+pub(super) fn split(text: &str) -> Result<(Vec<Line<'_>>, Vec<Line<'_>>), String> {
+    let mut lines =
+        (1..).zip(text.split_inclusive('\n')).skip_while(|it| is_filler(it.1)).peekable();
+    let mut head = Vec::new();
+    while let Some((number, line)) = lines.next_if(|(_, line)| !line.starts_with("###")) {
+        let line = line.trim();
+        if line.is_empty() {
+            return Ok((head, lines.collect()));
+        }
+        if !is_comment(line) {
+            let is_variable = has_variable(line) || (head.is_empty() && line.starts_with('@'));
+            if let Some(wrong) = unsupported(line).or(is_variable.then_some(VARIABLES)) {
+                return Err(format!("line {number}: {wrong}"));
+            }
+            head.push((number, line));
+        }
+    }
+    match lines.find(|(_, line)| !is_filler(line)) {
+        Some((number, _)) => Err(format!("line {number}: {SECOND_REQUEST}")),
+        None => Ok((head, Vec::new())),
+    }
+}
+
+fn is_comment(line: &str) -> bool {
     let line = line.trim_start();
     line.starts_with('#') || line.starts_with("//")
 }
 
-fn unsupported(line: &str, is_first: bool) -> Option<&'static str> {
+fn is_filler(line: &str) -> bool {
+    line.trim().is_empty() || is_comment(line)
+}
+
+fn has_variable(text: &str) -> bool {
+    text.split_once("{{").is_some_and(|(_, rest)| rest.contains("}}"))
+}
+
+fn is_request(line: &str) -> bool {
+    line.split_once([' ', '\t']).is_some_and(|(method, url)| {
+        let starts = |start: &&str| url.trim_start().starts_with(*start);
+        METHODS.contains(&method) && ["/", "http://", "https://", "{{"].iter().any(starts)
+    })
+}
+
+fn unsupported(line: &str) -> Option<&'static str> {
     let starts = |marks: &[&str]| marks.iter().any(|mark| line.starts_with(mark));
     let is_script_file = starts(&["> ", "< "]) && line.rsplit('.').next() == Some("js");
-    let has_variable = line.split_once("{{").is_some_and(|(_, rest)| rest.contains("}}"));
     if is_script_file || line == "{{" || starts(&["> {%", ">{%", "< {%", "<{%", "?? "]) {
         Some("scripts are not supported; remove the script")
     } else if starts(&[">> ", ">>! ", "<> "]) {
         Some("files for responses are not supported; remove the line")
     } else if starts(&["< ", "<@"]) {
         Some("a body from another file is not supported; write it into this file")
-    } else if has_variable || (is_first && line.starts_with('@')) {
-        Some("variables are not supported; write the value, or `{unique}`")
     } else {
         None
     }
 }
 
 /// Encodes one line of a URL, without the version or a comment after it.
-pub(super) fn url_part(line: &str) -> String {
-    let line = line.trim().replace('\t', " ");
-    let lower = line.to_ascii_lowercase();
-    let end = [" http/", " #", " //"].iter().filter_map(|mark| lower.find(mark)).min();
-    utf8_percent_encode(line[..end.unwrap_or(line.len())].trim_end(), NOT_IN_URL).to_string()
+pub(super) fn url_part(line: &str) -> Result<String, &'static str> {
+    let line = line.replace('\t', " ");
+    let words: Vec<_> = line.trim().split(' ').collect();
+    let rest = |at: usize| words[at + 1..].iter().find(|word| !word.is_empty());
+    let version = (1..words.len()).find(|&at| {
+        words[at].to_ascii_lowercase().starts_with("http/")
+            && rest(at).is_none_or(|word| is_comment(word))
+    });
+    // In `order #5` and `order # 5`, the number is probably meant as a part of the URL.
+    let is_number = |word: &&str| word.starts_with(|it: char| it.is_ascii_digit());
+    let comment = (1..words.len()).find(|&at| {
+        words[at].starts_with("//") || (words[at] == "#" && !rest(at).is_some_and(is_number))
+    });
+    let url = words[..version.or(comment).unwrap_or(words.len())].join(" ");
+    if url.contains('#') {
+        return Err("the URL has a `#`; write it as `%23`, or move the comment to its own line");
+    }
+    Ok(utf8_percent_encode(url.trim_end(), NOT_IN_URL).to_string())
 }
 
-pub(super) fn body(lines: impl Iterator<Item = String>, content_type: &[u8]) -> String {
-    let content_type = content_type.to_ascii_lowercase();
-    let is_multipart = content_type.starts_with(b"multipart/");
-    let is_form = content_type.starts_with(b"application/x-www-form-urlencoded");
-    // In free text, a line that looks like a comment can be data.
-    let keeps_comments = is_multipart || content_type.starts_with(b"text/plain");
+/// Returns the body. With its exact `length`, none of it is taken for an editor's syntax.
+pub(super) fn body(
+    lines: &[Line<'_>],
+    content_type: &str,
+    length: Option<usize>,
+) -> Result<String, String> {
+    let written: String = lines.iter().map(|(_, line)| *line).collect();
+    let whole = length.and_then(|length| written.split_at_checked(length));
+    if let Some((body, "" | "\n" | "\r\n")) = whole {
+        return Ok(body.to_owned());
+    }
+    let format = Format::of(&content_type.to_ascii_lowercase(), lines);
+    format.check(lines)?;
+    let data = format.data(lines);
+    let is_wrapped = data.iter().filter(|line| !line.trim().is_empty()).count() > 1;
     let mut body = String::new();
-    for line in lines.filter(|line| keeps_comments || !is_comment(line)) {
-        if is_form {
+    for line in data {
+        if format == Format::Form && is_wrapped {
             body.push_str(&line.trim().replace(" = ", "=").replace(" &", "&"));
-        } else if is_multipart {
+        } else if format == Format::Form {
+            body.push_str(line.trim());
+        } else if format == Format::Multipart {
             body.extend([line.trim_end_matches(['\r', '\n']), "\r\n"]);
         } else {
-            body.push_str(&line);
+            body.push_str(line);
         }
     }
     // Editors end a file with a line break, which would become a part of the last value.
-    body.trim_end_matches(['\r', '\n']).to_owned()
+    Ok(body.trim_end_matches(['\r', '\n']).to_owned())
+}
+
+// === impl Format ===
+
+impl Format {
+    fn of(content_type: &str, lines: &[Line<'_>]) -> Self {
+        let name = content_type.split(';').next().unwrap_or_default().trim();
+        let first = lines.iter().find(|(_, line)| !is_filler(line));
+        let looks_like_json = first.is_none_or(|(_, line)| line.trim().starts_with(['{', '[']));
+        if name.ends_with("json") || (name.is_empty() && looks_like_json) {
+            Self::Json
+        } else if name == "application/x-www-form-urlencoded" {
+            Self::Form
+        } else if name.starts_with("multipart/") {
+            Self::Multipart
+        } else if name.ends_with("xml") {
+            Self::Xml
+        } else {
+            Self::Text
+        }
+    }
+
+    fn has_free_text(self) -> bool {
+        !matches!(self, Self::Json | Self::Form)
+    }
+
+    /// Refuses what an editor would not send as it is written.
+    fn check(self, lines: &[Line<'_>]) -> Result<(), String> {
+        // The parts of a batch are requests.
+        let last_boundary = lines.iter().rfind(|(_, line)| line.trim_end().ends_with("--"));
+        let parts_end = last_boundary.filter(|_| self == Self::Multipart).map_or(0, |it| it.0);
+        let mut has_ended = false;
+        for &(number, line) in lines {
+            has_ended |= line.starts_with("###");
+            let text = line.trim();
+            if is_filler(text) {
+                continue;
+            }
+            if self.has_free_text() {
+                let names_file = text.split_once(' ').is_some_and(|(_, path)| {
+                    path.starts_with(['.', '/']) || (path.contains('.') && !path.contains(' '))
+                });
+                let is_second = number > parts_end && is_request(line);
+                let syntax = unsupported(text).filter(|_| names_file || text.contains("{%"));
+                if let Some(wrong) = syntax.or(is_second.then_some(SECOND_REQUEST)) {
+                    return Err(format!(
+                        "line {number}: {wrong}. If the line is data, add the body's exact Content-Length"
+                    ));
+                }
+                continue;
+            }
+            let unescaped = text.replace("\\\\", "").replace("\\\"", "");
+            let is_variable =
+                self == Self::Json && unescaped.split('"').step_by(2).any(has_variable);
+            let wrong = (has_ended || is_request(text)).then_some(SECOND_REQUEST);
+            if let Some(wrong) = wrong.or(unsupported(text)).or(is_variable.then_some(VARIABLES)) {
+                return Err(format!("line {number}: {wrong}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Leaves out comments where they can't be data, and a closing `###`.
+    fn data<'a>(self, lines: &[Line<'a>]) -> Vec<&'a str> {
+        let mut data: Vec<_> = lines.iter().map(|(_, line)| *line).collect();
+        let end = data.iter().rposition(|line| !is_filler(line)).map_or(0, |at| at + 1);
+        if self == Self::Text {
+            let closing = data[end..].iter().position(|line| line.trim_end() == "###");
+            data.truncate(closing.map_or(data.len(), |at| end + at));
+        } else {
+            data.truncate(end);
+            data.retain(|line| self.has_free_text() || !is_comment(line));
+        }
+        data
+    }
 }

@@ -4,10 +4,14 @@ mod call;
 mod checks;
 mod database;
 mod effects;
+mod hold;
 mod http_file;
+mod jobs;
+mod overlap;
 mod proof;
 mod sample;
 mod shell;
+mod stop;
 
 use std::{path::PathBuf, time::Duration};
 
@@ -30,16 +34,19 @@ pub(super) enum Receipts {
     /// So it runs four times in all.
     ///
     /// Only `--database` or `--count` prove that a payment runs once. With them, the command also forces a
-    /// rollback, sends a head without its body, and sends 30 receipts at once. That needs `guards.sql` in
-    /// the API's database, and makes up to 37 payments in all.
+    /// rollback, sends a head without its body, sends 30 receipts at once, sends one order under two
+    /// receipts, and sends requests without a receipt. That needs `guards.sql` in the API's database, and
+    /// makes up to 49 payments in all.
     ///
-    /// Exits with 0 if the middleware works, 1 if it doesn't, 2 if the command line or the file is wrong.
+    /// Exits with 1 if it sees a fault, or if the API, the database or a command fails. Exits with 2 if the
+    /// command line or the file is wrong. Otherwise it exits with 0, and its last line says `proven` or
+    /// `not proven`.
     Verify {
         /// One server of the API, like `http://127.0.0.1:9000`. Not the gateway.
         #[arg(value_parser = url)]
         url: Uri,
         /// A request that succeeds: a line like `POST /v1/charges`, its headers, an empty line and its
-        /// body. `{unique}` becomes another text for each receipt. `-` reads standard input.
+        /// body. `{unique}` becomes another text for each order. `-` reads standard input.
         #[arg(long, value_name = "FILE")]
         request: PathBuf,
         /// Accept a 5xx for a duplicate that waited, if its retry works. Transactions with repeatable
@@ -47,9 +54,13 @@ pub(super) enum Receipts {
         #[arg(long)]
         repeatable_read: bool,
         /// Compare the tables of the API's PostgreSQL database, like `postgres://user@127.0.0.1/shop`.
-        /// `PGPASSWORD` can have the password. For TLS, add `?sslmode=require`.
+        /// `PGPASSWORD` can have the password. For TLS, add `?sslmode=require`, and `&sslrootcert=FILE` for a
+        /// private CA.
         #[arg(long, value_name = "URL")]
         database: Option<String>,
+        /// Fail unless a request changes this table, such as that of the payments. Can be repeated.
+        #[arg(long, value_name = "NAME", requires = "database")]
+        table: Vec<String>,
         /// Don't compare this table, such as a log of requests. Can be repeated.
         #[arg(long, value_name = "TABLE", requires = "database")]
         ignore_table: Vec<String>,
@@ -57,7 +68,7 @@ pub(super) enum Receipts {
         #[arg(long, value_name = "COMMAND")]
         count: Option<String>,
         /// A shell command that prints the value of `{unique}`, such as the id of a new basket. It runs
-        /// once for each receipt.
+        /// once for each order.
         #[arg(long, value_name = "COMMAND")]
         prepare: Option<String>,
     },
@@ -68,6 +79,8 @@ pub(super) struct Plan {
     sample: Sample,
     allows_failed_duplicates: bool,
     database: Option<Database>,
+    /// Those that a request must change.
+    tables: Vec<String>,
     count: Option<String>,
     prepare: Option<String>,
 }
@@ -89,8 +102,16 @@ fn url(text: &str) -> Result<Uri, &'static str> {
 impl Receipts {
     /// Reads the file. No error contains a value from it.
     pub(super) fn plan(&self) -> Result<Plan, String> {
-        let Self::Verify { url, request, repeatable_read, database, ignore_table, count, prepare } =
-            self;
+        let Self::Verify {
+            url,
+            request,
+            repeatable_read,
+            database,
+            table,
+            ignore_table,
+            count,
+            prepare,
+        } = self;
         let text =
             input::text(request).map_err(|(Failed::Usage(text) | Failed::Refused(text))| text)?;
         let sample =
@@ -105,6 +126,7 @@ impl Receipts {
             sample,
             allows_failed_duplicates: *repeatable_read,
             database: database.as_ref().map(|url| Database::new(url, ignore_table)).transpose()?,
+            tables: table.clone(),
             count: count.clone(),
             prepare: prepare.clone(),
         })
@@ -115,8 +137,11 @@ impl Receipts {
 
 impl Plan {
     pub(super) fn notice(&self) -> String {
-        let runs = if self.counts_effects() { "up to 37" } else { "four" };
-        format!("sending real requests to {}; it runs {runs} of them\n", self.sample.server())
+        let payments = if self.counts_effects() { "up to 49" } else { "four" };
+        format!(
+            "sending real requests to {}; this makes {payments} payments\n",
+            self.sample.server()
+        )
     }
 
     fn counts_effects(&self) -> bool {

@@ -1,4 +1,4 @@
-//! Causes a rollback, a missing body and a full pool, and counts the effects of each.
+//! Runs the steps that count effects, such as those of a rollback, a missing body and a full pool.
 
 use oncegate_core::telemetry::Chain;
 use oncegate_ledger::Finding;
@@ -10,7 +10,11 @@ use tokio::{
 use super::{
     Plan, TIMEOUT,
     call::{Answer, Call, Failure, PAUSE, new_receipt, replay, run, sending, until_answered},
+    database::is_named,
     effects::{Effects, State},
+    jobs,
+    overlap::{in_turn, overlap},
+    stop::Stop,
 };
 use crate::client;
 
@@ -27,10 +31,59 @@ const READ_FIRST: &str =
 const ONE_CONNECTION: &str = "use only the receipt's connection in a handler, because a second \
                               one from the same pool may never come; also check rate limits";
 
-pub(super) async fn prove(
-    plan: &Plan,
-    findings: &mut Vec<Finding>,
-) -> Result<(), (&'static str, Failure)> {
+const STEPS: [&str; 8] =
+    ["effects", "drill", "retry", "only a head", "parallel", "in turn", "overlap", jobs::STEP];
+
+/// Ends with `proven`, `not proven` or a failure.
+pub(super) async fn prove(plan: &Plan, findings: &mut Vec<Finding>) {
+    let outcome = match steps(plan, findings).await {
+        Ok(one) => Ok(one),
+        Err((_, Stop::Unproven(reason))) => Err(reason),
+        Err((step, Stop::Fault(fault))) => {
+            return findings.push(Finding::fail(step, fault.describe()));
+        }
+        Err((step, Stop::Mismatch(fault))) => {
+            findings.push(Finding::fail(step, fault.describe()));
+            if let Err(Stop::Mismatch(cause)) = jobs::compare(plan).await {
+                findings.push(Finding::fail(jobs::STEP, cause.describe()));
+            }
+            return;
+        }
+    };
+    // This comes last, because a request without a receipt can crash a server that needs one.
+    let outcome = match jobs::compare(plan).await {
+        Ok(finding) => {
+            findings.push(finding);
+            outcome
+        }
+        Err(Stop::Unproven(reason)) => outcome.and(Err(reason)),
+        Err(Stop::Fault(fault) | Stop::Mismatch(fault)) => {
+            return findings.push(Finding::fail(jobs::STEP, fault.describe()));
+        }
+    };
+    let verdict = match outcome {
+        Ok(one) => Finding::ok("proven", proven(plan, &one)),
+        Err(reason) => {
+            let is_missing = |step: &&str| findings.iter().all(|it| it.subject != *step);
+            let skipped: Vec<_> = STEPS.into_iter().filter(is_missing).collect();
+            let text = format!("{}. Skipped: {}", reason.describe(), skipped.join(", "));
+            Finding::warn("not proven", text)
+        }
+    };
+    findings.push(verdict);
+}
+
+fn proven(plan: &Plan, one: &Effects) -> String {
+    let advice = match (&plan.database, &plan.count) {
+        (Some(_), Some(_)) => "",
+        (Some(_), None) => "; if it calls another system, add --count",
+        (None, _) => "; to compare the tables too, add --database",
+    };
+    format!("this request has these effects once: {}{advice}", one.describe(1))
+}
+
+/// Returns the effects of one request.
+async fn steps(plan: &Plan, findings: &mut Vec<Finding>) -> Result<Effects, (&'static str, Stop)> {
     let one = plain(plan).await.map_err(|it| ("effects", it))?;
     findings.push(Finding::ok("effects", format!("one request causes: {}", one.describe(1))));
     let (call, before) = drill(plan).await.map_err(|it| ("drill", it))?;
@@ -42,43 +95,53 @@ pub(super) async fn prove(
     findings.push(Finding::ok("only a head", text));
     parallel(plan, &one).await.map_err(|it| ("parallel", it))?;
     findings.push(Finding::ok("parallel", format!("{PARALLEL} different receipts run once each")));
-    let extent = match (&plan.database, &plan.count) {
-        (Some(_), Some(_)) => "the tables and the count",
-        (Some(_), None) => "the tables; if it calls another system, add --count",
-        (None, _) => "the count; to compare the tables too, add --database",
-    };
-    findings.push(Finding::ok("proven", format!("this request takes effect once in {extent}")));
-    Ok(())
+    let turn = in_turn(plan, &one).await.map_err(|it| ("in turn", it))?;
+    findings.push(Finding::ok("in turn", turn.describe()));
+    let text = overlap(plan, &one, &turn).await.map_err(|it| ("overlap", it))?;
+    findings.push(Finding::ok("overlap", text));
+    Ok(one)
 }
 
 /// Measures one request. It is not the first, which may also create a customer, for example.
-async fn plain(plan: &Plan) -> Result<Effects, Failure> {
+async fn plain(plan: &Plan) -> Result<Effects, Stop> {
     let call = Call::new(plan).await?;
     let before = State::settled(plan).await?;
     run(&call).await?;
     let one = State::settled(plan).await?.since(&before);
-    if plan.count.is_some() && one.count == 0 {
-        let text = "not proven: a request does not change the number from --count".to_owned();
-        return Err(Failure(text, "count what the request creates, on all pages of a list"));
+    let has_changed = |name: &str| one.tables.keys().any(|full| is_named(full, name));
+    if let Some(name) = plan.tables.iter().find(|name| !has_changed(name)) {
+        let text = format!("a request does not change {name} (it causes: {})", one.describe(1));
+        let remedy = "read the response's body, because an API can report an error with 200";
+        return Err(Stop::Mismatch(Failure(text, remedy)));
     }
-    let only_receipts = one.tables.keys().all(|it| it.rsplit('.').next() == Some("receipts"));
-    if plan.database.is_some() && (one.tables.is_empty() || (only_receipts && one.count == 0)) {
-        let text = "not proven: a request changes no table of the application".to_owned();
-        return Err(Failure(text, "name the database of the payments, or use --count"));
+    if plan.count.is_some() && one.count == 0 {
+        let text = "a request does not change the number from --count".to_owned();
+        let remedy = "count what the request creates, on all pages of a list";
+        return Err(Stop::Unproven(Failure(text, remedy)));
+    }
+    if plan.database.is_some() && one.tables.is_empty() && (one.count == 0 || !one.has_receipts) {
+        let text = "a request changes no table of the application".to_owned();
+        let remedy = "name the database of the payments, or use --count";
+        return Err(Stop::Unproven(Failure(text, remedy)));
     }
     Ok(one)
 }
 
 /// Returns the call, and the state before it.
-async fn drill(plan: &Plan) -> Result<(Call, State), Failure> {
+async fn drill(plan: &Plan) -> Result<(Call, State), Stop> {
     let call = Call::with(plan, format!("{DRILL}{}", &new_receipt()[DRILL.len()..])).await?;
     let before = State::settled(plan).await?;
-    let status = sending(&call).await?.status();
-    if !status.is_server_error() {
-        return Err(Failure(
-            format!("not proven: the drill gets {status} instead of a 5xx"),
-            "run examples/receipts/guards.sql in the API's database, and respond only after the commit",
-        ));
+    let response = sending(&call).await?;
+    if !response.status().is_server_error() {
+        let status = Answer::of(response, &call)?.status;
+        if !Answer::of(until_answered(&call).await?, &call)?.is_replayed {
+            let text = format!("the drill gets {status}, although its receipt was rolled back");
+            return Err(Failure(text, "respond only after the commit").into());
+        }
+        return Err(Stop::Unproven(Failure(
+            format!("the drill gets {status} instead of a 5xx"),
+            "run examples/receipts/guards.sql in the API's database",
+        )));
     }
     // The count may rise: a provider keeps its charge, and the retry must find it by its key.
     let left = Effects { count: 0, ..State::settled(plan).await?.since(&before) };
@@ -86,12 +149,12 @@ async fn drill(plan: &Plan) -> Result<(Call, State), Failure> {
         return Err(Failure(
             format!("writes survive the rollback ({})", left.describe(1)),
             "write through the receipt's connection; name a table that is only a log with --ignore-table",
-        ));
+        ).into());
     }
     Ok((call, before))
 }
 
-async fn retry(plan: &Plan, call: &Call, before: &State, one: &Effects) -> Result<(), Failure> {
+async fn retry(plan: &Plan, call: &Call, before: &State, one: &Effects) -> Result<(), Stop> {
     // A provider refuses a known key with other parameters.
     let answer = run(call).await.map_err(|it| Failure(it.0, STABLE))?;
     let paid = State::settled(plan).await?;
@@ -100,12 +163,12 @@ async fn retry(plan: &Plan, call: &Call, before: &State, one: &Effects) -> Resul
     let replayed = State::settled(plan).await?;
     if replayed != paid {
         let text = format!("a replay has effects ({})", replayed.since(&paid).describe(1));
-        return Err(Failure(text, "don't run the handler or its hooks for a stored receipt"));
+        return Err(Failure(text, "don't run the handler or its hooks for a stored receipt").into());
     }
     Ok(())
 }
 
-async fn only_head(plan: &Plan, one: &Effects) -> Result<&'static str, Failure> {
+async fn only_head(plan: &Plan, one: &Effects) -> Result<&'static str, Stop> {
     let call = Call::new(plan).await?;
     if call.request.body().is_empty() {
         return Ok("the request has no body that could be missing");
@@ -121,13 +184,13 @@ async fn only_head(plan: &Plan, one: &Effects) -> Result<&'static str, Failure> 
     let answer = Answer::of(until_answered(&call).await?, &call)
         .map_err(|it| Failure(format!("in the retry, {}", it.0), READ_FIRST))?;
     if answer.is_replayed {
-        return Err(Failure("the handler ran without the body".to_owned(), READ_FIRST));
+        return Err(Failure("the handler ran without the body".to_owned(), READ_FIRST).into());
     }
     compare(&State::settled(plan).await?.since(&before), one, 1, READ_FIRST)?;
     Ok("nothing is stored, and the retry runs")
 }
 
-async fn parallel(plan: &Plan, one: &Effects) -> Result<(), Failure> {
+async fn parallel(plan: &Plan, one: &Effects) -> Result<(), Stop> {
     let mut calls = Vec::new();
     for _ in 0..PARALLEL {
         calls.push(Call::new(plan).await?);
@@ -149,10 +212,13 @@ async fn parallel(plan: &Plan, one: &Effects) -> Result<(), Failure> {
     compare(&State::settled(plan).await?.since(&before), one, PARALLEL, remedy)
 }
 
-fn compare(found: &Effects, one: &Effects, times: u8, remedy: &'static str) -> Result<(), Failure> {
+fn compare(found: &Effects, one: &Effects, times: u8, remedy: &'static str) -> Result<(), Stop> {
     if found.equals(one, times) {
         return Ok(());
     }
     let (found, expected) = (found.describe(1), one.describe(times));
-    Err(Failure(format!("the effects are ({found}) instead of ({expected})"), remedy))
+    Err(Stop::Mismatch(Failure(
+        format!("the effects are ({found}) instead of ({expected})"),
+        remedy,
+    )))
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use http::{Method, Request, Uri, header};
 use oncegate_core::domain::Receipt;
 
-use super::http_file::{self, is_comment};
+use super::http_file;
 
 const MAX_HEADERS: usize = 1000;
 
@@ -18,6 +18,11 @@ pub(super) struct Sample {
     text: String,
 }
 
+/// Returns the end of a receipt, because all drills and holds have the same beginning.
+pub(super) fn unique(receipt: &str) -> &str {
+    &receipt[48..]
+}
+
 // === impl Sample ===
 
 impl Sample {
@@ -27,7 +32,7 @@ impl Sample {
         // Lines can also end with a carriage return alone.
         let text = if text.contains('\n') { text.to_owned() } else { text.replace('\r', "\n") };
         let sample = Self { server, text };
-        sample.with(&"0".repeat(64), None).map(|_| sample)
+        sample.with(&"0".repeat(64), "0").map(|_| sample)
     }
 
     pub(super) fn server(&self) -> &str {
@@ -38,32 +43,24 @@ impl Sample {
         self.text.contains(UNIQUE)
     }
 
-    /// `receipt` has 64 hex digits. `prepared` replaces `{unique}`.
-    pub(super) fn with(
-        &self,
-        receipt: &str,
-        prepared: Option<&str>,
-    ) -> Result<Request<Bytes>, String> {
-        // All drills have the same beginning.
-        let unique = &receipt[48..];
-        let mut lines = http_file::request(&self.text)?
-            .into_iter()
-            .map(|(number, line)| (number, line.replace(UNIQUE, prepared.unwrap_or(unique))))
-            .peekable();
+    /// `receipt` has 64 hex digits. `order` replaces `{unique}`.
+    pub(super) fn with(&self, receipt: &str, order: &str) -> Result<Request<Bytes>, String> {
+        let (head, body) = http_file::split(&self.text)?;
+        let mut lines =
+            head.into_iter().map(|(number, line)| (number, line.replace(UNIQUE, order))).peekable();
         let (number, first) = lines.next().unwrap_or((1, String::new()));
-        let (method, url) = first.trim().split_once([' ', '\t']).unwrap_or_default();
-        let mut url = http_file::url_part(url);
-        let continues = |line: &str| line.trim_start().starts_with(['?', '&', '/', '#']);
-        while let Some((_, line)) = lines.next_if(|(_, line)| continues(line)) {
-            if !is_comment(&line) {
-                url.push_str(&http_file::url_part(&line));
-            }
+        let (method, url) = first.split_once([' ', '\t']).unwrap_or_default();
+        let url_part = |number: usize, text: &str| {
+            http_file::url_part(text).map_err(|wrong| format!("line {number}: {wrong}"))
+        };
+        let mut url = url_part(number, url)?;
+        while let Some((number, line)) = lines.next_if(|(_, it)| it.starts_with(['?', '&', '/'])) {
+            url.push_str(&url_part(number, &line)?);
         }
         let mut request = self.request_line(method, &url).ok_or_else(|| {
             format!("line {number}: write a method and a path first, like `POST /v1/charges`")
         })?;
-        let head = lines.by_ref().take_while(|(_, line)| !line.trim().is_empty());
-        for (number, line) in head.filter(|(_, line)| !is_comment(line)) {
+        for (number, line) in lines {
             if request.headers().len() == MAX_HEADERS {
                 return Err(format!(
                     "line {number}: a request can have at most {MAX_HEADERS} headers"
@@ -77,10 +74,12 @@ impl Sample {
             })?;
             request.headers_mut().append(name, value);
         }
-        let content_type = request.headers().get(header::CONTENT_TYPE);
-        let content_type = content_type.map(header::HeaderValue::as_bytes).unwrap_or_default();
-        let body = http_file::body(lines.map(|(_, line)| line), content_type);
-        *request.body_mut() = body.into();
+        let text = |name: header::HeaderName| {
+            request.headers().get(name).and_then(|it| it.to_str().ok()).unwrap_or_default()
+        };
+        let length = text(header::CONTENT_LENGTH).parse().ok();
+        let body = http_file::body(&body, text(header::CONTENT_TYPE), length)?;
+        *request.body_mut() = body.replace(UNIQUE, order).into();
         let headers = request.headers_mut();
         for name in [header::CONTENT_LENGTH, header::TRANSFER_ENCODING, header::EXPECT] {
             headers.remove(name);
@@ -88,7 +87,7 @@ impl Sample {
         let value = |text: &str| text.parse().map_err(|_| "the receipt is no header".to_owned());
         // An API that knows the key would replay by that.
         if let Some(key) = headers.get_mut("idempotency-key") {
-            *key = value(unique)?;
+            *key = value(unique(receipt))?;
         }
         headers.insert(Receipt::HEADER, value(receipt)?);
         Ok(request)
@@ -113,7 +112,7 @@ mod tests {
 
     fn read(text: &str) -> Result<Request<Bytes>, String> {
         Sample::read(&Uri::from_static("http://127.0.0.1:9/api/"), text.as_bytes())?
-            .with(&"ab".repeat(32), None)
+            .with(&"ab".repeat(32), "abababababababab")
     }
 
     #[test]

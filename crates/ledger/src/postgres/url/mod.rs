@@ -77,6 +77,13 @@ const IGNORED: [&str; 19] = [
 // === impl Login ===
 
 impl Login {
+    /// Reads a URL that has no settings beside it. The user is empty if the URL names none.
+    pub fn parse(url: &str, source: &str) -> Result<Self, UrlError> {
+        let beside =
+            Beside { section: source, user: "", password: None, tls: None, name_check: None };
+        Self::from_url(url.as_bytes(), beside)
+    }
+
     pub(crate) fn from_url(url: &[u8], beside: Beside<'_>) -> Result<Self, UrlError> {
         let Url { user, password, hosts, database, query, .. } = FORM.split(url)?;
         let parameters = Parameters::read(query)?;
