@@ -248,6 +248,20 @@ for field in 'answer_secrets[1]' admin.operators.support.token tracing.headers.A
     refuses "config.$field: don't write a secret into a ConfigMap" "${files[@]}" --set "config.$field=$secret"
   done
 done
+probe='config.routes[1].idempotency.probe'
+outcomes=(--values "$expected/outcomes.yaml")
+for header in '"Authorization": "Bearer hunter2"' '"X-Shop-Access": "hunter2"' '"Cookie": "a=hunter2; b={scope.X-Api-Key}"'; do
+  refuses "$probe.headers.$(cut -d'"' -f2 <<<"$header"): don't write a secret" "${outcomes[@]}" --set-json "$probe.headers={$header}"
+done
+refuses "$probe.request, credential 2: don't write a secret" \
+  "${outcomes[@]}" --set-json "$probe.request"'="GET /v1/charges?key={key}&sig=${KEY_SECRET}&api_key=hunter2"'
+refuses "config.upstreams.payments.health.path, credential 1: don't" --set-json 'config.upstreams.payments.health.path="/up?token=hunter2"'
+for url in 'https://id.example/check?code=hunter2' https://me:hunter2@id.example/check; do
+  refuses "config.verifiers.partners.introspection.url, credential 1: don't" \
+    "${verifiers[@]}" --set-json "config.verifiers.partners.introspection.url=\"$url\""
+done
+render "${outcomes[@]}" --set-json "$probe.request"'="GET /v1/charges?key={key}&country_code=de&token=${KEY_SECRET}"' \
+  --set-json "$probe.headers"'={"Authorization": "Bearer ${KEY_SECRET}", "X-Api-Key": "{scope.X-Api-Key}", "Stripe-Version": "2026-01-01"}' >/dev/null
 refuses 'config: nothing mounts `/etc/oncegate/secrets/key`' --set 'config.key_secret=${file:secrets/key}'
 render --set 'config.key_secret=${file:/vault/secrets/key},config.gateway_id=${NAME},env.NAME=one' >/dev/null
 refuses "env.ZK_AUTH: is also in secretEnvironment" --set env.ZK_AUTH=a

@@ -203,6 +203,34 @@
     {{- $_ := set $secrets (printf "config.ledger.%s.%s" $store $field) (get (get $config.ledger $store | default dict) $field) -}}
   {{- end -}}
 {{- end -}}
+{{- /* These fields can have a credential in their query, or before their host. */ -}}
+{{- $urls := dict -}}
+{{- range $name, $verifier := $config.verifiers -}}
+  {{- range $kind, $field := dict "jwt" "jwks" "introspection" "url" "forward_auth" "url" -}}
+    {{- $_ := set $urls (printf "config.verifiers.%s.%s.%s" $name $kind $field) (get (get ($verifier | default dict) $kind | default dict) $field) -}}
+  {{- end -}}
+{{- end -}}
+{{- range $name, $upstream := $config.upstreams -}}
+  {{- $_ := set $urls (printf "config.upstreams.%s.health.path" $name) (($upstream).health).path -}}
+{{- end -}}
+{{- range $index, $route := kindIs "slice" $config.routes | ternary $config.routes (list $config.routes) -}}
+  {{- $probe := (($route).idempotency).probe | default dict -}}
+  {{- $field := printf "config.routes[%d].idempotency.probe" $index -}}
+  {{- $_ := set $urls (print $field ".request") $probe.request -}}
+  {{- /* An API can give its credential any name, so only well-known headers pass. */ -}}
+  {{- range $name, $value := $probe.headers -}}
+    {{- $isPublic := regexMatch "(?i)^(accept(-.+)?|cache-control|content-type|prefer|user-agent|.*version)$" $name -}}
+    {{- if not (or $isPublic (regexMatch "^([A-Za-z]+ )?\\{scope\\.[^}]+\\}$" (toString $value))) -}}
+      {{- $_ := set $secrets (printf "%s.headers.%s" $field $name) $value -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- $credential := "(?i)://[^/?@]+@|[?&](key|code|sig|auth|signature|[^=&]*(token|secret|password|credentials?|authorization|api[-_]?key))=[^{&][^&]*" -}}
+{{- range $field, $url := $urls -}}
+  {{- range $index, $found := regexFindAll $credential ($url | default "" | toString) -1 -}}
+    {{- $_ := set $secrets (printf "%s, credential %d" $field (add1 $index)) $found -}}
+  {{- end -}}
+{{- end -}}
 {{- range $field, $secret := $secrets -}}
   {{- $written := toString $secret -}}
   {{- range $name := $public -}}
