@@ -2,7 +2,9 @@
 # public CAs, and runs as a non-root user.
 #
 #   docker build -t oncegate .
-#   docker run --read-only --stop-timeout 60 -v "$PWD/oncegate.yaml:/etc/oncegate/oncegate.yaml:ro" oncegate
+#   docker run --read-only --stop-timeout 60 -v "$PWD/conf:/etc/oncegate:ro" oncegate
+#
+# The folder `conf` has your oncegate.yaml. With a mount of the file alone, a reload can miss an edit.
 #
 # You can replace both base images. BUILDER needs cargo, a C compiler, a shell and ca-certificates,
 # and apt for Kerberos.
