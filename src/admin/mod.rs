@@ -10,6 +10,7 @@ mod health;
 mod problem;
 mod readiness;
 mod routes;
+mod short_id;
 mod start;
 
 #[cfg(test)]
@@ -18,6 +19,7 @@ mod tests;
 pub(crate) use self::{
     access::{ADMIN, Access, Account, Operators, Role, Sso},
     health::check_health,
+    short_id::check_id_to_decide,
 };
 pub use self::{
     api::Api,

@@ -45,6 +45,7 @@ mod limits;
 mod many_keys;
 mod mistakes;
 mod modes;
+mod numbers;
 mod oauth;
 mod observe;
 mod openapi;

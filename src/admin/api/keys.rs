@@ -19,7 +19,7 @@ use serde::Deserialize;
 
 use super::{
     super::{
-        KeyName, NameError,
+        KeyName, NameError, check_id_to_decide,
         problem::{Code, Problem},
     },
     Answered, Api, answer, body, view,
@@ -60,11 +60,18 @@ impl FromRequestParts<Api> for PathKey {
             return Ok(Self(key));
         }
         let (first, last) = KeyId::range(&id).map_err(Problem::bad_request)?;
+        if !parts.method.is_safe() {
+            check_id_to_decide(&id).map_err(Problem::bad_request)?;
+        }
         match api.operator.between(first, last).await?[..] {
             [key] => Ok(Self(key)),
-            [] => Err(Problem::new(Code::KeyAbsent, format_args!("no key begins with {id}"))),
+            [] => {
+                let detail =
+                    format!("no key id begins with {id}; to find a client's key, use `lookup`");
+                Err(Problem::new(Code::KeyAbsent, detail))
+            }
             [..] => {
-                let detail = format!("several keys begin with {id}; write more digits");
+                let detail = format!("several key ids begin with {id}; write more digits");
                 Err(Problem::bad_request(detail))
             }
         }

@@ -7,7 +7,7 @@ use http::{HeaderName, HeaderValue};
 use oncegate_core::domain::{KeyId, NotKeyId};
 
 use super::filter::Filter;
-use crate::cli::address::AdminAddress;
+use crate::{admin::check_id_to_decide, cli::address::AdminAddress};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Keys {
@@ -84,7 +84,7 @@ pub(crate) enum Keys {
         #[command(flatten)]
         api: ApiArguments,
         /// The key id, or its first digits.
-        #[arg(value_parser = key_id, required_unless_present = "answers")]
+        #[arg(value_parser = id_to_decide, required_unless_present = "answers")]
         id: Option<String>,
         /// A file with many keys. Each line is `ID TOKEN: STATUS BODY`, where `TOKEN` is the fencing token
         /// of the attempt that you looked at. Or the table of `list --csv`, with `status` and `body` filled
@@ -104,7 +104,7 @@ pub(crate) enum Keys {
         #[command(flatten)]
         api: ApiArguments,
         /// The key id, or its first digits.
-        #[arg(value_parser = key_id, required_unless_present_any = ["ids", "not_found", "status"])]
+        #[arg(value_parser = id_to_decide, required_unless_present_any = ["ids", "not_found", "status"])]
         id: Option<String>,
         #[command(flatten)]
         released: Released,
@@ -128,7 +128,7 @@ pub(crate) struct Erasure {
     #[command(flatten)]
     pub(super) api: ApiArguments,
     /// The key id, or its first digits.
-    #[arg(value_parser = key_id)]
+    #[arg(value_parser = id_to_decide)]
     pub(super) id: String,
     /// The reason, for the audit log.
     #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
@@ -226,6 +226,11 @@ pub(crate) enum State {
 
 fn key_id(text: &str) -> Result<String, NotKeyId> {
     KeyId::range(text).map(|_| text.to_owned())
+}
+
+fn id_to_decide(text: &str) -> Result<String, String> {
+    let id = key_id(text).map_err(|error| error.to_string())?;
+    check_id_to_decide(&id).map(|()| id)
 }
 
 /// Parses a line `Name: value`. The error doesn't contain the value, which may be secret.

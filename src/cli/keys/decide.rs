@@ -49,7 +49,8 @@ pub(super) async fn resolve(
             )
         });
         let text = format!(
-            "Retries of {id} will get this answer:\n\n  {}\n{}\n{}\nIt is final. Store it?",
+            "{}\nRetries of {id} will get this answer:\n\n  {}\n{}\n{}\nIt is final. Store it?",
+            table::key(&key),
             answer.status.and_then(|status| StatusCode::from_u16(status).ok()).unwrap_or_default(),
             lines.collect::<String>(),
             shown(&body),

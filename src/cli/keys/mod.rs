@@ -29,7 +29,7 @@ pub(super) use self::{
     report::{Report, report},
 };
 use crate::{
-    admin::{ApiClient, ApiError, KeyName},
+    admin::{ApiClient, ApiError, KeyName, check_id_to_decide},
     app,
     config::{self, Setup},
 };
@@ -68,7 +68,13 @@ pub(super) async fn run(command: &Keys, confirm: Confirm<'_>) -> Result<Output, 
         }
         Keys::Show { api, id } => {
             let key = client(api)?.get(&format!("/keys/{id}")).await?;
-            Ok(Output::key(api, &key))
+            let note = check_id_to_decide(id).err().map(|_| {
+                format!(
+                    "note: this is the key whose id begins with {id}; to find the key that a client \
+                     sent as {id}, use `oncegate keys lookup`\n"
+                )
+            });
+            Ok(Output { note: note.unwrap_or_default(), ..Output::key(api, &key) })
         }
         Keys::Lookup { api, name } => {
             let KeyName { route, key, scope, certificate } = key_name(name)?;

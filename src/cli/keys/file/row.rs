@@ -6,6 +6,8 @@ use serde::de::IgnoredAny;
 
 use oncegate_tower::message::decided::MAX_ANSWER_BODY;
 
+use crate::admin::check_id_to_decide;
+
 /// What a file must have for each key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::cli::keys) enum Expected {
@@ -68,6 +70,7 @@ impl Expected {
         if !is_id(&id) {
             return Err("there is no key id, which has 4 to 64 hex digits".to_owned());
         }
+        check_id_to_decide(&id)?;
         let token = token.map(self::token).transpose()?;
         let code = self::status(status);
         match (self, code) {
