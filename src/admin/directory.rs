@@ -64,10 +64,10 @@ pub trait Directory: fmt::Debug + Send + Sync + 'static {
         HashMap::new()
     }
 
-    /// Reloads the file. Returns the warnings, or the reasons for a refusal. A reload that has begun goes
+    /// Reloads the file. Returns the result, or the reasons for a refusal. A reload that has begun goes
     /// on if this is dropped.
     #[doc(hidden)]
-    fn reload(&self) -> BoxFuture<'_, Result<Vec<String>, Vec<String>>> {
+    fn reload(&self) -> BoxFuture<'_, Result<Reloaded, Vec<String>>> {
         Box::pin(async { Err(vec!["this program has no file to reload".to_owned()]) })
     }
 
@@ -106,6 +106,21 @@ pub trait Directory: fmt::Debug + Send + Sync + 'static {
 
     /// Their names, in the order of the file.
     fn upstreams(&self) -> Vec<Arc<str>>;
+}
+
+/// The result of a reload that the gateway has accepted.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reloaded {
+    pub warnings: Vec<String>,
+    /// Whether the gateway already had these settings, secrets and certificates.
+    pub is_unchanged: bool,
+}
+
+impl Reloaded {
+    /// For the log and the command. An operator who has edited the file must learn that it had no effect.
+    pub(crate) const UNCHANGED: &str = "configuration unchanged; if you have edited it, check that \
+        this gateway sees the new file, because a container that mounts only the file keeps the old one";
 }
 
 /// What an operator needs to know of a route to find its keys.

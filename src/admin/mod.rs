@@ -24,7 +24,7 @@ pub(crate) use self::{
 pub use self::{
     api::Api,
     client::{ApiClient, ApiError, TokenError},
-    directory::{Directory, KeyName, NameError, RouteSummary},
+    directory::{Directory, KeyName, NameError, Reloaded, RouteSummary},
     exchange::AskError,
     health::{HealthError, health_check},
     readiness::Readiness,

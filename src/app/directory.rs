@@ -17,13 +17,13 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::modes;
 use crate::{
-    admin::{self, KeyName, NameError, RouteSummary},
+    admin::{self, KeyName, NameError, Reloaded, RouteSummary},
     config::{Model, RouteModel, Setup},
     gateway::probe::Prober,
 };
 
-/// The warnings about a configuration that was applied, or the reasons why it was refused.
-pub(super) type Verdict = Result<Vec<String>, Vec<String>>;
+/// The result of a configuration that was applied, or the reasons why it was refused.
+pub(super) type Verdict = Result<Reloaded, Vec<String>>;
 
 /// Asks the gateway for a reload.
 type Reloader = mpsc::Sender<oneshot::Sender<Verdict>>;

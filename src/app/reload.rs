@@ -20,7 +20,7 @@ use super::{
     spans,
 };
 use crate::{
-    admin::Readiness,
+    admin::{Readiness, Reloaded},
     config::{Setup, render_errors},
     gateway::{Gateway, probe::Prober, proxy::Upstream},
     server::Drain,
@@ -183,9 +183,14 @@ impl Running {
         ));
         self.in_effect.send_replace(Arc::new(config.clone()));
         modes::show(Some(&self.config), &config, &self.readiness);
+        // Even then all of the above applies, because a reload also ends the suspension of a setting.
+        let is_unchanged = self.config.is_unchanged_in(&config);
         self.config = config;
-        tracing::info!("configuration reloaded");
-        Ok(warnings)
+        if is_unchanged {
+            tracing::warn!("{}", Reloaded::UNCHANGED);
+        }
+        tracing::info!(unchanged = is_unchanged, "configuration reloaded");
+        Ok(Reloaded { warnings, is_unchanged })
     }
 }
 

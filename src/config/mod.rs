@@ -1,5 +1,6 @@
 //! Reads the configuration file, and explains each error with its line.
 
+mod contents;
 mod effective;
 mod extra;
 mod fields;

@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, io, ops::Deref, path::Path};
 
 use oncegate_core::{
+    domain::Secret,
     settings::{
         Checker, ConfigError, Diagnostics, Environment, Invisible, References, Shape, Warning,
         secrets,
@@ -15,6 +16,7 @@ use oncegate_core::{
 use serde_json::Value;
 
 use super::{
+    contents,
     effective::HIDDEN,
     extra::{self, ExtraValue},
     fields,
@@ -35,6 +37,8 @@ pub(crate) struct Setup {
     values: Vec<ExtraValue>,
     /// The JSON pointers of the values that may hold a secret, whatever their type.
     hidden: Vec<String>,
+    /// The digest of all that was read. `None` without a file.
+    contents: Option<Secret>,
 }
 
 /// The sections that a reload can't change.
@@ -130,6 +134,7 @@ impl Setup {
                 let values = extra::values(&tree, fields::FILE);
                 let hidden = hidden(&tree, "");
                 Ok(Self {
+                    contents: Some(contents::digest(&tree, &config)),
                     config,
                     warnings,
                     invisible,
@@ -154,6 +159,11 @@ impl Setup {
     pub(crate) fn added_invisible(&self, new: &Self) -> Vec<String> {
         let is_added = |it: &&Invisible| self.invisible.iter().all(|own| own.text != it.text);
         new.invisible.iter().filter(is_added).map(|it| it.error.to_string()).collect()
+    }
+
+    /// Whether `new` has the same settings, secrets, certificates and keys.
+    pub(crate) fn is_unchanged_in(&self, new: &Self) -> bool {
+        self.contents.is_some() && self.contents == new.contents
     }
 
     /// The configuration as JSON, with all defaults and without secrets.
@@ -204,6 +214,7 @@ impl From<Model> for Setup {
             warnings: Vec::new(),
             invisible: Vec::new(),
             refusals: Vec::new(),
+            contents: None,
             values,
             hidden,
         }

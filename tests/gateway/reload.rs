@@ -1,7 +1,9 @@
 //! SIGHUP applies the whole file or nothing.
 
-use oncegate_testing::{Client, Config, Gateway, Upstream, answer, ask, get, post};
+use oncegate_testing::{Client, Config, Gateway, Home, Upstream, answer, ask, get, post};
 use rustix::process::Signal;
+
+use crate::keys::command;
 
 const REFUSED: &str = "reload refused, the old configuration stays in effect";
 
@@ -150,4 +152,45 @@ async fn a_raised_retention_reaches_unknown_keys_after_a_reload_and_a_restart() 
     assert!(!expires(&gateway).await);
     gateway.kill();
     assert!(!expires(&home.start(&raised).await).await);
+}
+
+#[tokio::test]
+async fn a_reload_says_unchanged_unless_a_setting_a_secret_or_a_certificate_is_new() {
+    let (upstream, home) = (Upstream::start(), Home::new());
+    let authority = || {
+        let mut params = rcgen::CertificateParams::default();
+        params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+        params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap().pem()
+    };
+    home.save("ca", authority());
+    home.save("jwks", r#"{"keys":[]}"#);
+    home.save("secret", "whsec_b2xk");
+    let folder = home.path().display();
+    let config = Config::to(upstream.address)
+        .upstream(&format!("tls: {{ ca: '{folder}/ca' }}"))
+        .top("verifiers:\n  hook: { webhook: { sender: stripe, secrets: '${file:secret}' } }")
+        .top(&format!("  id: {{ jwt: {{ issuer: id, audience: api, jwks: '{folder}/jwks' }} }}"));
+    let gateway = home.start(&config).await;
+    let url = format!("http://{}", gateway.admin);
+    let says_unchanged = async || {
+        let done = command(&["reload", "--admin", &url], &[], "").await;
+        let first = done.text.lines().next().unwrap_or_default();
+        assert!(done.code == 0 && first.ends_with(": configuration reloaded"), "{}", done.error);
+        done.text.contains("unchanged")
+    };
+    assert!(says_unchanged().await);
+    assert_eq!(gateway.logged("configuration reloaded").await["unchanged"], true);
+    gateway.says("configuration unchanged").await;
+
+    let bypassed = config.rules("mode: bypass").text("");
+    for (name, contents) in [
+        (home.file().to_str().unwrap(), &*bypassed),
+        ("secret", "whsec_bmV3"),
+        ("ca", &authority()),
+        ("jwks", r#"{"keys":[],"new":1}"#),
+    ] {
+        home.save(name, contents);
+        assert!(!says_unchanged().await, "{name}");
+        assert!(says_unchanged().await, "{name}");
+    }
 }

@@ -4,6 +4,7 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::{Failed, Output, arguments::ApiArguments, client};
+use crate::admin::Reloaded;
 
 #[derive(Args, Debug)]
 pub(crate) struct Reload {
@@ -18,8 +19,10 @@ pub(in crate::cli) async fn reload(Reload { api }: &Reload) -> Result<Output, Fa
     }
     let warnings = verdict["warnings"].as_array().into_iter().flatten().filter_map(Value::as_str);
     let gateway = verdict["gateway"].as_str().unwrap_or_default();
-    Ok(Output {
-        text: format!("{gateway}: configuration reloaded\n"),
-        note: warnings.flat_map(|warning| [warning.trim_end(), "\n"]).collect(),
-    })
+    // Scripts look for this line.
+    let mut text = format!("{gateway}: configuration reloaded\n");
+    if verdict["unchanged"] == true {
+        text.extend([gateway, ": ", Reloaded::UNCHANGED, "\n"]);
+    }
+    Ok(Output { text, note: warnings.flat_map(|warning| [warning.trim_end(), "\n"]).collect() })
 }
