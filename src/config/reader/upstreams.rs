@@ -166,7 +166,7 @@ pub(super) fn read_client_tls(upstream: &Value<'_>) -> Option<Tls> {
 
 const FORM: &str = "write one like `https://payments.internal:8443` or `http://10.0.0.7:9000`";
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Scheme {
     Http,
     Https,

@@ -17,7 +17,7 @@ pub struct ClientCertificate {
 pub struct CertificateNames(Vec<(CertificateName, String)>);
 
 /// A kind of name that can identify a caller.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum CertificateName {
     /// A URI among the subject alternative names, like a SPIFFE id.
     Uri,

@@ -3,7 +3,7 @@
 use std::fmt;
 
 /// The bytes of a secret from the configuration.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Secret(Box<[u8]>);
 
 // === impl Secret ===

@@ -1,6 +1,6 @@
 //! Reads single values of a checked tree.
 
-use std::time::Duration;
+use std::{collections::HashSet, hash::Hash, time::Duration};
 
 use http::HeaderName;
 
@@ -64,7 +64,7 @@ impl<'a> Value<'a> {
     }
 
     /// Reads the items of the list at `key` like [`each`](Self::each). The section may lack it.
-    pub fn list<T: PartialEq>(
+    pub fn list<T: Eq + Hash>(
         &self,
         key: &str,
         read: impl Fn(&Value<'a>) -> Option<T>,
@@ -180,20 +180,17 @@ impl<'a> Value<'a> {
     }
 
     /// Reads all items of a list, and reports duplicates.
-    pub fn each<T: PartialEq>(&self, read: impl Fn(&Value<'a>) -> Option<T>) -> Option<Vec<T>> {
-        let mut all = Vec::new();
-        let mut is_whole = matches!(self.node.kind, Kind::Sequence(_));
-        for item in self.items() {
-            match read(&item) {
-                Some(value) if all.contains(&value) => {
-                    item.error(&format!("{} is already in the list", item.shown()), "leave it out");
-                    is_whole = false;
-                }
-                Some(value) => all.push(value),
-                None => is_whole = false,
+    pub fn each<T: Eq + Hash>(&self, read: impl Fn(&Value<'a>) -> Option<T>) -> Option<Vec<T>> {
+        let items = self.items();
+        let values: Vec<_> = items.iter().map(read).collect();
+        let (mut seen, mut is_whole) = (HashSet::new(), self.is_list());
+        for (item, value) in items.iter().zip(&values) {
+            if value.as_ref().is_some_and(|value| !seen.insert(value)) {
+                item.error(&format!("{} is already in the list", item.shown()), "leave it out");
+                is_whole = false;
             }
         }
-        is_whole.then_some(all)
+        if is_whole { values.into_iter().collect() } else { None }
     }
 
     /// Reads the name of a route, an upstream or a namespace.
@@ -211,4 +208,40 @@ pub fn is_name(text: &str) -> bool {
     (1..=128).contains(&text.len())
         && text.bytes().all(is_inner)
         && text.as_bytes()[0].is_ascii_alphanumeric()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{cell::Cell, hash::Hasher};
+
+    use super::*;
+    use crate::settings::source::Source;
+
+    /// Counts how often it is compared.
+    struct Counting<'a>(String, &'a Cell<usize>);
+
+    impl PartialEq for Counting<'_> {
+        fn eq(&self, other: &Self) -> bool {
+            self.1.set(self.1.get() + 1);
+            self.0 == other.0
+        }
+    }
+
+    impl Eq for Counting<'_> {}
+
+    impl Hash for Counting<'_> {
+        fn hash<H: Hasher>(&self, state: &mut H) {
+            self.0.hash(state);
+        }
+    }
+
+    #[test]
+    fn a_long_list_takes_fewer_comparisons_than_it_has_items() {
+        let (source, compared) = (Source::new("x.yaml", ""), Cell::new(0));
+        let (node, diagnostics) = (Node::literal(&(0..2000).collect()), Diagnostics::new(&source));
+        let items = Value::root(&node, &diagnostics)
+            .each(|item| Some(Counting(item.text()?.to_owned(), &compared)));
+        assert_eq!(items.unwrap().len(), 2000);
+        assert!(compared.get() < 2000, "{}", compared.get());
+    }
 }

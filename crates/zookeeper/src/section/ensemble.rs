@@ -68,7 +68,7 @@ section! {
 }
 
 /// Credentials of this gateway.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Auth {
     /// Usually `digest`, `sasl`, `kerberos` or `x509`.
     pub scheme: String,

@@ -26,14 +26,14 @@ use super::{
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeySources(Arc<[KeyPart]>);
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct KeyPart {
     pub source: KeySource,
     /// Whether its absence counts as a value of its own.
     pub is_optional: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum KeySource {
     /// A JSON pointer into the body.
     Json(Box<str>),

@@ -5,7 +5,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, header};
 use super::claims::Unidentified;
 
 /// A cookie in a scope, written like `cookie:sessionid`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Cookie(Box<str>);
 
 // === impl Cookie ===

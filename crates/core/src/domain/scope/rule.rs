@@ -31,7 +31,7 @@ pub struct ScopePart {
 }
 
 /// Something in a request that says who calls.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Identity {
     /// A verified claim, written like `claim:sub`.
     Claim(Box<str>),

@@ -1,5 +1,7 @@
 //! Reads `response_rules` and `echo_headers`.
 
+use std::collections::HashSet;
+
 use http::HeaderName;
 use oncegate_core::{
     domain::{NextHop, StatusRange, is_json_pointer},
@@ -130,17 +132,18 @@ fn covers(earlier: &ResponseRule, later: &ResponseRule) -> bool {
 
 pub(super) fn read_echoed(idempotency: &Value<'_>) -> Option<Vec<HeaderName>> {
     let Some(list) = idempotency.get("echo_headers") else { return Some(Vec::new()) };
+    let header_in =
+        |field: &Value<'_>| Some(field.text()?.rsplit(':').next()?.to_ascii_lowercase());
+    let scope = idempotency.get("scope").map(|scope| scope.items()).unwrap_or_default();
+    let scope: HashSet<_> = scope.iter().filter_map(header_in).collect();
+    let replay_header = idempotency.get("replay_header").as_ref().and_then(header_in);
     list.each(|item| {
         let name = item.header()?;
-        let is_same = |other: &Value<'_>| {
-            let header = other.text().and_then(|text| text.rsplit(':').next());
-            header.is_some_and(|header| name == header)
-        };
         // A proxy in front may add a credential that its clients must not see.
-        if idempotency.get("scope").is_some_and(|scope| scope.items().iter().any(is_same)) {
+        if scope.contains(name.as_str()) {
             return item.is_not("identifies the caller, and can be a secret", "leave it out");
         }
-        if idempotency.get("replay_header").as_ref().is_some_and(is_same)
+        if replay_header.as_deref() == Some(name.as_str())
             || ["content-", "access-control-"].iter().any(|it| name.as_str().starts_with(it))
             || [http::header::LOCATION, NextHop::HEADER].contains(&name)
         {
