@@ -174,3 +174,15 @@ fn the_encoding_of_the_file_makes_no_difference() {
     let errors = parse(&[b"key_secret: caf\xe9\n", MINIMAL.as_bytes()].concat()).unwrap_err();
     assert!(errors[0].to_string().contains("x.yaml:1:13: file: is not UTF-8"), "{errors:?}");
 }
+
+#[test]
+fn empty_documents_around_the_configuration_are_skipped() {
+    for (before, after) in
+        [("", "---"), ("---\n", "---\n# end\n"), ("", "...\n---\n---\n"), ("---\n# a\n---\n", "")]
+    {
+        assert_eq!(read(&format!("{before}{MINIMAL}{after}")), read(MINIMAL));
+    }
+    let second = format!("{MINIMAL}---\n---\nroutes: []");
+    let errors = crate::messages_about("x.yaml", second.as_bytes(), &crate::environment());
+    assert!(errors.contains("a second document"), "{errors}");
+}

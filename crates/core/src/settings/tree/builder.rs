@@ -28,28 +28,27 @@ impl<'input> Builder<'input> {
         Self { parser: Parser::new_from_str(text), text, limits, anchors: Anchors::new(limits) }
     }
 
+    /// Skips empty documents, which templates and editors leave before or after the real one.
     pub(super) fn document(&mut self) -> Result<Node, Broken> {
-        let node = loop {
-            match self.next()? {
-                (Event::StreamStart | Event::DocumentStart(_), _) => {}
-                (Event::StreamEnd, span) => return Err(empty(span)),
-                spanned => break self.node(spanned, 0)?,
-            }
-        };
-        if node.is_null() {
-            return Err(empty(node.span));
-        }
+        let (mut found, mut first_empty) = (None, None);
         loop {
-            match self.next()? {
-                (Event::StreamEnd, _) => return Ok(node),
-                (Event::DocumentStart(_), span) => {
+            let start = match self.next()? {
+                (Event::StreamEnd, end) => {
+                    return found.ok_or_else(|| empty(first_empty.unwrap_or(end)));
+                }
+                (Event::DocumentStart(_), start) => start,
+                _ => continue,
+            };
+            match self.next().and_then(|first| self.node(first, 0)) {
+                Ok(node) if node.is_null() => first_empty = first_empty.or(Some(node.span)),
+                _ if found.is_some() => {
                     return Err(Broken {
-                        span,
+                        span: start,
                         wrong: "a second document starts here".to_owned(),
                         right: "write only one document",
                     });
                 }
-                _ => {}
+                node => found = Some(node?),
             }
         }
     }
