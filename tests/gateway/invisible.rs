@@ -1,7 +1,7 @@
 //! A name with an invisible character matches nothing. It is refused, unless it has served before.
 
 use oncegate::IdempotencyLayer;
-use oncegate_testing::{Config, Gateway, Home, Upstream, post, run_with};
+use oncegate_testing::{Config, Gateway, Home, Upstream, answer, post, run_with};
 
 const ALLOW: &str = "allow: [invisible-character]";
 
@@ -24,7 +24,7 @@ async fn check_refuses_them_in_each_name_and_pointer() {
     let (passes, text) = command("check", &home, &[]).await;
     assert!(passes, "{text}");
 
-    let names = ["the-issuer", "the-api", "clerk", "/order", "/sent", "/code"];
+    let names = ["the-issuer", "the-api", "/order", "/sent", "/code"];
     let characters = "\u{a0}\u{200b}\u{ad}\u{202e}\u{3164}\u{fe0f}\t ".chars();
     for (name, character) in
         characters.map(|it| ("/clé id", it)).chain(names.map(|it| (it, '\u{2060}')))
@@ -41,6 +41,33 @@ async fn check_refuses_them_in_each_name_and_pointer() {
 
     home.write(&config.top("log:\n  level:\u{a0}info"));
     assert!(command("check", &home, &[]).await.1.contains("a no-break space follows"));
+}
+
+#[tokio::test]
+async fn a_message_a_claim_or_a_file_can_have_them() {
+    let message = "Réessayez\u{a0}! \u{26a0}\u{fe0f} \u{1f468}\u{200d}\u{1f4bb}";
+    let api = Upstream::always(answer("409 Busy", "", &format!(r#"{{"text":"{message}"}}"#)));
+    let home = Home::new();
+    home.save(message, r#"{"keys":[]}"#);
+    let jwks = home.path().join(message);
+    let config = Config::to(api.address)
+        .durable()
+        .rules(&format!("response_rules: [{{ body: {{ /text: '{message}' }}, then: store }}]"))
+        .top(&format!(
+            "verifiers: {{ v: {{ jwt: {{ issuer: id, audience: api, jwks: '{}' }}, \
+             require: {{ group: '{message}' }} }} }}",
+            jwks.display()
+        ));
+    let gateway = home.start(&config).await;
+    let (passes, text) = command("check", &home, &[]).await;
+    assert!(passes && !text.contains("invisible"), "{text}");
+    gateway.ask(&post("k")).await;
+    assert!(gateway.ask(&post("k")).await.is_replay());
+    assert_eq!(api.count(), 1);
+
+    home.change(&format!("/text: '{message}'"), "/text: 'busy\u{200b}'");
+    let (passes, text) = command("check", &home, &[]).await;
+    assert!(passes && text.contains("U+200B"), "{text}");
 }
 
 #[tokio::test]
