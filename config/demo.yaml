@@ -83,6 +83,7 @@ routes:
       scope: ["cookie:sessionid"]
       namespace: checkout
       keyless: { window: 30s }
+      fingerprint: { body: json } # for an HTML form, write `form`
 
   # All other requests are only forwarded.
   - name: everything-else

@@ -22,6 +22,7 @@ config:
         scope: ["cookie:sessionid"]
         namespace: checkout
         keyless: { window: 30s }
+        fingerprint: { body: form }
         replay_cookies: true
     - name: refunds
       match: { path: /refunds }

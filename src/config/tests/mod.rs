@@ -1,6 +1,7 @@
 //! Tests that need a whole file for the settings of other parts.
 
 mod agreement;
+mod comparison;
 mod keys;
 mod pause;
 mod secrets;

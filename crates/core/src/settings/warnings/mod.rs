@@ -60,6 +60,19 @@ impl<'a> Warnings<'a> {
         find(self.tree, path).is_some()
     }
 
+    /// Whether the value at `path` is a default, and not one that the file or a program has set.
+    pub fn is_default(&self, path: &[&str]) -> bool {
+        let Some((key, section)) = path.split_last() else { return false };
+        let Some((Node { kind: Kind::Mapping(entries), .. }, _)) = find(self.tree, section) else {
+            return true;
+        };
+        // A default has no place of its own. Nor has a program's text, but that is never plain.
+        entries.iter().find(|entry| entry.key == *key).is_none_or(|entry| {
+            entry.key_span == entry.value.span
+                && matches!(&entry.value.kind, Kind::Scalar(scalar) if scalar.is_plain)
+        })
+    }
+
     /// Adds a warning, unless the file allows it.
     fn add(&mut self, name: Name, span: Span, field: &str, text: &str) {
         if self.allowed.takes(name) {

@@ -1,6 +1,9 @@
 //! Warns about a `keyless` that can merge two payments, or repeat one.
 
-use oncegate_core::{domain::ScopePart, settings::Name};
+use oncegate_core::{
+    domain::{BodyMode, ScopePart},
+    settings::Name,
+};
 
 use super::RouteWarnings;
 use crate::idempotency::Protection;
@@ -28,6 +31,17 @@ impl RouteWarnings<'_, '_> {
                 &["keyless"],
                 "unless the scope or the body names the payer, the equal requests of two customers \
                  become one; add a claim or a cookie to `scope`, like `claim:sub`",
+            );
+        }
+        if *rules.recipe.mode() == BodyMode::Raw
+            && self.all.is_default(&[self.section, &["fingerprint", "body"]].concat())
+        {
+            self.warn(
+                Name::KeylessBytes,
+                &["keyless"],
+                "bodies are compared byte for byte, so a retry runs again if its members or fields \
+                 have another order; set `fingerprint.body` to `json` or `form` (docs/keyless.md has \
+                 the steps for a route in use), or to `raw` if retries repeat the bytes",
             );
         }
         let retention = keyless.policy.retention;

@@ -1,7 +1,10 @@
 //! Warns about webhook routes that protect less than their settings suggest.
 
 use http::StatusCode;
-use oncegate_core::{domain::KeySources, settings::Name};
+use oncegate_core::{
+    domain::{KeySources, Recipe},
+    settings::Name,
+};
 use oncegate_ledger::Takeover;
 
 use super::RouteWarnings;
@@ -19,6 +22,16 @@ impl RouteWarnings<'_, '_> {
                 &["responses", "2xx"],
                 "each delivery runs, one at a time, even a duplicate; leave it out unless the handler \
                  looks up the current state and acts only on a change",
+            );
+        }
+        if rules.is_unverified() && rules.recipe.ignored().any(|it| !it.starts_with(Recipe::QUERY))
+        {
+            self.warn(
+                Name::IgnoreUnused,
+                &["fingerprint", "ignore"],
+                "with `sender: unverified`, the whole body is a part of the key, so a delivery that \
+                 differs in an ignored part still runs again; verify the sender, or ignore only \
+                 parameters of the query",
             );
         }
         let failure =
