@@ -1,5 +1,6 @@
 //! The log: JSON or text on standard error, through a writer that never blocks a request.
 
+mod escape;
 mod text;
 pub(super) mod writer;
 
@@ -69,7 +70,7 @@ where
         .with_target(audit::TARGET, settings.level.max(LevelFilter::INFO));
     let builder = tracing_subscriber::fmt()
         .with_max_level(LevelFilter::TRACE)
-        .with_writer(writer)
+        .with_writer(escape::Escaping(writer, settings.format))
         .with_ansi(ansi);
     match settings.format {
         Format::Json => builder

@@ -203,6 +203,26 @@ fn in_the_text_format_no_value_passes_for_another_field_or_line() {
     assert_eq!(logged, format!("{fields}method=\"POST\" status=201\n"));
 }
 
+#[test]
+fn no_character_breaks_or_reverses_a_line_in_either_format() {
+    let hidden = "\u{85}\u{9b}\u{2028}\u{2029}\u{202e}\u{2066}\u{200b}\u{3164}\u{e0041}";
+    let key = format!("é{hidden}🦀");
+    for format in [Format::Json, Format::Text] {
+        let (sender, lines) = mpsc::channel();
+        let settings = Settings { format, level: LevelFilter::INFO };
+        let dispatch = log::dispatch(settings, move || Lines(sender.clone()), false);
+        capture::during(&dispatch, || tracing::info!(key, shown = %key, "{key}"));
+        drop(dispatch);
+        let line = String::from_utf8(lines.recv().unwrap()).unwrap();
+
+        assert!(!line.contains(|c| hidden.contains(c)), "{line:?}");
+        assert_eq!(["é", "2028", "🦀"].map(|it| line.matches(it).count().min(3)), [3; 3], "{line}");
+        if format == Format::Json {
+            assert_eq!(serde_json::from_str::<serde_json::Value>(&line).unwrap()["key"], *key);
+        }
+    }
+}
+
 /// Logs four times as much as the queue holds.
 #[test]
 fn an_unread_log_blocks_no_request_and_is_bounded_in_bytes() {
