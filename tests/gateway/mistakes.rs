@@ -135,3 +135,14 @@ fn a_comma_in_an_audience_that_is_typed_at_the_prompt_gets_a_warning() {
         terminal.stdin(fs::File::open(home.path().join("typed")).unwrap()).output().unwrap();
     assert!(String::from_utf8_lossy(&output.stdout).contains("is one name"), "{output:?}");
 }
+
+#[tokio::test]
+async fn all_writes_names_each_operation_without_security_that_it_protects() {
+    let mut paths: Value = (0..5).map(|at| (format!("/open{at}"), json!({ "post": {} }))).collect();
+    paths["/pay"] = json!({ "post": { "security": [{ "token": [] }] } });
+    let text = init_all_writes(&Home::new(), &paths).await;
+    for at in 0..5 {
+        assert!(text.contains(&format!("note: POST /open{at}: has no `security`")), "{text}");
+    }
+    assert!(!text.contains("POST /pay") && text.contains("6 protected"), "{text}");
+}

@@ -44,6 +44,9 @@ const ANY_METHOD: &str = "x-amazon-apigateway-any-method";
 const PUBLIC: &str = "has `security: []`, like a login, so --all-writes leaves it out; if its retries \
     must not run, protect it with a route of its own";
 
+const NO_SECURITY: &str = "has no `security`, but --all-writes protects it; if its callers have no \
+    credentials yet, as at a login, they get 400, so give it `security: []`";
+
 /// What the user adds to the files.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Options<'a> {
@@ -105,6 +108,9 @@ impl Api {
             if declared.is_public {
                 (declared.remark, declared.is_unsure) = (Some(PUBLIC.to_owned()), true);
                 continue;
+            }
+            if !declared.has_security {
+                declared.notes.insert(NO_SECURITY);
             }
             (declared.key, declared.remark, declared.is_unsure) = (Some(key.clone()), None, false);
         }

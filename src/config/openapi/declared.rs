@@ -25,6 +25,8 @@ pub(super) struct Declared {
     pub(super) is_unsure: bool,
     /// It takes no credentials, like a login.
     pub(super) is_public: bool,
+    /// It names credentials, or the whole file does.
+    pub(super) has_security: bool,
     /// Why a route can't keep its promise for this key.
     pub(super) notes: BTreeSet<&'static str>,
     /// Its other headers in lower case, each with whether it is required.
@@ -147,11 +149,12 @@ impl<'a> Finder<'a> {
         bodies.sort_by_key(|(media, _)| media != JSON);
         candidates.extend(bodies.iter().filter_map(|(media, schema)| self.body(media, schema)));
 
-        let is_public = matches!(operation.get("security"), Part::List(_))
-            && document
-                .items(operation.get("security"))
-                .all(|it| matches!(it, Part::Object(schemes) if schemes.is_empty()));
-        let mut declared = Declared { is_public, headers, ..choose(&candidates) };
+        let is_own = matches!(operation.get("security"), Part::List(_));
+        let has_security = !document
+            .items(if is_own { operation } else { document.root }.get("security"))
+            .all(|it| matches!(it, Part::Object(schemes) if schemes.is_empty()));
+        let is_public = is_own && !has_security;
+        let mut declared = Declared { is_public, has_security, headers, ..choose(&candidates) };
         if bodies.iter().any(|(media, _)| media.ends_with("jwt") || media.ends_with("/jose")) {
             declared.notes.insert(SIGNED_BODY);
         }

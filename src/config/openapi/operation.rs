@@ -92,6 +92,7 @@ impl Operation {
         let own = &mut self.declared;
         own.is_unsure |= other.is_unsure;
         own.is_public &= other.is_public;
+        own.has_security &= other.has_security;
         own.remark = own.remark.take().or(other.remark);
         own.notes.extend(other.notes);
         for (name, required) in &mut own.headers {
