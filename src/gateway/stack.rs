@@ -163,8 +163,9 @@ impl Gateway {
         let is_watched = matched.is_some_and(|route| route.watched.is_some());
         let nearest = matched.copied().or_else(|| self.0.routes.matching(request));
         let grant = nearest.and_then(|route| route.cors.as_ref()?.grant(request));
-        let wants_page =
-            nearest.is_some_and(|it| it.has_error_pages && page::is_preferred(request.headers()));
+        let meant = if route.is_err() { self.0.routes.meant(request) } else { None };
+        let wants_page = nearest.into_iter().chain(meant).any(|it| it.has_error_pages)
+            && page::is_preferred(request.headers());
         let prepared = match route {
             Ok(route) => self.prepare(route, request, &request_id).map(|keyed| (route, keyed)),
             Err(problem) => Err(self.check_key(problem, request.headers())),

@@ -192,6 +192,27 @@ async fn only_a_request_that_prefers_html_gets_a_page() {
 }
 
 #[tokio::test]
+async fn a_refused_spelling_of_the_path_gets_a_page_too() {
+    let upstream = Upstream::start();
+    let api = "name: api, match: { path: /pay }, idempotency: { scope: [X-Api-Key] }";
+    let (gateway, home) = Gateway::start(&config(&upstream, SCOPE).errors("html").route(api)).await;
+    let is_page = async |path: &str| {
+        let error = gateway.ask(&click("sid=a").to(path).header("Accept", "text/html")).await;
+        assert!(matches!(error.status, 400 | 404), "{path}");
+        error.body.starts_with(b"<!doc")
+    };
+    for path in ["/v1/charges;jsessionid=7F3A", "/v1//charges", "/V1/Charges"] {
+        assert!(is_page(path).await, "{path}");
+    }
+    assert!(!is_page("/pay;jsessionid=7F3A").await);
+
+    home.change("path_prefix: / }", "path_prefix: /other }");
+    gateway.reload().await;
+    assert!(is_page("/v1/charges;jsessionid=7F3A").await && !is_page("/elsewhere").await);
+    assert_eq!(upstream.count(), 0);
+}
+
+#[tokio::test]
 async fn the_id_that_a_cookie_makes_never_changes() {
     let upstream = Upstream::start();
     let config = config(&upstream, SCOPE).rules("namespace: c");

@@ -81,6 +81,11 @@ impl Routes {
         self.router.first(&Target::of(request)).map(|index| &self.all[index])
     }
 
+    /// The protected route of which the request's path is another spelling.
+    pub(super) fn meant<B>(&self, request: &Request<B>) -> Option<&Route> {
+        self.router.meant(request).map(|index| &self.all[index])
+    }
+
     /// Counts a forwarded request if the protection of a watched route would refuse its path.
     pub(super) fn count_if_refused<B>(&self, request: &Request<B>, id: &RequestId) -> bool {
         let index = self.shadow.as_ref().and_then(|shadow| shadow.refusing(&self.all, request));

@@ -168,14 +168,20 @@ impl Router {
     /// The keyed route for whose sake [`select`](Self::select) has refused a request: the first one that
     /// a server could take it for, or else the first one of its host.
     pub(super) fn cause_of_refusal<B>(&self, request: &Request<B>) -> Option<usize> {
+        let target = Target::of(request);
+        let of_host = self.paths_for(&target);
+        self.meant(request).or(of_host.filter_map(|paths| paths.keyed.first().copied()).min())
+    }
+
+    /// The first keyed route whose path a server could read in the request.
+    pub(super) fn meant<B>(&self, request: &Request<B>) -> Option<usize> {
         let (target, path) = (Target::of(request), LenientPath::read(request.uri().path()));
         let mut meant = Vec::new();
         for paths in self.paths_for(&target) {
             paths.lenient.matching(&path, &mut |other| meant.push(other.route));
         }
-        let of_host = self.paths_for(&target).filter_map(|paths| paths.keyed.first().copied());
         let has_method = |route: usize| self.protected[route].contains(target.method);
-        meant.into_iter().min_by_key(|&route| (!has_method(route), route)).or(of_host.min())
+        meant.into_iter().min_by_key(|&route| (!has_method(route), route))
     }
 
     pub(super) fn keyed_methods(&self) -> &[Method] {
