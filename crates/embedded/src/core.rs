@@ -150,6 +150,17 @@ impl Core {
         self.driver.submit(self, operation);
     }
 
+    /// Completes a durable operation. If its write was late, it first writes a new stamp.
+    pub(super) fn complete(self: &Arc<Self>, mut operation: Operation) {
+        if operation.term.is_some_and(|term| term.is_late(self.now()))
+            && operation.renew(self.codec(), self.now(), self.next_token()).is_some()
+        {
+            self.submit(operation);
+        } else {
+            operation.complete();
+        }
+    }
+
     /// Deletes some of the expired values, if that is due.
     pub(super) fn sweep(&self) -> Result<(), StoreError> {
         self.sweeper.step(&*self.store, &self.time, &self.rules, || self.mark())

@@ -31,7 +31,7 @@ pub(super) struct WriterThread {
 impl Driver for Inline {
     fn submit(&self, core: &Arc<Core>, operation: Operation) {
         if let Some(applied) = apply(core, operation) {
-            applied.complete();
+            core.complete(applied);
         }
     }
 

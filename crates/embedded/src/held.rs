@@ -5,7 +5,7 @@ use std::sync::Arc;
 use oncegate_core::domain::{Cause, Intent};
 use oncegate_ledger::{
     BoxFuture, End, EndError, Ended, Gate, Held, Hold,
-    lifecycle::{end::Ending, expiry},
+    lifecycle::{end::Ending, expiry, late::Term},
 };
 use tokio::{
     sync::oneshot,
@@ -38,7 +38,7 @@ pub(super) struct Opening {
 // === impl HeldKey ===
 
 impl HeldKey {
-    fn change(self, end: End) -> (Change, Claim, Ended) {
+    fn operation(self, end: End) -> (Operation, oneshot::Receiver<Ended>) {
         let Self { core, claim, intent, earlier_cause } = self;
         let (key, token, now) = (*claim.key(), intent.token, core.now());
         let settle = |kind, expires_at, value| Change::Settle {
@@ -47,19 +47,24 @@ impl HeldKey {
             kind,
             value,
         };
-        match Ending::of(end, intent, earlier_cause, now) {
+        let ending = Ending::of(end, intent, earlier_cause, now);
+        let term = Term::of_ending(&ending, now);
+        let (change, ended) = match ending {
             Ending::Complete(record) => {
                 let value = core.codec().encode_record(&key, &record);
                 let change = settle(Kind::Completed, record.expires_at, value);
-                (change, claim, Ended::Completed(record.into()))
+                (change, Ended::Completed(record.into()))
             }
             Ending::Abandon(intent) => {
                 let value = core.codec().encode_intent(&key, &intent, Some(now));
                 let change = settle(Kind::Unknown, expiry::of_unknown(&intent, now), value);
-                (change, claim, Ended::Unknown)
+                (change, Ended::Unknown)
             }
-            Ending::Free => (Change::Free { key }, claim, Ended::Released),
-        }
+            Ending::Free => (Change::Free { key }, Ended::Released),
+        };
+        let (mut operation, done) = Operation::end(change, claim, ended);
+        operation.term = term;
+        (operation, done)
     }
 }
 
@@ -67,8 +72,7 @@ impl Held for HeldKey {
     fn end(self: Box<Self>, end: End) -> BoxFuture<'static, Result<Ended, EndError>> {
         let core = Arc::clone(&self.core);
         let deadline = Instant::now() + core.timeout;
-        let (change, claim, ended) = self.change(end);
-        let (operation, done) = Operation::end(change, claim, ended);
+        let (operation, done) = self.operation(end);
         core.submit(operation);
         Box::pin(async move {
             match timeout_at(deadline, done).await {

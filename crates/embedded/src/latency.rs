@@ -37,7 +37,7 @@ impl Driver for Delayed {
             let applied = apply(&core, operation);
             sleep(latency).await;
             if let Some(operation) = applied {
-                operation.complete();
+                core.complete(operation);
             }
         };
         drop(self.tasks.spawn_on(work, &self.runtime));

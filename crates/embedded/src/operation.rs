@@ -1,17 +1,31 @@
 //! A change on its way to the store, and who waits for it.
 
-use std::fmt;
+use std::{fmt, sync::Arc};
 
-use oncegate_ledger::Ended;
+use bytes::Bytes;
+use oncegate_core::domain::{FencingToken, Timestamp};
+use oncegate_ledger::{
+    Ended,
+    codec::{Codec, Stored},
+    lifecycle::{
+        expiry,
+        late::{self, Term},
+    },
+};
 use tokio::sync::oneshot;
 
-use super::{store::Change, table::Claim};
+use super::{
+    store::{Change, Place},
+    table::Claim,
+};
 
 #[derive(Debug)]
 pub(super) struct Operation {
     pub(super) change: Change,
     /// Whether a transaction with it was tried, so that it may be durable already.
     pub(super) tried: bool,
+    /// The retention that the change begins.
+    pub(super) term: Option<Term>,
     waiter: Waiter,
 }
 
@@ -35,7 +49,7 @@ pub(super) trait HoldReceiver: fmt::Debug + Send {
 
 impl Operation {
     pub(super) fn begin(change: Change, receiver: Box<dyn HoldReceiver>) -> Self {
-        Self { change, tried: false, waiter: Waiter::Begin(receiver) }
+        Self { change, tried: false, term: None, waiter: Waiter::Begin(receiver) }
     }
 
     pub(super) fn end(
@@ -44,7 +58,9 @@ impl Operation {
         ended: Ended,
     ) -> (Self, oneshot::Receiver<Ended>) {
         let (done, receiver) = oneshot::channel();
-        (Self { change, tried: false, waiter: Waiter::End { claim, ended, done } }, receiver)
+        let term =
+            if let Ended::Completed(record) = &ended { Term::of_record(record) } else { None };
+        (Self { change, tried: false, term, waiter: Waiter::End { claim, ended, done } }, receiver)
     }
 
     /// False for a begin whose caller has left, unless it may be durable already. Then it is
@@ -61,6 +77,39 @@ impl Operation {
             Waiter::Begin(_) => false,
             Waiter::End { .. } => true,
         }
+    }
+
+    /// Turns a durable change into the one that lets its retention begin `now`, at a place with this
+    /// `token`. The key stays locked meanwhile.
+    pub(super) fn renew(
+        &mut self,
+        codec: &Codec,
+        now: Timestamp,
+        token: FencingToken,
+    ) -> Option<()> {
+        let (Change::Settle { key, place, kind, value }
+        | Change::Decide { key, record: Some((place, kind, value)), .. }) = &self.change
+        else {
+            return None;
+        };
+        let mut stored = codec.decode(key, &Bytes::copy_from_slice(value)).ok()?;
+        late::renew(&mut stored, now);
+        let (expires_at, value) = match stored {
+            Stored::Completed(record) => {
+                let renewed = (record.expires_at, codec.encode_record(key, &record));
+                if let Waiter::End { ended, .. } = &mut self.waiter {
+                    *ended = Ended::Completed(Arc::new(record));
+                }
+                renewed
+            }
+            Stored::Intent { intent, ended_at } => {
+                (expiry::of_unknown(&intent, now), codec.encode_intent(key, &intent, ended_at))
+            }
+        };
+        let record = Some((Place { expires_at, token }, *kind, value));
+        self.change = Change::Decide { key: *key, replaces: Some(*place), record };
+        self.term = None;
+        Some(())
     }
 
     /// The change is durable.

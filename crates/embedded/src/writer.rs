@@ -94,6 +94,6 @@ fn write(
     }
     core.recover();
     for operation in operations {
-        operation.complete();
+        core.complete(operation);
     }
 }

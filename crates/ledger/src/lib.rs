@@ -79,6 +79,8 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 /// - The fencing token of a key grows with every attempt.
 /// - Every later `begin` of an equal request gets the committed answer, and no other, until its
 ///   retention ends or an operator erases it.
+/// - A retention counts from the write, however long the store took for it.
+/// - A response is also stored after the lock was lost, while the key has the intent of its attempt.
 /// - A different request under the same key is refused, whatever state the key is in.
 /// - If a hold is dropped or its holder vanishes after the gate was opened, the key is *unknown*. It
 ///   is not granted again until `retention.unknown` ends, unless the caller asks for a takeover.

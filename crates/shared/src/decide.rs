@@ -4,15 +4,20 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use oncegate_core::domain::KeyId;
-use oncegate_ledger::{DecideError, LedgerError, lifecycle::state::State};
+use oncegate_ledger::{
+    DecideError, LedgerError,
+    codec::Stored,
+    lifecycle::{late::Term, state::State},
+};
 use tokio::time::{Instant, timeout_at};
 
 use super::{
     core::Core,
     lane::{Reply, Terms},
     look::{self, Interrupted},
-    rows,
-    store::Change,
+    renew, rows,
+    store::{Change, Row},
+    value::Value,
 };
 
 /// The new rank and value of the key, or `None` to delete it. Also what the caller gets.
@@ -36,7 +41,14 @@ pub(super) async fn decide<T, E: From<DecideError> + From<LedgerError>>(
         let change = Change { name: rows::key_name(&key), expect, put };
         let terms = Terms::Epoch(look.view.epoch);
         let writer = (Arc::clone(&core), look.slot);
-        let stored = core.spawn(async move { store(writer, change, marker, terms).await });
+        let stored = core.spawn(async move {
+            let (core, put) = (Arc::clone(&writer.0), change.put.clone());
+            let is_stored = store(writer, change, marker, terms).await;
+            if let (Some(true), Some((rank, value))) = (is_stored, put) {
+                renew_response(&core, key, &Row { version: 0, rank, value });
+            }
+            is_stored
+        });
         match timeout_at(until.max(Instant::now() + core.settings.timeout / 2), stored).await {
             Ok(Ok(Some(true))) => {
                 core.waiters.wake(&key);
@@ -53,6 +65,15 @@ pub(super) async fn decide<T, E: From<DecideError> + From<LedgerError>>(
                 return Err(DecideError::NotStored { reason }.into());
             }
         }
+    }
+}
+
+/// Only a response begins a retention. The other decisions keep the key's time.
+fn renew_response(core: &Arc<Core>, key: KeyId, row: &Row) {
+    if let Ok(Value { stored: Stored::Completed(record), .. }) =
+        Value::decode(&core.settings, &key, row)
+    {
+        renew::if_late(core, key, Term::of_record(&record), &row.value);
     }
 }
 

@@ -14,13 +14,17 @@ use oncegate_core::{
 use oncegate_ledger::{
     BoxFuture, End, EndError, Ended, Gate, Held, Hold, LockPlace,
     codec::Stored,
-    lifecycle::end::{Ending, found_completed},
+    lifecycle::{
+        end::{Ending, found_completed},
+        late::Term,
+    },
 };
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     core::Core,
     lane::{Reply, Terms, View},
+    renew,
     rows::{self, Holder, SessionId},
     store::{Change, Expect, Row},
     value::{self, Value},
@@ -69,7 +73,7 @@ impl HeldKey {
     }
 
     /// Goes on in later sessions, also after an accepted loss, until the ledger is closed.
-    async fn store(mut self, mut ending: Ending) -> Result<Ended, EndError> {
+    async fn store(mut self, mut ending: Ending, term: Option<Term>) -> Result<Ended, EndError> {
         let core = Arc::clone(&self.core);
         let lane = &core.lanes[self.slot];
         let ((mut change, mut marker), mut is_in_doubt) = (self.change(&ending), false);
@@ -92,6 +96,9 @@ impl HeldKey {
                 Reply::Void => return Err(EndError::LockLost),
             }
         };
+        if let (None, Some((_, written))) = (&other, &change.put) {
+            renew::if_late(&core, self.key, term, written);
+        }
         core.waiters.wake(&self.key);
         match (other, ending) {
             (None, Ending::Complete(record)) => Ok(Ended::Completed(Arc::from(record))),
@@ -196,10 +203,12 @@ impl Held for HeldKey {
         if core.closed.is_cancelled() {
             return Box::pin(ready(Err(EndError::LockLost)));
         }
-        let ending = Ending::of(end, self.intent.clone(), self.earlier_cause, core.time.latest());
+        let now = core.time.latest();
+        let ending = Ending::of(end, self.intent.clone(), self.earlier_cause, now);
+        let term = Term::of_ending(&ending, now);
         let (is_answer, is_free) =
             (matches!(ending, Ending::Complete(_)), matches!(ending, Ending::Free));
-        let stored = core.spawn(boxed(|| self.store(ending)));
+        let stored = core.spawn(boxed(|| self.store(ending, term)));
         // Long enough for a restart of the store and its roll call.
         let patience = core.settings.timeout.max(core.settings.options.session_timeout);
         Box::pin(async move {

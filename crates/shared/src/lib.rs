@@ -32,6 +32,7 @@ mod operator;
 mod patrol;
 mod poll;
 mod primaries;
+mod renew;
 mod roster;
 mod rows;
 mod rules;

@@ -42,8 +42,10 @@ pub(super) fn merge(own: &Value, found: Option<&Value>, is_late: bool, time: &Ti
     let Some(found) = found else { return put(!is_late || !own.is_marker()) };
     let (ours, theirs) = (Attempt::of(own), Attempt::of(found));
     if ours.id == theirs.id {
-        // Only its holder writes a held intent, and may have named a later session.
-        let is_own = ours.stage > theirs.stage || theirs.stage == Stage::Held;
+        // Only its holder writes a held intent, and may have named a later session. A later expiry
+        // comes from a renewed stamp.
+        let is_own = (ours.stage, own.expires_at) > (theirs.stage, found.expires_at)
+            || theirs.stage == Stage::Held;
         let winner = numbered(if is_own { own } else { found }, ours.number.max(theirs.number));
         return Merged { value: (winner != *found).then_some(winner), is_conflict: false };
     }

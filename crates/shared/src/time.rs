@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use oncegate_core::domain::{BootInstant, Clock, Timestamp};
+use oncegate_ledger::lifecycle::late::{Arrivals, Term};
 use parking_lot::Mutex;
 
 /// The ledger's time.
@@ -10,6 +11,7 @@ use parking_lot::Mutex;
 pub(super) struct Time {
     clock: Clock,
     others: Mutex<Others>,
+    arrivals: Mutex<Arrivals>,
 }
 
 #[derive(Debug, Default)]
@@ -43,7 +45,7 @@ impl Reading {
 
 impl Time {
     pub(super) fn new(clock: Clock) -> Self {
-        Self { clock, others: Mutex::default() }
+        Self { clock, others: Mutex::default(), arrivals: Mutex::default() }
     }
 
     /// Replaces all that is known about other clocks.
@@ -74,6 +76,16 @@ impl Time {
         (latest.since(earliest) <= MAX_SPREAD).then_some(earliest)
     }
 
+    /// Notes that a batch with this version was acknowledged just now.
+    pub(super) fn observe(&self, version: u64) {
+        self.arrivals.lock().observe(version, self.latest());
+    }
+
+    /// See [`Arrivals::late_expiry`].
+    pub(super) fn late_expiry(&self, term: Term, version: u64) -> Option<Timestamp> {
+        self.arrivals.lock().late_expiry(term, version, self.latest())
+    }
+
     fn bounds(&self) -> (Timestamp, Timestamp) {
         let (own, now, others) = (self.clock.wall(), self.clock.boot(), self.others.lock());
         let shown = |reading: Option<Reading>| reading.map_or(own, |reading| reading.at(now));
@@ -86,6 +98,7 @@ impl Time {
     /// Moves the time of keys, but not that of sessions. Returns the total.
     #[cfg(test)]
     pub(super) fn skip(&self, duration: Duration) -> Duration {
+        *self.arrivals.lock() = Arrivals::default();
         let mut others = self.others.lock();
         others.skipped += duration;
         others.skipped

@@ -13,6 +13,7 @@ use oncegate_ledger::{
     codec::{DecodeError, Stored},
     lifecycle::{
         expiry,
+        late::Term,
         state::{Seen, State},
     },
 };
@@ -109,6 +110,12 @@ impl Value {
             }
         };
         Ok(Self { stored, holder: holder.session(), expires_at })
+    }
+
+    /// Counts the retention from when the row's `version` appeared, if that was long after its stamp.
+    pub(super) fn arrived(self, version: u64, time: &Time) -> Self {
+        let late = Term::of(&self.stored).and_then(|term| time.late_expiry(term, version));
+        Self { expires_at: late.map_or(self.expires_at, |late| late.max(self.expires_at)), ..self }
     }
 
     /// The rank and the value. The token no longer depends on the row's version.

@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use oncegate_core::domain::ClockControl;
 use redb::StorageBackend;
 
 use crate::store::file::{Opener, Purpose};
@@ -32,6 +33,8 @@ struct State {
     opened: usize,
     /// How long opening takes.
     delay: Duration,
+    /// How long the next sync takes on this clock.
+    hang: Option<(ClockControl, Duration)>,
 }
 
 #[derive(Clone, Debug)]
@@ -118,6 +121,11 @@ impl Disk {
         self.state().delay = delay;
     }
 
+    /// Lets the next sync take this long on `clock`.
+    pub(super) fn hang(&self, clock: &ClockControl, duration: Duration) {
+        self.state().hang = Some((clock.clone(), duration));
+    }
+
     fn open(&self) -> io::Result<()> {
         let mut state = self.state();
         state.opened += 1;
@@ -162,6 +170,9 @@ impl State {
     }
 
     fn sync(&mut self) -> io::Result<()> {
+        if let Some((clock, duration)) = self.hang.take() {
+            clock.advance(duration);
+        }
         let spent = self.spend();
         if spent.is_ok() || self.lies {
             self.synced = self.contents.clone();

@@ -5,7 +5,11 @@ use std::{sync::Arc, time::Duration};
 use oncegate_core::domain::{Clock, ClockControl, Timestamp};
 use oncegate_ledger::{
     Ledger, Operator,
-    suite::{Harness, operator::OperatorHarness},
+    suite::{
+        Harness,
+        operator::OperatorHarness,
+        stalls::{STALL, StallHarness},
+    },
 };
 use tempfile::TempDir;
 
@@ -215,5 +219,22 @@ impl OperatorHarness for FileHarness {
 impl OperatorHarness for DiskHarness {
     fn operator(&self) -> Arc<dyn Operator> {
         Arc::clone(&self.ledger) as _
+    }
+}
+
+impl StallHarness for DelayedHarness {
+    async fn stalled(&self, write: impl Future<Output = ()> + Send) {
+        tokio::join!(write, async {
+            // Each change has its stamp by now, and none is acknowledged.
+            tokio::time::sleep(Duration::from_millis(3)).await;
+            tokio::time::advance(STALL).await;
+        });
+    }
+}
+
+impl StallHarness for DiskHarness {
+    async fn stalled(&self, write: impl Future<Output = ()> + Send) {
+        self.disk.hang(&self.control, STALL);
+        write.await;
     }
 }

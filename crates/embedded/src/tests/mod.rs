@@ -14,7 +14,7 @@ mod opening;
 mod pages;
 mod retention;
 
-use oncegate_ledger::{ledger_suite, operator_suite};
+use oncegate_ledger::{ledger_suite, operator_suite, stall_suite};
 
 use self::harness::{DelayedHarness, DiskHarness, FileHarness, MemoryHarness};
 
@@ -27,3 +27,6 @@ operator_suite!(operated_in_memory, MemoryHarness, start_paused = true);
 operator_suite!(operated_delayed, DelayedHarness, start_paused = true);
 operator_suite!(operated_in_a_file, FileHarness);
 operator_suite!(operated_on_a_disk_that_loses_what_was_not_synced, DiskHarness);
+
+stall_suite!(stalled_in_memory, DelayedHarness, start_paused = true);
+stall_suite!(stalled_on_a_disk, DiskHarness);

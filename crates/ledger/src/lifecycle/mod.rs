@@ -7,6 +7,7 @@ pub mod begin;
 pub mod decide;
 pub mod end;
 pub mod expiry;
+pub mod late;
 pub mod state;
 #[cfg(test)]
 mod tests;

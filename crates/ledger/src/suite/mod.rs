@@ -12,6 +12,7 @@ pub mod replay;
 pub mod requests;
 pub mod rules;
 pub mod shown;
+pub mod stalls;
 pub mod switch;
 pub mod unknown;
 
@@ -170,6 +171,24 @@ macro_rules! operator_suite {
                 unknown_keys_are_listed_by_their_age_in_both_directions,
                 a_completed_key_is_found_by_the_beginning_of_its_id,
                 what_is_over_or_released_is_not_listed,
+            ]);
+        }
+    };
+}
+
+/// The tests of a store that hangs, with a [`StallHarness`](stalls::StallHarness).
+#[macro_export]
+macro_rules! stall_suite {
+    ($name:ident, $harness:ty $(, $($test:tt)+)?) => {
+        mod $name {
+            use super::*;
+            use $crate::suite::stalls;
+
+            $crate::ledger_cases!($harness, [#[tokio::test($($($test)+)?)]], stalls: [
+                a_response_is_kept_from_its_late_write,
+                a_decision_is_kept_from_its_late_write,
+                an_unknown_outcome_is_kept_from_its_late_write,
+                a_response_is_stored_after_a_stall_if_the_key_still_has_its_intent,
             ]);
         }
     };

@@ -223,6 +223,7 @@ impl Runner {
             Some((&queued.change.name[..], queued.written(outcome)?, queued.is_new_key()))
         });
         self.journal.acknowledge(version, written);
+        self.core.time.observe(version);
         self.restored_at.clear();
     }
 

@@ -43,6 +43,8 @@ pub(super) struct Plan {
     pub(super) loses_end: bool,
     /// The id of a server whose standby gets nothing.
     pub(super) lagging: Option<String>,
+    /// How long the first server hangs before it applies the next batch that writes a key.
+    pub(super) stall: Option<Duration>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -110,6 +112,20 @@ impl Cluster {
 impl Link {
     pub(super) fn plan(&self) -> MutexGuard<'_, Plan> {
         self.plan.lock().unwrap()
+    }
+
+    fn stalls(&self, batch: &Batch) -> bool {
+        let is_write = batch.changes.iter().any(|it| it.name.starts_with(b"k") && it.put.is_some());
+        let Some(stall) = self.plan().stall.take_if(|_| is_write) else { return false };
+        let (cluster, batch) = (self.cluster.clone(), batch.clone());
+        cluster.servers()[0].is_down = true;
+        tokio::spawn(async move {
+            sleep(stall).await;
+            let server = &mut cluster.servers()[0];
+            server.is_down = false;
+            assert!(matches!(server.apply(&batch, false), Ok(Applied::Yes(_))));
+        });
+        true
     }
 
     fn fault(&self, batch: &Batch) -> Option<Fault> {
@@ -199,6 +215,9 @@ impl Session {
 impl Store for Session {
     fn apply<'a>(&'a mut self, batch: &'a Batch) -> BoxFuture<'a, Result<Applied, StoreError>> {
         Box::pin(async move {
+            if self.link.stalls(batch) {
+                return Err(broken());
+            }
             let fault = self.link.fault(batch);
             match fault {
                 Some(Fault::LostRequest) => return Err(broken()),

@@ -12,6 +12,7 @@ mod harness;
 mod memory;
 mod primaries;
 mod sessions;
+mod stalls;
 mod write_back;
 
 pub(crate) use self::harness::{Fresh, StoreHarness, ledger_contract, settings};

@@ -13,6 +13,7 @@ use oncegate_ledger::{
     lifecycle::{
         end::{Ending, found_completed},
         expiry,
+        late::Term,
     },
 };
 use tokio::{
@@ -24,6 +25,7 @@ use zookeeper_client::{MultiWriteResult, Stat};
 use super::{
     lock::Lock,
     reacquire::{Reacquired, reacquire},
+    renew,
     stored::Found,
     undo,
 };
@@ -199,6 +201,7 @@ impl HeldKey {
         let mut record = record.clone();
         if let Some(stat) = stat {
             self.core.time().observe(stat.mtime);
+            self.core.time().observe_zxid(stat.mzxid);
             expiry::restamp(&mut record, self.core.time().at(stat.mtime));
         }
         record
@@ -256,6 +259,7 @@ impl Held for HeldKey {
             (self.pauses_until.is_some(), self.lock.guard.lost(), self.lock.guard.lapsed());
         let now = core.time().retention_start();
         let mut change = Ending::of(end, self.intent.clone(), self.earlier_cause, now);
+        let (term, token) = (Term::of_ending(&change, now), self.intent.token);
         let (reply, mut response) = oneshot::channel();
         let (refused, refusal) = oneshot::channel();
         self.lock.guard.set_lock(false);
@@ -270,7 +274,6 @@ impl Held for HeldKey {
             let ended = self.store(&mut change, refused).await;
             let ended = ended.map_err(|error| if is_in_time { error } else { EndError::LockLost });
             if let (Err(error), Ending::Complete(record)) = (&ended, &change)
-                && (is_in_time || pauses)
                 && self.lock.session().lost.is_cancelled()
             {
                 tracing::debug!(
@@ -278,19 +281,19 @@ impl Held for HeldKey {
                     fault = %error,
                     "storing the answer with another session"
                 );
-                // If the answer came too late, its client learns of the loss, and a retry gets it.
-                let reply = is_in_time.then_some(reply);
                 let (core, key) = (Arc::clone(&self.core), self.key);
                 let ended = self.store_elsewhere((**record).clone()).await;
+                renew::if_late(&core, key, token, term);
                 match &ended {
                     // While the key had no holder, another gateway can have given it a hint.
                     Ok(_) => core.tidy_hint(key),
                     Err(_) => core.hint_after(key, false, &ended).await,
                 }
                 let ended = ended.map(|ended| records::body::restore(ended, body.as_ref()));
-                drop(reply.map(|reply| reply.send(ended)));
+                drop(reply.send(ended));
                 return;
             }
+            renew::if_late(&self.core, self.key, token, term);
             self.core.hint_after(self.key, matches!(change, Ending::Free), &ended).await;
             if ended.is_err() && matches!(change, Ending::Free) {
                 // The client is told that nothing was sent, so the key must become free anyway.
@@ -307,14 +310,14 @@ impl Held for HeldKey {
                 biased;
                 response = &mut response => Some(response),
                 () = lost => {
-                    let patience = if is_answer && is_in_time { core.settings.timeout } else { GRACE };
+                    let patience = if is_answer { core.settings.timeout } else { GRACE };
                     timeout(patience, &mut response).await.ok()
                 }
                 Ok(reason) = refusal => return Err(EndError::NotStored { reason }),
             };
             match response {
                 Some(Ok(ended)) => ended,
-                None if is_in_time => {
+                None if is_answer || is_in_time => {
                     Err(EndError::NotStored { reason: "the session was lost".to_owned() })
                 }
                 Some(Err(_)) | None => Err(EndError::LockLost),

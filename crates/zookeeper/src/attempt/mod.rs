@@ -6,5 +6,6 @@ mod held;
 pub(super) mod lock;
 mod reacquire;
 pub(super) mod reconcile;
+pub(super) mod renew;
 pub(super) mod stored;
 pub(super) mod undo;

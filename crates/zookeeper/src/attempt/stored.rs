@@ -12,6 +12,7 @@ use oncegate_ledger::{
     codec::Stored,
     lifecycle::{
         expiry,
+        late::Term,
         state::{Seen, State},
     },
 };
@@ -31,6 +32,8 @@ pub(crate) struct Found {
     /// The version of the node's data.
     pub(crate) version: i32,
     pub(crate) is_expired: bool,
+    /// Whether it appeared long after its stamp, and so expires later than it says.
+    pub(crate) is_late: bool,
     pub(crate) written_at: Timestamp,
     expires_at: Timestamp,
 }
@@ -74,8 +77,11 @@ impl Found {
                 expiry::of_intent(intent, *ended_at, written_at, session_timeout)
             }
         };
-        let is_expired = time.is_past(expires_at);
-        Ok(Self { stored, version: stat.version, is_expired, written_at, expires_at })
+        let term = Term::of(&stored).map(|term| term.written_at(written_at));
+        let late = term.and_then(|term| time.late_expiry(term, stat.mzxid));
+        let expires_at = late.map_or(expires_at, |late| late.max(expires_at));
+        let (is_expired, is_late) = (time.is_past(expires_at), late.is_some());
+        Ok(Self { stored, version: stat.version, is_expired, is_late, written_at, expires_at })
     }
 
     /// `children` are those of the key's node. The record was read after them, or is unchanged since.

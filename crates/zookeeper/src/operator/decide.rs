@@ -12,6 +12,7 @@ use oncegate_ledger::{
     lifecycle::{
         decide::{decidable, ensure_releasable, ensure_unseen, sighted},
         expiry,
+        late::Term,
     },
 };
 use tokio::time::{Instant, sleep, timeout_at};
@@ -21,6 +22,7 @@ use super::fresh_session;
 use crate::{
     attempt::{
         lock::{Lock, NotLowest, NotQueued},
+        renew,
         stored::Found,
     },
     core::Core,
@@ -235,7 +237,7 @@ async fn is_holder(core: &Core, session: &Session, paths: &KeyPaths, name: &str)
 }
 
 pub(super) async fn resolve(
-    core: &Core,
+    core: &Arc<Core>,
     locked: LockedKey,
     answer: StoredResponse,
 ) -> Result<Arc<Record>, DecideError> {
@@ -243,7 +245,9 @@ pub(super) async fn resolve(
     let mut record = intent.clone().complete(answer, core.time().retention_start());
     let data = core.codec.encode_record(&locked.paths.key, &record);
     let change = Op::SetData { path: locked.paths.record.clone(), data, version: *version };
-    for result in store(core, locked.lock, Operation::MultiCommit, change).await? {
+    let stored = store(core, locked.lock, Operation::MultiCommit, change).await;
+    renew::if_late(core, locked.paths.key, record.token, Term::of_record(&record));
+    for result in stored? {
         if let MultiWriteResult::SetData { stat } = result {
             expiry::restamp(&mut record, core.time().at(stat.mtime));
         }

@@ -317,7 +317,8 @@ fn completed(core: &Core, key: KeyId, node: Option<Node>) -> Option<(Copied, Ent
     let zxid = node.stat.mzxid;
     let found = Found::read(&key, node, core).ok()?;
     let Stored::Completed(record) = found.stored else { return None };
-    if found.is_expired {
+    // The copy of a late record would expire by its old stamp.
+    if found.is_expired || found.is_late {
         return None;
     }
     let value = core.records.as_ref()?.codec.encode_record(&key, &record);

@@ -223,6 +223,7 @@ impl Session {
         let stat = self.client.beat(&self.heartbeat_path, &self.heartbeat, &self.fence).await?;
         self.record_write(sent);
         self.time.observe(stat.mtime);
+        self.time.observe_zxid(stat.mzxid);
         self.acknowledged.send_if_modified(|newest| {
             let is_newer = *newest < number;
             *newest = number.max(*newest);

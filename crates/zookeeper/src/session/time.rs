@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use oncegate_core::domain::{BootInstant, Clock, Timestamp};
-use oncegate_ledger::lifecycle::expiry;
+use oncegate_ledger::lifecycle::{
+    expiry,
+    late::{Arrivals, Term},
+};
 use parking_lot::Mutex;
 
 /// Starts from the newest stamp of a server, and goes on by boot time. A gateway's wall clock has
@@ -12,6 +15,7 @@ use parking_lot::Mutex;
 pub(crate) struct ServerTime {
     clock: Clock,
     state: Mutex<State>,
+    arrivals: Mutex<Arrivals>,
 }
 
 #[derive(Debug, Default)]
@@ -35,7 +39,7 @@ const MAX_DISORDER: Duration = Duration::from_secs(10);
 
 impl ServerTime {
     pub(crate) fn new(clock: Clock) -> Self {
-        Self { clock, state: Mutex::default() }
+        Self { clock, state: Mutex::default(), arrivals: Mutex::default() }
     }
 
     /// Takes the stamp of a write that was acknowledged just now.
@@ -48,6 +52,16 @@ impl ServerTime {
         if state.newest.is_none_or(|(newest, _)| is_newer(newest)) {
             state.newest = Some((mtime, now));
         }
+    }
+
+    /// Takes the number of a transaction that was acknowledged just now.
+    pub(crate) fn observe_zxid(&self, zxid: i64) {
+        self.arrivals.lock().observe(zxid.cast_unsigned(), self.retention_start());
+    }
+
+    /// See [`Arrivals::late_expiry`].
+    pub(crate) fn late_expiry(&self, term: Term, zxid: i64) -> Option<Timestamp> {
+        self.arrivals.lock().late_expiry(term, zxid.cast_unsigned(), self.retention_start())
     }
 
     /// The time now. It lags behind the servers by one round trip at most.
@@ -100,6 +114,7 @@ impl ServerTime {
     /// Skips `duration`. The servers of a test share this machine's clock.
     #[cfg(test)]
     pub(crate) fn pass(&self, duration: Duration) {
+        *self.arrivals.lock() = Arrivals::default();
         self.state.lock().passed.push((self.clock.wall(), duration));
     }
 
@@ -110,6 +125,7 @@ impl ServerTime {
 
     #[cfg(test)]
     pub(crate) fn set_passed(&self, passed: Vec<(Timestamp, Duration)>) {
+        *self.arrivals.lock() = Arrivals::default();
         self.state.lock().passed = passed;
     }
 }

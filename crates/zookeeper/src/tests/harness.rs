@@ -5,13 +5,18 @@ use std::{sync::Arc, time::Duration};
 use oncegate_core::domain::Clock;
 use oncegate_ledger::{
     CurrentRules, Ledger, Operator,
-    suite::{Harness, operator::OperatorHarness},
+    suite::{
+        Harness,
+        operator::OperatorHarness,
+        stalls::{STALL, StallHarness, brief},
+    },
 };
 use uuid::Uuid;
 
 use crate::{
     Ensemble, Settings, Sweep, ZooKeeper,
-    memory::Servers,
+    memory::{Fault, Servers},
+    paths::Layout,
     record_store::{Pace, memory::Memory},
 };
 
@@ -72,7 +77,7 @@ pub(super) struct EnsembleHarness<const MOVES: bool, const IN_MEMORY: bool = fal
     ledger: Arc<ZooKeeper>,
     settings: Settings,
     dead: Vec<Arc<ZooKeeper>>,
-    _servers: Option<Servers>,
+    servers: Option<Servers>,
 }
 
 pub(super) const TICK: Duration = Duration::from_millis(500);
@@ -83,6 +88,19 @@ const AT_ONCE: Pace = Pace {
     max_waiting: u32::MAX,
     moves: true,
 };
+
+/// Returns once the servers have stamped the next change of key 1, and before host 0 knows.
+pub(super) async fn stamped(servers: &Servers, root: &str) {
+    let slow = Fault::Slow { host: 0, by: Duration::from_millis(10) };
+    let path = Layout::new(root).key(&brief(1).key).record;
+    let version = || servers.node(&path).map(|(_, stat)| stat.version);
+    let before = version();
+    servers.cause(slow);
+    while version() == before {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+    servers.heal(slow);
+}
 
 // === impl EnsembleHarness ===
 
@@ -120,7 +138,7 @@ impl<const MOVES: bool, const IN_MEMORY: bool> Harness for EnsembleHarness<MOVES
         settings.records = MOVES.then(|| (Arc::new(Memory::new()) as _, AT_ONCE));
         let ledger = ZooKeeper::open(settings.clone()).await;
         let ledger = Arc::new(ledger.expect("the ensemble gives a session"));
-        Self { ledger, settings, dead: Vec::new(), _servers: servers }
+        Self { ledger, settings, dead: Vec::new(), servers }
     }
 
     fn ledger(&self) -> Arc<dyn Ledger> {
@@ -149,5 +167,21 @@ impl<const MOVES: bool, const IN_MEMORY: bool> Harness for EnsembleHarness<MOVES
         self.ledger.close().await;
         drop(self.replace().await);
         self
+    }
+}
+
+impl<const MOVES: bool> StallHarness for EnsembleHarness<MOVES, true> {
+    async fn stalled(&self, write: impl Future<Output = ()> + Send) {
+        let servers = self.servers.as_ref().unwrap();
+        let stall = async {
+            stamped(servers, &self.settings.ensemble.root).await;
+            servers.cause(Fault::CutOff { host: 0 });
+            tokio::time::sleep(STALL).await;
+            servers.heal(Fault::CutOff { host: 0 });
+        };
+        tokio::join!(biased; stall, write);
+        while self.ledger.health().is_err() {
+            poll_interval().await;
+        }
     }
 }

@@ -5,11 +5,14 @@ use std::{sync::Arc, time::Duration};
 use oncegate_core::domain::{Cause, Clock, Timestamp};
 use oncegate_ledger::{
     Ledger,
-    suite::requests::{answer, begin, completed, executing, patient, request},
+    suite::{
+        requests::{answer, begin, completed, executing, owner, patient, request},
+        stalls::{STALL, WINDOW, brief},
+    },
 };
 use tokio::time::{Instant, sleep};
 
-use super::harness::{TICK, settings_with};
+use super::harness::{TICK, poll_interval, settings_with, stamped};
 use crate::{
     Settings, ZooKeeper,
     memory::{Fault, Servers},
@@ -70,4 +73,24 @@ async fn a_key_that_becomes_unknown_without_a_lease_is_listed_although_its_sessi
     servers.heal(NO_QUORUM[0]);
     sleep(OUTAGE).await;
     assert!(servers.node(&format!("/dedup/unknown/{}", request(1).key)).is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_response_is_kept_for_its_window_although_its_gateway_never_returns() {
+    let (servers, first, second) = start().await;
+    let hold = executing(&first, brief(1)).await;
+    let stall = async {
+        stamped(&servers, "/dedup").await;
+        (0..2).for_each(|host| servers.cause(Fault::CutOff { host }));
+        sleep(STALL).await;
+        servers.heal(Fault::CutOff { host: 1 });
+    };
+    tokio::join!(biased; stall, hold.commit(answer("paid"))).1.unwrap_err();
+    while second.completed(brief(1).key).await.is_err() {
+        poll_interval().await;
+    }
+
+    completed(begin(&second, brief(1)).await);
+    sleep(WINDOW + TICK).await;
+    owner(begin(&second, brief(1)).await);
 }

@@ -1,0 +1,178 @@
+//! Lets a retention count from the write, even if the store hangs between the stamp and the write.
+//!
+//! A gateway that gets a late acknowledgement [renews](renew) the stamp. Until then, and if that gateway
+//! dies first, the others rely on their [`Arrivals`].
+
+use std::{collections::VecDeque, time::Duration};
+
+use oncegate_core::domain::{Intent, Record, Timestamp};
+
+use super::{end::Ending, expiry};
+use crate::codec::Stored;
+
+/// The retention of a response or of an unknown outcome, by its stamp.
+#[derive(Clone, Copy, Debug)]
+pub struct Term {
+    start: Timestamp,
+    length: Duration,
+}
+
+/// Remembers by when this gateway had seen each version of a store, whose versions grow over all keys.
+#[derive(Debug, Default)]
+pub struct Arrivals(VecDeque<Tick>);
+
+#[derive(Clone, Copy, Debug)]
+struct Tick {
+    version: u64,
+    at: Timestamp,
+}
+
+/// A write is late after this part of its retention, or after [`MAX_DELAY`]. So a slow store gets no second
+/// write for a long retention.
+const PART: u32 = 20;
+const MAX_DELAY: Duration = Duration::from_secs(10);
+
+/// An idle gateway sees a new version only with each heartbeat, so a shorter delay shows nothing.
+const MAX_UNSEEN: Duration = Duration::from_secs(2);
+
+/// There are at most two ticks in this time.
+const TICK: Duration = Duration::from_secs(1);
+
+/// The ticks cover at least [`REMEMBERED`], which is the longest window of `keyless`.
+const MAX_TICKS: usize = 8192;
+const REMEMBERED: Duration = Duration::from_hours(1);
+
+/// Replies can overtake each other. If versions stay lower for longer, the store was restored.
+const MAX_DISORDER: Duration = Duration::from_mins(1);
+
+/// Lets the retention of an end begin `now`.
+pub fn renew(stored: &mut Stored, now: Timestamp) {
+    match stored {
+        Stored::Completed(record) => expiry::restamp(record, now),
+        Stored::Intent { ended_at, .. } => *ended_at = ended_at.map(|at| at.max(now)),
+    }
+}
+
+// === impl Term ===
+
+impl Term {
+    /// `None` for an intent that has not ended.
+    pub fn of(stored: &Stored) -> Option<Self> {
+        match stored {
+            Stored::Completed(record) => Self::of_record(record),
+            Stored::Intent { intent, ended_at } => Self::of_unknown(intent, (*ended_at)?),
+        }
+    }
+
+    /// For an attempt that has ended `now`.
+    pub fn of_ending(ending: &Ending, now: Timestamp) -> Option<Self> {
+        match ending {
+            Ending::Complete(record) => Self::of_record(record),
+            Ending::Abandon(intent) => Self::of_unknown(intent, now),
+            Ending::Free => None,
+        }
+    }
+
+    /// `None` after an erasure, which is a later write that keeps the expiry.
+    pub fn of_record(record: &Record) -> Option<Self> {
+        let (start, length) = (record.completed_at, record.expires_at.since(record.completed_at));
+        (!length.is_zero() && !record.response.is_erased()).then_some(Self { start, length })
+    }
+
+    fn of_unknown(intent: &Intent, start: Timestamp) -> Option<Self> {
+        intent.retention.unknown.map(|length| Self { start, length })
+    }
+
+    /// Takes the stamp of the store, if that is later.
+    #[must_use]
+    pub fn written_at(self, stamp: Timestamp) -> Self {
+        Self { start: expiry::retention_start(stamp, self.start), ..self }
+    }
+
+    /// Whether a write that is acknowledged `now` needs a new stamp.
+    pub fn is_late(self, now: Timestamp) -> bool {
+        now.since(self.start) > MAX_DELAY.min(self.length / PART)
+    }
+}
+
+// === impl Arrivals ===
+
+impl Arrivals {
+    /// Notes that the store has acknowledged a write with this version.
+    pub fn observe(&mut self, version: u64, now: Timestamp) {
+        let ticks = &mut self.0;
+        if let Some(last) = ticks.back().filter(|last| last.version > version) {
+            if now.since(last.at) < MAX_DISORDER {
+                return;
+            }
+            ticks.clear();
+        }
+        // The clock was set back.
+        while ticks.back().is_some_and(|last| last.at > now) {
+            ticks.pop_back();
+        }
+        if ticks.iter().nth_back(1).is_some_and(|before| now.since(before.at) < TICK) {
+            ticks.pop_back();
+        } else if ticks.len() == MAX_TICKS {
+            ticks.pop_front();
+        }
+        ticks.push_back(Tick { version, at: now });
+    }
+
+    /// The expiry of a value with this version, if it may have been written long after its stamp. `None`
+    /// for a value that is older than all that this gateway has seen.
+    pub fn late_expiry(&self, term: Term, version: u64, now: Timestamp) -> Option<Timestamp> {
+        if term.length > REMEMBERED || version <= self.0.front()?.version {
+            return None;
+        }
+        let first = self.0.get(self.0.partition_point(|tick| tick.version < version));
+        let seen_at = first.map_or(now, |tick| tick.at);
+        (seen_at.since(term.start) > MAX_UNSEEN).then(|| seen_at.after(term.length))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(seconds: u64) -> Timestamp {
+        Timestamp::from_millis(seconds * 1000)
+    }
+
+    /// The second in which a window of 30 seconds ends, if it ends late.
+    fn expiry(seen: &[(u64, u64)], version: u64, stamp: u64) -> Option<u64> {
+        let mut arrivals = Arrivals::default();
+        for (version, second) in seen {
+            arrivals.observe(*version, at(*second));
+        }
+        let term = Term { start: at(stamp), length: Duration::from_secs(30) };
+        arrivals.late_expiry(term, version, at(1000)).map(|end| end.as_millis() / 1000)
+    }
+
+    #[test]
+    fn only_a_value_that_appears_long_after_its_stamp_expires_later() {
+        let seen = [(10, 100), (20, 101), (30, 102), (40, 137)];
+        assert_eq!(expiry(&seen, 5, 50), None);
+        assert_eq!(expiry(&seen, 30, 101), None);
+        assert_eq!(expiry(&seen, 31, 102), Some(167));
+        assert_eq!(expiry(&seen, 41, 137), Some(1030));
+    }
+
+    #[test]
+    fn a_late_reply_a_corrected_clock_or_a_restore_prolongs_nothing() {
+        assert_eq!(expiry(&[(10, 100), (30, 101), (20, 110), (40, 111)], 30, 101), None);
+        assert_eq!(expiry(&[(10, 100), (20, 900), (30, 102), (40, 103), (50, 200)], 40, 103), None);
+        let restored = [(10, 100), (90, 101), (20, 200), (30, 201), (40, 240)];
+        assert_eq!((expiry(&restored, 30, 201), expiry(&restored, 31, 201)), (None, Some(270)));
+    }
+
+    #[test]
+    fn a_busy_gateway_remembers_the_longest_window_and_little_more() {
+        let mut arrivals = Arrivals::default();
+        for half in 0..20_000 {
+            arrivals.observe(half, Timestamp::from_millis(half * 500));
+        }
+        assert_eq!(arrivals.0.len(), MAX_TICKS);
+        assert!(at(10_000).since(arrivals.0[0].at) > REMEMBERED);
+    }
+}

@@ -1,0 +1,42 @@
+//! Gives a response or an unknown outcome a new stamp, if the store has acknowledged it late.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use oncegate_core::domain::KeyId;
+use oncegate_ledger::lifecycle::late::{self, Term};
+
+use super::{
+    core::Core,
+    lane::{Reply, Terms},
+    rows,
+    store::{Change, Expect},
+    value::Value,
+};
+
+/// A try only fails with a batch, and waits for the store as long as it takes.
+const MAX_TRIES: usize = 8;
+
+/// Call this when the key has the `written` value. Changes nothing once it has another.
+pub(super) fn if_late(core: &Arc<Core>, key: KeyId, term: Option<Term>, written: &Bytes) {
+    if term.is_some_and(|term| term.is_late(core.time.latest())) {
+        drop(core.spawn(renew(Arc::clone(core), key, written.clone())));
+    }
+}
+
+async fn renew(core: Arc<Core>, key: KeyId, written: Bytes) -> Option<()> {
+    let (lane, name) = (&core.lanes[core.slot(&key)], rows::key_name(&key));
+    for _ in 0..MAX_TRIES {
+        let terms = Terms::Epoch(lane.epoch());
+        let row = lane.read(Change::read(name.clone()), &terms).await?;
+        let row = row.filter(|row| row.value == written)?;
+        let mut value = Value::decode(&core.settings, &key, &row).ok()?;
+        late::renew(&mut value.stored, core.time.latest());
+        let (expect, put) = (Expect::of(Some(&row)), Some(value.encode(&core.settings, &key)));
+        match lane.send(Change { name: name.clone(), expect, put }, terms).await {
+            Reply::Done(_) => return Some(()),
+            Reply::Found(_) | Reply::Void | Reply::InDoubt | Reply::Full => {}
+        }
+    }
+    None
+}

@@ -1,0 +1,88 @@
+//! Writes that are applied long after their stamps.
+
+use std::{cell::RefCell, sync::Arc};
+
+use oncegate_ledger::{
+    Ledger, stall_suite,
+    suite::{
+        Harness,
+        requests::{answer, begin, completed, executing, owner},
+        stalls::{STALL, StallHarness, WINDOW, brief},
+    },
+};
+use tokio::{join, time::sleep};
+
+use super::{
+    Fresh, StoreHarness,
+    harness::{SECOND, World},
+    memory::{Cluster, Link},
+};
+use crate::Driver;
+
+struct Hanging;
+
+thread_local! {
+    /// That of the test's gateway. The harness knows only a driver.
+    static LINK: RefCell<Option<Link>> = const { RefCell::new(None) };
+}
+
+impl Fresh for Hanging {
+    const IS_PAUSED: bool = true;
+
+    async fn fresh() -> Arc<dyn Driver> {
+        let link = Cluster::new().link();
+        LINK.set(Some(link.clone()));
+        Arc::new(link)
+    }
+}
+
+impl StallHarness for StoreHarness<Hanging> {
+    async fn stalled(&self, write: impl Future<Output = ()> + Send) {
+        LINK.with_borrow(|link| link.as_ref().unwrap().plan().stall = Some(STALL));
+        join!(write, sleep(STALL));
+        while self.ledger().health().is_err() {
+            sleep(SECOND / 100).await;
+        }
+    }
+}
+
+stall_suite!(contract, StoreHarness<Hanging>, start_paused = true);
+
+#[tokio::test(start_paused = true)]
+async fn a_late_response_is_kept_for_its_window_although_its_gateway_has_died() {
+    let world = World::new().await;
+    let (dying, other) = join!(world.gateway(), world.gateway());
+    let hold = executing(&dying.ledger, brief(1)).await;
+    dying.link.plan().stall = Some(STALL);
+    hold.commit(answer("paid")).await.unwrap_err();
+    dying.shared.stop();
+    sleep(STALL).await;
+
+    other.ready().await;
+    completed(begin(&other.ledger, brief(1)).await);
+    sleep(WINDOW).await;
+    owner(begin(&other.ledger, brief(1)).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_write_back_keeps_the_new_stamp_of_a_late_response() {
+    let world = World::new().await;
+    let gateway = world.gateway().await;
+    let hold = executing(&gateway.ledger, brief(1)).await;
+    gateway.link.plan().stall = Some(STALL);
+    let (_, standby) = join!(hold.commit(answer("paid")), async {
+        sleep(SECOND).await;
+        gateway.cut();
+        sleep(STALL).await;
+        world.cluster.backup()
+    });
+    gateway.heal();
+    sleep(2 * SECOND).await;
+
+    world.cluster.fail_over_to(standby);
+    sleep(WINDOW / 3).await;
+
+    let later = world.gateway().await;
+    let record = completed(begin(&later.ledger, brief(1)).await);
+    assert!(!later.shared.remaining(&record).is_zero());
+}

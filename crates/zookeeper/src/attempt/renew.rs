@@ -1,0 +1,85 @@
+//! Writes a response or an unknown outcome again, if the servers have acknowledged it late.
+//!
+//! The leader stamps a write before it has a quorum, so the stamp can be as old as an outage.
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_core::{
+    domain::{AttemptId, FencingToken, KeyId},
+    telemetry::ensemble::Operation,
+};
+use oncegate_ledger::{codec::Stored, lifecycle::late::Term};
+use tokio::time::{Instant, sleep};
+
+use super::lock::Lock;
+use crate::{
+    core::Core,
+    paths::KeyPaths,
+    session::{
+        Session,
+        client::{Node, Op},
+    },
+};
+
+/// Each try waits this long for a session, so all of them outlast the longest window of `keyless`.
+const SESSION_WAIT: Duration = Duration::from_mins(1);
+const MAX_TRIES: usize = 60;
+
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// Call this when the attempt with `token` has stored its end, or may have.
+pub(crate) fn if_late(core: &Arc<Core>, key: KeyId, token: FencingToken, term: Option<Term>) {
+    if !term.is_some_and(|term| term.is_late(core.time().retention_start())) {
+        return;
+    }
+    let task = Arc::clone(core);
+    core.spawn_end(async move {
+        for _ in 0..MAX_TRIES {
+            let waiting = task.sessions.usable_until(&key, Instant::now() + SESSION_WAIT);
+            let Some(session) = task.closing.run_until_cancelled(waiting).await else { return };
+            let Some(session) = session else { continue };
+            if try_once(&task, &session, &task.layout.key(&key), token).await.is_some() {
+                return;
+            }
+            sleep(PAUSE).await;
+        }
+    });
+}
+
+/// `None` after a failure.
+async fn try_once(
+    core: &Core,
+    session: &Arc<Session>,
+    paths: &KeyPaths,
+    token: FencingToken,
+) -> Option<()> {
+    let is_late = |node: &Node| {
+        let Ok(stored) = core.codec.decode(&paths.key, &node.data.clone().into()) else {
+            return false;
+        };
+        let is_ours = match &stored {
+            Stored::Completed(record) => record.token == token,
+            Stored::Intent { intent, .. } => intent.token == token,
+        };
+        let term = Term::of(&stored).map(|term| term.written_at(core.time().at(node.stat.mtime)));
+        is_ours && term.is_some_and(|term| term.is_late(core.time().retention_start()))
+    };
+    let read = async || Some(session.client.get(&paths.record).await.ok()?.filter(is_late));
+    if read().await?.is_none() {
+        return Some(());
+    }
+    // A version alone would also fit a node that was deleted and created again.
+    let lock = Lock::enqueue(session, paths, AttemptId::random(), b"renew").await.ok()?;
+    let renewed = async {
+        lock.wait_until_lowest(paths, |name| lock.wait_for_change(paths, name)).await.ok()?;
+        let Some(Node { data, stat }) = read().await? else { return Some(()) };
+        let ops = vec![
+            Op::Check { path: lock.path.clone() },
+            Op::SetData { path: paths.record.clone(), data, version: stat.version },
+        ];
+        session.transact(Operation::MultiCommit, ops).await.ok().map(drop)
+    };
+    let renewed = renewed.await;
+    lock.leave(core).await;
+    renewed
+}
