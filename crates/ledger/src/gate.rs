@@ -14,8 +14,18 @@ use std::{
 /// attempt when it is dropped. The code that writes to the upstream has another.
 #[derive(Clone)]
 pub struct Gate {
-    passed: Arc<AtomicBool>,
+    state: Arc<State>,
     lease: Option<Arc<dyn Lease>>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    passed: AtomicBool,
+    /// Whether the sender asks before each write.
+    is_obeyed: AtomicBool,
+    is_shut: AtomicBool,
+    /// That of the attempt's first send, if this is a later one.
+    first: Option<Arc<State>>,
 }
 
 /// Guarantees an attempt's lock for a limited time.
@@ -34,7 +44,7 @@ pub struct Lapsed;
 impl Gate {
     /// Creates a gate that opens only while `lease` runs. Without a lease it always opens.
     pub fn new(lease: Option<Arc<dyn Lease>>) -> Self {
-        Self { passed: Arc::default(), lease }
+        Self { state: Arc::default(), lease }
     }
 
     /// Returns the gate for the next lock of the same attempt. Earlier clones keep their lease.
@@ -45,29 +55,30 @@ impl Gate {
 
     /// Returns a gate for another send under the same lease. This one stays as it is.
     pub fn another(&self) -> Self {
-        Self::new(self.lease.clone())
+        let state = State { first: Some(Arc::clone(self.first())), ..State::default() };
+        Self { state: Arc::new(state), lease: self.lease.clone() }
     }
 
     /// Opens the gate. Must be called right before the first byte is written, because from then on
     /// the attempt may have run.
     pub fn open(&self) -> Result<(), Lapsed> {
         // Marks the gate before asking the lease, so that it never misses a byte.
-        self.passed.store(true, Ordering::SeqCst);
+        self.state.passed.store(true, Ordering::SeqCst);
         if self.is_leased() {
             return Ok(());
         }
-        self.passed.store(false, Ordering::SeqCst);
+        self.state.passed.store(false, Ordering::SeqCst);
         Err(Lapsed)
     }
 
     /// Records that the attempt may have run although nothing opened the gate.
     pub fn pass(&self) {
-        self.passed.store(true, Ordering::SeqCst);
+        self.state.passed.store(true, Ordering::SeqCst);
     }
 
     /// Undoes `open`. Only for a caller that knows that no byte was written.
     pub fn nothing_written(&self) {
-        self.passed.store(false, Ordering::SeqCst);
+        self.state.passed.store(false, Ordering::SeqCst);
     }
 
     /// Whether the lock is ours at this moment.
@@ -77,12 +88,35 @@ impl Gate {
 
     /// Whether the upstream may have received a byte.
     pub fn is_passed(&self) -> bool {
-        self.passed.load(Ordering::SeqCst)
+        self.state.passed.load(Ordering::SeqCst)
+    }
+
+    /// Whether the next bytes may be written. The caller must ask before every write of the attempt.
+    #[doc(hidden)]
+    pub fn may_write(&self) -> bool {
+        self.first().is_obeyed.store(true, Ordering::Relaxed);
+        !self.is_shut()
+    }
+
+    /// Forbids all further writes of the attempt. Returns whether its sender obeys that.
+    #[doc(hidden)]
+    pub fn shut(&self) -> bool {
+        self.first().is_shut.store(true, Ordering::SeqCst);
+        self.first().is_obeyed.load(Ordering::Relaxed)
+    }
+
+    #[doc(hidden)]
+    pub fn is_shut(&self) -> bool {
+        self.first().is_shut.load(Ordering::SeqCst)
+    }
+
+    fn first(&self) -> &Arc<State> {
+        self.state.first.as_ref().unwrap_or(&self.state)
     }
 }
 
 impl fmt::Debug for Gate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Gate").field("passed", &self.passed).finish_non_exhaustive()
+        f.debug_struct("Gate").field("passed", &self.state.passed).finish_non_exhaustive()
     }
 }

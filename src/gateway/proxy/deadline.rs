@@ -3,6 +3,7 @@
 use std::{
     pin::Pin,
     task::{Context, Poll},
+    time::Duration,
 };
 
 use tokio::time::{Instant, Sleep, sleep_until};
@@ -11,17 +12,22 @@ pub(super) struct Deadline {
     at: Instant,
     /// Fires at `at` or earlier.
     sleep: Pin<Box<Sleep>>,
+    has_overslept: bool,
 }
+
+/// After this process was frozen, its timers fire before it learns which responses have arrived. So a
+/// deadline that is missed by this much waits for as long again, once.
+const OVERSLEPT: Duration = Duration::from_millis(10);
 
 // === impl Deadline ===
 
 impl Deadline {
     pub(super) fn new(at: Instant) -> Self {
-        Self { at, sleep: Box::pin(sleep_until(at)) }
+        Self { at, sleep: Box::pin(sleep_until(at)), has_overslept: false }
     }
 
     pub(super) fn set(&mut self, at: Instant) {
-        self.at = at;
+        (self.at, self.has_overslept) = (at, false);
         if self.sleep.deadline() > at {
             self.sleep.as_mut().reset(at);
         }
@@ -29,7 +35,10 @@ impl Deadline {
 
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         while self.sleep.as_mut().poll(cx).is_ready() {
-            if Instant::now() >= self.at {
+            let now = Instant::now();
+            if now >= self.at + OVERSLEPT && !self.has_overslept {
+                (self.at, self.has_overslept) = (now + OVERSLEPT, true);
+            } else if now >= self.at {
                 return Poll::Ready(());
             }
             self.sleep.as_mut().reset(self.at);

@@ -83,6 +83,9 @@ impl Socket {
         write: impl FnOnce(Pin<&mut TcpStream>) -> Poll<io::Result<usize>>,
     ) -> Poll<io::Result<usize>> {
         let mut inner = self.exchange.lock();
+        if inner.gate.as_ref().is_some_and(|gate| !gate.may_write()) {
+            return Poll::Ready(Err(io::Error::other(Lapsed)));
+        }
         let is_first = matches!(inner.stage, Stage::Unsent | Stage::Checked)
             && (inner.is_in_tls || !self.is_below_tls);
         if is_first {
@@ -192,6 +195,29 @@ mod tests {
     };
 
     use super::*;
+
+    #[tokio::test]
+    async fn a_shut_gate_stops_the_rest_of_a_request_and_of_its_resend_but_not_the_response() {
+        let first = Gate::new(None);
+        for (attempt, gate) in [(first.clone(), first.another()), {
+            let it = Gate::new(None);
+            (it.clone(), it)
+        }] {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+            let (mut server, _) = listener.accept().await.unwrap();
+            let exchange = Arc::new(Exchange::default());
+            let mut socket = Socket::new(stream, Arc::clone(&exchange), false);
+            exchange.begin(Some(gate), false);
+            socket.write_all(b"head").await.unwrap();
+
+            assert!(attempt.shut());
+
+            socket.write_all(b"body").await.unwrap_err();
+            server.write_all(b"r").await.unwrap();
+            assert_eq!((socket.read_u8().await.unwrap(), exchange.sent()), (b'r', 4));
+        }
+    }
 
     #[tokio::test]
     async fn a_call_without_a_key_is_not_reset_after_a_keyed_one() {

@@ -11,7 +11,7 @@ use oncegate_core::{
     domain::{BootInstant, Cause, Clock},
     telemetry::{Happened, Phase, Transition, trace::Step},
 };
-use oncegate_ledger::{Begun, EndError, Hold};
+use oncegate_ledger::{Begun, EndError, Gate, Hold};
 use tokio::{
     sync::oneshot,
     time::{Instant, timeout},
@@ -19,6 +19,7 @@ use tokio::{
 
 use super::{
     Arbiter, Attempt, Call, Execution, Granted, Ids, Judged, NotSent, Refusal, Unanswered, Verdict,
+    arrived,
     deadline::ResendDeadline,
     flight::{Ending, Leader},
     judge::replay_or_refuse,
@@ -178,6 +179,10 @@ impl Arbiter {
                         may_pause = false;
                         hold.set_pausing(true);
                     }
+                    // The ledger stores it only if the key still has this attempt's intent.
+                    Err(Aborted::LockLost) => {
+                        break arrived::take(hold.gate(), execution).await.ok_or(Aborted::LockLost);
+                    }
                     ended => break ended,
                 }
             }
@@ -237,7 +242,8 @@ impl Arbiter {
         execution: Pin<Box<impl Future<Output = Execution<L>>>>,
         until: BootInstant,
     ) {
-        let both = keep_during(hold, finish_until(until, &self.0.clock, execution));
+        let gate = hold.gate().clone();
+        let both = keep_during(hold, finish_until(until, &self.0.clock, &gate, execution));
         let both = tokio::select! {
             both = both => both,
             () = self.0.stopping.cancelled() => return,
@@ -265,19 +271,19 @@ impl Arbiter {
 async fn finish_until<L>(
     until: BootInstant,
     clock: &Clock,
+    gate: &Gate,
     mut execution: Pin<Box<impl Future<Output = Execution<L>>>>,
 ) -> Execution<L> {
     let left = until.since(clock.boot());
     // Timers don't count the time of a suspended machine. So this also asks the clock before each
     // step of the call, which could send the rest of the request.
-    let execution = poll_fn(move |cx| {
-        if clock.boot() < until {
-            execution.as_mut().poll(cx)
-        } else {
-            Poll::Ready(Execution::TimedOut)
-        }
+    let in_time = poll_fn(|cx| {
+        if clock.boot() < until { execution.as_mut().poll(cx).map(Some) } else { Poll::Ready(None) }
     });
-    timeout(left, execution).await.unwrap_or(Execution::TimedOut)
+    if let Ok(Some(ended)) = timeout(left, in_time).await {
+        return ended;
+    }
+    arrived::take(gate, execution.as_mut()).await.unwrap_or(Execution::TimedOut)
 }
 
 /// Reacquires the key, again after each loss, until the call has ended and can be stored.

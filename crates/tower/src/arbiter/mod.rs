@@ -5,6 +5,7 @@
 //! is asked in a task of its own. That task goes on if the client hangs up, so that a retry finds
 //! the answer.
 
+mod arrived;
 mod begin;
 mod cache;
 mod deadline;

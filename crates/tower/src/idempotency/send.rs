@@ -90,6 +90,7 @@ where
             | Execution::TimedOut) => return execution,
         }
         let may_resend = next.is_some()
+            && !attempt.gate.is_shut()
             && settings.receipt_retention().is_some()
             && deadline.as_ref().is_none_or(|it| !it.has_passed())
             && delivery.as_ref().is_some_and(|it| it.has_time());

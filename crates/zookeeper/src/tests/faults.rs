@@ -40,7 +40,7 @@ fn session_of(ledger: &ZooKeeper, key: u8) -> Arc<Session> {
 // helix#641: a holder used a session that had just been replaced.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs ZooKeeper: run tests/run.sh"]
-async fn a_hold_is_lost_with_its_session_and_its_key_is_unknown() {
+async fn a_hold_is_lost_with_its_session_and_its_key_is_unknown_until_its_response_is_stored() {
     let (ledger, first, second) = ledgers().await;
     let hold = executing(&first, request(1)).await;
     let session = session_of(&ledger, 1);
@@ -48,8 +48,9 @@ async fn a_hold_is_lost_with_its_session_and_its_key_is_unknown() {
 
     timeout(SOON, hold.lost()).await.expect("the hold is lost");
     assert!(hold.gate().open().is_err());
-    assert_eq!(hold.commit(answer("late")).await.unwrap_err(), EndError::LockLost);
     unknown(begin(&second, patient(1)).await);
+    hold.commit(answer("late")).await.unwrap();
+    assert_eq!(completed(begin(&second, patient(1)).await).response, answer("late"));
     // The ledger goes on with another session.
     owner(begin(&first, patient(2)).await).release().await.unwrap();
 }

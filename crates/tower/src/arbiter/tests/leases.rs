@@ -173,3 +173,64 @@ async fn an_answer_that_comes_after_a_second_lease_has_ended_is_stored() {
     let last = remembered(&key).events.pop().map(|event| event.what);
     assert_eq!(last, Some(Happened::Answered(StatusCode::CREATED)));
 }
+
+/// A lock that is lost like an [`Unreported`] one, in a ledger that still has its intent.
+struct Unchanged(Intent);
+
+impl Held for Unchanged {
+    fn end(self: Box<Self>, end: End) -> BoxFuture<'static, Result<Ended, EndError>> {
+        Box::pin(ready(Ok(match end {
+            End::Commit(response) => Ended::Completed(Arc::new(self.0.complete(response, START))),
+            End::Release | End::Abandon(_) => Ended::Unknown,
+        })))
+    }
+
+    fn lost(&self) -> BoxFuture<'static, ()> {
+        Box::pin(pending())
+    }
+}
+
+fn unchanged(intent: &Intent) -> Hold {
+    let gate = Gate::new(Some(Arc::new(Until(Instant::now() + LEASE))));
+    Hold::new(intent, gate, Box::new(Unchanged(intent.clone())))
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_its_lease_only_a_call_that_cannot_write_anymore_reads_its_response() {
+    for obeys in [true, false] {
+        let world = World::new().with_holds(unchanged);
+        let executions = Arc::clone(&world.executions);
+        let execute = move |attempt: Attempt| async move {
+            attempt.gate.open().unwrap();
+            assert!(!obeys || attempt.gate.may_write());
+            sleep(2 * LEASE).await;
+            if !obeys || attempt.gate.may_write() {
+                executions.fetch_add(1, Ordering::SeqCst);
+            }
+            answered(1, 201)
+        };
+        let verdict = world.arbiter.judge(world.call("k", "a"), execute).await;
+        assert_eq!((matches!(verdict, Verdict::Executed { .. }), world.executions()), (obeys, 0));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_without_its_lock_reads_its_response_after_a_suspend_beyond_its_time_limit() {
+    let (clock, control) = Clock::manual(START);
+    let mut world = World::at(clock, 1).with_holds(leased);
+    world.policy.settles_within = Some(3 * LEASE);
+    let execute = move |attempt: Attempt| async move {
+        attempt.gate.open().unwrap();
+        assert!(attempt.gate.may_write());
+        control.advance(3 * LEASE);
+        sleep(LEASE).await;
+        assert!(!attempt.gate.may_write());
+        answered(1, 201)
+    };
+    let call = world.call("suspended", "a");
+    let key = call.key;
+    drop(world.arbiter.judge(call, execute).await);
+    world.arbiter.idle().await;
+    let last = remembered(&key).events.pop().map(|event| event.what);
+    assert_eq!(last, Some(Happened::Answered(StatusCode::CREATED)));
+}

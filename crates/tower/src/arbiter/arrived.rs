@@ -1,0 +1,26 @@
+//! Takes the response of a call that must end, if it has arrived whole while this process was frozen.
+
+use std::{future::Future, pin::Pin, time::Duration};
+
+use oncegate_ledger::Gate;
+use tokio::time::timeout;
+
+use super::Execution;
+
+/// Lets the runtime learn what the kernel has received. A lease ends a second before its lock.
+const LAST_READ: Duration = Duration::from_millis(50);
+
+/// Shuts the gate, so that the call can only read. A call that can't obey that, like a handler in this
+/// process, takes no further step.
+///
+/// Cancel safe: the gate stays shut.
+pub(super) async fn take<L>(
+    gate: &Gate,
+    execution: Pin<&mut impl Future<Output = Execution<L>>>,
+) -> Option<Execution<L>> {
+    if !gate.is_passed() || !gate.shut() {
+        return None;
+    }
+    let ended = Box::pin(timeout(LAST_READ, execution)).await.ok()?;
+    matches!(ended, Execution::Answered { .. } | Execution::InUse { .. }).then_some(ended)
+}
