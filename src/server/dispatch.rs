@@ -29,20 +29,22 @@ pub(super) async fn serve<T, S, B>(
     S: Clone + Send + Sync + 'static,
     B: Body<Data = Bytes, Error: Into<BoxError>> + Send + 'static,
 {
-    let Common { settings, drain, .. } = &*common;
+    let settings = &common.settings;
     let (protocol, first) = match client.protocol {
-        Protocol::Unknown => {
+        // It announces a drain, and waits for the requests that are under way.
+        Protocol::Http2 => (Protocol::Http2, Bytes::new()),
+        agreed @ (Protocol::Http1 | Protocol::Unknown) => {
             let time_limit = settings.limits.header_timeout;
-            match first_bytes::recognize(&mut stream, time_limit, drain).await {
+            match first_bytes::recognize(&mut stream, time_limit, client.must_end(&common)).await {
+                Ok(Some((_, first))) if agreed == Protocol::Http1 => (agreed, first),
                 Ok(Some((protocol, first))) => {
                     first_bytes::report(&first, protocol, !settings.http2, client.peer);
                     (if settings.http2 { protocol } else { Protocol::Http1 }, first)
                 }
                 // The client has left, or sends nothing.
-                Ok(None) | Err(_) => return,
+                Ok(None) | Err(_) => return stream.announce_end(),
             }
         }
-        protocol @ (Protocol::Http1 | Protocol::Http2) => (protocol, Bytes::new()),
     };
     match protocol {
         Protocol::Http1 | Protocol::Unknown => {

@@ -12,7 +12,6 @@ use tokio::{
     io::AsyncReadExt,
     time::{Instant, sleep_until, timeout},
 };
-use tokio_util::sync::CancellationToken;
 
 use super::connection::{Protocol, Transport};
 
@@ -29,13 +28,20 @@ const MAX_READ: usize = 4096;
 /// has connected in order to send, and doesn't retry as it would on an idle connection.
 const GRACE: Duration = Duration::from_millis(250);
 
+/// Resolves when a new connection that has sent nothing must close: after both `drain` and [`GRACE`].
+pub(super) async fn after_grace(drain: impl Future<Output = ()>) {
+    let end_of_grace = Instant::now() + GRACE;
+    drain.await;
+    sleep_until(end_of_grace).await;
+}
+
 /// Reads until the bytes differ from the preface of HTTP/2, or contain it. Returns the bytes too.
 ///
 /// Returns `None` if the client sends nothing within `time_limit` or before both the drain and the end of [`GRACE`].
 pub(super) async fn recognize<T: Transport>(
     stream: &mut T,
     time_limit: Duration,
-    drain: &CancellationToken,
+    drain: impl Future<Output = ()>,
 ) -> io::Result<Option<(Protocol, Bytes)>> {
     let mut bytes = BytesMut::with_capacity(MAX_READ);
     let reading = async {
@@ -49,16 +55,11 @@ pub(super) async fn recognize<T: Transport>(
         }
         Ok::<_, io::Error>(Protocol::Http1)
     };
-    let end_of_grace = Instant::now() + GRACE;
-    let drained = async {
-        drain.cancelled().await;
-        sleep_until(end_of_grace).await;
-    };
     let protocol = tokio::select! {
         // First, so that a request that arrived before the drain is still served.
         biased;
         protocol = timeout(time_limit, reading) => protocol.unwrap_or(Ok(Protocol::Http1))?,
-        () = drained => Protocol::Http1,
+        () = after_grace(drain) => Protocol::Http1,
     };
     Ok((!bytes.is_empty()).then(|| (protocol, bytes.freeze())))
 }

@@ -19,6 +19,7 @@ use self::proxy_header::Sender;
 use super::{
     Settings,
     connection::{Client, Common, Protocol, Transport},
+    first_bytes::after_grace,
 };
 
 /// A socket, with or without TLS on it.
@@ -122,14 +123,16 @@ impl Acceptor {
 
     /// Waits for the next byte and leaves it in the socket.
     ///
-    /// A connection that has sent nothing is closed when the drain begins.
+    /// A connection that has sent nothing is closed [soon](after_grace) after the drain begins.
     async fn first_byte(&self, stream: &TcpStream, deadline: Instant) -> Result<u8, Closed> {
         let mut first = [0];
         let peeked = timeout_at(deadline, stream.peek(&mut first));
-        match self.common.drain.run_until_cancelled(peeked).await {
-            Some(Ok(Ok(1..))) => Ok(first[0]),
-            Some(Ok(Ok(0) | Err(_)) | Err(_)) | None => Err(Closed::Silent),
-        }
+        let has_sent = tokio::select! {
+            biased;
+            peeked = peeked => matches!(peeked, Ok(Ok(1..))),
+            () = after_grace(self.common.drain.cancelled()) => false,
+        };
+        if has_sent { Ok(first[0]) } else { Err(Closed::Silent) }
     }
 }
 

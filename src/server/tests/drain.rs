@@ -1,17 +1,28 @@
 //! How a server drains its connections.
 
-use std::{io, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 
+use oncegate_core::domain::Peer;
+use oncegate_tower::message::headers::TrustedProxies;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, duplex},
-    net::TcpStream,
+    net::{TcpListener, TcpStream},
+    sync::watch,
     time::{Instant, sleep, timeout},
 };
 
 use tokio_util::sync::CancellationToken;
 
-use super::support::{DRAIN, SOON, connect, draining, read_to_end, read_until, settings, start};
-use crate::server::{Drain, Drained, first_bytes::recognize};
+use super::support::{
+    DRAIN, SOON, connect, draining, echo, read_to_end, read_until, settings, start,
+};
+use crate::server::{
+    Drain, Drained, Settings,
+    accept::Acceptor,
+    connection::{Client, Common, Protocol},
+    dispatch::serve,
+    first_bytes::recognize,
+};
 
 #[tokio::test]
 async fn requests_in_flight_are_answered_and_the_answers_close_their_connections() {
@@ -53,11 +64,47 @@ async fn a_request_that_closely_follows_its_connection_is_read_although_the_drai
             client.write_all(b"GET /x").await.unwrap();
         };
 
-        let (first, ()) =
-            tokio::join!(recognize(&mut server, Duration::from_secs(10), &drain), sending);
+        let (first, ()) = tokio::join!(
+            recognize(&mut server, Duration::from_secs(10), drain.cancelled()),
+            sending
+        );
 
         assert_eq!(first.unwrap().is_some(), is_read, "after {milliseconds} ms");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_that_closely_follows_its_tls_handshake_is_answered_in_a_drain() {
+    for (milliseconds, is_answered) in [(60, true), (1000, false)] {
+        let common = Arc::new(Common::new(settings()));
+        common.drain.cancel();
+        let plain = Client::plain(Peer(([127, 0, 0, 1], 1).into()));
+        let after_handshake = Client { protocol: Protocol::Http1, ..plain };
+        let ((mut client, server), (echo, _seen)) = (duplex(1024), echo());
+        tokio::spawn(serve(server, after_handshake, watch::channel(echo).1, common));
+
+        sleep(Duration::from_millis(milliseconds)).await;
+        drop(client.write_all(b"GET /x HTTP/1.1\r\nHost: x\r\n\r\n").await);
+
+        let answer = read_to_end(&mut client).await;
+        assert_eq!(answer.starts_with("HTTP/1.1 200"), is_answered, "after {milliseconds} ms");
+    }
+}
+
+#[tokio::test]
+async fn a_proxy_header_that_closely_follows_its_connection_is_read_in_a_drain() {
+    let networks = vec!["127.0.0.0/8".parse().unwrap()];
+    let proxies = TrustedProxies { networks, headers: Vec::new() };
+    let common = Arc::new(Common::new(Settings { proxy_protocol: Some(proxies), ..settings() }));
+    common.drain.cancel();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    let ((stream, peer), acceptor) = (listener.accept().await.unwrap(), Acceptor::new(common));
+
+    let header = client.write_all(b"PROXY TCP4 203.0.113.7 10.0.0.1 40000 443\r\n");
+    let (prepared, _) = tokio::join!(biased; acceptor.prepare(stream, Peer(peer)), header);
+
+    assert_eq!(prepared.unwrap().1.peer.0, "203.0.113.7:40000".parse().unwrap());
 }
 
 #[tokio::test]
