@@ -1,4 +1,4 @@
-//! Local servers of Redis that behave as the documentation of managed services says.
+//! Local servers that behave as the documentation of managed services says.
 
 use oncegate_testing::eventually;
 use tokio::join;
@@ -46,4 +46,27 @@ async fn a_redis_without_config_that_evicts_and_closes_idle_connections_is_repor
     store.client(&["CLIENT", "KILL", "TYPE", "normal"]).await;
     pay(&gateway, "next").await;
     assert_eq!(api(&gateway, "keys").await["keys"].as_array().unwrap().len(), 2);
+}
+
+#[tokio::test]
+async fn doctor_says_that_cockroachdb_and_yugabytedb_are_not_supported() {
+    let (ensemble, store) = join!(Store::single(Kind::ZooKeeper), Store::single(Kind::Postgres));
+    let (database, upstream) = (store.client(&["SELECT current_database()"]).await, upstream());
+    let url = format!("postgres://oncegate@{}/{database}", store.servers()[0]);
+    let records = format!("records: {{ postgres: {{ url: '{url}' }} }}");
+    let plans = [
+        Plan::new(&store, upstream.address),
+        Plan::new(&ensemble, upstream.address).with(|config| config.ledger(&records)),
+    ];
+    store.client(&["ALTER ROLE oncegate SET search_path = public, pg_catalog"]).await;
+    for (product, version) in [
+        ("CockroachDB", "CockroachDB CCL v24.1.0 (x86_64-pc-linux-gnu)"),
+        ("YugabyteDB", "PostgreSQL 15.2-YB-2.25.0.0-b0 on x86_64-pc-linux-gnu"),
+    ] {
+        let function = format!("public.version() RETURNS text RETURN '{version}'");
+        store.client(&[&format!("CREATE OR REPLACE FUNCTION {function}")]).await;
+        for plan in &plans {
+            plan.doctor_finds(&[&format!("runs {product}, which is not supported")]).await;
+        }
+    }
 }

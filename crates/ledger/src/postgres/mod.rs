@@ -5,6 +5,8 @@ mod connect;
 #[cfg(feature = "postgres")]
 mod error;
 mod login;
+#[cfg(feature = "postgres")]
+mod product;
 #[cfg(all(feature = "postgres", any(test, feature = "testing")))]
 #[allow(clippy::unwrap_used, reason = "tests may panic")]
 pub mod servers;
@@ -16,4 +18,5 @@ pub(crate) use self::url::Beside;
 pub use self::{
     connect::{Address, CONNECT_TIMEOUT, Task, config, connect, connect_at},
     error::{Failure, Purpose, explained},
+    product::ensure_postgres,
 };

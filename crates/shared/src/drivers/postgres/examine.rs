@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime};
 
 use oncegate_ledger::{
     Finding,
-    postgres::{Address, Login, Purpose, connect_at, explained},
+    postgres::{Address, Login, Purpose, connect_at, ensure_postgres, explained},
 };
 use tokio_postgres::{Client, Error};
 
@@ -110,6 +110,7 @@ async fn ask(login: Login, target: Target) -> Result<Server, StoreError> {
     let Target { host, address, .. } = &target;
     let (client, _task) =
         connect_at(&login, Purpose::Ledger, host, Address::First, Some(*address)).await?;
+    ensure_postgres(&client, Purpose::Ledger, host).await?;
     let has_schema = schema::exists(&client, host).await?;
     let server = Server::read(&client, has_schema).await;
     Ok(server.map_err(|error| explained(Purpose::Ledger, host, &error))?)

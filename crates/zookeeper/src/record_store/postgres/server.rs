@@ -3,12 +3,15 @@
 use std::time::{Duration, SystemTime};
 
 use oncegate_core::domain::Timestamp;
-use oncegate_ledger::postgres::Address;
+use oncegate_ledger::postgres::{Address, Purpose, ensure_postgres};
 use tokio_postgres::types::Type;
 use uuid::Uuid;
 
 use super::{
-    SCHEMA_VERSION, connection::Expected, error::explained, marks::INCOMPLETE_PARTITIONS,
+    SCHEMA_VERSION,
+    connection::Expected,
+    error::{explained, of_store},
+    marks::INCOMPLETE_PARTITIONS,
     settings::Access,
 };
 use crate::record_store::{Question, StoreError};
@@ -151,6 +154,7 @@ pub(super) async fn ask(
     mark: Option<Uuid>,
 ) -> Result<Server, StoreError> {
     let (client, _task) = settings.connect(host, address).await?;
+    ensure_postgres(&client, Purpose::Records, host).await.map_err(of_store)?;
     let row = client.query_typed_opt(QUESTION, &[(&mark, Type::UUID)]).await;
     let read = row.and_then(|row| {
         let Some(row) = row else { return Ok(None) };
