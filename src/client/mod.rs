@@ -5,6 +5,7 @@
 //! have closed for being idle. Requests that change nothing can use a [`pool`] instead.
 
 pub(crate) mod pool;
+mod resolver;
 #[cfg(test)]
 mod tests;
 
@@ -18,7 +19,7 @@ use http::{
 use http_body_util::{BodyExt, Full, Limited};
 use hyper_rustls::HttpsConnector;
 use hyper_util::{
-    client::legacy::{Client, connect::HttpConnector},
+    client::legacy::Client,
     rt::{TokioExecutor, TokioIo},
 };
 use oncegate_core::BoxError;
@@ -30,6 +31,9 @@ use tokio::{
     time::{sleep, timeout},
 };
 use tower::ServiceExt;
+
+pub(crate) use self::resolver::server_of;
+use self::resolver::{Tcp, tcp};
 
 /// How long a server has to react to a hang-up.
 const HANG_UP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -96,16 +100,13 @@ pub(crate) async fn send_only_head(
 async fn connector(
     tls: Option<Arc<ClientConfig>>,
     url: &Uri,
-) -> Result<HttpsConnector<HttpConnector>, BoxError> {
+) -> Result<HttpsConnector<Tcp>, BoxError> {
     let tls = match tls {
         Some(tls) => tls,
         None if url.scheme() == Some(&Scheme::HTTPS) => system_tls().await?,
         None => trusting(Arc::new(RootCertStore::empty()))?,
     };
-    let mut tcp = HttpConnector::new();
-    tcp.enforce_http(false);
-    tcp.set_nodelay(true);
-    Ok(HttpsConnector::from((tcp, tls)))
+    Ok(HttpsConnector::from((tcp(), tls)))
 }
 
 /// Returns settings that trust the CAs of the system.

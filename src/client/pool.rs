@@ -7,13 +7,20 @@ use http::{Request, Response};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper_rustls::{FixedServerNameResolver, HttpsConnector};
 use hyper_util::{
-    client::legacy::{Client, connect::HttpConnector},
+    client::legacy::{
+        Client,
+        connect::{HttpInfo, capture_connection},
+    },
     rt::{TokioExecutor, TokioTimer},
 };
 use oncegate_core::BoxError;
+use oncegate_ledger::names;
 use rustls::{ClientConfig, RootCertStore, pki_types::ServerName};
 
-use super::root_cause;
+use super::{
+    resolver::{Tcp, server_of, tcp},
+    root_cause,
+};
 
 #[derive(Debug)]
 pub(crate) struct Pool {
@@ -21,7 +28,7 @@ pub(crate) struct Pool {
     fresh: Sender,
 }
 
-type Sender = Client<HttpsConnector<HttpConnector>, Full<Bytes>>;
+type Sender = Client<HttpsConnector<Tcp>, Full<Bytes>>;
 
 /// Less than the 5 seconds after which Node.js and Apache close a connection.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
@@ -35,12 +42,9 @@ impl Pool {
             let config = ClientConfig::builder().with_root_certificates(RootCertStore::empty());
             Arc::new(config.with_no_client_auth())
         });
-        let mut tcp = HttpConnector::new();
-        tcp.enforce_http(false);
-        tcp.set_nodelay(true);
         let connector = match name.map(FixedServerNameResolver::new) {
-            Some(name) => HttpsConnector::new(tcp, tls, false, Arc::new(name)),
-            None => HttpsConnector::from((tcp, tls)),
+            Some(name) => HttpsConnector::new(tcp(), tls, false, Arc::new(name)),
+            None => HttpsConnector::from((tcp(), tls)),
         };
         let mut builder = Client::builder(TokioExecutor::new());
         builder.pool_timer(TokioTimer::new()).pool_idle_timeout(IDLE_TIMEOUT);
@@ -55,12 +59,21 @@ impl Pool {
         request: Request<Bytes>,
         max_body: usize,
     ) -> Result<Response<Bytes>, BoxError> {
-        let request = request.map(Full::new);
-        let response = match self.reusing.request(request.clone()).await {
+        let (server, request) = (server_of(request.uri()), request.map(Full::new));
+        let mut first = request.clone();
+        let connection = capture_connection(&mut first);
+        let response = match self.reusing.request(first).await {
             Err(error) if !error.is_connect() => self.fresh.request(request).await,
             response => response,
         };
         let (head, body) = response.map_err(|error| root_cause(&error))?.into_parts();
+        // A busy connection is never idle for long enough to follow its name otherwise.
+        if let Some(used) = head.extensions.get::<HttpInfo>()
+            && names::has_left(&server, used.remote_addr().ip())
+            && let Some(connection) = &*connection.connection_metadata()
+        {
+            connection.poison();
+        }
         let body = Limited::new(body, max_body).collect().await?;
         Ok(Response::from_parts(head, body.to_bytes()))
     }

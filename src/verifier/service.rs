@@ -11,13 +11,14 @@ use oncegate_core::{
     text,
     tls::{Files, Mistake, Reloaded, Side, client_config},
 };
+use oncegate_ledger::names;
 use parking_lot::Mutex;
 use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{sync::Semaphore, task::spawn_blocking, time::timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{Refusal, settings::Settings};
-use crate::client::pool::Pool;
+use crate::client::{pool::Pool, server_of};
 
 pub(super) struct Service {
     pub(super) name: Arc<str>,
@@ -66,6 +67,9 @@ impl Service {
     pub(super) fn new(settings: &Settings, clock: Clock) -> Result<Self, Mistake> {
         let is_secure = settings.kind.url().and_then(Uri::scheme) == Some(&Scheme::HTTPS);
         let tls = is_secure.then(|| certificates(settings)).transpose()?.map(Arc::new);
+        if let Some(url) = settings.kind.url() {
+            names::refresh(&server_of(url));
+        }
         let closing = CancellationToken::new();
         if let Some(tls) = &tls {
             tokio::spawn(Arc::clone(tls).follow(closing.clone()));
@@ -94,6 +98,7 @@ impl Service {
         headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache, no-store"));
         // Firewalls often refuse requests without one.
         headers.entry(header::USER_AGENT).or_insert(HeaderValue::from_static("oncegate"));
+        names::learn(&[server_of(url)]).await;
         let response = self.in_time(async {
             let _turn = self.calls.acquire().await?;
             self.pool().send(request, MAX_BYTES).await

@@ -25,6 +25,7 @@ mod failures;
 mod features;
 mod keyless;
 mod layer;
+mod lookups;
 mod loss;
 mod managed;
 mod names;

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use oncegate_testing::{Client, Gateway, Upstream, ask, eventually, post, soon};
+use oncegate_testing::{Client, Dns, Gateway, Home, Upstream, ask, eventually, post, soon};
 use tokio::{
     sync::watch,
     task::JoinSet,
@@ -117,6 +117,33 @@ async fn a_leader_that_hangs_until_it_is_replaced_leaves_no_key_unknown() {
     let payments = Payments::start().await;
     payments.deployment.ensemble.pause(payments.roles().await.0).await;
     payments.all_complete("a hung leader").await;
+}
+
+#[tokio::test]
+async fn an_election_during_slow_name_lookups_leaves_no_key_unknown() {
+    let upstream = Upstream::holding();
+    let deployment = Deployment::with_defaults(upstream.address).await;
+    let (dns, home) = (Dns::new(Dns::SLOW, "127.0.0.1"), Home::new());
+    let mut text = deployment.plan().text();
+    for (number, server) in deployment.ensemble.servers().iter().enumerate() {
+        text = Dns::name(&text, &[*server], &format!("zk{number}.test"));
+    }
+    home.save("oncegate.yaml", text);
+    let mut gateways: Vec<_> = (0..3).map(|_| home.spawn(&dns.environment())).collect();
+    let mut clients = Vec::new();
+    for gateway in &mut gateways {
+        gateway.learn_addresses().await;
+        gateway.ready().await;
+    }
+    for number in 0..CALLS_PER_GATEWAY * gateways.len() {
+        clients.push(gateways[number % 3].send(&post(&format!("k-{number}"))).await);
+    }
+    upstream.received(clients.len()).await;
+    let payments = Payments { upstream, deployment, gateways, clients, began: Instant::now() };
+
+    payments.deployment.ensemble.kill(payments.roles().await.0).await;
+
+    payments.all_complete("a killed leader, with slow lookups").await;
 }
 
 // CURATOR-652: after an election there were two leaders.

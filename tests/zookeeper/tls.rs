@@ -8,7 +8,7 @@ use std::{
 };
 
 use oncegate_testing::{
-    Gateway, Home, Upstream,
+    Dns, Gateway, Home, Upstream,
     certificates::{Authority, Signed},
     poll_interval, post, soon,
 };
@@ -59,6 +59,22 @@ async fn ends(gateway: &Gateway, file: &str, certificate: &Path) {
 
 async fn ready(gateway: &Gateway) {
     gateway.ready().await;
+}
+
+#[tokio::test]
+async fn a_server_with_a_slow_name_is_verified_by_that_name() {
+    let ca = Authority::new();
+    let (own, shown) = (ca.sign("gateway", "DNS:gateway"), ca.sign("server", "DNS:zk.test"));
+    let ensemble = Ensemble::secure(&in_one_file(&shown), &ca.certificate()).await;
+    let (upstream, line) = (Upstream::start(), tls(&ca.certificate(), Some(&own)));
+    let deployment = Deployment::on(ensemble, upstream.address).zookeeper(&line);
+    let (dns, home) = (Dns::new(Dns::SLOW, "127.0.0.1"), Home::new());
+    let text = Dns::name(&deployment.plan().text(), deployment.ensemble.servers(), "zk.test");
+
+    let gateway = home.start_under(&text, &dns.environment()).await;
+
+    gateway.ready().await;
+    assert_eq!((gateway.ask(&post("k")).await.status, upstream.count()), (201, 1));
 }
 
 #[tokio::test]

@@ -14,6 +14,7 @@ mod hold;
 mod id;
 mod key_rules;
 pub mod lifecycle;
+pub mod names;
 mod operator;
 mod password;
 pub mod postgres;

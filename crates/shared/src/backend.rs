@@ -50,6 +50,7 @@ impl Backend for shared::Settings {
             // A process that has never had a ledger has no keys to hand over.
             let own = running.identity().await?;
             let section = format!("`ledger.{}`", self.kind());
+            oncegate_ledger::names::learn(self.driver.names()).await;
             match timeout(self.timeout, shared::identity(self)).await {
                 Ok(Ok(Some(other))) if other.to_string() == own => None,
                 Ok(Ok(_)) => Some(Mismatch::Other(format!(

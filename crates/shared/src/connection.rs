@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use oncegate_ledger::names;
 use tokio::time::{Instant, error::Elapsed, timeout};
 
 use super::{
@@ -11,6 +12,7 @@ use super::{
         Applied, Batch, Change, Driver, MAX_LOGIN, MAX_PAGE, Mark, Outcome, Range, Row, Scan,
         Standby, Status, Store, StoreError,
     },
+    successor::Successor,
     trouble::Trouble,
 };
 
@@ -19,6 +21,9 @@ pub(super) struct Connection {
     store: Box<dyn Store>,
     patience: Duration,
     hosts: u32,
+    /// The servers whose first lookup the first call must wait for.
+    names: Vec<String>,
+    successor: Successor,
     /// The time of the last reply, while it is connected.
     replied_at: Option<Instant>,
     /// The id of the connected server, if it is known.
@@ -57,15 +62,17 @@ impl Connection {
     /// Leaves a server that takes longer than `patience` for a call.
     pub(super) fn new(driver: &dyn Driver, patience: Duration) -> Self {
         let hosts = u32::try_from(driver.servers().len()).unwrap_or(1);
-        Self { hosts, ..Self::to_one(driver.connect(), patience) }
+        Self { hosts, names: driver.names().to_vec(), ..Self::to_one(driver.connect(), patience) }
     }
 
     /// For a connection that has only one host.
     pub(super) fn to_one(store: Box<dyn Store>, patience: Duration) -> Self {
-        Self { store, patience, hosts: 1, replied_at: None, server: None }
+        let (names, successor) = (Vec::new(), Successor::new());
+        Self { store, patience, hosts: 1, names, successor, replied_at: None, server: None }
     }
 
     pub(super) async fn apply(&mut self, batch: &Batch) -> Result<Applied, StoreError> {
+        self.follow_names().await?;
         let applied = timeout(self.limit(), self.store.apply(batch)).await;
         let applied = self.in_time(applied)?;
         let (got, wanted) = match &applied {
@@ -82,23 +89,27 @@ impl Connection {
         if names.is_empty() {
             return Ok(Vec::new());
         }
+        self.follow_names().await?;
         let rows = timeout(self.limit(), self.store.read(names)).await;
         let rows = self.in_time(rows)?;
         if rows.len() == names.len() { Ok(rows) } else { Err(incomplete()) }
     }
 
     pub(super) async fn scan(&mut self, scan: &Scan) -> Result<Vec<(Bytes, Row)>, StoreError> {
+        self.follow_names().await?;
         let rows = timeout(self.limit(), self.store.scan(scan)).await;
         self.in_time(rows)
     }
 
     pub(super) async fn status(&mut self) -> Result<Status, StoreError> {
+        self.follow_names().await?;
         let status = timeout(self.limit(), self.store.status()).await;
         self.in_time(status)
     }
 
     /// Leaves the driver the time to ask the other hosts.
     pub(super) async fn standby(&mut self, mark: &mut Mark) -> Result<Standby, StoreError> {
+        self.follow_names().await?;
         let standby = timeout(self.limit() + MAX_LOGIN, self.store.standby(mark)).await;
         self.in_time(standby)
     }
@@ -208,6 +219,23 @@ impl Connection {
             has_new_keys: false,
         };
         self.apply(&batch).await.map(drop)
+    }
+
+    /// Keeps lookups out of the time limit of a call, and follows the server to a new address.
+    async fn follow_names(&mut self) -> Result<(), StoreError> {
+        if self.replied_at.is_none() {
+            names::learn(&self.names).await;
+            self.successor = Successor::new();
+            return Ok(());
+        }
+        let limit = self.patience + MAX_LOGIN;
+        if let Some((store, server)) = self.successor.take(&*self.store, limit).await {
+            let own = timeout(self.limit(), self.store.status()).await;
+            if self.in_time(own)?.server == server {
+                self.store = store;
+            }
+        }
+        Ok(())
     }
 
     /// Grows when the driver finds that a host has several addresses.

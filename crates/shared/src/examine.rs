@@ -25,6 +25,7 @@ const LEDGER: &str = "ledger";
 pub(crate) async fn examine(settings: &Settings, stop: &CancellationToken) -> Vec<Finding> {
     let mut findings = Vec::new();
     stop.run_until_cancelled(async {
+        oncegate_ledger::names::learn(settings.driver.names()).await;
         findings.extend(settings.driver.examine().await);
         match ledger(settings, &mut findings).await {
             Ok(()) => {}
@@ -155,7 +156,8 @@ fn failovers(settings: &Settings, status: &Status) -> Vec<Finding> {
     }];
     if status.lineage.is_none() && !is_trusting {
         let detail = "the server shows none, so each restart counts as a failover, and a gateway that \
-                      dies during it blocks the others; write `after_restart: trust` if the service loses no commit";
+                      dies during it blocks the others; write `after_restart: trust` if the service loses no commit, \
+                      which Aurora ensures only within one region";
         findings.push(Finding::warn("lineage", detail));
     }
     findings

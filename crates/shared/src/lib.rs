@@ -40,6 +40,7 @@ mod section;
 mod session;
 mod settings;
 mod store;
+mod successor;
 mod survey;
 mod sweep;
 #[cfg(any(test, feature = "testing"))]
@@ -123,6 +124,7 @@ impl Shared {
         if oncegate_core::simulation::Process::current().is_some() {
             return Ok(Self::start(settings, &Handle::current()).opened().await?);
         }
+        oncegate_ledger::names::learn(settings.driver.names()).await;
         let mut builder = runtime::Builder::new_multi_thread();
         let runtime = builder.worker_threads(1).thread_name("ledger").enable_all().build()?;
         let mut ledger = Self::start(settings, runtime.handle());

@@ -17,6 +17,11 @@ pub trait Driver: fmt::Debug + Send + Sync + 'static {
     /// Each as `host:port`. Never empty.
     fn servers(&self) -> &[String];
 
+    /// The servers that DNS must find. A store in memory has none.
+    fn names(&self) -> &[String] {
+        &[]
+    }
+
     /// Returns a new connection, which opens with its first call.
     fn connect(&self) -> Box<dyn Store>;
 
@@ -101,6 +106,11 @@ pub trait Store: fmt::Debug + Send + Sync {
     /// Returns a new connection for each address of its hosts, which tries no other. Can be empty.
     fn split(&self) -> BoxFuture<'static, Vec<Box<dyn Store>>> {
         Box::pin(std::future::ready(Vec::new()))
+    }
+
+    /// Returns a new connection, if the name of the connected server no longer has its address.
+    fn successor(&self) -> Option<Box<dyn Store>> {
+        None
     }
 
     /// How many addresses it tries in turn, as far as it has looked them up.

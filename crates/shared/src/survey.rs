@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use oncegate_core::in_process;
+use oncegate_ledger::names;
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep, timeout, timeout_at},
@@ -39,6 +40,7 @@ const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Connects a command to the right server. Fails if it can't choose one.
 pub(super) async fn steer(settings: &Settings, connection: &mut Connection) -> Result<(), Trouble> {
+    names::learn(settings.driver.names()).await;
     if settings.driver.servers().len() < 2 {
         let addresses = timeout(MAX_LOGIN, settings.driver.connect().split()).await;
         if addresses.unwrap_or_default().len() < 2 {
@@ -119,6 +121,8 @@ impl Survey {
         is_serving: bool,
         before: Option<Self>,
     ) -> Self {
+        // A server must not go unseen because its name is slow.
+        names::learn(settings.driver.names()).await;
         let patience = if before.is_some() { PATIENCE } else { MAX_LOGIN };
         let before = before.into_iter().flat_map(|it| it.servers.into_iter().zip(it.connections));
         let (mut asked, deadline) = (JoinSet::new(), Instant::now() + patience);

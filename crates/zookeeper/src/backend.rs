@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-use crate::{self as zookeeper, RecordsError, ZooKeeper};
+use crate::{self as zookeeper, RecordsError, ZooKeeper, session::link};
 
 impl Backend for zookeeper::Settings {
     fn init(&self, importing: bool) -> BoxFuture<'_, Result<Uuid, BoxError>> {
@@ -47,7 +47,7 @@ impl Backend for zookeeper::Settings {
         running: &'a dyn Ledger,
         servers: &'a [String],
     ) -> BoxFuture<'a, Option<Mismatch>> {
-        let compared = timeout(self.timeout, async move {
+        let compared = async move {
             let Some(own) = running.identity().await else {
                 let reason =
                     "`ledger.zookeeper.servers` has changed, and the old ones don't answer";
@@ -62,10 +62,14 @@ impl Backend for zookeeper::Settings {
             )),
             Err(error) => Some(Mismatch::Away(format!("`ledger.zookeeper` can't be used: {}", Chain(&error)))),
         }
-        });
+        };
         let late =
             || Mismatch::Away("the servers in `ledger.zookeeper` don't answer in time".to_owned());
-        Box::pin(async move { compared.await.unwrap_or_else(|_elapsed| Some(late())) })
+        Box::pin(async move {
+            link::learn_names(self).await;
+            let limit = self.timeout + link::lookup_time(&self.ensemble);
+            timeout(limit, compared).await.unwrap_or_else(|_elapsed| Some(late()))
+        })
     }
 
     fn examine<'a>(&'a self, stop: &'a CancellationToken) -> BoxFuture<'a, Vec<Finding>> {

@@ -132,7 +132,8 @@ impl ZooKeeper {
         runtime: &Handle,
         own: OwnRuntime,
     ) -> Result<Self, Arc<OpenError>> {
-        let patience = settings.timeout;
+        session::link::learn_names(&settings).await;
+        let patience = settings.timeout + session::link::lookup_time(&settings.ensemble);
         let tls = settings.ensemble.tls.as_ref().map(Tls::load).transpose();
         let tls = tls.map_err(|mistake| Arc::new(mistake.into()))?.map(Arc::new);
         let core = Core::new(settings, tls.clone(), runtime.clone());

@@ -69,7 +69,7 @@ async fn check_endpoint(
     endpoint: Endpoint,
     listener: SocketAddr,
 ) -> Vec<(Place, Finding)> {
-    let limit = settings.connect_timeout;
+    let limit = oncegate_ledger::names::FIRST_LOOKUP_TIMEOUT;
     let reason = match timeout(limit, look_up(endpoint.clone())).await {
         Ok(Ok(mut addresses)) => {
             addresses.sort();

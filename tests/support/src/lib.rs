@@ -10,6 +10,7 @@ mod collector;
 mod config;
 mod curl;
 mod dice;
+mod dns;
 pub mod framings;
 mod full;
 mod gateway;
@@ -40,6 +41,7 @@ pub use self::{
     config::Config,
     curl::Curl,
     dice::Dice,
+    dns::{Alias, Dns},
     full::Full,
     gateway::{Gateway, Home, run, run_with},
     issuer::Issuer,

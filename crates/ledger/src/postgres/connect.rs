@@ -2,7 +2,10 @@
 
 use std::{future::poll_fn, net::SocketAddr, time::Duration};
 
-use oncegate_core::tls::{NameCheck, store_config};
+use oncegate_core::{
+    domain::jitter,
+    tls::{NameCheck, store_config},
+};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     sync::watch,
@@ -22,7 +25,7 @@ use super::{
     error::{Failure, Purpose, explained, explained_with_tls},
     login::Login,
 };
-use crate::Attempts;
+use crate::{Attempts, names};
 
 const TARGET: &str = "oncegate::ledger::postgres::connect";
 
@@ -51,6 +54,8 @@ impl Address {
 pub struct Task {
     handle: AbortHandle,
     warning: watch::Receiver<String>,
+    /// The server, and the address that its name had.
+    named: Option<(String, SocketAddr)>,
     _in_use: DropGuard,
 }
 
@@ -67,14 +72,36 @@ const CLOSE_TIMEOUT: Duration = Duration::from_millis(100);
 /// `max_connections`. It is no startup option, because poolers refuse those.
 const NOTICE_CLOSING: &str = "SET client_connection_check_interval = '1s'";
 
-/// Dropping the future closes the connection.
+/// Tries the addresses of `server` in turn. Dropping the future closes the connection.
 pub async fn connect(
     login: &Login,
     purpose: Purpose,
     server: &str,
     address: Address,
 ) -> Result<(Client, Task), Failure> {
-    connect_at(login, purpose, server, address, None).await
+    // The folder of a Unix socket is no name.
+    if server.starts_with('/') {
+        return connect_at(login, purpose, server, address, None).await;
+    }
+    let sockets = names::addresses(server).await;
+    let mut sockets =
+        sockets.map_err(|error| Failure::Unavailable(format!("{server}: {error}")))?;
+    if address == Address::Random {
+        sockets.sort_by_cached_key(|_| jitter(Duration::from_secs(1)));
+    }
+    let mut failure = Failure::Unavailable(format!("{server} has no address"));
+    for socket in sockets {
+        match connect_at(login, purpose, server, address, Some(socket)).await {
+            Ok((client, task)) => {
+                return Ok((client, Task { named: Some((server.to_owned(), socket)), ..task }));
+            }
+            Err(error) => failure = error,
+        }
+    }
+    if let Failure::Unavailable(text) = &mut failure {
+        names::explain(server, text);
+    }
+    Err(failure)
 }
 
 /// With a `socket`, the name of `server` is not looked up. A certificate must still have it.
@@ -200,7 +227,12 @@ impl Task {
                 () = abandoned => {}
             }
         });
-        Self { handle: task.abort_handle(), warning, _in_use: in_use }
+        Self { handle: task.abort_handle(), warning, named: None, _in_use: in_use }
+    }
+
+    /// Whether the server's name no longer has the address of this connection.
+    pub fn has_left_name(&self) -> bool {
+        self.named.as_ref().is_some_and(|(server, socket)| names::has_left(server, socket.ip()))
     }
 
     /// Returns the latest `WARNING` since the last call. A statement's warnings are here before its

@@ -1,8 +1,9 @@
 //! Finds the servers behind `hosts`. One name can have the addresses of several.
 
-use std::{fmt, io, net::SocketAddr, time::Duration};
+use std::{fmt, net::SocketAddr, time::Duration};
 
-use tokio::{net::lookup_host, time::timeout};
+use oncegate_ledger::names::{self, LookupError};
+use tokio::time::timeout;
 
 use crate::store::StoreError;
 
@@ -61,32 +62,24 @@ pub(super) async fn within<T>(
 
 /// The addresses of `host:port`. Never empty.
 pub(super) async fn resolve(host: &str) -> Result<Vec<Target>, StoreError> {
-    let failed = |error: &dyn fmt::Display| StoreError::Unavailable(format!("{host}: {error}"));
-    let mut addresses = Vec::new();
-    for address in lookup(host).await.map_err(|error| failed(&error))? {
-        if !addresses.contains(&address) {
-            addresses.push(address);
-        }
-    }
-    if addresses.is_empty() {
-        return Err(failed(&"the name has no address"));
-    }
+    let failed = |error| StoreError::Unavailable(format!("{host}: {error}"));
+    let addresses = lookup(host).await.map_err(failed)?;
     let is_shared = addresses.len() > 1;
     let target = |address| Target { host: host.to_owned(), address, is_shared };
     Ok(addresses.into_iter().map(target).collect())
 }
 
-async fn lookup(host: &str) -> io::Result<Vec<SocketAddr>> {
+async fn lookup(host: &str) -> Result<Vec<SocketAddr>, LookupError> {
     // Tests can't change DNS. Their `several.test:1+2` leads to two ports of this machine.
     #[cfg(test)]
     if let Some(ports) = host.strip_prefix("several.test:") {
         let ports = ports.split('+').flat_map(str::parse);
         return Ok(ports.map(|port| ([127, 0, 0, 1], port).into()).collect());
     }
-    Ok(lookup_host(host).await?.collect())
+    names::addresses(host).await
 }
 
-/// Asks all servers at once. The lookup of a name and each answer may take `limit`.
+/// Asks all servers at once. Each answer may take `limit`.
 #[cfg(any(feature = "postgres", feature = "redis"))]
 pub(super) async fn ask_all<T, F>(
     hosts: &[String],
@@ -99,7 +92,7 @@ where
 {
     let (mut lookups, mut asked) = (tokio::task::JoinSet::new(), tokio::task::JoinSet::new());
     for (place, host) in hosts.iter().cloned().enumerate() {
-        lookups.spawn(async move { (place, within(limit, &host, resolve(&host)).await) });
+        lookups.spawn(async move { (place, resolve(&host).await) });
     }
     let mut answers = Vec::new();
     for (place, targets) in lookups.join_all().await {
@@ -158,6 +151,9 @@ impl<T> Answer<T> {
         if let Err(StoreError::Unavailable(text) | StoreError::Unusable(text)) = &mut result {
             *text = text.replacen(&target.host, &target.to_string(), 1);
         }
+        if let Err(StoreError::Unavailable(text)) = &mut result {
+            names::explain(&target.host, text);
+        }
         Self { host: target.host.clone(), target: Some(target), result }
     }
 
@@ -215,7 +211,7 @@ impl Turns {
         // A round that begins among the addresses of a host ends with those before.
         for _ in 0..self.hosts.len() + usize::from(!self.passed.is_empty()) {
             self.next = Some(Next::Host);
-            let mut waiting = match self.waiting(limit).await {
+            let mut waiting = match self.waiting().await {
                 Ok(targets) => targets.into_iter().peekable(),
                 Err(error) => {
                     failures.push(Answer::unresolved(&self.hosts[self.current], error));
@@ -248,12 +244,12 @@ impl Turns {
     }
 
     /// The addresses of the current host that have not had their turn. Never empty.
-    async fn waiting(&mut self, limit: Duration) -> Result<Vec<Target>, StoreError> {
+    async fn waiting(&mut self) -> Result<Vec<Target>, StoreError> {
         if let Some(target) = &self.pinned {
             return Ok(vec![target.clone()]);
         }
         let host = &self.hosts[self.current];
-        let mut targets = within(limit, host, resolve(host)).await?;
+        let mut targets = resolve(host).await?;
         self.counts[self.current] = targets.len();
         if targets.iter().any(|it| !self.passed.contains(&it.address)) {
             targets.retain(|it| !self.passed.contains(&it.address));
@@ -268,6 +264,14 @@ impl Turns {
     )]
     pub(super) fn shared_address(&self) -> Option<SocketAddr> {
         self.opened.as_ref().and_then(Target::shared_address)
+    }
+
+    /// Returns turns that begin with the same host, if its name has lost the last connection's address.
+    pub(super) fn successor(&self) -> Option<Self> {
+        let Target { host, address, .. } =
+            self.opened.as_ref().filter(|_| self.pinned.is_none())?;
+        let has_left = names::has_left(host, address.ip());
+        has_left.then(|| Self { current: self.current, ..Self::new(&self.hosts) })
     }
 
     pub(super) fn addresses(&self) -> usize {

@@ -33,6 +33,7 @@ use super::{
         error::OpenError,
         id,
         lease::Terms,
+        link::{learn_names, lookup_time},
         request_error::RequestError,
     },
     settings::Settings,
@@ -82,6 +83,7 @@ pub async fn examine(settings: &Settings, stop: &CancellationToken) -> Vec<Findi
         biased;
         () = stop.cancelled() => {}
         () = async {
+            learn_names(settings).await;
             // The reason for an early end is a finding.
             drop(examination.run().await);
             examination.records().await;
@@ -129,7 +131,7 @@ impl Examination<'_> {
 
     /// Opens a session at every server at once. Returns the error of each, if there was one.
     async fn open(&mut self) -> Vec<Option<OpenError>> {
-        let until = Instant::now() + self.settings.timeout;
+        let until = Instant::now() + self.settings.timeout + lookup_time(&self.settings.ensemble);
         for server in &self.settings.ensemble.servers {
             let (settings, server) = (self.settings.clone(), server.clone());
             let tls = self.tls.clone();

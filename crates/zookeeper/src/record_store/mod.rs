@@ -46,6 +46,11 @@ pub trait RecordStore: fmt::Debug + Send + Sync + 'static {
         Box::pin(std::future::ready(Ok(None)))
     }
 
+    /// The servers that DNS must find, each as `host:port`.
+    fn hosts(&self) -> &[String] {
+        &[]
+    }
+
     /// From now on, uses no other store than this one.
     fn expect(&self, binding: Binding);
 

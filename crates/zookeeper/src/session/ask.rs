@@ -1,8 +1,8 @@
 //! Asks single servers about themselves, without a session.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
-use oncegate_ledger::Server;
+use oncegate_ledger::{Server, names};
 use rustls::ClientConfig;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
@@ -19,7 +19,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Answers have a few dozen lines.
 const MAX_ANSWER: u64 = 16 * 1024;
 
-/// Asks all servers at once. Takes twice [`ANSWER_TIMEOUT`] at most.
+/// Asks all servers at once. Takes twice [`ANSWER_TIMEOUT`] at most, after the lookup of their names.
 pub(crate) async fn ask_all(
     addresses: impl IntoIterator<Item = String>,
     tls: Option<&Tls>,
@@ -42,36 +42,43 @@ pub(crate) async fn ask_all(
 
 /// Asks the server at this address for its state.
 async fn ask(address: &str, tls: Option<Arc<ClientConfig>>) -> Server {
-    let started = Instant::now();
-    let answer = word(address, "srvr", tls).await;
     let mut server = Server {
         address: address.to_owned(),
         mode: None,
         version: None,
-        round_trip: answer.is_ok().then(|| started.elapsed()),
+        round_trip: None,
         trouble: None,
     };
+    let sockets = match names::addresses(address).await {
+        Ok(sockets) => sockets,
+        Err(error) => {
+            return Server { trouble: Some(format!("has no address: {error}")), ..server };
+        }
+    };
+    let started = Instant::now();
+    let answer = word_at(address, &sockets, "srvr", tls).await;
+    server.round_trip = answer.is_ok().then(|| started.elapsed());
     let is_closed = match &answer {
         Ok(answer) => answer.is_empty(),
         Err(error) => error.kind() != io::ErrorKind::TimedOut,
     };
     match answer {
-        _ if is_closed && closes_at_once(address).await => {
+        _ if is_closed && closes_at_once(&sockets).await => {
             let trouble = "closes new connections at once, so its maxClientCnxns is probably \
                            reached: raise it, or close other connections from this machine";
             server.trouble = Some(trouble.to_owned());
         }
         Ok(answer) => read_status(&mut server, &answer),
-        Err(error) => server.trouble = Some(unreachable(&error)),
+        Err(error) => names::explain(address, server.trouble.insert(unreachable(&error))),
     }
     server
 }
 
 /// Whether a server closes new connections before it is asked anything. It does so when it has
 /// `maxClientCnxns` connections from one address.
-async fn closes_at_once(address: &str) -> bool {
+async fn closes_at_once(sockets: &[SocketAddr]) -> bool {
     let closed = async {
-        let Ok(mut stream) = TcpStream::connect(address).await else { return false };
+        let Ok(mut stream) = TcpStream::connect(sockets).await else { return false };
         match stream.read(&mut [0]).await {
             Ok(length) => length == 0,
             Err(error) => error.kind() == io::ErrorKind::ConnectionReset,
@@ -86,8 +93,17 @@ pub(crate) async fn word(
     word: &str,
     tls: Option<Arc<ClientConfig>>,
 ) -> io::Result<String> {
+    word_at(address, &names::addresses(address).await.map_err(io::Error::other)?, word, tls).await
+}
+
+async fn word_at(
+    address: &str,
+    sockets: &[SocketAddr],
+    word: &str,
+    tls: Option<Arc<ClientConfig>>,
+) -> io::Result<String> {
     let answer = async {
-        let stream = TcpStream::connect(address).await?;
+        let stream = TcpStream::connect(sockets).await?;
         let Some(tls) = tls else { return exchange(stream, word).await };
         let name = oncegate_core::tls::server_name(address).ok_or(io::ErrorKind::InvalidInput)?;
         exchange(TlsConnector::from(tls).connect(name, stream).await?, word).await

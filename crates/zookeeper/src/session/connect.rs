@@ -6,7 +6,7 @@ use oncegate_core::{
     domain::{Secret, jitter},
     telemetry::ensemble::OperationMetrics,
 };
-use oncegate_ledger::{Attempts, Server};
+use oncegate_ledger::{Attempts, Server, names};
 use zookeeper_client::{Acl, Error};
 
 use super::{
@@ -36,6 +36,7 @@ pub(crate) async fn connect(
     addresses: &[String],
     tls: Option<&Tls>,
 ) -> Result<Connected, OpenError> {
+    link::learn_names(settings).await;
     let mut passwords = Attempts::new(settings.key_rules.password.as_ref());
     loop {
         let password = passwords.secret().or(settings.ensemble.sasl_credentials()).cloned();
@@ -100,7 +101,7 @@ async fn diagnose(addresses: &[String], tls: Option<&Tls>, source: Error) -> Ope
         return OpenError::Tls(refusal);
     }
     let servers = ask::ask_all(addresses.iter().cloned(), tls).await;
-    let servers: Vec<String> = servers.iter().map(explained).collect();
+    let servers: Vec<String> = servers.iter().map(|it| explained(it, tls.is_some())).collect();
     OpenError::Connect { servers: servers.join("; "), source }
 }
 
@@ -124,13 +125,16 @@ pub(super) fn ensure_lease(terms: Terms) -> Result<(), OpenError> {
 }
 
 /// Why a server gave no session, as far as its answer shows.
-fn explained(server: &Server) -> String {
+fn explained(server: &Server, has_tls: bool) -> String {
     let Server { address, mode, trouble, .. } = server;
-    match (trouble, mode) {
-        (Some(trouble), _) => format!("{address} {trouble}"),
-        (None, mode) => format!(
-            "{address} serves ({}), but gives no session; check its log and its maxClientCnxns",
-            mode.as_deref().unwrap_or("mode unknown")
+    if let Some(trouble) = trouble {
+        return format!("{address} {trouble}");
+    }
+    let mode = mode.as_deref().unwrap_or("mode unknown");
+    match names::trouble(address).filter(|_| has_tls) {
+        Some(error) => format!("{address} serves ({mode}), but TLS needs its name, and {error}"),
+        None => format!(
+            "{address} serves ({mode}), but gives no session; check its log and its maxClientCnxns"
         ),
     }
 }

@@ -58,7 +58,8 @@ pub(super) fn connector(connector: Connector, address: &str) -> Result<Connector
             host: host.to_owned(),
             reason: error.to_string(),
         })?;
-    Ok(connector.with_sasl(zookeeper_client::SaslOptions::gssapi()))
+    // The library only gets the server's IP address.
+    Ok(connector.with_sasl(zookeeper_client::SaslOptions::gssapi().with_hostname(host.to_owned())))
 }
 
 #[cfg(not(feature = "kerberos"))]

@@ -107,7 +107,8 @@ impl PacketLimit {
     /// Uses a session of its own, because a refusal ends the connection.
     async fn accepts_at(&self, server: &String, bytes: usize) -> bool {
         let connecting = connect(&self.settings, slice::from_ref(server), self.tls.as_deref());
-        let Ok(Ok(connected)) = timeout(PATIENCE, connecting).await else { return true };
+        let limit = PATIENCE + super::link::lookup_time(&self.settings.ensemble);
+        let Ok(Ok(connected)) = timeout(limit, connecting).await else { return true };
         let client = Client::new(connected.link, connected.acls, self.metrics.clone());
         let accepts = accepts(&client, bytes).await;
         client.close();

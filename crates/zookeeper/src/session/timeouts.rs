@@ -86,7 +86,8 @@ impl ShortestTimeout {
 /// The timeout of a new session, which ends at once.
 async fn ask(settings: &Settings, tls: Option<&Tls>, server: &String) -> Option<Duration> {
     let only = slice::from_ref(server);
-    match timeout(PATIENCE, connect(settings, only, tls)).await {
+    let limit = PATIENCE + super::link::lookup_time(&settings.ensemble);
+    match timeout(limit, connect(settings, only, tls)).await {
         Ok(Ok(connected)) => Some(connected.terms.timeout),
         Ok(Err(OpenError::NoLease { negotiated, .. })) => Some(negotiated),
         Ok(Err(_)) | Err(_) => None,

@@ -111,6 +111,11 @@ impl Store for Connection {
         })
     }
 
+    fn successor(&self) -> Option<Box<dyn Store>> {
+        let turns = self.servers.turns.successor()?;
+        Some(Box::new(Self { servers: Servers::new(turns), ..Self::new(&self.keys.settings) }))
+    }
+
     fn addresses(&self) -> usize {
         self.servers.turns.addresses()
     }

@@ -189,6 +189,11 @@ impl Store for Connection {
         Box::pin(async move { turns.await.into_iter().map(|it| Box::new(only(it)) as _).collect() })
     }
 
+    fn successor(&self) -> Option<Box<dyn Store>> {
+        let turns = self.turns.successor()?;
+        Some(Box::new(Self { login: self.login.clone(), turns, open: None }))
+    }
+
     fn addresses(&self) -> usize {
         self.turns.addresses()
     }

@@ -31,6 +31,10 @@ impl Driver for Settings {
         &self.login.hosts
     }
 
+    fn names(&self) -> &[String] {
+        self.servers()
+    }
+
     fn connect(&self) -> Box<dyn Store> {
         Box::new(Connection::new(self.login.clone()))
     }

@@ -295,6 +295,11 @@ impl Store for Connection {
         Box::pin(async move { turns.await.into_iter().map(|it| Box::new(only(it)) as _).collect() })
     }
 
+    fn successor(&self) -> Option<Box<dyn Store>> {
+        let turns = self.servers.turns.successor()?;
+        Some(Box::new(Self { settings: self.settings.clone(), servers: Servers::new(turns) }))
+    }
+
     fn addresses(&self) -> usize {
         self.servers.turns.addresses()
     }

@@ -34,6 +34,10 @@ impl Driver for Settings {
         &self.hosts
     }
 
+    fn names(&self) -> &[String] {
+        self.servers()
+    }
+
     fn connect(&self) -> Box<dyn Store> {
         Box::new(Connection::new(self))
     }

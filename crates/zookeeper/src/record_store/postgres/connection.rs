@@ -2,7 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_ledger::postgres::{Address, CONNECT_TIMEOUT, Task};
+use oncegate_ledger::{
+    names::{self, FOLLOW_INTERVAL},
+    postgres::{Address, CONNECT_TIMEOUT, Task},
+};
 use tokio::{
     sync::{Mutex, watch},
     time::{Instant, timeout},
@@ -56,7 +59,7 @@ enum State {
     Failed(StoreError, Instant),
 }
 
-/// After this time a connection is replaced, because its host name may lead elsewhere by now.
+/// After this time a connection is replaced, because its host name may have more addresses by now.
 pub(super) const MAX_AGE: Duration = Duration::from_mins(5);
 
 /// The same for a connection whose server lacks records or returns errors.
@@ -125,8 +128,8 @@ impl Lane {
         }
     }
 
-    /// Replaces `connection` in the background if it is older than `max_age`. It stays in use until
-    /// the new one works, and its statements finish.
+    /// Replaces `connection` in the background if it is older than `max_age`, or its name leads
+    /// elsewhere. It stays in use until the new one works, and its statements finish.
     pub(super) fn renew(
         self: &Arc<Self>,
         connection: &Arc<Connection>,
@@ -135,7 +138,8 @@ impl Lane {
         expected: Expected,
     ) {
         let Ok(mut since) = Arc::clone(&connection.since).try_lock_owned() else { return };
-        if since.elapsed() < max_age {
+        let age = since.elapsed();
+        if age < max_age && (age < FOLLOW_INTERVAL || !connection.task.has_left_name()) {
             return;
         }
         let (lane, settings) = (Arc::clone(self), Arc::clone(settings));
@@ -173,6 +177,7 @@ impl Lane {
         address: Address,
     ) -> Result<Connection, StoreError> {
         let address = if self.writes { Address::Primary } else { address };
+        names::learn(&self.hosts).await;
         let mut errors = Vec::new();
         for host in &self.hosts {
             let opened = timeout(2 * CONNECT_TIMEOUT, open(settings, host, expected, address));
@@ -185,6 +190,10 @@ impl Lane {
         }
         Err(StoreError::Unavailable(errors.join("; ")))
     }
+}
+
+pub(super) fn late(lane: &Lane) -> StoreError {
+    StoreError::Unavailable(format!("{} does not answer in time", lane.name()))
 }
 
 /// Connects to `host`, and checks that it is the right store.

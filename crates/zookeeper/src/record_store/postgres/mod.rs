@@ -37,7 +37,7 @@ use tokio_postgres::{error::SqlState, types::Type};
 use uuid::Uuid;
 
 use self::{
-    connection::{Connection, Expected, Lane, MAX_AGE_IF_FAILING},
+    connection::{Connection, Expected, Lane, MAX_AGE_IF_FAILING, late},
     error::explained,
     look::Wanted,
     settings::Access,
@@ -200,10 +200,6 @@ impl Postgres {
     }
 }
 
-fn late(lane: &Lane) -> StoreError {
-    StoreError::Unavailable(format!("{} does not answer in time", lane.name()))
-}
-
 /// The day in UTC, as PostgreSQL reads it.
 fn day(moment: Timestamp) -> String {
     let mut day = moment.to_rfc3339();
@@ -232,6 +228,10 @@ impl RecordStore for Postgres {
 
     fn owner(&self) -> BoxFuture<'_, Result<Option<Binding>, StoreError>> {
         Box::pin(self.write(Operation::Claim, async |it| owner::read(&it.client).await))
+    }
+
+    fn hosts(&self) -> &[String] {
+        &self.settings.login.hosts
     }
 
     fn expect(&self, Binding { deployment, store }: Binding) {

@@ -1,5 +1,6 @@
 //! Keeps one session connected: when its wire ends, it moves the session to another server.
 
+mod names;
 mod resume;
 mod socket;
 #[cfg(test)]
@@ -13,7 +14,10 @@ use tokio::{sync::watch, time::sleep};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use zookeeper_client::{Error, MultiWriteError, SessionState};
 
-pub(crate) use self::resume::silence;
+pub(crate) use self::{
+    names::{learn_names, lookup_time},
+    resume::silence,
+};
 use self::{
     resume::resume,
     socket::Sockets,

@@ -67,7 +67,8 @@ async fn take_over(
     server: &str,
     session_timeout: Duration,
 ) -> Result<Arc<dyn Wire>, DialError> {
-    let dialing = timeout(patience(session_timeout), dialer.dial(server, silence(session_timeout)));
+    let limit = patience(session_timeout) + dialer.lookup_time();
+    let dialing = timeout(limit, dialer.dial(server, silence(session_timeout)));
     let wire = dialing.await.map_err(|_elapsed| DialError::Server(Error::Timeout))??;
     // The library doesn't tell the new server what the session has seen, so it may lag behind that.
     // An open wire must not be dropped, because that closes the session. It ends if it stays silent.

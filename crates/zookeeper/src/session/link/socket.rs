@@ -5,24 +5,34 @@
 //! file runs the library's task, and stops it when the first connection has ended.
 
 use std::{
-    future::{poll_fn, ready},
+    future::{pending, poll_fn, ready},
+    net::SocketAddr,
     pin::pin,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     task::Poll,
     time::Duration,
 };
 
 use oncegate_core::domain::Secret;
-use oncegate_ledger::BoxFuture;
+use oncegate_ledger::{BoxFuture, names::addresses};
 use parking_lot::Mutex;
 use spawns_core::{Spawn, Task};
-use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::{
+    sync::{CancellationToken, DropGuard},
+    task::AbortOnDropHandle,
+};
 use zookeeper_client::{
     Acl, Acls, AuthUser, Client, Connector, CreateMode, Error, MultiWriteError, MultiWriteResult,
-    SessionInfo, SessionState, Stat, StateWatcher, TlsOptions,
+    SessionInfo, SessionState, Stat, StateWatcher,
 };
 
-use super::wire::{DialError, Dialer, Reply, Watch, Wire};
+use super::{
+    names::{lookup_time, moved},
+    wire::{DialError, Dialer, Reply, Watch, Wire},
+};
 use crate::{
     session::{error::OpenError, kerberos, login, op::Op},
     settings::{Auth, Ensemble},
@@ -34,7 +44,7 @@ use crate::{
 pub(crate) struct Sockets {
     ensemble: Arc<Ensemble>,
     password: Option<Secret>,
-    tls: Option<TlsOptions>,
+    tls: Option<Tls>,
     session_timeout: Duration,
     session: Option<SessionInfo>,
 }
@@ -42,6 +52,8 @@ pub(crate) struct Sockets {
 struct Socket {
     client: Client,
     life: Arc<Life>,
+    /// Whether it has ended because the name of its server leads elsewhere.
+    has_moved: Arc<AtomicBool>,
     dialer: Sockets,
 }
 
@@ -56,6 +68,9 @@ struct Life {
 #[derive(Default)]
 struct Catcher(Mutex<Option<Task>>);
 
+/// The least time for a connection after a slow lookup.
+const AFTER_LOOKUP: Duration = Duration::from_secs(1);
+
 // === impl Sockets ===
 
 impl Sockets {
@@ -63,15 +78,54 @@ impl Sockets {
         Self {
             ensemble: Arc::new(ensemble.clone()),
             password: password.cloned(),
-            tls: tls.map(Tls::options),
+            tls: tls.cloned(),
             session_timeout: ensemble.session_timeout,
             session: None,
         }
     }
 
-    async fn open(self, connector: Connector, address: &str) -> Result<Arc<dyn Wire>, DialError> {
+    /// Gives the library `address`, which leads to one of the `used` addresses of `server`.
+    async fn dial_at(
+        &self,
+        server: &str,
+        address: String,
+        used: Vec<SocketAddr>,
+        silence: Duration,
+    ) -> Result<Arc<dyn Wire>, DialError> {
+        // The library has one limit for a lookup and for silence, and ignores one that is too long.
+        let with_lookup = (self.lookup_time() + AFTER_LOOKUP).min(self.session_timeout * 3 / 5);
+        let limit = if self.lookup_time().is_zero() { silence } else { silence.max(with_lookup) };
+        let mut connector = login::connector(&self.ensemble, self.password.as_ref())
+            .with_session_timeout(self.session_timeout)
+            .with_connection_timeout(limit)
+            .with_fail_eagerly();
+        if let Some(session) = &self.session {
+            connector = connector.with_session(session.clone());
+        }
+        let (sockets, server) = (self.clone(), server.to_owned());
+        // It is spawned here, because the thread for Kerberos can't open sockets.
+        let moved = moved(Arc::clone(&self.ensemble), server.clone(), used, self.tls.clone());
+        let moved = AbortOnDropHandle::new(tokio::spawn(moved));
+        if !self.ensemble.has(Auth::KERBEROS) {
+            return sockets.open(connector, &address, moved).await;
+        }
+        let connecting = kerberos::on_own_thread(async move {
+            let connector = kerberos::connector(connector, &server);
+            sockets
+                .open(connector.map_err(|it| DialError::Local(it.into()))?, &address, moved)
+                .await
+        });
+        connecting.await.map_err(|it| DialError::Local(OpenError::Threads(it)))?
+    }
+
+    async fn open(
+        self,
+        connector: Connector,
+        address: &str,
+        moved: AbortOnDropHandle<()>,
+    ) -> Result<Arc<dyn Wire>, DialError> {
         let mut connecting = pin!(async {
-            match self.tls.clone() {
+            match self.tls.as_ref().map(Tls::options) {
                 Some(options) => connector.with_tls(options).secure_connect(address).await,
                 None => connector.connect(address).await,
             }
@@ -87,39 +141,50 @@ impl Sockets {
             return Err(DialError::Local(OpenError::Threads(std::io::Error::other(reason))));
         };
         let (ended, unused) = (CancellationToken::new(), CancellationToken::new());
-        tokio::spawn(run(task, client.state_watcher(), ended.clone(), unused.clone()));
+        let has_moved = Arc::<AtomicBool>::default();
+        let noted = Arc::clone(&has_moved);
+        let moved = async move {
+            match moved.await {
+                Ok(()) => noted.store(true, Ordering::SeqCst),
+                Err(_stopped) => pending().await,
+            }
+        };
+        tokio::spawn(run(task, client.state_watcher(), moved, ended.clone(), unused.clone()));
         let dialer = Self {
             session_timeout: client.session_timeout(),
             session: Some(client.session().clone()),
             ..self.clone()
         };
         let life = Arc::new(Life { ended, _waiters: unused.drop_guard() });
-        Ok(Arc::new(Socket { client, life, dialer }))
+        Ok(Arc::new(Socket { client, life, has_moved, dialer }))
     }
 }
 
 impl Dialer for Sockets {
     fn dial<'a>(
         &'a self,
-        address: &'a str,
+        server: &'a str,
         silence: Duration,
     ) -> BoxFuture<'a, Result<Arc<dyn Wire>, DialError>> {
-        let mut connector = login::connector(&self.ensemble, self.password.as_ref())
-            .with_session_timeout(self.session_timeout)
-            .with_connection_timeout(silence)
-            .with_fail_eagerly();
-        if let Some(session) = &self.session {
-            connector = connector.with_session(session.clone());
-        }
-        if !self.ensemble.has(Auth::KERBEROS) {
-            return Box::pin(self.clone().open(connector, address));
-        }
-        let (sockets, address) = (self.clone(), address.to_owned());
-        let connecting = kerberos::on_own_thread(async move {
-            let connector = kerberos::connector(connector, &address);
-            sockets.open(connector.map_err(|it| DialError::Local(it.into()))?, &address).await
-        });
-        Box::pin(async { connecting.await.map_err(|it| DialError::Local(OpenError::Threads(it)))? })
+        Box::pin(async move {
+            // The diagnosis of a failed start reports the lookup.
+            let addresses =
+                addresses(server).await.map_err(|_| DialError::Server(Error::NoHosts))?;
+            if self.tls.is_some() {
+                return self.dial_at(server, server.to_owned(), addresses, silence).await;
+            }
+            for address in addresses {
+                match self.dial_at(server, address.to_string(), vec![address], silence).await {
+                    Err(DialError::Server(Error::NoHosts | Error::Timeout)) => {}
+                    dialed => return dialed,
+                }
+            }
+            Err(DialError::Server(Error::NoHosts))
+        })
+    }
+
+    fn lookup_time(&self) -> Duration {
+        lookup_time(&self.ensemble)
     }
 }
 
@@ -129,15 +194,26 @@ impl Spawn for Catcher {
     }
 }
 
-/// Runs the library's task until its connection ends, and keeps it until nobody waits for it.
-async fn run(task: Task, state: StateWatcher, ended: CancellationToken, unused: CancellationToken) {
+/// Runs the library's task until its connection ends or its server has `moved`, and keeps it until
+/// nobody waits for it.
+async fn run(
+    task: Task,
+    state: StateWatcher,
+    moved: impl Future<Output = ()>,
+    ended: CancellationToken,
+    unused: CancellationToken,
+) {
     let mut task = Box::into_pin(task.future);
     let ended = ended.drop_guard();
-    poll_fn(|cx| match task.as_mut().poll(cx) {
+    let served = poll_fn(|cx| match task.as_mut().poll(cx) {
         Poll::Pending if state.peek_state() != SessionState::Disconnected => Poll::Pending,
         Poll::Pending | Poll::Ready(()) => Poll::Ready(()),
-    })
-    .await;
+    });
+    tokio::select! {
+        biased;
+        () = served => {}
+        () = moved => {}
+    }
     drop(ended);
     unused.cancelled().await;
 }
@@ -180,13 +256,17 @@ impl Wire for Socket {
     }
 
     fn is_open(&self) -> bool {
-        self.client.state() == SessionState::SyncConnected
+        self.client.state() == SessionState::SyncConnected && !self.has_moved.load(Ordering::SeqCst)
     }
 
     fn ended(&self) -> BoxFuture<'static, SessionState> {
         let (ended, state) = (self.life.ended.clone(), self.client.state_watcher());
+        let has_moved = Arc::clone(&self.has_moved);
         Box::pin(async move {
             ended.cancelled().await;
+            if has_moved.load(Ordering::SeqCst) {
+                return SessionState::Disconnected;
+            }
             // The task is only dropped with a connection if its runtime stops.
             let state = state.peek_state();
             if state == SessionState::SyncConnected { SessionState::Closed } else { state }

@@ -86,6 +86,11 @@ pub(crate) trait Dialer: Send + Sync + 'static {
         address: &'a str,
         silence: Duration,
     ) -> BoxFuture<'a, Result<Arc<dyn Wire>, DialError>>;
+
+    /// How long [`dial`](Self::dial) may spend on a name, before it connects.
+    fn lookup_time(&self) -> Duration {
+        Duration::ZERO
+    }
 }
 
 /// Why a server gave no wire.
