@@ -1,6 +1,8 @@
 //! Which connection a protected request uses, so that no answer reaches another request and no
 //! request disappears on a connection that its upstream is closing.
 
+use std::time::Duration;
+
 use oncegate_testing::{Client, Config, Gateway, Step, Upstream, answer, get, post};
 
 const CONNECTIONS: &str = "oncegate_upstream_connections_total";
@@ -22,6 +24,25 @@ async fn an_upstream_that_swallows_a_reused_connection_costs_one_key() {
 
     assert_eq!(upstream.connections(), 21, "each later request has a connection of its own");
     gateway.metric_is(CONNECTIONS, &[("event", "stale")], 1.0).await;
+}
+
+#[tokio::test]
+async fn an_upstream_that_crashes_while_it_works_has_no_stale_connection() {
+    let upstream = Upstream::start();
+    let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
+    assert_eq!(gateway.ask(&post("first")).await.status, 201);
+    upstream.now(|_| vec![Step::Wait, Step::Close]);
+    let mut client = gateway.send(&post("charged")).await;
+    upstream.received(2).await;
+
+    // The time until the close is what is tested, so there is no event to wait for.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    upstream.go();
+
+    assert_eq!(client.answer().await.code(), "upstream-interrupted");
+    assert_eq!(gateway.ask(&post("charged")).await.code(), "outcome-unknown");
+    assert_eq!((upstream.count(), upstream.connections()), (2, 1));
+    assert!(gateway.metric(CONNECTIONS, &[("event", "stale")]).await < 1.0);
 }
 
 #[tokio::test]

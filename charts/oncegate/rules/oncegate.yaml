@@ -247,12 +247,12 @@ groups:
         annotations:
           summary: '{{ $labels.upstream }} closes connections that {{ $labels.job }} still uses'
           description: >-
-            A protected request was sent on an idle connection while the API closed it. Its key is
-            unknown, unless `receipts` let the gateway send it again.
+            The API closed an idle connection right after a protected request was sent on it. The payment
+            may have run. Its key is unknown, unless `receipts` let the gateway send it again.
           steps: >-
             1. Find out after how many seconds the API closes idle connections. 2. Set the upstream's
-            `idle_timeout` below that time, or write `keyed_connections: fresh`. 3. Decide about the
-            unknown key.
+            `idle_timeout` below that time, or write `keyed_connections: fresh`. 3. Look up the payment
+            at the API, and decide about the unknown key.
           runbook_url: docs/runbook.md#oncegatestaleconnections
 
       - alert: OncegateLedgerSlow

@@ -222,7 +222,7 @@ impl Upstream {
             }
             tried.push(address);
         }
-        let no_address = || "the upstream has no healthy address".into();
+        let no_address = || self.endpoints.why_none().into();
         Err(UpstreamError::NotSent(cause.unwrap_or_else(no_address)))
     }
 
@@ -243,11 +243,12 @@ impl Upstream {
             idle => idle,
         };
         if let Some(link) = idle {
+            let sent_at = Instant::now();
             match self.send(link, call).await {
                 Ok((response, link)) => return self.answer(response, link, in_flight, call),
                 Err(Failure::Unsent(_)) if call.request.is_some() && !call.is_repeated => {}
                 // Upstreams close idle connections, so this doesn't mean that the address is down.
-                Err(Failure::Unanswered(error)) => {
+                Err(Failure::Unanswered(error)) if address.is_round_trip(sent_at.elapsed()) => {
                     if call.gate.is_some() {
                         self.lost_on_reused(address, in_flight.pool());
                     }
@@ -264,6 +265,7 @@ impl Upstream {
 
     /// Opens a connection to `address`.
     async fn open(&self, address: &Address, deadline: Instant) -> Result<Box<Link>, Failure> {
+        let started = Instant::now();
         let connecting = self.connector.connect(&address.endpoint, address.socket);
         let wire = match timeout_at(deadline, connecting).await {
             Ok(Ok(wire)) => wire,
@@ -277,12 +279,13 @@ impl Upstream {
             }
             Err(elapsed) => return Err(Failure::Unsent(elapsed.into())),
         };
+        address.connected(started.elapsed());
         self.metrics.connection(ConnectionEvent::Opened);
         let opened = Link::open(wire, self.settings.max_answer_head).await;
         opened.map_err(|error| Failure::Unsent(error.into()))
     }
 
-    /// Handles a reused connection that ended without an answer to a keyed request. That key is
+    /// Handles a reused connection that ended as soon as a keyed request was sent. That key is
     /// unknown, so the address's next keyed requests get new connections.
     fn lost_on_reused(&self, address: &Address, pool: &Pool) {
         self.metrics.connection(ConnectionEvent::Stale);

@@ -33,8 +33,8 @@ struct Idle {
     is_swept: bool,
 }
 
-/// How long no connection is reused after a reused one has swallowed a request. Its upstream closes
-/// idle connections earlier than the configuration expects.
+/// How long no connection is reused after a reused one was closed as a request left. Its upstream may
+/// close idle connections earlier than the configuration expects.
 const SUSPENSION: Duration = Duration::from_mins(10);
 
 // === impl Pool ===

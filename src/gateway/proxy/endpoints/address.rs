@@ -7,8 +7,10 @@ use std::{
         Arc,
         atomic::{AtomicUsize, Ordering},
     },
+    time::Duration,
 };
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -29,6 +31,8 @@ pub(crate) struct Address {
     keyed: Arc<Pool>,
     unkeyed: Arc<Pool>,
     in_flight: AtomicUsize,
+    /// The shortest time that a connection took to open, which is at least a round trip.
+    fastest_connect: Mutex<Option<Duration>>,
     pub(super) health: Health,
     /// Cancelled when the name no longer has this address, or the upstream is dropped.
     pub(super) gone: CancellationToken,
@@ -40,6 +44,9 @@ pub(crate) struct InFlight {
     address: Arc<Address>,
     is_keyed: bool,
 }
+
+/// What two busy machines can add to a round trip.
+const MAX_JITTER: Duration = Duration::from_millis(100);
 
 // === impl Address ===
 
@@ -61,6 +68,7 @@ impl Address {
             keyed: pool(max_keyed),
             unkeyed: pool(settings.max_idle),
             in_flight: AtomicUsize::new(0),
+            fastest_connect: Mutex::default(),
             health: Health::new(),
             gone,
         }
@@ -72,6 +80,17 @@ impl Address {
 
     pub(super) fn in_flight(&self) -> usize {
         self.in_flight.load(Ordering::Relaxed)
+    }
+
+    /// Records how long a connection took to open.
+    pub(crate) fn connected(&self, took: Duration) {
+        let mut fastest = self.fastest_connect.lock();
+        *fastest = Some(fastest.map_or(took, |fastest| fastest.min(took)));
+    }
+
+    /// Whether a close that arrives this long after a request can have crossed it on the way.
+    pub(crate) fn is_round_trip(&self, time: Duration) -> bool {
+        time <= self.fastest_connect.lock().unwrap_or_default() + MAX_JITTER
     }
 
     /// Records that the address refused a connection.

@@ -15,9 +15,9 @@ use std::{
         Arc,
         atomic::{AtomicUsize, Ordering},
     },
-    time::Duration,
 };
 
+use oncegate_ledger::names::FIRST_LOOKUP_TIMEOUT;
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::DropGuard;
 
@@ -35,7 +35,6 @@ use super::{Balance, Endpoint, Settings, connect::Connector};
 pub(super) struct Endpoints {
     known: Arc<KnownAddresses>,
     balance: Balance,
-    connect_timeout: Duration,
     turn: AtomicUsize,
     /// Ends the tasks that look up names and check health.
     _background: DropGuard,
@@ -64,7 +63,6 @@ impl Endpoints {
         }
         Self {
             balance: settings.balance,
-            connect_timeout: settings.connect_timeout,
             turn: AtomicUsize::new(0),
             _background: known.closing().drop_guard(),
             known,
@@ -72,7 +70,7 @@ impl Endpoints {
     }
 
     /// Returns the next address to try. If there is none yet because a name is being looked up for
-    /// the first time, waits for it up to `connect_timeout`, but not beyond `deadline`.
+    /// the first time, waits for it up to [`FIRST_LOOKUP_TIMEOUT`], but not beyond `deadline`.
     pub(super) async fn next(
         &self,
         tried: &[Arc<Address>],
@@ -92,7 +90,7 @@ impl Endpoints {
         is_keyed: bool,
         deadline: Instant,
     ) -> Option<Arc<Address>> {
-        let limit = deadline.min(Instant::now() + self.connect_timeout);
+        let limit = deadline.min(Instant::now() + FIRST_LOOKUP_TIMEOUT);
         // After the time limit, there is simply no address to pick.
         drop(timeout_at(limit, self.known.has_other_than(tried)).await);
         self.pick(tried, is_keyed)
@@ -122,6 +120,15 @@ impl Endpoints {
                 (!takes_all && address.is_ejected(now), address.health.is_penalized(now), load)
             })
             .cloned()
+    }
+
+    /// Why [`next`](Self::next) has no address for a request that has tried none.
+    pub(super) fn why_none(&self) -> &'static str {
+        if self.known.read().all.is_empty() {
+            "no name lookup has found an address of the upstream; check its names and DNS"
+        } else {
+            "the upstream has no healthy address"
+        }
     }
 
     /// Records that a call got no answer from `address`, as [`is_silence`] defines it.

@@ -125,9 +125,10 @@ fn an_address_without_a_route_is_left_out_unless_there_is_no_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_waits_for_the_first_lookup_up_to_the_connect_timeout() {
+async fn a_request_waits_for_the_first_lookup_also_beyond_the_connect_timeout() {
     let settings = settings(&["payments.internal"]);
-    let (slow, limit) = (Duration::from_secs(3), settings.connect_timeout);
+    let (slow, limit) =
+        (2 * settings.connect_timeout, oncegate_ledger::names::FIRST_LOOKUP_TIMEOUT);
     let far = Instant::now() + Duration::from_hours(1);
 
     let found = Endpoints::with_lookup(&settings, &connector(&settings), move |_| async move {
