@@ -24,6 +24,8 @@ pub(super) struct Signals {
     quit: Signal,
     hang_up: Signal,
     user: Signal,
+    /// SIGUSR1, which logrotate sends to nginx. By default, it would kill the process.
+    unused: Signal,
     /// The process that has taken over. It is a child that nobody waits for, so its id stays its own.
     pub(super) successor: Option<Pid>,
 }
@@ -33,21 +35,31 @@ pub(super) async fn unless_stopped<T>(
     signals: &mut Signals,
     start: impl Future<Output = T>,
 ) -> Option<T> {
+    let stopped = async {
+        // A SIGHUP stays pending, because the files may have changed since the start has read them.
+        while signals.next_of(false).await != Request::Stop {
+            tracing::warn!(
+                "ignoring SIGUSR2, because the gateway is still starting; send it again later"
+            );
+        }
+    };
     tokio::select! {
         biased;
         started = start => Some(started),
-        () = stop_requested(signals) => None,
+        () = stopped => None,
     }
 }
 
-/// Waits for the next signal to stop. A SIGHUP goes to the successor. Without one, it stays pending,
-/// because the files may have changed since the start has read them.
+/// Waits for the next signal to stop, during a drain. A SIGHUP goes to the successor, if there is one.
 pub(super) async fn stop_requested(signals: &mut Signals) {
     loop {
-        match signals.next_of(signals.successor.is_some()).await {
+        match signals.next().await {
             Request::Stop => return,
-            Request::Reload => signals.pass_reload_on(),
-            Request::Replace => {}
+            Request::Reload if signals.successor.is_some() => signals.pass_reload_on(),
+            Request::Reload => tracing::warn!("ignoring SIGHUP, because this process is stopping"),
+            Request::Replace => {
+                tracing::warn!("ignoring SIGUSR2, because this process is stopping")
+            }
         }
     }
 }
@@ -62,6 +74,7 @@ impl Signals {
             quit: signal(SignalKind::quit())?,
             hang_up: signal(SignalKind::hangup())?,
             user: signal(SignalKind::user_defined2())?,
+            unused: signal(SignalKind::user_defined1())?,
             successor: None,
         })
     }
@@ -80,12 +93,18 @@ impl Signals {
     }
 
     async fn next_of(&mut self, can_reload: bool) -> Request {
-        tokio::select! {
-            _ = self.terminate.recv() => Request::Stop,
-            _ = self.interrupt.recv() => Request::Stop,
-            _ = self.quit.recv() => Request::Stop,
-            _ = self.hang_up.recv(), if can_reload => Request::Reload,
-            _ = self.user.recv() => Request::Replace,
+        loop {
+            return tokio::select! {
+                _ = self.terminate.recv() => Request::Stop,
+                _ = self.interrupt.recv() => Request::Stop,
+                _ = self.quit.recv() => Request::Stop,
+                _ = self.hang_up.recv(), if can_reload => Request::Reload,
+                _ = self.user.recv() => Request::Replace,
+                Some(()) = self.unused.recv() => {
+                    tracing::warn!("ignoring SIGUSR1, which the gateway doesn't use");
+                    continue;
+                }
+            };
         }
     }
 }
