@@ -342,3 +342,19 @@ async fn a_gateway_that_was_paused_while_its_upstream_answered_stores_the_answer
     assert_eq!(retry.answer().await.lasting(), first.lasting());
     assert_eq!(upstream.count(), 1);
 }
+
+#[tokio::test]
+async fn a_gateway_that_was_paused_beyond_its_request_timeout_stores_the_answer() {
+    let upstream = Upstream::holding();
+    let config = Config::to(upstream.address).upstream("request_timeout: 2s");
+    let (gateway, _home) = Gateway::start(&config).await;
+    let mut client = gateway.send(&post("k")).await;
+    upstream.received(1).await;
+    gateway.signal(Signal::STOP);
+    // The length of the pause is what this tests.
+    tokio::time::sleep(std::time::Duration::from_millis(2100)).await;
+    upstream.go();
+    tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+    gateway.signal(Signal::CONT);
+    assert_eq!((client.answer().await.status, upstream.count()), (201, 1));
+}

@@ -33,4 +33,5 @@ mod operators;
 mod outcomes;
 mod refusals;
 mod rotation;
+mod stalls;
 mod tutorial;

@@ -179,7 +179,8 @@ async fn a_takeover_whose_upstream_refuses_does_not_free_what_may_have_run() {
 
 // CURATOR-206: a paused holder went on after its session had ended.
 #[tokio::test]
-async fn a_gateway_paused_beyond_its_session_answers_503_and_commits_nothing() {
+async fn a_gateway_paused_beyond_its_session_sends_nothing_and_stores_the_response_that_has_arrived()
+ {
     let upstream = Upstream::holding();
     let deployment = deployment(upstream.address).await.rules("on_session_loss: abort");
     let (holder, other) = (deployment.gateway().await, deployment.gateway().await);
@@ -193,12 +194,11 @@ async fn a_gateway_paused_beyond_its_session_answers_503_and_commits_nothing() {
     // A waiter gets its answer as soon as the servers have dropped the lock.
     is_unknown(&other.ask(&post("k")).await);
     assert!(peer.get(lock).await.is_err(), "the lock is gone");
-    let before = peer.get(&deployment.record("k")).await;
     holder.signal(Signal::CONT);
 
-    is_lost(&client.answer().await);
-    assert_eq!(peer.get(&deployment.record("k")).await, before);
-    is_unknown(&holder.ask(&post("k")).await);
+    let first = client.answer().await;
+    assert_eq!(first.status, 201, "{first:?}");
+    assert_eq!(other.ask(&post("k")).await.lasting(), first.lasting());
     assert_eq!(upstream.count(), 1);
 }
 
