@@ -13,6 +13,7 @@ const { fault } = require("./waiting.js");
  * @property {(client: any) => void} destroy
  */
 
+const PG = "pg 8.11 or later";
 /** The messages with which table.js sends several statements at once. */
 const PROTOCOL = ["parse", "bind", "describe", "execute", "sync"];
 
@@ -54,7 +55,10 @@ const lendFrom = (owner, method, giveBack) => {
 /** @type {(db: any) => Source} */
 const adopt = (db) => {
   const { client: knex, connectionManager: sequelize } = db ?? {};
-  demand("pg 8.11 or later", Reflect.get(pg, "Connection")?.prototype, PROTOCOL);
+  const connection = Reflect.get(pg, "Connection")?.prototype;
+  demand(PG, connection, PROTOCOL);
+  // Only pg before 8.2 has this method. It builds all messages in one buffer, so each overwrites the one before it.
+  if ("parseMessage" in connection) throw fault(`this pg can't send several statements at once; use ${PG}`);
   if (db?.Client === pg.Client && db.connect) {
     return lendFrom(db, "connect", {
       release: (client) => client.release(),
