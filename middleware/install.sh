@@ -45,11 +45,23 @@ find_gateway() {
   export ONCEGATE_BIN=${ONCEGATE_BIN:-$target/debug/oncegate}
 }
 
+# side_by_side FUNCTION COMMAND...: runs both at once, and fails if one fails. The function's output comes last.
+side_by_side() {
+  local code=0
+  "$1" >"$work/side.log" 2>&1 &
+  "${@:2}" || code=$?
+  wait $! || code=$?
+  cat "$work/side.log"
+  return "$code"
+}
+
 # Runs PostgreSQL until the script ends.
 start_postgres() {
   . tests/servers/ports.sh
   reserve_ports ONCEGATE_PG_PORT
   export ONCEGATE_PG_DIR=$work/postgres ONCEGATE_PG_SERVERS=1
+  # Many applications run side by side.
+  export ONCEGATE_PG_CONFIG='max_connections = 400'
   # PostgreSQL can run as another user, who must reach its folder.
   chmod go+x "$work"
   trap 'tests/servers/postgres.sh destroy; rm -rf -- "$work"' EXIT

@@ -25,7 +25,14 @@ if (($# == 0)); then
   (cd "$work/package" && ../node_modules/.bin/eslint . && ../node_modules/.bin/tsc)
   ok "eslint and tsc"
   find_gateway
+  tests/packages.sh curl
 fi
 
 start_postgres
-node "$work/app/${1:-tests}.mjs"
+if (($# > 0)); then
+  node "$work/app/bench.mjs"
+  exit
+fi
+
+test_verify() { node "$work/app/verify.mjs"; }
+side_by_side test_verify node "$work/app/tests.mjs"

@@ -22,6 +22,15 @@ if [[ ${1:-} == bench ]]; then
   exit
 fi
 
-PYTHONPATH='' "$python" -m mypy --strict --cache-dir "$venv/mypy-cache" "$package/src"
+PYTHONPATH='' "$python" -m mypy --strict --cache-dir "$venv/mypy-cache" --follow-imports=silent \
+  "$package/src" "$package"/tests/{app_orders,test_setup,test_verify}.py
 find_gateway
-"$python" -m unittest discover --start-directory "$package/tests" "$@"
+tests/packages.sh curl redis-server
+
+run_tests() { "$python" -m unittest discover --start-directory "$package/tests" "$@"; }
+test_verify() { run_tests --pattern test_verify.py; }
+if (($# > 0)); then
+  run_tests "$@"
+else
+  side_by_side test_verify run_tests --pattern 'test_[!v]*.py'
+fi

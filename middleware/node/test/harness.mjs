@@ -1,5 +1,5 @@
 // Starts the payment API with a database of its own, and sends it requests.
-import { fork } from "node:child_process";
+import { execFile, fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -33,8 +33,8 @@ export class App {
     this.arguments = [stack, framework, db.options.connectionString, mode];
   }
 
-  async start() {
-    this.child = fork(file("app.mjs"), this.arguments).on("message", (event) => this.events.push(event));
+  async start(script = "app.mjs") {
+    this.child = fork(file(script), this.arguments).on("message", (event) => this.events.push(event));
     this.port = Number(await this.event("port"));
     this.url = `http://127.0.0.1:${this.port}`;
     return this;
@@ -66,6 +66,16 @@ export class App {
       replayed: response.headers["idempotent-replayed"] === "true",
       body: await buffer(response),
     };
+  }
+
+  /** @type {(request: string, flags?: string[]) => Promise<{ code: unknown, output: string }>} */
+  verify(request, flags = []) {
+    const database = `${this.db.options.connectionString}?sslmode=disable`;
+    const command = ["receipts", "verify", this.url, "--request", "-", "--database", database, ...flags];
+    return new Promise((resolve) => {
+      const done = (error, stdout, stderr) => resolve({ code: error ? error.code : 0, output: stdout + stderr });
+      execFile(process.env.ONCEGATE_BIN, command, done).stdin.end(request);
+    });
   }
 
   async rows(ref) {

@@ -1,9 +1,7 @@
 // Tests the installed package with each library. The oracle is the number of rows.
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { connect } from "node:net";
 import { test } from "node:test";
-import { promisify } from "node:util";
 import { receipts, stableId } from "oncegate-receipts";
 import pg from "pg";
 import { App, createDatabase, newReceipt } from "./harness.mjs";
@@ -40,20 +38,8 @@ function sendRaw(app, path, receipt, length, body) {
   return socket;
 }
 
-function verify(app, path) {
-  const database = `${app.db.options.connectionString}?sslmode=disable`;
-  const run = promisify(execFile)(process.env.ONCEGATE_BIN, [
-    "receipts",
-    "verify",
-    app.url,
-    "--request",
-    "-",
-    "--database",
-    database,
-  ]);
-  run.child.stdin.end(`POST ${path} HTTP/1.1\nContent-Type: application/json\n\n{"ref": "{unique}"}`);
-  return run.catch((error) => error);
-}
+const verify = (app, path) =>
+  app.verify(`POST ${path} HTTP/1.1\nContent-Type: application/json\n\n{"ref": "{unique}"}`);
 
 const cases = {
   async "a stored status keeps its writes, also a decline, and is replayed"(app) {
@@ -313,8 +299,8 @@ const cases = {
   },
   async "receipts verify proves the guarantee, and fails for a write that escapes"(app) {
     for (const path of ["/usual/pay", "/parser-last/insert"]) {
-      const { code, stdout, stderr } = await verify(app, path);
-      ok(code === undefined && !/not proven/i.test(stdout), stdout + stderr);
+      const { code, output } = await verify(app, path);
+      ok(code === 0 && !/not proven/i.test(output), output);
     }
     equal((await verify(app, "/usual/escape")).code, 1);
   },
@@ -375,6 +361,9 @@ await test("a library that lacks a method is refused at the start", async (t) =>
   throws(() => receipts(knex), /lacks the method releaseConnection; use Knex/);
   const { sync } = pg.Connection.prototype;
   t.after(() => (pg.Connection.prototype.sync = sync));
+  t.after(() => delete pg.Connection.prototype.parseMessage);
+  pg.Connection.prototype.parseMessage = sync;
+  throws(() => receipts(new pg.Pool()), /several statements at once; use pg/);
   pg.Connection.prototype.sync = undefined;
   throws(() => receipts(new pg.Pool()), /lacks the method sync; use pg/);
 });

@@ -55,6 +55,13 @@ class Provider(BaseHTTPRequestHandler):
         self.send_response(self.server.app.during_call.pop(order, lambda: None)() or 200)
         self.end_headers()
 
+    def do_GET(self) -> None:
+        """Responds with the number of different keys."""
+        self.send_response(200)
+        self.end_headers()
+        keys = {key for keys in self.server.app.keys.copy().values() for key in keys}
+        self.wfile.write(str(len(keys)).encode())
+
     def log_message(self, *_: object) -> None:
         pass
 
@@ -62,7 +69,7 @@ class Provider(BaseHTTPRequestHandler):
 class App:
     """`mode` is default, options (a caller, rollback_4xx and a table), or without."""
 
-    def __init__(self, module: str, driver: str, mode: str) -> None:
+    def __init__(self, module: str, driver: str, mode: str, **variables: object) -> None:
         name = f"shop_{secrets.token_hex(4)}"
         with psycopg.connect(POSTGRES, autocommit=True) as admin:
             admin.execute(f"CREATE DATABASE {name}")
@@ -101,6 +108,7 @@ class App:
             "TABLE": OTHER_TABLE,
             "PROVIDER_PORT": str(self.provider.server_port),
         }
+        self.environment |= variables
         self.output = tempfile.NamedTemporaryFile("ab")
         self.start()
 

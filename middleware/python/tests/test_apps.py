@@ -1,11 +1,8 @@
 """Tests the installed package in real servers. Rows and calls of the provider are the oracle."""
 
 import hashlib
-import os
 import secrets
 import socket
-import subprocess
-import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
@@ -230,18 +227,6 @@ class Defaults(Case):
         reply = self.send("", 200)
         self.assertEqual((reply.body, self.rows()), (b"paid", 0))
         self.assertEqual(reply.headers.get_all("Set-Cookie"), ["a=1", "b=2"])
-
-    def test_receipts_verify_proves_the_guarantee(self) -> None:
-        with tempfile.NamedTemporaryFile("w") as file:
-            file.write("POST /payments/ HTTP/1.1\nContent-Type: application/json\n\n")
-            file.write('{"ref": "{unique}"}')
-            file.flush()
-            command = [os.environ["ONCEGATE_BIN"], "receipts", "verify"]
-            command += [f"http://127.0.0.1:{self.app.port}", "--request", file.name]
-            command += ["--database", self.app.url]
-            result = subprocess.run(command, capture_output=True, text=True)
-        self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
-        self.assertNotIn("not proven", (result.stdout + result.stderr).lower())
 
 
 class Sessions(Defaults):

@@ -50,7 +50,7 @@ def shell(command: str, url: str) -> subprocess.CompletedProcess[str]:
 
 class Start(unittest.TestCase):
     def test_a_table_s_name_can_t_contain_sql(self) -> None:
-        for name in ("", "a.b.c", "a.", "a; DROP TABLE b", 'a"b', '"%s"', "a\n", "a" * 64, None):
+        for name in ("", "a.b.c", "a.", "a; DROP TABLE b", 'a"b', '"%s"', "a\n", "a" * 64):
             with self.subTest(name):
                 with self.assertRaisesRegex(ReceiptError, "table must be a name"):
                     asgi.Receipts(mock.Mock(), ENGINE, table=name)

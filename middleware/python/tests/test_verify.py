@@ -1,0 +1,108 @@
+"""Tests that `oncegate receipts verify` finds the handlers that receipts break, and no others."""
+
+import os
+import subprocess
+import sys
+import tempfile
+import unittest
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import ExitStack, closing
+from pathlib import Path
+
+from harness import HERE, App, eventually
+
+TABLES = """
+CREATE TABLE orders (id serial PRIMARY KEY, state text NOT NULL DEFAULT 'open');
+CREATE TABLE sessions (id serial)
+"""
+CURL = "curl --silent --fail --max-time 60 --noproxy '*' http://127.0.0.1"
+WORKER = "celery --app app_orders worker --pool solo --prefetch-multiplier 0 --without-heartbeat"
+WITH_JOBS = ("early", "on_commit")
+STACKS = [
+    ("app_django", "wsgi"),
+    ("app_django", "asgi"),
+    ("app_sync", "psycopg2"),
+    ("app_async", "asyncpg"),
+]
+
+Result = subprocess.CompletedProcess[str]
+
+
+def verify(app: App, request: str, *flags: str) -> Result:
+    command = [os.environ["ONCEGATE_BIN"], "receipts", "verify", f"http://127.0.0.1:{app.port}"]
+    command += ["--request", "-", "--database", app.url, "--table", "payments", *flags]
+    return subprocess.run(command, input=request, capture_output=True, text=True)
+
+
+def verify_stack(module: str, driver: str) -> Result:
+    head = "POST /payments/ HTTP/1.1\nContent-Type: application/json\n\n"
+    with closing(App(module, driver, "default")) as app:
+        return verify(app, head + '{"ref": "{unique}"}')
+
+
+def verify_handler(handler: str) -> Result:
+    """Runs the command against a shop of its own, because it compares all tables."""
+    with ExitStack() as stack:
+        socket = Path(stack.enter_context(tempfile.TemporaryDirectory())) / "redis"
+        app = App("app_orders", "wsgi", "default", REDIS_SOCKET=socket)
+        stack.callback(app.close)
+
+        def start(*command: str | Path) -> None:
+            process = subprocess.Popen(
+                command, cwd=HERE, env=app.environment, stdout=app.output, stderr=app.output
+            )
+            stack.enter_context(process)
+            stack.callback(process.kill)
+
+        app.sql(TABLES)
+        count = f"{CURL}:{app.provider.server_port}"
+        if handler in WITH_JOBS:
+            start("redis-server", "--port", "0", "--unixsocket", socket, "--save", "")
+            eventually(socket.exists)
+            start(sys.executable, "-m", *WORKER.split())
+            # On a busy machine, a slow worker would look like a lost job.
+            count = f"{CURL}:{app.port}/drain && {count}"
+        prepare = f"psql -XAqt {app.url} -c 'INSERT INTO orders DEFAULT VALUES RETURNING id'"
+        request = f"POST /{handler}/{{unique}} HTTP/1.1\n\n"
+        return verify(app, request, "--count", count, "--prepare", prepare)
+
+
+class Verify(unittest.TestCase):
+    runs: dict[str, Future[Result]]
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        # The command mostly waits, so all cases run side by side.
+        handlers = ("marks", "locks", "conditional", "graphql", *WITH_JOBS)
+        pool = cls.enterClassContext(ThreadPoolExecutor(len(handlers) + len(STACKS)))
+        cls.runs = {handler: pool.submit(verify_handler, handler) for handler in handlers}
+        cls.runs |= {stack[1]: pool.submit(verify_stack, *stack) for stack in STACKS}
+
+    def assert_reports(self, handler: str, code: int, *lines: str) -> None:
+        result = self.runs[handler].result()
+        self.assertEqual(result.returncode, code, result.stdout + result.stderr)
+        for line in lines:
+            self.assertRegex(result.stdout, f"(?m)^{line}")
+
+    def test_a_plain_handler_is_proven_in_each_stack(self) -> None:
+        for _, driver in STACKS:
+            with self.subTest(driver):
+                self.assert_reports(driver, 0, "ok +no receipt", "ok +proven")
+
+    def test_marking_an_order_as_paying_fails(self) -> None:
+        self.assert_reports("marks", 1, r"FAIL +overlap .*count \+2.*count \+1.*FOR UPDATE")
+
+    def test_a_row_lock_is_proven_although_its_handler_needs_a_receipt(self) -> None:
+        self.assert_reports("locks", 0, "ok +overlap .*409", "warn .*skipped", "ok +proven")
+
+    def test_a_conditional_update_is_proven(self) -> None:
+        self.assert_reports("conditional", 0, "ok +overlap .*409", "ok +no receipt", "ok +proven")
+
+    def test_a_job_before_the_commit_fails(self) -> None:
+        self.assert_reports("early", 1, "FAIL +no receipt .*on_commit")
+
+    def test_a_job_after_the_commit_is_proven(self) -> None:
+        self.assert_reports("on_commit", 0, "ok +no receipt", r"ok +proven .*count \+1")
+
+    def test_an_error_with_status_200_fails(self) -> None:
+        self.assert_reports("graphql", 1, r"FAIL +effects .*not change payments.*sessions \+1")
