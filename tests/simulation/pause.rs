@@ -28,6 +28,7 @@ use tower::{Layer, ServiceExt, service_fn};
 /// The defaults of a layer.
 const SESSION: Duration = Duration::from_secs(12);
 const DRAIN: Duration = Duration::from_secs(40);
+const LEDGER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Every lease has lapsed after this long without an acknowledged write.
 const LEASE: Duration = Duration::from_secs(9);
@@ -179,16 +180,19 @@ async fn a_paused_call_is_aborted_when_a_server_reports_that_the_session_has_exp
 #[tokio::test(start_paused = true)]
 async fn a_session_is_given_up_a_whole_timeout_after_its_connection_was_lost() {
     // A response that has arrived by then is stored with the next session.
-    for (takes, retry, finished) in [(30 * SECOND, UNKNOWN, 0), (SESSION, PAID, 1)] {
+    for (takes, (first, after), (retry, finished)) in [
+        (30 * SECOND, (SESSION_LOST, SESSION), (UNKNOWN, 0)),
+        (SESSION, ("503 answer-not-stored", SESSION + LEDGER_TIMEOUT), (PAID, 1)),
+    ] {
         let site = Site::new();
         let layer = site.layer(0, json!({})).await;
         let client = site.begin(&layer, takes).await;
         site.outage(Servers::cause);
         let lost_at = Instant::now();
 
-        assert_eq!(client.await.unwrap(), SESSION_LOST);
+        assert_eq!(client.await.unwrap(), first);
         let waited = lost_at.elapsed();
-        assert!((SESSION..SESSION + SECOND / 4).contains(&waited), "{waited:?}");
+        assert!((after..after + SECOND / 4).contains(&waited), "{waited:?}");
         site.outage(Servers::heal);
         sleep(DRAIN).await;
         assert_eq!((site.retry(&layer).await, site.calls()), (retry.into(), (1, finished)));
