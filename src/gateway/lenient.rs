@@ -12,6 +12,7 @@
 //! | Starlette, Flask      | `/v1/charges%0a`                           |
 //! | Apache before 2.4.60  | `/v1/charges%3fa=b`                        |
 //! | Rails, older Spring   | `/v1/charges.json`                         |
+//! | PHP                   | `/index.php/v1/charges`                    |
 //! | Windows               | `/v1/charges.`                             |
 
 use std::{borrow::Cow, ops::Range};
@@ -47,6 +48,9 @@ pub(super) struct LenientSegment<'a> {
     /// It is in the last segment that some server sees, so it can have a file extension.
     pub(super) can_be_last: bool,
 }
+
+/// The script that PHP's servers run for a path that names none.
+pub(super) const INDEX: &str = "index.php";
 
 /// Whether every server reads the path in the same way. Cheap enough for every request.
 pub(super) fn is_plain(path: &str) -> bool {
@@ -129,6 +133,12 @@ impl<'a> LenientSegment<'a> {
     /// Whether nothing is left of it without parameters and file extension.
     pub(super) fn can_vanish(self) -> bool {
         self.name.is_empty() || self.name.starts_with('.')
+    }
+
+    /// Whether it can name the script that routes the rest of the path, or the index of a folder.
+    pub(super) fn is_script(self) -> bool {
+        let extension = self.name.rsplit_once('.').map(|(_, extension)| extension);
+        self.name == INDEX || !self.can_be_last && matches!(extension, Some("php" | "cgi" | "fcgi"))
     }
 
     /// The whole segment, and what is left wherever a server may cut it.

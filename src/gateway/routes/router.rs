@@ -6,14 +6,17 @@ use http::{Method, Request};
 use oncegate_core::domain::Code;
 use oncegate_tower::{
     message::problem::{KnownOutcome, Problem},
-    routing::{Matcher, Target, path, pattern::PathTree},
+    routing::{
+        Matcher, Target, path,
+        pattern::{PathPattern, PathTree, Segment},
+    },
 };
 
 use super::{
     slashes,
     spellings::{Spelling, Spellings},
 };
-use crate::gateway::lenient::{LenientPath, has_dot_segment, is_plain};
+use crate::gateway::lenient::{LenientPath, LenientSegment, has_dot_segment, is_plain};
 
 /// The conditions of a list of routes. It names a route by its position.
 #[derive(Debug, Default)]
@@ -117,8 +120,13 @@ impl Router {
         }
         let path = LenientPath::read(request.uri().path());
         let mut evades_key = path.is_ambiguous && keyed().any(&could_guard);
+        // A script can have a protected route of its own.
+        let is_left_out = |it: LenientSegment<'_>| {
+            it.is_script()
+                && !(self.names(found.route, it.name) && guards_like(found.route, found.route))
+        };
         for paths in self.paths_for(&target) {
-            paths.lenient.matching(&path, &mut |other| {
+            paths.lenient.matching_without(&path, is_left_out, &mut |other| {
                 // Each format can have a protected route of its own.
                 let is_guarded = guards_like(found.route, other.route)
                     || (other.is_other_format && guards_like(found.route, found.route));
@@ -217,6 +225,12 @@ impl Router {
             self.by_host.get(target.host)
         };
         named.into_iter().chain([&self.without_host])
+    }
+
+    /// Whether a path of the route has this fixed segment.
+    fn names(&self, route: usize, segment: &str) -> bool {
+        let mut own = self.matchers[route].paths.iter().flat_map(PathPattern::segments);
+        own.any(|it| matches!(it, Segment::Fixed(own) if own.eq_ignore_ascii_case(segment)))
     }
 
     /// Spares most requests the lenient reading.

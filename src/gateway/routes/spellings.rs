@@ -4,7 +4,7 @@ use std::mem;
 
 use oncegate_tower::routing::pattern::{PathPattern, PathTree, Segment};
 
-use crate::gateway::lenient::{LenientPath, LenientSegment};
+use crate::gateway::lenient::{INDEX, LenientPath, LenientSegment};
 
 /// The paths of protected routes, as lenient servers read them.
 #[derive(Debug, Default)]
@@ -21,7 +21,7 @@ pub(super) struct Spelling {
     pub(super) is_stem: bool,
     /// That extension names a format, so servers take any other for the same path.
     has_format: bool,
-    /// The request has such another extension.
+    /// The request has such another extension, or lacks the route's `index.php`.
     pub(super) is_other_format: bool,
 }
 
@@ -48,6 +48,18 @@ impl Spellings {
                 }
             }
         }
+        let own = Spelling { route, is_stem: false, has_format: false, is_other_format: false };
+        let is_index = |it: &Segment| matches!(it, Segment::Fixed(name) if **name == *INDEX);
+        // Without its last segment, a prefix would cover all other scripts of its folder.
+        let is_needed = |at: &usize| pattern.is_prefix() && at + 1 == segments.len();
+        if let Some(at) = segments.iter().position(is_index).filter(|at| !is_needed(at)) {
+            let short = [&segments[..at], &segments[at + 1..]].concat();
+            self.add(short, pattern.is_prefix(), Spelling { is_other_format: true, ..own });
+        }
+        self.add(segments, pattern.is_prefix(), own);
+    }
+
+    fn add(&mut self, segments: Vec<Segment>, is_prefix: bool, own: Spelling) {
         if let Some((last, before)) = segments.split_last() {
             let (Segment::Fixed(text) | Segment::Placeholder(text)) = last;
             for stem in stems(text) {
@@ -58,22 +70,26 @@ impl Spellings {
                 };
                 let has_format = FORMATS.contains(&&text[stem.len() + 1..]);
                 let stem = PathPattern::of_segments([before, &[last]].concat(), false);
-                self.tree.insert(
-                    &stem,
-                    Spelling { route, is_stem: true, has_format, is_other_format: false },
-                );
+                self.tree.insert(&stem, Spelling { is_stem: true, has_format, ..own });
             }
         }
-        let pattern = PathPattern::of_segments(segments, pattern.is_prefix());
-        self.tree.insert(
-            &pattern,
-            Spelling { route, is_stem: false, has_format: false, is_other_format: false },
-        );
+        let pattern = PathPattern::of_segments(segments, is_prefix);
+        self.tree.insert(&pattern, own);
     }
 
     /// Visits what a server could take `path` for. Follows all readings at once, so a path that has
     /// many costs no more.
     pub(super) fn matching(&self, path: &LenientPath, visit: &mut impl FnMut(Spelling)) {
+        self.matching_without(path, LenientSegment::is_script, visit);
+    }
+
+    /// The same for servers that leave out only these segments, besides empty ones.
+    pub(super) fn matching_without<'a>(
+        &self,
+        path: &'a LenientPath,
+        is_left_out: impl Fn(LenientSegment<'a>) -> bool,
+        visit: &mut impl FnMut(Spelling),
+    ) {
         // A value can consist of what only other servers ignore, or take for a separator.
         let min_bytes = usize::from(!path.has_lost_characters);
         let (mut nodes, mut next) = (vec![PathTree::<Spelling>::ROOT], Vec::new());
@@ -82,7 +98,7 @@ impl Spellings {
                 let node = self.tree.node(at);
                 node.prefixes.iter().copied().for_each(&mut *visit);
                 next.extend(node.fixed(segment.name));
-                next.extend(segment.can_be_skipped.then_some(at));
+                next.extend((segment.can_be_skipped || is_left_out(segment)).then_some(at));
                 if segment.can_be_last {
                     if segment.can_vanish() {
                         self.ending(at).for_each(&mut *visit);
@@ -90,7 +106,12 @@ impl Spellings {
                     let stems = stems(segment.name).take_while(|stem| stem.len() <= self.longest);
                     for child in stems.filter_map(|stem| node.fixed(stem)) {
                         let found = self.ending(child).filter(|it| !it.is_stem || it.has_format);
-                        found.for_each(|it| visit(Spelling { is_other_format: it.is_stem, ..it }));
+                        for it in found {
+                            visit(Spelling {
+                                is_other_format: it.is_other_format || it.is_stem,
+                                ..it
+                            });
+                        }
                     }
                 }
                 if node.has_placeholders() {

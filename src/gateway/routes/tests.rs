@@ -83,6 +83,8 @@ async fn spellings_that_some_server_takes_for_a_keyed_request_are_refused() {
         "/v1/charges.json",
         "/v1/charges.",
         "/x/..;/v1/charges",
+        "/index.php/v1/charges",
+        "/v1/App_dev.PHP;a/charges",
     ] {
         assert_eq!(selected(&routes, "POST", path), "bad-request", "{path}");
         assert_eq!(selected(&routes, "GET", path), "rest", "{path}");
@@ -96,7 +98,9 @@ async fn spellings_that_some_server_takes_for_a_keyed_request_are_refused() {
 /// ASP.NET serves `/api/payments` and `/api/Payments` alike, and Rails `/pay` and `/pay.json`.
 #[tokio::test]
 async fn a_plain_spelling_of_another_prefix_is_refused() {
-    for (prefix, path) in [("/api/Payments", "/api/payments"), ("/pay.json", "/pay")] {
+    for (prefix, path) in
+        [("/api/Payments", "/api/payments"), ("/pay.json", "/pay"), ("/index.php/pay", "/pay")]
+    {
         let routes = routes_with(prefix);
         assert_eq!(selected(&routes, "POST", prefix), "charges, keyed");
         assert_eq!(selected(&routes, "POST", path), "bad-request", "{path}");
@@ -113,6 +117,8 @@ async fn other_requests_pass_whatever_letters_they_have() {
         assert_eq!(selected(&routes, "POST", path), "rest", "{path}");
     }
     assert_eq!(selected(&routes, "POST", "/v1/charges/ch_AbC/refunds"), "charges, keyed");
+    assert_eq!(selected(&routes, "POST", "/index.php/v1/refunds"), "rest");
+    assert_eq!(selected(&routes_with("/index.php"), "POST", "/upload.php"), "rest");
     // It comes before the keyed route, so the operator means it.
     assert_eq!(selected(&routes, "POST", "/v1/charges.bulk"), "bulk");
 }
