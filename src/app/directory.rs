@@ -119,6 +119,7 @@ impl admin::Directory for Directory {
 
     fn is_order(&self, entry: &Entry) -> bool {
         self.of_route(entry, |route| route.has_order_keys().then_some(())).is_some()
+            && !entry.lacks_order()
     }
 
     fn has_resends(&self) -> bool {

@@ -310,6 +310,14 @@ impl Entry {
         ClientRequest::annex(self.request.as_deref())
     }
 
+    /// Whether it is certainly no order, even if the other keys of its route are.
+    #[doc(hidden)]
+    pub fn lacks_order(&self) -> bool {
+        let is_marked = |answer: &Answer| answer.headers.contains(&StoredResponse::CLIENT_KEY);
+        self.key.is_keyless()
+            || self.answer.as_ref().map_or_else(|| self.annex().is_client_key, is_marked)
+    }
+
     /// For a key that an attempt holds.
     pub fn in_progress(key: KeyId, intent: Intent) -> Self {
         let begun_at = intent.begun_at;

@@ -216,7 +216,12 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 fn response(answer: &Answer, attempt: u32, is_event: bool, is_order: bool) -> Value {
-    let marks = [StoredResponse::SEALED, StoredResponse::ERASED, StoredResponse::ANNEX];
+    let marks = [
+        StoredResponse::SEALED,
+        StoredResponse::ERASED,
+        StoredResponse::ANNEX,
+        StoredResponse::CLIENT_KEY,
+    ];
     let headers = answer.headers.iter().filter(|it| !marks.contains(it) && !DecidedBy::is_note(it));
     let headers: Vec<&str> = headers.map(http::HeaderName::as_str).collect();
     let mut view = json!({

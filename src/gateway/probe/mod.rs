@@ -164,7 +164,9 @@ impl Prober {
         let (missing, more) =
             match (entry.probed.map(|it| it.result), self.0.doubts.get(&entry.key)) {
                 (Some(ProbeResult::NotFound), _) => {
-                    (Missing::Control, format!(", and whose value has {shape}"))
+                    let is_usual = route.places(entry).is_some_and(|it| it.is_usual());
+                    let places = if is_usual { "" } else { "is in the same places and " };
+                    (Missing::Control, format!(", and whose value {places}has {shape}"))
                 }
                 (Some(ProbeResult::Unusable), Some(doubt)) => {
                     (Missing::NotFound, format!("; {doubt}"))

@@ -116,14 +116,19 @@ impl Question {
         let (Some(release), Some(Ok((due, shape)))) = (route.release(), due) else { return false };
         let Some(kind) = route.kind(entry, shape) else { return false };
         let controls = release.controls(&kind, route.same_caller(known, secret.as_deref()), due);
+        let lacks_header = route.places(entry).is_some_and(|it| it.lacks_header());
         for control in controls {
             let begun_at = Some(control.begun_at);
             let wanted = KnownKey { id: Some(control.id), value: &control.key, begun_at, ..*known };
             let Examined { judgement, .. } =
                 route.examine(&wanted, control.reference.as_deref(), secret.as_deref()).await;
-            // The operation is the control's own, in any state.
             if matches!(judgement.result, Ok(_) | Err(ProbeResult::NoAnswerFits)) {
-                return true;
+                // The operation is the control's own, in any state. But a search by the header can also
+                // find an earlier decline of the order, which had the order as its key.
+                if !lacks_header || judgement.result.is_ok_and(|it| it.status().is_success()) {
+                    return true;
+                }
+                continue;
             }
             Probe::count_missed_control();
             tracing::info!(

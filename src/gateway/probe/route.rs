@@ -14,7 +14,7 @@ use oncegate_core::{
 use oncegate_ledger::Entry;
 use oncegate_tower::{
     idempotency::Protection,
-    probe::{Kind, Missing, Release, Rule, Shape},
+    probe::{Kind, Missing, Places, Release, Rule, Shape},
 };
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -168,7 +168,11 @@ impl ProbedRoute {
     /// The kind of request that `entry` is, if its value has this `shape`.
     pub(super) fn kind(&self, entry: &Entry, shape: Shape) -> Option<Kind> {
         let (method, path, _) = entry.request.as_ref()?.line()?;
-        Some(self.release()?.kind(method, path, shape))
+        Some(self.release()?.kind(method, path, shape, self.places(entry)?))
+    }
+
+    pub(super) fn places(&self, entry: &Entry) -> Option<Places> {
+        self.release()?.places(&entry.annex())
     }
 
     /// Returns a test of whether a control's scope is that of the key's caller.

@@ -1,5 +1,6 @@
 //! With `release_after`, the probe frees a key that never ran, and no other.
 
+mod places;
 mod searches;
 
 use std::sync::{Arc, Mutex};

@@ -20,6 +20,8 @@ pub struct Annex {
     pub sighting: Option<Sighting>,
     /// The bytes of [`References`](super::References), stored like a key.
     pub references: Option<StoredKey>,
+    /// Set if the keys of its route are orders, but this one came from the header.
+    pub is_client_key: bool,
 }
 
 /// Whether the API has ever shown the probe an operation for a key.
@@ -29,6 +31,8 @@ pub enum Sighting {
     Unseen(Box<str>),
     Seen,
 }
+
+const CLIENT_KEY: &str = "client=1";
 
 // === impl Annex ===
 
@@ -45,6 +49,7 @@ impl Annex {
                 "limit" => limit = read_limit(&value),
                 "unseen" => annex.sighting = Some(Sighting::Unseen(value.into())),
                 "seen" => annex.sighting = Some(Sighting::Seen),
+                "client" => annex.is_client_key = true,
                 "references" => annex.references = bytes().map(|it| StoredKey::Plain(it.into())),
                 "sealed" => annex.references = bytes().and_then(|it| read_sealed(&it)),
                 _ => {}
@@ -59,6 +64,11 @@ impl Annex {
     /// Reads the text only if its mark has limits.
     pub(super) fn read_limited(text: &str) -> Option<Self> {
         text.contains("&limit=").then(|| Self::read(text))
+    }
+
+    /// Reads only `is_client_key`, which every commit needs.
+    pub(super) fn marks_client_key(text: &str) -> bool {
+        text.contains(CLIENT_KEY)
     }
 
     /// Empty if there is nothing to store.
@@ -84,6 +94,7 @@ impl Annex {
             Some(Sighting::Seen) => parts.push("seen=1".into()),
             None => {}
         }
+        parts.extend(self.is_client_key.then(|| CLIENT_KEY.into()));
         if let Some(references) = &self.references {
             let (mut text, bytes) = match references {
                 StoredKey::Plain(bytes) => ("references=".to_owned(), Cow::Borrowed(&**bytes)),
@@ -105,6 +116,7 @@ impl Annex {
             sighting: earlier.sighting,
             // An operator looks for the request that may have run.
             references: earlier.references.or(self.references),
+            is_client_key: earlier.is_client_key,
         }
     }
 }
@@ -153,17 +165,18 @@ mod tests {
             resend: mark(Forwarded::Receipt, None),
             sighting: Some(Sighting::Unseen("/a&b".into())),
             references: Some(StoredKey::Plain([1, b'a', 1, b'7'].into())),
+            is_client_key: false,
         };
         let references = Some(StoredKey::Sealed { salt: [0; 16], bytes: [255, 255].into() });
         let replaced = Some(ReplacedKey { uuid: uuid::Uuid::nil(), attempts: 2 });
-        let sealed =
-            Annex { resend: None, replaced: None, sighting: Some(Sighting::Seen), references };
+        let sealed = Annex { sighting: Some(Sighting::Seen), references, ..Annex::default() };
         for (annex, text) in [
             (open, "receipt=1800000000000-3600000&unseen=%2Fa%26b&references=AWEBNw"),
             (sealed, "seen=1&sealed=AAAAAAAAAAAAAAAAAAAAAP__"),
             (limited(Forwarded::Receipt), "receipt=1800000000000-3600000&limit=5-2"),
             (limited(key), "resend=1800000000000-3600000.quoted.a.b+x-key&limit=5-2"),
             (Annex { replaced, ..Annex::default() }, "uuid=00000000-0000-0000-0000-000000000000.2"),
+            (Annex { is_client_key: true, ..Annex::default() }, "client=1"),
             (Annex::default(), ""),
         ] {
             assert_eq!(annex.text(), text);

@@ -92,6 +92,9 @@ impl Intent {
         if response.status.is_server_error() {
             response.keep_references(self.annex().references);
         }
+        if self.request.as_ref().is_some_and(|it| Annex::marks_client_key(it.split().1)) {
+            response.mark_client_key();
+        }
         let retention = response.retention(self.retention.completed);
         Record {
             attempt_id: self.attempt_id,

@@ -60,6 +60,11 @@ impl StoredResponse {
     /// Holds the references of a stored 5xx. Replays leave it out, and an erasure removes it.
     pub const ANNEX: HeaderName = HeaderName::from_static("oncegate-annex");
 
+    /// Marks the response of a key with [`Annex::is_client_key`]. It borrows the name of a header that
+    /// no release stores, and that each one overwrites in a replay. So no client sees the mark.
+    #[doc(hidden)]
+    pub const CLIENT_KEY: HeaderName = HeaderName::from_static("idempotency-expires");
+
     /// Comes with stored `Set-Cookie` lines: when the upstream sent them, in milliseconds since 1970.
     pub const COOKIES_AT: HeaderName = HeaderName::from_static("oncegate-cookies-at");
 
@@ -77,6 +82,10 @@ impl StoredResponse {
         if let Some(value) = HeaderValue::try_from(text).ok().filter(|it| !it.is_empty()) {
             self.headers.insert(Self::ANNEX, value);
         }
+    }
+
+    pub(super) fn mark_client_key(&mut self) {
+        self.headers.insert(Self::CLIENT_KEY, HeaderValue::from_static("client-key"));
     }
 
     /// Only a 5xx can have one.
@@ -113,7 +122,9 @@ impl StoredResponse {
     /// The headers that the gateway has added for itself. They are neither encrypted nor erased: the next
     /// hop of a redirect may have run, and is only found through its note.
     pub fn notes(&self) -> HeaderMap {
-        let is_note = |name: &HeaderName| *name == NextHop::HEADER || DecidedBy::is_note(name);
+        let is_note = |name: &HeaderName| {
+            *name == NextHop::HEADER || *name == Self::CLIENT_KEY || DecidedBy::is_note(name)
+        };
         let notes = self.headers.iter().filter(|(name, _)| is_note(name));
         notes.map(|(name, value)| (name.clone(), value.clone())).collect()
     }
@@ -139,7 +150,7 @@ impl StoredResponse {
         let location = self.headers.get(LOCATION).filter(|value| value.len() <= MAX_LOCATION);
         let location = location.map(|value| (LOCATION, value.clone()));
         let own = |name| self.headers.get(&name).cloned().map(|value| (name, value));
-        let own = [Self::SEALED, Self::ANNEX].into_iter().filter_map(own);
+        let own = [Self::SEALED, Self::ANNEX, Self::CLIENT_KEY].into_iter().filter_map(own);
         let mut headers = location.into_iter().chain(own).collect();
         // The first client gets the whole redirect, and follows it.
         if let Some(hop) = self.next_hop() {

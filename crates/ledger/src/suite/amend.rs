@@ -166,3 +166,23 @@ pub async fn only_a_stored_failure_or_an_event_is_released<H: OperatorHarness>()
         earlier = token;
     }
 }
+
+pub async fn the_mark_of_a_client_key_outlives_its_attempt<H: OperatorHarness>() {
+    let (_harness, ledger, operator) = start::<H>().await;
+    for (number, is_client_key, is_resolved) in
+        [(1, true, false), (2, true, true), (3, false, false)]
+    {
+        let key = KeyId::from_bytes([number; 32]);
+        let annex = Annex { is_client_key, ..Annex::default() };
+        let hold = executing(&ledger, annexed(number, &annex)).await;
+        let token = hold.token();
+        if is_resolved {
+            hold.abandon(Cause::TimedOut).await.unwrap();
+            assert!(operator.show(key).await.unwrap().unwrap().lacks_order());
+            operator.resolve(key, token, answer("by hand")).await.unwrap();
+        } else {
+            hold.commit(answer("body")).await.unwrap();
+        }
+        assert_eq!(operator.show(key).await.unwrap().unwrap().lacks_order(), is_client_key);
+    }
+}

@@ -157,6 +157,7 @@ macro_rules! operator_suite {
                 an_unseen_key_is_released_after_its_time_only,
                 a_sighting_outlives_a_crash_and_keeps_the_key,
                 only_a_stored_failure_or_an_event_is_released,
+                the_mark_of_a_client_key_outlives_its_attempt,
             ]);
             $crate::ledger_cases!($harness, [#[tokio::test($($($test)+)?)] $(#[$attribute])*], erase: [
                 an_erased_key_stays_used_as_long_as_before,

@@ -59,8 +59,10 @@ impl Arbiter {
         let queue = QueueWait::new(call);
         let previous = ids.previous.as_ref().map(|it| (&it.call, QueueWait::new(&it.call)));
         let candidates = Candidates {
-            current: request(call, ids, &queue),
-            previous: previous.as_ref().map(|(call, queue)| request(call, ids, queue)),
+            current: request(call, ids, ids.annex.as_deref(), &queue),
+            previous: previous
+                .as_ref()
+                .map(|(own, queue)| request(own, ids, ids.annex_of(own, call).as_deref(), queue)),
             basis: ids.basis.clone(),
         };
         let started = Instant::now();
@@ -98,7 +100,7 @@ impl Arbiter {
     }
 }
 
-fn request(call: &Call, ids: &Ids, queue: &Arc<QueueWait>) -> Begin {
+fn request(call: &Call, ids: &Ids, annex: Option<&Annex>, queue: &Arc<QueueWait>) -> Begin {
     Begin {
         key: call.key,
         subject: Arc::clone(&call.subject),
@@ -107,7 +109,7 @@ fn request(call: &Call, ids: &Ids, queue: &Arc<QueueWait>) -> Begin {
             ..call.fingerprint.clone()
         },
         origin: call.origin.clone(),
-        client_request: client_request(call, ids.annex.as_deref()),
+        client_request: client_request(call, annex),
         retention: call.policy.retention,
         settles_within: call.policy.settles_within.or(ids.pauses_within),
         takeover: call.policy.takeover,
@@ -127,6 +129,7 @@ fn client_request(call: &Call, annex: Option<&Annex>) -> Option<Arc<ClientReques
             replaced: annex.replaced,
             resend: annex.resend.clone(),
             sighting: annex.sighting.clone(),
+            is_client_key: annex.is_client_key,
         };
         return ClientRequest::with_annex(request.as_ref(), &sealed);
     }

@@ -3,6 +3,7 @@
 
 use std::{
     array,
+    borrow::Cow,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -22,6 +23,8 @@ pub(crate) struct Ids {
     pub(crate) previous: Option<PreviousCall>,
     /// Its references are not encrypted yet, because that depends on the id.
     pub(crate) annex: Option<Arc<Annex>>,
+    /// Whether the previous id is made from the client's key, and the current one from an order.
+    pub(crate) leaves_header: bool,
     /// Set if the call goes on while its session is suspended. It takes at most this long.
     pub(crate) pauses_within: Option<Duration>,
 }
@@ -50,6 +53,21 @@ impl PreviousCall {
 // === impl Ids ===
 
 impl Ids {
+    pub(crate) fn is_client_key(&self) -> bool {
+        self.annex.as_ref().is_some_and(|annex| annex.is_client_key)
+    }
+
+    /// The annex to store under the id of `own`. What it says about the key of the `current` call
+    /// doesn't hold for another key.
+    pub(super) fn annex_of(&self, own: &Call, current: &Call) -> Option<Cow<'_, Annex>> {
+        let annex = self.annex.as_deref();
+        if own.idempotency_key == current.idempotency_key {
+            return annex.map(Cow::Borrowed);
+        }
+        let (is_client_key, rest) = (self.leaves_header, annex.cloned().unwrap_or_default());
+        Some(Cow::Owned(Annex { sighting: None, is_client_key, ..rest }))
+    }
+
     /// The id whose key counts if both exist. Only the ledger knows that it is absent, so the cache
     /// can't answer for the other one.
     pub(super) fn first(&self, call: &Call) -> KeyId {

@@ -159,7 +159,12 @@ where
     };
     let mut ids = previous::ids(&call, previous_scope, shared, settings).await;
     ids.pauses_within = settings.pauses_within;
+    ids.leaves_header = settings.order.leaves_header;
     ids.annex = annex(&call, &claims.unwrap_or_default(), shared, settings).await;
+    // Only now, because a server notices that its client has left only after it has read the body.
+    if let Some(delay) = parts.extensions.get::<Delay>() {
+        Box::pin(delay.wait()).await?;
+    }
     Ok(Admission::Keyed(Admitted { call, ids, parts, room: Arc::new(room) }))
 }
 

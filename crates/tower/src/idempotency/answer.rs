@@ -25,12 +25,13 @@ const TRUE: HeaderValue = HeaderValue::from_static("true");
 pub(super) fn answer<B>(
     verdict: Verdict<Live<B>>,
     settings: &Protection,
-    (request_id, is_keyless): (&RequestId, bool),
+    (request_id, is_keyless, is_client_key): (&RequestId, bool, bool),
     echoed: HeaderMap,
     room: Arc<Share>,
 ) -> Response<ResponseBody<B>> {
     let refuse = |problem: Problem| {
-        problem::refuse(&settings.worded(problem, is_keyless), settings.errors, request_id)
+        let problem = if is_client_key { problem } else { settings.worded(problem, is_keyless) };
+        problem::refuse(&problem, settings.errors, request_id)
     };
     match verdict {
         Verdict::Executed { mut live, record } => {

@@ -7,7 +7,7 @@ use oncegate_core::domain::{Clock, References, Scope, StoredKey, Subject};
 use super::Protection;
 use crate::{
     arbiter::{Call, Ids, Verdict},
-    probe::{Control, Shape},
+    probe::{Control, Places, Shape},
 };
 
 /// A request whose verdict is still open.
@@ -16,6 +16,7 @@ pub(super) struct Candidate {
     subject: Arc<Subject>,
     caller: Option<Scope>,
     shape: Shape,
+    places: Places,
 }
 
 // === impl Candidate ===
@@ -23,7 +24,7 @@ pub(super) struct Candidate {
 impl Candidate {
     /// `None` if the route has no `release_after`, or if this request's value can vouch for no other.
     pub(super) fn of(call: &Call, ids: &Ids, settings: &Protection) -> Option<Box<Self>> {
-        settings.probe_options.release.as_ref()?;
+        let places = settings.probe_options.release.as_ref()?.places(ids.annex.as_ref()?)?;
         let rule = settings.probe.as_ref()?;
         let reference: Option<Box<str>> =
             match (rule.target.reference(), &ids.annex.as_ref()?.references) {
@@ -45,6 +46,7 @@ impl Candidate {
             subject: Arc::clone(&call.subject),
             caller: call.permit.scope(),
             shape,
+            places,
         }))
     }
 
@@ -55,7 +57,12 @@ impl Candidate {
             && record.response.status.is_success()
             && record.attempt == 1
         {
-            let kind = release.kind(self.subject.method.as_str(), &self.subject.path, self.shape);
+            let kind = release.kind(
+                self.subject.method.as_str(),
+                &self.subject.path,
+                self.shape,
+                self.places,
+            );
             release.add(kind, self.caller, self.control);
         }
     }

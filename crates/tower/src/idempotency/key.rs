@@ -134,7 +134,7 @@ async fn in_sources(
 }
 
 /// Reads large bodies on other threads, like [`fingerprint`](super::fingerprint).
-async fn find(
+pub(super) async fn find(
     sources: &KeySources,
     ((path, query), headers, body): Received<'_>,
     settings: &Protection,

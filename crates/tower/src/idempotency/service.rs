@@ -347,8 +347,8 @@ impl<S> Idempotency<S> {
                 *refusal = refusal.settled_by_retry(true);
             }
         }
-        let mut response =
-            answer::answer(verdict, settings, (&request_id, is_keyless), echoed, room);
+        let about = (&request_id, is_keyless, ids.is_client_key());
+        let mut response = answer::answer(verdict, settings, about, echoed, room);
         cookies::restrict(response.headers_mut(), ids.previous.as_ref(), &route);
         Handled::Answered(response)
     }

@@ -6,19 +6,18 @@
 use std::{collections::VecDeque, fmt, sync::Arc, time::Duration};
 
 use http::HeaderValue;
-use oncegate_core::domain::{Cause, KeyId, Scope, Sighting, Timestamp};
+use oncegate_core::domain::{Annex, Cause, KeyId, Scope, Sighting, Timestamp};
 use oncegate_ledger::Entry;
 use parking_lot::Mutex;
 use quick_cache::sync::Cache;
 
-use super::Shape;
+use super::{Places, Searched, Shape};
 use crate::routing::{path, pattern::PathPattern};
 
 /// A route's `release_after`, with its controls. A reload starts without any. Only settings are compared.
 pub struct Release {
     pub after: Duration,
-    /// Where the value that the probe searches by comes from. Empty for the key.
-    source: Box<str>,
+    searched: Searched,
     /// The longest time from the start of an attempt to the end of its call.
     longest_attempt: Duration,
     paths: Arc<[PathPattern]>,
@@ -36,6 +35,7 @@ pub struct Kind {
     /// The template, or under a prefix the path itself.
     path: Box<str>,
     shape: Shape,
+    places: Places,
 }
 
 /// A request that has completed with a 2xx.
@@ -52,7 +52,7 @@ pub struct Control {
 /// The first condition that keeps the probe from freeing a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Missing {
-    /// Sightings may not have been stored, or the value to search by comes from another place.
+    /// Sightings may not have been stored, or the API may not have got the value to search by.
     Untracked,
     Sighting,
     /// With the time at which `release_after` has passed.
@@ -74,31 +74,39 @@ const MAX_CONTROLS: u32 = 8;
 impl Release {
     pub(crate) fn new(
         after: Duration,
-        source: &str,
+        searched: Searched,
         longest_attempt: Duration,
         paths: Arc<[PathPattern]>,
     ) -> Self {
-        Self {
-            after,
-            source: source.into(),
-            longest_attempt,
-            paths,
-            controls: Cache::new(MAX_GROUPS),
+        Self { after, searched, longest_attempt, paths, controls: Cache::new(MAX_GROUPS) }
+    }
+
+    /// What the intent of a new key stores. See [`Searched::places`].
+    pub(crate) fn unseen(
+        &self,
+        value: &[u8],
+        header: Option<&[u8]>,
+        is_elsewhere: bool,
+    ) -> Option<Sighting> {
+        self.searched.places(value, header, is_elsewhere)
+    }
+
+    /// Where the API got the value to search by. `None` if the key can't be freed.
+    pub fn places(&self, annex: &Annex) -> Option<Places> {
+        match annex.sighting.as_ref()? {
+            Sighting::Unseen(stored) => self.searched.read(stored),
+            Sighting::Seen => None,
         }
     }
 
-    /// What the intent of a new key stores.
-    pub(crate) fn unseen(&self) -> Sighting {
-        Sighting::Unseen(self.source.clone())
-    }
-
-    pub fn kind(&self, method: &str, path: &str, shape: Shape) -> Kind {
+    pub fn kind(&self, method: &str, path: &str, shape: Shape, places: Places) -> Kind {
         let path = path::decoded(path);
         let template = self.paths.iter().find(|it| it.matches(&path)).filter(|it| !it.is_prefix());
         Kind {
             method: method.into(),
             path: template.map_or(&*path, PathPattern::text).into(),
             shape,
+            places,
         }
     }
 
@@ -134,7 +142,8 @@ impl Release {
         let mut later = Vec::new();
         for (group, controls) in self.controls.iter() {
             let (own, caller) = &*group;
-            let fits = (&own.method, &own.path) == (&kind.method, &kind.path)
+            let fits = (&own.method, &own.path, &own.places)
+                == (&kind.method, &kind.path, &kind.places)
                 && own.shape.covers(kind.shape)
                 && controls.lock().iter().any(|it| it.begun_at >= since);
             if fits && is_caller(*caller) {
@@ -150,7 +159,7 @@ impl Release {
     pub fn due_since(&self, entry: &Entry, now: Timestamp) -> Result<Timestamp, Missing> {
         match entry.annex().sighting {
             Some(Sighting::Seen) => return Err(Missing::Sighting),
-            Some(Sighting::Unseen(source)) if source == self.source => {}
+            Some(Sighting::Unseen(stored)) if self.searched.read(&stored).is_some() => {}
             Some(Sighting::Unseen(_)) | None => return Err(Missing::Untracked),
         }
         let mut ended_at = entry.begun_at.map_or(entry.since, |begun| begun.max(entry.since));
@@ -165,7 +174,7 @@ impl Release {
 
 impl PartialEq for Release {
     fn eq(&self, other: &Self) -> bool {
-        (self.after, &self.source) == (other.after, &other.source)
+        (self.after, &self.searched) == (other.after, &other.searched)
     }
 }
 
@@ -197,7 +206,10 @@ impl Missing {
 impl fmt::Display for Missing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Untracked => "never, because the key is older than this `release_after` and its search",
+            Self::Untracked => {
+                "never, because the key is older than this `release_after` and its search, or the \
+                 API may not have got the value to search by"
+            }
             Self::Sighting => "never, because the API has shown an operation for the key",
             Self::Time(due) => return write!(f, "not before {}", due.to_rfc3339()),
             Self::Value => "never, because the value to search by is missing or unsafe",

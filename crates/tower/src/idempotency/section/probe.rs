@@ -10,7 +10,7 @@ use oncegate_core::{
 
 use super::{UpstreamFacts, headers::end_to_end};
 use crate::{
-    probe::{Answer, Options, Release, Rule, Target, Template},
+    probe::{Answer, Options, Release, Rule, Searched, Target, Template},
     routing::Matcher,
 };
 
@@ -85,6 +85,7 @@ pub(super) fn read_options(
     matching: Option<&Matcher>,
     upstream: Option<UpstreamFacts<'_>>,
     longest_lease: Duration,
+    is_webhook: bool,
 ) -> Option<Options> {
     let Some(probe) = rules.get("probe") else { return Some(Options::default()) };
     let more = match probe.get("more") {
@@ -101,9 +102,14 @@ pub(super) fn read_options(
             let unknown = rules.get("retention").and_then(|it| it.duration("unknown"));
             check_release_after(&field, after, timeout, unknown)?;
             let source = searched_reference(rules).and_then(|name| references?.source(&name));
-            let source = source.map(ToString::to_string).unwrap_or_default();
+            let has_from = rules.get("key").and_then(|it| it.get("from")).is_some();
+            let searched = match source {
+                Some(source) => Searched::Reference(source.to_string().into()),
+                None if has_from || is_webhook => Searched::Key,
+                None => Searched::Header,
+            };
             let paths = Arc::clone(&matching?.paths);
-            Some(Arc::new(Release::new(after, &source, longest_lease + timeout, paths)))
+            Some(Arc::new(Release::new(after, searched, longest_lease + timeout, paths)))
         }
         None => None,
     };

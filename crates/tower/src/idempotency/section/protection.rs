@@ -306,7 +306,8 @@ impl First {
 
     fn probe_options(&self, rules: &Value<'_>, route: &RouteParts<'_>) -> Option<probe::Options> {
         let references = self.references.as_ref().and_then(Option::as_deref);
-        read_options(rules, references, route.matching, route.upstream, route.longest_lease)
+        let lease = route.longest_lease;
+        read_options(rules, references, route.matching, route.upstream, lease, self.is_webhook)
     }
 }
 
