@@ -251,7 +251,10 @@ impl Gateway {
         };
         headers::strip_request(fields, upgrade, proxies);
         headers::strip_forged(fields, &route.identity, proxies, is_from_proxy);
-        if keyed.is_some() {
+        if let Some(keyed) = keyed {
+            if keyed.is_on() {
+                route.disputes.delay(request);
+            }
             request.extensions_mut().insert(connection);
             request.extensions_mut().insert(request_id.clone());
         } else {

@@ -13,6 +13,25 @@ on_each_store!(
     postgres Postgres, redis Redis, etcd Etcd, zookeeper ZooKeeper
 );
 
+on_each_store!(
+    a_retry_right_after_a_new_rule_does_not_run_at_a_gateway_without_it:
+    postgres Postgres, redis Redis, etcd Etcd, zookeeper ZooKeeper
+);
+
+async fn a_retry_right_after_a_new_rule_does_not_run_at_a_gateway_without_it(kind: Kind) {
+    let (store, upstream) = (Store::single(kind).await, Upstream::start());
+    let plan = Plan::initialized(&store, upstream.address).await.patient().session_timeout(10);
+    let plan = plan.with(|config| config.rules("required: false"));
+    let (one, outdated) = tokio::join!(plan.start(), plan.start());
+    let new = plan.with(|config| config.rules("keyless: { window: 1h }"));
+    std::fs::write(one.home.file(), new.text()).unwrap();
+    assert_eq!(one.reload().await["message"], "configuration reloaded");
+
+    assert_eq!(one.ask(&click()).await.status, 201);
+
+    assert_eq!((outdated.ask(&click()).await.status, upstream.count()), (503, 1));
+}
+
 async fn equal_requests_run_once_and_a_gateway_without_the_rule_refuses_them(kind: Kind) {
     let (store, upstream) = (Store::single(kind).await, Upstream::holding());
     let plan = Plan::initialized(&store, upstream.address).await.patient().session_timeout(10);

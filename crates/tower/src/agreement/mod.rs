@@ -1,5 +1,7 @@
 //! What decides which key a request has. Gateways that share a ledger must agree on it.
 
+mod added;
+mod disputed;
 pub mod index;
 mod keyless;
 mod order;
@@ -8,6 +10,8 @@ mod retire;
 mod route;
 pub mod shared;
 mod switch;
+#[cfg(test)]
+mod tests;
 
 use std::{
     array,
@@ -23,6 +27,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use self::{
+    added::Addition,
     index::MatchIndex,
     retire::{Census, UnknownKeys},
     route::{Keys, RouteRules, names},
@@ -54,6 +59,9 @@ pub struct Agreement {
     /// The changes of a scope or `key_secret` whose old keys can still exist. `None` before the first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     switches: Option<Vec<Switch>>,
+    /// What the last change of a shared ledger's routes has newly protected.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    added: Vec<Addition>,
     /// The same routes with the previous values of the file.
     #[serde(skip)]
     previous: Option<Box<Self>>,
@@ -139,6 +147,7 @@ impl Agreement {
             former: Vec::new(),
             history: Vec::new(),
             switches: None,
+            added: Vec::new(),
             census: Census::default(),
             previous: None,
         }

@@ -6,17 +6,14 @@
 use std::{collections::HashSet, sync::Arc};
 
 use oncegate_core::domain::Timestamp;
-use oncegate_ledger::{Basis, Finding, Generation, KeyRules};
+use oncegate_ledger::{Basis, Finding, Generation, KeyRules, MAX_RULES_BYTES};
 use parking_lot::Mutex;
 
 use super::{
-    Agreement, Conflict,
-    retire::UnknownKeys,
-    route::{Keys, RouteRules, methods},
-    short_digest,
+    Agreement, Conflict, added::Delays, disputed::disputes_at, retire::UnknownKeys, short_digest,
     switch::ActiveIds,
 };
-use crate::routing::{Dispute, Disputes, KeyPlace, Matcher};
+use crate::routing::Disputes;
 
 /// How many earlier sets of routes a gateway can go back to.
 const MAX_HISTORY: usize = 16;
@@ -28,6 +25,7 @@ pub struct SharedRules {
     disputes: Disputes,
     /// The conflicts with the stored rules. `None` until the ledger has accepted this gateway.
     conflicts: Mutex<Option<Vec<String>>>,
+    delays: Mutex<Delays>,
 }
 
 // === impl SharedRules ===
@@ -35,7 +33,7 @@ pub struct SharedRules {
 impl SharedRules {
     pub fn of(own: Agreement) -> Self {
         let disputes = Disputes::new(own.routes.len());
-        Self { own, disputes, conflicts: Mutex::default() }
+        Self { own, disputes, conflicts: Mutex::default(), delays: Mutex::default() }
     }
 
     /// The requests that each route must refuse. They change with the stored rules.
@@ -79,25 +77,35 @@ impl KeyRules for SharedRules {
             return Ok(stored.still_protected_by(&own, now).unwrap_or_else(|| text.to_vec()));
         }
         let mut history = stored.history.clone();
+        let mut added = stored.added.clone();
         if stored.routes != own.routes {
+            let new = own.additions_to(&stored, now);
+            self.delays.lock().expect(&new);
+            added.retain(|it| it.is_recent(past));
+            added.extend(new);
             let replaced = digest(&stored);
             history.retain(|earlier| *earlier != replaced);
             history.push(replaced);
             history.drain(..history.len().saturating_sub(MAX_HISTORY));
         }
         let former = self.own.reviewed(stored.former_after(&own, now), now);
-        Ok(Agreement { former, history, ..own }.text())
+        let next = Agreement { former, history, added, ..own };
+        let text = next.text();
+        // Without the list, only this gateway delays the requests.
+        let fits = text.len() <= MAX_RULES_BYTES;
+        Ok(if fits { text } else { Agreement { added: Vec::new(), ..next }.text() })
     }
 
     fn follow(&self, stored: &[u8], past: Timestamp) {
         let Ok(stored) = Agreement::read(stored, past) else { return };
         let own = self.own.replacing(&stored);
         let mut disputes = vec![Vec::new(); own.routes.len()];
-        for conflict in stored.route_conflicts(&own) {
-            for (heir, _) in &conflict.heirs {
-                disputes[*heir].extend(disputes_at(&own.routes[*heir], &conflict));
+        for Conflict { route, keys, earlier, heirs, .. } in stored.route_conflicts(&own) {
+            for (heir, _) in heirs {
+                disputes[heir].extend(disputes_at(&own.routes[heir], route, keys, &earlier));
             }
         }
+        self.delays.lock().follow(&own, &stored, past, &self.disputes);
         let mut conflicts = self.conflicts.lock();
         self.disputes.set(disputes);
         *conflicts = Some([stored.conflicts(&own), self.own.switch_conflicts(&stored)].concat());
@@ -132,41 +140,8 @@ impl KeyRules for SharedRules {
     }
 }
 
-/// The requests of the route in `conflict` to which `heir` gives another key, or none.
-fn disputes_at(heir: &RouteRules, conflict: &Conflict<'_>) -> Vec<Dispute> {
-    let Conflict { route, keys, earlier, .. } = conflict;
-    // With the same `key.from`, an heir that compares the header refuses each other key by itself.
-    let compares = |own: &Keys| own.key_from == keys.key_from && !own.ignores_client_key();
-    let comparing = heir.keys.as_ref().is_some_and(compares).then(|| keys.comparing());
-    let keys = comparing.as_ref().unwrap_or(keys);
-    let dispute = |methods, place| Dispute {
-        requests: Matcher { methods: Some(methods), ..route.matching() },
-        except: earlier.clone(),
-        header: keys.header_name().to_owned(),
-        place,
-    };
-    // The sender of a webhook can have a second name for the header.
-    let anywhere = if keys.key_from.is_some() || keys.keyless.is_some() || keys.is_webhook() {
-        KeyPlace::Either
-    } else {
-        KeyPlace::Header
-    };
-    // The header is no key that both sides share if one of them ignores it.
-    let is_ignored = heir.keys.iter().chain([keys]).any(Keys::ignores_client_key);
-    let key_from = keys.key_from.clone().filter(|_| is_ignored);
-    let common = Keys { key_from, keyless: None, ..(*keys).clone() };
-    if !common.changes(heir).is_empty() {
-        return vec![dispute(methods(&keys.methods), anywhere)];
-    }
-    let mut disputes = vec![dispute(keys.methods_lost_at(heir), anywhere)];
-    if !keys.changes(heir).is_empty() {
-        disputes.push(dispute(methods(&keys.methods), KeyPlace::Body));
-    }
-    disputes
-}
-
 fn digest(rules: &Agreement) -> String {
-    let routes =
-        Agreement { former: Vec::new(), history: Vec::new(), switches: None, ..rules.clone() };
+    let (former, history, added) = Default::default();
+    let routes = Agreement { former, history, added, switches: None, ..rules.clone() };
     short_digest(&routes.text())
 }

@@ -27,6 +27,7 @@ use super::{
 use crate::{
     arbiter::{Call, Full, Ids, Share},
     message::{RequestId, problem::Problem},
+    routing::Delay,
 };
 
 /// What becomes of a request that is not refused.

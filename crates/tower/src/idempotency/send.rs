@@ -21,6 +21,7 @@ use crate::{
     arbiter::{Attempt, Execution, Granted},
     call::Delivery,
     message::headers,
+    routing::Delay,
 };
 
 const TARGET: &str = "oncegate::gateway::idempotency::send";
@@ -53,6 +54,10 @@ where
     // The setting was suspended while this retry waited for its key.
     if attempt.number > 1 && settings.receipts.as_ref().is_some_and(|it| !it.holds()) {
         return Execution::NotSent;
+    }
+    // The ledger has stored a new rule while this request waited for it.
+    if parts.extensions.get::<Delay>().is_some_and(|delay| !delay.is_over()) {
+        return Execution::Lapsed;
     }
     let delivery = parts.extensions.get::<Arc<Delivery>>().cloned();
     // Only the proxy knows that a connection broke, and how much time is left.

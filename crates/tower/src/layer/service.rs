@@ -153,8 +153,11 @@ where
         self.inner.poll_ready(cx)
     }
 
-    fn call(&mut self, request: Request<ReqBody>) -> Self::Future {
+    fn call(&mut self, mut request: Request<ReqBody>) -> Self::Future {
         let wants_page = self.has_error_pages && page::is_preferred(request.headers());
+        if let Some(protected) = self.disputes.routes().first() {
+            protected.delay(&mut request);
+        }
         let refusal = self.inner.disputed(&request, &self.disputes);
         let future = refusal.unwrap_or_else(|| self.inner.call(request.map(RequestBody::new)));
         if wants_page { future.with_error_page() } else { future }

@@ -7,9 +7,11 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
-use http::Request;
+use http::{HeaderMap, Request};
 use oncegate_core::domain::Code;
 use parking_lot::RwLock;
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 use super::route::{Matcher, Target};
 use crate::message::problem::{KnownOutcome, Problem};
@@ -26,7 +28,8 @@ pub struct Dispute {
 }
 
 /// Where the disputed keys are. Bodies are not read, so each may have one.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub(crate) enum KeyPlace {
     Header,
     Body,
@@ -43,17 +46,27 @@ pub struct RouteDisputes {
     /// Spares the usual request the lock.
     has_any: AtomicBool,
     all: RwLock<Vec<Dispute>>,
+    /// Spares the usual request a [`Delay`](super::Delay).
+    pub(super) may_delay: AtomicBool,
+    /// The requests that other gateways may not refuse yet, each with the end of their delay. That is
+    /// `None` until the ledger has the rule. The list is `None` until the ledger's rules are known.
+    pub(super) delayed: RwLock<Option<Vec<(Dispute, Option<Instant>)>>>,
 }
 
 // === impl Disputes ===
 
 impl Disputes {
     pub(crate) fn new(routes: usize) -> Self {
-        Self((0..routes).map(|_| Arc::default()).collect())
+        let unknown = || RouteDisputes { may_delay: true.into(), ..RouteDisputes::default() };
+        Self((0..routes).map(|_| Arc::new(unknown())).collect())
     }
 
     pub fn of_route(&self, index: usize) -> Arc<RouteDisputes> {
         self.0.get(index).cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn routes(&self) -> &[Arc<RouteDisputes>] {
+        &self.0
     }
 
     pub fn set(&self, by_route: Vec<Vec<Dispute>>) {
@@ -85,16 +98,22 @@ impl RouteDisputes {
             return false;
         }
         let target = Target::of(request);
-        self.all.read().iter().any(|dispute| {
-            let has_header = request.headers().contains_key(&dispute.header);
-            let may_have_key = match dispute.place {
-                KeyPlace::Header => has_header,
-                KeyPlace::Body => !has_header,
-                KeyPlace::Either => true,
-            };
-            may_have_key
-                && dispute.requests.matches(&target)
-                && !dispute.except.iter().any(|earlier| earlier.matches(&target))
-        })
+        self.all.read().iter().any(|dispute| dispute.includes(&target, request.headers()))
+    }
+}
+
+// === impl Dispute ===
+
+impl Dispute {
+    pub(super) fn includes(&self, target: &Target<'_>, headers: &HeaderMap) -> bool {
+        let has_header = headers.contains_key(&self.header);
+        let may_have_key = match self.place {
+            KeyPlace::Header => has_header,
+            KeyPlace::Body => !has_header,
+            KeyPlace::Either => true,
+        };
+        may_have_key
+            && self.requests.matches(target)
+            && !self.except.iter().any(|earlier| earlier.matches(target))
     }
 }
