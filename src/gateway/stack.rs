@@ -20,6 +20,7 @@ use oncegate_core::{
 };
 use oncegate_tower::{
     arbiter::Share,
+    call::UpstreamError,
     idempotency::{Idempotency, Shared},
     message::{
         RequestId, ResponseBody,
@@ -279,6 +280,8 @@ impl Gateway {
     ) -> Result<(Response<ResponseBody<UpstreamBody>>, Option<Share>), Problem> {
         if !keyed.is_on() {
             self.limit_pauses(request);
+            let reading = Box::pin(keyed.read_for_log(request, RequestBody::stream));
+            reading.await.map_err(|error| unkeyed(UpstreamError::RequestBody(error)))?;
         }
         let may_ignore_key =
             keyed.is_on() && keyed.may_pass(request) && self.expects_protection(request);

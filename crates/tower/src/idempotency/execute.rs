@@ -27,7 +27,7 @@ use crate::{
 pub(super) type Live<B> = Response<ResponseBody<B>>;
 
 /// A body that was read up to a bound.
-enum Captured<B> {
+pub(super) enum Captured<B> {
     Whole(Bytes),
     /// It is larger, or there is no memory for it. What was read so far, and the rest.
     Cut(Overflow, [Bytes; 2], B),
@@ -168,7 +168,11 @@ fn reason(answer: &http::response::Parts) -> Option<ReasonPhrase> {
 }
 
 /// Reads a body up to `bound` bytes; a body of exactly `bound` bytes is whole.
-async fn capture<B>(body: B, bound: u64, room: &Arc<Share>) -> Result<Captured<B>, BoxError>
+pub(super) async fn capture<B>(
+    body: B,
+    bound: u64,
+    room: &Arc<Share>,
+) -> Result<Captured<B>, BoxError>
 where
     B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin,
 {

@@ -36,6 +36,7 @@ mod key;
 mod keyed_route;
 mod keyless;
 mod layer;
+mod logged_key;
 mod mode;
 mod order;
 mod previous;

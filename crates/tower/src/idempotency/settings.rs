@@ -233,6 +233,17 @@ impl Protection {
         self.key_from.is_some() || self.webhook().is_some()
     }
 
+    /// Whether a signature, a receipt or the key depends on the body in `retire` or `bypass`.
+    /// Otherwise it can have any size.
+    pub(super) fn needs_body_when_off(&self, headers: &HeaderMap) -> bool {
+        let may_have_key = self.reads_first() || headers.contains_key(&self.header);
+        self.webhook().is_some()
+        || self.receipts.is_some() && may_have_key
+        || self.mode == super::Mode::Retire && (self.reads_first() || self.is_keyless(headers))
+        // Only a request with a key needs credentials there.
+        || self.verifier.is_some() && self.may_pass(headers)
+    }
+
     /// The memory that the bodies of one request need, in bytes.
     pub fn max_buffered(&self) -> u64 {
         self.max_request_body.saturating_add(self.max_stored_body)

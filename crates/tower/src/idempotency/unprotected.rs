@@ -16,6 +16,7 @@ use super::{
     caller::claims_of,
     key::in_header,
     keyed_route::KeyedRoute,
+    logged_key,
     receive::{overloaded, receive},
     signature::check_signature,
 };
@@ -42,7 +43,7 @@ where
 {
     let KeyedRoute { shared, settings, .. } = route;
     let (mut parts, mut body) = request.into_parts();
-    let (needs_body, mut read) = (needs_body(&parts.headers, settings), Bytes::new());
+    let (needs_body, mut read) = (settings.needs_body_when_off(&parts.headers), Bytes::new());
     if needs_body {
         // Nothing is verified yet, so all these requests share the memory of one caller.
         let share = Arc::new(shared.buffered.share(Some(Scope::anonymous())));
@@ -50,7 +51,8 @@ where
         body = B::from(read.clone());
     }
     if settings.mode == Mode::Bypass && !needs_body {
-        claims_of(&parts, settings).await?;
+        let claims = claims_of(&parts, settings).await?;
+        logged_key::note(&mut parts, &claims, route).await;
     } else if let Some(Admitted { call, ids, .. }) = identify(&parts, read, id, route).await? {
         if settings.mode == Mode::Retire && shared.arbiter.may_have(&call, &ids).await? {
             let key = in_header(&parts.headers, settings)?;
@@ -69,16 +71,6 @@ where
     let permit = shared.in_flight.take_spare(1);
     let permit = permit.map_err(|_| overloaded("Too many requests are in flight."))?;
     Ok((Request::from_parts(parts, body), Way::Forward(permit)))
-}
-
-/// Whether a signature, a receipt or the key depends on the body. Otherwise it is streamed, at any size.
-fn needs_body(headers: &HeaderMap, settings: &Protection) -> bool {
-    let may_have_key = settings.reads_first() || headers.contains_key(&settings.header);
-    settings.webhook().is_some()
-        || settings.receipts.is_some() && may_have_key
-        || settings.mode == Mode::Retire && (settings.reads_first() || settings.is_keyless(headers))
-        // Only a request with a key needs credentials there.
-        || settings.verifier.is_some() && settings.may_pass(headers)
 }
 
 /// Verifies a copy of the request, and finds its ids. `None` if it has no key or no caller.
