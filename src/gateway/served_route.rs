@@ -42,6 +42,8 @@ pub struct Route {
     pub(super) identity: Vec<HeaderName>,
     pub(super) errors: ErrorFormat,
     pub(super) has_error_pages: bool,
+    /// Whether it protects orders, which requests name without a key header.
+    pub(super) has_orders: bool,
     pub(super) cors: Option<Cors>,
     pub(super) names: Arc<Observed>,
     pub(super) metrics: RouteMetrics,
@@ -75,6 +77,7 @@ impl Route {
             identity: Vec::new(),
             errors,
             has_error_pages: false,
+            has_orders: false,
             cors: None,
             names: Arc::new(Observed {
                 route: Arc::from(name),
@@ -100,9 +103,10 @@ impl Route {
             .extend(scopes.filter_map(|it| it.cookies().next().and(Some(http::header::COOKIE))));
         identity.extend(settings.verifier.iter().filter_map(|it| it.token_header().cloned()));
         let plain = Self::forwarding(&settings.route, matching, upstream, settings.errors);
+        let has_orders = settings.has_order_keys();
         let layer = IdempotencyLayer::protecting(shared, settings);
         let keyed = Some(layer.layer(ForwardedHeaders(plain.forward.clone())));
-        Self { keyed, identity, ..plain }
+        Self { keyed, identity, has_orders, ..plain }
     }
 
     /// Counts what a protection with these `settings` would do.

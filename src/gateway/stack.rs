@@ -61,6 +61,7 @@ struct Inner {
     key_headers: Vec<HeaderName>,
     /// Whether a route looks for keys in bodies.
     has_keys_in_bodies: bool,
+    has_orders: bool,
 }
 
 // === impl Gateway ===
@@ -74,6 +75,7 @@ impl Gateway {
         let layers: Vec<_> = routes.iter().filter_map(|route| route.keyed.as_ref()).collect();
         Idempotency::share_retention(&layers);
         let has_keys_in_bodies = layers.into_iter().any(Idempotency::reads_bodies);
+        let has_orders = routes.iter().any(|route| route.has_orders);
         let routes = Routes::new(routes);
         Self(Arc::new(Inner {
             routes,
@@ -82,6 +84,7 @@ impl Gateway {
             unmatched,
             key_headers: key_headers.into_iter().collect(),
             has_keys_in_bodies,
+            has_orders,
         }))
     }
 
@@ -93,7 +96,8 @@ impl Gateway {
         problem.check_key(headers, &self.0.key_headers)
     }
 
-    /// Whether the client relies on a key. PUT and DELETE count only where a POST is protected.
+    /// Whether the client relies on a key. PUT and DELETE count only where a POST is protected. An order
+    /// is a key without a header.
     fn expects_protection<B>(&self, request: &Request<B>) -> bool {
         let is_key = |name: &HeaderName| {
             // Clients and proxies also send an `X-Request-Id` that is no key.
@@ -102,19 +106,23 @@ impl Gateway {
                 || matches!(name.as_str(), "paypal-request-id" | "repeatability-request-id")
         };
         let has_key = || request.headers().keys().any(is_key);
+        let as_post = || self.0.routes.matching_post(request);
+        let has_order = || {
+            let misses = |keyed: &Idempotency<_>| {
+                keyed.methods().contains(&Method::POST) && !keyed.guards(request)
+            };
+            self.0.has_orders
+                && as_post()
+                    .is_some_and(|it| it.has_orders && it.keyed.as_ref().is_some_and(misses))
+        };
         match *request.method() {
-            Method::POST | Method::PATCH => has_key(),
-            Method::PUT | Method::DELETE => has_key() && self.protects_as_post(request),
+            Method::POST => has_key(),
+            Method::PATCH => has_key() || has_order(),
+            Method::PUT | Method::DELETE => {
+                has_key() && as_post().is_some_and(|it| it.keyed.is_some()) || has_order()
+            }
             _ => false,
         }
-    }
-
-    fn protects_as_post<B>(&self, request: &Request<B>) -> bool {
-        let mut post = Request::new(());
-        *post.method_mut() = Method::POST;
-        post.uri_mut().clone_from(request.uri());
-        post.headers_mut().clone_from(request.headers());
-        self.0.routes.matching(&post).is_some_and(|route| route.keyed.is_some())
     }
 
     /// The route of a request. A preflight that has none follows the request that it announces, if

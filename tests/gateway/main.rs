@@ -51,6 +51,7 @@ mod oauth;
 mod observe;
 mod openapi;
 mod operators;
+mod order_keys;
 mod order_rules;
 mod orders;
 mod otlp;

@@ -6,7 +6,7 @@ mod shadow;
 mod slashes;
 mod spellings;
 
-use http::{Request, Version, header};
+use http::{Method, Request, Version, header};
 use oncegate_core::{domain::Code, telemetry::Bypass};
 use oncegate_tower::{
     message::{RequestId, problem::Problem},
@@ -84,6 +84,12 @@ impl Routes {
     /// The protected route of which the request's path is another spelling.
     pub(super) fn meant<B>(&self, request: &Request<B>) -> Option<&Route> {
         self.router.meant(request).map(|index| &self.all[index])
+    }
+
+    /// The route that would take the request if it were a POST.
+    pub(super) fn matching_post<B>(&self, request: &Request<B>) -> Option<&Route> {
+        let target = Target { method: &Method::POST, ..Target::of(request) };
+        self.router.first(&target).map(|index| &self.all[index])
     }
 
     /// Counts a forwarded request if the protection of a watched route would refuse its path.

@@ -173,10 +173,11 @@ impl Protection {
         self.webhook().is_some() && self.key_from.is_some()
     }
 
-    /// Whether the keys are orders, so that a client can't choose a new one.
+    /// Whether the keys are orders, so that a client can't choose a new one. The ids of events are none.
     pub fn has_order_keys(&self) -> bool {
         let mut parts = self.key_from.iter().flat_map(KeySources::needed);
-        self.order.ignores_client_key || parts.any(|it| matches!(it, KeySource::Path(_)))
+        self.order.ignores_client_key
+            || parts.any(|it| matches!(it, KeySource::Path(_))) && self.webhook().is_none()
     }
 
     /// Gives a problem the advice that fits this route and its request.

@@ -2,6 +2,7 @@
 
 mod keyless;
 mod keys;
+mod orders;
 mod outcomes;
 mod retries;
 mod scope;
@@ -36,6 +37,7 @@ impl RouteWarnings<'_, '_> {
         self.keys(rules, naming);
         self.scope(rules);
         self.keyless(rules);
+        self.orders(rules);
         self.duplicates(rules);
         self.webhook(rules);
         self.retention(rules, upstream);

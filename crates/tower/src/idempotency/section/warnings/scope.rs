@@ -67,7 +67,7 @@ impl RouteWarnings<'_, '_> {
                 self.warn(name, &scope, &format!("the cookie `{}` {wrong}", cookie.name()));
             }
         }
-        if rules.order.ignores_client_key
+        if rules.has_order_keys()
             && let Some(part) = rules.scope.names().iter().find(|part| is_short_lived(part))
         {
             let text = format!(
