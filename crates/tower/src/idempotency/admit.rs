@@ -162,7 +162,7 @@ where
     ids.pauses_within = settings.pauses_within;
     ids.leaves_header = settings.order.leaves_header;
     ids.annex = annex(&call, &claims.unwrap_or_default(), shared, settings).await;
-    // Only now, because a server notices that its client has left only after it has read the body.
+    // Only now, so that the limits count the requests that wait.
     if let Some(delay) = parts.extensions.get::<Delay>() {
         Box::pin(delay.wait()).await?;
     }
