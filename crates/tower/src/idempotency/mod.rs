@@ -40,6 +40,7 @@ mod logged_key;
 mod mode;
 mod order;
 mod previous;
+mod read_ahead;
 mod receipts;
 mod receive;
 mod redirect;
