@@ -31,12 +31,12 @@ impl<S> Idempotency<S> {
         B: Body<Data = Bytes, Error: Into<BoxError>> + From<Bytes> + Unpin,
     {
         let KeyedRoute { shared, settings, .. } = &*self.route;
+        // The layer itself reads a body that it needs, within stricter limits.
         if settings.mode != Mode::Bypass
-        || request.extensions().get::<KeyedAccess>().is_none()
-        || !depends_on_body(request.headers(), settings)
-        // Then `unprotected` reads it, within stricter limits.
-        || settings.needs_body_when_off(request.headers())
-        || request.body().size_hint().lower() > settings.max_request_body
+            || request.extensions().get::<KeyedAccess>().is_none()
+            || !depends_on_body(request.headers(), settings)
+            || settings.needs_body_when_off(request.headers())
+            || request.body().size_hint().lower() > settings.max_request_body
         {
             return Ok(());
         }
