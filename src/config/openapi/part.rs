@@ -79,20 +79,6 @@ fn without_huge_numbers(mut rest: &str) -> String {
     json + rest
 }
 
-/// Removes the empty documents at the end of a YAML file.
-fn without_empty_documents(text: &str) -> &str {
-    let (mut start, mut end) = (text.len(), text.len());
-    for line in text.split_inclusive(['\n', '\r']).rev() {
-        start -= line.len();
-        match line.split('#').next().unwrap_or_default().trim_end() {
-            "---" => end = start,
-            "" | "..." => {}
-            _ => break,
-        }
-    }
-    &text[..end]
-}
-
 // === impl Part ===
 
 impl Part {
@@ -125,7 +111,6 @@ impl Part {
                  examples"
             ));
         }
-        let text = without_empty_documents(text);
         match tree::read(text, YAML_LIMITS).and_then(|it| Self::from_yaml(it, Place::Description)) {
             Ok(part) => Ok(part),
             // Its advice is about configuration files.
