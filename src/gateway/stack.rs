@@ -172,7 +172,7 @@ impl Gateway {
         let is_watched = matched.is_some_and(|route| route.watched.is_some());
         let nearest = matched.copied().or_else(|| self.0.routes.matching(request));
         let grant = nearest.and_then(|route| route.cors.as_ref()?.grant(request));
-        let meant = if route.is_err() { self.0.routes.meant(request) } else { None };
+        let meant = route.as_ref().err().and_then(|problem| self.0.routes.meant(request, problem));
         let wants_page = nearest.into_iter().chain(meant).any(|it| it.has_error_pages)
             && page::is_preferred(request.headers());
         let prepared = match route {

@@ -209,6 +209,10 @@ async fn a_refused_spelling_of_the_path_gets_a_page_too() {
     home.change("path_prefix: / }", "path_prefix: /other }");
     gateway.reload().await;
     assert!(is_page("/v1/charges;jsessionid=7F3A").await && !is_page("/elsewhere").await);
+
+    let (shop, _home) = Gateway::start(&config(&upstream, SCOPE).errors("html")).await;
+    let dotted = click("sid=a").to("/v1/x/..;/charges").header("Accept", "text/html");
+    assert!(shop.ask(&dotted).await.body.starts_with(b"<!doc"));
     assert_eq!(upstream.count(), 0);
 }
 

@@ -81,9 +81,14 @@ impl Routes {
         self.router.first(&Target::of(request)).map(|index| &self.all[index])
     }
 
-    /// The protected route of which the request's path is another spelling.
-    pub(super) fn meant<B>(&self, request: &Request<B>) -> Option<&Route> {
-        self.router.meant(request).map(|index| &self.all[index])
+    /// The protected route that a request may have meant, which got `problem` in place of a route.
+    pub(super) fn meant<B>(&self, request: &Request<B>, problem: &Problem) -> Option<&Route> {
+        let index = if problem.code == Code::NoRoute {
+            self.router.meant(request)
+        } else {
+            self.router.cause_of_refusal(request)
+        };
+        index.map(|index| &self.all[index])
     }
 
     /// The route that would take the request if it were a POST.
