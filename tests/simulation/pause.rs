@@ -11,7 +11,10 @@ use std::{
 
 use http::{Request, Response};
 use http_body_util::BodyExt;
-use oncegate_core::domain::{Clock, Timestamp};
+use oncegate_core::{
+    domain::{Clock, Timestamp},
+    simulation::Random,
+};
 use oncegate_ledger::section::Section;
 use oncegate_tower::{
     Builder, IdempotencyLayer, RequestBody,
@@ -61,6 +64,10 @@ impl Site {
         let builder = rules.fold(builder(host), |builder, (name, value)| {
             builder.set(&format!("idempotency.{name}"), value)
         });
+        self.build(builder).await
+    }
+
+    async fn build(&self, builder: Builder) -> IdempotencyLayer {
         let backend = |settings: &LedgerModel, common| {
             let LedgerKindModel::ZooKeeper(configured) = &settings.kind else {
                 unreachable!("`builder` has chosen the kind")
@@ -114,6 +121,11 @@ impl Site {
     fn outage(&self, change: fn(&Servers, Fault)) {
         (0..3).for_each(|server| change(&self.servers, Fault::Killed { server }));
     }
+
+    /// The same for disks on which each write takes this long.
+    fn slow_disks(&self, change: fn(&Servers, Fault), by: Duration) {
+        (0..3).for_each(|server| change(&self.servers, Fault::Lagging { server, by }));
+    }
 }
 
 fn builder(host: usize) -> Builder {
@@ -144,17 +156,25 @@ async fn nothing_is_sent_until_the_session_has_a_lease_again() {
     let site = Site::new();
     let layer = site.layer(0, json!({})).await;
     // The session is connected again, but its writes are too slow for a lease.
-    let slow = Fault::Slow { host: 0, by: Duration::from_secs(1) };
+    let delay = Duration::from_millis(2500);
+    sleep(SESSION).await;
     site.outage(Servers::cause);
     sleep(LEASE).await;
-    site.servers.cause(slow);
+    site.slow_disks(Servers::cause, delay);
     site.outage(Servers::heal);
     for _ in 0..2 {
         assert_eq!(site.retry(&layer).await, "503 ledger-unavailable");
     }
+    // Also while the gateway replaces its sessions.
+    sleep(SECOND).await;
+    for _ in 0..60 {
+        let trouble = layer.health().unwrap_err().to_string();
+        assert!(trouble.contains("writes are too slow"), "{trouble}");
+        sleep(SECOND).await;
+    }
     assert_eq!(site.calls(), (0, 0));
 
-    site.servers.heal(slow);
+    site.slow_disks(Servers::heal, delay);
     sleep(SESSION).await;
     assert_eq!((site.retry(&layer).await, site.calls()), (PAID.into(), (1, 1)));
 }
@@ -259,5 +279,49 @@ async fn a_session_whose_first_replies_were_slow_is_not_used_early() {
         };
         let ((), paid) = tokio::join!(healed, paid);
         assert_eq!((paid, site.calls()), (PAID.into(), (1, 1)), "{slow_for:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn with_slow_disks_payments_run_after_a_start_and_after_a_lapse() {
+    for (delay, is_start) in [(800, true), (800, false), (1_600, true), (1_600, false)] {
+        let site = Site::new();
+        let rules = json!({ "on_session_loss": "abort" });
+        let mut layer = site.layer(0, rules.clone()).await;
+        site.slow_disks(Servers::cause, Duration::from_millis(delay));
+        if is_start {
+            layer = site.layer(1, rules).await;
+        } else {
+            sleep(SESSION).await;
+            site.outage(Servers::cause);
+            sleep(LEASE).await;
+            site.outage(Servers::heal);
+        }
+        let began = Instant::now();
+        while layer.health().is_err() {
+            assert!(began.elapsed() < 3 * SESSION, "{delay}, {is_start}: {:?}", layer.health());
+            sleep(SECOND / 100).await;
+        }
+
+        // A lapse would abort the call.
+        assert_eq!(site.pay(&layer, "k", 30 * SECOND).await.unwrap(), PAID, "{delay}, {is_start}");
+        assert_eq!((site.retry(&layer).await, site.calls()), (PAID.into(), (1, 1)));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lease_does_not_lapse_while_writes_take_one_to_two_slow_syncs() {
+    let site = Site::new();
+    // A second session would hide a lapse of the first.
+    let layer = site.build(builder(0).set("ledger.zookeeper.sessions", 1)).await;
+    let mut random = Random::new(1);
+    for _ in 0..2_000 {
+        let delay = Duration::from_millis(1_000 + random.number() % 1_000);
+        site.slow_disks(Servers::cause, delay);
+        for _ in 0..5 {
+            sleep(SECOND / 10).await;
+            layer.health().unwrap();
+        }
+        site.slow_disks(Servers::heal, delay);
     }
 }

@@ -45,6 +45,8 @@ pub(super) struct Plan {
     pub(super) lagging: Option<String>,
     /// How long the first server hangs before it applies the next batch that writes a key.
     pub(super) stall: Option<Duration>,
+    /// How long the disk takes for each batch.
+    pub(super) disk: Duration,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -218,7 +220,10 @@ impl Store for Session {
             if self.link.stalls(batch) {
                 return Err(broken());
             }
-            let fault = self.link.fault(batch);
+            let (fault, disk) = (self.link.fault(batch), self.link.plan().disk);
+            if !disk.is_zero() {
+                sleep(disk).await;
+            }
             match fault {
                 Some(Fault::LostRequest) => return Err(broken()),
                 Some(Fault::Late(delay)) => {

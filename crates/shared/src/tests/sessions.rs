@@ -163,3 +163,20 @@ async fn a_gateway_that_closes_ends_its_sessions_at_once() {
 
     unknown(begin(&world.gateway().await.ledger, request(1)).await);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_store_gives_a_lease_after_a_start_and_after_a_lapse() {
+    let world = World::new().await;
+    let gateway = world.gateway_with(|_, link| link.plan().disk = 2 * SECOND).await;
+    for key in [1, 2] {
+        sleep(2 * SESSION_TIMEOUT).await;
+        let hold = executing(&gateway.ledger, request(key)).await;
+        sleep(5 * SESSION_TIMEOUT).await;
+        assert!(hold.gate().is_leased());
+        hold.commit(answer("receipt")).await.unwrap();
+
+        gateway.cut();
+        sleep(SESSION_TIMEOUT).await;
+        gateway.heal();
+    }
+}

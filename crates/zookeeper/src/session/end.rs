@@ -1,11 +1,15 @@
-//! Ends a session that the pool no longer uses.
+//! Ends a session that the pool no longer uses, and notices when the servers have ended one.
 
 use std::{sync::Arc, time::Duration};
 
+use oncegate_core::telemetry::ensemble::SessionLoss;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
+use zookeeper_client::SessionState;
 
-use super::Session;
+use super::{Session, timeouts::ShortestTimeout};
+
+const TARGET: &str = "oncegate::ledger::zookeeper::session::pool";
 
 /// How long the attempts of a lost session may take to abort their calls, to answer their clients
 /// and to take their places in the queues again.
@@ -24,5 +28,25 @@ pub(super) async fn end(session: Arc<Session>, closing: CancellationToken) {
     }
     if let Some(mut watcher) = session.client.close() {
         drop(timeout(CLOSE_TIMEOUT, watcher.changed()).await);
+    }
+}
+
+/// Resolves when the servers have ended the session.
+pub(super) async fn ended(session: &Session, shortest_timeout: &ShortestTimeout) -> SessionLoss {
+    let Some(mut watcher) = session.client.watcher() else { return SessionLoss::Expired };
+    loop {
+        match watcher.changed().await {
+            SessionState::Expired | SessionState::Closed => return SessionLoss::Expired,
+            SessionState::AuthFailed => return SessionLoss::Auth,
+            SessionState::Disconnected => {
+                tracing::warn!(target: TARGET, slot = session.slot, "session suspended");
+                session.set_connected(false);
+            }
+            SessionState::SyncConnected | SessionState::ConnectedReadOnly => {
+                tracing::info!(target: TARGET, slot = session.slot, "session connected");
+                session.set_connected(true);
+                shortest_timeout.ask_again();
+            }
+        }
     }
 }

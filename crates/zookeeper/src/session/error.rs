@@ -77,6 +77,16 @@ impl OpenError {
         Self::Root { root: layout.root().to_owned(), reason, is_final }
     }
 
+    /// The enum is public, so it gets no variant for slow servers.
+    pub(super) fn slow(layout: &Layout, delay: Duration) -> Self {
+        let reason = format!(
+            "writes are too slow, one took {} ms; if this lasts, check the servers' disks and \
+             network, or raise ledger.zookeeper.session_timeout for a longer lease",
+            delay.as_millis()
+        );
+        Self::Root { root: layout.root().to_owned(), reason, is_final: false }
+    }
+
     /// Whether a server has refused the credentials.
     pub(super) fn is_refusal(&self) -> bool {
         matches!(self, Self::Auth)

@@ -6,7 +6,10 @@ use oncegate_core::{
     in_process,
     telemetry::ensemble::{self, SessionLoss, SessionMetrics, SessionState},
 };
-use tokio::time::{sleep, timeout};
+use tokio::{
+    task::JoinHandle,
+    time::{Instant, sleep, sleep_until, timeout},
+};
 
 use super::{
     Session,
@@ -24,14 +27,14 @@ const HEARTBEAT_RETRY: Duration = Duration::from_millis(100);
 /// Sends heartbeats until one shows that the session has ended.
 pub(super) async fn beat(session: &Arc<Session>) {
     loop {
-        // In a task of its own: a reply renews the lease even if it comes after the next heartbeat.
-        let beating = Arc::clone(session);
-        let beating = tokio::spawn(in_process(async move { beating.beat().await }));
-        let Ok(Ok(reply)) = timeout(session.terms.heartbeat(), beating).await else { continue };
+        let sent = Instant::now();
+        let Ok(Ok(reply)) = timeout(session.terms.heartbeat(), send(session)).await else {
+            continue;
+        };
         match reply {
             Ok(()) => {
                 tokio::select! {
-                    () = sleep(session.terms.heartbeat()) => {}
+                    () = rest(session, sent) => {}
                     () = session.heartbeat_wanted() => {}
                 }
             }
@@ -48,6 +51,23 @@ pub(super) async fn beat(session: &Arc<Session>) {
             }
         }
     }
+}
+
+/// In a task of its own: a reply renews the lease even if it comes after the next heartbeat.
+fn send(session: &Arc<Session>) -> JoinHandle<Result<(), RequestError>> {
+    let session = Arc::clone(session);
+    tokio::spawn(in_process(async move { session.beat().await }))
+}
+
+/// Waits from a reply until a heartbeat can prove it. After a slow reply, sends another in between, so
+/// that a slow disk doesn't also spread the heartbeats apart.
+async fn rest(session: &Arc<Session>, sent: Instant) {
+    let (interval, replied) = (session.terms.heartbeat(), Instant::now());
+    if session.terms.is_slow(replied.duration_since(sent)) {
+        sleep_until(sent + interval).await;
+        drop(send(session));
+    }
+    sleep_until(replied + interval).await;
 }
 
 /// Follows the leases of a session until the gateway gives it up. Calls `leased` when one begins.
@@ -78,8 +98,9 @@ pub(super) async fn follow(
             }
             // If it is idle, its server is too slow for a lease, and another may be faster. If it is
             // outdated, its attempts may be waiting for the session that replaces it.
-            let has_waited = session.clock.boot().since(since) >= session.terms.timeout;
-            let is_stuck = has_waited && (is_idle || is_outdated);
+            let now = session.clock.boot();
+            let is_stuck = is_idle && session.standing.lock().has_tried_in_vain(now)
+                || is_outdated && now.since(since) >= session.terms.timeout;
             if is_stuck || session.is_overdue() {
                 return Some(SessionLoss::Lease);
             }
@@ -90,6 +111,16 @@ pub(super) async fn follow(
         if is_paused {
             let waited = session.clock.boot().since(since);
             tracing::info!(target: TARGET, slot, session_id, ?waited, "session has a lease, and takes new keys");
+            let is_short = session.lease_left() < session.terms.shortest_lease();
+            if let Some(delay) = session.slow_delay().filter(|_| is_short) {
+                tracing::warn!(
+                    target: TARGET,
+                    slot,
+                    session_id,
+                    ?delay,
+                    "lease is shorter than usual, because the servers write slowly"
+                );
+            }
         }
         let mut left = session.lease_left();
         while !lease.is_cancelled() {

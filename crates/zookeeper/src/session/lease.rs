@@ -1,6 +1,6 @@
 //! Computes from acknowledged writes how long a session's locks are certainly ours.
 
-use std::time::Duration;
+use std::{iter::once, time::Duration};
 
 use oncegate_core::domain::BootInstant;
 
@@ -24,8 +24,8 @@ pub(crate) struct Terms {
 #[derive(Clone, Debug)]
 pub(super) struct Beats {
     terms: Terms,
-    /// When the newest write that counts was sent.
-    counted: BootInstant,
+    /// The newest write that counts.
+    counted: Beat,
     /// Writes that do not count yet, oldest first.
     waiting: Vec<Beat>,
 }
@@ -70,6 +70,19 @@ impl Terms {
     pub(crate) fn shortest_lease(self) -> Duration {
         self.length().saturating_sub(2 * self.heartbeat())
     }
+
+    /// Whether writes that take this long leave less than the shortest lease.
+    pub(super) fn is_slow(self, delay: Duration) -> bool {
+        delay > self.heartbeat() / 2
+    }
+
+    /// Whether each lease is renewed before its end, if slow writes take up to `delay`.
+    ///
+    /// After a write that counts, the next heartbeat is sent and acknowledged. Once that can be
+    /// proved, the same happens to another.
+    fn sustains(self, delay: Duration) -> bool {
+        2 * (self.heartbeat() + delay) + self.proof() < self.length()
+    }
 }
 
 // === impl Beats ===
@@ -78,7 +91,8 @@ impl Beats {
     /// Starts at the moment when the session was requested. It did not exist then, so its timeout
     /// began later.
     pub(crate) fn new(terms: Terms, requested_at: BootInstant) -> Self {
-        Self { terms, counted: requested_at, waiting: Vec::new() }
+        let counted = Beat { sent: requested_at, acknowledged: requested_at };
+        Self { terms, counted, waiting: Vec::new() }
     }
 
     pub(super) fn terms(&self) -> Terms {
@@ -91,9 +105,11 @@ impl Beats {
         let proof = self.terms.proof();
         let is_proved = |beat: &Beat| beat.acknowledged.after(proof) <= sent;
         for beat in self.waiting.iter().filter(|beat| is_proved(beat)) {
-            self.counted = self.counted.max(beat.sent);
+            if beat.sent > self.counted.sent {
+                self.counted = *beat;
+            }
         }
-        let counted = self.counted;
+        let counted = self.counted.sent;
         self.waiting.retain(|beat| beat.sent > counted);
         let newest = self.waiting.last().map(|beat| beat.sent);
         if newest.is_none_or(|newest| newest.after(MIN_DISTANCE) <= sent) {
@@ -110,6 +126,30 @@ impl Beats {
     }
 
     pub(super) fn lease_until(&self) -> BootInstant {
-        self.counted.after(self.terms.length())
+        self.counted.sent.after(self.terms.length())
+    }
+
+    /// Whether the write that counts was acknowledged after `moment`.
+    pub(super) fn is_renewed_since(&self, moment: BootInstant) -> bool {
+        self.counted.acknowledged > moment
+    }
+
+    /// The longest time that a write took, from the one that counts to the newest.
+    pub(super) fn delay(&self) -> Duration {
+        let delay = |beat: &Beat| beat.acknowledged.since(beat.sent);
+        self.waiting.iter().map(delay).fold(delay(&self.counted), Duration::max)
+    }
+
+    /// Whether a lease that begins `now` never lapses at the measured [`delay`](Self::delay).
+    pub(super) fn will_last(&self, now: BootInstant) -> bool {
+        let (terms, delay) = (self.terms, self.delay());
+        // Each write must last until a heartbeat has proved the next.
+        let is_in_time = |(counted, next): (&Beat, &Beat)| {
+            let provable = next.acknowledged.after(terms.proof()).max(now);
+            provable.after(terms.heartbeat() + delay) < counted.sent.after(terms.length())
+        };
+        // A few writes don't show the longest delay, so this allows for a third more.
+        terms.sustains(delay * 4 / 3)
+            && once(&self.counted).chain(&self.waiting).zip(&self.waiting).all(is_in_time)
     }
 }

@@ -182,6 +182,11 @@ impl Session {
         standing.lease_left(self.clock.boot())
     }
 
+    /// How long its last writes took, if that shortens its lease or prevents one.
+    pub(crate) fn slow_delay(&self) -> Option<Duration> {
+        self.standing.lock().slow_delay()
+    }
+
     /// Whether the gateway has waited long enough for the session. Right even if this process was
     /// paused just now.
     fn is_overdue(&self) -> bool {

@@ -7,18 +7,19 @@ use oncegate_core::{
     in_process,
     telemetry::ensemble::{self, OperationMetrics, SessionLoss, SessionMetrics},
 };
+use parking_lot::Mutex;
 use tokio::{
     sync::watch,
     time::{Instant, sleep, timeout_at},
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
-use zookeeper_client::{CreateMode, SessionState};
+use zookeeper_client::CreateMode;
 
 use super::{
     Opened, Session,
     client::Client,
     connect::{Connected, connect, ensure_lease},
-    end::end,
+    end::{end, ended},
     error::OpenError,
     group::MAX_STEPS,
     heartbeats::{beat, follow},
@@ -51,6 +52,8 @@ pub(crate) struct SessionPool {
     changed: watch::Sender<u64>,
     /// Why the last attempt to open a session failed.
     trouble: watch::Sender<Option<Arc<OpenError>>>,
+    /// Explains an outage between two sessions: how long a slow write took since the last lease.
+    slow_delay: Mutex<Option<Duration>>,
     pub(crate) time: Arc<ServerTime>,
     pub(crate) history: History,
     shortest_timeout: ShortestTimeout,
@@ -81,6 +84,7 @@ impl SessionPool {
             slots,
             changed: watch::Sender::new(0),
             trouble: watch::Sender::new(None),
+            slow_delay: Mutex::default(),
             time,
             shortest_timeout: ShortestTimeout::default(),
             rotation: Rotation::default(),
@@ -149,8 +153,15 @@ impl SessionPool {
         self.slots[slot].borrow().clone()
     }
 
+    /// Why requests get no session or no reply, as far as known.
     pub(crate) fn trouble(&self) -> Option<Arc<OpenError>> {
-        self.trouble.borrow().clone()
+        let slow = || {
+            let delay = self.all().iter().filter_map(|session| session.slow_delay()).min();
+            let delay = delay.or(*self.slow_delay.lock())?;
+            Some(Arc::new(OpenError::slow(&self.layout, delay)))
+        };
+        let trouble = self.trouble.borrow().clone();
+        trouble.or_else(slow)
     }
 
     /// Resolves with the first usable session, or with an error that no retry can fix.
@@ -269,7 +280,9 @@ impl SessionPool {
         }
         let client = Client::new(link, acls, self.metrics.clone());
         prepare_guarded(&client, &self.layout, &settings.key_rules.id).await?;
+        let started = Instant::now();
         let fence = self.history.admit(&client, settings).await?;
+        *self.slow_delay.lock() = Some(started.elapsed()).filter(|it| terms.is_slow(*it));
         let rules = settings.key_rules.get();
         if let Some(rules) = &rules {
             // A gateway with conflicting rules must not decide which record store the ledger uses.
@@ -334,18 +347,23 @@ impl SessionPool {
         let retired = self.rotation.retire(session, password, &self.settings, self.tls.as_deref());
         let mut turn = None;
         let metrics = SessionMetrics::new(session.slot);
+        let leased = || {
+            *self.slow_delay.lock() = None;
+            self.changed.send_modify(|changes| *changes += 1);
+        };
         let loss = tokio::select! {
             biased;
-            loss = self.ended(session) => Some(loss),
+            loss = ended(session, &self.shortest_timeout) => Some(loss),
             () = beat(session) => Some(SessionLoss::Expired),
             () = session.lost.cancelled() => Some(SessionLoss::Expired),
-            loss = follow(session, &metrics, || self.changed.send_modify(|it| *it += 1)) => loss,
+            loss = follow(session, &metrics, leased) => loss,
             () = self.closing.cancelled() => None,
             taken = retired => {
                 turn = Some(taken);
                 None
             }
         };
+        *self.slow_delay.lock() = session.slow_delay().filter(|_| loss == Some(SessionLoss::Lease));
         // Before the session ends: once it has ended, others can take its locks.
         session.lost.cancel();
         self.publish(session.slot, None);
@@ -363,26 +381,6 @@ impl SessionPool {
             );
         }
         turn
-    }
-
-    /// Resolves when the servers have ended the session.
-    async fn ended(&self, session: &Session) -> SessionLoss {
-        let Some(mut watcher) = session.client.watcher() else { return SessionLoss::Expired };
-        loop {
-            match watcher.changed().await {
-                SessionState::Expired | SessionState::Closed => return SessionLoss::Expired,
-                SessionState::AuthFailed => return SessionLoss::Auth,
-                SessionState::Disconnected => {
-                    tracing::warn!(target: TARGET, slot = session.slot, "session suspended");
-                    session.set_connected(false);
-                }
-                SessionState::SyncConnected | SessionState::ConnectedReadOnly => {
-                    tracing::info!(target: TARGET, slot = session.slot, "session connected");
-                    session.set_connected(true);
-                    self.shortest_timeout.ask_again();
-                }
-            }
-        }
     }
 
     fn publish(&self, slot: usize, session: Option<Arc<Session>>) {

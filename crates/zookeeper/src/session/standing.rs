@@ -21,6 +21,8 @@ pub(super) struct Standing {
     /// When the newest acknowledged write was sent.
     confirmed: BootInstant,
     disconnected: Option<BootInstant>,
+    /// When the first write without a lease was acknowledged. `None` again with the next lease.
+    trying_since: Option<BootInstant>,
     /// Whether it gets no lease anymore.
     is_outdated: bool,
 }
@@ -39,7 +41,15 @@ impl Standing {
         let lease = lost.child_token();
         lease.cancel();
         let beats = Beats::new(terms, requested_at);
-        Self { beats, lease, lost, confirmed: now, disconnected: None, is_outdated: false }
+        Self {
+            beats,
+            lease,
+            lost,
+            confirmed: now,
+            disconnected: None,
+            trying_since: None,
+            is_outdated: false,
+        }
     }
 
     pub(super) fn lease(&self) -> CancellationToken {
@@ -51,15 +61,32 @@ impl Standing {
         if self.lease.is_cancelled() { Duration::ZERO } else { self.beats.lease_until().since(now) }
     }
 
-    /// Ends a lease that is over. Begins one only if it is as long as in normal operation, because a
-    /// shorter one could lapse during its first call.
+    /// Ends a lease that is over, or begins one.
     pub(super) fn review(&mut self, now: BootInstant) {
-        let (left, shortest) = (self.beats.lease_until().since(now), self.shortest_lease());
-        if left.is_zero() {
+        if now >= self.beats.lease_until() {
             self.lease.cancel();
-        } else if self.lease.is_cancelled() && left >= shortest && !self.is_outdated() {
-            self.lease = self.lost.child_token();
+        } else if self.lease.is_cancelled() && !self.is_outdated() && self.is_long_enough(now) {
+            (self.lease, self.trying_since) = (self.lost.child_token(), None);
         }
+    }
+
+    /// A lease must not lapse during its first calls. So the first write is a try for one that is as
+    /// long as in normal operation. Slow servers never give that, so a later write may begin a shorter one.
+    fn is_long_enough(&self, now: BootInstant) -> bool {
+        let has_tried = self.trying_since.is_some_and(|since| self.beats.is_renewed_since(since));
+        self.beats.lease_until().since(now) >= self.shortest_lease()
+            || has_tried && self.beats.will_last(now)
+    }
+
+    /// Whether the servers have acknowledged writes for a whole session timeout, and none began a lease.
+    pub(super) fn has_tried_in_vain(&self, now: BootInstant) -> bool {
+        self.trying_since.is_some_and(|since| now.since(since) >= self.beats.terms().timeout)
+    }
+
+    /// How long the last writes took, if that is slow and the session is still connected.
+    pub(super) fn slow_delay(&self) -> Option<Duration> {
+        let delay = self.beats.delay();
+        (self.disconnected.is_none() && self.beats.terms().is_slow(delay)).then_some(delay)
     }
 
     pub(super) fn acknowledged(&mut self, sent: BootInstant, now: BootInstant) {
@@ -68,6 +95,9 @@ impl Standing {
             self.lease.cancel();
         }
         self.beats.acknowledged(sent, now);
+        if self.trying_since.is_none() && self.lease.is_cancelled() {
+            self.trying_since = Some(now);
+        }
         self.confirmed = self.confirmed.max(sent);
     }
 

@@ -99,6 +99,37 @@ fn a_new_session_is_used_only_once_it_has_its_shortest_lease_left() {
     assert!(standing.lease_left(at(10_120)) >= TERMS.shortest_lease());
 }
 
+/// Sends a heartbeat every 1.5 seconds after a lapse. Returns the number of the one that begins a lease.
+fn first_lease(delay: impl Fn(u64) -> u64) -> Option<(u64, Duration)> {
+    let mut standing = opened(0);
+    (0..20).find_map(|number| {
+        let sent = 11_000 + number * 1_500;
+        write(&mut standing, sent, sent + delay(number));
+        let left = standing.lease_left(at(sent + delay(number)));
+        (!left.is_zero()).then_some((number, left))
+    })
+}
+
+#[test]
+fn after_one_try_slow_writes_begin_a_shorter_lease_that_ends_no_later() {
+    // The third heartbeat proves the first, which would leave 6.2 seconds. The fourth proves the second.
+    assert_eq!(first_lease(|_| 800), Some((3, Duration::from_millis(10_000 - 3_000 - 800))));
+    assert_eq!(first_lease(|_| 1_600), Some((4, Duration::from_millis(10_000 - 4_500 - 1_600))));
+}
+
+#[test]
+fn no_lease_begins_that_would_lapse_at_the_measured_delay() {
+    assert_eq!(first_lease(|_| 2_100), None);
+    assert_eq!(first_lease(|number| if number % 3 == 0 { 2_900 } else { 1_500 }), None);
+
+    // The process froze, so the writes that would renew the lease are missing.
+    let mut standing = opened(0);
+    for sent in [11_000, 12_500, 19_000] {
+        write(&mut standing, sent, sent + 800);
+    }
+    assert_eq!(standing.lease_left(at(19_800)), Duration::ZERO);
+}
+
 #[test]
 fn a_session_is_given_up_a_whole_timeout_after_its_connection_was_lost() {
     let mut standing = opened(0);
