@@ -5,6 +5,7 @@
 mod amendment;
 pub mod backend;
 pub mod codec;
+mod duty;
 mod error;
 mod finding;
 mod following;
@@ -47,6 +48,7 @@ use tokio::time::{Instant, timeout};
 
 pub use self::{
     amendment::Amendment,
+    duty::Duty,
     error::{Effect, EndError, LedgerError},
     finding::{Finding, Severity},
     following::Following,

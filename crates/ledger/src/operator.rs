@@ -96,6 +96,13 @@ pub trait Operator: fmt::Debug + Send + Sync + 'static {
     /// none. Read a key before you do anything about it.
     fn unsettled(&self) -> BoxFuture<'_, Result<Vec<KeyId>, LedgerError>>;
 
+    /// Whether this gateway has settled the keys, and no other may have taken over yet. An empty list of
+    /// [`unsettled`](Self::unsettled) keys then proves nothing.
+    #[doc(hidden)]
+    fn is_duty_in_doubt(&self) -> bool {
+        false
+    }
+
     /// About how many keys are unknown, without reading them.
     fn count_unknown(&self) -> BoxFuture<'_, Result<u64, LedgerError>>;
 

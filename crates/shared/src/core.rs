@@ -10,7 +10,7 @@ use std::{
 };
 
 use oncegate_core::{domain::KeyId, in_process};
-use oncegate_ledger::LedgerError;
+use oncegate_ledger::{Duty, LedgerError};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     runtime::Handle,
@@ -49,6 +49,8 @@ pub(super) struct Core {
     pub(super) time: Time,
     pub(super) waiters: Waiters,
     seen: Mutex<Seen>,
+    /// Follows the election of the sweeper.
+    pub(super) sweeping: Duty,
     /// Wakes the patrol.
     pub(super) has_news: Notify,
     /// For all that is neither a session nor the patrol, one page at a time.
@@ -77,6 +79,8 @@ pub(super) struct Seen {
     pub(super) silent: Option<String>,
     /// The servers that take writes, if the gateway can't choose one.
     pub(super) undecided: Option<String>,
+    /// The servers that took writes when one last answered, if there were several.
+    pub(super) several: Option<String>,
     /// The gateway's server, if it was promoted or has only restarted since.
     pub(super) promoted: Option<Status>,
     /// Why the stopping gateway has last waited for a standby.
@@ -116,6 +120,7 @@ impl Core {
             time: Time::new(settings.clock.clone()),
             waiters: Waiters::default(),
             seen: Mutex::default(),
+            sweeping: Duty::new(settings.options.session_timeout),
             has_news: Notify::new(),
             side: sync::Mutex::new(side),
             unknown: sync::Mutex::default(),

@@ -136,6 +136,10 @@ impl Operator for Shared {
         })
     }
 
+    fn is_duty_in_doubt(&self) -> bool {
+        self.core.sweeping.is_in_doubt()
+    }
+
     fn count_unknown(&self) -> BoxFuture<'_, Result<u64, LedgerError>> {
         self.run(async |core| {
             // The status page asks, and must not wait for a ledger that is down.

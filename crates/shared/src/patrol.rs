@@ -58,6 +58,7 @@ pub(super) async fn run(core: Arc<Core>) {
         let is_settled = patrol.round(&contacts).await.unwrap_or_else(|trouble| {
             tracing::debug!(target: TARGET, fault = %trouble, "could not look at the sessions");
             patrol.last = None;
+            core.sweeping.set_elected(None);
             let mut seen = core.seen();
             seen.live.clear();
             seen.is_sweeper = false;
@@ -169,6 +170,8 @@ impl Patrol {
         }
         let overdue = core.settings.roll_call + core.settings.options.session_timeout + INTERVAL;
         let is_overdue = !contact.is_verified() && now.since(self.since) > overdue;
+        // During a roll call, the elected gateway can't count.
+        core.sweeping.set_elected((is_sweeper || contact.is_verified()).then_some(is_sweeper));
         let mut seen = core.seen();
         let is_news = seen.status.as_ref().is_none_or(|(old, _)| {
             (&old.server, &old.unsafe_settings) != (&status.0.server, &status.0.unsafe_settings)

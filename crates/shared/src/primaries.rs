@@ -137,7 +137,7 @@ async fn recent<'a>(core: &Core, last: &'a mut Option<Survey>, server: &str) -> 
 }
 
 async fn renew<'a>(core: &Core, last: &'a mut Option<Survey>) -> &'a Survey {
-    let before = last.as_ref().and_then(Survey::several);
+    let before = core.seen().several.clone();
     let mut survey =
         Survey::take(&core.settings, &core.history, core.usable().is_ok(), last.take()).await;
     survey.fence(&core.settings).await;
@@ -146,7 +146,9 @@ async fn renew<'a>(core: &Core, last: &'a mut Option<Survey>) -> &'a Survey {
     if std::mem::replace(&mut core.seen().undecided, undecided.clone()) != undecided {
         core.wake_sessions();
     }
-    if several != before {
+    // Without any reply, both may still take the writes of other gateways.
+    if several != before && survey.has_seen(|_| true) {
+        core.seen().several.clone_from(&several);
         metrics::primaries(before, several.clone());
         if let Some(servers) = several {
             let chosen = survey.chosen().map(Primary::name);

@@ -39,10 +39,12 @@ pub(super) async fn run(core: Arc<Core>) {
     let mut counted_at: Option<Instant> = None;
     loop {
         sleep(INTERVAL).await;
-        let is_sweeper = core.seen().is_sweeper;
-        telemetry::sweep_stopped(is_sweeper && core.time.last_expiry().is_none());
+        let (is_sweeper, is_off) = (core.seen().is_sweeper, core.sweeping.is_off());
+        if is_sweeper || is_off {
+            telemetry::sweep_stopped(is_sweeper && core.time.last_expiry().is_none());
+        }
         let Some(view) = core.usable().ok().filter(|_| is_sweeper) else {
-            if !is_sweeper && counted_at.take().is_some() {
+            if is_off && counted_at.take().is_some() {
                 telemetry::keys_unknown(0);
             }
             continue;

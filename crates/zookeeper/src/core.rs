@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use oncegate_core::{domain::FencingToken, in_process, telemetry::ensemble};
-use oncegate_ledger::{LedgerError, codec::Codec};
+use oncegate_ledger::{Duty, LedgerError, codec::Codec};
 use tokio::time::{Instant, timeout_at};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
@@ -37,6 +37,10 @@ pub(super) struct Core {
     /// other thread. Requests of clients are served elsewhere.
     runtime: tokio::runtime::Handle,
     pub(super) contention: Contention,
+    /// Follows the election of the sweeper.
+    pub(super) sweeping: Duty,
+    /// Follows the election among the gateways with a record store.
+    pub(super) moving: Duty,
     pub(super) erasures: Erasures,
     pub(super) new_keys: NewKeys,
     pub(super) records: Option<Arc<Records>>,
@@ -61,6 +65,8 @@ impl Core {
             records: records.map(|store| Records::new(store, layout.clone(), time, codec.clone())),
             codec: codec.with_summary(),
             sessions,
+            sweeping: Duty::new(settings.ensemble.session_timeout),
+            moving: Duty::new(settings.ensemble.session_timeout),
             settings,
             layout,
             closing: CancellationToken::new(),

@@ -28,11 +28,22 @@ pub(super) async fn elected_to_move(core: &Core) -> Option<Arc<Session>> {
 }
 
 async fn elected_among(core: &Core, rivals: Rivals) -> Option<Arc<Session>> {
+    let duty = match rivals {
+        Rivals::All => &core.sweeping,
+        Rivals::WithRecordStore => &core.moving,
+    };
+    let (is_elected, session) = read(core, rivals).await.unzip();
+    duty.set_elected(is_elected);
+    session.filter(|_| is_elected == Some(true))
+}
+
+/// Whether this gateway's candidate is elected, and its session. `None` if the servers can't tell.
+async fn read(core: &Core, rivals: Rivals) -> Option<(bool, Arc<Session>)> {
     let candidate = core.sessions.all().into_iter().find(|session| session.candidate.is_some());
     let session = candidate.filter(|session| session.is_leased())?;
     let node = session.candidate.clone()?;
     match is_elected(core, &session, &node, rivals).await {
-        Ok(is_elected) => is_elected.then_some(session),
+        Ok(is_elected) => Some((is_elected, session)),
         Err(error) => {
             tracing::debug!(
                 target: TARGET,

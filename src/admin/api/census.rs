@@ -60,13 +60,15 @@ impl Api {
         // Until the first count, the ledger's own would page somebody.
         record_census(self.directory.has_resends().then(Census::default));
         loop {
-            let started = Instant::now();
+            let (started, was_in_doubt) = (Instant::now(), self.operator.is_duty_in_doubt());
             if !self.directory.has_resends() {
                 record_census(None);
             } else if let Ok(keys) = self.operator.unsettled().await {
                 // Only the elected gateway has any, so the sum over all gateways is right.
                 if keys.is_empty() {
-                    record_census(Some(Census::default()));
+                    if !was_in_doubt && !self.operator.is_duty_in_doubt() {
+                        record_census(Some(Census::default()));
+                    }
                 } else if let Ok(census) = self.census(MAX_PAGES).await {
                     record_census(Some(census));
                 }

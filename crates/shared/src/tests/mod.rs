@@ -8,6 +8,7 @@ mod erasures;
 mod failover;
 mod formats;
 mod gaps;
+mod gauges;
 mod harness;
 mod memory;
 mod primaries;

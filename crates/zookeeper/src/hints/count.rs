@@ -24,7 +24,7 @@ pub(super) async fn report(core: &Arc<Core>) {
     loop {
         sleep(REPORT_INTERVAL).await;
         let Some(session) = elected(core).await else {
-            if has_reported {
+            if has_reported && core.sweeping.is_off() {
                 keys_unknown(0);
                 has_reported = false;
             }

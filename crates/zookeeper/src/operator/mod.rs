@@ -132,6 +132,10 @@ impl Operator for ZooKeeper {
         })
     }
 
+    fn is_duty_in_doubt(&self) -> bool {
+        self.core.sweeping.is_in_doubt()
+    }
+
     fn count_unknown(&self) -> BoxFuture<'_, Result<u64, LedgerError>> {
         Box::pin(async {
             let session = self.core.sessions.any().ok_or_else(|| self.core.unavailable())?;

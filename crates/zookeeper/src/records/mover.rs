@@ -87,13 +87,15 @@ pub(crate) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
 
 async fn run(core: &Core) {
     let Some(records) = &core.records else { return };
-    let (mut mover, mut generation) = (None, 0);
+    let (mut mover, mut generation, mut has_reported) = (None, 0, false);
     loop {
         sleep(records.pace.interval).await;
         let Some(session) = elected_to_move(core).await else {
-            if mover.take().is_some() {
+            has_reported |= mover.take().is_some();
+            if has_reported && core.moving.is_off() {
                 // Another gateway reports these now.
                 telemetry::records::waiting(0, 0, Duration::ZERO);
+                has_reported = false;
             }
             continue;
         };

@@ -90,6 +90,8 @@ async fn run(core: &Arc<Core>) {
         } else if was_elected {
             // Another gateway reports the totals now, and their sum over all gateways must be right.
             telemetry::record_stored(&telemetry::Stored::default());
+        }
+        if core.sweeping.is_off() {
             telemetry::sweep_stopped(false);
         }
         was_elected = elected.is_some();

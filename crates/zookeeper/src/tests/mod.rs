@@ -5,6 +5,7 @@
 mod blocked;
 mod contract;
 mod faults;
+mod gauges;
 pub(crate) mod harness;
 mod history;
 mod moved;
