@@ -30,6 +30,16 @@ pub(super) struct Unfinished {
     pub(super) limits: oncegate_tower::common::Deadlines,
 }
 
+/// What a stop has lost.
+#[derive(Debug)]
+pub(super) struct Losses {
+    responses: usize,
+    /// Whether the ledger has stored every outcome that it got.
+    is_closed: bool,
+    /// See [`Ledger::unsafe_writes`].
+    unsafe_writes: Option<&'static str>,
+}
+
 /// Waits for requests until the deadline, or until a signal to stop.
 struct Drain<'a> {
     arbiter: &'a Arbiter,
@@ -53,8 +63,9 @@ impl Unfinished {
     ///
     /// If a new process has replaced this one, it waits for the ledger. So the ledger closes as soon as
     /// only requests without keys are left, which can take much longer.
-    pub(super) async fn finish(self, signals: &mut Signals, is_replaced: bool) {
+    pub(super) async fn finish(self, signals: &mut Signals, is_replaced: bool) -> Losses {
         let Self { mut workers, arbiter, tally, ledger, buffered, limits } = self;
+        let lost_before = arbiter.lost_responses();
         workers.stop();
         let deadline = Instant::now() + limits.drain;
         let skip = workers.skip_drain();
@@ -80,6 +91,8 @@ impl Unfinished {
             );
         }
         drain.wait(workers.drained()).await;
+        let responses = arbiter.lost_responses() - lost_before;
+        Losses { responses, is_closed, unsafe_writes: ledger.unsafe_writes() }
     }
 }
 
@@ -89,6 +102,30 @@ async fn keys_finished(buffered: &Quota) {
     while quiet < QUIET {
         sleep(STEP).await;
         quiet = if buffered.held() == 0 { quiet + STEP } else { Duration::ZERO };
+    }
+}
+
+// === impl Losses ===
+
+impl Losses {
+    /// `None` if nothing was lost.
+    pub(super) fn describe(&self) -> Option<String> {
+        let mut parts = Vec::new();
+        match self.responses {
+            0 => {}
+            1 => parts.push("1 call lost its response".to_owned()),
+            calls => parts.push(format!("{calls} calls lost their responses")),
+        }
+        if !self.is_closed {
+            parts.push("the ledger could not store the last outcomes".to_owned());
+        }
+        if !parts.is_empty() {
+            parts.push("see `oncegate keys list --state unknown`".to_owned());
+        }
+        if let Some(reason) = self.unsafe_writes {
+            parts.push(format!("a failover can lose the last writes, because {reason}"));
+        }
+        (!parts.is_empty()).then(|| parts.join("; "))
     }
 }
 

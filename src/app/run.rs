@@ -151,12 +151,17 @@ pub(crate) async fn serve(
     refuse_more(is_replaced, &listener, &readiness);
     let (limits, buffered) = (running.config.plan().deadlines(), running.shared.buffered.clone());
     let unfinished = Unfinished { workers, arbiter, tally, ledger, buffered, limits };
-    unfinished.finish(&mut signals, is_replaced).await;
+    let losses = unfinished.finish(&mut signals, is_replaced).await;
     if let Some(exporter) = exporter {
         exporter.flush().await;
     }
     background.iter().for_each(JoinHandle::abort);
-    tracing::info!("gateway stopped");
+    // The exit code stays 0, because scripts rely on it.
+    if let Some(lost) = losses.describe() {
+        tracing::warn!(lost, "gateway stopped");
+    } else {
+        tracing::info!("gateway stopped");
+    }
     Ok(())
 }
 

@@ -2,6 +2,7 @@
 
 use oncegate_testing::{Client, Config, Gateway, Home, Step, Upstream, eventually, get, post};
 use rustix::process::Signal;
+use serde_json::Value;
 use tokio::net::TcpStream;
 
 const STOPS: &str = "shutting down, draining requests in flight";
@@ -43,6 +44,7 @@ async fn a_drain_finishes_requests_in_flight_and_refuses_new_connections() {
 
         assert_eq!((first.status, first.header("connection")), (201, Some("close")));
         drop(client);
+        assert_eq!(gateway.logged("gateway stopped").await.get("lost"), None);
         assert_eq!(gateway.exit_code().await, 0);
         let gateway = home.start(&config).await;
         assert_eq!(gateway.ask(&post("k")).await.lasting(), first.lasting());
@@ -78,6 +80,9 @@ async fn requests_that_outlast_the_drain_are_aborted_and_their_keys_unknown() {
     assert_eq!(answered.header("retry-after"), None);
     drop(client);
     gateway.logged("outcome of the key is unknown; see `oncegate keys show`").await;
+    let last = gateway.logged("gateway stopped").await;
+    assert_eq!(last["lost"], "1 call lost its response; see `oncegate keys list --state unknown`");
+    assert_eq!(gateway.log_text().lines().last().unwrap().parse::<Value>().unwrap(), last);
     assert_eq!(gateway.exit_code().await, 0);
     let gateway = home.start(&config).await;
     assert_eq!(gateway.ask(&post("k")).await.code(), "outcome-unknown");

@@ -123,6 +123,8 @@ async fn a_gateway_that_stops_during_a_failover_blocks_nobody(kind: Kind) {
     store.run("kill 2").await;
     hasty.signal(Signal::TERM);
     eventually("an error", async || hasty.log_text().contains("could not end the sessions")).await;
+    let lost = "a failover can lose the last writes, because the store was away";
+    assert_eq!(hasty.logged("gateway stopped").await["lost"], lost);
 }
 
 async fn a_replaced_gateway_waits_for_a_standby_that_lags(kind: Kind) {

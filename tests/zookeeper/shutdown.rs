@@ -9,11 +9,14 @@ use crate::{
 };
 
 /// Stops a gateway with two signals, so that it waits only for its cleanup.
-async fn stop(gateway: Gateway) {
+/// Returns what its last log line says was lost.
+async fn stop(gateway: Gateway) -> String {
     gateway.signal(Signal::TERM);
     gateway.logged("shutting down, draining requests in flight").await;
     gateway.signal(Signal::TERM);
+    let last = gateway.logged("gateway stopped").await;
     assert_eq!(gateway.exit_code().await, 0);
+    last["lost"].as_str().unwrap_or_default().to_owned()
 }
 
 /// Checks that the gateways have closed their sessions.
@@ -53,7 +56,7 @@ async fn a_gateway_that_stops_while_a_request_to_the_servers_is_on_its_way_leave
             link.next(kind, fate);
             let _client = gateway.send(&post(&during)).await;
             link.holds().await;
-            let ((), ()) = tokio::join!(stop(gateway), async { link.let_go() });
+            let (_, ()) = tokio::join!(stop(gateway), async { link.let_go() });
 
             let mut peer = KazooClient::of(&deployment.ensemble);
             leaves_none(&deployment, &mut peer, &during).await;
@@ -100,7 +103,7 @@ async fn a_gateway_that_stops_while_its_node_is_put_in_the_queue_leaves_no_node(
         link.next(Kind::Contend, fate);
         let _second = other.send(&post("k")).await;
         link.holds().await;
-        let ((), ()) = tokio::join!(stop(other), async { link.let_go() });
+        let (_, ()) = tokio::join!(stop(other), async { link.let_go() });
 
         let mut peer = KazooClient::of(&deployment.ensemble);
         upstream.go();
@@ -130,7 +133,8 @@ async fn a_gateway_that_stops_while_an_answer_cannot_be_stored_leaves_no_node() 
     upstream.go();
     assert_eq!(client.answer().await.code(), "answer-not-stored");
 
-    stop(gateway).await;
+    let lost = stop(gateway).await;
 
+    assert!(lost.contains("the ledger could not store the last outcomes"), "{lost}");
     leaves_none(&deployment, &mut peer, "a commit that is refused").await;
 }

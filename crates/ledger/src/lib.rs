@@ -180,6 +180,12 @@ pub trait Ledger: fmt::Debug + Send + Sync + 'static {
     fn close_by(&self, limit: Duration, _deadline: Instant) -> BoxFuture<'_, bool> {
         Box::pin(async move { timeout(limit, self.close()).await.is_ok() })
     }
+
+    /// After a close, why a failover can still lose the last writes.
+    #[doc(hidden)]
+    fn unsafe_writes(&self) -> Option<&'static str> {
+        None
+    }
 }
 
 /// A request for a key's lock.

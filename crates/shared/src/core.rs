@@ -87,6 +87,8 @@ pub(super) struct Seen {
     pub(super) behind: Option<String>,
     /// Why it could not find out whether a standby has its writes.
     pub(super) unconfirmed: Option<String>,
+    /// What the close has left undone.
+    pub(super) undone: Option<&'static str>,
     /// The last trouble in the log.
     logged: Option<String>,
 }

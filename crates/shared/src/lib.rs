@@ -190,26 +190,36 @@ impl Shared {
 
     /// Logs what a close has left undone.
     fn report_end(&self, is_in_time: bool) {
-        let seen = self.core.seen();
-        match (is_in_time, &seen.behind, &seen.unconfirmed) {
-            (true, _, None) => {}
-            (true, _, Some(reason)) => tracing::warn!(
-                target: TARGET,
-                reason,
-                "could not confirm that a standby has the last writes; a failover now can lose them"
-            ),
-            (false, Some(reason), _) => tracing::error!(
-                target: TARGET,
-                reason,
-                "could not hand the last writes to a standby within drain_timeout; a failover now can \
-                 lose them, and their keys can then run again"
-            ),
-            (false, None, _) => tracing::error!(
-                target: TARGET,
-                "could not end the sessions, because the store is away; after a failover, the other \
-                 gateways can need `oncegate ledger accept-loss`"
-            ),
-        }
+        let mut seen = self.core.seen();
+        let undone = match (is_in_time, &seen.behind, &seen.unconfirmed) {
+            (true, _, None) => return,
+            (true, _, Some(reason)) => {
+                tracing::warn!(
+                    target: TARGET,
+                    reason,
+                    "could not confirm that a standby has the last writes; a failover now can lose them"
+                );
+                "no standby has confirmed them"
+            }
+            (false, Some(reason), _) => {
+                tracing::error!(
+                    target: TARGET,
+                    reason,
+                    "could not hand the last writes to a standby within drain_timeout; a failover now can \
+                     lose them, and their keys can then run again"
+                );
+                "a standby lacks them"
+            }
+            (false, None, _) => {
+                tracing::error!(
+                    target: TARGET,
+                    "could not end the sessions, because the store is away; after a failover, the other \
+                     gateways can need `oncegate ledger accept-loss`"
+                );
+                "the store was away"
+            }
+        };
+        seen.undone = Some(undone);
     }
 
     /// Acts like `kill -9`: aborts all calls, and writes nothing more.
@@ -292,6 +302,10 @@ impl Ledger for Shared {
             self.stop();
             has_stored
         })
+    }
+
+    fn unsafe_writes(&self) -> Option<&'static str> {
+        self.core.seen().undone
     }
 }
 

@@ -51,6 +51,7 @@ impl Runner {
                         fault = %trouble,
                         "could not end a session"
                     );
+                    self.core.seen().undone = Some("a session was not ended");
                     break;
                 }
             }

@@ -256,6 +256,7 @@ async fn a_stopping_gateway_waits_for_the_standby_and_writes_back_after_a_failov
     });
 
     assert!(Instant::now() < deadline);
+    assert_eq!(stopping.ledger.unsafe_writes(), None);
     assert_eq!(other.replay(1).await, paid);
 }
 
@@ -269,6 +270,7 @@ async fn a_stopping_gateway_waits_for_the_standby_only_until_its_deadline() {
     stopping.ledger.close_by(SECOND, deadline).await;
 
     assert_eq!(Instant::now(), deadline);
+    assert_eq!(stopping.ledger.unsafe_writes(), Some("a standby lacks them"));
 }
 
 #[tokio::test(start_paused = true)]

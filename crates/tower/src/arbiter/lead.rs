@@ -89,6 +89,11 @@ impl Arbiter {
                             return self.finish_without_lock(&call, hold, execution, until).await;
                         }
                     };
+                if let Verdict::Refused(Refusal::Unanswered { reason, .. }) = &verdict
+                    && matches!(reason, Unanswered::SessionLost | Unanswered::Stopped)
+                {
+                    self.count_lost_response();
+                }
                 let is_lost = matches!(
                     verdict,
                     Verdict::Refused(
@@ -246,8 +251,11 @@ impl Arbiter {
         let both = keep_during(hold, finish_until(until, &self.0.clock, &gate, execution));
         let both = tokio::select! {
             both = both => both,
-            () = self.0.stopping.cancelled() => return,
+            () = self.0.stopping.cancelled() => return self.count_lost_response(),
         };
+        if both.is_err() {
+            self.count_lost_response();
+        }
         match both {
             Ok((hold, execution)) => {
                 let (place, attempt) = (hold.place(), Some(numbers(&hold)));

@@ -77,6 +77,8 @@ struct Inner {
     max_waiters_per_key: AtomicUsize,
     /// All attempts, from before they ask the ledger until their outcome is stored.
     attempts: TaskTracker,
+    /// How many calls were sent, and then lost their response with their lock or to a stop.
+    lost_responses: AtomicUsize,
     /// Whether new attempts are refused.
     finishing: AtomicBool,
     /// Aborts all attempts.
@@ -105,6 +107,7 @@ impl Arbiter {
             clock,
             max_waiters_per_key: AtomicUsize::new(limits.max_waiters_per_key),
             attempts: TaskTracker::new(),
+            lost_responses: AtomicUsize::new(0),
             finishing: AtomicBool::new(false),
             stopping: CancellationToken::new(),
         }))
@@ -124,6 +127,17 @@ impl Arbiter {
     /// The number of attempts that run now, including those whose client has left.
     pub fn in_flight(&self) -> usize {
         self.0.attempts.len()
+    }
+
+    /// The number of calls since the start that lost their response with their lock or to a stop. A ledger
+    /// can still have stored some of these responses later.
+    #[doc(hidden)]
+    pub fn lost_responses(&self) -> usize {
+        self.0.lost_responses.load(Ordering::Relaxed)
+    }
+
+    fn count_lost_response(&self) {
+        self.0.lost_responses.fetch_add(1, Ordering::Relaxed);
     }
 
     /// The number of requests in this process that wait for another one with this `key`.
