@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_core::domain::{Clock, FencingToken, KeyId};
+use oncegate_core::domain::{Cause, Clock, FencingToken, KeyId};
 use oncegate_ledger::{
     Begin, Begun, Effect, EndError, Ledger, LedgerError,
     suite::requests::{answer, begin, completed, executing, other, owner, patient, request},
@@ -70,6 +70,20 @@ async fn a_full_disk_refuses_until_there_is_room_again() {
     assert_eq!(hold.attempt(), 1);
     assert!(ledger.health().is_ok());
     hold.release().await.unwrap();
+}
+
+#[tokio::test]
+async fn unknown_keys_stay_counted_while_the_file_cannot_be_opened() {
+    let disk = Disk::default();
+    let embedded = on_disk(&disk, &Clock::manual(START).0);
+    let ledger: Arc<dyn Ledger> = Arc::clone(&embedded) as _;
+    executing(&ledger, request(1)).await.abandon(Cause::TimedOut).await.unwrap();
+    disk.fail(true);
+
+    embedded.core.store.reopen().unwrap_err();
+
+    assert_eq!(embedded.stats().unknown, 1);
+    disk.fail(false);
 }
 
 #[tokio::test]

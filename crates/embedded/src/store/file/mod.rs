@@ -50,6 +50,8 @@ pub(crate) struct FileStore {
     /// As of the last commit. `None` while the file is closed. Kept, because opening the tables costs
     /// more than a read.
     snapshot: RwLock<Option<Arc<Snapshot>>>,
+    /// Those of the last snapshot, also while the file is closed.
+    totals: Mutex<Totals>,
 }
 
 struct Writer {
@@ -94,7 +96,7 @@ impl FileStore {
     }
 
     fn publish(&self, snapshot: Option<Snapshot>) {
-        let snapshot = snapshot.map(Arc::new);
+        let snapshot = snapshot.inspect(|it| *self.totals.lock() = it.totals).map(Arc::new);
         *self.snapshot.write() = snapshot;
     }
 
@@ -326,8 +328,7 @@ impl Store for FileStore {
 
     fn totals(&self) -> Totals {
         // Does not ask the writer, because that is locked during a commit.
-        let snapshot = self.snapshot.read();
-        snapshot.as_ref().map_or_else(Totals::default, |snapshot| snapshot.totals)
+        *self.totals.lock()
     }
 }
 

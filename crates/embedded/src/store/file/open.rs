@@ -300,6 +300,7 @@ impl FileStore {
             created_at,
             writer: Mutex::new(Writer { database: Some(database), identity, seal }),
             is_overwritten: false.into(),
+            totals: Mutex::new(snapshot.totals),
             snapshot: RwLock::new(Some(Arc::new(snapshot))),
         })
     }
