@@ -21,21 +21,31 @@ enum Counted {
     Multipart,
 }
 
-/// Hashes what the recipe's mode reads from the body, or the raw body if it can't be read.
-pub(super) fn count(digest: &mut Digest, headers: &HeaderMap, body: &[u8], recipe: &Recipe) {
+/// Hashes what the recipe's mode reads from the body, or the raw body if it can't be read. Returns false in
+/// that case, unless the body is empty.
+pub(super) fn count(
+    digest: &mut Digest,
+    headers: &HeaderMap,
+    body: &[u8],
+    recipe: &Recipe,
+) -> bool {
     // A compressed body is not unpacked, because a few bytes can become gigabytes.
     let readable = !headers.contains_key(CONTENT_ENCODING);
     let is_strict = recipe.version >= 2;
     let kept = form::without(body, &recipe.ignored_in(Recipe::FORM));
     let body = kept.as_deref().filter(|_| readable && form::is_declared(headers)).unwrap_or(body);
     match recipe.mode() {
-        BodyMode::None => return digest.tag(Counted::Nothing.tag()),
+        BodyMode::None => {
+            digest.tag(Counted::Nothing.tag());
+            return true;
+        }
         BodyMode::Json { ignore } if readable => {
             let skips_bom = recipe.version >= Recipe::SKIPS_BOM;
             let body = if skips_bom { json::without_bom(body) } else { body };
             if let Some(text) = json::canonical(body, ignore) {
                 digest.tag(Counted::Json.tag());
-                return digest.bytes(&text);
+                digest.bytes(&text);
+                return true;
             }
         }
         BodyMode::Form if readable => {
@@ -43,7 +53,8 @@ pub(super) fn count(digest: &mut Digest, headers: &HeaderMap, body: &[u8], recip
                 && !(is_strict && form.is_ambiguous())
             {
                 digest.tag(Counted::Form.tag());
-                return form.count(digest);
+                form.count(digest);
+                return true;
             }
         }
         BodyMode::Multipart if readable => {
@@ -51,13 +62,17 @@ pub(super) fn count(digest: &mut Digest, headers: &HeaderMap, body: &[u8], recip
                 && !(is_strict && multipart.has_text_around)
             {
                 digest.tag(Counted::Multipart.tag());
-                return multipart.count(digest);
+                multipart.count(digest);
+                return true;
             }
         }
         BodyMode::Raw | BodyMode::Json { .. } | BodyMode::Form | BodyMode::Multipart => {}
     }
     digest.tag(Counted::Raw.tag());
     digest.bytes(body);
+    // Raw bodies are meant to be compared this way, but without their ignored fields.
+    let has_ignored = !readable && kept.is_some() && form::is_declared(headers);
+    body.is_empty() || *recipe.mode() == BodyMode::Raw && !has_ignored
 }
 
 // === impl Counted ===

@@ -3,8 +3,10 @@
 mod body;
 mod form;
 mod json;
+mod lenient;
 mod multipart;
 mod outline;
+mod plain;
 mod recipe;
 #[cfg(test)]
 mod tests;
@@ -17,6 +19,7 @@ use http::{HeaderMap, Method};
 pub(super) use self::{
     form::decoded as form_decoded,
     json::{Document, Found},
+    plain::{is_compressed, is_plain_charset},
 };
 pub use self::{
     json::{Json, MemberError, is_json_pointer, text_member, without_bom},
@@ -87,9 +90,16 @@ impl Subject {
     /// Comparing raw bodies takes no memory, unless fields are ignored. The other modes need memory
     /// in proportion to the body.
     pub fn fingerprint(&self, recipe: &Arc<Recipe>) -> Fingerprint {
+        self.fingerprint_or_bytes(recipe).0
+    }
+
+    /// Also returns whether the recipe couldn't read the body, so that its bytes were hashed instead.
+    #[doc(hidden)]
+    pub fn fingerprint_or_bytes(&self, recipe: &Arc<Recipe>) -> (Fingerprint, bool) {
         let mut digest = self.head(recipe, |_, _| {});
-        body::count(&mut digest, &self.headers, &self.body, recipe);
-        Fingerprint { recipe: Arc::clone(recipe), digest: digest.finish(), outline: None }
+        let is_read = body::count(&mut digest, &self.headers, &self.body, recipe);
+        let (recipe, digest) = (Arc::clone(recipe), digest.finish());
+        (Fingerprint { recipe, digest, outline: None }, !is_read)
     }
 
     /// Takes several hashes, so a replay must not need it.

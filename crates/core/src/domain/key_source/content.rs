@@ -2,16 +2,14 @@
 
 use std::cell::OnceCell;
 
-use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
+use http::header::CONTENT_TYPE;
 
 use super::{KeyCarrier, SourceError, fields, scalar};
-use crate::domain::fingerprint::{Document, Found, MemberError, without_bom};
+use crate::domain::fingerprint::{
+    Document, Found, MemberError, is_compressed, is_plain_charset, without_bom,
+};
 
 const FORM: &str = "application/x-www-form-urlencoded";
-
-/// The beginnings of charsets in which an ASCII byte always means that character.
-const PLAIN_CHARSETS: [&str; 7] =
-    ["utf-8", "utf8", "us-ascii", "ascii", "iso-8859-", "latin1", "windows-125"];
 
 pub(super) struct Content<'a> {
     body: &'a [u8],
@@ -30,7 +28,7 @@ impl<'a> Content<'a> {
         Self {
             body,
             types: lines.join(",").to_ascii_lowercase(),
-            is_compressed: !body.is_empty() && headers.contains_key(CONTENT_ENCODING),
+            is_compressed: !body.is_empty() && is_compressed(headers),
             document: OnceCell::new(),
         }
     }
@@ -87,10 +85,8 @@ impl<'a> Content<'a> {
     pub(super) fn check_charset(&self) -> Result<(), SourceError> {
         let parameters = self.types.split([';', ',']).filter_map(|it| it.split_once('='));
         let mut charsets = parameters.filter(|(name, _)| name.trim().starts_with("charset"));
-        let is_plain = charsets.all(|(_, charset)| {
-            let charset = charset.trim().trim_matches('"');
-            PLAIN_CHARSETS.iter().any(|plain| charset.starts_with(plain))
-        });
+        let is_plain =
+            charsets.all(|(_, charset)| is_plain_charset(charset.trim().trim_matches('"')));
         if is_plain { Ok(()) } else { Err(SourceError::Charset) }
     }
 

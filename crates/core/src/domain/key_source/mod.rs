@@ -4,6 +4,7 @@
 
 mod content;
 mod fields;
+mod padding;
 mod path;
 #[cfg(test)]
 mod tests;
