@@ -19,6 +19,12 @@ pub trait Directory: fmt::Debug + Send + Sync + 'static {
         None
     }
 
+    /// The name without the white space around its key, if that is an order and has some.
+    #[doc(hidden)]
+    fn trimmed_order(&self, _name: &KeyName) -> Option<KeyName> {
+        None
+    }
+
     /// The key as its client sent it. `None` if it was encrypted with another secret.
     fn client_key(&self, id: &KeyId, stored: &StoredKey) -> Option<String>;
 

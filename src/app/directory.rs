@@ -100,6 +100,14 @@ impl admin::Directory for Directory {
         id_of_key(&self.config.borrow().previous()?, name).ok()
     }
 
+    fn trimmed_order(&self, name: &KeyName) -> Option<KeyName> {
+        let config = self.config.borrow();
+        let route = config.routes.iter().find(|route| route.name == name.route)?;
+        let key = IdempotencyKey::from_written(name.key.as_bytes(), KeyRules::ANY).ok()?;
+        let key = route.idempotency.as_ref()?.trimmed_order(&key)?.to_header();
+        Some(KeyName { key, ..name.clone() })
+    }
+
     fn client_key(&self, id: &KeyId, stored: &StoredKey) -> Option<String> {
         Some(String::from_utf8_lossy(&self.open(id, stored)?).into_owned())
     }

@@ -87,7 +87,7 @@ pub(crate) async fn serve(
     let tally = Tally::start(watch, &gateway_id, Clock::system());
     let readiness = Readiness::new(Arc::clone(&ledger));
     modes::show(None, &config, &readiness);
-    let arbiter = config.plan().arbiter(Arc::clone(&ledger), &rules);
+    let arbiter = config.plan().arbiter((&ledger, &operator), &rules);
     let in_effect = watch::Sender::new(Arc::new(config.clone()));
     exporter.as_ref().inspect(|exporter| exporter.follow(in_effect.subscribe()));
     let shared = build::shared(&config, arbiter.clone(), &tally, tracer, descriptors);

@@ -2,6 +2,7 @@
 
 #![expect(missing_debug_implementations, reason = "some internal types hold keys or passwords")]
 
+mod alias;
 mod amendment;
 pub mod backend;
 pub mod codec;
@@ -47,6 +48,7 @@ use oncegate_core::{
 use tokio::time::{Instant, timeout};
 
 pub use self::{
+    alias::{Aliases, Link, copy_for_alias},
     amendment::Amendment,
     duty::Duty,
     error::{Effect, EndError, LedgerError},

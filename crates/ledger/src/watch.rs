@@ -76,6 +76,7 @@ pub enum Observed {
     WouldRefuse,
     WouldBeUnknown,
     NotReplayable,
+    ComparedAsBytes,
 }
 
 /// Counts are deleted after this time.
@@ -160,6 +161,7 @@ impl Observed {
             Self::WouldRefuse => "would_refuse",
             Self::WouldBeUnknown => "would_be_unknown",
             Self::NotReplayable => "not_replayable",
+            Self::ComparedAsBytes => "compared_as_bytes",
         }
     }
 

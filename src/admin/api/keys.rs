@@ -91,26 +91,40 @@ pub(super) async fn lookup(State(api): State<Api>, request: Request) -> Answered
     let Lookup { route, key, scope } = body::read(request.into_body()).await?;
     let (scope, certificate) = caller(scope)?;
     let name = KeyName { route, key, scope, certificate };
-    let previous = api.directory.previous_key_id(&name);
+    let (key, mut entry) = find(&api, &name).await?;
+    // An order may have run in another spelling.
+    if entry.is_none()
+        && let Some(trimmed) = api.directory.trimmed_order(&name)
+    {
+        entry = find(&api, &trimmed).await?.1;
+    }
+    Ok(answer(view::entry(&entry.ok_or_else(|| absent(&key))?, &*api.directory)))
+}
+
+/// Returns the id of a name, and the entry with the outcome of its operation.
+async fn find(api: &Api, name: &KeyName) -> Result<(KeyId, Option<Entry>), Problem> {
+    let previous = api.directory.previous_key_id(name);
     let key =
-        api.directory.key_id(&name).or_else(|error| previous.ok_or(error)).map_err(|error| {
+        api.directory.key_id(name).or_else(|error| previous.ok_or(error)).map_err(|error| {
             let code = match error {
                 NameError::NoRoute => Code::NoRoute,
                 NameError::NotKeyed | NameError::Key(_) | NameError::Scope(_) => Code::BadRequest,
             };
             Problem::new(code, error)
         })?;
-    let mut entry = show_either(&api, previous, key).await?.ok_or_else(|| absent(&key))?;
+    let Some(mut entry) = show_either(api, previous, key).await? else { return Ok((key, None)) };
     let mut previous_hops = previous.into_iter().flat_map(KeyId::hops);
+    // An alias shows its key, and only that has hops.
+    let first = if Some(entry.key) == previous { key } else { entry.key };
     // After a redirect, the last hop has the outcome of the operation.
-    for hop in key.hops() {
+    for hop in first.hops() {
         if !entry.answer.as_ref().is_some_and(|it| it.headers.contains(&NextHop::HEADER)) {
             break;
         }
-        let Some(next) = show_either(&api, previous_hops.next(), hop).await? else { break };
+        let Some(next) = show_either(api, previous_hops.next(), hop).await? else { break };
         entry = next;
     }
-    Ok(answer(view::entry(&entry, &*api.directory)))
+    Ok((key, Some(entry)))
 }
 
 /// Prefers the previous id, as a retry does.

@@ -24,6 +24,7 @@ pub(super) async fn show(State(api): State<Api>, RawQuery(query): RawQuery) -> A
     }
     let possible = sum.take_possible_duplicates();
     let mut report = json!({ "days": days, "possible_duplicates": possible });
+    report[Observed::ComparedAsBytes.member()] = json!(Observed::ComparedAsBytes.take(&mut sum));
     let observed = Observed::OF_ROUTES.map(|observed| (observed, observed.take(&mut sum)));
     for (kind, counts) in &observed {
         // Protected routes count this, too, and scripts expect only watched ones in `routes`.

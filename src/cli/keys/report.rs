@@ -26,7 +26,7 @@ const COLUMNS: [(&str, &str); 5] = [
 ];
 
 /// The counts that get a table of their own: what they count, what that means, and what helps.
-const FINDINGS: [(Observed, &str, &str); 5] = [
+const FINDINGS: [(Observed, &str, &str); 6] = [
     (
         Observed::EqualWithoutKey,
         "request",
@@ -51,6 +51,12 @@ const FINDINGS: [(Observed, &str, &str); 5] = [
         "would be unknown; `receipts` or a `probe` settle such keys without a person",
     ),
     (Observed::NotReplayable, "response", "would be too large to replay; raise `max_stored_body`"),
+    (
+        Observed::ComparedAsBytes,
+        "request",
+        "had a body that `keyless` can't read, so a retry with other bytes runs again; check \
+         `fingerprint.body` and the client; the log names the first one",
+    ),
 ];
 
 pub(in crate::cli) async fn report(Report { api, days }: &Report) -> Result<Output, Failed> {

@@ -67,6 +67,8 @@ impl Prober {
             let entry = self.0.operator.show(key).await;
             drop(looking);
             let route = match entry {
+                // An alias shows its key, which is followed under its own id.
+                Ok(Some(entry)) if entry.key != key && entry.state == KeyState::Unknown => None,
                 Ok(Some(entry)) if entry.state == KeyState::Unknown => self.route(&entry, None),
                 Ok(_) => return,
                 Err(_) => None,

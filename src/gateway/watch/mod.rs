@@ -13,7 +13,7 @@ use http::{HeaderName, Request, request::Parts};
 use oncegate_core::domain::{ClaimValues, Code, Connection};
 use oncegate_ledger::{Observed, RouteCounts};
 use oncegate_tower::{
-    idempotency::{Protection, Shared, caller_of, in_header, subject},
+    idempotency::{ByteCounter, Protection, Shared, caller_of, in_header, subject},
     message::RequestId,
     watch::Tally,
 };
@@ -35,6 +35,7 @@ pub(super) struct Watched {
     pub(super) settings: Protection,
     /// Has a slash, which no configured namespace can have. So no protected route has these keys.
     namespace: String,
+    by_bytes: ByteCounter,
 }
 
 // === impl Watched ===
@@ -42,7 +43,7 @@ pub(super) struct Watched {
 impl Watched {
     pub(super) fn new(tally: Tally, shared: Shared, settings: Protection) -> Self {
         let namespace = format!("watch/{}", settings.namespace);
-        Self { tally, shared, settings, namespace }
+        Self { tally, shared, settings, namespace, by_bytes: ByteCounter::default() }
     }
 
     pub(super) fn key_header(&self) -> &HeaderName {

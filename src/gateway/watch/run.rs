@@ -9,7 +9,7 @@ use oncegate_core::{
 };
 use oncegate_ledger::{Observed, WatchedRequest};
 use oncegate_tower::{
-    idempotency::{caller_of, check_signature, claims_of, fingerprint, in_request},
+    idempotency::{Plain, caller_of, check_signature, claims_of, fingerprint, in_request},
     message::RequestId,
     watch::Asked,
 };
@@ -78,7 +78,7 @@ impl Run {
 
     async fn compare(&mut self) -> Result<(), Stopped> {
         let watched = Arc::clone(&self.watched);
-        let Watched { tally, shared, settings, namespace } = &*watched;
+        let Watched { tally, shared, settings, namespace, by_bytes } = &*watched;
         if self.body.length() > settings.max_request_body {
             if !self.is_refused && settings.expects_key(&self.subject.headers) {
                 watched.would_refuse("max_request_body", &self.request_id);
@@ -91,14 +91,30 @@ impl Run {
         let Some(scope) = self.caller().await?.filter(|_| self.ending != Ending::Released) else {
             return Ok(());
         };
-        let (subject, key) = (&self.subject, self.key.as_ref());
-        if let (None, Some(keyless)) = (key, &settings.keyless) {
+        // Nothing is stopped here, so the plain spelling alone will do.
+        if let Some(key) = &self.key
+            && let Some(plain) =
+                Plain::of_order((&self.subject, key), (namespace, scope), settings, &shared.hashing)
+                    .await
+        {
+            (self.subject, self.key) = (plain.subject, Some(plain.key));
+        }
+        if let (None, Some(keyless)) = (&self.key, &settings.keyless) {
             let payer = (&settings.scope, scope);
-            let (id, own) = keyless.identify(subject, namespace, payer, &shared.hashing).await;
+            let found =
+                keyless.identify_all(&self.subject, namespace, payer, &shared.hashing).await;
+            if found.is_by_bytes {
+                by_bytes.count(&settings.route, self.request_id.as_str(), Some(tally));
+            }
+            let (mut id, mut own) = (found.id, found.fingerprint);
+            if let Some(plain) = found.plain {
+                (id, own, self.subject) = (plain.id, plain.fingerprint, plain.subject);
+            }
             let retention = keyless.policy.retention;
             let unknown = retention.unknown.filter(|_| self.ending == Ending::Unknown);
             self.remember(id, &own, unknown.unwrap_or(retention.completed)).await?;
         }
+        let (subject, key) = (&self.subject, self.key.as_ref());
         let fingerprint = &fingerprint(subject, &settings.recipe, None, &shared.hashing).await;
         if let Some(key) = key {
             let id = KeyId::new(shared.secret.as_deref(), namespace, &scope, key);

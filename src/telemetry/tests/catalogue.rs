@@ -85,6 +85,7 @@ fn rendered() -> String {
         metrics::route_mode("charges", "bypass", false);
         setting_suspended("charges", "receipts", false);
         route.resent(0);
+        oncegate_core::telemetry::compared_as_bytes("charges", 0);
         route.stored_failures(0);
         metrics.render()
     })

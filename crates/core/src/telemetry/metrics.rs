@@ -121,6 +121,11 @@ pub fn possible_duplicates(route: &str, count: u64) {
     counter!(names::POSSIBLE_DUPLICATES, "route" => route.to_owned()).increment(count);
 }
 
+/// Counts requests without a key whose body `keyless` couldn't read.
+pub fn compared_as_bytes(route: &str, count: u64) {
+    counter!(names::COMPARED_AS_BYTES, "route" => route.to_owned()).increment(count);
+}
+
 /// Records whether a route's setting is suspended, because the API has contradicted it.
 pub fn setting_suspended(route: &str, setting: &'static str, is_suspended: bool) {
     gauge!(names::SETTING_SUSPENDED, "route" => route.to_owned(), "setting" => setting)

@@ -48,6 +48,8 @@ table! {
     pub ANSWERS_DROPPED = "oncegate_answers_dropped_total", Counter of Count;
     /// Runs of an equal request with the same key under another scope.
     pub(crate) POSSIBLE_DUPLICATES = "oncegate_possible_duplicates_total", Counter of Count;
+    /// Requests without a key whose body `keyless` couldn't read, so that it compared the bytes.
+    pub(crate) COMPARED_AS_BYTES = "oncegate_compared_as_bytes_total", Counter of Count;
     /// Keys whose outcome is unknown. Above zero, an operator must decide about them.
     pub KEYS_UNKNOWN = "oncegate_keys_unknown", Gauge of Count;
     /// Keys whose outcome is unknown, and that the client's next retry settles.

@@ -8,7 +8,7 @@ use oncegate_core::domain::{
 };
 
 use super::state::State;
-use crate::{Begin, Begun, KeyState, Takeover};
+use crate::{Begin, Begun, KeyState, Link, Takeover};
 
 /// What a key is for one request.
 #[derive(Debug)]
@@ -87,7 +87,10 @@ fn take_over(request: &Begin, earlier: Intent) -> KeyStatus {
     let own = ClientRequest::annex(request.client_request.as_deref());
     let mut stored = earlier.annex();
     // The upstream would get another key than before.
-    if own.replaced.is_some() != stored.replaced.is_some() {
+    if own.replaced.is_some() != stored.replaced.is_some()
+        || Link::is_alias(&earlier.origin)
+        || Link::is_alias(&request.origin)
+    {
         return KeyStatus::Closed(Begun::Unknown(earlier));
     }
     let resend = match &own.resend {

@@ -6,13 +6,13 @@ use oncegate_core::{
     domain::{Annex, ClientRequest, Fingerprint, Intent, StoredKey},
     telemetry::{Phase, Transition, trace::Step},
 };
-use oncegate_ledger::{Begin, Begun, Candidates, LedgerError, Side};
+use oncegate_ledger::{Begin, Begun, Candidates, LedgerError, Link, Side};
 use tokio::time::{Instant, timeout_at};
 
 use super::{Arbiter, Call, Ids, Inquired, queue::QueueWait};
 
 /// The ledger's answer, and the call whose id it is about.
-type Answered = (Arc<Call>, Result<Begun, LedgerError>);
+pub(super) type Answered = (Arc<Call>, Result<Begun, LedgerError>);
 
 // === impl Arbiter ===
 
@@ -27,14 +27,17 @@ impl Arbiter {
         current: &Arc<Call>,
         ids: &Ids,
     ) -> (Answered, bool) {
-        let (call, begun) = self.begin(current, ids).await;
-        let (Ok(Begun::Unknown(Intent { request: Some(_), .. })), Some(inquiry)) =
-            (&begun, &call.inquiry)
-        else {
+        let ((call, begun), behind_alias) = self.begin_past_alias(current, ids).await;
+        let unknown = match &begun {
+            Ok(Begun::Unknown(Intent { request: Some(_), .. })) => Some(call.key),
+            Ok(Begun::Unknown(_)) => behind_alias,
+            _ => None,
+        };
+        let (Some(key), Some(inquiry)) = (unknown, &call.inquiry) else {
             return ((call, begun), false);
         };
         let until = call.wait_until.unwrap_or_else(Instant::now);
-        let inquiring = timeout_at(until, inquiry.inquire(call.key, &call.subject.headers));
+        let inquiring = timeout_at(until, inquiry.inquire(key, &call.subject.headers));
         let inquired = tokio::select! {
             inquired = inquiring => inquired.unwrap_or(Inquired::Open),
             () = self.0.stopping.cancelled() => Inquired::Open,
@@ -46,7 +49,7 @@ impl Arbiter {
         }
     }
 
-    async fn begin(&self, call: &Arc<Call>, ids: &Ids) -> Answered {
+    pub(super) async fn begin(&self, call: &Arc<Call>, ids: &Ids) -> Answered {
         if self.0.finishing.load(Ordering::SeqCst) || self.0.stopping.is_cancelled() {
             return (
                 Arc::clone(call),
@@ -101,6 +104,9 @@ impl Arbiter {
 }
 
 fn request(call: &Call, ids: &Ids, annex: Option<&Annex>, queue: &Arc<QueueWait>) -> Begin {
+    let link = ids.link.as_deref();
+    // Only the key is probed and resent.
+    let is_alias = matches!(link, Some(Link::AliasOf(_)));
     Begin {
         key: call.key,
         subject: Arc::clone(&call.subject),
@@ -108,8 +114,8 @@ fn request(call: &Call, ids: &Ids, annex: Option<&Annex>, queue: &Arc<QueueWait>
             outline: Some(call.subject.outline(&call.fingerprint.recipe)),
             ..call.fingerprint.clone()
         },
-        origin: call.origin.clone(),
-        client_request: client_request(call, annex),
+        origin: link.map_or_else(|| call.origin.clone(), |link| link.add_to(&call.origin)),
+        client_request: client_request(call, annex).filter(|_| !is_alias),
         retention: call.policy.retention,
         settles_within: call.policy.settles_within.or(ids.pauses_within),
         takeover: call.policy.takeover,

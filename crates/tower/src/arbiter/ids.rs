@@ -1,5 +1,5 @@
-//! What a call has no field for: its annex, its pause, and its second id while a scope or `key_secret`
-//! changes.
+//! What a call has no field for: its annex, its pause, its alias, and its second id while a scope or
+//! `key_secret` changes.
 
 use std::{
     array,
@@ -12,9 +12,9 @@ use std::{
 };
 
 use oncegate_core::domain::{Annex, KeyId};
-use oncegate_ledger::Basis;
+use oncegate_ledger::{Basis, Link};
 
-use super::Call;
+use super::{Alias, Call};
 
 /// What a [`Call`] doesn't say about its request.
 #[derive(Clone, Debug, Default)]
@@ -27,6 +27,10 @@ pub(crate) struct Ids {
     pub(crate) leaves_header: bool,
     /// Set if the call goes on while its session is suspended. It takes at most this long.
     pub(crate) pauses_within: Option<Duration>,
+    /// Set if the request has a plain spelling with another id.
+    pub(crate) alias: Option<Arc<Alias>>,
+    /// What its intent stores about its alias, or about the key whose alias it is.
+    pub(crate) link: Option<Arc<Link>>,
 }
 
 /// The same request by the previous scope and secret.
@@ -88,7 +92,9 @@ impl Ids {
     /// Notes that the key is `stored` under this id. Returns the previous call if that is its id.
     pub(super) fn select(&self, stored: KeyId) -> Option<&Arc<Call>> {
         let PreviousCall { call, is_used } = self.previous.as_ref()?;
-        is_used.store(call.key == stored, Ordering::SeqCst);
+        let of_alias = self.alias.as_ref().and_then(|it| it.ids.previous.as_ref());
+        let is_of_alias = of_alias.is_some_and(|it| it.call.key == stored);
+        is_used.store(call.key == stored || is_of_alias, Ordering::SeqCst);
         (call.key == stored).then_some(call)
     }
 }

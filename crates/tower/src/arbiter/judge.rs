@@ -12,7 +12,7 @@ use oncegate_core::{
     in_process,
     telemetry::{self, Happened, RouteMetrics, trace::Step},
 };
-use oncegate_ledger::{KeyState, Takeover};
+use oncegate_ledger::{KeyState, LedgerError, Takeover};
 use tokio::{
     sync::oneshot,
     time::{Instant, timeout_at},
@@ -124,16 +124,25 @@ impl Arbiter {
         Ok(Some((record, remaining)))
     }
 
-    /// Whether the key of `call` can be completed, in progress or unknown. Cancel safe: it only reads.
+    /// Whether the key of `call` or its alias can be completed, in progress or unknown. Cancel safe: it only reads.
     pub(crate) async fn may_have(&self, call: &Call, ids: &Ids) -> Result<bool, Refusal> {
         let (ledger, failed) = (&self.0.ledger, |error| call.begin_failed(&error));
         if let Some(opening) = ledger.opening(call.wait_until) {
             opening.await.map_err(failed)?;
         }
-        let first = ids.first(call);
+        let is_stored = self.is_stored(call, ids).await.map_err(failed)?;
+        match &ids.alias {
+            Some(it) if !is_stored => self.is_stored(&it.call, &it.ids).await.map_err(failed),
+            _ => Ok(is_stored),
+        }
+    }
+
+    /// The same without its alias, in a ledger that has opened.
+    pub(super) async fn is_stored(&self, call: &Call, ids: &Ids) -> Result<bool, LedgerError> {
+        let (ledger, first) = (&self.0.ledger, ids.first(call));
         Ok(self.0.cache.get(&first, self.generation()).is_some()
-            || ledger.may_have(first).await.map_err(failed)?
-            || first != call.key && ledger.may_have(call.key).await.map_err(failed)?)
+            || ledger.may_have(first).await?
+            || first != call.key && ledger.may_have(call.key).await?)
     }
 
     async fn follow<L>(&self, call: &Call, ids: &Ids, follower: Follower) -> WaitResult<L> {

@@ -19,6 +19,7 @@ use tokio::{
 
 use super::{
     Arbiter, Attempt, Call, Execution, Granted, Ids, Judged, NotSent, Refusal, Unanswered, Verdict,
+    alias::Taken,
     arrived,
     deadline::ResendDeadline,
     flight::{Ending, Leader},
@@ -58,7 +59,7 @@ impl Arbiter {
         F: Future<Output = Execution<L>> + Send + 'static,
     {
         let (current, generation) = (Arc::new(call), self.generation());
-        let ((call, begun), is_asking) = self.begin_or_inquire(&current, &ids).await;
+        let ((call, begun), is_asking, alias) = self.begin_all(&current, &ids).await;
         if ids.previous.is_some() {
             leader.stored_under(call.key);
         }
@@ -86,7 +87,8 @@ impl Arbiter {
                             let refusal = Refusal::Unanswered { reason, can_settle: true };
                             leader.end(fingerprint, Ending::Refused(refusal));
                             drop(reply.send(Verdict::Refused(refusal).into()));
-                            return self.finish_without_lock(&call, hold, execution, until).await;
+                            self.finish_without_lock(&call, hold, execution, until).await;
+                            return self.end_any_alias(alias, call.key, None).await;
                         }
                     };
                 if let Verdict::Refused(Refusal::Unanswered { reason, .. }) = &verdict
@@ -103,6 +105,8 @@ impl Arbiter {
                 );
                 let event = if is_lost { Transition::SessionExpired } else { Transition::Released };
                 call.log(event, place.as_ref(), attempt);
+                let record = alias.as_ref().and_then(|_| Taken::record_of(&verdict));
+                self.end_any_alias(alias, call.key, record).await;
                 verdict.into()
             }
             Ok(Begun::Completed(record)) => {

@@ -5,6 +5,7 @@
 //! is asked in a task of its own. That task goes on if the client hangs up, so that a retry finds
 //! the answer.
 
+mod alias;
 mod arrived;
 mod begin;
 mod cache;
@@ -34,9 +35,14 @@ use std::{
 };
 
 use oncegate_core::domain::{Clock, KeyId};
-use oncegate_ledger::{Ledger, Sealing};
+use oncegate_ledger::{Ledger, Operator, Sealing};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
+pub(crate) use self::{
+    alias::Alias,
+    ids::{Ids, PreviousCall},
+    verdict::{Granted, Judged},
+};
 use self::{cache::ReplayCache, flight::Flights, stored::StoredBytes};
 pub use self::{
     cache::Replays,
@@ -46,10 +52,6 @@ pub use self::{
     refusal::{NotSent, Refusal, Unanswered},
     stored::StoredLimits,
     verdict::{Attempt, Call, Execution, Verdict},
-};
-pub(crate) use self::{
-    ids::{Ids, PreviousCall},
-    verdict::{Granted, Judged},
 };
 
 /// Limits of the [`Arbiter`].
@@ -70,6 +72,8 @@ struct Inner {
     ledger: Arc<dyn Ledger>,
     /// Responses are encrypted on their way to the ledger, and decrypted on their way back.
     sealing: Sealing,
+    /// Lets an unknown alias follow its key. Without it, such an alias stays until it expires.
+    operator: Option<Arc<dyn Operator>>,
     clock: Clock,
     flights: Arc<Flights>,
     cache: ReplayCache,
@@ -89,11 +93,11 @@ struct Inner {
 
 impl Arbiter {
     pub fn new(ledger: Arc<dyn Ledger>, limits: Limits, clock: Clock) -> Self {
-        Self::sealing(ledger, Sealing::default(), limits, clock)
+        Self::sealing((ledger, None), Sealing::default(), limits, clock)
     }
 
     pub(crate) fn sealing(
-        ledger: Arc<dyn Ledger>,
+        (ledger, operator): (Arc<dyn Ledger>, Option<Arc<dyn Operator>>),
         sealing: Sealing,
         limits: Limits,
         clock: Clock,
@@ -101,6 +105,7 @@ impl Arbiter {
         Self(Arc::new(Inner {
             ledger,
             sealing,
+            operator,
             flights: Arc::default(),
             stored: StoredBytes::new(limits.stored, clock.clone()),
             cache: ReplayCache::new(limits.replay_cache, clock.clone()),

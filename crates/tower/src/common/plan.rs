@@ -9,7 +9,7 @@ use oncegate_core::{
     telemetry::{KeyNaming, trace::Tracer, unknown_keys},
 };
 use oncegate_ledger::{
-    CurrentRules, Entry, KeyRules, KeyState, Ledger, Operator, Query, UnknownRetention,
+    Aliases, CurrentRules, Entry, KeyRules, KeyState, Ledger, Operator, Query, UnknownRetention,
     backend::{Backend, IfInUse, Local, OpenError, Opened},
     codec::AnswerSecrets,
     section::Common,
@@ -74,6 +74,9 @@ impl Surroundings<'_> {
         backend: &|ledger, common| ledger.section().backend(common),
     };
 }
+
+/// Both sides of the ledger that [`Plan::open`] has returned.
+type Sides<'a> = (&'a Arc<dyn Ledger>, &'a Arc<dyn Operator>);
 
 // === impl Plan ===
 
@@ -162,7 +165,8 @@ impl Plan<'_> {
     ) -> Result<(Opened, Disputes), OpenError> {
         let (backend, disputes) = self.construct(Arc::clone(gateway), around);
         let mut opened = backend.open(if_in_use).await?;
-        opened.operator = opened.rules.sealing.around(opened.operator);
+        let (ledger, sealing) = (Arc::clone(&opened.ledger), opened.rules.sealing.clone());
+        opened.operator = Arc::new(Aliases::new(sealing.around(opened.operator), ledger, sealing));
         let (operator, local, usual) =
             (Arc::clone(&opened.operator), opened.local.clone(), self.drain);
         tokio::spawn(in_process(async move {
@@ -192,17 +196,18 @@ impl Plan<'_> {
         UnknownRetention::new(&routes.collect::<Vec<_>>())
     }
 
-    pub fn arbiter(&self, ledger: Arc<dyn Ledger>, rules: &CurrentRules) -> Arbiter {
-        self.arbiter_with(ledger, rules, Clock::system())
+    pub fn arbiter(&self, sides: Sides<'_>, rules: &CurrentRules) -> Arbiter {
+        self.arbiter_with(sides, rules, Clock::system())
     }
 
     pub(crate) fn arbiter_with(
         &self,
-        ledger: Arc<dyn Ledger>,
+        (ledger, operator): Sides<'_>,
         rules: &CurrentRules,
         clock: Clock,
     ) -> Arbiter {
-        Arbiter::sealing(ledger, rules.sealing.clone(), self.limits.of_arbiter(), clock)
+        let sides = (Arc::clone(ledger), Some(Arc::clone(operator)));
+        Arbiter::sealing(sides, rules.sealing.clone(), self.limits.of_arbiter(), clock)
     }
 
     /// What the layer needs without a gateway around it.

@@ -8,13 +8,14 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, header, request::Parts};
 use http_body::Body;
 use oncegate_core::{
-    domain::{IdempotencyKey, KeyId, Origin, Scope, Subject},
+    domain::{ClaimValues, Fingerprint, IdempotencyKey, KeyId, Origin, Scope, Subject},
     telemetry::{KeyedAccess, trace::Trace},
 };
 use tokio::time::Instant;
 
 use super::{
-    Protection, Shared,
+    Mode, Protection, Shared,
+    alias::{Plain, alias},
     annex::annex,
     caller::{caller_of, check_previous, claims_of, unidentified},
     fingerprint::fingerprint,
@@ -58,7 +59,7 @@ pub(super) struct KeyedRequest<'a, B> {
 
 pub(super) async fn admit<B>(
     KeyedRequest { request, key, id }: KeyedRequest<'_, B>,
-    KeyedRoute { shared, settings, metrics, .. }: &KeyedRoute,
+    route @ KeyedRoute { shared, settings, metrics, .. }: &KeyedRoute,
 ) -> Result<Admission, Problem>
 where
     B: Body<Data = Bytes>,
@@ -126,14 +127,10 @@ where
     // Only a request that runs needs a copy of the headers.
     let headers = std::mem::take(&mut parts.headers);
     let subject = Arc::new(subject(&parts.method, &parts.uri, headers, body, shared));
-    let (key_id, fingerprint) = if let Some(keyless) = keyless {
-        let payer = (&settings.scope, scope);
-        let (id, own) = keyless.identify(&subject, &settings.namespace, payer, threads.1).await;
-        (noted(&key, id), own)
-    } else {
-        let own = fingerprint(&subject, &settings.recipe, caller, threads.1).await;
-        (known_id.unwrap_or_else(|| identify(&key)), own)
-    };
+    let (fingerprint, by_content, plain) =
+        compare(&subject, keyless.is_none().then_some(&key), scope, id, route).await;
+    let key_id = by_content.map(|id| noted(&key, id)).or(known_id);
+    let key_id = key_id.unwrap_or_else(|| identify(&key));
     let trace: Trace = parts.extensions.get().cloned().unwrap_or_default();
     let origin = Origin {
         route: Arc::clone(&settings.route),
@@ -158,15 +155,55 @@ where
         metrics: metrics.clone(),
         trace,
     };
-    let mut ids = previous::ids(&call, previous_scope, shared, settings).await;
-    ids.pauses_within = settings.pauses_within;
-    ids.leaves_header = settings.order.leaves_header;
-    ids.annex = annex(&call, &claims.unwrap_or_default(), shared, settings).await;
+    let ids = ids(&call, (previous_scope, plain), &claims.unwrap_or_default(), route).await;
     // Only now, so that the limits count the requests that wait.
     if let Some(delay) = parts.extensions.get::<Delay>() {
         Box::pin(delay.wait()).await?;
     }
     Ok(Admission::Keyed(Admitted { call, ids, parts, room: Arc::new(room) }))
+}
+
+/// Returns the fingerprint of a request, its id if it has no `key`, and its plain spelling.
+async fn compare(
+    subject: &Arc<Subject>,
+    key: Option<&IdempotencyKey>,
+    scope: Scope,
+    request_id: &RequestId,
+    KeyedRoute { shared, settings, by_bytes, .. }: &KeyedRoute,
+) -> (Fingerprint, Option<KeyId>, Option<Box<Plain>>) {
+    let (namespace, threads) = (&*settings.namespace, &shared.hashing);
+    if let (None, Some(keyless)) = (key, &settings.keyless) {
+        let own = keyless.identify_all(subject, namespace, (&settings.scope, scope), threads).await;
+        if own.is_by_bytes && settings.mode == Mode::Protect {
+            by_bytes.count(&settings.route, request_id.as_str(), shared.tally.as_ref());
+        }
+        return (own.fingerprint, Some(own.id), own.plain);
+    }
+    let plain = match key {
+        Some(key) => Plain::of_order((subject, key), (namespace, scope), settings, threads).await,
+        None => None,
+    };
+    let caller = (!settings.scope.is_none()).then_some(scope);
+    (fingerprint(subject, &settings.recipe, caller, threads).await, None, plain)
+}
+
+/// Collects what `call` has no fields for.
+async fn ids(
+    call: &Call,
+    (previous_scope, plain): (Option<Scope>, Option<Box<Plain>>),
+    claims: &ClaimValues,
+    KeyedRoute { shared, settings, .. }: &KeyedRoute,
+) -> Ids {
+    let mut ids = previous::ids(call, previous_scope, shared, settings).await;
+    ids.pauses_within = settings.pauses_within;
+    ids.leaves_header = settings.order.leaves_header;
+    ids.annex = annex(call, claims, shared, settings).await;
+    if let Some(plain) = plain {
+        // Boxed, so that the futures of all other requests stay small.
+        let alias = Box::pin(alias(*plain, (call, &ids), previous_scope, (shared, settings))).await;
+        ids.alias = Some(alias);
+    }
+    ids
 }
 
 fn too_many(full: Full) -> Problem {

@@ -13,14 +13,40 @@ pub async fn fingerprint(
     scope: Option<Scope>,
     threads: &FairSemaphore,
 ) -> Fingerprint {
+    fingerprint_or_bytes(subject, recipe, scope, threads).await.0
+}
+
+/// Also returns whether the recipe couldn't read the body.
+pub(super) async fn fingerprint_or_bytes(
+    subject: &Arc<Subject>,
+    recipe: &Arc<Recipe>,
+    scope: Option<Scope>,
+    threads: &FairSemaphore,
+) -> (Fingerprint, bool) {
     let for_bom = recipe.for_bom(&subject.body);
     let recipe = for_bom.as_ref().unwrap_or(recipe);
     if subject.body.len() <= max_at_once(recipe) {
-        return subject.fingerprint(recipe);
+        return subject.fingerprint_or_bytes(recipe);
     }
     let (large, how) = (Arc::clone(subject), Arc::clone(recipe));
-    let hashed = threads.run(scope, move || large.fingerprint(&how)).await;
-    hashed.unwrap_or_else(|| subject.fingerprint(recipe))
+    let hashed = threads.run(scope, move || large.fingerprint_or_bytes(&how)).await;
+    hashed.unwrap_or_else(|| subject.fingerprint_or_bytes(recipe))
+}
+
+/// Rewrites a request. A large one takes its turn on another thread.
+pub(super) async fn rewrite(
+    subject: &Arc<Subject>,
+    scope: Scope,
+    threads: &FairSemaphore,
+    rewrite: impl FnOnce(&Subject) -> Option<Subject> + Clone + Send + 'static,
+) -> Option<Arc<Subject>> {
+    if subject.body.len() > MAX_JSON_AT_ONCE {
+        let (large, rewrite) = (Arc::clone(subject), rewrite.clone());
+        if let Some(rewritten) = threads.run(Some(scope), move || rewrite(&large)).await {
+            return rewritten.map(Arc::new);
+        }
+    }
+    rewrite(subject).map(Arc::new)
 }
 
 /// Bytes of a JSON body that are read without another thread.

@@ -4,7 +4,7 @@ use std::{sync::OnceLock, time::Duration};
 
 use oncegate_core::{domain::NextHop, telemetry::RouteMetrics};
 
-use super::{Protection, Shared};
+use super::{ByteCounter, Protection, Shared};
 
 /// What all requests of a route need. Behind one pointer, because each request clones the service.
 #[derive(Debug)]
@@ -14,6 +14,7 @@ pub(super) struct KeyedRoute {
     pub(super) metrics: RouteMetrics,
     /// Set by a gateway, which knows the other routes.
     pub(super) namespace_life: OnceLock<Duration>,
+    pub(super) by_bytes: ByteCounter,
 }
 
 // === impl KeyedRoute ===

@@ -4,11 +4,11 @@ use std::sync::{Arc, OnceLock};
 
 use oncegate_core::{
     domain::KeyRules,
-    telemetry::{Probe, RouteMetrics},
+    telemetry::{Probe, RouteMetrics, compared_as_bytes},
 };
 use tower::Layer;
 
-use super::{Idempotency, Mode, Protection, Shared, keyed_route::KeyedRoute};
+use super::{ByteCounter, Idempotency, Mode, Protection, Shared, keyed_route::KeyedRoute};
 use crate::call::Guarantee;
 
 /// Applies [`Idempotency`] to a service. See the [module docs](super) for its place in a stack.
@@ -32,7 +32,11 @@ impl IdempotencyLayer {
         if settings.probe_options.release.is_some() {
             Probe::register_releases();
         }
-        Self(Arc::new(KeyedRoute { shared, settings, metrics, namespace_life: OnceLock::new() }))
+        if settings.keyless.is_some() {
+            compared_as_bytes(&settings.route, 0);
+        }
+        let (namespace_life, by_bytes) = (OnceLock::new(), ByteCounter::default());
+        Self(Arc::new(KeyedRoute { shared, settings, metrics, namespace_life, by_bytes }))
     }
 }
 

@@ -21,6 +21,7 @@
 //! whether the operation may have run. On other requests the error passes through.
 
 mod admit;
+mod alias;
 mod annex;
 mod answer;
 mod caller;
@@ -58,12 +59,13 @@ mod verifier;
 
 pub use self::{
     admit::subject,
+    alias::Plain,
     caller::{caller_of, claims_of},
     claims::Claims,
     fair_semaphore::FairSemaphore,
     fingerprint::fingerprint,
     key::{in_header, in_request},
-    keyless::Keyless,
+    keyless::{ByteCounter, Identified, Keyless},
     layer::IdempotencyLayer,
     mode::Mode,
     order::OrderRules,

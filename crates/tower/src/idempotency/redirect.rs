@@ -86,6 +86,8 @@ where
     if let Some(annex) = ids.annex.as_mut().filter(|_| is_too_late) {
         Arc::make_mut(annex).resend = None;
     }
+    // The alias has a copy of the first redirect, which stops the other spellings before this hop.
+    ids.alias = None;
     let previous = ids.previous.as_mut().map(|it| Arc::make_mut(&mut it.call));
     for call in previous.into_iter().chain([&mut call]) {
         call.key = hop_id(call.key, number);

@@ -68,7 +68,7 @@ impl IdempotencyLayer {
             let Error(text) = Error::of(&error);
             Error(text.replace("oncegate keys rebind --config FILE", "Builder::rebind"))
         })?;
-        let arbiter = plan.arbiter_with(Arc::clone(&ledger), &rules, around.clock.clone());
+        let arbiter = plan.arbiter_with((&ledger, &operator), &rules, around.clock.clone());
         let shared = plan.shared(arbiter.clone(), id);
         let unknown = UnknownKeys {
             operator,

@@ -34,8 +34,8 @@ struct Inner {
     lookups: Arc<Semaphore>,
     recent: RecentRuns,
     equal: EqualRuns,
-    /// The equal requests of protected routes that are not in `days` yet.
-    deferred: Mutex<BTreeMap<Arc<str>, u64>>,
+    /// The counts of protected routes that are not in `days` yet, by their entries.
+    deferred: Mutex<BTreeMap<String, u64>>,
     /// Keeps older counts from replacing newer ones.
     storing: Semaphore,
 }
@@ -43,7 +43,7 @@ struct Inner {
 /// The shortest time between two writes.
 const STORE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long the equal requests of protected routes wait for a write. Payments need the ledger more.
+/// How long the counts of protected routes wait for a write. Payments need the ledger more.
 const DEFERRED_INTERVAL: Duration = Duration::from_mins(1);
 
 /// How long a report or a shutdown waits for a write.
@@ -123,10 +123,16 @@ impl Tally {
     }
 
     /// Remembers a run on a protected route, and counts it if it repeats one with another key.
-    pub(crate) fn ran_protected(&self, route: &Arc<str>, digest: AskedDigest) {
+    pub(crate) fn ran_protected(&self, route: &str, digest: AskedDigest) {
         if self.0.equal.add(digest) {
-            *self.0.deferred.lock().entry(Arc::clone(route)).or_default() += 1;
+            self.defer(route, Observed::EqualWithOtherKey);
         }
+    }
+
+    /// Like [`note`](Self::note), but the count waits for a later write.
+    pub(crate) fn defer(&self, route: &str, observed: Observed) {
+        let entry = observed.entry(route);
+        *self.0.deferred.lock().entry(entry).or_default() += 1;
     }
 
     pub fn digest(&self, request: Unscoped<'_>, scope: Scope, id: KeyId) -> RunDigest {
@@ -170,8 +176,8 @@ impl Tally {
 
     fn count_deferred(&self) {
         let deferred = std::mem::take(&mut *self.0.deferred.lock());
-        for (route, count) in deferred {
-            self.count(&Observed::EqualWithOtherKey.entry(&route), |it| it.requests += count);
+        for (entry, count) in deferred {
+            self.count(&entry, |it| it.requests += count);
         }
     }
 

@@ -11,7 +11,7 @@ use oncegate_core::{
     in_process,
     telemetry::unknown_keys,
 };
-use oncegate_ledger::codec::Stored;
+use oncegate_ledger::{Link, codec::Stored};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use super::{BATCH, BATCH_INTERVAL, count, create};
@@ -84,7 +84,8 @@ pub(crate) async fn search(
             ticks.tick().await;
             let read = batch.iter().map(|key| Box::pin(find(core, session, *key))).collect();
             for intent in join_all(read).await {
-                if let Some(intent) = intent? {
+                if let Some(mut intent) = intent?.filter(|it| !Link::is_alias(&it.origin)) {
+                    Link::take(&mut intent.origin);
                     *found.entry(intent.origin.gateway).or_default() += 1;
                 }
             }

@@ -12,7 +12,7 @@ fn world(replay_cache: u64) -> World {
     let settings = embedded::Settings { clock: clock.clone(), ..embedded::Settings::memory() };
     let ledger = Arc::new(Embedded::with_latency(&settings, Duration::from_millis(1)));
     let limits = Limits { max_waiters_per_key: 10, replay_cache, stored: StoredLimits::default() };
-    world.shared.arbiter = Arbiter::sealing(ledger, sealing, limits, clock);
+    world.shared.arbiter = Arbiter::sealing((ledger, None), sealing, limits, clock);
     let identity = Identity::Cookie(Cookie::parse("cookie:sid").unwrap());
     world.settings.scope = CallerRule::new(vec![ScopePart { identity, is_optional: false }], false);
     world.settings.replay_cookies = true;

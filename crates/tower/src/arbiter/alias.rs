@@ -1,0 +1,205 @@
+//! Takes the alias of a request before its key, and ends the alias after the key.
+//!
+//! [`Link`] explains aliases. All of this runs in the attempt's task. If that is dropped, the alias is
+//! free as long as nothing can have been sent. Later it is unknown, and follows its key.
+
+use std::sync::Arc;
+
+use oncegate_core::domain::{Cause, KeyId, Record};
+use oncegate_ledger::{Begun, Hold, KeyState, LedgerError, Link, copy_for_alias};
+
+use super::{Arbiter, Call, Ids, Verdict, begin::Answered};
+
+/// The same request in its plain spelling.
+#[derive(Debug)]
+pub(crate) struct Alias {
+    pub(super) call: Arc<Call>,
+    pub(super) ids: Ids,
+}
+
+/// The alias of a request that runs.
+pub(super) struct Taken {
+    /// With the id that the ledger has chosen.
+    call: Arc<Call>,
+    /// `None` for a resend, because the alias of an unknown key is unknown already.
+    hold: Option<Hold>,
+}
+
+/// The ledger's answer, whether the upstream will be asked again, and the alias to end.
+pub(super) type Began = (Answered, bool, Option<Box<Taken>>);
+
+/// How often a request starts again because its key or its alias has just become free.
+const MAX_RESTARTS: usize = 2;
+
+// === impl Alias ===
+
+impl Alias {
+    /// `call` and `ids` are those of the plain spelling of `key`, a request with the ids `of_key`.
+    pub(crate) fn new((call, ids): (Call, Ids), (key, of_key): (&Call, &Ids)) -> Arc<Self> {
+        let mut keys = vec![of_key.first(key), key.key];
+        keys.dedup();
+        let link = Some(Arc::new(Link::AliasOf(keys)));
+        let ids = Ids { link, pauses_within: of_key.pauses_within, ..ids };
+        Arc::new(Self { call: Arc::new(call), ids })
+    }
+}
+
+// === impl Taken ===
+
+impl Taken {
+    /// The record that the alias gets a copy of, if the verdict has one.
+    pub(super) fn record_of<L>(verdict: &Verdict<L>) -> Option<Arc<Record>> {
+        match verdict {
+            Verdict::Executed { record, .. } | Verdict::Replay { record, .. } => {
+                Some(Arc::clone(record))
+            }
+            Verdict::NotStored { .. } | Verdict::Shared { .. } | Verdict::Refused(_) => None,
+        }
+    }
+}
+
+// === impl Arbiter ===
+
+impl Arbiter {
+    /// Like [`begin_or_inquire`](Self::begin_or_inquire), for a request that can have an alias.
+    pub(super) async fn begin_all(&self, current: &Arc<Call>, ids: &Ids) -> Began {
+        if let Some(alias) = &ids.alias {
+            // Boxed, so that the futures of all other requests stay small.
+            return Box::pin(self.begin_with_alias(current, ids, alias)).await;
+        }
+        let (answered, is_asking) = self.begin_or_inquire(current, ids).await;
+        (answered, is_asking, None)
+    }
+
+    /// `record` is that of `key`, if the attempt has stored one.
+    pub(super) async fn end_any_alias(
+        &self,
+        alias: Option<Box<Taken>>,
+        key: KeyId,
+        record: Option<Arc<Record>>,
+    ) {
+        if let Some(alias) = alias {
+            Box::pin(self.end_alias(*alias, key, record)).await;
+        }
+    }
+
+    /// If the key of the request exists, it decides. Otherwise the alias does.
+    async fn begin_with_alias(&self, current: &Arc<Call>, ids: &Ids, alias: &Alias) -> Began {
+        let by_alias = |answered: Answered, is_asking: bool| -> Began {
+            ids.select(answered.0.key);
+            (answered, is_asking, None)
+        };
+        for _ in 0..=MAX_RESTARTS {
+            let ((call, begun), _) = self.begin_past_alias(&alias.call, &alias.ids).await;
+            let hold = match begun {
+                // Both spellings have one id, as by their key header under `previous_key`.
+                Ok(Begun::Owner(hold)) if call.key == ids.first(current) => {
+                    drop(hold.release().await);
+                    let (answered, is_asking) = self.begin_or_inquire(current, ids).await;
+                    return (answered, is_asking, None);
+                }
+                Ok(Begun::Owner(hold)) => Some(hold),
+                Ok(Begun::InProgress) | Err(_) => return by_alias((call, begun), false),
+                Ok(begun) => match self.is_stored(current, ids).await {
+                    Ok(true) => None,
+                    Ok(false) if matches!(begun, Begun::Unknown(_)) => {
+                        match self.begin_or_inquire(&alias.call, &alias.ids).await {
+                            ((_, Ok(Begun::Owner(hold))), _) => drop(hold.release().await),
+                            (answered, is_asking) => return by_alias(answered, is_asking),
+                        }
+                        continue;
+                    }
+                    Ok(false) => return by_alias((call, Ok(begun)), false),
+                    Err(error) => return by_alias((call, Err(error)), false),
+                },
+            };
+            if let Some(began) = self.begin_key(current, ids, Taken { call, hold }).await {
+                return began;
+            }
+        }
+        ((Arc::clone(current), Ok(Begun::InProgress)), false, None)
+    }
+
+    /// Returns `None` if the key has become free, and the request doesn't hold its alias.
+    async fn begin_key(&self, current: &Arc<Call>, ids: &Ids, alias: Taken) -> Option<Began> {
+        let ids = Ids { link: Some(Arc::new(Link::Alias(alias.call.key))), ..ids.clone() };
+        let ((call, begun), is_asking) = self.begin_or_inquire(current, &ids).await;
+        let begun = match begun {
+            Ok(Begun::Owner(key)) => {
+                // The lease of the alias is checked only now. Whoever finds it unknown will see the key.
+                if alias.hold.as_ref().map_or(key.attempt() > 1, |it| it.gate().open().is_ok()) {
+                    return Some(((call, Ok(Begun::Owner(key))), is_asking, Some(Box::new(alias))));
+                }
+                drop(key.release().await);
+                alias.hold.as_ref()?;
+                Err(LedgerError::SessionLostBeginning)
+            }
+            begun => begun,
+        };
+        if let Some(hold) = alias.hold {
+            drop(hold.release().await);
+        }
+        Some(((call, begun), is_asking, None))
+    }
+
+    /// Gives the alias the state in which the attempt has left `key`. An alias that this fails for becomes
+    /// unknown.
+    async fn end_alias(&self, Taken { call, hold }: Taken, key: KeyId, of: Option<Arc<Record>>) {
+        let is_redirected_to_alias = |record: &Record| {
+            record.response.next_hop().is_some_and(|next| next.digest == call.fingerprint.digest)
+        };
+        let is_ended = match (hold, of) {
+            (None, _) => false,
+            // With a copy, that request would be redirected to itself.
+            (Some(hold), Some(record)) if is_redirected_to_alias(&record) => {
+                hold.release().await.is_ok()
+            }
+            (Some(hold), Some(record)) => {
+                let copy = copy_for_alias(&record);
+                let retention = copy.retention(call.policy.retention.completed);
+                self.0.stored.add(call.permit.scope(), copy.stored_bytes(), retention);
+                let sealed = self.0.sealing.seal(&call.key, hold.token(), &copy);
+                hold.commit(sealed.unwrap_or_else(|| copy.without_cookies())).await.is_ok()
+            }
+            (Some(hold), None) if matches!(self.0.ledger.may_have(key).await, Ok(false)) => {
+                hold.release().await.is_ok()
+            }
+            (Some(hold), None) => {
+                drop(hold.abandon(Cause::HolderGone).await);
+                false
+            }
+        };
+        if let Some(operator) = self.0.operator.as_ref().filter(|_| !is_ended) {
+            drop(operator.show(call.key).await);
+        }
+    }
+
+    /// Begins an attempt, under an id that can be the alias of another request's key. If that alias is
+    /// unknown, it first follows its key.
+    ///
+    /// Also returns the id of that key, if its outcome is still unknown.
+    pub(super) async fn begin_past_alias(
+        &self,
+        current: &Arc<Call>,
+        ids: &Ids,
+    ) -> (Answered, Option<KeyId>) {
+        let (call, begun) = self.begin(current, ids).await;
+        let may_be_alias = match &begun {
+            Ok(Begun::Unknown(intent)) => Link::is_alias(&intent.origin),
+            begun => matches!(begun, Ok(Begun::FingerprintMismatch(KeyState::Unknown, _))),
+        };
+        let Some(operator) = self.0.operator.as_ref().filter(|_| may_be_alias) else {
+            return ((call, begun), None);
+        };
+        // Boxed, so that the futures of all other requests stay small.
+        Box::pin(async move {
+            let key = match operator.show(call.key).await {
+                Ok(Some(key)) if key.state != KeyState::Completed => Some(key.key),
+                Ok(_) => return (self.begin(current, ids).await, None),
+                Err(_unavailable) => None,
+            };
+            ((call, begun), key)
+        })
+        .await
+    }
+}
