@@ -252,7 +252,7 @@ def main(old: str, new: str, kind: str, settings: str, port: str, folder: str) -
     api, ledger = Api(int(port)), f"{{ kind: {kind}, {kind}: {{ {settings} }} }}"
     work = Path(folder).resolve()
     gateways = [Gateway(work / f"{kind}-{n}", int(port) + n, ledger, api) for n in (1, 2, 3)]
-    if kind == "postgres":
+    if kind != "zookeeper":
         run(old, "ledger", "init", "--config", gateways[0].config)
     with contextlib.ExitStack() as stack:
         for gateway in gateways:

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Upgrades three gateways one by one under load, as docs/upgrading.md says, and takes one back. Run it
-# before a release, with the binary of the previous one.
+# before a release, with the binary of the previous one. Then it sends requests that have an alias to both
+# releases, in turn and at once. An embedded ledger has one gateway, so it gets only those, in turn.
 #
-#   tests/upgrade.sh OLD NEW [zookeeper] [postgres]      by default, with both ledgers
+#   tests/upgrade.sh OLD NEW [zookeeper] [postgres] [redis] [etcd] [embedded]      by default, with all
 #
-# It prints a line of counts for each ledger. After a failure, it keeps the gateways' logs.
+# It prints counts for each ledger. After a failure, it keeps the gateways' logs.
 #
 # ONCEGATE_UPGRADE_PORT is the first of a hundred ports on loopback. By default, it finds free ones.
 set -euo pipefail
@@ -16,7 +17,7 @@ fi
 old=$(realpath -e "$1")
 new=$(realpath -e "$2")
 shift 2
-(($#)) || set -- zookeeper postgres
+(($#)) || set -- zookeeper postgres redis etcd embedded
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # shellcheck source=tests/servers/ports.sh
@@ -26,6 +27,8 @@ port=$ONCEGATE_UPGRADE_PORT
 work=$(mktemp -d)
 export ONCEGATE_ZK_DIR=$work/zookeeper ONCEGATE_ZK_PORT=$((port + 30))
 export ONCEGATE_PG_DIR=$work/postgres ONCEGATE_PG_PORT=$((port + 90))
+export ONCEGATE_REDIS_DIR=$work/redis ONCEGATE_REDIS_PORT=$((port + 20)) ONCEGATE_REDIS_SERVERS=1
+export ONCEGATE_ETCD_DIR=$work/etcd ONCEGATE_ETCD_PORT=$((port + 20)) ONCEGATE_ETCD_SERVERS=1
 export ONCEGATE_ZK_SERVERS=3 ONCEGATE_ZK_TICK=2000 ONCEGATE_PG_SERVERS=1
 export PYTHONPATH=tests/compatibility PYTHONDONTWRITEBYTECODE=1
 # PostgreSQL can run as another user, who must reach its folder.
@@ -35,6 +38,8 @@ clean_up() {
   local status=$?
   tests/servers/ensemble.sh destroy
   tests/servers/postgres.sh destroy
+  tests/servers/redis.sh destroy
+  tests/servers/etcd.sh destroy
   if ((status != 0)) && compgen -G "$work/*/gateway.log" >/dev/null; then
     echo "FAIL  tests/upgrade.sh: the logs are in $work" >&2
   else
@@ -58,11 +63,21 @@ for kind in "$@"; do
     $servers sql 1 'CREATE ROLE oncegate LOGIN; CREATE DATABASE oncegate OWNER oncegate'
     settings="hosts: [$($servers servers)]"
     ;;
+  redis | etcd)
+    servers=tests/servers/$kind.sh
+    $servers start
+    settings="hosts: [$($servers servers)]"
+    ;;
+  embedded)
+    python3 tests/upgrade_spellings.py "$old" "$new" "$kind" "path: '$work/ledger'" "$port" "$work"
+    continue
+    ;;
   *)
-    echo "upgrade: the kinds are zookeeper and postgres, not $kind" >&2
+    echo "upgrade: the kinds are zookeeper, postgres, redis, etcd and embedded, not $kind" >&2
     exit 2
     ;;
   esac
   python3 tests/upgrade.py "$old" "$new" "$kind" "$settings" "$port" "$work"
+  python3 tests/upgrade_spellings.py "$old" "$new" "$kind" "$settings" "$port" "$work"
   $servers destroy
 done

@@ -77,6 +77,7 @@ mod restart;
 mod scripts;
 mod secret_files;
 mod signals;
+mod spellings;
 mod sso;
 mod stored_failures;
 mod streaming;

@@ -33,5 +33,6 @@ mod operators;
 mod outcomes;
 mod refusals;
 mod rotation;
+mod spellings;
 mod stalls;
 mod tutorial;

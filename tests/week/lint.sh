@@ -8,6 +8,9 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 "$python" -m mypy --strict --cache-dir "$venv/mypy-cache" \
   benches/compare/*.py examples/receipts/*.py tests/week/*.py tests/week/apps/*.py
+# The helpers that it imports have no types.
+MYPYPATH=tests/compatibility "$python" -m mypy --strict --cache-dir "$venv/mypy-cache" \
+  --follow-imports silent --allow-untyped-calls tests/upgrade_spellings.py
 
 cp tests/console/eslint.config.mjs "$work"
 cd "$work"

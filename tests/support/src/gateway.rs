@@ -256,7 +256,12 @@ impl Gateway {
 
     /// The admin API's view of a key of [`post`](super::post), or its error.
     pub async fn look_up(&self, key: &str) -> Value {
-        let name = serde_json::json!({ "route": "charges", "key": key, "scope": { "X-Api-Key": "alice-secret" } });
+        self.look_up_on("charges", key).await
+    }
+
+    /// The same for another route.
+    pub async fn look_up_on(&self, route: &str, key: &str) -> Value {
+        let name = serde_json::json!({ "route": route, "key": key, "scope": { "X-Api-Key": "alice-secret" } });
         let request = Request::new("POST", "/api/v1/keys/lookup").without("Host");
         let request =
             request.header("Host", "localhost").header("Content-Type", "application/json");

@@ -25,6 +25,7 @@ mod receipts;
 mod recipe;
 pub mod script;
 pub mod service;
+pub mod spellings;
 pub mod store_certificates;
 mod upstream;
 

@@ -1,0 +1,20 @@
+//! Gateways with a shared ledger run all spellings of a request once.
+
+use oncegate_testing::{Upstream, spellings};
+
+use crate::support::{Kind, Plan, Store};
+
+on_each_store!(
+    all_spellings_of_a_request_run_once_and_are_settled_as_one:
+    postgres Postgres, redis Redis, etcd Etcd, zookeeper ZooKeeper
+);
+
+async fn all_spellings_of_a_request_run_once_and_are_settled_as_one(kind: Kind) {
+    let (store, upstream) = (Store::single(kind).await, Upstream::start());
+    let plan = Plan::initialized(&store, upstream.address).await.patient().session_timeout(10);
+    let plan = plan.with(spellings::routes);
+    let (one, other) = tokio::join!(plan.start(), plan.start());
+
+    spellings::run_once([&one, &other], &upstream).await;
+    spellings::are_settled_as_one([&one, &other], &upstream).await;
+}
