@@ -8,14 +8,7 @@ use std::sync::Arc;
 use oncegate_core::domain::{Cause, KeyId, Record};
 use oncegate_ledger::{Begun, Hold, KeyState, LedgerError, Link, copy_for_alias};
 
-use super::{Arbiter, Call, Ids, Verdict, begin::Answered};
-
-/// The same request in its plain spelling.
-#[derive(Debug)]
-pub(crate) struct Alias {
-    pub(super) call: Arc<Call>,
-    pub(super) ids: Ids,
-}
+use super::{Alias, Arbiter, Call, Ids, Verdict, begin::Answered};
 
 /// The alias of a request that runs.
 pub(super) struct Taken {
@@ -30,19 +23,6 @@ pub(super) type Began = (Answered, bool, Option<Box<Taken>>);
 
 /// How often a request starts again because its key or its alias has just become free.
 const MAX_RESTARTS: usize = 2;
-
-// === impl Alias ===
-
-impl Alias {
-    /// `call` and `ids` are those of the plain spelling of `key`, a request with the ids `of_key`.
-    pub(crate) fn new((call, ids): (Call, Ids), (key, of_key): (&Call, &Ids)) -> Arc<Self> {
-        let mut keys = vec![of_key.first(key), key.key];
-        keys.dedup();
-        let link = Some(Arc::new(Link::AliasOf(keys)));
-        let ids = Ids { link, pauses_within: of_key.pauses_within, ..ids };
-        Arc::new(Self { call: Arc::new(call), ids })
-    }
-}
 
 // === impl Taken ===
 

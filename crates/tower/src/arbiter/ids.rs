@@ -14,7 +14,7 @@ use std::{
 use oncegate_core::domain::{Annex, KeyId};
 use oncegate_ledger::{Basis, Link};
 
-use super::{Alias, Call};
+use super::Call;
 
 /// What a [`Call`] doesn't say about its request.
 #[derive(Clone, Debug, Default)]
@@ -39,6 +39,26 @@ pub(crate) struct PreviousCall {
     pub(crate) call: Arc<Call>,
     /// Whether its id stores the key. Clones share it.
     is_used: Arc<AtomicBool>,
+}
+
+/// The same request in its plain spelling.
+#[derive(Debug)]
+pub(crate) struct Alias {
+    pub(super) call: Arc<Call>,
+    pub(super) ids: Ids,
+}
+
+// === impl Alias ===
+
+impl Alias {
+    /// `call` and `ids` are those of the plain spelling of `key`, a request with the ids `of_key`.
+    pub(crate) fn new((call, ids): (Call, Ids), (key, of_key): (&Call, &Ids)) -> Arc<Self> {
+        let mut keys = vec![of_key.first(key), key.key];
+        keys.dedup();
+        let link = Some(Arc::new(Link::AliasOf(keys)));
+        let ids = Ids { link, pauses_within: of_key.pauses_within, ..ids };
+        Arc::new(Self { call: Arc::new(call), ids })
+    }
 }
 
 // === impl PreviousCall ===

@@ -38,11 +38,6 @@ use oncegate_core::domain::{Clock, KeyId};
 use oncegate_ledger::{Ledger, Operator, Sealing};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-pub(crate) use self::{
-    alias::Alias,
-    ids::{Ids, PreviousCall},
-    verdict::{Granted, Judged},
-};
 use self::{cache::ReplayCache, flight::Flights, stored::StoredBytes};
 pub use self::{
     cache::Replays,
@@ -52,6 +47,10 @@ pub use self::{
     refusal::{NotSent, Refusal, Unanswered},
     stored::StoredLimits,
     verdict::{Attempt, Call, Execution, Verdict},
+};
+pub(crate) use self::{
+    ids::{Alias, Ids, PreviousCall},
+    verdict::{Granted, Judged},
 };
 
 /// Limits of the [`Arbiter`].

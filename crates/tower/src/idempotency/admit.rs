@@ -15,12 +15,13 @@ use tokio::time::Instant;
 
 use super::{
     Mode, Protection, Shared,
-    alias::{Plain, alias},
+    alias::alias,
     annex::annex,
     caller::{caller_of, check_previous, claims_of, unidentified},
     fingerprint::fingerprint,
     key,
     keyed_route::KeyedRoute,
+    plain::Plain,
     previous,
     receive::{out_of_memory, overloaded, receive},
     signature::check_signature,

@@ -4,23 +4,15 @@
 
 use std::sync::Arc;
 
-use oncegate_core::domain::{Fingerprint, IdempotencyKey, KeyCarrier, KeyId, Scope, Subject};
+use oncegate_core::domain::{IdempotencyKey, KeyCarrier, KeyId, Scope, Subject};
 
 use super::{
     FairSemaphore, Protection, Shared,
     fingerprint::{fingerprint, rewrite},
+    plain::Plain,
     previous,
 };
 use crate::arbiter::{Alias, Call, Ids};
-
-/// A request in the spelling that all its tries share.
-#[derive(Debug)]
-pub struct Plain {
-    pub id: KeyId,
-    pub fingerprint: Fingerprint,
-    pub subject: Arc<Subject>,
-    pub key: IdempotencyKey,
-}
 
 /// `call` and `ids` are those of the request as it came.
 pub(super) async fn alias(

@@ -15,9 +15,9 @@ use oncegate_core::{
 use oncegate_ledger::Observed;
 
 use super::{
-    alias::Plain,
     fair_semaphore::FairSemaphore,
     fingerprint::{fingerprint_or_bytes, rewrite},
+    plain::Plain,
 };
 use crate::{arbiter::Policy, watch::Tally};
 

@@ -40,6 +40,7 @@ mod layer;
 mod logged_key;
 mod mode;
 mod order;
+mod plain;
 mod previous;
 mod read_ahead;
 mod receipts;
@@ -59,7 +60,6 @@ mod verifier;
 
 pub use self::{
     admit::subject,
-    alias::Plain,
     caller::{caller_of, claims_of},
     claims::Claims,
     fair_semaphore::FairSemaphore,
@@ -69,6 +69,7 @@ pub use self::{
     layer::IdempotencyLayer,
     mode::Mode,
     order::OrderRules,
+    plain::Plain,
     response_rules::Meaning,
     section::protection::{OpensGate, PreviousRules, Protection},
     service::{Idempotency, ResponseFuture},
