@@ -13,9 +13,9 @@ use super::{
     list,
     look::{self, Interrupted},
     rows,
-    store::{Change, Expect, MAX_CHANGES, Outcome},
+    store::{Change, Expect, MAX_CHANGES, Outcome, Row},
     trouble::Trouble,
-    value::Value,
+    value::{self, Value},
 };
 
 const TARGET: &str = "oncegate::ledger::shared::sweep";
@@ -129,7 +129,8 @@ async fn expired(core: &Core, view: &View) -> Result<(), LedgerError> {
     while started.elapsed() < INTENT_INTERVAL {
         // The deletes use the connection of their scan, so its versions are those of their server.
         let mut side = core.side(view).await?;
-        let Some(page) = pages.next(&mut side).await.map_err(Trouble::from)? else { break };
+        let Some(mut page) = pages.next(&mut side).await.map_err(Trouble::from)? else { break };
+        page.retain(|(name, row)| !is_late_response(core, name, row));
         for rows in page.chunks(MAX_CHANGES) {
             let deletes = rows.iter().map(|(name, row)| Change {
                 name: name.clone(),
@@ -145,4 +146,12 @@ async fn expired(core: &Core, view: &View) -> Result<(), LedgerError> {
         }
     }
     Ok(())
+}
+
+/// After a long outage, a response arrives with a stamp that has expired. Its writer must get the time to
+/// renew that stamp.
+fn is_late_response(core: &Core, name: &[u8], row: &Row) -> bool {
+    rows::key_of(name).is_some()
+        && !value::is_marker(row)
+        && core.time.has_seen_within(row.version, GRACE)
 }

@@ -86,6 +86,12 @@ impl Time {
         self.arrivals.lock().late_expiry(term, version, self.latest())
     }
 
+    /// Whether this gateway has first seen `version` within the last `period`.
+    pub(super) fn has_seen_within(&self, version: u64, period: Duration) -> bool {
+        let now = self.latest();
+        self.arrivals.lock().seen_at(version, now).is_some_and(|at| now.since(at) < period)
+    }
+
     fn bounds(&self) -> (Timestamp, Timestamp) {
         let (own, now, others) = (self.clock.wall(), self.clock.boot(), self.others.lock());
         let shown = |reading: Option<Reading>| reading.map_or(own, |reading| reading.at(now));

@@ -122,12 +122,20 @@ impl Arrivals {
     /// The expiry of a value with this version, if it may have been written long after its stamp. `None`
     /// for a value that is older than all that this gateway has seen.
     pub fn late_expiry(&self, term: Term, version: u64, now: Timestamp) -> Option<Timestamp> {
-        if term.length > REMEMBERED || version <= self.0.front()?.version {
+        if term.length > REMEMBERED {
+            return None;
+        }
+        let seen_at = self.seen_at(version, now)?;
+        (seen_at.since(term.start) > MAX_UNSEEN).then(|| seen_at.after(term.length))
+    }
+
+    /// By when this version existed. `None` if it is older than all that this gateway has seen.
+    pub fn seen_at(&self, version: u64, now: Timestamp) -> Option<Timestamp> {
+        if version <= self.0.front()?.version {
             return None;
         }
         let first = self.0.get(self.0.partition_point(|tick| tick.version < version));
-        let seen_at = first.map_or(now, |tick| tick.at);
-        (seen_at.since(term.start) > MAX_UNSEEN).then(|| seen_at.after(term.length))
+        Some(first.map_or(now, |tick| tick.at))
     }
 }
 

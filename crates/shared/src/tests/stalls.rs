@@ -65,6 +65,26 @@ async fn a_late_response_is_kept_for_its_window_although_its_gateway_has_died() 
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_sweeper_leaves_a_response_that_arrives_minutes_after_its_expiry() {
+    let (world, outage) = (World::new().await, 480 * SECOND);
+    let (dying, other) = join!(world.gateway(), world.gateway());
+    let mut request = brief(1);
+    request.retention.completed = 120 * SECOND;
+    let hold = executing(&dying.ledger, request).await;
+    dying.link.plan().stall = Some(outage);
+    join!(sleep(outage), async {
+        hold.commit(answer("paid")).await.unwrap_err();
+        dying.shared.stop();
+    });
+
+    other.ready().await;
+    // It becomes the sweeper when the other session has ended.
+    sleep(60 * SECOND).await;
+
+    completed(begin(&other.ledger, brief(1)).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_write_back_keeps_the_new_stamp_of_a_late_response() {
     let world = World::new().await;
     let gateway = world.gateway().await;
