@@ -50,8 +50,12 @@ impl Spellings {
         }
         let own = Spelling { route, is_stem: false, has_format: false, is_other_format: false };
         let is_index = |it: &Segment| matches!(it, Segment::Fixed(name) if **name == *INDEX);
-        // Without its last segment, a prefix would cover all other scripts of its folder.
-        let is_needed = |at: &usize| pattern.is_prefix() && at + 1 == segments.len();
+        // Without the script, these patterns would cover all other scripts of its folder.
+        let is_needed = |at: &usize| match &segments[at + 1..] {
+            [] => pattern.is_prefix(),
+            [Segment::Placeholder(_)] => true,
+            _ => false,
+        };
         if let Some(at) = segments.iter().position(is_index).filter(|at| !is_needed(at)) {
             let short = [&segments[..at], &segments[at + 1..]].concat();
             self.add(short, pattern.is_prefix(), Spelling { is_other_format: true, ..own });
@@ -165,5 +169,17 @@ mod tests {
         assert!(!is_below("/v1/charges-old", "/v1/charges"));
         assert!(!is_below("/chat.delete", "/chat.post"));
         assert!(!is_below("/v1", "/v1/charges"));
+    }
+
+    #[test]
+    fn a_placeholder_behind_the_index_covers_no_other_script() {
+        let is_covered = |path: &str| {
+            let (mut spellings, mut is_found) = (Spellings::default(), false);
+            spellings.insert(&PathPattern::template("/index.php/{action}").unwrap(), 0);
+            spellings.matching(&LenientPath::read(path), &mut |_| is_found = true);
+            is_found
+        };
+        assert!(is_covered("/Index.php/pay"));
+        assert!(!is_covered("/upload.php"));
     }
 }
