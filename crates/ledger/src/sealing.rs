@@ -101,6 +101,10 @@ impl Operator for SealingOperator {
         self.inner.resolve(key, attempt, answer)
     }
 
+    fn is_duty_in_doubt(&self) -> bool {
+        self.inner.is_duty_in_doubt()
+    }
+
     fn znode_path(&self, key: &KeyId) -> Option<String> {
         self.inner.znode_path(key)
     }

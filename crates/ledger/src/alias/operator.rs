@@ -231,6 +231,10 @@ impl Operator for Aliases {
         self.inner.count_unknown()
     }
 
+    fn is_duty_in_doubt(&self) -> bool {
+        self.inner.is_duty_in_doubt()
+    }
+
     fn znode_path(&self, key: &KeyId) -> Option<String> {
         self.inner.znode_path(key)
     }
