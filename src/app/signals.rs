@@ -58,7 +58,7 @@ pub(super) async fn stop_requested(signals: &mut Signals) {
             Request::Reload if signals.successor.is_some() => signals.pass_reload_on(),
             Request::Reload => tracing::warn!("ignoring SIGHUP, because this process is stopping"),
             Request::Replace => {
-                tracing::warn!("ignoring SIGUSR2, because this process is stopping")
+                tracing::warn!("ignoring SIGUSR2, because this process is stopping");
             }
         }
     }

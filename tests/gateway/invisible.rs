@@ -46,7 +46,7 @@ async fn check_refuses_them_in_each_name_and_pointer() {
 #[tokio::test]
 async fn a_message_a_claim_or_a_file_can_have_them() {
     let message = "Réessayez\u{a0}! \u{26a0}\u{fe0f} \u{1f468}\u{200d}\u{1f4bb}";
-    let api = Upstream::always(answer("409 Busy", "", &format!(r#"{{"text":"{message}"}}"#)));
+    let api = Upstream::always(answer("409 Busy", "", format!(r#"{{"text":"{message}"}}"#)));
     let home = Home::new();
     home.save(message, r#"{"keys":[]}"#);
     let jwks = home.path().join(message);

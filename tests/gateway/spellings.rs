@@ -182,9 +182,10 @@ async fn a_padded_order_follows_its_redirect_once() {
 
 #[tokio::test]
 async fn spellings_run_once_while_ids_change_and_on_a_retired_route() {
+    type Spelled<'a> = &'a dyn Fn(u8, &str) -> Request;
     let keyless = |n: u8, at: &str| click().body(format!(r#"{{"n":{n},"at":"{at}"}}"#));
     let orders = |n: u8, padding: &str| pay(&format!("{n}{padding}"));
-    let kinds: [(&str, &dyn Fn(u8, &str) -> Request, [&str; 3]); 2] =
+    let kinds: [(&str, Spelled<'_>, [&str; 3]); 2] =
         [(KEYLESS, &keyless, [r"\ud83d", "", r"\ud83e"]), (ORDER, &orders, [" ", "", "  "])];
     for (rules, request, spellings) in kinds {
         for (old, new, payments) in [

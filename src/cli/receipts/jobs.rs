@@ -52,11 +52,11 @@ pub(super) async fn compare(plan: &Plan) -> Result<Finding, Stop> {
             Err(reason) => return skipped(reason),
         };
     }
-    let (plain, held) = (round.plain[0].describe(1), round.held[0].describe(1));
+    let (without, held) = (round.plain[0].describe(1), round.held[0].describe(1));
     // An API can report with a 200 that it needs a receipt.
     if round.held.iter().all(|it| round.plain.iter().all(|plain| it.exceeds(plain, it))) {
         return skipped(format!(
-            "a request without a receipt causes only ({plain}) instead of ({held}), so the handler needs one"
+            "a request without a receipt causes only ({without}) instead of ({held}), so the handler needs one"
         ));
     }
     let lost = round.lost().join(", ");
@@ -65,7 +65,7 @@ pub(super) async fn compare(plan: &Plan) -> Result<Finding, Stop> {
     }
     let text = format!(
         "a request whose commit is held lacks an effect on {lost}: it causes ({held}), and one \
-         without a receipt causes ({plain})"
+         without a receipt causes ({without})"
     );
     Err(Stop::Mismatch(Failure(text, AFTER_COMMIT)))
 }

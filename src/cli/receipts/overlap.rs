@@ -49,7 +49,7 @@ pub(super) async fn overlap(plan: &Plan, one: &Effects, turn: &InTurn) -> Result
     let hold = Hold::new(plan, (turn.took + MARGIN) * 4).await?;
     let second = hold.call.for_same_order(plan)?;
     let before = State::settled(plan).await?;
-    let held = async { (hold.send().await, Instant::now()) };
+    let waiting = async { (hold.send().await, Instant::now()) };
     let overlapping = async {
         sleep(turn.took + MARGIN).await;
         // A replay takes no lock, so it only waits if the server runs one request at a time.
@@ -57,7 +57,7 @@ pub(super) async fn overlap(plan: &Plan, one: &Effects, turn: &InTurn) -> Result
         let sent = Instant::now();
         Ok::<_, Failure>((sending(&second).await?.status(), sent))
     };
-    let ((first, ended), second) = tokio::join!(held, overlapping);
+    let ((first, ended), second) = tokio::join!(waiting, overlapping);
     let (first, (second, sent)) = (first?.status(), second?);
     let found = State::settled(plan).await?.since(&before);
     if found.exceeds(&turn.effects, one) {

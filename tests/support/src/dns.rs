@@ -41,8 +41,8 @@ impl Dns {
         let dns = Self(tempfile::tempdir().unwrap());
         let mut compiler = Command::new("cc");
         compiler.args(["-shared", "-fPIC", "-o", &dns.path("dns.so")]);
-        let compiled = compiler.arg(in_repository("tests/support/src/dns.c")).arg("-ldl").status();
-        assert!(compiled.unwrap().success());
+        let status = compiler.arg(in_repository("tests/support/src/dns.c")).arg("-ldl").status();
+        assert!(status.unwrap().success());
         dns.answer(delay, address);
         dns
     }

@@ -23,6 +23,7 @@ async fn answer(name: &Name, lookup: &mpsc::Sender<Answer>, answer: Answer) {
 }
 
 /// For a call that must join the pending lookup.
+#[expect(clippy::unnecessary_wraps, reason = "it has the signature of a lookup")]
 fn other(_: &str) -> Answer {
     Ok(vec![at(99)])
 }

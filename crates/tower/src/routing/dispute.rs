@@ -48,10 +48,13 @@ pub struct RouteDisputes {
     all: RwLock<Vec<Dispute>>,
     /// Spares the usual request a [`Delay`](super::Delay).
     pub(super) may_delay: AtomicBool,
-    /// The requests that other gateways may not refuse yet, each with the end of their delay. That is
-    /// `None` until the ledger has the rule. The list is `None` until the ledger's rules are known.
-    pub(super) delayed: RwLock<Option<Vec<(Dispute, Option<Instant>)>>>,
+    /// `None` until the ledger's rules are known.
+    pub(super) delayed: RwLock<Option<Vec<Delayed>>>,
 }
+
+/// Requests that other gateways may not refuse yet, and the end of their delay. That is `None` until the
+/// ledger has the rule.
+pub(crate) type Delayed = (Dispute, Option<Instant>);
 
 // === impl Disputes ===
 

@@ -8,7 +8,7 @@ use oncegate_core::{
     settings::{Measure, Value},
 };
 
-use super::{UpstreamFacts, headers::end_to_end};
+use super::{RouteParts, UpstreamFacts, headers::end_to_end};
 use crate::{
     probe::{Answer, Options, Release, Rule, Searched, Target, Template},
     routing::Matcher,
@@ -82,11 +82,10 @@ fn searched_reference(rules: &Value<'_>) -> Option<String> {
 pub(super) fn read_options(
     rules: &Value<'_>,
     references: Option<&ReferenceRules>,
-    matching: Option<&Matcher>,
-    upstream: Option<UpstreamFacts<'_>>,
-    longest_lease: Duration,
+    route: &RouteParts<'_>,
     is_webhook: bool,
 ) -> Option<Options> {
+    let RouteParts { matching, upstream, longest_lease, .. } = *route;
     let Some(probe) = rules.get("probe") else { return Some(Options::default()) };
     let more = match probe.get("more") {
         Some(more) if probe.get("list").is_none() => {

@@ -306,8 +306,7 @@ impl First {
 
     fn probe_options(&self, rules: &Value<'_>, route: &RouteParts<'_>) -> Option<probe::Options> {
         let references = self.references.as_ref().and_then(Option::as_deref);
-        let lease = route.longest_lease;
-        read_options(rules, references, route.matching, route.upstream, lease, self.is_webhook)
+        read_options(rules, references, route, self.is_webhook)
     }
 }
 
