@@ -95,7 +95,11 @@ pub(crate) async fn search(
 }
 
 /// Adds a hint if the key is unknown and has none. Returns the key's intent then.
-async fn find(core: &Core, session: &Session, key: KeyId) -> Result<Option<Intent>, RequestError> {
+pub(crate) async fn find(
+    core: &Core,
+    session: &Session,
+    key: KeyId,
+) -> Result<Option<Intent>, RequestError> {
     let paths = core.layout.key(&key);
     let Some(node) = session.client.get(&paths.record).await? else { return Ok(None) };
     let Ok(Stored::Intent { intent, ended_at }) = core.codec.decode(&key, &node.data.into()) else {
@@ -103,8 +107,12 @@ async fn find(core: &Core, session: &Session, key: KeyId) -> Result<Option<Inten
     };
     if ended_at.is_none() {
         let children = session.client.children(&paths.node).await?.unwrap_or_default();
-        // An attempt that has ended since then added the hint itself, if it needs one.
         if paths::find_own(&children, intent.attempt_id).is_some() {
+            return Ok(None);
+        }
+        // An attempt that has ended since the first read added the hint itself, if it needs one.
+        let again = session.client.get(&paths.record).await?;
+        if again.is_none_or(|again| again.stat.mzxid != node.stat.mzxid) {
             return Ok(None);
         }
     }

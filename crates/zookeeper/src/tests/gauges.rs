@@ -13,6 +13,8 @@ use tokio::time::sleep;
 use super::harness::{TICK, settings_with};
 use crate::{
     Settings, ZooKeeper,
+    election::elected,
+    hints::search::find,
     memory::{Fault, Servers},
     record_store::{Pace, memory::Memory},
 };
@@ -63,4 +65,27 @@ async fn gauges_keep_their_values_until_another_gateway_has_had_time_to_report_t
     assert!(first.is_duty_in_doubt());
     sleep(30 * SECOND).await;
     assert!(first.core.sweeping.is_off() && first.core.moving.is_off());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_that_completes_while_it_is_searched_is_not_counted_as_unknown() {
+    let clock = Clock::following_tokio(Timestamp::from_millis(1_800_000_000_000));
+    let servers = Servers::start(1, clock.clone(), TICK, Duration::ZERO);
+    let open = async |host| {
+        let settings = settings_with("/dedup", Servers::addresses(host), clock.clone());
+        Arc::new(ZooKeeper::open(settings).await.unwrap())
+    };
+    let searcher = open(0).await;
+    let payer: Arc<dyn Ledger> = open(1).await;
+    let hold = executing(&payer, request(1)).await;
+    sleep(SECOND).await;
+    let session = elected(&searcher.core).await.unwrap();
+    servers.cause(Fault::Slow { host: 0, by: SECOND / 2 });
+
+    let (found, _) = tokio::join!(find(&searcher.core, &session, request(1).key), async {
+        sleep(SECOND / 10).await;
+        hold.commit(answer("paid")).await.unwrap()
+    });
+
+    assert!(found.unwrap().is_none());
 }
