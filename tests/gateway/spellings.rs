@@ -97,6 +97,8 @@ async fn different_requests_stay_different() {
         form("--x\n@1\n--x\n@2\n--x--"),
         form("--x\n@1\n--x--\n@2"),
         form("@1\n--x\n@2\n--x--"),
+        form("--x\n@3\n--x\nContent-Type: application/json\n\n1"),
+        form("--x\n@3\n--x\nContent-Type: application/json\n\n2"),
     ];
     for (before, request) in requests.iter().enumerate() {
         let status = gateway.ask(request).await.status;

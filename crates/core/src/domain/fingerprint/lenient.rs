@@ -82,9 +82,9 @@ fn boundary(parameters: &str) -> Option<Cow<'_, str>> {
 fn parts<'a>(body: &'a [u8], dashes: &[u8]) -> Option<Vec<Part<'a>>> {
     let mark = |is_set: bool, mark: &'static [u8]| if is_set { mark } else { b"".as_slice() };
     let mut parts = Vec::new();
-    let mut add = |text: &'a [u8], is_inside: bool, is_mid_line: bool| {
+    let mut add = |text: &'a [u8], is_inside: bool, marks: [&'static [u8]; 2]| {
         if if is_inside { !text.trim_ascii().is_empty() } else { has_disposition(text) } {
-            parts.push((text, [mark(!is_inside, OUTSIDE), mark(is_mid_line, MID_LINE)]));
+            parts.push((text, marks));
         }
         (parts.len() <= MAX_PARTS).then_some(())
     };
@@ -96,13 +96,16 @@ fn parts<'a>(body: &'a [u8], dashes: &[u8]) -> Option<Vec<Part<'a>>> {
         if let Some(before) = closing.or_else(|| text.strip_suffix(dashes)) {
             let end =
                 if before.is_empty() { end_of_previous.max(start) } else { at + before.len() };
-            add(&body[start..end], is_opened && !is_closed, !before.is_empty())?;
+            let is_inside = is_opened && !is_closed;
+            let marks = [mark(!is_inside, OUTSIDE), mark(!before.is_empty(), MID_LINE)];
+            add(&body[start..end], is_inside, marks)?;
             (start, is_opened) = (next, true);
             is_closed |= closing.is_some();
         }
         end_of_previous = at + line.len();
     }
-    add(&body[start..], false, false)?;
+    // Without a closing delimiter, the rest is the last part, whatever headers it has.
+    add(&body[start..], !is_closed, [OUTSIDE, b"".as_slice()])?;
     // A boundary that is left in a part would differ in the next try.
     let is_clean = |(text, _): &Part<'_>| text.windows(dashes.len()).all(|it| it != dashes);
     (is_opened && !parts.is_empty() && parts.iter().all(is_clean)).then_some(parts)
