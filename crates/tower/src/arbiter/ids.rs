@@ -12,7 +12,7 @@ use std::{
 };
 
 use oncegate_core::domain::{Annex, KeyId};
-use oncegate_ledger::{Basis, Link};
+use oncegate_ledger::{Basis, Link, Takeover};
 
 use super::Call;
 
@@ -52,7 +52,16 @@ pub(crate) struct Alias {
 
 impl Alias {
     /// `call` and `ids` are those of the plain spelling of `key`, a request with the ids `of_key`.
-    pub(crate) fn new((call, ids): (Call, Ids), (key, of_key): (&Call, &Ids)) -> Arc<Self> {
+    pub(crate) fn new((mut call, mut ids): (Call, Ids), (key, of_key): (&Call, &Ids)) -> Arc<Self> {
+        // Each resend makes the key last longer. So its unknown alias stays until it can follow the key.
+        if key.policy.takeover != Takeover::Never
+            || of_key.annex.as_ref().is_some_and(|annex| annex.resend.is_some())
+        {
+            let previous = ids.previous.as_mut().map(|it| Arc::make_mut(&mut it.call));
+            for call in previous.into_iter().chain([&mut call]) {
+                Arc::make_mut(&mut call.policy).retention.unknown = None;
+            }
+        }
         let mut keys = vec![of_key.first(key), key.key];
         keys.dedup();
         let link = Some(Arc::new(Link::AliasOf(keys)));

@@ -1,5 +1,6 @@
 //! Tests the arbiter with an embedded ledger, in paused time and with virtual latencies.
 
+mod aliases;
 mod cache;
 mod clocks;
 mod endings;
