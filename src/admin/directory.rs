@@ -52,6 +52,12 @@ pub trait Directory: fmt::Debug + Send + Sync + 'static {
         false
     }
 
+    /// Whether the ledger's count of unknown keys can be too high, because a route resends or has aliases.
+    #[doc(hidden)]
+    fn needs_census(&self) -> bool {
+        self.has_resends()
+    }
+
     /// Until when a retry of this unknown key is sent, or why it isn't. `None` on other routes.
     #[doc(hidden)]
     fn resent_until(&self, _entry: &Entry) -> Option<Result<Timestamp, NotResent>> {

@@ -130,9 +130,10 @@ impl admin::Directory for Directory {
             && !entry.lacks_order()
     }
 
-    fn has_resends(&self) -> bool {
+    fn needs_census(&self) -> bool {
         let config = self.config.borrow();
-        config.routes.iter().filter_map(|it| it.idempotency.as_ref()).any(Protection::resends)
+        let mut routes = config.routes.iter().filter_map(|it| it.idempotency.as_ref());
+        routes.any(|it| it.resends() || it.has_order_keys() || it.keyless.is_some())
     }
 
     fn resent_until(&self, entry: &Entry) -> Option<Result<Timestamp, NotResent>> {

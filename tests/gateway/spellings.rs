@@ -41,6 +41,15 @@ async fn an_operator_settles_all_spellings_as_one_key() {
 }
 
 #[tokio::test]
+async fn an_alias_is_not_counted_as_an_unknown_key() {
+    let upstream = Upstream::always(answer("502 Bad Gateway", "", ""));
+    let (gateway, _home) = Gateway::start(&config(&upstream)).await;
+    assert_eq!(gateway.ask(&order("A ")).await.status, 502);
+    gateway.metric_is("oncegate_keys_unknown", &[], 1.0).await;
+    assert_eq!(gateway.ask_api("/api/v1/status").await["unknown_keys"], 1);
+}
+
+#[tokio::test]
 async fn each_spelling_keeps_the_id_and_the_fingerprint_of_earlier_releases() {
     let upstream = Upstream::start();
     let (gateway, _home) = Gateway::start(&config(&upstream)).await;

@@ -1,4 +1,6 @@
 //! Separates the unknown keys that only wait for a retry from those that need the probe or a person.
+//!
+//! The list that it reads has no aliases, and lets each unknown one follow its key.
 
 use std::time::Duration;
 
@@ -25,10 +27,10 @@ const SHARE: u32 = 20;
 // === impl Api ===
 
 impl Api {
-    /// Reads the keys only if a route resends, and then up to `max_pages` of them.
+    /// Reads the keys only if a route resends or has aliases, and then up to `max_pages` of them.
     pub(super) async fn census(&self, max_pages: usize) -> Result<Census, ListError> {
         let total = self.operator.count_unknown().await?;
-        if total == 0 || !self.directory.has_resends() {
+        if total == 0 || !self.directory.needs_census() {
             return Ok(Census { unknown: total, ..Census::default() });
         }
         let mut query = Query { state: Some(KeyState::Unknown), limit: PAGE, ..Query::default() };
@@ -55,13 +57,13 @@ impl Api {
         Ok(Census { unknown: total.saturating_sub(census.awaiting_retry), ..census })
     }
 
-    /// Keeps the metrics current while a route resends. Runs until its future is dropped.
+    /// Keeps the metrics current while a route resends or has aliases. Runs until its future is dropped.
     pub(crate) async fn report_census(self) {
         // Until the first count, the ledger's own would page somebody.
-        record_census(self.directory.has_resends().then(Census::default));
+        record_census(self.directory.needs_census().then(Census::default));
         loop {
             let (started, was_in_doubt) = (Instant::now(), self.operator.is_duty_in_doubt());
-            if !self.directory.has_resends() {
+            if !self.directory.needs_census() {
                 record_census(None);
             } else if let Ok(keys) = self.operator.unsettled().await {
                 // Only the elected gateway has any, so the sum over all gateways is right.
