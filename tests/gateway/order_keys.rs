@@ -140,6 +140,19 @@ async fn a_request_is_logged_with_the_same_id_in_each_mode() {
 }
 
 #[tokio::test]
+async fn a_bypassed_order_is_logged_with_one_id_in_each_spelling() {
+    let upstream = Upstream::start();
+    let config = carts(&upstream, &format!("{IN_BODY}, mode: bypass"));
+    let (gateway, _home) = Gateway::start(&config).await;
+    let order = |id: &str| post("k").to("/pay/7").body(format!(r#"{{"id":"{id}"}}"#));
+
+    let plain = logged_id(&gateway, &order("8"), "plain").await;
+
+    assert!(plain.is_string());
+    assert_eq!(logged_id(&gateway, &order("8 "), "padded").await, plain);
+}
+
+#[tokio::test]
 async fn a_bypassed_body_arrives_whole_even_if_it_is_too_large_for_the_log() {
     let upstream = Upstream::start();
     let config = Config::to(upstream.address).rules(IN_BODY);

@@ -36,6 +36,8 @@ pub(super) async fn note(
             in_request(key, request, settings, (Some(scope), &shared.hashing)).await.ok().flatten();
     }
     if let Some(key) = key {
+        // All spellings of an order get one id.
+        let key = settings.trimmed_order(&key).unwrap_or(key);
         let id = KeyId::new(shared.secret.as_deref(), &settings.namespace, &scope, &key);
         access.set_key(id, shared.key_naming.name(&key, &id));
     }
