@@ -1,6 +1,6 @@
 //! Writes that are applied long after their stamps.
 
-use std::{cell::RefCell, sync::Arc};
+use std::{cell::RefCell, sync::Arc, time::Duration};
 
 use oncegate_ledger::{
     Ledger, stall_suite,
@@ -14,7 +14,7 @@ use tokio::{join, time::sleep};
 
 use super::{
     Fresh, StoreHarness,
-    harness::{SECOND, World},
+    harness::{Gateway, SECOND, World},
     memory::{Cluster, Link},
 };
 use crate::Driver;
@@ -48,38 +48,38 @@ impl StallHarness for StoreHarness<Hanging> {
 
 stall_suite!(contract, StoreHarness<Hanging>, start_paused = true);
 
-#[tokio::test(start_paused = true)]
-async fn a_late_response_is_kept_for_its_window_although_its_gateway_has_died() {
+const LONG_WINDOW: Duration = Duration::from_mins(2);
+
+/// A response is written at the end of an `outage`, during which its gateway dies. Returns another gateway.
+async fn after_a_fatal_outage(outage: Duration) -> Gateway {
     let world = World::new().await;
     let (dying, other) = join!(world.gateway(), world.gateway());
-    let hold = executing(&dying.ledger, brief(1)).await;
-    dying.link.plan().stall = Some(STALL);
-    hold.commit(answer("paid")).await.unwrap_err();
-    dying.shared.stop();
-    sleep(STALL).await;
-
-    other.ready().await;
-    completed(begin(&other.ledger, brief(1)).await);
-    sleep(WINDOW).await;
-    owner(begin(&other.ledger, brief(1)).await);
-}
-
-#[tokio::test(start_paused = true)]
-async fn the_sweeper_leaves_a_response_that_arrives_minutes_after_its_expiry() {
-    let (world, outage) = (World::new().await, 480 * SECOND);
-    let (dying, other) = join!(world.gateway(), world.gateway());
     let mut request = brief(1);
-    request.retention.completed = 120 * SECOND;
+    request.retention.completed = LONG_WINDOW;
     let hold = executing(&dying.ledger, request).await;
     dying.link.plan().stall = Some(outage);
     join!(sleep(outage), async {
         hold.commit(answer("paid")).await.unwrap_err();
         dying.shared.stop();
     });
-
     other.ready().await;
-    // It becomes the sweeper when the other session has ended.
+    // Until the dead session has ended, its clock holds back each expiry.
     sleep(60 * SECOND).await;
+    other
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_response_is_kept_for_its_window_although_its_gateway_has_died() {
+    let other = after_a_fatal_outage(150 * SECOND).await;
+
+    completed(begin(&other.ledger, brief(1)).await);
+    sleep(LONG_WINDOW).await;
+    owner(begin(&other.ledger, brief(1)).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_sweeper_leaves_a_response_that_arrives_minutes_after_its_expiry() {
+    let other = after_a_fatal_outage(480 * SECOND).await;
 
     completed(begin(&other.ledger, brief(1)).await);
 }
