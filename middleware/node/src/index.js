@@ -58,6 +58,8 @@ const receipts = (db, options = {}) => {
       const held = holdResponse(res, settings.maxBodyBytes);
       context.run(Object.assign(contextOf(res), { attempt }), next);
       const response = await held;
+      // connect-timeout sets this when it responds for a handler that is still running.
+      attempt.timedOut ||= Reflect.get(req, "timedout") === true;
       if (attempt.hasStableId && IN_DOUBT.includes(response.status) && isDefaultErrorPage(res)) {
         attempt.refuse(
           `an uncaught error with status ${response.status} may come from a provider that has charged; ` +
@@ -70,7 +72,7 @@ const receipts = (db, options = {}) => {
     running.add(attempt);
     try {
       const response = await within(finish(), settings.timeoutMs);
-      attempt.timedOut = !response;
+      attempt.timedOut ||= !response;
       if (!response) throw attempt.failure ?? fault("the handler took longer than timeoutMs");
       checkBody(req);
       return response;

@@ -36,12 +36,12 @@ globalThis.setTimeout = (callback, ms, ...rest) => {
   if (ms === NEVER_MS) timeOut = callback;
   return startTimer(callback, ms, ...rest);
 };
-function timeOutAtInsert() {
+function timeOutAtInsert(own) {
   const { query } = pg.Client.prototype;
   pg.Client.prototype.query = function (...args) {
     if (/^insert into "?payments/i.test(args[0].text ?? args[0])) {
       pg.Client.prototype.query = query;
-      setImmediate(timeOut);
+      setImmediate(own ?? timeOut);
     }
     return query.apply(this, args);
   };
@@ -86,6 +86,17 @@ const handlers = {
     timeOutAtInsert();
     const write = req.body.stream ? () => once(spare.query(new pg.Query(INSERT, [ref])), "end") : () => insert(ref);
     await inWorker(write).catch((error) => report(ref, error.message));
+  },
+  async lostInOwnTimeout(ref, req, res) {
+    // As connect-timeout does.
+    timeOutAtInsert(() => {
+      req.timedout = true;
+      res.sendStatus(503);
+    });
+    await inWorker(() => insert(ref)).then(
+      () => report(ref, "written"),
+      (error) => report(ref, error.message),
+    );
   },
   job: (ref, req) =>
     inWorker(async () => {

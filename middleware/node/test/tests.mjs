@@ -229,6 +229,11 @@ const cases = {
   async "a write without a context fails when its handler times out"(app, receipt) {
     for (const stream of [false, true]) await expectLost(app, receipt, { stream });
   },
+  async "a write without a context fails when connect-timeout responds for its handler"(app, receipt) {
+    equal((await app.post("/usual/lostInOwnTimeout", receipt, {})).status, 503);
+    ok(/lost the async context/.test(await app.event(receipt)));
+    equal(await app.rows(receipt), 0);
+  },
   async "a response after the timeout doesn't throw"(app, receipt) {
     await expectRefusal(app, "/impatient/slow", receipt, {}, /timeoutMs/);
     await app.event(receipt);
