@@ -5,6 +5,7 @@
 #![expect(clippy::panic, clippy::unwrap_used, reason = "a test may panic")]
 
 mod bypass;
+mod conflicts;
 mod many_routes;
 mod meaning;
 mod mutations;

@@ -3,6 +3,7 @@
 use std::net::Ipv6Addr;
 
 use oncegate_core::settings::Value;
+use oncegate_tower::idempotency::section::route::check_cors_method;
 
 use crate::{config::fields::ORIGIN, gateway::Cors};
 
@@ -18,13 +19,10 @@ pub(super) fn read(route: &Value<'_>) -> Option<Cors> {
         return None;
     }
     let rules = route.get("idempotency");
-    let methods = rules.as_ref().and_then(|_| route.get("match")?.get("methods"));
-    for method in methods.iter().flat_map(Value::items) {
-        if method.text().is_some_and(|text| text.eq_ignore_ascii_case("OPTIONS")) {
-            method.error(
-                "would ask for a key in preflights, and browsers send none",
-                "leave it out: with `cors_origins`, preflights reach the API anyway",
-            );
+    if let Some(rules) = &rules {
+        let methods = route.get("match").and_then(|matching| matching.get("methods"));
+        for method in methods.iter().flat_map(Value::items) {
+            check_cors_method(&method, rules);
         }
     }
     let origins = origins.each(|origin| {

@@ -21,7 +21,13 @@ use super::{ledger::LedgerModel, limits::Limits};
 use crate::{
     agreement::{Agreement, RouteView, shared::SharedRules},
     arbiter::{Arbiter, Quota},
-    idempotency::{FairSemaphore, Protection, Shared, section::cookies},
+    idempotency::{
+        FairSemaphore, Protection, Shared,
+        section::{
+            conflicts::{Facts, table},
+            protection::facts,
+        },
+    },
     routing::Disputes,
 };
 
@@ -87,7 +93,8 @@ impl Plan<'_> {
         for (rules, section) in self.protections().zip(sections) {
             self.limits.check_route(rules, &section);
             self.ledger.check_route(rules, &section);
-            cookies::check(rules, &section, self.answer_secrets);
+            let is_sealing = self.answer_secrets.is_sealing();
+            Facts { is_sealing, ..facts(rules, &section) }.check(table::COOKIES);
         }
         self.ledger.check_rules(|| self.agreement(), routes);
     }

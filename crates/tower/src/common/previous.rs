@@ -4,7 +4,10 @@ use std::{collections::HashMap, sync::Arc};
 
 use oncegate_core::{domain::Secret, settings::Value};
 
-use crate::idempotency::{PreviousRules, Protection, section::scope};
+use crate::idempotency::{
+    PreviousRules, Protection,
+    section::{protection::facts, scope},
+};
 
 /// Gives each route whose ids change the rules of its previous ids. Each comes with its section
 /// `idempotency`, and with whether it protects requests or only watches them.
@@ -24,7 +27,7 @@ pub fn read_previous<'a>(
     let secret = secret.map(Arc::new);
     let mut protected = Vec::new();
     for (rules, field, is_protected) in routes {
-        let scope = scope::read_previous(&field, &rules.header, &rules.scope);
+        let scope = scope::read_previous(&facts(rules, &field));
         if scope.is_some() || !keeps_secret || rules.order.leaves_header {
             let scope = scope.unwrap_or_else(|| rules.scope.clone());
             rules.previous = Some(PreviousRules { scope, secret: secret.clone() });

@@ -1,12 +1,14 @@
 //! Reads what a retry must repeat, and what it may change.
 
-use http::HeaderName;
 use oncegate_core::{
     domain::{BodyMode, Recipe},
     settings::{Field, Shape, Text, Value, forms::HEADERS},
 };
 
-use super::headers::read_end_to_end;
+use super::{
+    conflicts::{Facts, table},
+    headers::read_end_to_end,
+};
 
 pub(super) const FINGERPRINT: &[Field] = &[
     Field::default(
@@ -36,13 +38,11 @@ pub(super) const FINGERPRINT: &[Field] = &[
 const MAX_FIELDS: usize = 32;
 const MAX_NAME_BYTES: usize = 128;
 
-pub(super) fn read(fingerprint: &Value<'_>, key_header: Option<&HeaderName>) -> Option<Recipe> {
+pub(super) fn read(fingerprint: &Value<'_>, facts: &Facts<'_>) -> Option<Recipe> {
     let headers = match fingerprint.get("headers") {
         Some(headers) => headers.each(|header| {
             let name = read_end_to_end(header)?;
-            if Some(&name) == key_header {
-                return header.is_not("is the header of the key", "leave it out");
-            }
+            facts.about(header).check(table::COMPARED_HEADER)?;
             Some(name)
         }),
         None => Some(Vec::new()),
@@ -50,7 +50,7 @@ pub(super) fn read(fingerprint: &Value<'_>, key_header: Option<&HeaderName>) -> 
     let mode = fingerprint.get("body")?.text()?;
     let (pointers, fields) = match fingerprint.get("ignore") {
         Some(list) => {
-            let items = list.each(|item| read_ignored(item, mode).map(str::to_owned))?;
+            let items = list.each(|item| read_ignored(item, facts).map(str::to_owned))?;
             let (pointers, fields): (Vec<_>, Vec<_>) =
                 items.into_iter().partition(|item| item.starts_with('/'));
             if fields.len() > MAX_FIELDS {
@@ -74,22 +74,16 @@ pub(super) fn read(fingerprint: &Value<'_>, key_header: Option<&HeaderName>) -> 
     Some(Recipe::new(body, headers?, compares_host?).ignoring(fields))
 }
 
-fn read_ignored<'a>(item: &Value<'a>, mode: &str) -> Option<&'a str> {
-    const RIGHT: &str = "write that, or leave this out";
+fn read_ignored<'a>(item: &Value<'a>, facts: &Facts<'_>) -> Option<&'a str> {
     let text = item.text()?;
+    facts.about(item).check(table::IGNORED_PART)?;
     if text.starts_with('/') {
-        return match mode {
-            "json" => item.pointer("/meta/sent_at"),
-            _ => item.is_not("only works with `body: json`", RIGHT),
-        };
+        return item.pointer("/meta/sent_at");
     }
     let Some(name) = text.strip_prefix(Recipe::QUERY).or(text.strip_prefix(Recipe::FORM)) else {
         let right = "write a JSON pointer like `/meta/sent_at`, `query:NAME` or `form:NAME`";
         return item.is_not("is not a part of a request", right);
     };
-    if text.starts_with(Recipe::FORM) && !matches!(mode, "raw" | "form") {
-        return item.is_not("only works with `body: form` or `body: raw`", RIGHT);
-    }
     if !(1..=MAX_NAME_BYTES).contains(&name.len())
         || name.trim() != name
         || name.contains(['&', '=', '%', '*', ';'])

@@ -1,11 +1,11 @@
 //! Reads which keys a route accepts, and where they are.
 
 use oncegate_core::{
-    domain::{KeyFormat, KeyPart, KeyRules, KeySource, KeySources, ScopePart},
+    domain::{KeyFormat, KeyPart, KeyRules, KeySources, ScopePart},
     settings::{Field, Measure, Shape, Text, Value, Words},
 };
 
-use super::probe;
+use super::conflicts::{Facts, table};
 
 const KEY_SOURCE: Shape = Shape::Text(Text {
     pattern: r"(optional:)?((/([^~]|~[01])*)+|(path|query|form):[^\s%&+;=#]{1,128})",
@@ -46,19 +46,9 @@ pub(super) fn read(rules: &Value<'_>) -> Option<KeyRules> {
 
 /// Where else the key is. Returns `Some(None)` if only the header has keys.
 #[expect(clippy::option_option, reason = "the outer one means that there are errors")]
-pub(super) fn read_place(rules: &Value<'_>) -> Option<Option<KeySources>> {
-    let Some(from) = rules.get("key")?.get("from") else { return Some(None) };
+pub(super) fn read_place(facts: &Facts<'_>) -> Option<Option<KeySources>> {
+    let Some(from) = facts.get("key")?.get("from") else { return Some(None) };
     let parts = if from.is_list() { from.each(read_source)? } else { vec![read_source(&from)?] };
-    let body = rules.get("fingerprint").and_then(|it| it.get("body")?.text()).unwrap_or_default();
-    let other_body = parts.iter().find_map(|part| match (&part.source, body) {
-        (KeySource::Json(_), "form" | "multipart") => {
-            Some(("JSON", "write `body: json` there, or leave this out"))
-        }
-        (KeySource::Form(_), "json" | "multipart") => {
-            Some(("URL-encoded forms", "write `body: form` there, or leave this out"))
-        }
-        _ => None,
-    });
     let is_excluded = |at: usize| {
         let own = &parts[at].source;
         parts[..at].iter().any(|earlier| earlier.source == *own || earlier.source.excludes(own))
@@ -72,24 +62,8 @@ pub(super) fn read_place(rules: &Value<'_>) -> Option<Option<KeySources>> {
             "has parts that no request can have together".to_owned(),
             "use either JSON or a form, and names that differ in their letters",
         )
-    } else if let Some((kind, right)) = other_body {
-        (format!("finds keys in {kind} only, but `fingerprint.body` is `{body}`"), right)
-    } else if parts.len() > 1 && probe::searches_by_key(rules) {
-        (
-            "has several parts, but `probe` asks the API about one value".to_owned(),
-            "name one part, or write `store_key: true` in place of `probe`",
-        )
-    } else if rules.word("forward_key", &[("pass", false), ("strip", true)]) == Some(true) {
-        let place = match parts[0].source {
-            KeySource::Path(_) => "path",
-            KeySource::Query(_) => "query",
-            KeySource::Json(_) | KeySource::Form(_) => "body",
-        };
-        (
-            format!("is a part of the {place}, which `forward_key: strip` can't change"),
-            "write `forward_key: pass`",
-        )
     } else {
+        facts.check(table::KEY_FROM)?;
         return Some(Some(KeySources::new(parts)));
     };
     from.error(&wrong, right);

@@ -1,6 +1,7 @@
 //! The section `idempotency` of a route: its fields, how they are read, and the warnings about them.
 
-pub(crate) mod cookies;
+pub mod conflicts;
+mod credentials;
 mod fingerprint;
 pub mod headers;
 mod key;
@@ -10,7 +11,6 @@ pub mod policy;
 mod probe;
 mod probe_fields;
 pub mod protection;
-mod receipts;
 mod references;
 pub mod resend;
 mod responses;
@@ -18,13 +18,14 @@ pub mod route;
 pub mod scope;
 pub mod verifier;
 pub mod warnings;
-mod webhook;
 pub mod webhook_defaults;
 
 use std::time::Duration;
 
 use super::RouteVerifier;
 use crate::{message::ErrorFormat, routing::Matcher};
+
+pub const MAX_ATTEMPTS: u32 = 100;
 
 /// What the rules of a route take from the route itself.
 #[derive(Debug)]

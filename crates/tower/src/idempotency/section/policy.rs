@@ -11,6 +11,8 @@ use oncegate_core::{
 };
 use oncegate_ledger::Takeover;
 
+pub use super::MAX_ATTEMPTS;
+use super::conflicts::{Facts, table};
 use crate::arbiter::{Disposition, Policy, Responses};
 
 pub(super) const IN_PROGRESS: &[Field] = &[Field::mandatory(
@@ -27,8 +29,6 @@ pub(super) const UNKNOWN_OUTCOME: &[Field] = &[Field::mandatory(
 
 /// Applies to a plain `unknown_outcome: retry`, too.
 const RETRY_ATTEMPTS: &str = "3";
-
-pub const MAX_ATTEMPTS: u32 = 100;
 
 pub(super) const ATTEMPTS: Shape = Shape::Number(Measure::Count, 2..=MAX_ATTEMPTS as u64);
 
@@ -70,33 +70,24 @@ pub(super) const RETENTION: &[Field] = &[
 
 oncegate_core::words!(Disposition { Store = "store", Release = "release", Unknown = "unknown" });
 
-/// `request_timeout` is that of the upstream, or `None` if that has errors.
-pub(super) fn read(
-    rules: &Value<'_>,
-    is_webhook: bool,
-    request_timeout: Option<Duration>,
-) -> Option<Policy> {
-    let field = rules.get("unknown_outcome");
-    let mut takeover = field.as_ref().and_then(read_takeover);
-    let settles = read_settles(rules, takeover);
+pub(super) fn read(facts: &Facts<'_>) -> Option<Policy> {
+    let rules = facts.rules;
+    let mut takeover = rules.get("unknown_outcome").as_ref().and_then(read_takeover);
+    let settles = takeover.and_then(|_| read_settles(facts));
     let retention = rules.get("retention").and_then(|retention| read_retention(&retention));
     let responses = match rules.get("responses") {
-        Some(responses) => read_responses(&responses, is_webhook)?,
+        Some(responses) => read_responses(&responses, facts.is_webhook())?,
         None => Responses::default(),
     };
     if responses.classes.get(&2) == Some(&Disposition::Release) {
-        let within = field.as_ref().and_then(|it| it.get("retry")?.get("within"));
-        if takeover? != Takeover::UpTo(MAX_ATTEMPTS) || within.is_some() {
-            field?.error("would drop deliveries, but `2xx: release` runs each", "leave it out");
-            return None;
-        }
+        takeover.and_then(|_| facts.check(table::EACH_DELIVERY))?;
         takeover = Some(Takeover::ALWAYS);
     }
     Some(Policy {
         takeover: takeover?,
         retention: retention?,
         responses: Arc::new(responses),
-        settles_within: if settles? { Some(request_timeout?) } else { None },
+        settles_within: if settles? { Some(facts.upstream?.request_timeout) } else { None },
     })
 }
 
@@ -128,21 +119,9 @@ fn read_takeover(policy: &Value<'_>) -> Option<Takeover> {
 }
 
 /// Reads whether a call may finish after the gateway has lost its session.
-fn read_settles(rules: &Value<'_>, takeover: Option<Takeover>) -> Option<bool> {
-    let settles = match rules.get("on_session_loss") {
-        Some(field) => field.text()? == "settle",
-        None => false,
-    };
-    if let (true, Some(Takeover::UpTo(_)), Some(field)) =
-        (settles, takeover, rules.get("on_session_loss"))
-    {
-        field.error(
-            "the call would still run when `unknown_outcome: retry` sends the request again",
-            "write `abort`, or `unknown_outcome: reject`",
-        );
-        return None;
-    }
-    Some(settles)
+fn read_settles(facts: &Facts<'_>) -> Option<bool> {
+    facts.check(table::SETTLE)?;
+    facts.get("on_session_loss").map_or(Some(false), |field| Some(field.text()? == "settle"))
 }
 
 fn read_retention(retention: &Value<'_>) -> Option<Retention> {

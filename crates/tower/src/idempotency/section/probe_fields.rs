@@ -1,9 +1,11 @@
 //! Describes how a route asks its upstream about unknown outcomes.
 
 use oncegate_core::settings::{
-    Field, Measure, Shape, Text,
+    Field, Measure, Shape, Text, Value,
     forms::{DAY, HEADER_NAME, HOUR, POINTER, SECOND},
 };
+
+use crate::probe::Target;
 
 pub(super) const PROBE: &[Field] = &[
     Field::mandatory(
@@ -101,3 +103,9 @@ const ANSWER: &[Field] = &[
         "The status of the answer. Its body is the operation.",
     ),
 ];
+
+/// The name of the reference by which the probe of the route with these `rules` searches.
+pub(super) fn searched_reference(rules: &Value<'_>) -> Option<String> {
+    let request = rules.get("probe")?.get("request")?.text()?;
+    Target::parse(request.strip_prefix("GET ")?)?.reference().map(str::to_owned)
+}

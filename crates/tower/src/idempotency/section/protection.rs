@@ -15,6 +15,7 @@ use oncegate_ledger::Basis;
 
 use super::{
     RouteParts,
+    conflicts::{Facts, table},
     fingerprint::{self, FINGERPRINT},
     headers::{read_dropped, read_for_keys, read_own},
     key::{self, KEY},
@@ -23,12 +24,11 @@ use super::{
     policy::{self, IN_PROGRESS, RETENTION, UNKNOWN_OUTCOME},
     probe::{read as read_probe, read_options},
     probe_fields::PROBE,
-    receipts,
     references::{self, REFERENCE_NAME, REFERENCE_SOURCE},
     resend::{self, RECEIPTS, ResendLimits},
     responses::{RESPONSE_RULE, read_echoed, read_rules},
     scope::{self, IDENTITY},
-    verifier, webhook,
+    verifier,
 };
 use crate::{
     arbiter::{Disposition, Policy},
@@ -39,7 +39,7 @@ use crate::{
 };
 
 section! {
-    fn read(rules, route: &RouteParts<'_>, first: &First);
+    fn read(rules, route: &RouteParts<'_>, facts: &Facts<'_>, first: &First);
 
     /// One route's settings. [`Protection::new`] has the defaults of the configuration file.
     #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,7 +55,7 @@ section! {
         /// Methods whose requests are keyed. Others pass through.
         pub methods: Vec<Method> => route.matching.map(|it| it.methods.clone().unwrap_or(USUAL_METHODS.into())),
         /// The request header that carries the key.
-        pub header: HeaderName = Field::default("header", "Idempotency-Key", HEADER, "The header that contains the key.") => first.header.clone(),
+        pub header: HeaderName = Field::default("header", "Idempotency-Key", HEADER, "The header that contains the key.") => facts.header.cloned(),
         /// Whether a request without a key is refused. Otherwise it passes through.
         pub required: bool = Field::default(
             "required",
@@ -75,7 +75,7 @@ section! {
             "reject",
             Shape::OneOf(&["reject", "anonymous"]),
             "What to do if a part of `scope` is missing. `reject` answers 400. `anonymous` treats all such requests as one caller.",
-        ) => first.scope.clone(),
+        ) => facts.scope.cloned(),
         /// Checks each protected request before its key is looked up.
         pub verifier: Option<RouteVerifier> = Field::optional(
             "verifier",
@@ -102,12 +102,12 @@ section! {
             "Which keys are accepted, and where they are.",
         ) => key::read(rules),
         /// Where else requests have the key. They need no header then.
-        pub key_from: Option<KeySources> => key::read_place(rules),
+        pub key_from: Option<KeySources> => key::read_place(facts),
         pub order: OrderRules = Field::optional(
             "previous_key",
             Shape::OneOf(&["header"]),
             "Moves a running route from the header to `key.from` with `client_key: ignore`. Retries still find the keys that were stored by their header.",
-        ).extra() => Some(order::read(rules, route.matching, first.is_webhook)),
+        ).extra() => Some(order::read(facts)),
         pub keyless: Option<Keyless> = Field::optional(
             "keyless",
             Shape::AnyOf(&[Shape::OneOf(&["none"]), Shape::Section(KEYLESS)]),
@@ -120,7 +120,7 @@ section! {
             "{}",
             Shape::Section(FINGERPRINT),
             "What a retry must repeat, in addition to the method, host, path and query.",
-        ) => read_recipe(rules, route, first),
+        ) => read_recipe(facts),
         /// How long a request waits while another one with its key is running. `None` refuses it at
         /// once.
         pub wait: Option<Duration> = Field::default(
@@ -138,7 +138,7 @@ section! {
             "on_session_loss",
             Shape::OneOf(&["pause", "abort", "settle"]),
             "What happens to a running request if the gateway's lease on its key lapses. `pause` lets it go on until the session is lost. `abort` aborts it. `settle` answers 503, but lets it finish and stores the answer for retries. The default is `pause` with ZooKeeper, unless the route has `retry`, `receipts` or a webhook. Otherwise it is `abort`.",
-        ); Field::default("retention", "{}", Shape::Section(RETENTION), "How long keys are remembered.") => first.policy(rules, route),
+        ); Field::default("retention", "{}", Shape::Section(RETENTION), "How long keys are remembered.") => policy::read(facts).map(Arc::new),
         /// Set with `on_session_loss: pause`: how long a call may take without a lease.
         pub pauses_within: Option<Duration> => Some(None),
         /// The most bytes of a request's body. A larger request is refused.
@@ -172,7 +172,7 @@ section! {
             "If true, you guarantee that every server of the API records `Idempotency-Receipt` in the transaction of the payment. Retries of unknown keys are then sent, and each payment runs exactly once. A section in place of `true` gives the same guarantee, and also limits those retries.",
         ).extra() => Some(guarantee(rules, route.name, "receipts")),
         /// Set with limits in `receipts`, or with `retry.within`.
-        pub resend_limits: Option<ResendLimits> => Some(resend::read(rules, first.header.as_ref(), route.upstream)),
+        pub resend_limits: Option<ResendLimits> => Some(resend::read(facts)),
         /// Stored with each intent.
         pub references: Option<Arc<ReferenceRules>> = Field::optional(
             "references",
@@ -190,8 +190,8 @@ section! {
             "probe",
             Shape::Section(PROBE),
             "Asks the API about unknown outcomes, and gives retries the answer that it finds. It frees a key only with `release_after`. Stores the client's keys, like `store_key`.",
-        ) => rules.optional("probe", |it| first.probe(it, rules, route)),
-        pub probe_options: probe::Options => first.probe_options(rules, route),
+        ) => rules.optional("probe", |probe| read_probe(probe, facts)),
+        pub probe_options: probe::Options => read_options(facts, first.references.as_ref().and_then(Option::as_deref), route.longest_lease),
         /// Whether the ledger stores the method, the path and the key of each request until it is answered.
         pub store_key: bool = Field::default(
             "store_key",
@@ -212,7 +212,7 @@ section! {
             "Idempotent-Replayed",
             HEADER,
             "This header is `true` on replayed answers.",
-        ) => read_replay_header(rules, first.header.as_ref()),
+        ) => read_replay_header(facts),
         /// Replaces the format's status for a key that is used for another request.
         pub reused_status: Option<StatusCode> = Field::optional(
             "reused_status",
@@ -222,7 +222,7 @@ section! {
         /// Response headers to leave out of stored answers, besides those that are never stored.
         pub drop_headers: Vec<HeaderName> = Field::optional("drop_headers", HEADERS, "More headers that replays leave out.") => rules.list("drop_headers", read_dropped),
         /// Request headers that a replay repeats.
-        pub echo_headers: Vec<HeaderName> = Field::optional("echo_headers", HEADERS, "Headers that a replay copies from the retry.").extra() => read_echoed(rules),
+        pub echo_headers: Vec<HeaderName> = Field::optional("echo_headers", HEADERS, "Headers that a replay copies from the retry.").extra() => read_echoed(facts),
         pub replay_cookies: bool = Field::optional(
             "replay_cookies",
             Shape::Flag,
@@ -258,11 +258,8 @@ pub enum OpensGate {
 #[derive(Debug)]
 #[expect(clippy::option_option, reason = "the outer one means that there are errors")]
 pub(crate) struct First {
-    header: Option<HeaderName>,
-    scope: Option<CallerRule>,
     verifier: Option<Option<RouteVerifier>>,
     references: Option<Option<Arc<ReferenceRules>>>,
-    is_webhook: bool,
 }
 
 /// Protected unless the route names others.
@@ -270,43 +267,36 @@ pub(crate) const USUAL_METHODS: [Method; 2] = [Method::POST, Method::PATCH];
 
 pub fn read(rules: &Value<'_>, route: &RouteParts<'_>) -> Option<Protection> {
     let header = rules.get("header").and_then(|header| read_for_keys(&header));
-    let scope = webhook::caller(rules).or_else(|| scope::read(rules, header.as_ref()));
-    let verifier = verifier::of_route(rules, route.verifiers, scope.as_ref());
-    let sender = verifier.iter().flatten().find(|it| it.webhook().is_some());
-    let scope = scope.map(|it| if let Some(by) = sender { it.verified_by(by.name()) } else { it });
-    let is_webhook = sender.is_some();
-    receipts::check(rules, is_webhook);
-    let references = references::read(rules, scope.as_ref(), verifier.as_ref().map(Option::as_ref));
-    let own =
-        Protection::read(rules, route, &First { header, scope, verifier, references, is_webhook })?;
+    let RouteParts { matching, upstream, .. } = *route;
+    let facts = Facts { matching, upstream, header: header.as_ref(), ..Facts::of(rules) };
+    let mut scope = scope::read(&facts);
+    let verifier = verifier::of_route(&Facts { scope: scope.as_ref(), ..facts }, route.verifiers);
+    let named = verifier.as_ref().and_then(Option::as_ref);
+    if let Some(sender) = named.filter(|verifier| verifier.webhook().is_some()) {
+        scope = scope.map(|scope| scope.verified_by(sender.name()));
+    }
+    let proof = named.map(|verifier| verifier.proof());
+    let facts = Facts { scope: scope.as_ref(), proof, ..facts };
+    facts.check(table::RECEIPTS);
+    let references = references::read(&facts, scope.is_some() && verifier.is_some());
+    let first = First { verifier: verifier.clone(), references };
+    let own = Protection::read(rules, route, &facts, &first)?;
     if own.ends_keyless {
         return Some(own);
     }
-    let others = (&own.scope, &*own.policy, &own.recipe);
-    let keyless = rules.optional("keyless", |it| keyless::read(it, rules, others, is_webhook))?;
+    let keyless = rules
+        .optional("keyless", |field| keyless::read(field, &facts, &own.policy, &own.recipe))?;
     Some(Protection { keyless, ..own })
 }
 
-// === impl First ===
-
-impl First {
-    fn policy(&self, rules: &Value<'_>, route: &RouteParts<'_>) -> Option<Arc<Policy>> {
-        let request_timeout = route.upstream.map(|upstream| upstream.request_timeout);
-        policy::read(rules, self.is_webhook, request_timeout).map(Arc::new)
-    }
-
-    fn probe(
-        &self,
-        probe: &Value<'_>,
-        rules: &Value<'_>,
-        route: &RouteParts<'_>,
-    ) -> Option<Arc<probe::Rule>> {
-        read_probe(probe, rules, route.matching, route.upstream, self.scope.as_ref())
-    }
-
-    fn probe_options(&self, rules: &Value<'_>, route: &RouteParts<'_>) -> Option<probe::Options> {
-        let references = self.references.as_ref().and_then(Option::as_deref);
-        read_options(rules, references, route, self.is_webhook)
+/// The facts of a valid route, for the conflicts that are checked with the rest of the file. `section`
+/// is its `idempotency`.
+pub(crate) fn facts<'a>(rules: &'a Protection, section: &'a Value<'a>) -> Facts<'a> {
+    Facts {
+        header: Some(&rules.header),
+        scope: Some(&rules.scope),
+        proof: rules.verifier.as_ref().map(|verifier| verifier.proof()),
+        ..Facts::of(section)
     }
 }
 
@@ -314,19 +304,17 @@ fn read_namespace(rules: &Value<'_>, route: &str) -> Option<Arc<str>> {
     Some(rules.optional("namespace", Value::name)?.as_deref().unwrap_or(route).into())
 }
 
-fn read_recipe(rules: &Value<'_>, route: &RouteParts<'_>, first: &First) -> Option<Arc<Recipe>> {
-    let mut recipe = fingerprint::read(&rules.get("fingerprint")?, first.header.as_ref())?;
+fn read_recipe(facts: &Facts<'_>) -> Option<Arc<Recipe>> {
+    let mut recipe = fingerprint::read(&facts.get("fingerprint")?, facts)?;
     // A route for one host has one authority, which clients may write with or without a port.
-    recipe.authority &= route.matching?.host.is_none();
+    recipe.authority &= facts.matching?.host.is_none();
     Some(Arc::new(recipe))
 }
 
-fn read_replay_header(rules: &Value<'_>, key_header: Option<&HeaderName>) -> Option<HeaderName> {
-    let field = rules.get("replay_header")?;
+fn read_replay_header(facts: &Facts<'_>) -> Option<HeaderName> {
+    let field = facts.get("replay_header")?;
     let name = read_own(&field)?;
-    if key_header == Some(&name) {
-        field.error("is the header of the key", "name another one");
-    }
+    facts.about(&field).check(table::REPLAY_HEADER);
     Some(name)
 }
 

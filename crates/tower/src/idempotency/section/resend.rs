@@ -2,11 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use http::HeaderName;
 use oncegate_core::settings::{Field, Measure, Shape, Value};
 
 use super::{
-    UpstreamFacts,
+    conflicts::{Facts, table},
     policy::{ATTEMPTS, MAX_ATTEMPTS, WITHIN},
 };
 
@@ -39,45 +38,24 @@ pub struct ResendLimits {
 }
 
 /// `None` if the route has no limits, or if an error was reported.
-pub(super) fn read(
-    rules: &Value<'_>,
-    header: Option<&HeaderName>,
-    upstream: Option<UpstreamFacts<'_>>,
-) -> Option<ResendLimits> {
-    let retry = rules.get("unknown_outcome").and_then(|it| it.get("retry"));
-    let (section, unlimited) = match retry.filter(|it| it.get("within").is_some()) {
-        Some(retry) => {
-            check_forwarding(rules);
-            (retry, MAX_ATTEMPTS)
-        }
-        None => (rules.get("receipts").filter(Value::is_section)?, u32::MAX),
+pub(super) fn read(facts: &Facts<'_>) -> Option<ResendLimits> {
+    let retry = facts.get("unknown_outcome.retry").filter(|retry| retry.get("within").is_some());
+    let (section, unlimited) = match retry {
+        Some(retry) => (retry, MAX_ATTEMPTS),
+        None => (facts.get("receipts").filter(Value::is_section)?, u32::MAX),
     };
     if section.entries().is_empty() {
         section.error("has no limits", "write `within` or `attempts`, or `true` or `false`");
     }
-    let within = section.duration("within");
-    let retention = rules.get("retention").and_then(|it| it.duration("unknown"));
-    if within.zip(retention).is_some_and(|(within, retention)| retention <= within) {
-        section.get("within")?.error(
-            "must be shorter than `retention.unknown`, or a key expires and runs again before a person sees it",
-            "raise `retention.unknown`, and leave some days for the decision",
-        );
-    }
+    facts.check(table::RESENDS);
     let attempts =
-        section.get("attempts").and_then(|it| it.number(Measure::Count)?.try_into().ok());
-    let call = upstream.map_or(Duration::ZERO, |it| it.request_timeout);
+        section.get("attempts").and_then(|field| field.number(Measure::Count)?.try_into().ok());
+    let call = facts.upstream.map_or(Duration::ZERO, |upstream| upstream.request_timeout);
+    let upstream = facts.upstream.map_or("", |upstream| upstream.name);
+    let within = section.duration("within");
     Some(ResendLimits {
-        within: within.map(|it| it.saturating_sub(call.min(it / RESERVE_DIVISOR))),
+        within: within.map(|within| within.saturating_sub(call.min(within / RESERVE_DIVISOR))),
         attempts: attempts.unwrap_or(unlimited),
-        destination: format!("{} {}", upstream.map_or("", |it| it.name), header?).into(),
+        destination: format!("{upstream} {}", facts.header?).into(),
     })
-}
-
-fn check_forwarding(rules: &Value<'_>) {
-    if let Some(field) = rules.get("forward_key").filter(|it| it.text() == Some("strip")) {
-        field.error(
-            "hides the key from the upstream, so each retry that `retry.within` sends would run again",
-            "write `pass`, or `unknown_outcome: reject`",
-        );
-    }
 }

@@ -1,17 +1,18 @@
 //! Reads `response_rules` and `echo_headers`.
 
-use std::collections::HashSet;
-
 use http::HeaderName;
 use oncegate_core::{
-    domain::{NextHop, StatusRange, is_json_pointer},
+    domain::{StatusRange, is_json_pointer},
     settings::{
         Field, Measure, Shape, Text, Value, Words,
         forms::{HEADER_NAME, POINTER},
     },
 };
 
-use super::headers::{end_to_end, read_own};
+use super::{
+    conflicts::{Facts, table},
+    headers::{end_to_end, read_own},
+};
 use crate::{arbiter::Disposition, idempotency::ResponseRule};
 
 /// Everything is read as text. The other shapes let editors accept values without quotes.
@@ -130,25 +131,10 @@ fn covers(earlier: &ResponseRule, later: &ResponseRule) -> bool {
         && earlier.body.iter().all(|condition| later.body.contains(condition))
 }
 
-pub(super) fn read_echoed(idempotency: &Value<'_>) -> Option<Vec<HeaderName>> {
-    let Some(list) = idempotency.get("echo_headers") else { return Some(Vec::new()) };
-    let header_in =
-        |field: &Value<'_>| Some(field.text()?.rsplit(':').next()?.to_ascii_lowercase());
-    let scope = idempotency.get("scope").map(|scope| scope.items()).unwrap_or_default();
-    let scope: HashSet<_> = scope.iter().filter_map(header_in).collect();
-    let replay_header = idempotency.get("replay_header").as_ref().and_then(header_in);
-    list.each(|item| {
+pub(super) fn read_echoed(facts: &Facts<'_>) -> Option<Vec<HeaderName>> {
+    facts.rules.list("echo_headers", |item| {
         let name = item.header()?;
-        // A proxy in front may add a credential that its clients must not see.
-        if scope.contains(name.as_str()) {
-            return item.is_not("identifies the caller, and can be a secret", "leave it out");
-        }
-        if replay_header.as_deref() == Some(name.as_str())
-            || ["content-", "access-control-"].iter().any(|it| name.as_str().starts_with(it))
-            || [http::header::LOCATION, NextHop::HEADER].contains(&name)
-        {
-            return item.is_not("describes the response, so a client can't set it", "leave it out");
-        }
+        facts.about(item).check(table::ECHOED_HEADER)?;
         if name == "x-request-id" { Some(name) } else { read_own(item) }
     })
 }

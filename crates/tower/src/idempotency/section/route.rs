@@ -6,7 +6,10 @@ use oncegate_core::{
     words,
 };
 
-use super::protection::Protection;
+use super::{
+    conflicts::{Facts, table},
+    protection::Protection,
+};
 use crate::message::ErrorFormat;
 
 words!(ErrorFormat { Problem = "problem", Stripe = "stripe", Acp = "acp" });
@@ -53,6 +56,11 @@ pub fn read_method(value: &Value<'_>) -> Option<Method> {
         (Ok(method), None) => Some(method),
         (Err(_), None) => value.is_not("is not a method", "write one like `POST`"),
     }
+}
+
+/// Checks one of the methods of a route that has `cors_origins`. `section` is its `idempotency`.
+pub fn check_cors_method(method: &Value<'_>, section: &Value<'_>) {
+    Facts::of(section).about(method).check(table::CORS);
 }
 
 /// Refuses a scope that needs certificates, for a route whose clients have none. `section` is its

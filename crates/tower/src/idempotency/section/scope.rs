@@ -1,6 +1,5 @@
 //! Reads how a route identifies its callers.
 
-use http::HeaderName;
 use oncegate_core::{
     domain::{
         CallerRule, CertificateName, ClaimValues, Cookie, Identity, ScopePart, is_json_pointer,
@@ -8,7 +7,10 @@ use oncegate_core::{
     settings::{Shape, Text, Value},
 };
 
-use super::headers::read_identity;
+use super::{
+    conflicts::{Facts, table},
+    headers::read_identity,
+};
 
 pub(super) const IDENTITY: Shape = Shape::Text(Text {
     form: "write the name of a header that identifies the caller, like `X-Api-Key`",
@@ -36,71 +38,47 @@ const UNSTABLE_CLAIMS: &[&str] = &[
 /// In bytes.
 const MAX_CLAIM_NAME: usize = 256;
 
-/// `rules` has `scope` and `scope_missing`.
-pub(super) fn read(rules: &Value<'_>, key_header: Option<&HeaderName>) -> Option<CallerRule> {
-    let anonymous = rules.word("scope_missing", &[("reject", false), ("anonymous", true)]);
-    let scope = rules.get("scope")?;
+pub(super) fn read(facts: &Facts<'_>) -> Option<CallerRule> {
+    let Some(scope) = facts.get("scope") else {
+        // Only a webhook may leave it out. Its caller is its verifier.
+        return Some(
+            CallerRule::new(Vec::new(), false).verified_by(facts.get("verifier")?.text()?),
+        );
+    };
+    let anonymous = facts.rules.word("scope_missing", &[("reject", false), ("anonymous", true)]);
     if !scope.is_list() {
-        scope.text()?;
-        if anonymous? {
-            rules.get("scope_missing")?.error("has no effect with `scope: none`", "leave it out");
-            return None;
-        }
+        scope.text().and(anonymous)?;
+        facts.check(table::SCOPE)?;
         return Some(CallerRule::new(Vec::new(), false));
     }
-    read_list(&scope, rules, key_header, anonymous)
+    read_list(&scope, facts, anonymous)
 }
 
-/// `None` if `rules` has no valid `previous_scope`.
-pub(crate) fn read_previous(
-    rules: &Value<'_>,
-    key_header: &HeaderName,
-    current: &CallerRule,
-) -> Option<CallerRule> {
-    let field = rules.get("previous_scope")?;
+/// `None` if the route has no valid `previous_scope`.
+pub(crate) fn read_previous(facts: &Facts<'_>) -> Option<CallerRule> {
+    let field = facts.get("previous_scope")?;
     let previous = if field.is_list() {
-        read_list(&field, rules, Some(key_header), Some(current.anonymous))?
+        read_list(&field, facts, facts.scope.map(|current| current.anonymous))?
     } else {
         CallerRule::new(Vec::new(), false)
     };
-    if previous == *current {
-        field.error("is the same as `scope`", "write the old scope here, or leave it out");
-    }
+    Facts { previous_scope: Some(&previous), ..*facts }.check(table::PREVIOUS_SCOPE);
     Some(previous)
 }
 
-fn read_list(
-    scope: &Value<'_>,
-    rules: &Value<'_>,
-    key_header: Option<&HeaderName>,
-    anonymous: Option<bool>,
-) -> Option<CallerRule> {
+fn read_list(scope: &Value<'_>, facts: &Facts<'_>, anonymous: Option<bool>) -> Option<CallerRule> {
     // Without their prefixes, so that a part can't be both optional and needed.
-    let identities = scope.each(|part| read_part(part, key_header))?;
+    let identities = scope.each(|part| read_part(part, facts))?;
     let parts = identities.into_iter().zip(scope.items()).map(|(identity, part)| {
         let is_optional = part.text().is_some_and(|text| text.starts_with(ScopePart::OPTIONAL));
         ScopePart { identity, is_optional }
     });
-    with_verifier(CallerRule::new(parts.collect(), anonymous?), scope, rules)
-}
-
-/// Adds the route's verifier to a `rule` with claims.
-fn with_verifier(rule: CallerRule, scope: &Value<'_>, rules: &Value<'_>) -> Option<CallerRule> {
+    let rule = CallerRule::new(parts.collect(), anonymous?);
+    Facts { scope: Some(&rule), ..facts.about(scope) }.check(table::SCOPE)?;
     if rule.claims().next().is_none() {
         return Some(rule);
     }
-    let Some(verifier) = rules.get("verifier") else {
-        scope.error(
-            "has a claim, but nothing verifies it",
-            "name one of the `verifiers` in `verifier`",
-        );
-        return None;
-    };
-    if rule.anonymous {
-        let wrong = "would give all callers without the claim each other's responses";
-        return rules.get("scope_missing")?.is_not(wrong, "leave it out");
-    }
-    Some(rule.verified_by(verifier.text()?))
+    Some(rule.verified_by(facts.get("verifier")?.text()?))
 }
 
 pub fn check_claim_name(field: &Value<'_>, name: &str) -> Option<()> {
@@ -116,7 +94,7 @@ pub fn check_claim_name(field: &Value<'_>, name: &str) -> Option<()> {
     is_valid.then_some(())
 }
 
-fn read_part(part: &Value<'_>, key_header: Option<&HeaderName>) -> Option<Identity> {
+fn read_part(part: &Value<'_>, facts: &Facts<'_>) -> Option<Identity> {
     let text = part.text()?;
     let text = text.strip_prefix(ScopePart::OPTIONAL).unwrap_or(text);
     if let Some(name) = text.strip_prefix(ClaimValues::PREFIX) {
@@ -147,8 +125,6 @@ fn read_part(part: &Value<'_>, key_header: Option<&HeaderName>) -> Option<Identi
         });
     }
     let name = read_identity(part, text)?;
-    if Some(&name) == key_header {
-        return part.is_not("is the header of the key", "name a header that identifies the caller");
-    }
+    facts.about(part).check(table::SCOPE_PART)?;
     Some(Identity::Header(name))
 }

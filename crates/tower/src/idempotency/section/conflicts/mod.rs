@@ -1,0 +1,51 @@
+//! Refuses settings of a route that exclude or need each other. [`table`] has the rules.
+
+mod facts;
+pub(crate) mod table;
+mod term;
+mod terms;
+
+use std::fmt::Write as _;
+
+pub(crate) use self::facts::Facts;
+use self::term::{Conflict, Term, Then};
+
+/// Returns the rows of the table in `docs/conflicts.md`.
+pub fn manual() -> String {
+    let mut rows = String::new();
+    for conflict in table::ALL.iter().copied().flatten() {
+        let with: Vec<_> = conflict.with.iter().map(Term::name).collect();
+        let (at, with) = (conflict.at.name(), with.join(", and "));
+        let [wrong, right] = (conflict.wording)("`…`", conflict.at.example());
+        let _infallible = writeln!(rows, "| {at} | {with} | {wrong}; {right} |");
+    }
+    rows
+}
+
+// === impl Facts ===
+
+impl Facts<'_> {
+    /// Reports the conflicts of one group of the table. Returns `None` after a row with `Stop`.
+    pub(crate) fn check(&self, group: &[Conflict]) -> Option<()> {
+        for conflict in group.iter().filter(|conflict| self.has_all(conflict.with)) {
+            let places = conflict.at.find(self);
+            for place in &places {
+                let [wrong, right] = (conflict.wording)(&place.value.shown(), &place.found);
+                place.value.error(&wrong, &right);
+            }
+            if conflict.then == Then::Stop && !places.is_empty() {
+                return None;
+            }
+        }
+        Some(())
+    }
+
+    /// Whether the route could have the setting that this group is about.
+    pub(crate) fn allows(&self, group: &[Conflict]) -> bool {
+        !group.iter().any(|conflict| self.has_all(conflict.with))
+    }
+
+    fn has_all(&self, terms: &[Term]) -> bool {
+        terms.iter().all(|term| term.holds(self))
+    }
+}

@@ -1,0 +1,229 @@
+//! Terms about responses, resends, receipts and probes.
+
+use std::time::Duration;
+
+use http::StatusCode;
+use oncegate_core::{
+    domain::{Receipt, StatusRange},
+    settings::{Measure, Value, Words},
+};
+
+use crate::{
+    arbiter::Disposition,
+    idempotency::section::{
+        MAX_ATTEMPTS,
+        conflicts::{
+            facts::Facts,
+            term::{
+                Place,
+                Term::{self, Each, Fact, Where},
+            },
+        },
+        probe_fields::searched_reference,
+    },
+};
+
+pub(crate) const RETRY: Term = Where {
+    path: "unknown_outcome",
+    name: "`unknown_outcome: retry`",
+    test: |_, outcome| outcome.is_section() || outcome.text() == Some("retry"),
+};
+
+pub(crate) const OWN_UNKNOWN_OUTCOME: Term = Where {
+    path: "unknown_outcome",
+    name: "an `unknown_outcome` other than a webhook's default",
+    test: |facts, _| {
+        let attempts = facts.get("unknown_outcome.retry.attempts");
+        attempts.and_then(|attempts| attempts.number(Measure::Count)) != Some(MAX_ATTEMPTS.into())
+            || facts.get("unknown_outcome.retry.within").is_some()
+    },
+};
+
+pub(crate) const WITH_RECEIPTS: Term = Where {
+    path: "receipts",
+    name: "`receipts`",
+    test: |_, receipts| receipts.is_section() || receipts.text() == Some("true"),
+};
+
+pub(crate) const WITHIN: Term = Each {
+    name: "`within` of `retry` or `receipts`",
+    example: "",
+    find: |facts| within(facts).into_iter().map(Place::from).collect(),
+};
+
+pub(crate) const EXPIRES_WITHIN: Term = Fact {
+    name: "a `retention.unknown` that is not longer",
+    test: |facts| expires_before(facts, within(facts).as_ref()),
+};
+
+pub(crate) const RELEASED_SUCCESS: Term = Where {
+    path: "responses",
+    name: "`2xx: release` in `responses`",
+    test: |_, table| {
+        table.entries().iter().any(|(status, then)| {
+            StatusRange::read(status) == Some(StatusRange::Class(2))
+                && then.text() == Some("release")
+        })
+    },
+};
+
+pub(crate) const STORED_FAILURE: Term = Each {
+    name: "`store` for a status other than 2xx",
+    example: "",
+    find: |facts| {
+        let mut decisions = facts.get("responses").map(|table| table.entries()).unwrap_or_default();
+        let rules = facts.get("response_rules").map(|list| list.items()).unwrap_or_default();
+        decisions.extend(
+            rules.iter().filter_map(|rule| Some((rule.get("status")?.text()?, rule.get("then")?))),
+        );
+        decisions.retain(|(status, then)| !status.starts_with('2') && then.text() == Some("store"));
+        decisions.into_iter().map(|(_, then)| then.into()).collect()
+    },
+};
+
+pub(crate) const UNSURE_RELEASE: Term = Each {
+    name: "`release` for a 5xx, 408 or 409",
+    example: "5xx",
+    find: |facts| {
+        find_responses(facts, |status, then| {
+            let is_unsure = matches!(status.as_u16(), 408 | 409 | 500..600);
+            (is_unsure && then == Disposition::Release).then(|| status.as_u16().to_string())
+        })
+    },
+};
+
+pub(crate) const RULE_AGAINST_RECEIPTS: Term = Each {
+    name: "a rule for responses that differs from [what the gateway does](receipts.md#what-the-gateway-does)",
+    example: "…",
+    find: |facts| {
+        find_responses(facts, |status, then| {
+            let code = status.as_u16();
+            let why = match (Receipt::keeps(status), then) {
+                (true, Disposition::Release | Disposition::Unknown) => {
+                    "the API keeps it, so each retry would get it again"
+                }
+                (false, Disposition::Store) => "the API rolls it back, so it must not be final",
+                (false, Disposition::Release) if status.is_server_error() && code != 503 => {
+                    "it can follow a commit, so its key must not become free"
+                }
+                (true, Disposition::Store) | (false, _) => return None,
+            };
+            Some(format!("{code}: {why}"))
+        })
+    },
+};
+
+pub(crate) const PROBE_BY_KEY: Term = Where {
+    path: "probe",
+    name: "a `probe` that searches by the key",
+    test: |facts, _| searched_reference(facts.rules).is_none(),
+};
+
+pub(crate) const MISSING_REFERENCE: Term = Fact {
+    name: "a `{ref.NAME}` that `references` lacks",
+    test: |facts| {
+        searched_reference(facts.rules)
+            .is_some_and(|name| facts.get("references").and_then(|all| all.get(&name)).is_none())
+    },
+};
+
+pub(crate) const HOST_OF_ENDPOINT: Term = Fact {
+    name: "`host_header: endpoint` in the upstream",
+    test: |facts| facts.upstream.is_some_and(|upstream| upstream.names_endpoint),
+};
+
+pub(crate) const ANY_HOST: Term = Fact {
+    name: "no `match.host`",
+    test: |facts| facts.matching.is_some_and(|matching| matching.host.is_none()),
+};
+
+pub(crate) const SENDS_OTHER_HEADER: Term = Fact {
+    name: "a `{scope.NAME}` in `probe.headers` that `scope` lacks",
+    test: |facts| {
+        facts.probe.zip(facts.scope).is_some_and(|(probe, scope)| {
+            !probe.scope_headers().iter().all(|sent| scope.headers().any(|own| own == sent))
+        })
+    },
+};
+
+pub(crate) const UNSENT_SCOPE_PART: Term = Fact {
+    name: "a part of `scope` that `probe.headers` doesn't send",
+    test: |facts| {
+        facts.probe.zip(facts.scope).is_some_and(|(probe, scope)| {
+            let sent = probe.scope_headers();
+            scope.headers().filter(|own| sent.contains(own)).count() != scope.parts().len()
+        })
+    },
+};
+
+/// Finds the shortest time that is allowed.
+pub(crate) const RELEASE_AFTER: Term = Each {
+    name: "`probe.release_after`",
+    example: "…",
+    find: |facts| {
+        let least = u64::try_from(shortest_release(facts).as_millis()).unwrap_or(u64::MAX);
+        let place = |value| Place { value, found: Measure::Duration.show(least) };
+        facts.get("probe.release_after").into_iter().map(place).collect()
+    },
+};
+
+pub(crate) const SLOW_UPSTREAM: Term = Fact {
+    name: "an upstream whose `request_timeout` is more than half of it",
+    test: |facts| {
+        let after = facts.get("probe").and_then(|probe| probe.duration("release_after"));
+        after.is_some_and(|after| after < shortest_release(facts))
+    },
+};
+
+pub(crate) const EXPIRES_BEFORE_RELEASE: Term = Fact {
+    name: "a `retention.unknown` that is not longer",
+    test: |facts| expires_before(facts, facts.get("probe.release_after").as_ref()),
+};
+
+fn within<'a>(facts: &Facts<'a>) -> Option<Value<'a>> {
+    facts.get("unknown_outcome.retry.within").or_else(|| facts.get("receipts.within"))
+}
+
+fn shortest_release(facts: &Facts<'_>) -> Duration {
+    facts.upstream.map_or(Duration::ZERO, |upstream| upstream.request_timeout * 2)
+}
+
+/// Whether an unknown key expires before `time` has passed.
+fn expires_before(facts: &Facts<'_>, time: Option<&Value<'_>>) -> bool {
+    let retention =
+        facts.get("retention.unknown").and_then(|field| field.number(Measure::Duration));
+    let time = time.and_then(|field| field.number(Measure::Duration));
+    retention.zip(time).is_some_and(|(retention, time)| retention <= time)
+}
+
+/// Finds the word of each item of `responses` and `response_rules`, if `test` finds something for one
+/// of its statuses.
+fn find_responses<'a>(
+    facts: &Facts<'a>,
+    test: fn(StatusCode, Disposition) -> Option<String>,
+) -> Vec<Place<'a>> {
+    let find = |value: Value<'a>, applies: &dyn Fn(StatusCode) -> bool| {
+        let then = Disposition::from_word(value.text()?)?;
+        let statuses = (200..600).filter_map(|code| StatusCode::from_u16(code).ok());
+        let found =
+            statuses.filter(|status| applies(*status)).find_map(|status| test(status, then))?;
+        Some(Place { value, found })
+    };
+    let table = facts.get("responses").map(|table| table.entries()).unwrap_or_default();
+    let exact: Vec<_> = table.iter().filter_map(|(status, _)| StatusRange::read(status)).collect();
+    let mut places = Vec::new();
+    for (status, then) in table {
+        let Some(range) = StatusRange::read(status) else { continue };
+        // A status comes before its class.
+        let is_own = |own| range == own || !exact.contains(&own);
+        places.extend(find(then, &|status| {
+            range.contains(status) && is_own(StatusRange::One(status))
+        }));
+    }
+    for rule in facts.get("response_rules").map(|list| list.items()).unwrap_or_default() {
+        let range = rule.get("status").and_then(|status| StatusRange::read(status.text()?));
+        let applies = |status| range.is_none_or(|range| range.contains(status));
+        places.extend(rule.get("then").and_then(|then| find(then, &applies)));
+    }
+    places
+}
