@@ -131,7 +131,7 @@ impl Sso {
     async fn login(&self, head: &Parts) -> Result<Login, Problem> {
         let claims = self.verifier.verify(head, &[]).await.map_err(|refusal| match refusal {
             Refusal::Invalid { reason, .. } => {
-                let reason = reason.trim_end_matches('.').replacen("The ", "the ", 1);
+                let reason = reason.clause();
                 let detail = format!("the API needs an operator's token or a valid JWT: {reason}");
                 Problem::new(Code::Unauthorized, detail)
             }

@@ -120,8 +120,7 @@ impl Running {
         let backend = config.plan().backend();
         if backend.is_shared() && !conflicts.is_empty() && old.only_moves_requests(&new) {
             // This may be a rollback, which the ledger decides.
-            let of_keys = self.config.key_conflicts(&config);
-            conflicts.retain(|conflict| !of_keys.contains(conflict));
+            conflicts = self.config.needs_restart_besides_keys(&config);
         }
         conflicts.extend(self.config.added_invisible(&config));
         if !conflicts.is_empty() {

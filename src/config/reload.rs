@@ -12,6 +12,11 @@ impl Model {
     /// These are changes of a listener or the ledger, and changes after which a retry would run as a
     /// new request, for example because another route takes it.
     pub(crate) fn reload_conflicts(&self, new: &Self) -> Vec<String> {
+        [self.process_conflicts(new), self.key_conflicts(new)].concat()
+    }
+
+    /// Those of the [`reload_conflicts`](Self::reload_conflicts) that are not about keys.
+    pub(super) fn process_conflicts(&self, new: &Self) -> Vec<String> {
         let fields = [
             ("listen", self.listen != new.listen),
             ("admin", self.admin.address != new.admin.address),
@@ -19,8 +24,7 @@ impl Model {
         ];
         let changed = fields.iter().filter(|(_, changed)| *changed);
         let changed = changed.map(|(field, _)| format!("`{field}` has changed; restart to apply"));
-        let changed = changed.chain(self.access_conflict(new)).chain(self.ledger_conflict(new));
-        changed.chain(self.key_conflicts(new)).collect()
+        changed.chain(self.access_conflict(new)).chain(self.ledger_conflict(new)).collect()
     }
 
     /// Whoever removes the last operator wants less access, not more.

@@ -106,7 +106,7 @@ impl Setup {
             }
         }
         let mut tree =
-            tree.map_err(|Broken { span, wrong, right }| only_error(span, &wrong, right))?;
+            tree.map_err(|Broken { span, wrong, right, .. }| only_error(span, &wrong, right))?;
         let diagnostics = Diagnostics::new(&source);
         let refusals = Diagnostics::new(&source);
         // Before the check, which adds the defaults.
@@ -185,9 +185,17 @@ impl Setup {
 
     /// The changes in `new` that a reload can't apply, a sentence each.
     pub(crate) fn needs_restart(&self, new: &Self) -> Vec<String> {
+        self.config.reload_conflicts(new).into_iter().chain(self.fixed_changes(new)).collect()
+    }
+
+    /// The same, without the changes of the key rules.
+    pub(crate) fn needs_restart_besides_keys(&self, new: &Self) -> Vec<String> {
+        self.config.process_conflicts(new).into_iter().chain(self.fixed_changes(new)).collect()
+    }
+
+    fn fixed_changes(&self, new: &Self) -> BTreeSet<String> {
         let is_same_ledger = self.ledger.differs_only_in_passwords(&new.ledger);
-        let changed: BTreeSet<_> = self
-            .values
+        self.values
             .iter()
             .chain(&new.values)
             .filter(|value| FIXED.iter().any(|section| value.name.starts_with(section)))
@@ -195,8 +203,7 @@ impl Setup {
             .filter(|value| is_same_ledger || !value.name.starts_with("ledger."))
             .filter(|value| self.has(value) != new.has(value))
             .map(|value| format!("`{}` has changed; restart to apply", value.name))
-            .collect();
-        self.config.reload_conflicts(new).into_iter().chain(changed).collect()
+            .collect()
     }
 
     /// Only the model knows which secrets of the ledger can change.

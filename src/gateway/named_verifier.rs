@@ -121,7 +121,8 @@ impl NamedVerifier {
         let known = KnownOutcome::NotSent;
         match refusal {
             Refusal::Invalid { reason, challenge } => {
-                let detail = format!("{reason} Renew the credentials, and keep the key.");
+                let detail =
+                    format!("{} Renew the credentials, and keep the key.", reason.sentence());
                 Problem::new(ErrorCode::CredentialsInvalid, known, detail).challenging(challenge)
             }
             Refusal::Forbidden => {

@@ -13,6 +13,7 @@ use sha2::{Digest, Sha256};
 use super::{
     Refusal,
     claims::{listed, present},
+    flaw::Flaw,
 };
 
 /// The SHA-256 of the certificate that a token is bound to (RFC 8705), if any.
@@ -35,17 +36,17 @@ const MAX_TOKEN_BYTES: usize = 16 * 1024;
 /// Reads the token in `header`, where `Bearer` is optional, or else `Authorization: Bearer`.
 pub(super) fn token<'a>(head: &'a Parts, header: Option<&HeaderName>) -> Result<&'a [u8], Refusal> {
     const SCHEME: &[u8] = b"bearer ";
-    let missing = || Refusal::Invalid { reason: "The request has no token.", challenge: CHALLENGE };
+    let missing = || Refusal::Invalid { reason: Flaw::NoToken, challenge: CHALLENGE };
     let mut lines = head.headers.get_all(header.unwrap_or(&header::AUTHORIZATION)).iter();
     let line = lines.next().ok_or_else(missing)?.as_bytes();
     // The API might read the other one.
-    ensure(lines.next().is_none(), "The request has several lines with credentials.")?;
+    ensure(lines.next().is_none(), Flaw::SeveralLines)?;
     let token = match line.split_at_checked(SCHEME.len()) {
         Some((scheme, token)) if scheme.eq_ignore_ascii_case(SCHEME) => token.trim_ascii(),
         _ if header.is_some() => line,
         _ => &[],
     };
-    ensure(token.len() <= MAX_TOKEN_BYTES, "The token has more than 16 KiB.")?;
+    ensure(token.len() <= MAX_TOKEN_BYTES, Flaw::TooLarge)?;
     if token.is_empty() { Err(missing()) } else { Ok(token) }
 }
 
@@ -54,20 +55,20 @@ pub(super) fn check_purpose(claims: &Json, audiences: &[String]) -> Result<(), R
     let is_listed =
         |audience: &String| listed(&claims["aud"]).iter().any(|it| it == audience.as_str());
     let is_ours = audiences.is_empty() || audiences.iter().any(is_listed);
-    ensure(is_ours, "The token is for another audience.")?;
+    ensure(is_ours, Flaw::OtherAudience)?;
     // Each issuer has its own name and word for it.
     let mut types = ["token_type", "token_use", "typ"].iter().filter_map(|it| claims[it].as_str());
     let is_refresh = |name: &str| {
         name.to_ascii_lowercase().contains("refresh") || name.eq_ignore_ascii_case("offline")
     };
-    ensure(!types.any(is_refresh), "The token is a refresh token.")
+    ensure(!types.any(is_refresh), Flaw::RefreshToken)
 }
 
-pub(super) fn ensure(holds: bool, reason: &'static str) -> Result<(), Refusal> {
+pub(super) fn ensure(holds: bool, reason: Flaw) -> Result<(), Refusal> {
     if holds { Ok(()) } else { Err(invalid(reason)) }
 }
 
-pub(super) fn invalid(reason: &'static str) -> Refusal {
+pub(super) fn invalid(reason: Flaw) -> Refusal {
     let challenge = HeaderValue::from_static(r#"Bearer error="invalid_token""#);
     Refusal::Invalid { reason, challenge }
 }
@@ -84,13 +85,13 @@ impl Lifetime {
         };
         let (start, end) = (time("nbf"), time("exp"));
         let is_whole = end.is_some() && start.is_some() == present(claims, "nbf").is_some();
-        ensure(is_whole || !is_strict, "The token has no exp, or a time that is no number.")?;
+        ensure(is_whole || !is_strict, Flaw::NoTime)?;
         Ok(Self { start: start.map(|it| it.before(LEEWAY)), end: end.map(|it| it.after(LEEWAY)) })
     }
 
     pub(super) fn check(&self, now: Timestamp) -> Result<(), Refusal> {
-        ensure(self.end.is_none_or(|end| now < end), "The token has expired.")?;
-        ensure(self.start.is_none_or(|start| start <= now), "The token is not valid yet.")
+        ensure(self.end.is_none_or(|end| now < end), Flaw::Expired)?;
+        ensure(self.start.is_none_or(|start| start <= now), Flaw::NotYetValid)
     }
 }
 
@@ -103,14 +104,14 @@ impl Binding {
         let digest =
             confirmation["x5t#S256"].as_str().filter(|_| confirmation["jkt"] == Json::Null);
         let digest = digest.and_then(|digest| BASE64_URL_SAFE_NO_PAD.decode(digest).ok());
-        ensure(digest.is_some(), "The token is bound to something other than a certificate.")?;
+        ensure(digest.is_some(), Flaw::OtherBinding)?;
         Ok(Self(digest))
     }
 
     pub(super) fn check(&self, head: &Parts) -> Result<(), Refusal> {
         let Some(digest) = &self.0 else { return Ok(()) };
         let is_holder = certificate(head).is_some_and(|der| Sha256::digest(der)[..] == digest[..]);
-        ensure(is_holder, "The token is bound to a certificate that the client didn't present.")
+        ensure(is_holder, Flaw::OtherCertificate)
     }
 }
 

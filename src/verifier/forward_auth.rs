@@ -9,6 +9,7 @@ use oncegate_core::domain::{Connection, spelling::is_same_variable};
 use super::{
     Refusal, bearer,
     claims::{Claims, Require},
+    flaw::Flaw,
     service::{Outage, Service},
     settings::ForwardAuth,
 };
@@ -51,7 +52,7 @@ impl Forwarder {
             status if status.is_success() => Ok(Claims::Headers(response.headers)),
             status if status == StatusCode::UNAUTHORIZED || LOGIN.contains(&status) => {
                 let challenge = response.headers.remove(header::WWW_AUTHENTICATE);
-                let reason = "The credentials are missing or invalid.";
+                let reason = Flaw::Credentials;
                 Err(Refusal::Invalid { reason, challenge: challenge.unwrap_or(bearer::CHALLENGE) })
             }
             StatusCode::FORBIDDEN => Err(Refusal::Forbidden),

@@ -8,6 +8,7 @@ use super::{
     Refusal,
     bearer::{self, Binding, Lifetime},
     claims::Claims,
+    flaw::Flaw,
     service::{Outage, Service},
     settings::Introspection,
 };
@@ -33,7 +34,7 @@ impl Introspector {
     pub(super) async fn verify(&self, head: &Parts) -> Result<Claims, Refusal> {
         let claims = self.ask(bearer::token(head, None)?).await;
         let claims = claims.map_err(|outage| self.service.report(&outage))?;
-        bearer::ensure(claims["active"] == Json::Bool(true), "The token is not active.")?;
+        bearer::ensure(claims["active"] == Json::Bool(true), Flaw::Inactive)?;
         // Some issuers call each token active that they have not revoked.
         Lifetime::of(&claims, false)?.check(self.service.now())?;
         bearer::check_purpose(&claims, &self.settings.audiences)?;

@@ -2,6 +2,7 @@
 
 mod bearer;
 mod claims;
+mod flaw;
 mod forward_auth;
 mod introspection;
 mod jwt;
@@ -13,6 +14,7 @@ use std::{fmt, sync::Arc};
 use http::{HeaderName, HeaderValue, request::Parts};
 use oncegate_core::{domain::Clock, tls::Mistake};
 
+use self::flaw::Flaw;
 pub(crate) use self::{
     claims::{Claims, Require},
     jwt::{MAX_KEYS_TRIED, MIN_SECRET_BYTES, check_jwks_file, discovery_url},
@@ -39,8 +41,7 @@ enum Method {
 pub(crate) enum Refusal {
     /// The credentials are missing or invalid.
     Invalid {
-        /// A sentence for the client.
-        reason: &'static str,
+        reason: Flaw,
         /// For `WWW-Authenticate`.
         challenge: HeaderValue,
     },

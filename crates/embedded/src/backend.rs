@@ -107,6 +107,9 @@ impl Local for Awaited {
 
 impl From<embedded::OpenError> for OpenError {
     fn from(error: embedded::OpenError) -> Self {
+        if let embedded::OpenError::Keys { path, conflicts } = error {
+            return Self::Keys { file: Some(path), conflicts };
+        }
         BoxError::from(error).into()
     }
 }

@@ -1,6 +1,6 @@
 //! What the gateway and its commands need from a kind of ledger, besides the [`Ledger`] itself.
 
-use std::{any::Any, future::ready, sync::Arc, time::Duration};
+use std::{any::Any, future::ready, path::PathBuf, sync::Arc, time::Duration};
 
 use oncegate_core::{BoxError, domain::KeyId, telemetry::Stored};
 use tokio_util::sync::CancellationToken;
@@ -114,8 +114,13 @@ pub trait Local: Ledger {
 
 /// Why the ledger could not be opened. Shows the error of its kind.
 #[derive(Debug, thiserror::Error)]
-#[error(transparent)]
-pub struct OpenError(#[from] BoxError);
+pub enum OpenError {
+    /// The ledger, which is in `file` or else shared, has other key rules.
+    #[error("{}", crate::disagreement(.file.as_deref(), .conflicts, crate::REBIND_COMMAND))]
+    Keys { file: Option<PathBuf>, conflicts: String },
+    #[error(transparent)]
+    Other(#[from] BoxError),
+}
 
 /// Why the rules of a ledger could not be replaced. Shows the error of its kind.
 #[derive(Debug, thiserror::Error)]

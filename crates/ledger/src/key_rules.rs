@@ -2,7 +2,7 @@
 //!
 //! A ledger contains the rules of the gateways that use it. One with conflicting rules can't use it.
 
-use std::{collections::HashMap, fmt, sync::Arc};
+use std::{collections::HashMap, fmt, path::Path, sync::Arc};
 
 use oncegate_core::domain::{Intent, KeyId, Timestamp};
 use parking_lot::Mutex;
@@ -122,13 +122,24 @@ pub fn safe_way(conflicts: &str) -> String {
     }
 }
 
-/// Why a gateway can't join a shared ledger. The safe remedies come first.
-pub fn disagreement(conflicts: &str) -> String {
-    format!(
-        "other gateways give requests other keys: {conflicts}; use their settings or your own ledger, \
-         or {}run `oncegate keys rebind --config FILE`: retries then run again",
-        safe_way(conflicts)
-    )
+/// The command that makes a ledger accept other key rules.
+pub const REBIND_COMMAND: &str = "oncegate keys rebind --config FILE";
+
+/// Why a gateway can't use the ledger in `file`, or else a shared one. The safe remedies come first,
+/// and `rebind` is the last resort.
+pub fn disagreement(file: Option<&Path>, conflicts: &str, rebind: &str) -> String {
+    let way = safe_way(conflicts);
+    match file {
+        Some(file) => format!(
+            "the payments in {} got their keys by other rules: {conflicts}; go back to the earlier \
+             settings, or {way}run `{rebind}`: retries of earlier requests then execute again",
+            file.display()
+        ),
+        None => format!(
+            "other gateways give requests other keys: {conflicts}; use their settings or your own \
+             ledger, or {way}run `{rebind}`: retries then run again"
+        ),
+    }
 }
 
 /// What `oncegate doctor` shows about the `text` that a gateway with `rules` would store.

@@ -58,8 +58,8 @@ pub use self::{
     hold::{End, Ended, Held, Hold, LockPlace, Observer},
     id::{IdGuard, WrongLedger},
     key_rules::{
-        CurrentRules, Inventory, KEYS_WITHOUT_RULES, KeyRules, MAX_RULES_BYTES, RULES_SUBJECT,
-        disagreement, rule_findings, safe_way,
+        CurrentRules, Inventory, KEYS_WITHOUT_RULES, KeyRules, MAX_RULES_BYTES, REBIND_COMMAND,
+        RULES_SUBJECT, disagreement, rule_findings, safe_way,
     },
     lifecycle::expiry::UnknownRetention,
     operator::{Answer, DecideError, Entry, EraseError, ListError, Operator, Page, Query},

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-use crate::{self as shared, Shared};
+use crate::{self as shared, Shared, trouble::Trouble};
 
 impl Backend for shared::Settings {
     fn init(&self, importing: bool) -> BoxFuture<'_, Result<Uuid, BoxError>> {
@@ -21,7 +21,13 @@ impl Backend for shared::Settings {
 
     fn open(&self, _if_in_use: IfInUse) -> BoxFuture<'_, Result<Opened, OpenError>> {
         Box::pin(async {
-            Ok(Opened::new(Arc::new(Shared::open(self.clone()).await?), &self.key_rules))
+            let ledger = Shared::open(self.clone()).await.map_err(|error| {
+                if let Some(Trouble::Keys(conflicts)) = error.downcast_ref() {
+                    return OpenError::Keys { file: None, conflicts: conflicts.clone() };
+                }
+                error.into()
+            })?;
+            Ok(Opened::new(Arc::new(ledger), &self.key_rules))
         })
     }
 

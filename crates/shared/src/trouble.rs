@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use oncegate_ledger::{LedgerError, WrongLedger, disagreement, transfer::Refusal};
+use oncegate_ledger::{LedgerError, REBIND_COMMAND, WrongLedger, disagreement, transfer::Refusal};
 
 use super::store::{Status, StoreError};
 
@@ -57,7 +57,7 @@ pub(crate) enum Trouble {
          failover, or make it a replica; if one is a clone, remove it from the hosts"
     )]
     TwoPrimaries(String),
-    #[error("{}", disagreement(.0))]
+    #[error("{}", disagreement(None, .0, REBIND_COMMAND))]
     Keys(String),
     #[error(
         "with the removed and changed routes whose keys are still stored, the key rules take {0} bytes, \

@@ -21,7 +21,12 @@ impl Backend for zookeeper::Settings {
 
     fn open(&self, _if_in_use: IfInUse) -> BoxFuture<'_, Result<Opened, OpenError>> {
         Box::pin(async {
-            let ledger = ZooKeeper::open(self.clone()).await.map_err(BoxError::from)?;
+            let ledger = ZooKeeper::open(self.clone()).await.map_err(|error| {
+                if let zookeeper::OpenError::Keys { conflicts } = &*error {
+                    return OpenError::Keys { file: None, conflicts: conflicts.clone() };
+                }
+                BoxError::from(error).into()
+            })?;
             Ok(Opened::new(Arc::new(ledger), &self.key_rules))
         })
     }

@@ -22,6 +22,13 @@ use crate::{
 /// The place of an upstream in the file, and of one of its endpoints.
 type Place = (usize, usize);
 
+/// What a check of one address has found.
+struct Checked {
+    finding: Finding,
+    /// Whether it fails although it accepts connections, so that it would still get payments.
+    is_trap: bool,
+}
+
 const OWN_ADDRESS: &str =
     "is the gateway's own address; write that of the API, or another port in `listen.address`";
 
@@ -46,16 +53,15 @@ pub(super) async fn upstreams(config: &Model, stop: &CancellationToken) -> Vec<F
     for upstream in found.chunk_by_mut(|((one, _), _), ((other, _), _)| one == other) {
         forgive_some(upstream);
     }
-    found.into_iter().map(|(_, finding)| finding).collect()
+    found.into_iter().map(|(_, checked)| checked.finding).collect()
 }
 
 /// Turns failures of one upstream into warnings if another of its addresses works, because the
 /// gateway then uses that one.
-fn forgive_some(findings: &mut [(Place, Finding)]) {
-    if findings.iter().any(|(_, finding)| finding.severity != Severity::Fail) {
-        for (_, finding) in findings.iter_mut().filter(|(_, it)| it.severity == Severity::Fail) {
-            // These accept connections, so they would still get payments.
-            if ![OWN_ADDRESS, ONLY_HTTP2].contains(&&*finding.detail) {
+fn forgive_some(addresses: &mut [(Place, Checked)]) {
+    if addresses.iter().any(|(_, checked)| checked.finding.severity != Severity::Fail) {
+        for (_, Checked { finding, is_trap }) in addresses {
+            if finding.severity == Severity::Fail && !*is_trap {
                 finding.severity = Severity::Warn;
             }
         }
@@ -68,7 +74,7 @@ async fn check_endpoint(
     settings: Settings,
     endpoint: Endpoint,
     listener: SocketAddr,
-) -> Vec<(Place, Finding)> {
+) -> Vec<(Place, Checked)> {
     let limit = oncegate_ledger::names::FIRST_LOOKUP_TIMEOUT;
     let reason = match timeout(limit, look_up(endpoint.clone())).await {
         Ok(Ok(mut addresses)) => {
@@ -80,7 +86,7 @@ async fn check_endpoint(
             }
             let mut findings = Vec::new();
             for check in checks {
-                findings.extend(check.await.ok().map(|finding| (place, finding)));
+                findings.extend(check.await.ok().map(|checked| (place, checked)));
             }
             return findings;
         }
@@ -89,7 +95,7 @@ async fn check_endpoint(
     };
     let subject = format!("upstream {} {endpoint}", settings.name);
     let detail = format!("name lookup failed ({reason}); is the name right?");
-    vec![(place, Finding::fail(subject, detail))]
+    vec![(place, Checked { finding: Finding::fail(subject, detail), is_trap: false })]
 }
 
 /// Whether a connection from this machine to `address` arrives at `listener`.
@@ -110,18 +116,18 @@ async fn check_address(
     endpoint: Endpoint,
     address: SocketAddr,
     listener: SocketAddr,
-) -> Finding {
+) -> Checked {
     let subject = format!("upstream {} {}", settings.name, endpoint.at(address));
     let limit = settings.connect_timeout;
     if is_own(address, listener) {
-        return Finding::fail(subject, OWN_ADDRESS);
+        return Checked { finding: Finding::fail(subject, OWN_ADDRESS), is_trap: true };
     }
     let (is_http2, examined) = tokio::join!(
         speaks_only_http2(&settings, &endpoint, address),
         examine(&settings, &endpoint, address)
     );
     if is_http2 {
-        return Finding::fail(subject, ONLY_HTTP2);
+        return Checked { finding: Finding::fail(subject, ONLY_HTTP2), is_trap: true };
     }
     let examined = match examined {
         Ok(examined) => examined,
@@ -136,7 +142,7 @@ async fn check_address(
             } else {
                 format!("cannot be used: {reason}")
             };
-            return Finding::fail(subject, detail);
+            return Checked { finding: Finding::fail(subject, detail), is_trap: false };
         }
     };
     let after = examined.connected_after.as_secs_f64() * 1000.0;
@@ -176,7 +182,7 @@ async fn check_address(
             }
         }
     }
-    Finding::new(severity, subject, details.join("; "))
+    Checked { finding: Finding::new(severity, subject, details.join("; ")), is_trap: false }
 }
 
 /// Describes a server's certificate. Returns whether it expires soon, too.

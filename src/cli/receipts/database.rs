@@ -118,11 +118,11 @@ impl Server {
                 for host in &login.hosts {
                     match postgres::connect(login, Purpose::Ledger, host, Address::First).await {
                         Ok((client, task)) => return Ok((client, Some(task))),
-                        Err(error) => failure = error.to_string(),
+                        // The advice after the cause names settings of the ledger.
+                        Err(error) => failure = error.into_cause(),
                     }
                 }
-                // The remedy after the cause names settings of the ledger.
-                Err(failure.split("; ").next().unwrap_or_default().into())
+                Err(failure.into())
             }
             Self::Other(config) if config.get_ssl_mode() == SslMode::Require => {
                 let tls = MakeRustlsConnect::new(Arc::unwrap_or_clone(client::system_tls().await?));

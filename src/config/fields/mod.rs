@@ -21,12 +21,12 @@ use crate::gateway::proxy;
 
 const ADDRESS: Shape = Shape::Text(Text {
     pattern: r"\S*:[0-9]{1,5}",
-    form: "write an IP address and a port, like `127.0.0.1:8080` or `[::]:8080`",
+    form: "an IP address and a port, like `127.0.0.1:8080` or `[::]:8080`",
 });
 
 pub(super) const ORIGIN: Text = Text {
     pattern: r"\*|[A-Za-z0-9+.-]+://[^/?#@* ]+/?",
-    form: "write an origin like `https://shop.example`, in ASCII and without a path or a pattern",
+    form: "an origin like `https://shop.example`, in ASCII and without a path or a pattern",
 };
 
 /// The whole file.
@@ -81,7 +81,7 @@ const LISTEN: &[Field] = &[
         "trusted_proxies",
         Shape::List(&Shape::Text(Text {
             pattern: "[0-9A-Fa-f.:]+(/[0-9]{1,3})?",
-            form: "write a network or an address, like `10.0.0.0/8` or `::1`",
+            form: "a network or an address, like `10.0.0.0/8` or `::1`",
         })),
         "Proxies in front of the gateway. It trusts `X-Forwarded-*` headers only from them.",
     ),

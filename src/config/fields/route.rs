@@ -34,12 +34,12 @@ pub(super) const ROUTE: &[Field] = &[
 
 const PATH: Shape = Shape::Text(Text {
     pattern: r"/[^\s?#*]*",
-    form: "write a path in quotes, like `\"/v1/orders/{id}\"`",
+    form: "a path in quotes, like `\"/v1/orders/{id}\"`",
 });
 
 const PREFIX: Shape = Shape::Text(Text {
     pattern: r"/[^\s?#*{}]*",
-    form: "write a path like `/v1/charges`, or `/` for all",
+    form: "a path like `/v1/charges`, or `/` for all",
 });
 
 const MATCH: &[Field] = &[
@@ -47,7 +47,7 @@ const MATCH: &[Field] = &[
         "host",
         Shape::Text(Text {
             pattern: r"[^\s:/]+|\[[0-9A-Fa-f:.]+\]",
-            form: "write a host name without a port, like `api.example.com`",
+            form: "a host name without a port, like `api.example.com`",
         }),
         "The host that the client names, without a port.",
     ),

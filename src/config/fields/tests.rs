@@ -106,7 +106,7 @@ fn values(shape: &Shape) -> String {
             one_of(words, "or")
         ),
         Shape::Map(key, value) => {
-            let key = key.form.trim_start_matches("write ");
+            let key = key.form;
             // The meaning of the field says what such a value is compared with.
             let value = if let Shape::AnyOf([Shape::Text(_), Shape::Flag, number]) = value {
                 format!("text, `true`, `false` or {}", values(number))
@@ -123,7 +123,7 @@ fn values(shape: &Shape) -> String {
         Shape::AnyOf(shapes) => shapes.iter().map(values).collect::<Vec<_>>().join(", or "),
         Shape::Secret => "visible ASCII text, preferably from `${file:PATH}`".to_owned(),
         Shape::Flag | Shape::Text(_) | Shape::Password | Shape::OneOf(_) | Shape::NotBuilt(_) => {
-            shape.form().trim_start_matches("write ").to_owned()
+            shape.wanted()
         }
     }
 }

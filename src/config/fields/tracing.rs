@@ -9,14 +9,14 @@ pub(super) const TRACING: &[Field] = &[
         "otlp_endpoint",
         Shape::Text(Text {
             pattern: "[Hh][Tt][Tt][Pp][Ss]?://[^/?#@ ]+(/[A-Za-z0-9._~-]+)*/?",
-            form: "write an `http` or `https` URL",
+            form: "an `http` or `https` URL",
         }),
         "An OpenTelemetry collector that accepts OTLP over HTTP, usually on port 4318. The gateway adds `/v1/traces` unless the URL ends with it. By default `OTEL_EXPORTER_OTLP_ENDPOINT`, or else `http://localhost:4318`.",
     ),
     Field::optional(
         "headers",
         Shape::Map(
-            &Text { pattern: HEADER_NAME, form: "write the name of a header" },
+            &Text { pattern: HEADER_NAME, form: "the name of a header" },
             &Shape::Password,
         ),
         "Up to 64 headers for each export, like credentials. They are secrets, and a reload applies new ones.",

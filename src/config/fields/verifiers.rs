@@ -38,14 +38,12 @@ pub(super) const VERIFIER: &[Field] = &[
     Field::optional("tls", Shape::Section(TLS), "Certificates for an `https` URL."),
 ];
 
-pub(super) const CLAIM: Text = Text { pattern: "[!-~]{1,256}", form: "write the name of a claim" };
+pub(super) const CLAIM: Text = Text { pattern: "[!-~]{1,256}", form: "the name of a claim" };
 
-pub(super) const CLAIMS: Shape = Shape::Map(
-    &CLAIM,
-    &Shape::Text(Text { pattern: ".+", form: "write the value that it must have" }),
-);
+pub(super) const CLAIMS: Shape =
+    Shape::Map(&CLAIM, &Shape::Text(Text { pattern: ".+", form: "the value that it must have" }));
 
-const ISSUER: Shape = Shape::Text(Text { pattern: ".+", form: "write the `iss` of the tokens" });
+const ISSUER: Shape = Shape::Text(Text { pattern: ".+", form: "the `iss` of the tokens" });
 
 const JWT: &[Field] = &[
     Field::mandatory(
@@ -56,7 +54,7 @@ const JWT: &[Field] = &[
     AUDIENCE,
     Field::optional(
         "jwks",
-        Shape::Text(Text { pattern: ".+", form: "write a URL, or the path of a file" }),
+        Shape::Text(Text { pattern: ".+", form: "a URL, or the path of a file" }),
         "The URL or the file with the issuer's public keys. The gateway reads it every 5 minutes, and a file also at a reload. By default, OpenID Connect discovery finds the URL.",
     ),
     Field::optional(
@@ -76,7 +74,7 @@ const INTROSPECTION: &[Field] = &[
     AUDIENCE,
     Field::mandatory(
         "client_id",
-        Shape::Text(Text { pattern: ".+", form: "write the gateway's id at the issuer" }),
+        Shape::Text(Text { pattern: ".+", form: "the gateway's id at the issuer" }),
         "The gateway's own id at the issuer.",
     ),
     Field::mandatory("client_secret", Shape::Password, "The secret for `client_id`."),
@@ -88,8 +86,7 @@ const FORWARD_AUTH: &[Field] = &[Field::mandatory(
     "Gets a GET with the client's headers. 2xx accepts. 401, 403 and a redirect to a login page refuse. The headers of the response are the claims.",
 )];
 
-const AUD: Shape =
-    Shape::Text(Text { pattern: ".+", form: "write the `aud` of the tokens, or `none`" });
+const AUD: Shape = Shape::Text(Text { pattern: ".+", form: "the `aud` of the tokens, or `none`" });
 
 const AUDIENCE: Field = Field::mandatory(
     "audience",
@@ -99,5 +96,5 @@ const AUDIENCE: Field = Field::mandatory(
 
 const URL: Shape = Shape::Text(Text {
     pattern: r"[Hh][Tt][Tt][Pp][Ss]?://[^\s#]+",
-    form: "write a URL like `https://id.example.com/check`",
+    form: "a URL like `https://id.example.com/check`",
 });

@@ -27,7 +27,7 @@ const SIGNATURE: &[Field] = &[
     Field::mandatory("header", HEADER, "The header that contains the signature."),
     Field::optional(
         "prefix",
-        Shape::Text(Text { pattern: ".+", form: "write a text like `sha256=`" }),
+        Shape::Text(Text { pattern: ".+", form: "a text like `sha256=`" }),
         "The text before the signature.",
     ),
     Field::default(

@@ -1,6 +1,7 @@
 //! Tells which route a request would take, without a running gateway.
 
 use http::{Method, Request, header};
+use oncegate_core::domain::Code;
 
 use super::{Model, RouteModel, bypass::identity_changes};
 use crate::gateway::Router;
@@ -9,6 +10,13 @@ use crate::gateway::Router;
 pub(crate) struct Finder<'a> {
     routes: &'a [RouteModel],
     router: Router,
+}
+
+/// Why no route takes a request.
+pub(crate) struct Refused {
+    /// `None` if it is not a valid request.
+    pub(crate) code: Option<Code>,
+    text: String,
 }
 
 // === impl Model ===
@@ -29,8 +37,14 @@ impl Finder<'_> {
     ///
     /// The gateway refuses the request, with this code and explanation.
     pub(crate) fn find(&self, method: &Method, host: &str, path: &str) -> Result<usize, String> {
+        self.select(method, host, path).map_err(|refused| refused.text)
+    }
+
+    /// Like [`find`](Self::find), for callers that act on the code.
+    pub(crate) fn select(&self, method: &Method, host: &str, path: &str) -> Result<usize, Refused> {
         let request = Request::builder().method(method).uri(path).header(header::HOST, host);
-        let request = request.body(()).map_err(|error| error.to_string())?;
+        let request =
+            request.body(()).map_err(|error| Refused { code: None, text: error.to_string() })?;
         let could_guard = |route: usize| {
             let mut keyed = self.routes[route].keyed_methods().iter();
             keyed.any(|keyed| keyed.as_str().eq_ignore_ascii_case(method.as_str()))
@@ -42,6 +56,9 @@ impl Finder<'_> {
                 && both.is_some_and(|(own, other)| identity_changes(own, other).is_empty())
         };
         let selected = self.router.select(&request, could_guard, guards_like);
-        selected.map_err(|problem| format!("{}: {}", problem.code.as_str(), problem.detail))
+        selected.map_err(|problem| Refused {
+            code: Some(problem.code),
+            text: format!("{}: {}", problem.code.as_str(), problem.detail),
+        })
     }
 }

@@ -15,7 +15,7 @@ use crate::config::{
 };
 
 /// The route of a request, or why the gateway refuses it.
-type Routed<'a> = Result<&'a RouteModel, String>;
+type Routed<'a> = Result<&'a RouteModel, Option<Code>>;
 
 /// Why the routes don't fit an operation.
 enum Mismatch {
@@ -31,15 +31,17 @@ impl Api {
         let (finder, hosts) = (model.finder(), self.hosts_in(model));
         let routed = self.operations.values().map(|operation| {
             let path = operation.example();
-            let found = hosts.iter().map(|host| finder.find(&operation.method, host, &path));
-            let found = found.map(|found| found.map(|index| &model.routes[index]));
+            let found = hosts.iter().map(|host| finder.select(&operation.method, host, &path));
+            let found = found.map(|found| {
+                found.map(|index| &model.routes[index]).map_err(|refused| refused.code)
+            });
             // `check` already refuses a host that bypasses the protection of another.
             let best = found.max_by_key(|route| {
                 route.as_ref().ok().map(|it| {
                     (it.is_keyed(&operation.method), judge(model, operation, route).is_ok())
                 })
             });
-            (operation, best.unwrap_or(Err(String::new())))
+            (operation, best.unwrap_or(Err(None)))
         });
         let routed: Vec<_> = routed.collect();
         let lent: HashSet<_> = routed
@@ -141,7 +143,7 @@ fn judge<'a>(
                 )))
             }
             // Without any route, the operation is just not offered here.
-            (Err(refusal), _) if operation.pattern.is_ok() && refusal.starts_with(Code::BadRequest.as_str()) => Err(Mismatch::Refused(
+            (Err(Some(Code::BadRequest)), _) if operation.pattern.is_ok() => Err(Mismatch::Refused(
                 "declares no key, but looks like a protected path; write a route for it before the \
                  protected one"
                     .to_owned(),

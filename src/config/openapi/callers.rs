@@ -40,10 +40,6 @@ const ACCOUNT_WORDS: [&str; 13] = [
 
 const ID_WORDS: [&str; 6] = ["uuid", "guid", "id", "code", "name", "number"];
 
-const TOKENS: &str = "this API uses OAuth or other tokens that expire: a renewed token is another \
-    caller, so a retry with it runs again; to verify tokens, run `init` with `--issuer URL` or \
-    `--introspection URL`, and `--caller claim:sub";
-
 /// Whether the value of this header seems to say whose money moves.
 pub(super) fn is_account(header: &str) -> bool {
     let name = plain(header);
@@ -153,24 +149,34 @@ impl<'a> Callers<'a> {
 
     /// What users must know about this value of `--caller`.
     pub(crate) fn advice(&self, caller: &str) -> Vec<String> {
+        self.advice_in_lines(caller, " ")
+    }
+
+    /// The same, with `gap` wherever a line may end.
+    pub(crate) fn advice_in_lines(&self, caller: &str, gap: &str) -> Vec<String> {
         let parts = caller.split(',').map(|part| part.trim().trim_start_matches("optional:"));
         let headers: Vec<_> = parts.filter(|part| !part.contains(':')).collect();
         let has = |name: &str| headers.iter().any(|it| it.eq_ignore_ascii_case(name));
         let mut advice = Vec::new();
         if self.credentials.has_tokens && has("authorization") {
-            advice.push(format!("{TOKENS}{}`", self.with_accounts("")));
+            advice.push(format!(
+                "this API uses OAuth or other tokens that expire: a renewed token is another caller,{gap}\
+                 so a retry with it runs again;{gap}to verify tokens, run `init` with `--issuer URL` or \
+                 `--introspection URL`, and `--caller {}`",
+                self.with_accounts("claim:sub")
+            ));
         }
         if let Some((id, secret)) = self.id_and_secret()
             && (has(secret) || has(id) && !caller.contains("claim:"))
         {
             advice.push(format!(
-                "anybody can send `{id}`, so alone it lets a stranger get a caller's responses; \
-                 `{secret}` changes when it is rotated, so a retry after that runs again; to verify \
+                "anybody can send `{id}`,{gap}so alone it lets a stranger get a caller's responses;{gap}\
+                 `{secret}` changes when it is rotated,{gap}so a retry after that runs again;{gap}to verify \
                  both, run `init` with `--forward-auth URL` (docs/callers.md)"
             ));
         }
         advice.extend(headers.iter().filter(|it| is_version(it) && is_plain(it)).map(|version| {
-            format!("`{version}` names no caller, so a retry with another version runs again; leave it out")
+            format!("`{version}` names no caller,{gap}so a retry with another version runs again;{gap}leave it out")
         }));
         advice
     }

@@ -5,7 +5,7 @@ use std::{fmt, iter};
 use oncegate_core::{
     settings::{
         cite,
-        tree::{self, Broken, Kind, Node, join_surrogates},
+        tree::{self, Broken, Cause, Kind, Node, join_surrogates},
     },
     text,
 };
@@ -114,8 +114,8 @@ impl Part {
         match tree::read(text, YAML_LIMITS).and_then(|it| Self::from_yaml(it, Place::Description)) {
             Ok(part) => Ok(part),
             // Its advice is about configuration files.
-            Err(broken) if broken.wrong == "is empty" => Ok(Self::Missing),
-            Err(Broken { span, wrong, right }) => {
+            Err(Broken { cause: Cause::Empty, .. }) => Ok(Self::Missing),
+            Err(Broken { span, wrong, right, .. }) => {
                 Err(format!("{}:{}: {wrong}; {right}", span.start.line, span.start.column))
             }
         }
@@ -141,8 +141,9 @@ impl Part {
                     let value = Self::from_yaml(it.value, place.below(&it.key))?;
                     Ok((it.key.into(), value))
                 });
-                Self::object(members.collect::<Result<_, Broken>>()?, place)
-                    .map_err(|wrong| Broken { span, wrong, right: "join both, or remove one" })
+                Self::object(members.collect::<Result<_, Broken>>()?, place).map_err(|wrong| {
+                    Broken { cause: Cause::Other, span, wrong, right: "join both, or remove one" }
+                })
             }
         }
     }

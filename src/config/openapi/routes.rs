@@ -55,12 +55,8 @@ impl Api {
             && url.host().is_some_and(|host| self.hosts.contains(&host.to_lowercase()));
         let settings = if is_public { ", host_header: endpoint" } else { "" };
         let mut text = site.head(&answers.upstream, settings) + INTRODUCTION;
-        for advice in self.callers().advice(&answers.caller) {
-            text.extend([
-                "  # Note: ",
-                &advice.replace(", so ", ",\n  # so ").replace("; ", ";\n  # "),
-                ".\n",
-            ]);
+        for advice in self.callers().advice_in_lines(&answers.caller, "\n  # ") {
+            text.extend(["  # Note: ", &advice, ".\n"]);
         }
         for (group, paths) in self.groups()? {
             text += &group.text(&paths, &caller);

@@ -26,7 +26,7 @@ pub(super) fn read(route: &Value<'_>) -> Option<Cors> {
         }
     }
     let origins = origins.each(|origin| {
-        serialized(origin.text()?).or_else(|| origin.is_not("is not an origin", ORIGIN.form))
+        serialized(origin.text()?).or_else(|| origin.is_not("is not an origin", &ORIGIN.advice()))
     })?;
     // The reader of `idempotency` reports an invalid name.
     let replay_header = rules.and_then(|rules| rules.get("replay_header")?.text()?.parse().ok());

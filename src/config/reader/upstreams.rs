@@ -5,7 +5,7 @@ use std::{net::IpAddr, time::Duration};
 use http::uri::PathAndQuery;
 use oncegate_core::{
     domain::StatusRange,
-    settings::{NAME_FORM, Value, certificates, is_name},
+    settings::{Value, certificates, forms::NAME, is_name},
     tls::{Contents, Side, Version, client_config},
 };
 
@@ -63,7 +63,7 @@ pub(super) fn read_name<'a>(upstreams: &Value<'_>, name: &'a str) -> Option<&'a 
         } else {
             "is not a valid name"
         };
-        field.error(wrong, NAME_FORM);
+        field.error(wrong, &NAME.advice());
     }
     None
 }

@@ -37,7 +37,7 @@ section! {
             "endpoints",
             Shape::Filled(&Shape::Text(Text {
                 pattern: "[Hh][Tt][Tt][Pp][Ss]?://[^/?#@ ]+(/[A-Za-z0-9._~-]+)*/?",
-                form: "write `https://host:port` or `http://host:port`, with an optional base path",
+                form: "`https://host:port` or `http://host:port`, with an optional base path",
             })),
             "The servers of this API, all with `https` or all with `http`. The default ports are 443 and 80. A base path like `/v71` comes before the path of each request, and must be the same in all. The gateway looks up names every 10 seconds and treats each of their addresses as a server.",
         ); Field::default(
@@ -132,12 +132,12 @@ const MAX_IDLE: usize = 512;
 const HEALTH: &[Field] = &[
     Field::mandatory(
         "path",
-        Shape::Text(Text { pattern: "/[^# ]*", form: "write a path like `/healthz`" }),
+        Shape::Text(Text { pattern: "/[^# ]*", form: "a path like `/healthz`" }),
         "The gateway sends GET requests with this path, on connections of their own. It does not get the base path of the endpoints.",
     ),
     Field::optional(
         "host",
-        Shape::Text(Text { pattern: r"[^/?#@ ]+", form: "write a host name or an IP address" }),
+        Shape::Text(Text { pattern: r"[^/?#@ ]+", form: "a host name or an IP address" }),
         "The `Host` of these requests. By default the host of the endpoint.",
     ),
     Field::default(
@@ -170,7 +170,7 @@ pub(crate) const TLS: &[Field] = &[
     ),
     Field::optional(
         "server_name",
-        Shape::Text(Text { pattern: r"[^/?#@ ]+", form: "write a host name or an IP address" }),
+        Shape::Text(Text { pattern: r"[^/?#@ ]+", form: "a host name or an IP address" }),
         "The name that must be in the servers' certificates. By default the host of the endpoint.",
     ),
     Field::optional("certificate", PATH, GATEWAY_CERTIFICATE),

@@ -106,8 +106,10 @@ impl Router {
             }
             return self.unprotected_in_all_readings(&target, written).ok_or_else(|| {
                 refusal(match found {
-                    "an empty segment" => "The path has an empty segment.",
-                    _ => "The path has an escaped slash.",
+                    path::Ambiguity::EmptySegment => "The path has an empty segment.",
+                    path::Ambiguity::DotSegment | path::Ambiguity::EscapedSlash => {
+                        "The path has an escaped slash."
+                    }
                 })
             });
         }

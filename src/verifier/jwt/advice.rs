@@ -5,32 +5,26 @@ use std::{sync::Arc, time::Duration};
 use oncegate_core::domain::{BootInstant, Clock};
 use parking_lot::Mutex;
 
-use crate::verifier::Refusal;
-
-pub(super) const NO_ISSUER: &str = "The token names no issuer (iss).";
-pub(super) const NO_AUDIENCE: &str = "The token names no audience (aud).";
-pub(super) const OTHER_ALGORITHM: &str = "The token's algorithm is not allowed.";
-pub(super) const KEY_WITHOUT_ALGORITHM: &str =
-    "The issuer's key has no alg, so it only checks RS256, but the token has another algorithm.";
+use crate::verifier::{Refusal, flaw::Flaw};
 
 /// Each cause with its remedy. Nothing from a token is logged.
-const REMEDIES: [(&str, &str); 4] = [
+const REMEDIES: [(Flaw, &str); 4] = [
     (
-        NO_ISSUER,
+        Flaw::NoIssuer,
         "let the issuer set `iss` to the value of `issuer` (in Django's Simple JWT: `ISSUER`), or use \
          `forward_auth`",
     ),
     (
-        NO_AUDIENCE,
+        Flaw::NoAudience,
         "let the issuer set `aud` (in Django's Simple JWT: `AUDIENCE`), or write `audience: none` with \
          `require`",
     ),
     (
-        OTHER_ALGORITHM,
+        Flaw::OtherAlgorithm,
         "write `secrets` if the issuer signs with HS256, HS384 or HS512, and else `jwks`",
     ),
     (
-        KEY_WITHOUT_ALGORITHM,
+        Flaw::KeyWithoutAlgorithm,
         "let the issuer publish the key with its `alg`, like PS256, or add that to a copy of the JWKS, \
          and name the file in `jwks`",
     ),
@@ -55,16 +49,17 @@ impl Advice {
 
     pub(super) fn explain(&self, refusal: &Refusal) {
         if let Refusal::Invalid { reason, .. } = refusal {
-            self.log(reason);
+            self.log(*reason);
         }
     }
 
-    pub(super) fn log(&self, cause: &str) {
-        let Some(index) = REMEDIES.iter().position(|(known, _)| *known == cause) else { return };
+    pub(super) fn log(&self, flaw: Flaw) {
+        let Some(index) = REMEDIES.iter().position(|(known, _)| *known == flaw) else { return };
         let (now, mut due) = (self.clock.boot(), self.due.lock());
         if now >= due[index] {
             due[index] = now.after(INTERVAL);
             let (verifier, remedy) = (&*self.verifier, REMEDIES[index].1);
+            let cause = flaw.sentence();
             tracing::warn!(verifier, cause, remedy, "a token doesn't fit its verifier");
         }
     }

@@ -21,6 +21,7 @@ use super::{
 use crate::verifier::{
     Refusal,
     bearer::invalid,
+    flaw::Flaw,
     service::{Outage, Service, read_file},
     settings::Jwks,
 };
@@ -143,7 +144,7 @@ impl KeySet {
         self.until(|state| !state.is_reading).await;
         self.known(id, tried).ok_or_else(|| {
             if is_fresh && !self.state.borrow().has_failed {
-                invalid("The issuer doesn't publish the token's key.")
+                invalid(Flaw::UnknownKey)
             } else {
                 Refusal::Unavailable
             }

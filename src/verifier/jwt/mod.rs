@@ -17,7 +17,7 @@ use oncegate_core::domain::{Clock, Secret};
 use tokio_util::task::AbortOnDropHandle;
 
 use self::{
-    advice::{Advice, KEY_WITHOUT_ALGORITHM},
+    advice::Advice,
     key_set::{KeySet, NO_KEYS, Published},
     seen::{Seen, Verified},
     token::Unverified,
@@ -29,6 +29,7 @@ use super::{
     Refusal,
     bearer::{self, Binding},
     claims::Claims,
+    flaw::Flaw,
     service::Service,
     settings::{Jwt, Signer},
 };
@@ -114,7 +115,7 @@ impl Keys {
         advice: &Advice,
     ) -> Result<Option<Arc<Published>>, Refusal> {
         let Unverified { ref key_id, algorithm, message, signature, .. } = *token;
-        let mismatch = || bearer::invalid("The token's signature doesn't fit the issuer's key.");
+        let mismatch = || bearer::invalid(Flaw::Signature);
         let set = match self {
             Self::Public { set, .. } => set,
             Self::Shared(secrets) => {
@@ -129,7 +130,7 @@ impl Keys {
         let known = set.find(key_id.as_deref(), &[]).await?;
         let key = signer(&known);
         if key.is_none() && known.iter().any(|it| it.key.lacks_name_of(algorithm)) {
-            advice.log(KEY_WITHOUT_ALGORITHM);
+            advice.log(Flaw::KeyWithoutAlgorithm);
         }
         let key = match key {
             // Without a `kid`, only the signature shows that the key may be new.

@@ -3,11 +3,12 @@
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use oncegate_core::domain::Json;
 
-use super::{advice, key, secret};
+use super::{key, secret};
 use crate::verifier::{
     Refusal,
     bearer::{Lifetime, check_purpose, ensure, invalid},
     claims::present,
+    flaw::Flaw,
     settings::{Jwt, Signer},
 };
 
@@ -25,7 +26,7 @@ pub(super) struct Unverified<'a> {
 
 impl<'a> Unverified<'a> {
     pub(super) fn read(token: &'a [u8], rules: &Jwt) -> Result<Self, Refusal> {
-        let malformed = || invalid("The token is no signed JWT.");
+        let malformed = || invalid(Flaw::NoJwt);
         let token = str::from_utf8(token).map_err(|_| malformed())?;
         let (message, signature) = token.rsplit_once('.').ok_or_else(malformed)?;
         let (header, claims) = message.split_once('.').ok_or_else(malformed)?;
@@ -35,23 +36,17 @@ impl<'a> Unverified<'a> {
             Signer::Keys(_) => key::algorithm(&header["alg"]),
             Signer::Secrets(_) => secret::algorithm(&header["alg"]),
         };
-        let algorithm = algorithm.ok_or_else(|| invalid(advice::OTHER_ALGORITHM))?;
-        ensure(header.get("crit").is_none(), "The token needs an extension (crit).")?;
-        ensure(
-            present(&header, "typ").is_none_or(is_for_access),
-            "The token has another type (typ).",
-        )?;
-        ensure(present(&claims, "iss").is_some(), advice::NO_ISSUER)?;
+        let algorithm = algorithm.ok_or_else(|| invalid(Flaw::OtherAlgorithm))?;
+        ensure(header.get("crit").is_none(), Flaw::Extension)?;
+        ensure(present(&header, "typ").is_none_or(is_for_access), Flaw::OtherType)?;
+        ensure(present(&claims, "iss").is_some(), Flaw::NoIssuer)?;
         let is_known = rules.issuers.iter().any(|issuer| claims["iss"] == **issuer);
-        ensure(is_known, "The token is from another issuer.")?;
+        ensure(is_known, Flaw::OtherIssuer)?;
         // A retry with a token in the other spelling is the same caller.
         if let Json::Object(members) = &mut claims {
             members.insert("iss".into(), Json::String(rules.issuers[0].clone()));
         }
-        ensure(
-            rules.audiences.is_empty() || present(&claims, "aud").is_some(),
-            advice::NO_AUDIENCE,
-        )?;
+        ensure(rules.audiences.is_empty() || present(&claims, "aud").is_some(), Flaw::NoAudience)?;
         check_purpose(&claims, &rules.audiences)?;
         let lifetime = Lifetime::of(&claims, true)?;
         let key_id = present(&header, "kid").map(|id| id.as_str().ok_or_else(malformed));

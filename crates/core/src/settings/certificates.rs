@@ -43,7 +43,7 @@ const SERVER_NAME: Field = Field::optional(
     "server_name",
     Shape::Text(Text {
         pattern: ".{1,253}",
-        form: "write a name like `db.internal` or `project:instance`",
+        form: "a name like `db.internal` or `project:instance`",
     }),
     "The name that must be in the servers' certificates. By default the host. With `ca`, it can also be a common name (CN).",
 );

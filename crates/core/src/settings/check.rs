@@ -175,7 +175,7 @@ impl Checker<'_> {
                 (Ok(()), _) => return,
                 // An error about the number is more helpful than one about an unknown word.
                 (Err((wrong, right)), Shape::Number(measure, _)) => {
-                    let is_amount = right != measure.form();
+                    let is_amount = measure.amount(&scalar.value).is_ok();
                     explanation = (wrong, if is_amount { right } else { forms.clone() });
                 }
                 (Err(_), _) => {}

@@ -20,7 +20,7 @@ pub struct ConfigError(Diagnostic);
 /// A valid setting that is usually a mistake. Prints like a [`ConfigError`], with `warning: ` before
 /// the field.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Warning(Diagnostic);
+pub struct Warning(Diagnostic, Option<&'static str>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Diagnostic {
@@ -108,11 +108,17 @@ impl Warning {
 
     /// The name for `allow`, with which the text ends.
     pub fn name(&self) -> Option<&str> {
-        Some(self.0.text.strip_suffix(']')?.rsplit_once(" [")?.1)
+        self.1
     }
 
     pub(crate) fn new(source: &Source, span: Span, field: &str, text: &str) -> Self {
-        Self(Diagnostic::new(source, span, field, text))
+        Self(Diagnostic::new(source, span, field, text), None)
+    }
+
+    /// A warning that a file can allow by its `name`.
+    pub(crate) fn named(mut self, name: &'static str) -> Self {
+        self.0.text.extend([" [", name, "]"]);
+        Self(self.0, Some(name))
     }
 
     pub(crate) fn place(&self) -> Option<Place> {

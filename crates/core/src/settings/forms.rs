@@ -21,18 +21,16 @@ pub const COUNT: Shape = Shape::Number(Measure::Count, 1..=1_000_000);
 
 pub const NAME: Text = Text {
     pattern: "[A-Za-z0-9][A-Za-z0-9._-]{0,127}",
-    form: "write up to 128 letters, digits, dots, underscores and dashes, a letter or digit first",
+    form: "up to 128 letters, digits, dots, underscores and dashes, a letter or digit first",
 };
 
-pub const PATH: Shape = Shape::Text(Text { pattern: ".+", form: "write the path of a file" });
+pub const PATH: Shape = Shape::Text(Text { pattern: ".+", form: "the path of a file" });
 
 /// A token (RFC 9110 section 5.6.2).
 pub const HEADER_NAME: &str = "[A-Za-z0-9!#$%&'*+.^_`|~-]+";
 
-pub const HEADER: Shape = Shape::Text(Text {
-    pattern: HEADER_NAME,
-    form: "write the name of a header, like `X-Api-Key`",
-});
+pub const HEADER: Shape =
+    Shape::Text(Text { pattern: HEADER_NAME, form: "the name of a header, like `X-Api-Key`" });
 
 pub const HEADERS: Shape = Shape::List(&HEADER);
 

@@ -27,7 +27,7 @@ pub use self::{
     section::{Plain, PlainKind, Words},
     shape::{ALTERNATIVES, FLAGS, Field, IGNORED_PREFIX, Presence, Shape, Text, has_alternatives},
     units::Measure,
-    value::{NAME_FORM, Value, is_name},
+    value::{Value, is_name},
     warnings::{Invisible, Name, Warnings, is_local},
     words::{cite, is_invisible, one_of, visible},
 };

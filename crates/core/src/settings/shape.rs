@@ -66,7 +66,7 @@ pub enum Shape {
 pub struct Text {
     /// A regular expression that matches the whole text.
     pub pattern: &'static str,
-    /// What to write, for messages.
+    /// What follows "write" in messages, like "a header name".
     pub form: &'static str,
 }
 
@@ -75,6 +75,15 @@ pub const ALTERNATIVES: [&str; 2] = ["path", "path_prefix"];
 
 pub fn has_alternatives(fields: &[Field]) -> bool {
     ALTERNATIVES.iter().all(|key| fields.iter().any(|field| field.key == *key))
+}
+
+// === impl Text ===
+
+impl Text {
+    /// What to write, for messages.
+    pub fn advice(&self) -> String {
+        format!("write {}", self.form)
+    }
 }
 
 // === impl Field ===
@@ -166,21 +175,29 @@ impl Shape {
 
     /// What to write, for messages.
     pub fn form(&self) -> String {
+        if let Self::NotBuilt(_) = self {
+            self.wanted()
+        } else {
+            format!("write {}", self.wanted())
+        }
+    }
+
+    /// The values of this shape, as they follow "write".
+    pub fn wanted(&self) -> String {
         match self {
             Self::Number(measure, _) => measure.form().to_owned(),
-            Self::Flag => "write `true` or `false`".to_owned(),
+            Self::Flag => "`true` or `false`".to_owned(),
             Self::Text(text) => text.form.to_owned(),
-            Self::Password => "write one line of text, preferably from `${file:PATH}`".to_owned(),
+            Self::Password => "one line of text, preferably from `${file:PATH}`".to_owned(),
             Self::Secret => {
-                "write visible ASCII characters, preferably 16 or more and from `${file:PATH}`"
-                    .to_owned()
+                "visible ASCII characters, preferably 16 or more and from `${file:PATH}`".to_owned()
             }
-            Self::OneOf(words) => format!("write {}", one_of(words, "or")),
+            Self::OneOf(words) => one_of(words, "or"),
             Self::Section(fields) if has_alternatives(fields) => {
-                format!("write a section with {}", one_of(&ALTERNATIVES, "or"))
+                format!("a section with {}", one_of(&ALTERNATIVES, "or"))
             }
             Self::Section(fields) if fields.iter().any(|field| field.stand_in == Some("url")) => {
-                "write a section with `url` or `hosts`".to_owned()
+                "a section with `url` or `hosts`".to_owned()
             }
             Self::Section(fields) => {
                 let known = fields.iter().filter(|field| !field.is_planned());
@@ -189,24 +206,23 @@ impl Shape {
                 if named.is_empty() {
                     named = known.map(|field| field.key).collect();
                 }
-                format!("write a section with {}", one_of(&named, "and"))
+                format!("a section with {}", one_of(&named, "and"))
             }
             Self::List(Self::Text(text)) | Self::Filled(Self::Text(text)) => {
-                let item = text.form.trim_start_matches("write ");
-                format!("write a list in `[ ]`, each item {item}")
+                format!("a list in `[ ]`, each item {}", text.form)
             }
-            Self::List(_) | Self::Filled(_) => "write a list with at least one item".to_owned(),
-            Self::Named(_) => "write a section of names, each with its own section".to_owned(),
+            Self::List(_) | Self::Filled(_) => "a list with at least one item".to_owned(),
+            Self::Named(_) => "a section of names, each with its own section".to_owned(),
             Self::Statuses(words) => {
                 let words = one_of(words, "or");
-                format!("write a section of statuses like `\"404\"` or `5xx`, each with {words}")
+                format!("a section of statuses like `\"404\"` or `5xx`, each with {words}")
             }
             Self::Map(key, value) => {
-                let key = key.form.trim_start_matches("write ");
-                let value = value.form();
-                format!("write a section: {key}, each with {}", value.trim_start_matches("write "))
+                format!("a section: {}, each with {}", key.form, value.wanted())
             }
-            Self::AnyOf(shapes) => shapes.iter().map(Self::form).collect::<Vec<_>>().join(", or "),
+            Self::AnyOf(shapes) => {
+                shapes.iter().map(Self::wanted).collect::<Vec<_>>().join(", or write ")
+            }
             Self::NotBuilt(_) => "leave it out".to_owned(),
         }
     }

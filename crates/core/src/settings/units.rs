@@ -64,14 +64,12 @@ impl Measure {
         self.units().iter().chain(others).find(|(name, _)| *name == unit).map(|(_, factor)| *factor)
     }
 
-    /// What to write, for messages.
+    /// What follows "write" in messages.
     pub const fn form(self) -> &'static str {
         match self {
-            Self::Duration => {
-                "write a whole number with ms, s, m, h or d, like `250ms`, `12s` or `24h`"
-            }
-            Self::Size => "write a whole number with B, KiB, MiB or GiB, like `64KiB`",
-            Self::Count => "write a whole number",
+            Self::Duration => "a whole number with ms, s, m, h or d, like `250ms`, `12s` or `24h`",
+            Self::Size => "a whole number with B, KiB, MiB or GiB, like `64KiB`",
+            Self::Count => "a whole number",
         }
     }
 
@@ -89,15 +87,7 @@ impl Measure {
     /// The error has two parts: what is wrong, and what to write. It doesn't contain the value, which may
     /// come from the environment.
     pub fn read(self, value: &str, bounds: &RangeInclusive<u64>) -> Result<u64, (String, String)> {
-        let Some(parts) = self.parts(value) else {
-            let is_bare = self != Self::Count && decimal(value).is_some();
-            let wrong = if is_bare { "has no unit".to_owned() } else { self.is_not() };
-            return Err((wrong, self.form().to_owned()));
-        };
-        let read = u64::try_from(parts / PARTS).ok();
-        if read.is_some() && !parts.is_multiple_of(PARTS) {
-            return Err((format!("is not a multiple of {}", self.show(1)), self.form().to_owned()));
-        }
+        let read = self.amount(value).map_err(|wrong| (wrong, format!("write {}", self.form())))?;
         match read {
             Some(0) if !bounds.contains(&0) => {
                 Err(("is zero".to_owned(), format!("at least {}", self.show(*bounds.start()))))
@@ -110,6 +100,19 @@ impl Measure {
                 Err(("is too large".to_owned(), format!("at most {}", self.show(*bounds.end()))))
             }
         }
+    }
+
+    /// Returns the amount in the smallest unit, `None` if it overflows, or why `value` is no amount.
+    pub(super) fn amount(self, value: &str) -> Result<Option<u64>, String> {
+        let Some(parts) = self.parts(value) else {
+            let is_bare = self != Self::Count && decimal(value).is_some();
+            return Err(if is_bare { "has no unit".to_owned() } else { self.is_not() });
+        };
+        let amount = u64::try_from(parts / PARTS).ok();
+        if amount.is_some() && !parts.is_multiple_of(PARTS) {
+            return Err(format!("is not a multiple of {}", self.show(1)));
+        }
+        Ok(amount)
     }
 
     /// The amount in [`PARTS`]. Only a duration can have several units, the larger ones first.

@@ -8,6 +8,7 @@ use crate::{
     domain::{Secret, is_json_pointer},
     settings::{
         diagnostic::Diagnostics,
+        forms::NAME,
         source::Span,
         tree::{Entry, Kind, Node, Scalar},
         units::Measure,
@@ -196,11 +197,13 @@ impl<'a> Value<'a> {
     /// Reads the name of a route, an upstream or a namespace.
     pub fn name(&self) -> Option<String> {
         let text = self.text()?;
-        if is_name(text) { Some(text.to_owned()) } else { self.is_not("is not a name", NAME_FORM) }
+        if is_name(text) {
+            Some(text.to_owned())
+        } else {
+            self.is_not("is not a name", &NAME.advice())
+        }
     }
 }
-
-pub const NAME_FORM: &str = super::forms::NAME.form;
 
 /// Names appear in metrics, logs and paths, so only a few characters are allowed.
 pub fn is_name(text: &str) -> bool {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 /// Why a file cannot be used. Contains neither its path nor its contents.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the file of {section}.{field} {wrong}; {right}")]
+#[error("{}; {right}", self.cause())]
 pub struct Mistake {
     /// The section of the configuration, like `ledger.zookeeper.tls`.
     pub section: Arc<str>,
@@ -14,4 +14,12 @@ pub struct Mistake {
     pub wrong: String,
     /// What to do about it.
     pub right: &'static str,
+}
+
+impl Mistake {
+    /// What is wrong, without the remedy.
+    #[doc(hidden)]
+    pub fn cause(&self) -> String {
+        format!("the file of {}.{} {}", self.section, self.field, self.wrong)
+    }
 }

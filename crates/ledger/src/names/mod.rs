@@ -123,9 +123,14 @@ pub fn trouble(server: &str) -> Option<LookupError> {
 
 /// Adds to the text of a failed connection that its address may be outdated, if that is so.
 pub fn explain(server: &str, failure: &mut String) {
-    if let Some(error) = trouble(server) {
-        *failure = format!("{failure}; that is its last known address, because {error}");
+    if let Some(note) = stale_address(server) {
+        *failure = format!("{failure}; {note}");
     }
+}
+
+/// The note that [`explain`] adds, if there is one.
+pub(crate) fn stale_address(server: &str) -> Option<String> {
+    trouble(server).map(|error| format!("that is its last known address, because {error}"))
 }
 
 fn split(server: &str) -> Option<(&str, u16)> {

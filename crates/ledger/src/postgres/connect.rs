@@ -22,7 +22,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{
-    error::{Failure, Purpose, explained, explained_with_tls},
+    error::{Explanation, Failure, Purpose, explained, explained_with_tls},
     login::Login,
 };
 use crate::{Attempts, names};
@@ -85,11 +85,11 @@ pub async fn connect(
     }
     let sockets = names::addresses(server).await;
     let mut sockets =
-        sockets.map_err(|error| Failure::Unavailable(format!("{server}: {error}")))?;
+        sockets.map_err(|error| Failure::Unavailable(format!("{server}: {error}").into()))?;
     if address == Address::Random {
         sockets.sort_by_cached_key(|_| jitter(Duration::from_secs(1)));
     }
-    let mut failure = Failure::Unavailable(format!("{server} has no address"));
+    let mut failure = Failure::Unavailable(format!("{server} has no address").into());
     for socket in sockets {
         match connect_at(login, purpose, server, address, Some(socket)).await {
             Ok((client, task)) => {
@@ -99,7 +99,7 @@ pub async fn connect(
         }
     }
     if let Failure::Unavailable(text) = &mut failure {
-        names::explain(server, text);
+        text.advice = names::stale_address(server);
     }
     Err(failure)
 }
@@ -140,7 +140,10 @@ async fn connect_once(
     let (client, task) = if let Some(files) = &login.tls {
         // The files are read for each connection, so that new certificates need no restart.
         let tls = files.load().and_then(|contents| store_config(&contents, &login.name_check));
-        let tls = tls.map_err(|mistake| Failure::Unusable(format!("{server}: {mistake}")))?;
+        let tls = tls.map_err(|mistake| {
+            let cause = format!("{server}: {}", mistake.cause());
+            Failure::Unusable(Explanation::new(cause, mistake.right))
+        })?;
         let connected = config.connect(Named(MakeRustlsConnect::new(tls), &login.name_check)).await;
         let (client, connection) =
             connected.map_err(|error| explained_with_tls(purpose, server, &error, files))?;
@@ -159,7 +162,7 @@ async fn connect_once(
 
 pub fn config(login: &Login, server: &str, address: Address) -> Result<Config, Failure> {
     let (host, port) = server.rsplit_once(':').unwrap_or((server, "5432"));
-    let no_number = |_| Failure::Unusable(format!("{server}: its port is not a number"));
+    let no_number = |_| Failure::Unusable(format!("{server}: its port is not a number").into());
     let mut config = Config::new();
     config
         .host(host.trim_start_matches('[').trim_end_matches(']'))

@@ -1,10 +1,10 @@
 //! Explains the errors of PostgreSQL, and says what to do about them.
 
-use std::{error::Error as _, io, iter::successors};
+use std::{error::Error as _, fmt, io, iter::successors};
 
 use oncegate_core::{
     telemetry::Chain,
-    tls::{Advice, Files, rustls_error},
+    tls::{Advice, Files, Trouble, rustls_error},
 };
 use tokio_postgres::{Error, error::SqlState};
 
@@ -20,16 +20,24 @@ pub enum Purpose {
 pub enum Failure {
     /// A later call can succeed.
     #[error("{0}")]
-    Unavailable(String),
+    Unavailable(Explanation),
     /// The gateway and the server can't agree on TLS.
     #[error("{0}")]
-    Tls(String),
+    Tls(Explanation),
     /// The server refuses the user or the password.
     #[error("{0}")]
-    Login(String),
+    Login(Explanation),
     /// It stays so until somebody changes the configuration or the database.
     #[error("{0}")]
-    Unusable(String),
+    Unusable(Explanation),
+}
+
+/// The text of a [`Failure`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Explanation {
+    cause: String,
+    /// What to do about it, which can name settings of the ledger.
+    pub(super) advice: Option<String>,
 }
 
 const NO_TLS: &str = "set `ssl = on` in its postgresql.conf";
@@ -37,16 +45,16 @@ const NO_TLS: &str = "set `ssl = on` in its postgresql.conf";
 pub fn explained(purpose: Purpose, host: &str, error: &Error) -> Failure {
     let Some(said) = error.as_db_error() else {
         if is_read_only(error) {
-            return Failure::Unavailable(format!("{host} takes no writes"));
+            return Failure::Unavailable(format!("{host} takes no writes").into());
         }
-        return Failure::Unavailable(format!("{host}: {}", Chain(error)));
+        return Failure::Unavailable(format!("{host}: {}", Chain(error)).into());
     };
     let (code, said) = (said.code(), format!("{host}: {}", said.message()));
     let (section, schema) = (purpose.section(), purpose.schema_command());
     let refused = || {
-        Failure::Login(format!(
-            "{said}; correct {section}.user and password, or the url, or the server's pg_hba.conf"
-        ))
+        let remedy =
+            format!("correct {section}.user and password, or the url, or the server's pg_hba.conf");
+        Failure::Login(Explanation::new(said.clone(), remedy))
     };
     let remedy = match *code {
         SqlState::UNDEFINED_TABLE | SqlState::INVALID_SCHEMA_NAME => {
@@ -69,9 +77,9 @@ pub fn explained(purpose: Purpose, host: &str, error: &Error) -> Failure {
         SqlState::INVALID_CATALOG_NAME => {
             format!("correct {section}.database or url, or create the database")
         }
-        _ => return Failure::Unavailable(said),
+        _ => return Failure::Unavailable(said.into()),
     };
-    Failure::Unusable(format!("{said}; {remedy}"))
+    Failure::Unusable(Explanation::new(said, remedy))
 }
 
 /// Whether the client library gave up because it found no primary.
@@ -91,7 +99,8 @@ pub(super) fn explained_with_tls(
 ) -> Failure {
     // The client library reports this only as text.
     if error.source().is_some_and(|cause| cause.to_string() == "server does not support TLS") {
-        return Failure::Tls(format!("{host}: server does not support TLS; {NO_TLS}"));
+        let cause = format!("{host}: server does not support TLS");
+        return Failure::Tls(Explanation::new(cause, NO_TLS));
     }
     let mut sources = successors(error.source(), |error| (*error).source());
     let refused = sources.find_map(|error| rustls_error(error.downcast_ref::<io::Error>()?));
@@ -102,7 +111,40 @@ pub(super) fn explained_with_tls(
         no_tls: NO_TLS.to_owned(),
         has_identity: files.identity.is_some(),
     };
-    Failure::Tls(format!("{host} {}", advice.store_tls(refused)))
+    let Trouble { wrong, right } = advice.store_tls(refused);
+    Failure::Tls(Explanation::new(format!("{host} {wrong}"), right))
+}
+
+// === impl Failure ===
+
+impl Failure {
+    /// What happened, without advice.
+    pub fn into_cause(self) -> String {
+        let (Self::Unavailable(text) | Self::Tls(text) | Self::Login(text) | Self::Unusable(text)) =
+            self;
+        text.cause
+    }
+}
+
+// === impl Explanation ===
+
+impl Explanation {
+    pub(super) fn new(cause: String, advice: impl Into<String>) -> Self {
+        Self { cause, advice: Some(advice.into()) }
+    }
+}
+
+impl From<String> for Explanation {
+    fn from(cause: String) -> Self {
+        Self { cause, advice: None }
+    }
+}
+
+impl fmt::Display for Explanation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.cause)?;
+        self.advice.iter().try_for_each(|advice| write!(f, "; {advice}"))
+    }
 }
 
 // === impl Purpose ===

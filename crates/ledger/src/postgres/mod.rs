@@ -17,6 +17,6 @@ pub(crate) use self::url::Beside;
 #[cfg(feature = "postgres")]
 pub use self::{
     connect::{Address, CONNECT_TIMEOUT, Task, config, connect, connect_at},
-    error::{Failure, Purpose, explained},
+    error::{Explanation, Failure, Purpose, explained},
     product::ensure_postgres,
 };

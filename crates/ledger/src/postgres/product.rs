@@ -2,7 +2,7 @@
 
 use tokio_postgres::Client;
 
-use super::error::{Failure, Purpose, explained};
+use super::error::{Explanation, Failure, Purpose, explained};
 
 /// Each with a part of its `version()`.
 const UNSUPPORTED: [(&str, &str); 2] = [("CockroachDB", "CockroachDB"), ("YugabyteDB", "-YB-")];
@@ -14,8 +14,9 @@ pub async fn ensure_postgres(client: &Client, purpose: Purpose, host: &str) -> R
     let version = row.and_then(|row| row.try_get::<_, String>(0));
     let version = version.map_err(|error| explained(purpose, host, &error))?;
     match UNSUPPORTED.iter().find(|(_, mark)| version.contains(mark)) {
-        Some((product, _)) => Err(Failure::Unusable(format!(
-            "{host} runs {product}, which is not supported; use PostgreSQL"
+        Some((product, _)) => Err(Failure::Unusable(Explanation::new(
+            format!("{host} runs {product}, which is not supported"),
+            "use PostgreSQL",
         ))),
         None => Ok(()),
     }

@@ -7,12 +7,10 @@ use oncegate_core::{
 
 use crate::Password;
 
-pub const NAME: Shape = Shape::Text(Text { pattern: r"\S+", form: "write a name without spaces" });
+pub const NAME: Shape = Shape::Text(Text { pattern: r"\S+", form: "a name without spaces" });
 
-pub const HOSTS: Shape = Shape::Filled(&Shape::Text(Text {
-    pattern: r"[^/?#@, ]+:[0-9]{1,5}",
-    form: "write `host:port`",
-}));
+pub const HOSTS: Shape =
+    Shape::Filled(&Shape::Text(Text { pattern: r"[^/?#@, ]+:[0-9]{1,5}", form: "`host:port`" }));
 
 pub const TLS: Field = Field::optional(
     "tls",

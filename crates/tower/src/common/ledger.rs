@@ -50,7 +50,7 @@ pub(super) const FIELDS: &[Field] = &[
         "id",
         Shape::Text(Text {
             pattern: "[0-9A-Fa-f]{8}(-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}",
-            form: "write the id that `oncegate doctor` prints",
+            form: "the id that `oncegate doctor` prints",
         }),
         "The id that `oncegate doctor` prints. With it, the gateway never creates a ledger, and uses no other one. In production, set it as soon as the ledger exists: after `oncegate ledger init`, or after the first start.",
     )

@@ -26,7 +26,7 @@ pub const ALLOW: Field = Field::optional(
     "allow",
     Shape::List(&Shape::Text(Text {
         pattern: "[a-z-]+",
-        form: "write the name of a warning, like `ledger-embedded`",
+        form: "the name of a warning, like `ledger-embedded`",
     })),
     "Warnings that you accept. `oncegate check` no longer prints them.",
 );

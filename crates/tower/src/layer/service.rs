@@ -12,7 +12,8 @@ use http_body::Body;
 use oncegate_core::BoxError;
 use oncegate_ledger::{
     CurrentRules, Ledger,
-    backend::{IfInUse, Opened},
+    backend::{IfInUse, OpenError, Opened},
+    disagreement,
 };
 use tokio::time::{Instant, timeout_at};
 use tower::{Layer, Service};
@@ -63,11 +64,14 @@ impl IdempotencyLayer {
         let protection = Protection { basis, ..settings.protection().clone() };
         let id = plan.new_gateway_id();
         let opened = plan.open_in(&id, IfInUse::Fail, around).await;
-        let (Opened { ledger, operator, rules, .. }, disputes) = opened.map_err(|error| {
-            // A program with a layer has no file to pass to the command.
-            let Error(text) = Error::of(&error);
-            Error(text.replace("oncegate keys rebind --config FILE", "Builder::rebind"))
-        })?;
+        let (Opened { ledger, operator, rules, .. }, disputes) =
+            opened.map_err(|error| match error {
+                // A program with a layer has no file to pass to the command.
+                OpenError::Keys { file, conflicts } => {
+                    Error(disagreement(file.as_deref(), &conflicts, "Builder::rebind"))
+                }
+                OpenError::Other(_) => Error::of(&error),
+            })?;
         let arbiter = plan.arbiter_with((&ledger, &operator), &rules, around.clock.clone());
         let shared = plan.shared(arbiter.clone(), id);
         let unknown = UnknownKeys {

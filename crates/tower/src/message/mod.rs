@@ -10,6 +10,7 @@ pub mod page;
 pub mod problem;
 mod refusal;
 mod request_id;
+mod wording;
 
 pub(crate) use self::buffer::counted;
 pub use self::{

@@ -15,7 +15,9 @@ use super::{
     document::{ErrorFormat, KeyMembers},
     headers::{IDEMPOTENCY_ERROR_SOURCE, set_should_retry},
     request_id::RequestId,
+    wording::{self, Topic},
 };
+use crate::arbiter::Refusal;
 
 /// An answer of the gateway itself, never mistaken for the upstream's.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,31 +39,12 @@ pub struct Problem {
     /// Replaces that of the code, for clients whose protocol asks for another.
     status: Option<StatusCode>,
     topic: Topic,
+    /// Set if the words of `detail` are those of a refusal, which depend on the topic.
+    refusal: Option<Refusal>,
 }
-
-/// What identifies the operation. Advice about new keys applies only if the client chooses them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Topic {
-    Key,
-    Order,
-    EqualRequest,
-}
-
-/// The phrases of refusals, and their words for a request without a key.
-const WITHOUT_KEY: [(&str, &str); 6] = [
-    ("A request with this key", "An equal request"),
-    ("An earlier attempt with this key", "An equal request"),
-    ("the one with this key", "an equal one"),
-    ("holds this key", "runs an equal request"),
-    ("this key's", "this request's"),
-    ("of this key", "of an equal request"),
-];
 
 /// The header that carries a key unless a route names another one.
 pub const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
-
-pub(super) const REUSE_ADVICE: &str =
-    " Send the original request again, or use a new key for a new operation.";
 
 const GATEWAY: HeaderValue = HeaderValue::from_static("gateway");
 const NO_STORE: HeaderValue = HeaderValue::from_static("no-store");
@@ -100,11 +83,17 @@ impl Problem {
             challenge: None,
             status: None,
             topic: Topic::Key,
+            refusal: None,
             known: Some(known),
             detail: detail.into(),
             may_have_key: true,
             can_settle: false,
         }
+    }
+
+    pub(super) fn of_refusal(refusal: Refusal, code: Code, known: KnownOutcome) -> Self {
+        let detail = wording::detail(refusal, Topic::Key);
+        Self { refusal: Some(refusal), ..Self::new(code, known, detail) }
     }
 
     pub(crate) fn exact_code(&self) -> ErrorCode {
@@ -128,22 +117,26 @@ impl Problem {
 
     /// Never says that the order is paid: a stored response can be a decline.
     #[must_use]
-    pub(crate) fn about_order(mut self) -> Self {
+    pub(crate) fn about_order(self) -> Self {
+        let mut problem = self.about(Topic::Order);
         if matches!(
-            self.code,
+            problem.code,
             Code::KeyReused | Code::InProgress | Code::OutcomeUnknown | Code::NotReplayable
         ) {
-            let detail = self.detail.trim_end_matches(REUSE_ADVICE);
-            self.detail = format!("This order has an earlier request. {detail}").into();
+            problem.detail =
+                format!("This order has an earlier request. {}", problem.detail).into();
         }
-        Self { topic: Topic::Order, may_have_key: true, ..self }
+        problem
     }
 
     #[must_use]
     pub(crate) fn about_equal_request(self) -> Self {
-        let detail =
-            WITHOUT_KEY.iter().fold(self.detail.to_string(), |text, it| text.replace(it.0, it.1));
-        Self { topic: Topic::EqualRequest, detail: detail.into(), may_have_key: true, ..self }
+        self.about(Topic::EqualRequest)
+    }
+
+    fn about(self, topic: Topic) -> Self {
+        let detail = self.refusal.map_or(self.detail, |refusal| wording::detail(refusal, topic));
+        Self { topic, detail, may_have_key: true, ..self }
     }
 
     /// Whether a retry with the same key can get an answer without a person's help.

@@ -30,24 +30,32 @@ pub fn decoded(path: &str) -> Cow<'_, str> {
     Cow::Owned(text)
 }
 
+/// A part of a path that servers read differently.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ambiguity {
+    DotSegment,
+    EmptySegment,
+    EscapedSlash,
+}
+
 /// Returns why servers may read this decoded path differently, or `None` if they don't.
 ///
 /// The upstream could resolve such a path to a place whose route is keyed, although here it
 /// matches a route that isn't.
-pub fn ambiguity(decoded: &str) -> Option<&'static str> {
+pub fn ambiguity(decoded: &str) -> Option<Ambiguity> {
     let inner = decoded.strip_prefix('/').unwrap_or(decoded);
     let mut segments = inner.split('/').peekable();
     while let Some(segment) = segments.next() {
         match segment {
-            "." | ".." => return Some("a dot segment"),
+            "." | ".." => return Some(Ambiguity::DotSegment),
             // Only the last segment may be empty: that is a trailing slash.
-            "" if segments.peek().is_some() => return Some("an empty segment"),
+            "" if segments.peek().is_some() => return Some(Ambiguity::EmptySegment),
             _ => {}
         }
     }
     let escaped_slash = |at: usize| escaped(decoded.as_bytes(), at) == Some(b'/');
     let found = decoded.match_indices('%').any(|(at, _)| escaped_slash(at));
-    found.then_some("an escaped slash")
+    found.then_some(Ambiguity::EscapedSlash)
 }
 
 /// Decodes the escape at `at`, if there is one.

@@ -25,7 +25,7 @@ section! {
             "servers",
             Shape::Filled(&Shape::Text(Text {
                 pattern: r"([^/?#@, ]+:[0-9]{1,5} *, *)*[^/?#@, ]+:[0-9]{1,5}(/|(/[A-Za-z0-9._-]+)*)",
-                form: "write `host:port`",
+                form: "`host:port`",
             })),
             "All ZooKeeper servers, or a connect string like `zk1:2181,zk2:2181/pay`. Its chroot comes before `root`.",
         ) => read_servers(section).map(|(servers, _)| servers),
@@ -33,7 +33,7 @@ section! {
         pub root: String = Field::default(
             "root",
             "/dedup",
-            Shape::Text(Text { pattern: "(/[A-Za-z0-9._-]+)+", form: "write a path like `/dedup`" }),
+            Shape::Text(Text { pattern: "(/[A-Za-z0-9._-]+)+", form: "a path like `/dedup`" }),
             "The node that contains everything. Gateways with the same root share their keys.",
         ) => read_root(section),
         /// The timeout to ask for. The servers may give another one.

@@ -35,7 +35,7 @@ pub enum OpenError {
     #[error("ledger.zookeeper.root {root} cannot be used: {reason}")]
     Root { root: String, reason: String, is_final: bool },
     /// Each of `conflicts` names a setting.
-    #[error("{}", oncegate_ledger::disagreement(.conflicts))]
+    #[error("{}", oncegate_ledger::disagreement(None, .conflicts, oncegate_ledger::REBIND_COMMAND))]
     Keys { conflicts: String },
     #[error(
         "completed records have left this ledger for a record store, and their retries would run \

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::{Broken, Entry, Kind, Limits, Node};
+use super::{Broken, Cause, Entry, Kind, Limits, Node};
 use crate::settings::{source::Span, units::Measure};
 
 /// About the memory of a value without its text.
@@ -40,7 +40,12 @@ impl Anchors {
         // The parser knows an anchor from its start, and this table from its end.
         let Some((node, extent)) = self.values.get(&anchor) else {
             let wrong = "this alias is inside the value that it names".to_owned();
-            return Err(Broken { span, wrong, right: "move it out of that value" });
+            return Err(Broken {
+                cause: Cause::Other,
+                span,
+                wrong,
+                right: "move it out of that value",
+            });
         };
         self.limits.allow_depth(depth + extent.levels_below, span)?;
         self.copied = self.after_copy(*extent, span)?;
@@ -54,6 +59,7 @@ impl Anchors {
         }
         let limit = Measure::Size.show(self.limits.copied as u64);
         Err(Broken {
+            cause: Cause::Other,
             span,
             wrong: format!("anchors and aliases expand to more than {limit} here"),
             right: "repeat smaller values, and write fewer aliases inside values with an anchor",
@@ -90,7 +96,12 @@ pub(super) fn merge(entries: &mut Vec<Entry>, at: usize, value: Node) -> Result<
     for Node { span, kind } in sections {
         let Kind::Mapping(mut offered) = kind else {
             let wrong = "`<<` merges only sections".to_owned();
-            return Err(Broken { span, wrong, right: "name a section, like `<<: *defaults`" });
+            return Err(Broken {
+                cause: Cause::Other,
+                span,
+                wrong,
+                right: "name a section, like `<<: *defaults`",
+            });
         };
         // A key that one section has twice stays twice, so that the check reports it.
         offered.retain(|entry| !taken.contains(&entry.key));

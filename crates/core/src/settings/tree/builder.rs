@@ -3,7 +3,7 @@
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError, StrInput};
 
 use super::{
-    Broken, Entry, Kind, Limits, Node, Scalar,
+    Broken, Cause, Entry, Kind, Limits, Node, Scalar,
     anchors::{Anchors, merge},
 };
 use crate::settings::source::{Place, Span};
@@ -43,6 +43,7 @@ impl<'input> Builder<'input> {
                 Ok(node) if node.is_null() => first_empty = first_empty.or(Some(node.span)),
                 _ if found.is_some() => {
                     return Err(Broken {
+                        cause: Cause::Other,
                         span: start,
                         wrong: "a second document starts here".to_owned(),
                         right: "write only one document",
@@ -73,7 +74,12 @@ impl<'input> Builder<'input> {
                 if !self.limits.is_lenient =>
             {
                 let wrong = "tags (`!name`) are not supported".to_owned();
-                return Err(Broken { span, wrong, right: "leave the tag out" });
+                return Err(Broken {
+                    cause: Cause::Other,
+                    span,
+                    wrong,
+                    right: "leave the tag out",
+                });
             }
             Event::Scalar(value, style, anchor, _) => {
                 let is_plain = style == ScalarStyle::Plain;
@@ -92,6 +98,7 @@ impl<'input> Builder<'input> {
             | Event::SequenceEnd
             | Event::MappingEnd => {
                 return Err(Broken {
+                    cause: Cause::Other,
                     span,
                     wrong: "not YAML: a value is missing".to_owned(),
                     right: "look at the indentation and the brackets before this place",
@@ -143,6 +150,7 @@ impl<'input> Builder<'input> {
                 Kind::Mapping(_) if self.limits.is_lenient => template(),
                 Kind::Mapping(_) | Kind::Sequence(_) | Kind::Invalid => {
                     return Err(Broken {
+                        cause: Cause::Other,
                         span: key.span,
                         wrong: "a key must be a single value".to_owned(),
                         right: "put text with `{`, `[` or `${` in quotes",
@@ -156,6 +164,7 @@ impl<'input> Builder<'input> {
             } else if merged.replace((entries.len(), value)).is_some() {
                 // Readers of YAML disagree on which of the two wins.
                 return Err(Broken {
+                    cause: Cause::Other,
                     span: key.span,
                     wrong: "this section already has a `<<`".to_owned(),
                     right: "write one with a list, like `<<: [*first, *second]`",
@@ -171,6 +180,7 @@ fn template() -> Scalar {
 
 fn empty(span: Span) -> Broken {
     Broken {
+        cause: Cause::Empty,
         span,
         wrong: "is empty".to_owned(),
         right: "start from `oncegate schema` or an example in `config/`",
@@ -196,6 +206,7 @@ fn stray_character(text: &str, line: usize) -> Option<Broken> {
             (at, "a no-break space is not a space in YAML", "type a plain space")
         };
         Some(Broken {
+            cause: Cause::Other,
             span: Span::at(Place { line, column: at + 1 }),
             wrong: wrong.to_owned(),
             right,
@@ -223,12 +234,16 @@ impl From<ScanError> for Broken {
     fn from(error: ScanError) -> Self {
         if error.info().ends_with("unknown anchor") {
             return Self {
+                cause: Cause::Other,
                 span: Span::at(error.marker().into()),
                 wrong: "this alias has no anchor above it".to_owned(),
                 right: "write `&name` before `*name`, or put text that begins with `*` in quotes",
             };
         }
+        // The parser reports this only as text.
+        let is_escape = error.info().contains("Unicode character escape");
         Self {
+            cause: if is_escape { Cause::UnicodeEscape } else { Cause::Other },
             span: Span::at(error.marker().into()),
             wrong: format!("not YAML: {}", error.info()),
             right: "look at the indentation, quotes and brackets here and just before, and for a \

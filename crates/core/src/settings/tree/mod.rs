@@ -60,16 +60,27 @@ const CONFIGURATION: Limits = Limits { depth: 32, copied: 32 << 20, is_lenient: 
 /// Why a text is not a tree. Only the first error is reported, because the parser can't recover.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Broken {
+    pub cause: Cause,
     pub span: Span,
     pub wrong: String,
     pub right: &'static str,
+}
+
+/// The errors that some readers can get past.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cause {
+    /// The text has no document.
+    Empty,
+    /// An escape names no character, like one half of a surrogate pair.
+    UnicodeEscape,
+    Other,
 }
 
 /// Reads the one document of `text`, with aliases and merge keys expanded.
 pub fn read(text: &str, limits: Limits) -> Result<Node, Broken> {
     Builder::new(text, limits).document().or_else(|broken| {
         // Outside double quotes, an escape is plain text. So only a file that needs it is changed.
-        if broken.wrong.contains("Unicode character escape") {
+        if broken.cause == Cause::UnicodeEscape {
             Builder::new(&join_surrogates(text, limits.is_lenient), limits).document()
         } else {
             Err(broken)
@@ -90,7 +101,7 @@ impl Limits {
             return Ok(());
         }
         let wrong = format!("nested more than {} levels deep", self.depth);
-        Err(Broken { span, wrong, right: "no field is nested that deep" })
+        Err(Broken { cause: Cause::Other, span, wrong, right: "no field is nested that deep" })
     }
 }
 

@@ -81,8 +81,7 @@ impl<'a> Warnings<'a> {
         if self.found.len() >= MAX_DIAGNOSTICS {
             return self.skip();
         }
-        let text = format!("{text} [{}]", name.as_str());
-        self.found.push(Warning::new(self.source, span, field, &text));
+        self.found.push(Warning::new(self.source, span, field, text).named(name.as_str()));
     }
 
     /// Adds one last warning when the limit is reached.

@@ -52,12 +52,7 @@ pub enum OpenError {
     )]
     Corrupt { path: PathBuf, reason: String },
     /// Each of `conflicts` names a setting.
-    #[error(
-        "the payments in {path} got their keys by other rules: {conflicts}; go back to the earlier \
-         settings, or {}run `oncegate keys rebind --config FILE`: retries of earlier requests then \
-         execute again",
-        oncegate_ledger::safe_way(.conflicts)
-    )]
+    #[error("{}", oncegate_ledger::disagreement(Some(.path.as_path()), .conflicts, oncegate_ledger::REBIND_COMMAND))]
     Keys { path: PathBuf, conflicts: String },
     #[error("{path} cannot be opened{}", advice(.source))]
     Io {

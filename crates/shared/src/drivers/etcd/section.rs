@@ -53,13 +53,13 @@ section! {
 
 const PREFIX: Text = Text {
     pattern: "(/[A-Za-z0-9._-]+)+",
-    form: "write a path like `/oncegate`, with up to 128 characters",
+    form: "a path like `/oncegate`, with up to 128 characters",
 };
 
 pub(crate) fn read(section: &Value<'_>) -> Option<Settings> {
     let is_step = |step: &str| !step.is_empty() && step.bytes().all(is_plain);
     let is_path = |text: &str| text.strip_prefix('/').is_some_and(|it| it.split('/').all(is_step));
-    let prefix = read_prefix(section, is_path, PREFIX.form);
+    let prefix = read_prefix(section, is_path, &PREFIX.advice());
     needs(section, "user", "password");
     needs(section, "password", "user");
     Settings::read(section, read_access(section)?, prefix?)

@@ -69,9 +69,9 @@ impl Driver for Settings {
 impl From<Failure> for StoreError {
     fn from(failure: Failure) -> Self {
         match failure {
-            Failure::Unavailable(text) => Self::Unavailable(text),
+            Failure::Unavailable(text) => Self::Unavailable(text.to_string()),
             Failure::Tls(text) | Failure::Login(text) | Failure::Unusable(text) => {
-                Self::Unusable(text)
+                Self::Unusable(text.to_string())
             }
         }
     }

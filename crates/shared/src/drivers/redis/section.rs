@@ -89,7 +89,7 @@ words!(Durability { Fsync = "fsync", Unchecked = "unchecked" });
 
 const PREFIX: Text = Text {
     pattern: r"[A-Za-z0-9._:-]{1,128}|[A-Za-z0-9._:-]*\{[A-Za-z0-9._:-]+\}[A-Za-z0-9._:-]*",
-    form: "write up to 128 letters, digits, dots, colons, underscores and dashes, and at most one hash tag like `\"{pay}\"`",
+    form: "up to 128 letters, digits, dots, colons, underscores and dashes, and at most one hash tag like `\"{pay}\"`",
 };
 
 pub(crate) fn read(section: &Value<'_>) -> Option<Settings> {
@@ -108,7 +108,7 @@ pub(crate) fn read(section: &Value<'_>) -> Option<Settings> {
         Some((start, (tag, end))) => !tag.is_empty() && [start, tag, end].into_iter().all(is_name),
         None => is_name(text),
     };
-    let prefix = read_prefix(section, is_prefix, PREFIX.form);
+    let prefix = read_prefix(section, is_prefix, &PREFIX.advice());
     let (access, database) = if let Some(url) = section.get("url") {
         with_url(section, &url, read_access(section))?
     } else {

@@ -21,7 +21,7 @@ pub(super) const FINGERPRINT: &[Field] = &[
         "ignore",
         Shape::List(&Shape::Text(Text {
             pattern: "(/([^~]|~[01])*)+|(query|form):[^&=%*;]+",
-            form: "write a JSON pointer like `/meta/sent_at`, `query:NAME` or `form:NAME`",
+            form: "a JSON pointer like `/meta/sent_at`, `query:NAME` or `form:NAME`",
         })),
         "What a retry may change: parameters of the query, fields of a form (with `body: raw` or `form`), and parts of the JSON (with `body: json`).",
     ),

@@ -9,7 +9,7 @@ use super::conflicts::{Facts, table};
 
 const KEY_SOURCE: Shape = Shape::Text(Text {
     pattern: r"(optional:)?((/([^~]|~[01])*)+|(path|query|form):[^\s%&+;=#]{1,128})",
-    form: "write a JSON pointer like `/idempotency_key`, `path:NAME`, `query:NAME` or `form:NAME`",
+    form: "a JSON pointer like `/idempotency_key`, `path:NAME`, `query:NAME` or `form:NAME`",
 });
 
 pub(super) const KEY: &[Field] = &[

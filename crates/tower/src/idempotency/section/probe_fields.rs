@@ -12,22 +12,22 @@ pub(super) const PROBE: &[Field] = &[
         "request",
         Shape::Text(Text {
             pattern: r"GET /[^\s#]*\{(key|ref\.[A-Za-z0-9_-]+)\}[^\s#]*",
-            form: "write `GET` and a path with `{key}`, like `GET /v1/charges?idempotency_key={key}`",
+            form: "`GET` and a path with `{key}`, like `GET /v1/charges?idempotency_key={key}`",
         }),
         "The request to the API. It must return only operations with this `{key}`, or with one of the route's `references`, like `{ref.order}`.",
     ),
     Field::optional(
         "host",
-        Shape::Text(Text { pattern: r"[^\s/?#@]+", form: "write a host, like `api.example.com`" }),
+        Shape::Text(Text { pattern: r"[^\s/?#@]+", form: "a host, like `api.example.com`" }),
         "The `Host` of this request. The default is the `host` of the route's `match`. Leave it out if the upstream has `host_header: endpoint`.",
     ),
     Field::optional(
         "headers",
         Shape::Map(
-            &Text { pattern: HEADER_NAME, form: "write the name of a header" },
+            &Text { pattern: HEADER_NAME, form: "the name of a header" },
             &Shape::Text(Text {
                 pattern: "[ -~]+",
-                form: "write the value of a header, like `Bearer ${PROBE_TOKEN}`",
+                form: "the value of a header, like `Bearer ${PROBE_TOKEN}`",
             }),
         ),
         "More headers of this request, like credentials. `{scope.X-Api-Key}` inserts the caller's own value. The gateway knows that value only while the client retries, so such a probe asks only then.",
@@ -86,14 +86,14 @@ pub(super) const PROBE: &[Field] = &[
 
 const PLACE: Shape = Shape::Text(PLACE_TEXT);
 
-const PLACE_TEXT: Text = Text { pattern: POINTER, form: "write a JSON pointer, like `/status`" };
+const PLACE_TEXT: Text = Text { pattern: POINTER, form: "a JSON pointer, like `/status`" };
 
 const ANSWER: &[Field] = &[
     Field::mandatory(
         "when",
         Shape::Map(
             &PLACE_TEXT,
-            &Shape::Text(Text { pattern: ".+", form: "write the value that must be there" }),
+            &Shape::Text(Text { pattern: ".+", form: "the value that must be there" }),
         ),
         "JSON pointers into the operation, each with the value that must be there.",
     ),

@@ -14,12 +14,12 @@ use super::{
 
 pub(super) const REFERENCE_NAME: Text = Text {
     pattern: "[A-Za-z][A-Za-z0-9_-]{0,31}",
-    form: "write up to 32 letters, digits, underscores and dashes, a letter first",
+    form: "up to 32 letters, digits, underscores and dashes, a letter first",
 };
 
 pub(super) const REFERENCE_SOURCE: Shape = Shape::Text(Text {
     pattern: r"(/([^~]|~[01])*)+|(path|query|form):[^\s%&+;=#]{1,128}|(claim|header):[!-~]{1,256}",
-    form: "write a JSON pointer like `/order_id`, `path:NAME`, `query:NAME`, `form:NAME`, `claim:NAME` or `header:NAME`",
+    form: "a JSON pointer like `/order_id`, `path:NAME`, `query:NAME`, `form:NAME`, `claim:NAME` or `header:NAME`",
 });
 
 /// Returns `Some(None)` if the route has none. Their sources are only read if the route's callers are

@@ -17,7 +17,7 @@ use crate::{arbiter::Disposition, idempotency::ResponseRule};
 
 /// Everything is read as text. The other shapes let editors accept values without quotes.
 const VALUE: Shape = Shape::AnyOf(&[
-    Shape::Text(Text { pattern: ".+", form: "write the value that must be there" }),
+    Shape::Text(Text { pattern: ".+", form: "the value that must be there" }),
     Shape::Flag,
     Shape::Number(Measure::Count, 0..=u32::MAX as u64),
 ]);
@@ -33,12 +33,12 @@ pub(super) const RESPONSE_RULE: &[Field] = &[
     ),
     Field::optional(
         "header",
-        Shape::Map(&Text { pattern: HEADER_NAME, form: "write the name of a header" }, &VALUE),
+        Shape::Map(&Text { pattern: HEADER_NAME, form: "the name of a header" }, &VALUE),
         "Headers of the response, each with its whole value. Letter case doesn't matter.",
     ),
     Field::optional(
         "body",
-        Shape::Map(&Text { pattern: POINTER, form: "write a JSON pointer, like `/code`" }, &VALUE),
+        Shape::Map(&Text { pattern: POINTER, form: "a JSON pointer, like `/code`" }, &VALUE),
         "JSON pointers into the response, each with the value that must be there. Bodies of up to 512 KiB are read.",
     ),
     Field::mandatory(

@@ -26,7 +26,7 @@ pub const ERRORS: Field = Field::default(
 
 pub const METHODS: Field = Field::optional(
     "methods",
-    Shape::Filled(&Shape::Text(Text { pattern: HEADER_NAME, form: "write a method, like `POST`" })),
+    Shape::Filled(&Shape::Text(Text { pattern: HEADER_NAME, form: "a method, like `POST`" })),
     "The methods that this route handles, by default all. A route with `idempotency` protects these methods, by default only POST and PATCH.",
 );
 

@@ -13,7 +13,7 @@ use super::{
 };
 
 pub(super) const IDENTITY: Shape = Shape::Text(Text {
-    form: "write the name of a header that identifies the caller, like `X-Api-Key`",
+    form: "the name of a header that identifies the caller, like `X-Api-Key`",
     pattern: "(optional:)?(claim:[!-~]{1,256}|certificate:(uri|dns|subject)|(cookie:)?[A-Za-z0-9!#$%&'*+.^_`|~-]+)",
 });
 

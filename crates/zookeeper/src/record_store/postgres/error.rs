@@ -11,7 +11,9 @@ pub(super) fn explained(host: &str, error: &tokio_postgres::Error) -> StoreError
 
 pub(super) fn of_store(failure: Failure) -> StoreError {
     match failure {
-        Failure::Unavailable(text) | Failure::Tls(text) => StoreError::Unavailable(text),
-        Failure::Login(text) | Failure::Unusable(text) => StoreError::Unusable(text),
+        Failure::Unavailable(text) | Failure::Tls(text) => {
+            StoreError::Unavailable(text.to_string())
+        }
+        Failure::Login(text) | Failure::Unusable(text) => StoreError::Unusable(text.to_string()),
     }
 }
