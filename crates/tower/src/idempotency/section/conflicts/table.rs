@@ -12,7 +12,10 @@ use super::term::{
     Term::{Any, Has, Is, No},
     Then,
 };
-#[expect(clippy::wildcard_imports, reason = "the terms exist for this table")]
+#[cfg_attr(
+    not(test),
+    expect(clippy::wildcard_imports, reason = "the terms exist for this table")
+)]
 use super::terms::*;
 
 macro_rules! conflicts {
