@@ -25,6 +25,11 @@ impl Replacement {
         Some(Arc::new(Self { uuid: key.uuid, covers_all_attempts, is_declined: false.into() }))
     }
 
+    /// Whether each attempt of the key was sent under this UUID.
+    pub fn covers_all_attempts(&self) -> bool {
+        self.covers_all_attempts
+    }
+
     /// Notes that nothing was paid under the UUID. Returns whether a release now frees the key.
     pub fn decline(&self) -> bool {
         self.is_declined.store(self.covers_all_attempts, Ordering::SeqCst);
