@@ -2,10 +2,9 @@
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
-use http::{HeaderMap, HeaderValue};
 use oncegate_core::domain::{
-    Caller, ClaimValues, Clock, IdempotencyKey, KeyError, KeyId, KeyRules, KeySources, NotResent,
-    References, StoredKey, Timestamp,
+    Caller, ClaimValues, Clock, IdempotencyKey, KeyId, KeyRules, NotResent, References, StoredKey,
+    Timestamp,
 };
 use oncegate_ledger::{BoxFuture, Entry, KeyState};
 use oncegate_tower::{
@@ -43,24 +42,10 @@ pub(crate) fn id_of_key(config: &Model, name: &KeyName) -> Result<KeyId, NameErr
     let route = config.routes.iter().find(|route| route.name == name.route);
     let route = route.ok_or(NameError::NoRoute)?;
     let rules = route.idempotency.as_ref().ok_or(NameError::NotKeyed)?;
-    let line = HeaderValue::from_str(&name.key).map_err(|_| KeyError::Malformed { at: 0 })?;
-    let headers = HeaderMap::from_iter([(rules.header.clone(), line)]);
-    // The route's rules are for each part of a joined key.
-    let is_joined = rules.key_from.as_ref().is_some_and(KeySources::is_joined);
-    let accepted =
-        if is_joined || rules.previous.is_some() && rules.has_order_keys() || rules.is_unverified()
-        {
-            KeyRules::ANY
-        } else {
-            rules.key
-        };
-    let key = match rules.key_from {
-        Some(_) => IdempotencyKey::from_written(name.key.as_bytes(), accepted)?,
-        None => IdempotencyKey::read(&headers, &rules.header, accepted)?.ok_or(KeyError::Empty)?,
-    };
+    let key = rules.written_key(&name.key)?;
     let caller = Caller { headers: &name.scope, certificate: Some(&name.certificate) };
     let scope = rules.scope.identify(caller, &ClaimValues::of_operator(&name.scope))?;
-    Ok(KeyId::new(config.key_secret.as_ref(), &rules.namespace, &scope, &key))
+    Ok(rules.current_ids(config.key_secret.as_ref()).id(&scope, &key))
 }
 
 // === impl Directory ===

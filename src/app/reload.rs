@@ -5,8 +5,7 @@ use std::{fmt, path::Path, sync::Arc};
 use oncegate_core::{settings::ProcessEnvironment, telemetry::ReloadResult};
 use oncegate_ledger::{CurrentRules, Ledger, Operator, backend::Mismatch};
 use oncegate_tower::{
-    call::Guarantee,
-    idempotency::{Protection, Shared},
+    idempotency::{Recovery, Shared},
     routing::Disputes,
 };
 use tokio::sync::watch;
@@ -173,7 +172,7 @@ impl Running {
         self.prober.set_secret(self.shared.secret.clone());
         self.prober.set_matched_routes(keyed_routes(&config, &self.upstreams));
         let replaced = self.config.routes.iter().filter_map(|route| route.idempotency.as_ref());
-        replaced.flat_map(Protection::guarantees).for_each(Guarantee::reset_metric);
+        replaced.for_each(|rules| Recovery::of(rules).reset_metrics());
         self.services.send_replace(build::gateway(
             &config,
             &self.shared,

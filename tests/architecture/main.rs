@@ -272,6 +272,16 @@ fn statuses_of_our_own_errors_are_picked_in_one_file() {
 }
 
 #[test]
+fn key_ids_are_computed_in_one_file() {
+    let computes = |file: &File| {
+        ["KeyId::new(", "KeyId::keyless("].iter().any(|call| file.code().contains(call))
+    };
+    let files = all_sources().into_iter().filter(|file| !file.is_test() && computes(file));
+    let paths: Vec<String> = files.map(|file| file.path).collect();
+    assert_eq!(paths, ["tower/idempotency/identify/ids.rs"]);
+}
+
+#[test]
 fn the_wall_clock_is_read_in_one_file() {
     let readers = all_sources().into_iter().filter(|file| file.text.contains("SystemTime::now"));
     let readers: Vec<String> = readers.map(|file| file.path).collect();

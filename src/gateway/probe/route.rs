@@ -107,30 +107,23 @@ impl ProbedRoute {
         let is_known = |rule: &CallerRule| {
             rule.is_none() || (caller.is_some() && rule.headers().count() == rule.parts().len())
         };
-        self.id_rules(secret).all(|(rule, _)| is_known(rule)).then_some(false)
-    }
-
-    /// The scope and the secret that make key ids, and then the previous ones.
-    fn id_rules<'a>(
-        &'a self,
-        secret: Option<&'a Secret>,
-    ) -> impl Iterator<Item = (&'a CallerRule, Option<&'a Secret>)> {
-        let previous = self.settings.previous.as_ref().map(|it| (&it.scope, it.secret.as_deref()));
-        [(&self.settings.scope, secret)].into_iter().chain(previous)
+        self.settings.all_ids(secret).all(|rules| is_known(rules.scope)).then_some(false)
     }
 
     /// The key of `entry` as its client sent it.
     pub(super) fn stored_key(&self, entry: &Entry, secret: Option<&Secret>) -> Option<Vec<u8>> {
         let (_, _, stored) = entry.request.as_ref()?.line()?;
-        self.id_rules(secret).find_map(|(_, secret)| stored.open(&entry.key, secret))
+        self.settings.all_ids(secret).find_map(|rules| stored.open(&entry.key, rules.secret))
     }
 
     /// The reference of `entry` that the rule searches by. `None` if it searches by the key, or if the
     /// request lacked the reference.
     pub(super) fn reference(&self, entry: &Entry, secret: Option<&Secret>) -> Option<String> {
         let (name, stored) = (self.rule.target.reference()?, entry.annex().references?);
-        let bytes =
-            self.id_rules(secret).find_map(|(_, secret)| stored.open(&entry.key, secret))?;
+        let bytes = self
+            .settings
+            .all_ids(secret)
+            .find_map(|rules| stored.open(&entry.key, rules.secret))?;
         // Older gateways stored this character in place of bytes that are not UTF-8.
         let is_intact = |value: &&str| !value.contains(char::REPLACEMENT_CHARACTER);
         References(bytes).get(name).filter(is_intact).map(str::to_owned)
@@ -185,9 +178,9 @@ impl ProbedRoute {
         let anonymous = Self::scope(&self.settings.scope, None, &HeaderMap::new());
         move |scope| match (scope.or(anonymous), account, key.as_ref().zip(id)) {
             (Some(scope), Some(account), _) => scope == account,
-            (Some(scope), None, Some((key, id))) => self.id_rules(secret).any(|(_, secret)| {
-                KeyId::new(secret, &self.settings.namespace, &scope, key).leads_to(id)
-            }),
+            (Some(scope), None, Some((key, id))) => {
+                self.settings.all_ids(secret).any(|rules| rules.id(&scope, key).leads_to(id))
+            }
             _ => false,
         }
     }
@@ -210,10 +203,9 @@ impl ProbedRoute {
         (value, request): (Option<&str>, &HeaderMap),
         secret: Option<&Secret>,
     ) -> bool {
-        self.id_rules(secret).any(|(rule, secret)| {
-            Self::scope(rule, value, request).is_some_and(|it| {
-                KeyId::new(secret, &self.settings.namespace, &it, key).leads_to(id)
-            })
+        self.settings.all_ids(secret).any(|rules| {
+            let scope = Self::scope(rules.scope, value, request);
+            scope.is_some_and(|scope| rules.id(&scope, key).leads_to(id))
         })
     }
 

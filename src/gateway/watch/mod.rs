@@ -10,10 +10,13 @@ mod run;
 use std::{net::IpAddr, sync::Arc};
 
 use http::{HeaderName, Request, request::Parts};
-use oncegate_core::domain::{ClaimValues, Code, Connection};
+use oncegate_core::domain::{ClaimValues, Connection};
 use oncegate_ledger::{Observed, RouteCounts};
 use oncegate_tower::{
-    idempotency::{ByteCounter, Protection, Shared, caller_of, in_header, subject},
+    idempotency::{
+        ByteCounter, Protection, Shared,
+        identify::{Payer, Reason, in_header, subject},
+    },
     message::RequestId,
     watch::Tally,
 };
@@ -21,7 +24,7 @@ use oncegate_tower::{
 use self::{
     copy::BodyCopy,
     response::Comparison,
-    run::{Counted, Ending, Run},
+    run::{Caller, Counted, Ending, Run},
 };
 use super::proxy::RequestBody;
 
@@ -70,18 +73,18 @@ impl Watched {
             self.count(|counts| counts.requests += 1);
             counted = Counted::Request;
         }
-        let key = match in_header(headers, settings) {
-            Ok(key) => key,
-            Err(problem) => {
-                self.count(|counts| counts.without_key += 1);
-                counted = (problem.code == Code::KeyMissing).then_some(Counted::WithoutKey)?;
-                None
-            }
+        let key = in_header(headers, settings);
+        if let Err(lack) = &key {
+            self.count(|counts| counts.without_key += 1);
+            counted = (lack.reason == Reason::KeyMissing).then_some(Counted::WithoutKey)?;
+        }
+        let caller = if settings.verifier.is_some() {
+            Caller::Unverified(Box::new(head_of(request)))
+        } else {
+            let claims = ClaimValues::default();
+            Caller::Known(Payer::with_claims(headers, request.extensions(), claims, settings))
         };
-        let caller = caller_of(headers, request.extensions());
-        let scope = settings.scope.identify(caller, &ClaimValues::default()).ok();
-        let unverified = settings.verifier.is_some().then(|| Box::new(head_of(request)));
-        if scope.is_none() && unverified.is_none() && counted == Counted::Request {
+        if matches!(caller, Caller::Known(Err(_))) && counted == Counted::Request {
             self.count(|counts| counts.without_scope += 1);
             return None;
         }
@@ -95,8 +98,7 @@ impl Watched {
         Some(Comparison::of(Run {
             watched: Arc::clone(self),
             key,
-            scope,
-            unverified,
+            caller,
             counted,
             is_refused,
             ending: Ending::Stored,

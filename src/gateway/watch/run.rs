@@ -4,12 +4,15 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use http::request::Parts;
 use oncegate_core::{
-    domain::{Code, Fingerprint, IdempotencyKey, KeyId, Origin, Part, Scope, Subject},
+    domain::{Fingerprint, IdempotencyKey, KeyId, Origin, Part, Subject},
     telemetry::Chain,
 };
 use oncegate_ledger::{Observed, WatchedRequest};
 use oncegate_tower::{
-    idempotency::{Plain, caller_of, check_signature, claims_of, fingerprint, in_request},
+    idempotency::{
+        fingerprint,
+        identify::{Found, Head, Id, Identity, Key, KeyKind, Lack, Payer, Reason, Received},
+    },
     message::RequestId,
     watch::Asked,
 };
@@ -20,12 +23,9 @@ use super::{TARGET, Watched, copy::BodyCopy};
 /// A request that was forwarded.
 pub(super) struct Run {
     pub(super) watched: Arc<Watched>,
-    /// At first only the key in its header.
-    pub(super) key: Option<IdempotencyKey>,
-    /// `None` if it names no caller.
-    pub(super) scope: Option<Scope>,
-    /// For the verifier, which then names the caller. No client waits for it.
-    pub(super) unverified: Option<Box<Parts>>,
+    /// The key in its header.
+    pub(super) key: Result<Option<IdempotencyKey>, Lack>,
+    pub(super) caller: Caller,
     pub(super) counted: Counted,
     /// Whether it counts as refused for its path.
     pub(super) is_refused: bool,
@@ -35,6 +35,13 @@ pub(super) struct Run {
     pub(super) body: BodyCopy,
     pub(super) request_id: RequestId,
     pub(super) client: Option<IpAddr>,
+}
+
+/// Who has sent a request.
+pub(super) enum Caller {
+    Known(Result<Payer, Lack>),
+    /// The verifier names the caller of this head later, so that no client waits for it.
+    Unverified(Box<Parts>),
 }
 
 /// How a request has been counted so far.
@@ -87,40 +94,34 @@ impl Run {
         }
         let (Some(body), Some(_lookup)) = (self.body.take(), tally.lookup()) else { return Ok(()) };
         Arc::make_mut(&mut self.subject).body = body;
-        self.read_key().await?;
-        let Some(scope) = self.caller().await?.filter(|_| self.ending != Ending::Released) else {
-            return Ok(());
-        };
-        // Nothing is stopped here, so the plain spelling alone will do.
-        if let Some(key) = &self.key
-            && let Some(plain) =
-                Plain::of_order((&self.subject, key), (namespace, scope), settings, &shared.hashing)
-                    .await
-        {
-            (self.subject, self.key) = (plain.subject, Some(plain.key));
-        }
-        if let (None, Some(keyless)) = (&self.key, &settings.keyless) {
-            let payer = (&settings.scope, scope);
-            let found =
-                keyless.identify_all(&self.subject, namespace, payer, &shared.hashing).await;
-            if found.is_by_bytes {
+        let found = self.identify().await;
+        let (key, payer) = (self.count_key(found.key)?, self.count_caller(found.payer)?);
+        let Some(payer) = payer.filter(|_| self.ending != Ending::Released) else { return Ok(()) };
+        let (scope, mut keyed) = (payer.scope, None);
+        if let Some(key) = key {
+            let (kind, subject) = (key.kind, Arc::clone(&self.subject));
+            let ids =
+                Identity::of(key, &payer, subject, namespace, settings, &shared.hashing).await;
+            if ids.is_by_bytes {
                 by_bytes.count(&settings.route, self.request_id.as_str(), Some(tally));
             }
-            let (mut id, mut own) = (found.id, found.fingerprint);
-            if let Some(plain) = found.plain {
-                (id, own, self.subject) = (plain.id, plain.fingerprint, plain.subject);
+            // Nothing is stopped here, so the plain spelling alone will do.
+            let Id { id, key, subject, fingerprint } =
+                ids.plain.map_or(ids.sent, |plain| *plain).current;
+            self.subject = subject;
+            self.remember(id, &fingerprint, self.retention(kind)).await?;
+            if kind != KeyKind::Content {
+                tally
+                    .ran(&settings.route, tally.digest((namespace, &key, &fingerprint), scope, id));
+                keyed = Some((key, fingerprint));
             }
-            let retention = keyless.policy.retention;
-            let unknown = retention.unknown.filter(|_| self.ending == Ending::Unknown);
-            self.remember(id, &own, unknown.unwrap_or(retention.completed)).await?;
         }
-        let (subject, key) = (&self.subject, self.key.as_ref());
-        let fingerprint = &fingerprint(subject, &settings.recipe, None, &shared.hashing).await;
-        if let Some(key) = key {
-            let id = KeyId::new(shared.secret.as_deref(), namespace, &scope, key);
-            self.remember(id, fingerprint, settings.policy.retention.completed).await?;
-            tally.ran(&settings.route, tally.digest((namespace, key, fingerprint), scope, id));
-        }
+        let (key, own) = keyed.unzip();
+        let (subject, key) = (&self.subject, key.as_ref());
+        let fingerprint = &match own {
+            Some(own) => own,
+            None => fingerprint(subject, &settings.recipe, None, &shared.hashing).await,
+        };
         if tally.is_repeated(Asked { namespace, scope: Some(scope), key, subject, fingerprint }) {
             let kind = key.map_or(Observed::EqualWithoutKey, |_| Observed::EqualWithOtherKey);
             tally.note(&settings.route, kind);
@@ -136,52 +137,59 @@ impl Run {
         Ok(())
     }
 
-    /// Checks any signature, and looks for the key in the whole request.
-    async fn read_key(&mut self) -> Result<(), Stopped> {
-        if self.counted == Counted::WithoutKey {
-            return Ok(());
-        }
+    /// Identifies the request as protection does.
+    async fn identify(&self) -> Found {
         let Watched { shared, settings, .. } = &*self.watched;
-        let (subject, threads) = (&*self.subject, (None, &shared.hashing));
-        if check_signature(&subject.headers, &subject.body, settings, threads).await.is_err() {
+        let payer = match &self.caller {
+            Caller::Known(payer) => payer.clone(),
+            Caller::Unverified(head) => Payer::verified(head, settings).await,
+        };
+        let Subject { path, query, headers, body, .. } = &*self.subject;
+        let request = Received { path, query: query.as_deref(), headers, body };
+        Head { key: self.key.clone(), payer }.with_body(request, settings, &shared.hashing).await
+    }
+
+    /// Counts what only the whole request shows about its key.
+    fn count_key(&mut self, key: Result<Option<Key>, Lack>) -> Result<Option<Key>, Stopped> {
+        let reason = key.as_ref().err().map(|lack| lack.reason);
+        let key = key.ok().flatten();
+        let has_key = key.as_ref().is_some_and(|key| key.kind != KeyKind::Content);
+        if self.counted == Counted::WithoutKey || !has_key && reason.is_none() {
+            return Ok(key);
+        }
+        if reason == Some(Reason::Unverified) {
             self.watched.count(|counts| counts.without_scope += 1);
             return Err(Stopped);
         }
-        let received =
-            ((&*subject.path, subject.query.as_deref()), &subject.headers, &subject.body);
-        let Some(key) = in_request(self.key.take(), received, settings, threads).await.transpose()
-        else {
-            return Ok(());
-        };
         if self.counted == Counted::Not {
             self.watched.count(|counts| counts.requests += 1);
         }
-        match key {
-            Ok(key) => (self.key, self.counted) = (Some(key), Counted::Request),
-            Err(problem) => {
-                self.watched.count(|counts| counts.without_key += 1);
-                if problem.code != Code::KeyMissing {
-                    return Err(Stopped);
-                }
-                self.counted = Counted::WithoutKey;
-            }
+        self.counted = Counted::Request;
+        if let Some(reason) = reason {
+            self.watched.count(|counts| counts.without_key += 1);
+            self.counted =
+                (reason == Reason::KeyMissing).then_some(Counted::WithoutKey).ok_or(Stopped)?;
         }
-        Ok(())
+        Ok(key)
     }
 
     /// `None` for a request without a key that names no caller.
-    async fn caller(&self) -> Result<Option<Scope>, Stopped> {
-        let (settings, mut scope) = (&self.watched.settings, self.scope);
-        if let Some(head) = &self.unverified {
-            let claims = claims_of(head, settings).await.ok();
-            let caller = caller_of(&head.headers, &head.extensions);
-            scope = claims.and_then(|claims| settings.scope.identify(caller, &claims).ok());
-        }
-        if scope.is_none() && self.counted == Counted::Request {
+    fn count_caller(&self, payer: Result<Payer, Lack>) -> Result<Option<Payer>, Stopped> {
+        if payer.is_err() && self.counted == Counted::Request {
             self.watched.count(|counts| counts.without_scope += 1);
             return Err(Stopped);
         }
-        Ok(scope)
+        Ok(payer.ok())
+    }
+
+    /// For how long protection would have remembered the request.
+    fn retention(&self, kind: KeyKind) -> Duration {
+        let settings = &self.watched.settings;
+        let Some(keyless) = settings.keyless.as_ref().filter(|_| kind == KeyKind::Content) else {
+            return settings.policy.retention.completed;
+        };
+        let retention = keyless.policy.retention;
+        retention.unknown.filter(|_| self.ending == Ending::Unknown).unwrap_or(retention.completed)
     }
 
     /// Stores the request, or compares it with an earlier one that had its key.

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use oncegate_core::domain::{Cause, KeyId, Record};
 use oncegate_ledger::{Begun, Hold, KeyState, LedgerError, Link, copy_for_alias};
 
-use super::{Alias, Arbiter, Call, Ids, Verdict, begin::Answered};
+use super::{Arbiter, KeyedCall, Verdict, begin::Answered};
 
 /// The alias of a request that runs.
 pub(super) struct Taken {
     /// With the id that the ledger has chosen.
-    call: Arc<Call>,
+    call: Arc<KeyedCall>,
     /// `None` for a resend, because the alias of an unknown key is unknown already.
     hold: Option<Hold>,
 }
@@ -42,12 +42,12 @@ impl Taken {
 
 impl Arbiter {
     /// Like [`begin_or_inquire`](Self::begin_or_inquire), for a request that can have an alias.
-    pub(super) async fn begin_all(&self, current: &Arc<Call>, ids: &Ids) -> Began {
-        if let Some(alias) = &ids.alias {
+    pub(super) async fn begin_all(&self, current: &Arc<KeyedCall>) -> Began {
+        if let Some(alias) = &current.alias {
             // Boxed, so that the futures of all other requests stay small.
-            return Box::pin(self.begin_with_alias(current, ids, alias)).await;
+            return Box::pin(self.begin_with_alias(current, alias)).await;
         }
-        let (answered, is_asking) = self.begin_or_inquire(current, ids).await;
+        let (answered, is_asking) = self.begin_or_inquire(current).await;
         (answered, is_asking, None)
     }
 
@@ -64,26 +64,26 @@ impl Arbiter {
     }
 
     /// If the key of the request exists, it decides. Otherwise the alias does.
-    async fn begin_with_alias(&self, current: &Arc<Call>, ids: &Ids, alias: &Alias) -> Began {
+    async fn begin_with_alias(&self, current: &Arc<KeyedCall>, alias: &Arc<KeyedCall>) -> Began {
         let by_alias = |answered: Answered, is_asking: bool| -> Began {
-            ids.select(answered.0.key);
+            current.select(answered.0.key);
             (answered, is_asking, None)
         };
         for _ in 0..=MAX_RESTARTS {
-            let ((call, begun), _) = self.begin_past_alias(&alias.call, &alias.ids).await;
+            let ((call, begun), _) = self.begin_past_alias(alias).await;
             let hold = match begun {
                 // Both spellings have one id, as by their key header under `previous_key`.
-                Ok(Begun::Owner(hold)) if call.key == ids.first(current) => {
+                Ok(Begun::Owner(hold)) if call.key == current.first_id() => {
                     drop(hold.release().await);
-                    let (answered, is_asking) = self.begin_or_inquire(current, ids).await;
+                    let (answered, is_asking) = self.begin_or_inquire(current).await;
                     return (answered, is_asking, None);
                 }
                 Ok(Begun::Owner(hold)) => Some(hold),
                 Ok(Begun::InProgress) | Err(_) => return by_alias((call, begun), false),
-                Ok(begun) => match self.is_stored(current, ids).await {
+                Ok(begun) => match self.is_stored(current).await {
                     Ok(true) => None,
                     Ok(false) if matches!(begun, Begun::Unknown(_)) => {
-                        match self.begin_or_inquire(&alias.call, &alias.ids).await {
+                        match self.begin_or_inquire(alias).await {
                             ((_, Ok(Begun::Owner(hold))), _) => drop(hold.release().await),
                             (answered, is_asking) => return by_alias(answered, is_asking),
                         }
@@ -93,7 +93,7 @@ impl Arbiter {
                     Err(error) => return by_alias((call, Err(error)), false),
                 },
             };
-            if let Some(began) = self.begin_key(current, ids, Taken { call, hold }).await {
+            if let Some(began) = self.begin_key(current, Taken { call, hold }).await {
                 return began;
             }
         }
@@ -101,9 +101,10 @@ impl Arbiter {
     }
 
     /// Returns `None` if the key has become free, and the request doesn't hold its alias.
-    async fn begin_key(&self, current: &Arc<Call>, ids: &Ids, alias: Taken) -> Option<Began> {
-        let ids = Ids { link: Some(Arc::new(Link::Alias(alias.call.key))), ..ids.clone() };
-        let ((call, begun), is_asking) = self.begin_or_inquire(current, &ids).await;
+    async fn begin_key(&self, current: &Arc<KeyedCall>, alias: Taken) -> Option<Began> {
+        let link = Some(Arc::new(Link::Alias(alias.call.key)));
+        let linked = Arc::new(KeyedCall { link, ..KeyedCall::clone(current) });
+        let ((call, begun), is_asking) = self.begin_or_inquire(&linked).await;
         let begun = match begun {
             Ok(Begun::Owner(key)) => {
                 // The lease of the alias is checked only now. Whoever finds it unknown will see the key.
@@ -160,10 +161,9 @@ impl Arbiter {
     /// Also returns the id of that key, if its outcome is still unknown.
     pub(super) async fn begin_past_alias(
         &self,
-        current: &Arc<Call>,
-        ids: &Ids,
+        current: &Arc<KeyedCall>,
     ) -> (Answered, Option<KeyId>) {
-        let (call, begun) = self.begin(current, ids).await;
+        let (call, begun) = self.begin(current).await;
         let may_be_alias = match &begun {
             Ok(Begun::Unknown(intent)) => Link::is_alias(&intent.origin),
             begun => matches!(begun, Ok(Begun::FingerprintMismatch(KeyState::Unknown, _))),
@@ -175,7 +175,7 @@ impl Arbiter {
         Box::pin(async move {
             let key = match operator.show(call.key).await {
                 Ok(Some(key)) if key.state != KeyState::Completed => Some(key.key),
-                Ok(_) => return (self.begin(current, ids).await, None),
+                Ok(_) => return (self.begin(current).await, None),
                 Err(_unavailable) => None,
             };
             ((call, begun), key)

@@ -9,10 +9,10 @@ use oncegate_core::{
 use oncegate_ledger::{Begin, Begun, Candidates, LedgerError, Link, Side};
 use tokio::time::{Instant, timeout_at};
 
-use super::{Arbiter, Call, Ids, Inquired, queue::QueueWait};
+use super::{Arbiter, Inquired, KeyedCall, queue::QueueWait};
 
 /// The ledger's answer, and the call whose id it is about.
-pub(super) type Answered = (Arc<Call>, Result<Begun, LedgerError>);
+pub(super) type Answered = (Arc<KeyedCall>, Result<Begun, LedgerError>);
 
 // === impl Arbiter ===
 
@@ -22,12 +22,8 @@ impl Arbiter {
     /// request.
     ///
     /// Also returns whether the upstream will be asked again.
-    pub(super) async fn begin_or_inquire(
-        &self,
-        current: &Arc<Call>,
-        ids: &Ids,
-    ) -> (Answered, bool) {
-        let ((call, begun), behind_alias) = self.begin_past_alias(current, ids).await;
+    pub(super) async fn begin_or_inquire(&self, current: &Arc<KeyedCall>) -> (Answered, bool) {
+        let ((call, begun), behind_alias) = self.begin_past_alias(current).await;
         let unknown = match &begun {
             Ok(Begun::Unknown(Intent { request: Some(_), .. })) => Some(call.key),
             Ok(Begun::Unknown(_)) => behind_alias,
@@ -43,13 +39,13 @@ impl Arbiter {
             () = self.0.stopping.cancelled() => Inquired::Open,
         };
         match inquired {
-            Inquired::Settled => (self.begin(current, ids).await, true),
+            Inquired::Settled => (self.begin(current).await, true),
             Inquired::Open => ((call, begun), true),
             Inquired::Never => ((call, begun), false),
         }
     }
 
-    pub(super) async fn begin(&self, call: &Arc<Call>, ids: &Ids) -> Answered {
+    pub(super) async fn begin(&self, call: &Arc<KeyedCall>) -> Answered {
         if self.0.finishing.load(Ordering::SeqCst) || self.0.stopping.is_cancelled() {
             return (
                 Arc::clone(call),
@@ -60,22 +56,21 @@ impl Arbiter {
             );
         }
         let queue = QueueWait::new(call);
-        let previous = ids.previous.as_ref().map(|it| (&it.call, QueueWait::new(&it.call)));
+        let previous = call.previous().map(|previous| (previous, QueueWait::new(previous)));
         let candidates = Candidates {
-            current: request(call, ids, ids.annex.as_deref(), &queue),
-            previous: previous
-                .as_ref()
-                .map(|(own, queue)| request(own, ids, ids.annex_of(own, call).as_deref(), queue)),
-            basis: ids.basis.clone(),
+            current: request(call, call, &queue),
+            previous: previous.as_ref().map(|(own, queue)| request(own, call, queue)),
+            basis: call.basis.clone(),
         };
         let started = Instant::now();
         let span = call.trace.begin(Step::Begin);
         let begun = self.0.ledger.begin_either(candidates).await;
+        let current = call;
         let (call, queue) = match (&begun, previous) {
             (Ok((Side::Previous, _)), Some(previous)) => previous,
             _ => (call, queue),
         };
-        ids.select(call.key);
+        current.select(call.key);
         let begun = match begun {
             Ok((_, Begun::Completed(record))) => {
                 self.0.sealing.open(&call.key, record).map(Begun::Completed)
@@ -103,8 +98,9 @@ impl Arbiter {
     }
 }
 
-fn request(call: &Call, ids: &Ids, annex: Option<&Annex>, queue: &Arc<QueueWait>) -> Begin {
-    let link = ids.link.as_deref();
+/// `call` is `current` or its previous call.
+fn request(call: &KeyedCall, current: &KeyedCall, queue: &Arc<QueueWait>) -> Begin {
+    let link = current.link.as_deref();
     // Only the key is probed and resent.
     let is_alias = matches!(link, Some(Link::AliasOf(_)));
     Begin {
@@ -115,19 +111,19 @@ fn request(call: &Call, ids: &Ids, annex: Option<&Annex>, queue: &Arc<QueueWait>
             ..call.fingerprint.clone()
         },
         origin: link.map_or_else(|| call.origin.clone(), |link| link.add_to(&call.origin)),
-        client_request: client_request(call, annex).filter(|_| !is_alias),
+        client_request: client_request(call).filter(|_| !is_alias),
         retention: call.policy.retention,
-        settles_within: call.policy.settles_within.or(ids.pauses_within),
+        settles_within: call.policy.settles_within.or(current.pauses_within),
         takeover: call.policy.takeover,
         wait_until: call.wait_until,
         observer: Some(queue.clone()),
     }
 }
 
-fn client_request(call: &Call, annex: Option<&Annex>) -> Option<Arc<ClientRequest>> {
-    let Call { key: id, subject, .. } = call;
+fn client_request(call: &KeyedCall) -> Option<Arc<ClientRequest>> {
+    let KeyedCall { key: id, subject, .. } = call;
     let request = call.stored_key.as_ref().map(|key| ClientRequest::of(subject, key, id));
-    let Some(annex) = annex else { return request.map(Arc::new) };
+    let Some(annex) = &call.annex else { return request.map(Arc::new) };
     if let (Some(StoredKey::Plain(bytes)), Some(secret)) = (&annex.references, &subject.secret) {
         let references = Some(StoredKey::new(bytes, id, Some(secret)));
         let sealed = Annex {

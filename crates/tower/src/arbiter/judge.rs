@@ -19,7 +19,7 @@ use tokio::{
 };
 
 use super::{
-    Arbiter, Attempt, Call, Execution, Granted, Ids, Judged, Refusal, Unanswered, Verdict,
+    Arbiter, Execution, Granted, Judged, KeyedCall, Refusal, Unanswered, Verdict,
     flight::{Ending, Follower, Phase, Role},
 };
 
@@ -33,28 +33,12 @@ enum WaitResult<L> {
 // === impl Arbiter ===
 
 impl Arbiter {
-    /// Decides about `call`, and runs `execute` if this call may run.
-    ///
-    /// `execute` runs at most once, in a task of its own, after the ledger has stored the intent.
-    /// Waits for other requests until the call's `wait_until`.
-    ///
-    /// Cancel safe: if this is dropped, an attempt that has begun goes on, and its answer is stored
-    /// for the retry.
-    pub async fn judge<L, E, F>(&self, call: Call, execute: E) -> Verdict<L>
-    where
-        L: Send + 'static,
-        E: FnOnce(Attempt) -> F + Send + 'static,
-        F: Future<Output = Execution<L>> + Send + 'static,
-    {
-        let execute = move |granted: Granted| execute(granted.attempt);
-        self.judge_or_return(call, &Ids::default(), execute).await.verdict
-    }
-
-    /// Like [`judge`](Self::judge), but returns a request whose key is taken. It may follow a redirect.
+    /// Like [`judge`](Self::judge), but returns `execute` if the key is taken by another request. The call
+    /// may then follow a redirect.
     pub(crate) async fn judge_or_return<L, E, F>(
         &self,
-        call: Call,
-        ids: &Ids,
+        call: &Arc<KeyedCall>,
+
         execute: E,
     ) -> Judged<L, E>
     where
@@ -69,20 +53,19 @@ impl Arbiter {
             return Verdict::Refused(call.begin_failed(&error)).into();
         }
         loop {
-            let first = ids.first(&call);
+            let first = call.first_id();
             if let Some(hit) = self.0.cache.get(&first, self.generation()) {
-                let stored = ids.select(first).map_or(&call, Arc::as_ref);
-                let verdict = replay_or_refuse(stored, hit.record(), false);
+                let verdict = replay_or_refuse(call.select(first), hit.record(), false);
                 if matches!(verdict, Verdict::Replay { .. }) {
                     hit.replayed();
                 }
-                return Judged::unexecuted(verdict, &call, execute);
+                return Judged::unexecuted(verdict, execute);
             }
-            match self.0.flights.enter(ids.flight(&call)) {
+            match self.0.flights.enter(call.flight()) {
                 Role::Leader(leader) => {
                     let (reply, response) = oneshot::channel();
                     let can_settle = call.inquiry.is_some();
-                    let (arbiter, call) = (self.clone(), (call, ids.clone()));
+                    let (arbiter, call) = (self.clone(), Arc::clone(call));
                     let attempt = boxed(|| arbiter.lead(call, leader, execute, reply));
                     self.0.attempts.spawn(in_process(attempt));
                     // If the task panicked, the request may have been sent or not. The answer must
@@ -91,9 +74,9 @@ impl Arbiter {
                     let refusal = Refusal::Unanswered { reason, can_settle };
                     return response.await.unwrap_or_else(|_| Verdict::Refused(refusal).into());
                 }
-                Role::Follower(follower) => match self.follow(&call, ids, follower).await {
+                Role::Follower(follower) => match self.follow(call, follower).await {
                     WaitResult::Verdict(verdict) => {
-                        return Judged::unexecuted(verdict, &call, execute);
+                        return Judged::unexecuted(verdict, execute);
                     }
                     WaitResult::StartOver => {}
                 },
@@ -105,7 +88,7 @@ impl Arbiter {
     pub(crate) async fn completed(
         &self,
         key: KeyId,
-        call: &Call,
+        call: &KeyedCall,
     ) -> Result<Option<(Arc<Record>, Duration)>, Refusal> {
         let (ledger, cache) = (&self.0.ledger, &self.0.cache);
         let generation = self.generation();
@@ -125,34 +108,34 @@ impl Arbiter {
     }
 
     /// Whether the key of `call` or its alias can be completed, in progress or unknown. Cancel safe: it only reads.
-    pub(crate) async fn may_have(&self, call: &Call, ids: &Ids) -> Result<bool, Refusal> {
+    pub(crate) async fn may_have(&self, call: &KeyedCall) -> Result<bool, Refusal> {
         let (ledger, failed) = (&self.0.ledger, |error| call.begin_failed(&error));
         if let Some(opening) = ledger.opening(call.wait_until) {
             opening.await.map_err(failed)?;
         }
-        let is_stored = self.is_stored(call, ids).await.map_err(failed)?;
-        match &ids.alias {
-            Some(it) if !is_stored => self.is_stored(&it.call, &it.ids).await.map_err(failed),
+        let is_stored = self.is_stored(call).await.map_err(failed)?;
+        match &call.alias {
+            Some(alias) if !is_stored => self.is_stored(alias).await.map_err(failed),
             _ => Ok(is_stored),
         }
     }
 
     /// The same without its alias, in a ledger that has opened.
-    pub(super) async fn is_stored(&self, call: &Call, ids: &Ids) -> Result<bool, LedgerError> {
-        let (ledger, first) = (&self.0.ledger, ids.first(call));
+    pub(super) async fn is_stored(&self, call: &KeyedCall) -> Result<bool, LedgerError> {
+        let (ledger, first) = (&self.0.ledger, call.first_id());
         Ok(self.0.cache.get(&first, self.generation()).is_some()
             || ledger.may_have(first).await?
             || first != call.key && ledger.may_have(call.key).await?)
     }
 
-    async fn follow<L>(&self, call: &Call, ids: &Ids, follower: Follower) -> WaitResult<L> {
+    async fn follow<L>(&self, call: &KeyedCall, follower: Follower) -> WaitResult<L> {
         let max_waiters = self.0.max_waiters_per_key.load(Ordering::Relaxed);
         let _waiter = call.metrics.waiter();
         let _timer = WaitTimer { metrics: &call.metrics, started: Instant::now() };
         let _span = call.trace.begin(Step::Wait);
         loop {
             let (phase, changed) = follower.phase();
-            let call = follower.stored().and_then(|id| ids.select(id)).map_or(call, Arc::as_ref);
+            let call = follower.stored().map_or(call, |id| call.select(id));
             let must_wait_for_verdict = match phase {
                 Phase::Beginning => true,
                 Phase::Owned(fingerprint) if !call.matches(&fingerprint) => {
@@ -201,7 +184,7 @@ impl Drop for WaitTimer<'_> {
 }
 
 /// Applies the result of an equal request to `call`.
-fn ended<L>(call: &Call, ending: Ending) -> WaitResult<L> {
+fn ended<L>(call: &KeyedCall, ending: Ending) -> WaitResult<L> {
     match ending {
         Ending::Completed(record) => WaitResult::Verdict(replay_or_refuse(call, record, true)),
         // The request may say more than the equal one before it, like "this payment has changed".
@@ -222,7 +205,11 @@ fn ended<L>(call: &Call, ending: Ending) -> WaitResult<L> {
     }
 }
 
-pub(super) fn replay_or_refuse<L>(call: &Call, record: Arc<Record>, joined: bool) -> Verdict<L> {
+pub(super) fn replay_or_refuse<L>(
+    call: &KeyedCall,
+    record: Arc<Record>,
+    joined: bool,
+) -> Verdict<L> {
     if call.matches(&record.fingerprint) {
         call.trace.link(record.origin.trace);
         Verdict::Replay { record, joined }

@@ -1,4 +1,6 @@
 //! Runs one attempt: takes the key's lock, calls the upstream, stores the outcome.
+//!
+//! If the lock is lost meanwhile, `watch` ends the call, and `abort` makes the refusal that becomes a 503.
 
 use std::{
     future::{Future, poll_fn},
@@ -18,7 +20,7 @@ use tokio::{
 };
 
 use super::{
-    Arbiter, Attempt, Call, Execution, Granted, Ids, Judged, NotSent, Refusal, Unanswered, Verdict,
+    Arbiter, Attempt, Execution, Granted, Judged, KeyedCall, NotSent, Refusal, Unanswered, Verdict,
     alias::Taken,
     arrived,
     deadline::ResendDeadline,
@@ -49,7 +51,7 @@ impl Arbiter {
     /// Runs in a task of its own, so that a client that hangs up cancels nothing.
     pub(super) async fn lead<L, E, F>(
         self,
-        (call, ids): (Call, Ids),
+        current: Arc<KeyedCall>,
         leader: Leader,
         execute: E,
         reply: oneshot::Sender<Judged<L, E>>,
@@ -58,9 +60,9 @@ impl Arbiter {
         E: FnOnce(Granted) -> F + Send + 'static,
         F: Future<Output = Execution<L>> + Send + 'static,
     {
-        let (current, generation) = (Arc::new(call), self.generation());
-        let ((call, begun), is_asking, alias) = self.begin_all(&current, &ids).await;
-        if ids.previous.is_some() {
+        let generation = self.generation();
+        let ((call, begun), is_asking, alias) = self.begin_all(&current).await;
+        if current.previous.is_some() {
             leader.stored_under(call.key);
         }
         let mut fingerprint = call.fingerprint.clone();
@@ -77,7 +79,8 @@ impl Arbiter {
                 }
                 call.log(Transition::Acquired, place.as_ref(), attempt);
                 let verdict =
-                    match self.execute(&call, hold, ids.pauses_within.is_some(), execute).await {
+                    match self.execute(&call, hold, current.pauses_within.is_some(), execute).await
+                    {
                         CallResult::Ended(verdict) => verdict,
                         CallResult::LockLost(execution, hold, until) => {
                             call.log(Transition::SessionExpired, place.as_ref(), attempt);
@@ -112,11 +115,11 @@ impl Arbiter {
             Ok(Begun::Completed(record)) => {
                 let remaining = self.0.ledger.remaining(&record);
                 self.0.cache.insert(call.key, &record, remaining, generation);
-                Judged::unexecuted(replay_or_refuse(&call, record, false), &current, execute)
+                Judged::unexecuted(replay_or_refuse(&call, record, false), execute)
             }
             Ok(Begun::FingerprintMismatch(state, differs)) => {
                 let verdict = Verdict::Refused(Refusal::KeyReused(state, differs));
-                Judged::unexecuted(verdict, &current, execute)
+                Judged::unexecuted(verdict, execute)
             }
             Ok(Begun::InProgress) => Verdict::Refused(Refusal::InProgress).into(),
             Ok(Begun::Unknown(intent)) => {
@@ -136,7 +139,7 @@ impl Arbiter {
     /// Calls the upstream while the lock is held, then stores the outcome.
     async fn execute<L, E, F>(
         &self,
-        call: &Call,
+        call: &KeyedCall,
         mut hold: Hold,
         pauses: bool,
         execute: E,
@@ -214,7 +217,7 @@ impl Arbiter {
     /// Waits for the call to end, the lock to be lost or the gateway to stop.
     async fn watch<L>(
         &self,
-        call: &Call,
+        call: &KeyedCall,
         hold: &Hold,
         mut execution: Pin<&mut impl Future<Output = Execution<L>>>,
     ) -> Result<Execution<L>, Aborted> {
@@ -246,7 +249,7 @@ impl Arbiter {
     /// Aborts the call at `until`, because an operator may then free the key.
     async fn finish_without_lock<L>(
         &self,
-        call: &Call,
+        call: &KeyedCall,
         hold: Hold,
         execution: Pin<Box<impl Future<Output = Execution<L>>>>,
         until: BootInstant,
@@ -335,7 +338,7 @@ async fn keep_during<T>(
 }
 
 /// Ends an attempt whose call was aborted.
-async fn abort(call: &Call, hold: Hold, aborted: &Aborted) -> Refusal {
+async fn abort(call: &KeyedCall, hold: Hold, aborted: &Aborted) -> Refusal {
     if !hold.gate().is_passed() {
         return release(call, hold, NotSent::SessionLost).await;
     }

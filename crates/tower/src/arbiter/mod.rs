@@ -9,9 +9,9 @@ mod alias;
 mod arrived;
 mod begin;
 mod cache;
+mod call;
 mod deadline;
 mod flight;
-mod ids;
 mod inquiry;
 mod judge;
 mod lead;
@@ -19,6 +19,7 @@ mod policy;
 mod queue;
 mod quota;
 mod refusal;
+mod released;
 mod report;
 mod settle;
 mod stored;
@@ -45,11 +46,12 @@ pub use self::{
     policy::{Disposition, Policy, Responses},
     quota::{Full, Quota, Share},
     refusal::{NotSent, Refusal, Unanswered},
+    released::Call,
     stored::StoredLimits,
-    verdict::{Attempt, Call, Execution, Verdict},
+    verdict::{Attempt, Execution, Verdict},
 };
 pub(crate) use self::{
-    ids::{Alias, Ids, PreviousCall},
+    call::{KeyedCall, PreviousCall},
     verdict::{Granted, Judged},
 };
 

@@ -7,11 +7,11 @@ use oncegate_ledger::{LockPlace, Observer};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::Call;
+use super::KeyedCall;
 
 /// Observes a request until it has the key's lock.
 pub(super) struct QueueWait {
-    call: Arc<Call>,
+    call: Arc<KeyedCall>,
     waits: Mutex<Option<Wait>>,
 }
 
@@ -25,7 +25,7 @@ struct Wait {
 // === impl QueueWait ===
 
 impl QueueWait {
-    pub(super) fn new(call: &Arc<Call>) -> Arc<Self> {
+    pub(super) fn new(call: &Arc<KeyedCall>) -> Arc<Self> {
         Arc::new(Self { call: Arc::clone(call), waits: Mutex::default() })
     }
 

@@ -8,7 +8,7 @@ use oncegate_core::{
 };
 use oncegate_ledger::{Hold, LedgerError, LockPlace};
 
-use super::{Call, NotSent, Refusal};
+use super::{KeyedCall, NotSent, Refusal};
 
 const TARGET: &str = "oncegate::arbiter::report";
 
@@ -19,9 +19,9 @@ pub(super) fn numbers(hold: &Hold) -> AttemptNumbers {
     (hold.attempt(), hold.token())
 }
 
-// === impl Call ===
+// === impl KeyedCall ===
 
-impl Call {
+impl KeyedCall {
     /// Logs a transition of the key's lock. `attempt` is known once the lock is acquired.
     pub(super) fn log(
         &self,

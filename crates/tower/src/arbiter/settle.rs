@@ -9,7 +9,7 @@ use oncegate_core::{
 use oncegate_ledger::{EndError, Ended, Hold};
 
 use super::{
-    Arbiter, Call, Disposition, Execution, NotSent, Refusal, Unanswered, Verdict,
+    Arbiter, Disposition, Execution, KeyedCall, NotSent, Refusal, Unanswered, Verdict,
     judge::replay_or_refuse, report::numbers,
 };
 
@@ -21,7 +21,7 @@ impl Arbiter {
     /// Stores the outcome. The client is answered only after this.
     pub(super) async fn settle<L>(
         &self,
-        call: &Call,
+        call: &KeyedCall,
         hold: Hold,
         execution: Execution<L>,
         pauses: bool,
@@ -58,7 +58,7 @@ impl Arbiter {
     /// Stores the answer for retries.
     async fn commit<L>(
         &self,
-        call: &Call,
+        call: &KeyedCall,
         hold: Hold,
         (response, live): (StoredResponse, L),
         can_settle: bool,
@@ -93,7 +93,7 @@ impl Arbiter {
 
     /// Reduces an answer to a tombstone if the ledger has no room for it. The request has run, so it
     /// needs a record in any case.
-    fn drop_if_full(&self, call: &Call, response: StoredResponse) -> StoredResponse {
+    fn drop_if_full(&self, call: &KeyedCall, response: StoredResponse) -> StoredResponse {
         if response.is_tombstone() {
             call.metrics.answer_dropped(AnswerDropped::MaxStoredBody);
             return response;
@@ -111,7 +111,7 @@ impl Arbiter {
     /// Passes on an answer that is not stored. `ended` is the result of ending its attempt.
     fn pass_on<L>(
         &self,
-        call: &Call,
+        call: &KeyedCall,
         ended: Result<Ended, EndError>,
         (response, live): (StoredResponse, L),
         can_settle: bool,
@@ -127,7 +127,7 @@ impl Arbiter {
     }
 
     /// Gives a client the response that an operator has stored while its call ran.
-    fn replay_decided<L>(&self, call: &Call, record: Arc<Record>) -> Verdict<L> {
+    fn replay_decided<L>(&self, call: &KeyedCall, record: Arc<Record>) -> Verdict<L> {
         match self.0.sealing.open(&call.key, record) {
             Ok(record) => replay_or_refuse(call, record, false),
             Err(error) => Verdict::Refused(call.begin_failed(&error)),
@@ -147,7 +147,7 @@ fn in_clear_text(record: Arc<Record>, clear: Option<StoredResponse>) -> Arc<Reco
 
 /// Frees the key of an attempt that sent nothing because of `reason`. If an earlier attempt may have
 /// run, the key stays unknown, and the refusal says so.
-pub(super) async fn release(call: &Call, hold: Hold, reason: NotSent) -> Refusal {
+pub(super) async fn release(call: &KeyedCall, hold: Hold, reason: NotSent) -> Refusal {
     // Only a key whose outcome is unknown gets another attempt.
     let may_have_run = hold.attempt() > 1;
     let can_settle = may_have_run && call.can_settle(&hold, false);
@@ -161,7 +161,7 @@ pub(super) async fn release(call: &Call, hold: Hold, reason: NotSent) -> Refusal
 }
 
 /// Ends an attempt that executed nothing.
-async fn free(call: &Call, hold: Hold) -> Result<Ended, EndError> {
+async fn free(call: &KeyedCall, hold: Hold) -> Result<Ended, EndError> {
     let attempt = numbers(&hold);
     let ended = hold.release().await;
     if matches!(ended, Ok(Ended::Released)) {
@@ -174,13 +174,18 @@ async fn free(call: &Call, hold: Hold) -> Result<Ended, EndError> {
 ///
 /// It does so even if this could not be stored: the intent stays in the ledger, and without a
 /// holder it means that the outcome is unknown.
-pub(super) async fn abandon(call: &Call, hold: Hold, cause: Cause, reason: Unanswered) -> Refusal {
+pub(super) async fn abandon(
+    call: &KeyedCall,
+    hold: Hold,
+    cause: Cause,
+    reason: Unanswered,
+) -> Refusal {
     let can_settle = call.can_settle(&hold, true);
     drop(leave_unknown(call, hold, cause).await);
     Refusal::Unanswered { reason, can_settle }
 }
 
-async fn leave_unknown(call: &Call, hold: Hold, cause: Cause) -> Result<Ended, EndError> {
+async fn leave_unknown(call: &KeyedCall, hold: Hold, cause: Cause) -> Result<Ended, EndError> {
     let (attempt, token) = numbers(&hold);
     let ended = hold.abandon(cause).await;
     call.remember(Happened::Unknown(cause), Some((attempt, token)));
@@ -198,7 +203,7 @@ async fn leave_unknown(call: &Call, hold: Hold, cause: Cause) -> Result<Ended, E
     ended
 }
 
-fn end_failed(call: &Call, error: &EndError, can_settle: bool) -> Refusal {
+fn end_failed(call: &KeyedCall, error: &EndError, can_settle: bool) -> Refusal {
     tracing::error!(
         target: TARGET,
         route = &*call.origin.route,

@@ -1,42 +1,11 @@
-//! The types between the gateway and the arbiter: a call, its execution and the verdict.
+//! The types between the layer and the arbiter: an attempt, its execution and the verdict.
 
 use std::sync::Arc;
 
-use http::HeaderValue;
-use oncegate_core::{
-    domain::{
-        FencingToken, Fingerprint, IdempotencyKey, KeyId, Origin, Record, StoredResponse, Subject,
-    },
-    telemetry::{KeyNaming, RouteMetrics, trace::Trace},
-};
-use oncegate_ledger::{Gate, Hold, KeyState};
-use tokio::time::Instant;
+use oncegate_core::domain::{FencingToken, Fingerprint, KeyId, Record, StoredResponse};
+use oncegate_ledger::Gate;
 
-use super::{Disposition, Inquiry, Policy, Refusal, Share, deadline::ResendDeadline};
-
-/// A keyed request whose body has been read.
-#[derive(Clone, Debug)]
-pub struct Call {
-    pub key: KeyId,
-    pub subject: Arc<Subject>,
-    /// Computed by the route's current recipe.
-    pub fingerprint: Fingerprint,
-    pub origin: Origin,
-    /// The key as a header, if it is to be stored with the intent.
-    pub stored_key: Option<HeaderValue>,
-    pub policy: Arc<Policy>,
-    /// How long to wait for another request with this key. `None` refuses this one at once.
-    pub wait_until: Option<Instant>,
-    /// Held as long as the attempt runs, even if the client leaves.
-    pub permit: Arc<Share>,
-    /// The key as the client sent it. Only the log needs it.
-    pub idempotency_key: IdempotencyKey,
-    /// Asks the upstream if the outcome is unknown.
-    pub inquiry: Option<Arc<dyn Inquiry>>,
-    pub key_naming: KeyNaming,
-    pub metrics: RouteMetrics,
-    pub trace: Trace,
-}
+use super::{Disposition, Refusal, deadline::ResendDeadline};
 
 /// An attempt that may run. The function that executes the request gets it.
 #[derive(Clone, Debug)]
@@ -111,49 +80,24 @@ pub enum Verdict<L> {
     Refused(Refusal),
 }
 
-/// A verdict, with the request itself if its key belongs to a different one.
+/// A verdict, with the function that would have executed the request if its key belongs to a different one.
 pub(crate) struct Judged<L, E> {
     pub(crate) verdict: Verdict<L>,
-    /// The call, and the function that would have executed it.
-    pub(crate) returned: Option<Box<(Call, E)>>,
+    pub(crate) returned: Option<Box<E>>,
 }
 
 // === impl Judged ===
 
 impl<L, E> Judged<L, E> {
     /// For a call that was not executed.
-    pub(super) fn unexecuted(verdict: Verdict<L>, call: &Call, execute: E) -> Self {
+    pub(super) fn unexecuted(verdict: Verdict<L>, execute: E) -> Self {
         let is_reused = matches!(verdict, Verdict::Refused(Refusal::KeyReused(..)));
-        Self { verdict, returned: is_reused.then(|| Box::new((call.clone(), execute))) }
+        Self { verdict, returned: is_reused.then(|| Box::new(execute)) }
     }
 }
 
 impl<L, E> From<Verdict<L>> for Judged<L, E> {
     fn from(verdict: Verdict<L>) -> Self {
         Self { verdict, returned: None }
-    }
-}
-
-// === impl Call ===
-
-impl Call {
-    /// Whether this is a retry of the request that `stored` was computed from.
-    pub(super) fn matches(&self, stored: &Fingerprint) -> bool {
-        self.fingerprint.is_retry_of(stored, &self.subject)
-    }
-
-    /// Whether a retry can get an answer after this attempt left the key unknown: the gateway asks the
-    /// upstream, or sends the request again.
-    pub(super) fn can_settle(&self, hold: &Hold, is_sent: bool) -> bool {
-        let is_resent = match hold.limited_mark() {
-            Some(mark) => !is_sent || mark.has_attempts_after(hold.attempt()),
-            None => self.policy.takeover.allows_after(hold.attempt()),
-        };
-        is_resent || self.inquiry.is_some()
-    }
-
-    /// The refusal of a request that is no retry of `stored`.
-    pub(super) fn reused(&self, state: KeyState, stored: &Fingerprint) -> Refusal {
-        Refusal::KeyReused(state, stored.difference(&self.subject))
     }
 }

@@ -6,7 +6,7 @@ use oncegate_core::domain::{Clock, References, Scope, StoredKey, Subject};
 
 use super::Protection;
 use crate::{
-    arbiter::{Call, Ids, Verdict},
+    arbiter::{KeyedCall, Verdict},
     probe::{Control, Places, Shape},
 };
 
@@ -23,11 +23,11 @@ pub(super) struct Candidate {
 
 impl Candidate {
     /// `None` if the route has no `release_after`, or if this request's value can vouch for no other.
-    pub(super) fn of(call: &Call, ids: &Ids, settings: &Protection) -> Option<Box<Self>> {
-        let places = settings.probe_options.release.as_ref()?.places(ids.annex.as_ref()?)?;
+    pub(super) fn of(call: &KeyedCall, settings: &Protection) -> Option<Box<Self>> {
+        let places = settings.probe_options.release.as_ref()?.places(call.annex.as_ref()?)?;
         let rule = settings.probe.as_ref()?;
         let reference: Option<Box<str>> =
-            match (rule.target.reference(), &ids.annex.as_ref()?.references) {
+            match (rule.target.reference(), &call.annex.as_ref()?.references) {
                 (None, _) => None,
                 (Some(name), Some(StoredKey::Plain(all))) => {
                     Some(References(all.to_vec()).get(name)?.into())

@@ -7,7 +7,7 @@ use http::{HeaderMap, header::SET_COOKIE};
 use oncegate_core::domain::StoredResponse;
 
 use super::{execute::Live, keyed_route::KeyedRoute};
-use crate::arbiter::{Execution, PreviousCall};
+use crate::arbiter::{Execution, KeyedCall};
 
 const TARGET: &str = "oncegate::gateway::idempotency::cookies";
 
@@ -15,18 +15,13 @@ const TARGET: &str = "oncegate::gateway::idempotency::cookies";
 const MAX_AGE_MILLIS: u64 = 60_000;
 
 /// Adds the upstream's cookies to the response that is stored and that waiters get.
-pub(super) fn keep<B>(
-    execution: &mut Execution<Live<B>>,
-    request: &HeaderMap,
-    previous: Option<&PreviousCall>,
-    route: &KeyedRoute,
-) {
+pub(super) fn keep<B>(execution: &mut Execution<Live<B>>, call: &KeyedCall, route: &KeyedRoute) {
     let (Execution::Answered { stored, live, .. } | Execution::InUse { response: stored, live }) =
         execution
     else {
         return;
     };
-    let sent = live.headers();
+    let (request, sent) = (&call.subject.headers, live.headers());
     if let Some(cookie) = route.settings.scope.cookies().find(|it| it.is_changed(request, sent)) {
         tracing::warn!(
             target: TARGET,
@@ -36,7 +31,7 @@ pub(super) fn keep<B>(
              that stays the same"
         );
     }
-    if are_allowed(previous, route) && sent.contains_key(SET_COOKIE) && !stored.is_tombstone() {
+    if are_allowed(call, route) && sent.contains_key(SET_COOKIE) && !stored.is_tombstone() {
         for line in sent.get_all(SET_COOKIE) {
             stored.headers.append(SET_COOKIE, line.clone());
         }
@@ -46,24 +41,20 @@ pub(super) fn keep<B>(
 }
 
 /// Removes stored cookies from a response, unless this request may get them now.
-pub(super) fn restrict(
-    response: &mut HeaderMap,
-    previous: Option<&PreviousCall>,
-    route: &KeyedRoute,
-) {
+pub(super) fn restrict(response: &mut HeaderMap, call: &KeyedCall, route: &KeyedRoute) {
     let Some(at) = response.remove(StoredResponse::COOKIES_AT) else { return };
     let at = at.to_str().ok().and_then(|at| at.parse::<u64>().ok());
     // The clock of the gateway that has stored them can be ahead.
     let are_fresh = at.is_some_and(|at| now_millis(route).abs_diff(at) < MAX_AGE_MILLIS);
-    if !(are_fresh && are_allowed(previous, route)) {
+    if !(are_fresh && are_allowed(call, route)) {
         response.remove(SET_COOKIE);
     }
 }
 
 /// Several browsers can have the same id by `previous_scope`.
-fn are_allowed(previous: Option<&PreviousCall>, KeyedRoute { settings, .. }: &KeyedRoute) -> bool {
+fn are_allowed(call: &KeyedCall, KeyedRoute { settings, .. }: &KeyedRoute) -> bool {
     settings.replay_cookies
-        && (previous.and_then(PreviousCall::used).is_none()
+        && (call.used_previous().is_none()
             || settings.previous.as_ref().is_some_and(|rules| rules.scope == settings.scope))
 }
 

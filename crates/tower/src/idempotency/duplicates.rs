@@ -2,7 +2,7 @@
 
 use super::keyed_route::KeyedRoute;
 use crate::{
-    arbiter::{Attempt, Call, Disposition, Execution},
+    arbiter::{Attempt, Disposition, Execution, KeyedCall},
     watch::{Asked, AskedDigest, RunDigest},
 };
 
@@ -13,15 +13,15 @@ pub(super) struct Running<'a> {
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Digests {
+struct Digests {
     /// `None` if all callers have the same scope.
     run: Option<RunDigest>,
     asked: Option<AskedDigest>,
 }
 
 /// `None` outside a gateway.
-pub(super) fn digest(call: &Call, route: &KeyedRoute) -> Option<Digests> {
-    let Call { idempotency_key: key, subject, fingerprint, .. } = call;
+fn digest(call: &KeyedCall, route: &KeyedRoute) -> Option<Digests> {
+    let KeyedCall { idempotency_key: key, subject, fingerprint, .. } = call;
     let tally = route.shared.tally.as_ref()?;
     let (namespace, scope) = (&*route.settings.namespace, call.permit.scope());
     Some(Digests {
@@ -33,9 +33,10 @@ pub(super) fn digest(call: &Call, route: &KeyedRoute) -> Option<Digests> {
 // === impl Running ===
 
 impl<'a> Running<'a> {
-    pub(super) fn new(digest: Option<Digests>, attempt: &Attempt, route: &'a KeyedRoute) -> Self {
+    pub(super) fn new(call: &KeyedCall, attempt: &Attempt, route: &'a KeyedRoute) -> Self {
         // The first attempt has reported the key of a later one.
-        Self { digest: digest.filter(|_| attempt.number == 1), route }
+        let is_new = attempt.number == 1 && !call.key.is_keyless();
+        Self { digest: is_new.then(|| digest(call, route)).flatten(), route }
     }
 
     pub(super) fn end<L>(mut self, execution: Execution<L>) -> Execution<L> {

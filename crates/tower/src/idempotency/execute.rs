@@ -3,7 +3,7 @@
 use std::{error::Error, sync::Arc};
 
 use bytes::Bytes;
-use http::{HeaderMap, Request, Response, StatusCode};
+use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, response::Parts};
 use http_body::Body;
 use http_body_util::BodyExt;
 use hyper::ext::ReasonPhrase;
@@ -15,15 +15,19 @@ use oncegate_ledger::Replacement;
 use tower::Service;
 
 use super::{
-    OpensGate, keyed_route::KeyedRoute, receipts::Receipted, redirect, response_rules::Meaning,
+    OpensGate,
+    keyed_route::KeyedRoute,
+    outcome::{self, Ending, Fate, Head, Origin, Outcome},
+    redirect,
+    response_rules::{Meaning, ResponseHead},
 };
 use crate::{
-    arbiter::{Attempt, Disposition, Execution, Share, Unanswered},
+    arbiter::{Attempt, Disposition, Execution, Refusal, Share, Unanswered},
     call::{NotSentByBalancer, UpstreamError},
     message::{BodyBuffer, Overflow, ResponseBody, counted, headers},
 };
 
-/// The answer for the client whose request was executed. With [`Unanswered`] as an extension, it gets an error.
+/// The answer for the client whose request was executed. With a [`Refusal`] as an extension, it gets that.
 pub(super) type Live<B> = Response<ResponseBody<B>>;
 
 /// A body that was read up to a bound.
@@ -33,98 +37,132 @@ pub(super) enum Captured<B> {
     Cut(Overflow, [Bytes; 2], B),
 }
 
-/// What a request holds while its answer is read.
-pub(super) struct Reserved {
-    /// For the answer, up to `max_stored_body`.
-    pub(super) room: Arc<Share>,
-    pub(super) in_flight: Arc<Share>,
-}
-
 /// What a request that is sent belongs to.
+#[derive(Clone, Copy)]
 pub(super) struct Sent<'a> {
     pub(super) key: &'a KeyId,
     pub(super) subject: &'a Subject,
     pub(super) attempt: &'a Attempt,
-    pub(super) receipted: Option<Receipted<'a>>,
+    /// Whether an earlier send of this attempt has broken.
+    pub(super) is_resend: bool,
+    pub(super) receipt: Option<&'a HeaderValue>,
     pub(super) replacement: Option<&'a Replacement>,
+    /// Memory for the answer, up to `max_stored_body`.
+    pub(super) room: &'a Arc<Share>,
+    pub(super) in_flight: &'a Arc<Share>,
 }
 
 /// Calls `service`, which must be ready, and captures its answer up to `max_stored_body`.
 pub(super) async fn execute<S, ReqBody, ResBody>(
     service: &mut S,
     request: Request<ReqBody>,
-    Sent { key, subject, attempt, receipted, replacement }: Sent<'_>,
-    route: &KeyedRoute,
-    Reserved { room, in_flight }: &Reserved,
+    sent @ Sent { key, subject, attempt, .. }: Sent<'_>,
+    route @ KeyedRoute { settings, recovery, .. }: &KeyedRoute,
 ) -> Execution<Live<ResBody>>
 where
     S: Service<Request<ReqBody>, Response = Response<ResBody>, Error: Into<BoxError>>,
     ResBody: Body<Data = Bytes, Error: Into<BoxError>> + Unpin,
 {
-    let (settings, scope) = (&route.settings, in_flight.scope());
     match settings.opens_gate {
         OpensGate::Layer if attempt.gate.open().is_err() => return Execution::Lapsed,
         OpensGate::Layer | OpensGate::Service => {}
     }
-    let response = match service.call(request).await {
-        Ok(response) => response,
+    let (mut parts, body) = match service.call(request).await {
+        Ok(response) => response.into_parts(),
         Err(error) => return failed(&error.into()),
     };
-    let (mut parts, body) = response.into_parts();
-    let is_unsent = parts.extensions.remove::<NotSentByBalancer>().is_some();
-    let is_echoed = receipted.is_some_and(|it| it.take_echo(&mut parts));
-    let head = settings.response_head(parts.status, &parts.headers, attempt.number);
-    let bound = settings.max_stored_body.max(head.bytes_to_read());
-    let captured = match capture(body, bound, room).await {
-        Ok(captured) => captured,
-        Err(_) if is_unsent => return Execution::NotSent,
-        Err(error) if receipted.is_some() && !is_echoed && parts.status.is_success() => {
-            return lost_success(parts.status, &error);
-        }
-        Err(error) => return failed(&error),
-    };
-    let mut meaning = match &captured {
-        // The ledger frees the key only if no earlier attempt may have run.
-        _ if is_unsent => Meaning::Answered(Disposition::Release),
-        Captured::Whole(body) => head.meaning(Ok(body)),
-        Captured::Cut(overflow, ..) => head.meaning(Err(*overflow)),
-    };
-    // Under `retry.within`, the upstream repeats what it has decided about the first attempt.
-    let is_declined = replacement.is_some_and(|replacement| {
-        settings.resend_limits.is_some()
-            && receipted.is_none()
-            && !is_unsent
-            && meaning == Meaning::Answered(Disposition::Release)
-            && matches!(&captured, Captured::Whole(body) if head.is_decline(body))
-            && replacement.decline()
-    });
-    if let Some(receipted) = receipted {
-        meaning = receipted.judge(&mut parts, is_echoed, meaning);
-        // The API replays for the gateway. Its client has sent the request only once.
-        if receipted.is_resend && !receipted.is_retry {
-            parts.headers.remove(Receipt::REPLAYED);
+    let head = take_head(&mut parts, sent, route);
+    let rules = settings.response_head(parts.status, &parts.headers, attempt.number);
+    let bound = settings.max_stored_body.max(rules.bytes_to_read());
+    let captured = capture(body, bound, sent.room).await;
+    let ending =
+        captured.as_ref().map_or(Ending::Broken(head), |body| ending(head, &rules, body, sent));
+    let mut execution =
+        apply(outcome::decide(ending, recovery.terms()), parts, captured, sent, route);
+    // Without a key, the next request has an id of its own. The note would only extend the window.
+    if let Execution::Answered { stored, live, .. } | Execution::InUse { response: stored, live } =
+        &mut execution
+        && let Some(location) = NextHop::location(&subject.method, live.status(), live.headers())
+        && !key.is_keyless()
+    {
+        let next = redirect::next_hop(subject, location, sent.in_flight.scope(), route);
+        Box::pin(next).await.write(&mut stored.headers);
+    }
+    execution
+}
+
+/// Removes from a response what is only meant for the gateway. Call it before the body is read: if that
+/// breaks, a server without the middleware for receipts must not get the request again.
+fn take_head(response: &mut Parts, sent: Sent<'_>, route: &KeyedRoute) -> Head {
+    let (status, is_retry, is_resend) = (response.status, sent.attempt.number > 1, sent.is_resend);
+    let is_unsent = response.extensions.remove::<NotSentByBalancer>().is_some();
+    let mut is_echoed = false;
+    if let Some((receipt, guarantee)) = sent.receipt.zip(route.recovery.receipts()) {
+        is_echoed = response.headers.remove(Receipt::HEADER).is_some_and(|echo| echo == receipt);
+        if status.is_success() && !is_echoed {
+            guarantee.suspend(
+                "a successful response does not repeat Idempotency-Receipt, so a server lacks the \
+                 middleware, and a retry there can run twice; add it to all servers, then reload",
+            );
         }
     }
-    // A release counts for no limit. A handler that fails may have called its provider before.
-    let may_have_run = attempt.number > 1 || (is_echoed && parts.status.is_server_error());
-    let is_counted = may_have_run && settings.resend_limits.is_some() && !is_unsent;
-    if is_counted && !is_declined && meaning == Meaning::Answered(Disposition::Release) {
-        meaning = Meaning::Answered(Disposition::Unknown);
-    }
-    headers::strip_response(&mut parts.headers, parts.status);
+    Head { status, origin: Origin { is_unsent, is_echoed }, is_retry, is_resend }
+}
+
+/// Applies the route's rules to a response.
+fn ending<B>(head: Head, rules: &ResponseHead<'_>, body: &Captured<B>, sent: Sent<'_>) -> Ending {
+    let body = match body {
+        Captured::Whole(bytes) => Ok(&**bytes),
+        Captured::Cut(overflow, ..) => Err(*overflow),
+    };
+    let by_route = rules.meaning(body);
+    let is_decline = by_route == Meaning::Answered(Disposition::Release)
+        && sent.replacement.is_some_and(Replacement::covers_all_attempts)
+        && body.is_ok_and(|body| rules.is_decline(body));
+    Ending::Response { head, by_route, is_decline }
+}
+
+/// Makes the response for the client, and the one for the ledger.
+fn apply<B>(
+    Outcome { fate, should_retry }: Outcome,
+    mut parts: Parts,
+    captured: Result<Captured<B>, BoxError>,
+    sent @ Sent { room, in_flight, .. }: Sent<'_>,
+    KeyedRoute { settings, .. }: &KeyedRoute,
+) -> Execution<Live<B>> {
+    let meaning = match fate {
+        Fate::Answered(meaning) => meaning,
+        Fate::Declined => {
+            if let Some(replacement) = sent.replacement {
+                replacement.decline();
+            }
+            Meaning::Answered(Disposition::Release)
+        }
+        Fate::NotSent => return Execution::NotSent,
+        Fate::Lost => return captured.err().map_or(Execution::Interrupted, |error| failed(&error)),
+    };
     let (body, live) = match captured {
-        Captured::Whole(bytes) => {
+        Ok(Captured::Whole(bytes)) => {
             let is_storable = bytes.len() as u64 <= settings.max_stored_body;
             let body =
                 if is_storable { StoredBody::Kept(bytes.clone()) } else { StoredBody::Dropped };
             (body, ResponseBody::whole(counted(bytes, Arc::clone(room))))
         }
-        Captured::Cut(_, [first, next], rest) => {
+        Ok(Captured::Cut(_, [first, next], rest)) => {
             let read = [counted(first, Arc::clone(room)), next];
             (StoredBody::Dropped, ResponseBody::resumed(read, rest, Arc::clone(in_flight)))
         }
+        Err(error) => return only_status(parts.status, &error, should_retry == Some(true)),
     };
-    let mut stored = StoredResponse {
+    if let Some(should_retry) = should_retry {
+        headers::set_should_retry(&mut parts.headers, should_retry);
+    }
+    // The API replays for the gateway. Its client has sent the request only once.
+    if sent.is_resend && sent.attempt.number == 1 {
+        parts.headers.remove(Receipt::REPLAYED);
+    }
+    headers::strip_response(&mut parts.headers, parts.status);
+    let stored = StoredResponse {
         status: parts.status,
         reason: reason(&parts),
         headers: headers::storable(
@@ -135,13 +173,6 @@ where
         body,
     }
     .compact();
-    // Without a key, the next request has an id of its own. The note would only extend the window.
-    if let Some(location) = NextHop::location(&subject.method, parts.status, &parts.headers)
-        && !key.is_keyless()
-    {
-        let next = Box::pin(redirect::next_hop(subject, location, scope, route)).await;
-        next.write(&mut stored.headers);
-    }
     let live = Response::from_parts(parts, live);
     match meaning {
         Meaning::InUse => Execution::InUse { response: stored, live },
@@ -149,20 +180,19 @@ where
     }
 }
 
-/// A server without the middleware has run the request, and its response broke. The ledger stores the
-/// status as the cause, so that no gateway sends a retry.
-fn lost_success<B>(status: StatusCode, error: &BoxError) -> Execution<Live<B>> {
+/// The body has broken. The key becomes unknown with the status as its cause, and the client gets an error.
+fn only_status<B>(status: StatusCode, error: &BoxError, can_settle: bool) -> Execution<Live<B>> {
     let is_late = matches!(failed::<()>(error), Execution::TimedOut);
     let mut live = Response::new(ResponseBody::whole(Bytes::new()));
     let reason = if is_late { Unanswered::TimedOut } else { Unanswered::Interrupted };
-    live.extensions_mut().insert(reason);
+    live.extensions_mut().insert(Refusal::Unanswered { reason, can_settle });
     let headers = HeaderMap::new();
     let stored = StoredResponse { status, reason: None, headers, body: StoredBody::Dropped };
     Execution::Answered { stored, disposition: Disposition::Unknown, live }
 }
 
 /// The upstream's phrase for a status that has no standard one.
-fn reason(answer: &http::response::Parts) -> Option<ReasonPhrase> {
+fn reason(answer: &Parts) -> Option<ReasonPhrase> {
     let given = answer.extensions.get().cloned();
     given.filter(|_| answer.status.canonical_reason().is_none())
 }

@@ -4,13 +4,14 @@ use std::{sync::OnceLock, time::Duration};
 
 use oncegate_core::{domain::NextHop, telemetry::RouteMetrics};
 
-use super::{ByteCounter, Protection, Shared};
+use super::{ByteCounter, Protection, Recovery, Shared};
 
 /// What all requests of a route need. Behind one pointer, because each request clones the service.
 #[derive(Debug)]
 pub(super) struct KeyedRoute {
     pub(super) shared: Shared,
     pub(super) settings: Protection,
+    pub(super) recovery: Recovery,
     pub(super) metrics: RouteMetrics,
     /// Set by a gateway, which knows the other routes.
     pub(super) namespace_life: OnceLock<Duration>,

@@ -7,18 +7,11 @@ use std::sync::{
 
 use http::{HeaderMap, header::CONTENT_TYPE};
 use oncegate_core::{
-    domain::{
-        BodyMode, CallerRule, Fingerprint, IdempotencyKey, KeyId, Recipe, Retention, Scope, Subject,
-    },
+    domain::{BodyMode, Recipe, Retention},
     telemetry::compared_as_bytes,
 };
 use oncegate_ledger::Observed;
 
-use super::{
-    fair_semaphore::FairSemaphore,
-    fingerprint::{fingerprint_or_bytes, rewrite},
-    plain::Plain,
-};
 use crate::{arbiter::Policy, watch::Tally};
 
 const TARGET: &str = "oncegate::gateway::idempotency::keyless";
@@ -31,17 +24,6 @@ pub struct Keyless {
     recipe: Arc<Recipe>,
     /// A browser chooses a new boundary for each click, which must not make a new key.
     multipart: Arc<Recipe>,
-}
-
-/// What identifies a request without a key.
-#[derive(Debug)]
-pub struct Identified {
-    pub id: KeyId,
-    pub fingerprint: Fingerprint,
-    /// Set if its plain spelling has another id.
-    pub plain: Option<Box<Plain>>,
-    /// Whether its body can't be read in any spelling, so that each other byte makes it a new request.
-    pub is_by_bytes: bool,
 }
 
 /// Reports the bodies of one route that are compared as bytes.
@@ -65,56 +47,9 @@ impl Keyless {
         }
     }
 
-    /// Returns the id and the fingerprint of a request whose caller is `scope` by `rule`. Cancel safe.
-    pub async fn identify(
-        &self,
-        subject: &Arc<Subject>,
-        namespace: &str,
-        payer: (&CallerRule, Scope),
-        threads: &FairSemaphore,
-    ) -> (KeyId, Fingerprint) {
-        let identified = self.as_spelled(subject, namespace, payer, threads).await;
-        (identified.id, identified.fingerprint)
-    }
-
-    /// Also identifies the plain spelling of the request. Cancel safe.
-    pub async fn identify_all(
-        &self,
-        subject: &Arc<Subject>,
-        namespace: &str,
-        payer: (&CallerRule, Scope),
-        threads: &FairSemaphore,
-    ) -> Identified {
-        let own = self.as_spelled(subject, namespace, payer, threads).await;
-        if !own.is_by_bytes && !subject.is_encoded() {
-            return own;
-        }
-        // Boxed, so that the futures of all other requests stay small.
-        Box::pin(async move {
-            let recipe = Arc::clone(&own.fingerprint.recipe);
-            let plain = rewrite(subject, payer.1, threads, move |it| it.plain(&recipe)).await;
-            let Some(subject) = plain else { return own };
-            let Identified { id, fingerprint, is_by_bytes, .. } =
-                self.as_spelled(&subject, namespace, payer, threads).await;
-            let plain = Plain { id, fingerprint, subject, key: IdempotencyKey::absent() };
-            Identified { plain: (id != own.id).then(|| Box::new(plain)), is_by_bytes, ..own }
-        })
-        .await
-    }
-
-    async fn as_spelled(
-        &self,
-        subject: &Arc<Subject>,
-        namespace: &str,
-        (rule, scope): (&CallerRule, Scope),
-        threads: &FairSemaphore,
-    ) -> Identified {
-        let recipe = if is_multipart(&subject.headers) { &self.multipart } else { &self.recipe };
-        let (own, is_by_bytes) = fingerprint_or_bytes(subject, recipe, Some(scope), threads).await;
-        // Only a verified claim shows that two tokens belong to one payer.
-        let credentials = rule.claims().next().is_none().then_some(&subject.headers);
-        let id = KeyId::keyless(subject.secret.as_deref(), namespace, &scope, credentials, &own);
-        Identified { id, fingerprint: own, plain: None, is_by_bytes }
+    /// The recipe for the content of a request with these headers.
+    pub(super) fn recipe(&self, headers: &HeaderMap) -> &Arc<Recipe> {
+        if is_multipart(headers) { &self.multipart } else { &self.recipe }
     }
 }
 

@@ -8,8 +8,9 @@ use oncegate_core::{
 };
 use tower::Layer;
 
-use super::{ByteCounter, Idempotency, Mode, Protection, Shared, keyed_route::KeyedRoute};
-use crate::call::Guarantee;
+use super::{
+    ByteCounter, Idempotency, Mode, Probing, Protection, Recovery, Shared, keyed_route::KeyedRoute,
+};
 
 /// Applies [`Idempotency`] to a service. See the [module docs](super) for its place in a stack.
 #[derive(Clone, Debug)]
@@ -23,20 +24,21 @@ impl IdempotencyLayer {
             // An invalid key is forwarded, so a key that was stored under wider limits must be valid.
             settings.key = KeyRules::ANY;
         }
-        settings.guarantees().for_each(Guarantee::reset_metric);
+        let recovery = Recovery::of(&settings);
+        recovery.reset_metrics();
         let metrics = RouteMetrics::new(&settings.route);
         metrics.stored_failures(0);
-        if settings.receipts.is_some() {
+        if recovery.receipts().is_some() {
             metrics.resent(0);
         }
-        if settings.probe_options.release.is_some() {
+        if matches!(recovery.probe, Probing::Frees(_)) {
             Probe::register_releases();
         }
         if settings.keyless.is_some() {
             compared_as_bytes(&settings.route, 0);
         }
         let (namespace_life, by_bytes) = (OnceLock::new(), ByteCounter::default());
-        Self(Arc::new(KeyedRoute { shared, settings, metrics, namespace_life, by_bytes }))
+        Self(Arc::new(KeyedRoute { shared, settings, recovery, metrics, namespace_life, by_bytes }))
     }
 }
 

@@ -6,11 +6,16 @@
 //!
 //! # A keyed request
 //!
-//! 1. The layer reads key, scope and body before it takes any lock, so that a slow client holds no
-//!    key.
-//! 2. The [`Arbiter`](crate::arbiter::Arbiter) decides whether the request runs.
-//! 3. If it runs, it does so in a task of its own, which goes on when the client disconnects. The
-//!    client gets the answer once it is stored.
+//! `path.rs` lists its steps on one screen:
+//!
+//! 1. `identify` reads key, caller and body before any lock is taken, so that a slow client holds no key.
+//! 2. `by_mode` decides whether the request is protected.
+//! 3. `take` asks the [`Arbiter`](crate::arbiter::Arbiter), which locks the key in the ledger. The next
+//!    three steps run in a task of their own, which goes on when the client disconnects.
+//! 4. `send` calls the wrapped service. If the lock is lost, the arbiter aborts that.
+//! 5. `outcome` decides what the response means for the key.
+//! 6. The arbiter stores it, and unlocks the key.
+//! 7. `respond` answers the client.
 //!
 //! # Differences from a cache
 //!
@@ -21,10 +26,8 @@
 //! whether the operation may have run. On other requests the error passes through.
 
 mod admit;
-mod alias;
 mod annex;
-mod answer;
-mod caller;
+mod by_mode;
 mod claims;
 mod control;
 mod cookies;
@@ -32,49 +35,42 @@ mod duplicates;
 mod execute;
 mod fair_semaphore;
 mod fingerprint;
+pub mod identify;
 mod in_use;
-mod key;
 mod keyed_route;
 mod keyless;
 mod layer;
-mod logged_key;
 mod mode;
 mod order;
-mod plain;
-mod previous;
+mod outcome;
+mod path;
 mod read_ahead;
-mod receipts;
-mod receive;
+mod recovery;
 mod redirect;
-mod resend;
+mod respond;
 mod response_rules;
 pub mod section;
 mod send;
 mod service;
 mod settings;
-mod signature;
+mod take;
 #[cfg(test)]
 mod tests;
-mod unprotected;
 mod verifier;
 
 pub use self::{
-    admit::subject,
-    caller::{caller_of, claims_of},
     claims::Claims,
     fair_semaphore::FairSemaphore,
     fingerprint::fingerprint,
-    key::{in_header, in_request},
-    keyless::{ByteCounter, Identified, Keyless},
+    keyless::{ByteCounter, Keyless},
     layer::IdempotencyLayer,
     mode::Mode,
     order::OrderRules,
-    plain::Plain,
+    recovery::{OnLapse, Probing, Recovery, Resend},
     response_rules::Meaning,
     section::protection::{OpensGate, PreviousRules, Protection},
     service::{Idempotency, ResponseFuture},
     settings::Shared,
-    signature::check_signature,
     verifier::{Proof, RouteVerifier, Verify},
 };
 pub(crate) use self::{claims::Program, response_rules::ResponseRule};

@@ -10,8 +10,8 @@ use oncegate_core::{BoxError, domain::Scope, telemetry::KeyedAccess};
 use super::{
     Idempotency, Mode, Protection,
     execute::{Captured, capture},
+    identify::ReadAhead,
     keyed_route::KeyedRoute,
-    logged_key::ReadBody,
 };
 use crate::message::{ResponseBody, counted};
 
@@ -46,7 +46,7 @@ impl<S> Idempotency<S> {
         *request.body_mut() = match capture(body, settings.max_request_body, &share).await? {
             Captured::Whole(bytes) => {
                 let bytes = counted(bytes, share);
-                request.extensions_mut().insert(ReadBody(bytes.clone()));
+                request.extensions_mut().insert(ReadAhead(bytes.clone()));
                 bytes.into()
             }
             Captured::Cut(_, read, rest) => stream(ResponseBody::resumed(read, rest, share)),

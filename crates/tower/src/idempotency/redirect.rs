@@ -12,9 +12,9 @@ use oncegate_core::domain::{Code, KeyId, NextHop, Part, Scope, Subject};
 use oncegate_ledger::{KeyState, Takeover};
 use tokio::time::Instant;
 
-use super::{fingerprint::fingerprint, keyed_route::KeyedRoute};
+use super::{fingerprint::fingerprint, identify::hop_id, keyed_route::KeyedRoute};
 use crate::{
-    arbiter::{Call, Execution, Granted, Ids, NotSent, Policy, Refusal, Verdict},
+    arbiter::{Execution, Granted, KeyedCall, NotSent, Refusal, Verdict},
     message::problem::{KnownOutcome, Problem},
 };
 
@@ -59,8 +59,8 @@ pub(super) async fn next_hop(
 /// Cancel safe: it only reads until the arbiter has the request.
 pub(super) async fn follow<L, E, F>(
     refused: Verdict<L>,
-    (mut call, execute): (Call, E),
-    mut ids: Ids,
+    call: &KeyedCall,
+    execute: E,
     route: &KeyedRoute,
 ) -> Result<Verdict<L>, Problem>
 where
@@ -78,24 +78,23 @@ where
         return Ok(refused);
     };
     let started = Instant::now();
-    let Some(Hop { number, remaining }) = find(&call, &ids, route).await? else {
+    let Some(Hop { number, remaining }) = find(call, route).await? else {
         return Ok(refused);
     };
     let life = route.max_key_life();
     let is_too_late = remaining < life;
-    if let Some(annex) = ids.annex.as_mut().filter(|_| is_too_late) {
-        Arc::make_mut(annex).resend = None;
-    }
     // The alias has a copy of the first redirect, which stops the other spellings before this hop.
-    ids.alias = None;
-    let previous = ids.previous.as_mut().map(|it| Arc::make_mut(&mut it.call));
-    for call in previous.into_iter().chain([&mut call]) {
+    let mut hop = KeyedCall { alias: None, ..call.clone() };
+    hop.change_both(|call| {
         call.key = hop_id(call.key, number);
         if is_too_late {
-            call.policy =
-                Arc::new(Policy { takeover: Takeover::Never, ..Policy::clone(&call.policy) });
+            Arc::make_mut(&mut call.policy).takeover = Takeover::Never;
+            if let Some(annex) = &mut call.annex {
+                Arc::make_mut(annex).resend = None;
+            }
         }
-    }
+    });
+    let hop = Arc::new(hop);
     let execute = move |attempt| async move {
         if is_too_late {
             return Execution::NotSent;
@@ -109,7 +108,7 @@ where
         }
         execution
     };
-    let verdict = route.shared.arbiter.judge_or_return(call, &ids, execute).await.verdict;
+    let verdict = route.shared.arbiter.judge_or_return(&hop, execute).await.verdict;
     let is_unsent = matches!(
         verdict,
         Verdict::Refused(Refusal::NotSent { reason: NotSent::UpstreamUnreachable, .. })
@@ -122,11 +121,10 @@ where
 
 /// Walks along the stored redirects of the key until one leads to this request.
 async fn find(
-    call: &Call,
-    ids: &Ids,
+    call: &KeyedCall,
     KeyedRoute { shared, .. }: &KeyedRoute,
 ) -> Result<Option<Hop>, Problem> {
-    let calls = [ids.previous.as_ref().map(|it| &*it.call), Some(call)];
+    let calls = [call.previous().map(Arc::as_ref), Some(call)];
     let mut remaining = Duration::MAX;
     for before in 0..=KeyId::MAX_HOPS {
         // A switch of the ids can come between any two redirects.
@@ -147,11 +145,6 @@ async fn find(
         }
     }
     Err(refusal(format!("This key was redirected more than {} times.", KeyId::MAX_HOPS)))
-}
-
-/// Number 0 is the key itself.
-fn hop_id(key: KeyId, number: usize) -> KeyId {
-    key.hops().take(number).last().unwrap_or(key)
 }
 
 fn refusal(detail: String) -> Problem {

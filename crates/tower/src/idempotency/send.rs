@@ -1,4 +1,5 @@
-//! Sends an attempt to the wrapped service. With a receipt, sends it again if its connection breaks.
+//! Step 4 of a request's [path](super::path): sends an attempt to the wrapped service. With a receipt, sends it
+//! again if its connection breaks.
 
 use std::sync::Arc;
 
@@ -7,18 +8,19 @@ use http::{Request, Response, request::Parts};
 use http_body::Body;
 use oncegate_core::{
     BoxError,
-    domain::{Receipt, Subject},
+    domain::{Receipt, RequestPermit, Subject},
 };
 use tower::{Service, ServiceExt};
 
 use super::{
-    OpensGate, Protection,
-    execute::{Live, Reserved, Sent, execute},
+    OpensGate, Protection, cookies,
+    duplicates::Running,
+    execute::{Live, Sent, execute},
+    identify::KeyHeader,
     keyed_route::KeyedRoute,
-    receipts::Receipted,
 };
 use crate::{
-    arbiter::{Attempt, Execution, Granted},
+    arbiter::{Attempt, Execution, Granted, KeyedCall, Share},
     call::Delivery,
     message::headers,
     routing::Delay,
@@ -29,37 +31,77 @@ const TARGET: &str = "oncegate::gateway::idempotency::send";
 /// How often an attempt is sent again.
 const MAX_RESENDS: usize = 2;
 
-/// What the proxy must know about a request of this route, if anything.
-pub(super) fn delivery(settings: &Protection) -> Option<Arc<Delivery>> {
-    let is_needed = settings.guarantees().next().is_some();
-    is_needed.then(|| Arc::new(Delivery::new(settings.expect_continue.clone())))
+/// All that is needed to send a request. It moves into the task of the attempt.
+pub(super) struct Sender<S> {
+    service: S,
+    parts: Parts,
+    call: Arc<KeyedCall>,
+    room: Arc<Share>,
+    route: Arc<KeyedRoute>,
 }
 
-/// `service` must be ready. If this is dropped after a resend, the attempt's gate is still passed.
-pub(super) async fn send<S, ReqBody, ResBody>(
+// === impl Sender ===
+
+impl<S> Sender<S> {
+    /// `service` must be ready.
+    pub(super) fn new(
+        service: S,
+        parts: Parts,
+        call: &Arc<KeyedCall>,
+        room: &Arc<Share>,
+        route: &Arc<KeyedRoute>,
+    ) -> Self {
+        let (call, room, route) = (Arc::clone(call), Arc::clone(room), Arc::clone(route));
+        Self { service, parts, call, room, route }
+    }
+
+    pub(super) async fn send<ReqBody, ResBody>(self, granted: Granted) -> Execution<Live<ResBody>>
+    where
+        S: Service<Request<ReqBody>, Response = Response<ResBody>, Error: Into<BoxError>>,
+        ReqBody: From<Bytes>,
+        ResBody: Body<Data = Bytes, Error: Into<BoxError>> + Unpin,
+    {
+        let Self { service, parts, call, room, route } = self;
+        let _permit = parts.extensions.get::<RequestPermit>().cloned();
+        let running = Running::new(&call, &granted.attempt, &route);
+        let mut execution =
+            send_until_answered(service, parts, granted, &call, &room, &route).await;
+        cookies::keep(&mut execution, &call, &route);
+        running.end(execution)
+    }
+}
+
+/// If this is dropped after a resend, the attempt's gate is still passed.
+async fn send_until_answered<S, ReqBody, ResBody>(
     mut service: S,
-    (parts, subject): (Parts, &Subject),
+    mut parts: Parts,
     Granted { mut attempt, key, fingerprint, deadline, replacement }: Granted,
-    route: &KeyedRoute,
-    reserved: Reserved,
+    call: &KeyedCall,
+    room: &Arc<Share>,
+    route @ KeyedRoute { settings, recovery, .. }: &KeyedRoute,
 ) -> Execution<Live<ResBody>>
 where
     S: Service<Request<ReqBody>, Response = Response<ResBody>, Error: Into<BoxError>>,
     ReqBody: From<Bytes>,
     ResBody: Body<Data = Bytes, Error: Into<BoxError>> + Unpin,
 {
-    let settings = &route.settings;
-    let receipt =
-        settings.receipts.as_ref().map(|it| (it, Receipt::new(&key, &fingerprint).to_header()));
+    // The note of a redirect needs the secret of the id that stores it.
+    let subject = &*call.used_previous().unwrap_or(call).subject;
+    let receipt = recovery.receipts().map(|_| Receipt::new(&key, &fingerprint).to_header());
     // The setting was suspended while this retry waited for its key.
-    if attempt.number > 1 && settings.receipts.as_ref().is_some_and(|it| !it.holds()) {
+    if attempt.number > 1 && recovery.receipts().is_some_and(|receipts| !receipts.holds()) {
         return Execution::NotSent;
     }
     // The ledger has stored a new rule while this request waited for it.
     if parts.extensions.get::<Delay>().is_some_and(|delay| !delay.is_over()) {
         return Execution::Lapsed;
     }
-    let delivery = parts.extensions.get::<Arc<Delivery>>().cloned();
+    // The proxy needs to know more only about a request that relies on a guarantee.
+    let delivery = recovery.guarantees().next().map(|_| {
+        let delivery = Arc::new(Delivery::new(recovery.expect_continue.clone()));
+        parts.extensions.insert(Arc::clone(&delivery));
+        delivery
+    });
     // Only the proxy knows that a connection broke, and how much time is left.
     let resends = if receipt.is_some() && settings.opens_gate == OpensGate::Service {
         MAX_RESENDS
@@ -79,12 +121,20 @@ where
             let uuid = replacement.uuid.to_string().try_into().expect("a UUID is a valid value");
             request.headers_mut().insert(&settings.header, uuid);
         }
-        let receipted = receipt.as_ref().map(|(guarantee, receipt)| {
+        if let Some(receipt) = &receipt {
             request.headers_mut().insert(Receipt::HEADER, receipt.clone());
-            Receipted { receipt, guarantee, is_retry: attempt.number > 1, is_resend: sends > 0 }
-        });
-        let sent = Sent { key: &key, subject, attempt: &attempt, receipted, replacement };
-        match execute(&mut service, request, sent, route, &reserved).await {
+        }
+        let sent = Sent {
+            key: &key,
+            subject,
+            attempt: &attempt,
+            is_resend: sends > 0,
+            receipt: receipt.as_ref(),
+            replacement,
+            room,
+            in_flight: &call.permit,
+        };
+        match execute(&mut service, request, sent, route).await {
             Execution::Interrupted => {}
             // The first send may have run.
             Execution::NotSent | Execution::Lapsed if sends > 0 => break,
@@ -96,9 +146,9 @@ where
         }
         let may_resend = next.is_some()
             && !attempt.gate.is_shut()
-            && settings.receipt_retention().is_some()
-            && deadline.as_ref().is_none_or(|it| !it.has_passed())
-            && delivery.as_ref().is_some_and(|it| it.has_time());
+            && recovery.receipt_retention().is_some()
+            && deadline.as_ref().is_none_or(|deadline| !deadline.has_passed())
+            && delivery.as_ref().is_some_and(|delivery| delivery.has_time());
         if !may_resend || service.ready().await.is_err() {
             break;
         }
@@ -126,11 +176,7 @@ fn request<B: From<Bytes>>(
     settings: &Protection,
 ) -> Request<B> {
     parts.headers.clone_from(&subject.headers);
-    if !settings.forward_key {
-        for name in settings.key_headers() {
-            parts.headers.remove(name);
-        }
-    }
+    KeyHeader::strip(&mut parts.headers, settings);
     headers::add_attempt(&mut parts.headers, attempt.number, attempt.token);
     parts.extensions.insert(attempt.gate.clone());
     Request::from_parts(parts, B::from(subject.body.clone()))

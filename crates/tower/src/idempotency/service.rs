@@ -1,4 +1,4 @@
-//! The service of the layer.
+//! The tower service of the layer. It hands each request that it guards to the [path](super::path).
 
 use std::{
     collections::HashMap,
@@ -12,28 +12,18 @@ use std::{
 use bytes::Bytes;
 use http::{Request, Response};
 use http_body::Body;
-use oncegate_core::{
-    BoxError, boxed,
-    domain::{IdempotencyKey, RequestPermit},
-    telemetry::{KeyedAccess, Outcome},
-};
+use oncegate_core::{BoxError, boxed, telemetry::Outcome};
 use tower::Service;
 
 use super::{
     Mode, OpensGate,
-    admit::{self, Admission, Admitted, KeyedRequest},
-    answer,
-    control::Candidate,
-    cookies,
-    duplicates::{self, Running},
-    execute::{Live, Reserved},
-    key::{in_header, misspelled},
+    identify::{KeyKind, misspelled},
     keyed_route::KeyedRoute,
-    redirect, send,
-    unprotected::{self, Way},
+    path::{Handled, keyed},
+    respond,
 };
 use crate::{
-    arbiter::{Granted, Judged, PreviousCall, Refusal, Share, Verdict},
+    arbiter::Share,
     message::{
         RequestId, ResponseBody, headers, page,
         problem::{Problem, refuse},
@@ -63,12 +53,6 @@ enum Kind<F, B> {
     ForBrowser(Box<ResponseFuture<F, B>>),
     /// Before the body was read.
     Refused(Pin<Box<dyn Future<Output = Response<ResponseBody<B>>> + Send>>),
-}
-
-enum Handled<F, B> {
-    Answered(Response<ResponseBody<B>>),
-    /// The request turned out to have no key.
-    Passed(Pin<Box<F>>, Share),
 }
 
 // === impl Idempotency ===
@@ -186,171 +170,24 @@ where
         let settings = &self.route.settings;
         // A gateway has done both already, for all its routes.
         let is_alone = settings.opens_gate == OpensGate::Layer;
-        if is_alone && settings.receipts.is_some() {
+        if is_alone && self.route.recovery.receipts().is_some() {
             headers::strip_receipt(request.headers_mut());
         }
         let spelled = if is_alone { self.check_spelling(&mut request) } else { Ok(()) };
-        if spelled.is_ok() && !self.guards(&request) {
-            return ResponseFuture {
-                kind: Kind::Through(Box::pin(self.inner.call(request)), None),
-            };
-        }
-        if !self.is_on() {
-            let ready = self.take_ready();
-            return ResponseFuture { kind: Kind::Keyed(boxed(|| ready.switched_off(request))) };
-        }
-        let kind = match spelled.and_then(|()| in_header(request.headers(), settings)) {
-            Ok(key) => {
-                let ready = self.take_ready();
-                Kind::Keyed(boxed(|| ready.keyed(request, key)))
-            }
-            Err(problem) => {
-                let id = RequestId::of(request.extensions());
-                let answer = refuse(&settings.worded(problem, false), settings.errors, &id);
-                Kind::Refused(Box::pin(std::future::ready(answer)))
-            }
+        let kind = if let Err(problem) = spelled {
+            let (kind, id) = (KeyKind::of_route(settings), RequestId::of(request.extensions()));
+            let response = respond::refuse(problem, kind, &id, &self.route);
+            Kind::Refused(Box::pin(std::future::ready(response)))
+        } else if self.guards(&request) {
+            // `poll_ready` made only this very service ready, not its clones. So the future takes it, and a
+            // clone takes its place.
+            let clone = self.clone();
+            let Self { inner, route } = std::mem::replace(self, clone);
+            Kind::Keyed(boxed(|| keyed(inner, request, route)))
+        } else {
+            Kind::Through(Box::pin(self.inner.call(request)), None)
         };
         ResponseFuture { kind }
-    }
-}
-
-impl<S> Idempotency<S> {
-    /// `poll_ready` made only this very service ready, not its clones. So the future takes it, and a
-    /// clone takes its place.
-    fn take_ready(&mut self) -> Self
-    where
-        S: Clone,
-    {
-        let clone = self.clone();
-        std::mem::replace(self, clone)
-    }
-
-    async fn switched_off<ReqBody, ResBody>(
-        mut self,
-        request: Request<ReqBody>,
-    ) -> Handled<S::Future, ResBody>
-    where
-        S: Service<Request<ReqBody>, Response = Response<ResBody>> + Send + 'static,
-        S::Error: Into<BoxError> + Send,
-        S::Future: Send,
-        ReqBody: Body<Data = Bytes> + From<Bytes> + Send + 'static,
-        ResBody: Body<Data = Bytes> + Send + Unpin + 'static,
-        ResBody::Error: Into<BoxError>,
-    {
-        let id = RequestId::of(request.extensions());
-        let is_keyless = self.route.settings.is_keyless(request.headers());
-        match unprotected::choose(request, &id, &self.route).await {
-            Ok((request, Way::Protect(key))) => self.keyed(request, key).await,
-            Ok((request, Way::Forward(permit))) => {
-                Handled::Passed(Box::pin(self.inner.call(request)), permit)
-            }
-            Err(problem) => {
-                let settings = &self.route.settings;
-                Handled::Answered(refuse(
-                    &settings.worded(problem, is_keyless),
-                    settings.errors,
-                    &id,
-                ))
-            }
-        }
-    }
-
-    async fn keyed<ReqBody, ResBody>(
-        self,
-        request: Request<ReqBody>,
-        key: Option<IdempotencyKey>,
-    ) -> Handled<S::Future, ResBody>
-    where
-        S: Service<Request<ReqBody>, Response = Response<ResBody>> + Send + 'static,
-        S::Error: Into<BoxError> + Send,
-        S::Future: Send,
-        ReqBody: Body<Data = Bytes> + From<Bytes> + Send + 'static,
-        ResBody: Body<Data = Bytes> + Send + Unpin + 'static,
-        ResBody::Error: Into<BoxError>,
-    {
-        let Self { mut inner, route } = self;
-        let KeyedRoute { shared, settings, .. } = &*route;
-        let request_id = RequestId::of(request.extensions());
-        let is_keyless = settings.is_keyless(request.headers());
-        let refused = |problem: &Problem| {
-            let problem = settings.worded(problem.clone(), is_keyless);
-            Handled::Answered(refuse(&problem, settings.errors, &request_id))
-        };
-        let access = request.extensions().get::<KeyedAccess>().cloned();
-        let request = KeyedRequest { request, key, id: &request_id };
-        let Admitted { call, ids, mut parts, room } = match admit::admit(request, &route).await {
-            Ok(Admission::Keyed(admitted)) => admitted,
-            Ok(Admission::Unprotected(request, permit)) => {
-                return Handled::Passed(Box::pin(inner.call(request.map(ReqBody::from))), permit);
-            }
-            Err(problem) => return refused(&problem),
-        };
-        let (executing, subject) = (Arc::clone(&route), Arc::clone(&call.subject));
-        let is_keyless = call.key.is_keyless();
-        let digest = if is_keyless { None } else { duplicates::digest(&call, &route) };
-        let echoed = answer::echoed(&subject.headers, settings);
-        let reserved = Reserved { room: Arc::clone(&room), in_flight: Arc::clone(&call.permit) };
-        let permit = parts.extensions.get::<RequestPermit>().cloned();
-        let previous = ids.previous.clone();
-        let candidate = Candidate::of(&call, &ids, settings);
-        let is_marked = ids.annex.as_ref().is_some_and(|annex| annex.resend.is_some());
-        if let Some(delivery) = send::delivery(settings) {
-            parts.extensions.insert(delivery);
-        }
-        let Judged { mut verdict, returned } = shared
-            .arbiter
-            .judge_or_return::<Live<ResBody>, _, _>(
-                call,
-                &ids,
-                move |granted: Granted| async move {
-                    let _permit = permit;
-                    // The note of a redirect needs the secret of the id that stores it.
-                    let used = previous.as_ref().and_then(PreviousCall::used);
-                    let subject = used.map_or(subject, |call| Arc::clone(&call.subject));
-                    let running = Running::new(digest, &granted.attempt, &executing);
-                    let request = (parts, &*subject);
-                    let mut sent = send::send(inner, request, granted, &executing, reserved).await;
-                    cookies::keep(&mut sent, &subject.headers, previous.as_ref(), &executing);
-                    running.end(sent)
-                },
-            )
-            .await;
-        if let (Some(call), Some(access)) =
-            (ids.previous.as_ref().and_then(PreviousCall::used), &access)
-        {
-            access
-                .set_previous_key(call.key, call.key_naming.name(&call.idempotency_key, &call.key));
-        }
-        if let Some(request) = returned {
-            // Boxed, so that the futures of all other requests stay small.
-            verdict = match Box::pin(redirect::follow(verdict, *request, ids.clone(), &route)).await
-            {
-                Ok(verdict) => verdict,
-                Err(problem) => return refused(&problem),
-            };
-        }
-        if let (Verdict::Refused(Refusal::KeyReused(_, Some(part))), Some(access)) =
-            (&verdict, &access)
-        {
-            access.set_difference(*part);
-        }
-        if let Some(candidate) = candidate {
-            candidate.offer(&verdict, settings);
-        }
-        if let Verdict::Refused(refusal) = &mut verdict
-            && is_marked
-            && let Some(receipts) = &settings.receipts
-        {
-            if !receipts.holds() {
-                *refusal = refusal.settled_by_retry(settings.probe.is_some());
-            } else if settings.resend_limits.is_none() {
-                *refusal = refusal.settled_by_retry(true);
-            }
-        }
-        let about = (&request_id, is_keyless, ids.is_client_key());
-        let mut response = answer::answer(verdict, settings, about, echoed, room);
-        cookies::restrict(response.headers_mut(), ids.previous.as_ref(), &route);
-        Handled::Answered(response)
     }
 }
 

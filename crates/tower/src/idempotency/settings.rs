@@ -6,7 +6,7 @@ use http::{HeaderMap, HeaderName, StatusCode, header::RETRY_AFTER};
 use oncegate_core::{
     domain::{
         BodyMode, CallerRule, Clock, KeyFormat, KeyRules, KeySource, KeySources, Recipe, Retention,
-        Secret,
+        Scope, Secret,
     },
     telemetry::{KeyNaming, trace::Tracer},
 };
@@ -20,11 +20,7 @@ use super::{
 };
 use crate::{
     arbiter::{self, Arbiter, Inquiry, Policy, Quota, Responses, StoredLimits},
-    call::Guarantee,
-    message::{
-        ErrorFormat,
-        problem::{IDEMPOTENCY_KEY, Problem},
-    },
+    message::{ErrorFormat, problem::IDEMPOTENCY_KEY},
     probe,
     watch::Tally,
     webhook::{Scheme, Webhook},
@@ -153,16 +149,6 @@ impl Protection {
         ResponseHead { status, headers, rules: &self.response_rules, by_status, may_be_stored }
     }
 
-    /// The settings that the API can contradict.
-    pub fn guarantees(&self) -> impl Iterator<Item = &Guarantee> {
-        self.expect_continue.iter().chain(&self.receipts)
-    }
-
-    /// For how long the API certainly keeps a receipt. `None` without `receipts`, or while it is suspended.
-    pub fn receipt_retention(&self) -> Option<Duration> {
-        self.receipts.as_ref().filter(|it| it.holds()).and(self.policy.retention.unknown)
-    }
-
     /// The route's verifier, if its requests are a sender's deliveries of events.
     pub fn webhook(&self) -> Option<&Arc<Webhook>> {
         self.verifier.as_ref()?.webhook()
@@ -180,15 +166,9 @@ impl Protection {
             || parts.any(|it| matches!(it, KeySource::Path(_))) && self.webhook().is_none()
     }
 
-    /// Gives a problem the advice that fits this route and its request.
-    pub(super) fn worded(&self, problem: Problem, is_keyless: bool) -> Problem {
-        if is_keyless {
-            problem.about_equal_request()
-        } else if self.has_order_keys() {
-            problem.about_order()
-        } else {
-            problem
-        }
+    /// The caller whose limits apply. With `scope: none` all requests have the same scope, so none does.
+    pub(super) fn limited(&self, scope: Scope) -> Option<Scope> {
+        (!self.scope.is_none()).then_some(scope)
     }
 
     /// Whether nothing proves who sent an event. The digest of its body is then a part of its key.

@@ -1,20 +1,19 @@
 //! An alias stops the other spellings for as long as its key exists.
 
 use super::*;
-use crate::arbiter::{Alias, Granted, Ids};
+use crate::arbiter::{Granted, KeyedCall};
 
 /// Sends another spelling of the request `a` with the key `k`, and loses its response.
 async fn lose_other_spelling(world: &World) {
-    let call = world.call("other", "a");
-    let alias = Alias::new((world.call("k", "a"), Ids::default()), (&call, &Ids::default()));
-    let ids = Ids { alias: Some(alias), ..Ids::default() };
+    let mut call = KeyedCall::from(world.call("other", "a"));
+    call.set_alias(world.call("k", "a").into());
     let executions = Arc::clone(&world.executions);
     let execute = move |granted: Granted| async move {
         granted.attempt.gate.pass();
         executions.fetch_add(1, Ordering::SeqCst);
         Execution::<u32>::Interrupted
     };
-    drop(world.arbiter.judge_or_return(call, &ids, execute).await);
+    drop(world.arbiter.judge_or_return(&Arc::new(call), execute).await);
 }
 
 #[tokio::test(start_paused = true)]

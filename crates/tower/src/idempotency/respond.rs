@@ -1,4 +1,4 @@
-//! Turns a verdict into the response that the client gets.
+//! Step 7 of a request's [path](super::path): turns a verdict into the response that the client gets.
 
 use std::sync::Arc;
 
@@ -9,9 +9,15 @@ use oncegate_core::{
     telemetry::Outcome,
 };
 
-use super::{Protection, execute::Live};
+use super::{
+    Protection, cookies,
+    execute::Live,
+    identify::KeyKind,
+    keyed_route::KeyedRoute,
+    outcome::{self, Ending},
+};
 use crate::{
-    arbiter::{Disposition, Refusal, Share, Verdict},
+    arbiter::{Disposition, KeyedCall, Refusal, Share, Verdict},
     message::{
         RequestId, ResponseBody, counted,
         headers::{IDEMPOTENCY_EXPIRES, set_should_retry},
@@ -22,71 +28,98 @@ use crate::{
 const TRUE: HeaderValue = HeaderValue::from_static("true");
 
 /// `room` counts a stored answer until the client has read it. It may leave the replay cache before.
-pub(super) fn answer<B>(
+pub(super) fn respond<B>(
     verdict: Verdict<Live<B>>,
-    settings: &Protection,
-    (request_id, is_keyless, is_client_key): (&RequestId, bool, bool),
-    echoed: HeaderMap,
+    call: &KeyedCall,
+    kind: KeyKind,
+    request_id: &RequestId,
     room: Arc<Share>,
+    route: &KeyedRoute,
 ) -> Response<ResponseBody<B>> {
-    let refuse = |problem: Problem| {
-        let problem = if is_client_key { problem } else { settings.worded(problem, is_keyless) };
-        problem::refuse(&problem, settings.errors, request_id)
-    };
+    match answer(verdict, call, kind, request_id, room, route) {
+        Ok(mut response) => {
+            cookies::restrict(response.headers_mut(), call, route);
+            response
+        }
+        Err(problem) => refuse(problem, kind, request_id, route),
+    }
+}
+
+/// An error of the gateway, worded for a key of this `kind`.
+pub(super) fn refuse<B>(
+    problem: Problem,
+    kind: KeyKind,
+    request_id: &RequestId,
+    route: &KeyedRoute,
+) -> Response<ResponseBody<B>> {
+    problem::refuse(&kind.word(problem), route.settings.errors, request_id)
+}
+
+fn answer<B>(
+    verdict: Verdict<Live<B>>,
+    call: &KeyedCall,
+    kind: KeyKind,
+    request_id: &RequestId,
+    room: Arc<Share>,
+    KeyedRoute { settings, recovery, .. }: &KeyedRoute,
+) -> Result<Response<ResponseBody<B>>, Problem> {
     match verdict {
         Verdict::Executed { mut live, record } => {
             request_id.set_if_missing(live.headers_mut());
             let status = live.status();
             mark_stored(live.headers_mut(), status, &record);
-            ended(live, Outcome::Executed)
+            Ok(ended(live, Outcome::Executed))
         }
         Verdict::NotStored { mut live, disposition, .. } => {
-            if let Some(&reason) = live.extensions().get() {
-                let can_settle = settings.probe.is_some();
-                return refuse(Refusal::Unanswered { reason, can_settle }.into());
+            if let Some(&refusal) = live.extensions().get::<Refusal>() {
+                return Err(refusal.into());
             }
             request_id.set_if_missing(live.headers_mut());
             let outcome = match disposition {
                 Disposition::Release => Outcome::Released,
                 Disposition::Unknown | Disposition::Store => Outcome::UpstreamUnknown,
             };
-            ended(live, outcome)
+            Ok(ended(live, outcome))
         }
         Verdict::Shared { response } => match &response.body {
             StoredBody::Kept(body) => {
                 let mut response = stored(&response, counted(body.clone(), room));
-                response.headers_mut().extend(echoed);
+                response.headers_mut().extend(echoed(&call.subject.headers, settings));
                 request_id.set(response.headers_mut());
-                ended(response, Outcome::Joined)
+                Ok(ended(response, Outcome::Joined))
             }
-            StoredBody::Dropped | StoredBody::Apart(_) => refuse(Refusal::OutcomeUnknown.into()),
+            StoredBody::Dropped | StoredBody::Apart(_) => Err(Refusal::OutcomeUnknown.into()),
         },
         Verdict::Replay { record, joined } => {
             let mut response = if let StoredBody::Kept(body) = &record.response.body {
                 stored(&record.response, counted(body.clone(), room))
-            } else if settings.webhook().is_some() && record.response.status.is_success() {
+            } else if kind == KeyKind::Event && record.response.status.is_success() {
                 // A sender reads only the status, and would redeliver after a refusal.
                 stored(&record.response.clone().into_tombstone(), Bytes::new())
             } else {
-                return refuse(Problem::not_replayable(&record));
+                return Err(Problem::not_replayable(&record));
             };
             let status = response.status();
             let headers = response.headers_mut();
-            headers.extend(echoed);
+            headers.extend(echoed(&call.subject.headers, settings));
             mark_stored(headers, status, &record);
             headers.insert(settings.replay_header.clone(), TRUE);
             request_id.set(headers);
-            ended(response, if joined { Outcome::Joined } else { Outcome::Replayed })
+            Ok(ended(response, if joined { Outcome::Joined } else { Outcome::Replayed }))
         }
         Verdict::Refused(refusal @ Refusal::KeyReused(..)) => {
-            refuse(Problem::from(refusal).with_status(settings.reused_status))
+            Err(Problem::from(refusal).with_status(settings.reused_status))
         }
-        Verdict::Refused(refusal) => refuse(refusal.into()),
+        Verdict::Refused(refusal) => {
+            let ending = Ending::Refused { is_marked: call.has_resend_mark() };
+            let advice = outcome::decide(ending, recovery.terms()).should_retry;
+            Err(advice.map_or(refusal, |can_settle| refusal.settled_by_retry(can_settle)).into())
+        }
     }
 }
 
 /// The lines of a request that replace those of a response to another request.
-pub(super) fn echoed(request: &HeaderMap, settings: &Protection) -> HeaderMap {
+fn echoed(request: &HeaderMap, settings: &Protection) -> HeaderMap {
     let names = settings.echo_headers.iter();
     names
         .flat_map(|name| request.get_all(name).iter().map(move |line| (name.clone(), line.clone())))

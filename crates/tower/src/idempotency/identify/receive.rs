@@ -8,9 +8,9 @@ use http_body_util::BodyExt;
 use oncegate_core::domain::Code;
 use tokio::time::{Instant, timeout_at};
 
-use super::{Protection, Shared};
 use crate::{
     arbiter::{Full, Share},
+    idempotency::{Protection, Shared},
     message::{
         BodyBuffer, Overflow, counted,
         problem::{KnownOutcome, Problem},
@@ -81,14 +81,14 @@ where
     Ok(buffer.into_bytes())
 }
 
-pub(super) fn out_of_memory(full: Full) -> Problem {
+pub(in crate::idempotency) fn out_of_memory(full: Full) -> Problem {
     overloaded(match full {
         Full::Total => "Too many bytes of request and response bodies are in memory.",
         Full::Scope => "Too many bytes of this caller's bodies are in memory.",
     })
 }
 
-pub(super) fn overloaded(detail: &'static str) -> Problem {
+pub(in crate::idempotency) fn overloaded(detail: &'static str) -> Problem {
     Problem::new(Code::Overloaded, KnownOutcome::NotSent, detail)
 }
 

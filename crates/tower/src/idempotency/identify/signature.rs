@@ -2,23 +2,27 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-use http::HeaderMap;
 use oncegate_core::domain::{Clock, ErrorCode, Scope};
 
-use super::{FairSemaphore, Protection};
-use crate::message::problem::{KnownOutcome, Problem};
+use super::{
+    key::Received,
+    lack::{Lack, Reason},
+};
+use crate::{
+    idempotency::{FairSemaphore, Protection},
+    message::problem::{KnownOutcome, Problem},
+};
 
 /// Bytes that are hashed, for all secrets together, without another thread.
 const MAX_AT_ONCE: usize = 64 * 1024;
 
 /// Call it before anything parses the body. Cancel safe: it changes nothing.
-pub async fn check_signature(
-    headers: &HeaderMap,
-    body: &Bytes,
+pub(super) async fn check_signature(
+    Received { headers, body, .. }: Received<'_>,
     settings: &Protection,
-    (scope, threads): (Option<Scope>, &FairSemaphore),
-) -> Result<(), Problem> {
+    caller: Option<Scope>,
+    threads: &FairSemaphore,
+) -> Result<(), Lack> {
     let signer = settings.webhook().filter(|_| !settings.is_unverified());
     let (Some(verifier), Some(webhook)) = (&settings.verifier, signer) else {
         return Ok(());
@@ -27,7 +31,7 @@ pub async fn check_signature(
     let result = if body.len() * webhook.keys.len() > MAX_AT_ONCE {
         let (webhook, headers, body) = (Arc::clone(webhook), headers.clone(), body.clone());
         // Boxed, so that the futures of all other requests stay small.
-        Box::pin(threads.run(scope, move || webhook.verify(&headers, &body, now))).await
+        Box::pin(threads.run(caller, move || webhook.verify(&headers, &body, now))).await
     } else {
         None
     };
@@ -35,7 +39,7 @@ pub async fn check_signature(
     verifier.count_signature(result.is_ok());
     result.map_err(|error| {
         let detail = format!("This delivery can't be verified: {error}.");
-        Problem::new(ErrorCode::SignatureInvalid, KnownOutcome::NotSent, detail)
-            .with_status(webhook.scheme.refusal_status())
+        let problem = Problem::new(ErrorCode::SignatureInvalid, KnownOutcome::NotSent, detail);
+        Lack::new(Reason::Unverified, problem.with_status(webhook.scheme.refusal_status()))
     })
 }

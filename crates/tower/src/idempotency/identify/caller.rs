@@ -1,0 +1,93 @@
+//! Finds out who sent a request.
+
+use http::{Extensions, HeaderMap, request::Parts};
+use oncegate_core::domain::{
+    Caller, CallerRule, ClaimValues, Code, Connection, Scope, ScopeMissing, Unidentified,
+};
+
+use super::lack::{Lack, Reason};
+use crate::{
+    idempotency::Protection,
+    message::problem::{KnownOutcome, Problem},
+};
+
+/// The caller of a request.
+#[derive(Clone, Debug)]
+pub struct Payer {
+    pub scope: Scope,
+    /// Its scope by the previous rules, if the request has all their parts.
+    pub(super) previous: Option<Scope>,
+    pub(in crate::idempotency) claims: ClaimValues,
+}
+
+// === impl Payer ===
+
+impl Payer {
+    /// Asks the route's verifier, if it has one. Cancel safe.
+    pub async fn verified(head: &Parts, settings: &Protection) -> Result<Self, Lack> {
+        let claims = claims_of(head, settings).await;
+        let claims = claims.map_err(|problem| Lack::new(Reason::Unverified, problem))?;
+        Self::with_claims(&head.headers, &head.extensions, claims, settings)
+    }
+
+    /// `claims` are those that the route's verifier has confirmed.
+    pub fn with_claims(
+        headers: &HeaderMap,
+        extensions: &Extensions,
+        claims: ClaimValues,
+        settings: &Protection,
+    ) -> Result<Self, Lack> {
+        let connection = extensions.get::<Connection>();
+        let certificate = connection.and_then(|connection| connection.certificate.as_deref());
+        let caller = Caller { headers, certificate: certificate.map(|shown| &shown.names) };
+        let rule = &settings.scope;
+        let scope = rule.identify(caller, &claims).map_err(|why| unidentified(&why, rule))?;
+        let previous = settings.previous.as_ref();
+        let previous = previous.and_then(|rules| rules.scope.identify(caller, &claims).ok());
+        Ok(Self { scope, previous, claims })
+    }
+}
+
+/// Returns the claims that the route needs.
+async fn claims_of(head: &Parts, settings: &Protection) -> Result<ClaimValues, Problem> {
+    let Some(verifier) = &settings.verifier else { return Ok(ClaimValues::default()) };
+    // It has no claims, and its check needs the body.
+    if verifier.webhook().is_some() {
+        return Ok(ClaimValues::default());
+    }
+    let previous = settings.previous.iter().flat_map(|rules| rules.scope.claims());
+    let previous = previous.filter(|name| settings.scope.claims().all(|own| own != *name));
+    let references = settings.references.iter().flat_map(|rules| rules.claims());
+    let names: Vec<_> = settings.scope.claims().chain(previous).chain(references).collect();
+    verifier.claims(head, &settings.header, &names).await
+}
+
+/// Refuses an ambiguous cookie of `previous_scope`. Without its previous id, a retry would run again.
+pub(super) fn check_previous(headers: &HeaderMap, settings: &Protection) -> Result<(), Lack> {
+    let Some(previous) = &settings.previous else { return Ok(()) };
+    let mut errors = previous.scope.cookies().filter_map(|cookie| cookie.read(headers).err());
+    let ambiguous = errors.find(|why| !why.is_absence());
+    ambiguous.map_or(Ok(()), |why| Err(unidentified(&why, &previous.scope)))
+}
+
+fn unidentified(missing: &Unidentified, rule: &CallerRule) -> Lack {
+    let detail = match missing {
+        _ if missing.is_absence() && rule.parts().iter().all(|part| part.is_optional) => {
+            let names: Vec<_> = rule.parts().iter().map(|part| part.identity.as_str()).collect();
+            format!("This route identifies callers by {}, and none is there.", names.join(" or "))
+        }
+        Unidentified::Part(ScopeMissing::Header(name)) => {
+            format!("This route identifies callers by the header {name}, which is missing.")
+        }
+        Unidentified::CookieAbsent(_) | Unidentified::CookieAmbiguous(_) => {
+            format!("This route identifies callers by their cookies, and {missing}.")
+        }
+        Unidentified::Part(_) => {
+            format!("This route identifies callers by their certificates, and {missing}.")
+        }
+        Unidentified::ClaimAbsent(_) | Unidentified::ClaimUnusable(_) => {
+            format!("This route identifies callers by their claims, and {missing}.")
+        }
+    };
+    Lack::new(Reason::Caller, Problem::new(Code::ScopeMissing, KnownOutcome::NotSent, detail))
+}

@@ -1,0 +1,276 @@
+//! Computes key ids. No other file does, for any mode, for the operator's lookups or for the probe.
+//!
+//! Stored keys depend on each of these ids, so none of them ever changes.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http::{HeaderMap, HeaderValue, Method, Uri, header};
+use oncegate_core::domain::{
+    CallerRule, Fingerprint, IdempotencyKey, KeyError, KeyId, KeyRules, KeySources, Scope, Secret,
+    Subject,
+};
+
+use super::{caller::Payer, key::Key, kind::KeyKind};
+use crate::idempotency::{
+    FairSemaphore, Keyless, Protection, Shared,
+    fingerprint::{fingerprint, fingerprint_or_bytes, rewrite},
+};
+
+/// All ids of a request.
+pub struct Identity {
+    /// The request as it came, which is how it is forwarded.
+    pub sent: Spelling,
+    /// Set if the request is oddly spelled, and its plain spelling has another id. That is its alias.
+    pub plain: Option<Box<Spelling>>,
+    /// Whether its content identifies it, but can't be read in any spelling. Each other byte then makes it a
+    /// new request.
+    pub is_by_bytes: bool,
+}
+
+/// The ids of one spelling of a request.
+pub struct Spelling {
+    pub current: Id,
+    /// Set while the scope, `key_secret` or the place of the key changes.
+    pub(in crate::idempotency) previous: Option<Box<Id>>,
+}
+
+/// An id, with what it was made from and what a retry must repeat.
+pub struct Id {
+    pub id: KeyId,
+    pub key: IdempotencyKey,
+    /// Has the secret of this id.
+    pub subject: Arc<Subject>,
+    pub fingerprint: Fingerprint,
+}
+
+/// What makes the ids of a route's keys, now or before a change.
+#[derive(Clone, Copy, Debug)]
+pub struct IdRules<'a> {
+    namespace: &'a str,
+    pub scope: &'a CallerRule,
+    pub secret: Option<&'a Secret>,
+}
+
+/// What all ids of one request are made from.
+#[derive(Clone, Copy)]
+struct Sources<'a> {
+    payer: &'a Payer,
+    namespace: &'a str,
+    settings: &'a Protection,
+    threads: &'a FairSemaphore,
+}
+
+// === impl IdRules ===
+
+impl IdRules<'_> {
+    /// The id of a key, an order or an event.
+    pub fn id(&self, scope: &Scope, key: &IdempotencyKey) -> KeyId {
+        KeyId::new(self.secret, self.namespace, scope, key)
+    }
+
+    /// The id of a request without a key.
+    fn id_of_content(&self, scope: &Scope, subject: &Subject, content: &Fingerprint) -> KeyId {
+        // Only a verified claim shows that two tokens belong to one payer.
+        let credentials = self.scope.claims().next().is_none().then_some(&subject.headers);
+        KeyId::keyless(self.secret, self.namespace, scope, credentials, content)
+    }
+}
+
+// === impl Protection ===
+
+impl Protection {
+    /// `secret` is the gateway's `key_secret`.
+    pub fn current_ids<'a>(&'a self, secret: Option<&'a Secret>) -> IdRules<'a> {
+        IdRules { namespace: &self.namespace, scope: &self.scope, secret }
+    }
+
+    /// The current rules, and then any previous ones.
+    pub fn all_ids<'a>(&'a self, secret: Option<&'a Secret>) -> impl Iterator<Item = IdRules<'a>> {
+        let current = self.current_ids(secret);
+        let previous = self.previous.as_ref().map(|rules| IdRules {
+            scope: &rules.scope,
+            secret: rules.secret.as_deref(),
+            ..current
+        });
+        [current].into_iter().chain(previous)
+    }
+
+    /// Reads a key as an operator writes it: with or without quotes, as in the header.
+    pub fn written_key(&self, text: &str) -> Result<IdempotencyKey, KeyError> {
+        let line = HeaderValue::from_str(text).map_err(|_| KeyError::Malformed { at: 0 })?;
+        // The route's rules are for each part of a joined key.
+        let is_joined = self.key_from.as_ref().is_some_and(KeySources::is_joined);
+        let may_be_earlier = self.previous.is_some() && self.has_order_keys();
+        let is_any = is_joined || may_be_earlier || self.is_unverified();
+        let accepted = if is_any { KeyRules::ANY } else { self.key };
+        if self.key_from.is_some() {
+            return IdempotencyKey::from_written(text.as_bytes(), accepted);
+        }
+        let headers = HeaderMap::from_iter([(self.header.clone(), line)]);
+        IdempotencyKey::read(&headers, &self.header, accepted)?.ok_or(KeyError::Empty)
+    }
+
+    /// `None` unless the keys are orders, and this one has white space around it.
+    pub fn trimmed_order(&self, key: &IdempotencyKey) -> Option<IdempotencyKey> {
+        self.key_from.as_ref().filter(|_| self.has_order_keys())?.trim_key(key)
+    }
+}
+
+// === impl Identity ===
+
+impl Identity {
+    /// Large bodies take their turn on `threads`. Cancel safe.
+    pub async fn of(
+        key: Key,
+        payer: &Payer,
+        subject: Arc<Subject>,
+        namespace: &str,
+        settings: &Protection,
+        threads: &FairSemaphore,
+    ) -> Self {
+        let sources = Sources { payer, namespace, settings, threads };
+        // All but the usual case are boxed, so that the futures of other requests stay small.
+        if let (KeyKind::Content, Some(keyless)) = (key.kind, &settings.keyless) {
+            return Box::pin(sources.of_content(keyless, subject)).await;
+        }
+        let trimmed = key.is_in_sources.then(|| settings.trimmed_order(&key.text)).flatten();
+        let plain = match trimmed {
+            Some(order) => Box::pin(sources.of_trimmed(order, &subject)).await,
+            None => None,
+        };
+        let current = sources.key_id(key.text, subject).await;
+        Self { sent: sources.spelling(current).await, plain, is_by_bytes: false }
+    }
+}
+
+// === impl Sources ===
+
+impl Sources<'_> {
+    fn rules<'a>(&'a self, scope: &'a CallerRule, subject: &'a Subject) -> IdRules<'a> {
+        IdRules { namespace: self.namespace, scope, secret: subject.secret.as_deref() }
+    }
+
+    async fn key_id(&self, key: IdempotencyKey, subject: Arc<Subject>) -> Id {
+        let Self { payer, settings, threads, .. } = *self;
+        let id = self.rules(&settings.scope, &subject).id(&payer.scope, &key);
+        let caller = settings.limited(payer.scope);
+        let fingerprint = fingerprint(&subject, &settings.recipe, caller, threads).await;
+        Id { id, key, subject, fingerprint }
+    }
+
+    /// The caller is `scope` by `rule`. Also returns whether the body was compared as bytes.
+    async fn content_id(
+        &self,
+        keyless: &Keyless,
+        subject: Arc<Subject>,
+        rule: &CallerRule,
+        scope: Scope,
+    ) -> (Id, bool) {
+        let recipe = keyless.recipe(&subject.headers);
+        let (fingerprint, is_by_bytes) =
+            fingerprint_or_bytes(&subject, recipe, Some(scope), self.threads).await;
+        let id = self.rules(rule, &subject).id_of_content(&scope, &subject, &fingerprint);
+        (Id { id, key: IdempotencyKey::absent(), subject, fingerprint }, is_by_bytes)
+    }
+
+    async fn of_content(&self, keyless: &Keyless, subject: Arc<Subject>) -> Identity {
+        let (rule, scope) = (&self.settings.scope, self.payer.scope);
+        let (sent, mut is_by_bytes) = self.content_id(keyless, subject, rule, scope).await;
+        let mut plain = None;
+        if is_by_bytes || sent.subject.is_encoded() {
+            let recipe = Arc::clone(&sent.fingerprint.recipe);
+            let spell = move |subject: &Subject| subject.plain(&recipe);
+            if let Some(subject) = rewrite(&sent.subject, scope, self.threads, spell).await {
+                let id;
+                (id, is_by_bytes) = self.content_id(keyless, subject, rule, scope).await;
+                if id.id != sent.id {
+                    plain = Some(Box::new(self.spelling(id).await));
+                }
+            }
+        }
+        Identity { sent: self.spelling(sent).await, plain, is_by_bytes }
+    }
+
+    /// The plain spelling of a request whose order has white space around it.
+    async fn of_trimmed(
+        &self,
+        order: IdempotencyKey,
+        subject: &Arc<Subject>,
+    ) -> Option<Box<Spelling>> {
+        let sources = self.settings.key_from.clone()?;
+        let trim = move |subject: &Subject| Some(sources.trim_request(subject));
+        let subject = rewrite(subject, self.payer.scope, self.threads, trim).await?;
+        let current = self.key_id(order, subject).await;
+        Some(Box::new(self.spelling(current).await))
+    }
+
+    /// Adds the previous id, if there is one.
+    async fn spelling(&self, current: Id) -> Spelling {
+        let previous = match self.payer.previous {
+            Some(scope) => Box::pin(self.previous_id(&current, scope)).await.map(Box::new),
+            None => None,
+        };
+        Spelling { current, previous }
+    }
+
+    /// `scope` is the caller by the previous rules.
+    async fn previous_id(&self, current: &Id, scope: Scope) -> Option<Id> {
+        let Self { payer, settings, threads, .. } = *self;
+        let (rules, leaves_header) = (settings.previous.as_ref()?, settings.order.leaves_header);
+        let has_other_secret = rules.secret != current.subject.secret;
+        let mut subject = Arc::clone(&current.subject);
+        if has_other_secret {
+            Arc::make_mut(&mut subject).secret.clone_from(&rules.secret);
+        }
+        let had_no_key = current.id.is_keyless()
+            || leaves_header && !subject.headers.contains_key(&settings.header);
+        if let Some(keyless) = settings.keyless.as_ref().filter(|_| had_no_key) {
+            let (id, _) = self.content_id(keyless, subject, &rules.scope, scope).await;
+            return Some(Id { key: current.key.clone(), ..id });
+        }
+        let key = if leaves_header {
+            IdempotencyKey::read(&subject.headers, &settings.header, KeyRules::ANY).ok()??
+        } else {
+            current.key.clone()
+        };
+        let id = self.rules(&rules.scope, &subject).id(&scope, &key);
+        let fingerprint = if has_other_secret {
+            fingerprint(&subject, &settings.recipe, settings.limited(payer.scope), threads).await
+        } else {
+            current.fingerprint.clone()
+        };
+        Some(Id { id, key, subject, fingerprint })
+    }
+}
+
+/// The id of the request that follows a key's redirect with this number. Number 0 is the key itself.
+pub(in crate::idempotency) fn hop_id(key: KeyId, number: usize) -> KeyId {
+    key.hops().take(number).last().unwrap_or(key)
+}
+
+/// The parts of a request that can be compared.
+pub fn subject(
+    method: &Method,
+    target: &Uri,
+    headers: HeaderMap,
+    body: Bytes,
+    shared: &Shared,
+) -> Subject {
+    let authority = match target.authority() {
+        Some(authority) => authority.as_str().to_ascii_lowercase(),
+        None => headers
+            .get(header::HOST)
+            .map(|host| String::from_utf8_lossy(host.as_bytes()).to_ascii_lowercase())
+            .unwrap_or_default(),
+    };
+    Subject {
+        method: method.clone(),
+        authority: authority.into(),
+        path: target.path().into(),
+        query: target.query().map(Into::into),
+        headers,
+        body,
+        secret: shared.secret.clone(),
+    }
+}

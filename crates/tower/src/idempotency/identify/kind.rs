@@ -1,0 +1,46 @@
+//! What a key stands for.
+
+use http::HeaderMap;
+
+use crate::{idempotency::Protection, message::problem::Problem};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyKind {
+    /// The client has chosen it, and can choose another one.
+    Client,
+    /// It names what is paid, so a client can't choose a new one.
+    Order,
+    /// The request has no key. Its caller and its content identify it.
+    Content,
+    /// It names an event of a webhook's sender.
+    Event,
+}
+
+// === impl KeyKind ===
+
+impl KeyKind {
+    /// The kind of the keys at the route's usual place. A request without a key there can have another.
+    pub fn of_route(settings: &Protection) -> Self {
+        if settings.has_order_keys() {
+            Self::Order
+        } else if settings.webhook().is_some() {
+            Self::Event
+        } else {
+            Self::Client
+        }
+    }
+
+    /// The kind that the headers alone suggest, for a request that is refused before it has a key.
+    pub(in crate::idempotency) fn expected(headers: &HeaderMap, settings: &Protection) -> Self {
+        if settings.is_keyless(headers) { Self::Content } else { Self::of_route(settings) }
+    }
+
+    /// Gives a problem the advice that fits this kind.
+    pub(in crate::idempotency) fn word(self, problem: Problem) -> Problem {
+        match self {
+            Self::Client | Self::Event => problem,
+            Self::Order => problem.about_order(),
+            Self::Content => problem.about_equal_request(),
+        }
+    }
+}

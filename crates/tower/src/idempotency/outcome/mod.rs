@@ -1,0 +1,150 @@
+//! Step 5 of a request's [path](super::path): decides what the end of a send means for the key, and what
+//! the client is told about retries.
+//!
+//! [`decide`] is pure. Its test is a table.
+
+#[cfg(test)]
+mod tests;
+
+use http::StatusCode;
+use oncegate_core::domain::Receipt;
+
+use super::response_rules::Meaning;
+use crate::arbiter::Disposition::{Release, Store, Unknown};
+
+/// How a send has ended.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Ending {
+    Response {
+        head: Head,
+        /// What the route's `response_rules` and `responses` say.
+        by_route: Meaning,
+        /// Whether it is the result of the payment, under a replaced key that all attempts have had.
+        is_decline: bool,
+    },
+    /// The body of the response broke, or came too late.
+    Broken(Head),
+    /// The client gets an error of the gateway, and its request may have run.
+    Refused {
+        /// Whether its intent has the mark by which retries are sent.
+        is_marked: bool,
+    },
+}
+
+/// The head of a response, and the sends before it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Head {
+    pub(super) status: StatusCode,
+    pub(super) origin: Origin,
+    /// Whether an earlier attempt may have run.
+    pub(super) is_retry: bool,
+    /// Whether an earlier send of this attempt has broken. The ledger doesn't know that.
+    pub(super) is_resend: bool,
+}
+
+/// Who has made a response, as far as it shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Origin {
+    /// A load balancer says that it has not sent the request on.
+    pub(super) is_unsent: bool,
+    /// It repeats the receipt, so it comes from within the API's middleware.
+    pub(super) is_echoed: bool,
+}
+
+/// What the route can rely on.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Terms {
+    pub(super) resends: Resends,
+    pub(super) has_probe: bool,
+}
+
+/// What makes it safe to send the retry of an unknown key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Resends {
+    /// None is sent, or the route accepts a second run.
+    WithoutGuarantee,
+    WithKey,
+    WithReceipt {
+        is_limited: bool,
+        /// False once the API has contradicted the setting.
+        holds: bool,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Outcome {
+    pub(super) fate: Fate,
+    /// Whether a retry can get an answer. `None` leaves that to the API's own headers, or to the ledger.
+    pub(super) should_retry: Option<bool>,
+}
+
+/// What becomes of the key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fate {
+    /// The status decides. The ledger frees a key only if no earlier attempt may have run.
+    Answered(Meaning),
+    /// No attempt has paid, so the key is free.
+    Declined,
+    NotSent,
+    /// It may have run, and nothing more is known.
+    Lost,
+}
+
+pub(super) fn decide(ending: Ending, Terms { resends, has_probe }: Terms) -> Outcome {
+    let has_receipts = matches!(resends, Resends::WithReceipt { .. });
+    let (fate, should_retry) = match ending {
+        Ending::Response { head, by_route, is_decline } => {
+            let fate = of_response(head, by_route, is_decline, resends);
+            let is_resent = matches!(resends, Resends::WithReceipt { holds: true, .. });
+            (fate, (is_resent && fate != Fate::Answered(Meaning::Answered(Store))).then_some(true))
+        }
+        Ending::Broken(head) if head.origin.is_unsent => (Fate::NotSent, None),
+        // A server without the middleware has run it. With its status as the cause, no gateway sends a retry.
+        Ending::Broken(head)
+            if has_receipts && !head.origin.is_echoed && head.status.is_success() =>
+        {
+            (Fate::Answered(Meaning::Answered(Unknown)), Some(has_probe))
+        }
+        Ending::Broken(_) | Ending::Refused { is_marked: false } => (Fate::Lost, None),
+        Ending::Refused { is_marked: true } => match resends {
+            Resends::WithReceipt { holds: false, .. } => (Fate::Lost, Some(has_probe)),
+            Resends::WithReceipt { is_limited: false, .. } => (Fate::Lost, Some(true)),
+            // Only the ledger has counted the attempts.
+            Resends::WithReceipt { .. } | Resends::WithKey | Resends::WithoutGuarantee => {
+                (Fate::Lost, None)
+            }
+        },
+    };
+    Outcome { fate, should_retry }
+}
+
+/// The first arm that fits counts.
+fn of_response(head: Head, by_route: Meaning, is_decline: bool, resends: Resends) -> Fate {
+    let Head { status, origin: Origin { is_unsent, is_echoed }, is_retry, is_resend } = head;
+    let (has_receipts, is_limited) = match resends {
+        Resends::WithoutGuarantee => (false, false),
+        Resends::WithKey => (false, true),
+        Resends::WithReceipt { is_limited, .. } => (true, is_limited),
+    };
+    let is_kept = Receipt::keeps(status);
+    // It comes from outside the middleware, or was rolled back. It says nothing about a commit.
+    let is_failure = has_receipts && !status.is_success();
+    // A handler that fails may have called its provider before.
+    let may_have_run = is_retry || is_echoed && status.is_server_error();
+    let disposition = match if is_unsent { Meaning::Answered(Release) } else { by_route } {
+        // The API would give the same response to each retry.
+        _ if is_echoed && is_kept => Store,
+        Meaning::InUse => return Fate::Answered(Meaning::InUse),
+        Meaning::Answered(Store) if is_failure && (is_retry || is_resend || !is_kept) => Unknown,
+        Meaning::Answered(Release) if is_failure && is_resend => Unknown,
+        Meaning::Answered(Release) if is_unsent => Release,
+        // The API repeats what it has decided about the first attempt.
+        Meaning::Answered(Release) if is_decline && resends == Resends::WithKey => {
+            return Fate::Declined;
+        }
+        // A release would count for no limit.
+        Meaning::Answered(Release) if is_limited && may_have_run => Unknown,
+        Meaning::Answered(disposition) => disposition,
+    };
+    Fate::Answered(Meaning::Answered(disposition))
+}

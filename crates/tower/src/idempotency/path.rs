@@ -1,0 +1,71 @@
+//! The path of a keyed request. Each step is a module, and no feature of a route is named here.
+
+use std::{pin::Pin, sync::Arc};
+
+use bytes::Bytes;
+use http::{Request, Response};
+use http_body::Body;
+use oncegate_core::BoxError;
+use tower::Service;
+
+use super::{
+    admit::Admitted,
+    by_mode::{self, Way},
+    identify::{self, KeyKind},
+    keyed_route::KeyedRoute,
+    respond::{refuse, respond},
+    send::Sender,
+    take,
+};
+use crate::{
+    arbiter::Share,
+    message::{RequestId, ResponseBody, problem::Problem},
+};
+
+pub(super) enum Handled<F, B> {
+    Answered(Response<ResponseBody<B>>),
+    /// The request goes on without protection. The share counts it as in flight.
+    Passed(Pin<Box<F>>, Share),
+}
+
+/// `service` must be ready. If this is dropped before step 3, nothing has happened. After that, the
+/// attempt goes on in a task of its own.
+pub(super) async fn keyed<S, ReqBody, ResBody>(
+    mut service: S,
+    request: Request<ReqBody>,
+    route: Arc<KeyedRoute>,
+) -> Handled<S::Future, ResBody>
+where
+    S: Service<Request<ReqBody>, Response = Response<ResBody>> + Send + 'static,
+    S::Error: Into<BoxError> + Send,
+    S::Future: Send,
+    ReqBody: Body<Data = Bytes> + From<Bytes> + Send + 'static,
+    ResBody: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
+{
+    let id = RequestId::of(request.extensions());
+    let expected = KeyKind::expected(request.headers(), &route.settings);
+    let refused = |problem: Problem| Handled::Answered(refuse(problem, expected, &id, &route));
+
+    // 1. Identify the request: read the key's header, the caller and the body.
+    let request = match identify::read(request, &route).await {
+        Ok(request) => request,
+        Err(problem) => return refused(problem),
+    };
+    // 2. Act by the route's mode: protect the request, or forward it as it is.
+    let (parts, Admitted { call, kind, room }) = match by_mode::choose(request, &id, &route).await {
+        Ok(Way::Protect(parts, admitted)) => (parts, admitted),
+        Ok(Way::Forward(request, permit)) => {
+            return Handled::Passed(Box::pin(service.call(request)), permit);
+        }
+        Err(problem) => return refused(problem),
+    };
+    // 3. Take the key: the ledger locks it, in ZooKeeper with an ephemeral znode. Only if it was free:
+    //    4. send the request, 5. decide the outcome, and 6. store it and unlock the key.
+    let notes = take::Notes::new(&parts, &call, &route);
+    let sender = Sender::new(service, parts, &call, &room, &route);
+    match take::key(&call, |granted| sender.send(granted), notes, &route).await {
+        // 7. Respond: with the API's response, a stored one, or an error such as 503 for a lost lock.
+        Ok(verdict) => Handled::Answered(respond(verdict, &call, kind, &id, room, &route)),
+        Err(problem) => refused(problem),
+    }
+}

@@ -1,0 +1,60 @@
+//! Step 3 of a request's [path](super::path): asks the [arbiter](crate::arbiter) for the key.
+
+use std::{future::Future, sync::Arc};
+
+use http::request::Parts;
+use oncegate_core::telemetry::KeyedAccess;
+
+use super::{control::Candidate, keyed_route::KeyedRoute, redirect};
+use crate::{
+    arbiter::{Execution, Granted, Judged, KeyedCall, Refusal, Verdict},
+    message::problem::Problem,
+};
+
+/// Those who want to know the verdict: the access log and the probe.
+pub(super) struct Notes {
+    access: Option<KeyedAccess>,
+    candidate: Option<Box<Candidate>>,
+}
+
+// === impl Notes ===
+
+impl Notes {
+    pub(super) fn new(parts: &Parts, call: &KeyedCall, route: &KeyedRoute) -> Self {
+        let candidate = Candidate::of(call, &route.settings);
+        Self { access: parts.extensions.get().cloned(), candidate }
+    }
+}
+
+/// Runs `send` at most once, and only while this request holds its key.
+///
+/// Cancel safe: an attempt that has begun goes on, and its response is stored for the retry.
+pub(super) async fn key<L, E, F>(
+    call: &Arc<KeyedCall>,
+    send: E,
+    Notes { access, candidate }: Notes,
+    route: &KeyedRoute,
+) -> Result<Verdict<L>, Problem>
+where
+    L: Send + 'static,
+    E: FnOnce(Granted) -> F + Send + 'static,
+    F: Future<Output = Execution<L>> + Send + 'static,
+{
+    let Judged { mut verdict, returned } = route.shared.arbiter.judge_or_return(call, send).await;
+    if let (Some(previous), Some(access)) = (call.used_previous(), &access) {
+        let name = previous.key_naming.name(&previous.idempotency_key, &previous.key);
+        access.set_previous_key(previous.key, name);
+    }
+    if let Some(send) = returned {
+        // Boxed, so that the futures of all other requests stay small.
+        verdict = Box::pin(redirect::follow(verdict, call, *send, route)).await?;
+    }
+    if let (Verdict::Refused(Refusal::KeyReused(_, Some(part))), Some(access)) = (&verdict, &access)
+    {
+        access.set_difference(*part);
+    }
+    if let Some(candidate) = candidate {
+        candidate.offer(&verdict, &route.settings);
+    }
+    Ok(verdict)
+}
