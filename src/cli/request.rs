@@ -1,11 +1,18 @@
 //! Explains what the gateway would do with one request, for `check --request`.
 
-use std::str::FromStr;
+use std::{str::FromStr, time::Duration};
 
 use http::{Method, Uri};
+use oncegate_core::settings::Measure;
+use oncegate_tower::idempotency::{
+    Mode, OnLapse, Probing, Protection, Recovery, Resend, identify::KeyKind,
+};
 use serde_json::Value;
 
 use crate::config::Setup;
+
+/// Continues the value of a row.
+const NEXT_LINE: &str = "\n           ";
 
 /// A method, and a path or a URL.
 #[derive(Clone, Debug)]
@@ -48,7 +55,15 @@ impl RequestLine {
             Some(rules) if !rules.methods.contains(&self.method) => {
                 row("protected", &format!("no, `match.methods` doesn't name {}", self.method))
             }
-            Some(_) => protection(&setup.effective()["routes"][index]["idempotency"]),
+            Some(rules) => {
+                let text = protection(&setup.effective()["routes"][index]["idempotency"])
+                    + &row("kind", &kind(rules));
+                if route.idempotency.is_none() || rules.mode == Mode::Bypass {
+                    text
+                } else {
+                    text + &row("recovery", &recovery(&Recovery::of(rules)).join(NEXT_LINE))
+                }
+            }
         };
         Ok(text + &note)
     }
@@ -77,6 +92,62 @@ fn protection(rules: &Value) -> String {
         + &row("caller", &caller)
         + &rules["verifier"].as_str().map(|name| row("verifier", name)).unwrap_or_default()
         + &row("namespace", &words(&rules["namespace"]))
+}
+
+fn kind(rules: &Protection) -> String {
+    let usual = match KeyKind::of_route(rules) {
+        KeyKind::Client => "the client's key",
+        KeyKind::Order => "an order",
+        KeyKind::Event => "an event",
+        KeyKind::Content => "the content",
+    };
+    let falls_back = rules.order.ignores_client_key && !rules.required;
+    let own = falls_back.then_some("the client's key");
+    let kinds = [Some(usual), own, rules.keyless.as_ref().map(|_| "the content")];
+    kinds.into_iter().flatten().collect::<Vec<_>>().join(", or else ")
+}
+
+/// What follows a lost response or a lapsed lease, one sentence for each setting.
+fn recovery(Recovery { resend, probe, on_lapse, expect_continue }: &Recovery) -> Vec<String> {
+    let time =
+        |time: &Duration| Measure::Duration.show(time.as_millis().try_into().unwrap_or(u64::MAX));
+    let retry = match resend {
+        Resend::Never if *probe == Probing::Never => {
+            "is refused until an operator decides".to_owned()
+        }
+        Resend::Never => "is refused until the outcome is known".to_owned(),
+        Resend::Blindly(attempts) => format!("runs again, up to {attempts} attempts in all"),
+        Resend::WithKey(_) => "is sent with the same key, within the limits of `retry`".to_owned(),
+        Resend::WithReceipt { limits: None, .. } => "is sent with the same receipt".to_owned(),
+        Resend::WithReceipt { .. } => {
+            "is sent with the same receipt, within the limits of `receipts`".to_owned()
+        }
+    };
+    let probe = match probe {
+        Probing::Never => None,
+        Probing::Asks => Some("the probe asks the API how the request ended".to_owned()),
+        Probing::Frees(after) => Some(format!(
+            "the probe asks the API how the request ended, and frees a key that it lacks after {}",
+            time(after)
+        )),
+    };
+    let turned_away = "a request that the API turns away before its body frees the key";
+    let lapse = match on_lapse {
+        OnLapse::Abort => "if the lock's lease lapses, the call is aborted with 503",
+        OnLapse::Pause(_) => {
+            "if the lock's lease lapses, the call goes on until the session is lost"
+        }
+        OnLapse::Settle(_) => {
+            "if the lock's lease lapses, the client gets 503, and the call goes on"
+        }
+    };
+    let lines = [
+        Some(format!("after a lost response, a retry {retry}")),
+        probe,
+        expect_continue.as_ref().map(|_| turned_away.to_owned()),
+        Some(lapse.to_owned()),
+    ];
+    lines.into_iter().flatten().collect()
 }
 
 fn words(value: &Value) -> String {
