@@ -9,7 +9,7 @@ use oncegate_core::domain::{
 use oncegate_ledger::{BoxFuture, Entry, KeyState};
 use oncegate_tower::{
     arbiter::{Arbiter, Inquired, Replays},
-    idempotency::Protection,
+    idempotency::{Protection, identify::KeyKind},
     watch::Tally,
 };
 use tokio::sync::{mpsc, oneshot, watch};
@@ -68,6 +68,10 @@ impl Directory {
         stored.open(id, config.key_secret.as_ref()).or_else(previous)
     }
 
+    fn kind(&self, entry: &Entry) -> Option<KeyKind> {
+        self.of_route(entry, |route| Some(KeyKind::of_entry(entry, route)))
+    }
+
     /// Reads the settings of the route that has stored a key, if it still has that name.
     fn of_route<T>(&self, entry: &Entry, read: impl FnOnce(&Protection) -> Option<T>) -> Option<T> {
         let config = self.config.borrow();
@@ -107,12 +111,11 @@ impl admin::Directory for Directory {
     }
 
     fn is_event(&self, entry: &Entry) -> bool {
-        self.of_route(entry, |route| route.webhook().map(drop)).is_some()
+        self.kind(entry) == Some(KeyKind::Event)
     }
 
     fn is_order(&self, entry: &Entry) -> bool {
-        self.of_route(entry, |route| route.has_order_keys().then_some(())).is_some()
-            && !entry.lacks_order()
+        self.kind(entry) == Some(KeyKind::Order)
     }
 
     fn needs_census(&self) -> bool {

@@ -108,13 +108,13 @@ fn kind(rules: &Protection) -> String {
 }
 
 /// What follows a lost response or a lapsed lease, one sentence for each setting.
-fn recovery(Recovery { resend, probe, on_lapse, expect_continue }: &Recovery) -> Vec<String> {
+fn recovery(
+    recovery @ Recovery { resend, probe, on_lapse, expect_continue }: &Recovery,
+) -> Vec<String> {
     let time =
         |time: &Duration| Measure::Duration.show(time.as_millis().try_into().unwrap_or(u64::MAX));
     let retry = match resend {
-        Resend::Never if *probe == Probing::Never => {
-            "is refused until an operator decides".to_owned()
-        }
+        Resend::Never if !recovery.has_probe() => "is refused until an operator decides".to_owned(),
         Resend::Never => "is refused until the outcome is known".to_owned(),
         Resend::Blindly(attempts) => format!("runs again, up to {attempts} attempts in all"),
         Resend::WithKey(_) => "is sent with the same key, within the limits of `retry`".to_owned(),
@@ -126,9 +126,9 @@ fn recovery(Recovery { resend, probe, on_lapse, expect_continue }: &Recovery) ->
     let probe = match probe {
         Probing::Never => None,
         Probing::Asks => Some("the probe asks the API how the request ended".to_owned()),
-        Probing::Frees(after) => Some(format!(
+        Probing::Frees(_, release) => Some(format!(
             "the probe asks the API how the request ended, and frees a key that it lacks after {}",
-            time(after)
+            time(&release.after)
         )),
     };
     let turned_away = "a request that the API turns away before its body frees the key";

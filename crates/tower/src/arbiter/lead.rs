@@ -1,6 +1,7 @@
 //! Runs one attempt: takes the key's lock, calls the upstream, stores the outcome.
 //!
-//! If the lock is lost meanwhile, `watch` ends the call, and `abort` makes the refusal that becomes a 503.
+//! If the lock is lost meanwhile, `while_locked` ends the call, and `abort` refuses it as `SessionLost`.
+//! `message/refusal.rs` turns that into the error `session-lost`, whose status is 503.
 
 use std::{
     future::{Future, poll_fn},
@@ -176,7 +177,7 @@ impl Arbiter {
         let execution = if let Some(limit) = call.policy.settles_within {
             let until = self.0.clock.boot().after(limit);
             let mut execution = Box::pin(execute(attempt));
-            let ended = self.watch(call, &hold, execution.as_mut()).await;
+            let ended = self.while_locked(call, &hold, execution.as_mut()).await;
             if matches!(ended, Err(Aborted::LockLost)) && hold.gate().is_passed() {
                 return CallResult::LockLost(execution, hold, until);
             }
@@ -185,7 +186,7 @@ impl Arbiter {
             let mut execution = pin!(execute(attempt));
             let mut may_pause = pauses;
             loop {
-                match self.watch(call, &hold, execution.as_mut()).await {
+                match self.while_locked(call, &hold, execution.as_mut()).await {
                     // The session may have survived its lease.
                     Err(Aborted::LockLost) if may_pause && hold.gate().is_passed() => {
                         may_pause = false;
@@ -215,7 +216,7 @@ impl Arbiter {
     }
 
     /// Waits for the call to end, the lock to be lost or the gateway to stop.
-    async fn watch<L>(
+    async fn while_locked<L>(
         &self,
         call: &KeyedCall,
         hold: &Hold,

@@ -13,7 +13,7 @@ use oncegate_core::{
 use tokio::time::Instant;
 
 use super::{
-    Mode, Probing, Protection,
+    Mode, Protection,
     annex::annex,
     identify::{Id, Identity, Key, KeyKind, Named, out_of_memory, overloaded, subject},
     keyed_route::KeyedRoute,
@@ -87,7 +87,7 @@ fn call(
     KeyedRoute { shared, settings, recovery, metrics, .. }: &KeyedRoute,
 ) -> KeyedCall {
     let keyless = settings.keyless.as_ref().filter(|_| id.is_keyless());
-    let is_probed = recovery.probe != Probing::Never && keyless.is_none();
+    let is_probed = recovery.has_probe() && keyless.is_none();
     let trace: Trace = parts.extensions.get().cloned().unwrap_or_default();
     KeyedCall {
         key: id,

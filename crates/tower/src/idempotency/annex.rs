@@ -9,7 +9,7 @@ use oncegate_core::domain::{
 };
 
 use super::{
-    Protection,
+    Probing, Protection,
     fingerprint::MAX_JSON_AT_ONCE,
     identify::{KeyHeader, KeyKind},
     keyed_route::KeyedRoute,
@@ -47,12 +47,9 @@ pub(super) async fn annex(
     };
     // Only a route of orders needs to note that a key is none.
     let is_client_key = kind == KeyKind::Client && settings.order.ignores_client_key;
-    let sighting = match kind {
-        KeyKind::Content => None,
-        KeyKind::Client | KeyKind::Order | KeyKind::Event => {
-            unseen(call, is_in_sources, references.as_ref(), settings)
-        }
-    };
+    let probe = Some(&recovery.probe).filter(|_| kind != KeyKind::Content);
+    let sighting =
+        probe.and_then(|probe| unseen(call, is_in_sources, references.as_ref(), probe, settings));
     let references =
         references.filter(|all| !all.0.is_empty()).map(|all| StoredKey::Plain(all.0.into()));
     let annex = Annex { resend, replaced, sighting, references, is_client_key };
@@ -64,12 +61,14 @@ fn unseen(
     call: &KeyedCall,
     is_in_sources: bool,
     references: Option<&References>,
+    probe: &Probing,
     settings: &Protection,
 ) -> Option<Sighting> {
-    let (release, headers) = (settings.probe_options.release.as_ref()?, &call.subject.headers);
+    let Probing::Frees(rule, release) = probe else { return None };
+    let headers = &call.subject.headers;
     let is_passed = KeyHeader::of(settings) == KeyHeader::Passed;
     let header = headers.get(&settings.header).filter(|_| is_passed).map(HeaderValue::as_bytes);
-    if let Some(name) = settings.probe.as_ref()?.target.reference() {
+    if let Some(name) = rule.target.reference() {
         let value = references.and_then(|all| all.get(name)).unwrap_or_default();
         return release.unseen(value.as_bytes(), header, true);
     }

@@ -73,12 +73,9 @@ where
                 admit(&parts, headers, bytes.unwrap_or_default(), named.clone(), id, route).await?;
             let call = &admitted.call;
             if settings.mode == Mode::Retire && shared.arbiter.may_have(call).await? {
-                if body.bytes().is_some() {
-                    return Ok(Way::Protect(parts, admitted));
-                }
-                // Only the id was needed so far, and that doesn't depend on the body.
+                // It now counts for the memory of its caller, and its wait begins.
                 drop(admitted);
-                return protect(parts, body, named, id, route).await;
+                return protect(parts, Content::Unread(body.into_body()), named, id, route).await;
             }
             if recovery.receipts().is_some() {
                 let receipt = Receipt::new(&call.key, &call.fingerprint);

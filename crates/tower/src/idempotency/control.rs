@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use oncegate_core::domain::{Clock, References, Scope, StoredKey, Subject};
 
-use super::Protection;
+use super::Probing;
 use crate::{
     arbiter::{KeyedCall, Verdict},
     probe::{Control, Places, Shape},
@@ -23,9 +23,9 @@ pub(super) struct Candidate {
 
 impl Candidate {
     /// `None` if the route has no `release_after`, or if this request's value can vouch for no other.
-    pub(super) fn of(call: &KeyedCall, settings: &Protection) -> Option<Box<Self>> {
-        let places = settings.probe_options.release.as_ref()?.places(call.annex.as_ref()?)?;
-        let rule = settings.probe.as_ref()?;
+    pub(super) fn of(call: &KeyedCall, probe: &Probing) -> Option<Box<Self>> {
+        let Probing::Frees(rule, release) = probe else { return None };
+        let places = release.places(call.annex.as_ref()?)?;
         let reference: Option<Box<str>> =
             match (rule.target.reference(), &call.annex.as_ref()?.references) {
                 (None, _) => None,
@@ -51,9 +51,8 @@ impl Candidate {
     }
 
     /// A later attempt is no control: its operation can be that of an earlier one.
-    pub(super) fn offer<L>(self, verdict: &Verdict<L>, settings: &Protection) {
-        if let (Verdict::Executed { record, .. }, Some(release)) =
-            (verdict, &settings.probe_options.release)
+    pub(super) fn offer<L>(self, verdict: &Verdict<L>, probe: &Probing) {
+        if let (Verdict::Executed { record, .. }, Probing::Frees(_, release)) = (verdict, probe)
             && record.response.status.is_success()
             && record.attempt == 1
         {

@@ -31,7 +31,7 @@ impl IdempotencyLayer {
         if recovery.receipts().is_some() {
             metrics.resent(0);
         }
-        if matches!(recovery.probe, Probing::Frees(_)) {
+        if matches!(recovery.probe, Probing::Frees(..)) {
             Probe::register_releases();
         }
         if settings.keyless.is_some() {

@@ -12,9 +12,12 @@ use super::{
     outcome::{Resends, Terms},
     section::resend::ResendLimits,
 };
-use crate::call::Guarantee;
+use crate::{
+    call::Guarantee,
+    probe::{Release, Rule},
+};
 
-/// What a route's settings add up to. The path of a request reads this, and none of those settings.
+/// What a route's settings add up to.
 #[derive(Clone, Debug)]
 pub struct Recovery {
     pub resend: Resend,
@@ -42,12 +45,12 @@ pub enum Resend {
 }
 
 /// Whether the gateway asks the API about an unknown key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub enum Probing {
     Never,
     Asks,
-    /// `release_after`: it also frees a key of which the API knows nothing after this time.
-    Frees(Duration),
+    /// `release_after`: it also frees a key of which the API knows nothing after some time.
+    Frees(Arc<Rule>, Arc<Release>),
 }
 
 /// `on_session_loss`, with the longest time for which the call can go on.
@@ -76,7 +79,7 @@ impl Recovery {
         let probe = match (&settings.probe, &settings.probe_options.release) {
             (None, _) => Probing::Never,
             (Some(_), None) => Probing::Asks,
-            (Some(_), Some(release)) => Probing::Frees(release.after),
+            (Some(rule), Some(release)) => Probing::Frees(Arc::clone(rule), Arc::clone(release)),
         };
         let on_lapse = match (policy.settles_within, settings.pauses_within) {
             (Some(limit), _) => OnLapse::Settle(limit),
@@ -109,6 +112,10 @@ impl Recovery {
         retention.filter(|_| guarantee.holds())
     }
 
+    pub fn has_probe(&self) -> bool {
+        !matches!(self.probe, Probing::Never)
+    }
+
     pub(super) fn pauses_within(&self) -> Option<Duration> {
         let OnLapse::Pause(limit) = self.on_lapse else { return None };
         Some(limit)
@@ -123,7 +130,7 @@ impl Recovery {
                 Resends::WithReceipt { is_limited: limits.is_some(), holds: guarantee.holds() }
             }
         };
-        Terms { resends, has_probe: self.probe != Probing::Never }
+        Terms { resends, has_probe: self.has_probe() }
     }
 
     /// The mark of a request that arrives now, by which its retries are sent.

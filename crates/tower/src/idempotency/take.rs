@@ -21,7 +21,7 @@ pub(super) struct Notes {
 
 impl Notes {
     pub(super) fn new(parts: &Parts, call: &KeyedCall, route: &KeyedRoute) -> Self {
-        let candidate = Candidate::of(call, &route.settings);
+        let candidate = Candidate::of(call, &route.recovery.probe);
         Self { access: parts.extensions.get().cloned(), candidate }
     }
 }
@@ -54,7 +54,7 @@ where
         access.set_difference(*part);
     }
     if let Some(candidate) = candidate {
-        candidate.offer(&verdict, &route.settings);
+        candidate.offer(&verdict, &route.recovery.probe);
     }
     Ok(verdict)
 }

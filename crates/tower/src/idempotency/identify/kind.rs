@@ -1,6 +1,7 @@
 //! What a key stands for.
 
 use http::HeaderMap;
+use oncegate_ledger::Entry;
 
 use crate::{idempotency::Protection, message::problem::Problem};
 
@@ -27,6 +28,15 @@ impl KeyKind {
             Self::Event
         } else {
             Self::Client
+        }
+    }
+
+    /// The kind of a key that the route has stored.
+    pub fn of_entry(entry: &Entry, settings: &Protection) -> Self {
+        match Self::of_route(settings) {
+            _ if entry.key.is_keyless() => Self::Content,
+            Self::Order if entry.lacks_order() => Self::Client,
+            usual @ (Self::Client | Self::Order | Self::Content | Self::Event) => usual,
         }
     }
 

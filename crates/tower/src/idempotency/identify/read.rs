@@ -40,8 +40,8 @@ pub(in crate::idempotency) enum Content<B> {
 #[derive(Clone)]
 pub(in crate::idempotency) struct ReadAhead(pub(in crate::idempotency) Bytes);
 
-/// Fails if the body can't be read. A protected route also refuses here what the head lacks, because such
-/// a request gets no memory for its body.
+/// Fails if the body can't be read, or the credentials are wrong. A protected route also refuses here all
+/// else that the head lacks, because such a request gets no memory for its body.
 pub(in crate::idempotency) async fn read<B>(
     request: Request<B>,
     route @ KeyedRoute { shared, settings, .. }: &KeyedRoute,
@@ -63,10 +63,12 @@ where
     if let (Ok(Some(key)), Ok(payer)) = (&head.key, &head.payer) {
         log_key(&parts, key, payer, route);
     }
+    if let Some(lack) = head.lack(&parts.headers, settings)
+        && (is_on || lack.reason == Reason::Unverified)
+    {
+        return Err(lack.clone().into());
+    }
     if is_on {
-        if let Some(lack) = head.lack(&parts.headers, settings) {
-            return Err(lack.clone().into());
-        }
         body = Content::Read(body.read(head.limited(settings), route).await?);
     }
     let is_logged = matches!(head.key, Ok(Some(_)));
