@@ -17,16 +17,19 @@ mkdir tests && mv simulation support tests
 
 mistakes=()
 
-# plant PROTOCOL NAME FILE OLD NEW: replaces the only OLD in FILE. In NEW, PLANTED is true for this mistake.
+# plant PROTOCOLS NAME FILE OLD NEW: replaces the only OLD in FILE. In NEW, PLANTED is true for this mistake.
+# The simulation of each of the PROTOCOLS must find it.
 plant() {
-  local text switch="std::env::var(\"ONCEGATE_MISTAKE\").is_ok_and(|it| it == \"$2\")"
+  local protocol text switch="std::env::var(\"ONCEGATE_MISTAKE\").is_ok_and(|it| it == \"$2\")"
   text=$(<"$3")
   if [[ $text != *"$4"* || $text == *"$4"*"$4"* ]]; then
     echo "FAIL  $2: $3 must have this exactly once: $4" >&2
     exit 1
   fi
   printf '%s\n' "${text/"$4"/"${5//PLANTED/"$switch"}"}" >"$3"
-  mistakes+=("$1 $2")
+  for protocol in ${1/,/ }; do
+    mistakes+=("$protocol $2")
+  done
 }
 
 plant shared roll-call-ignores-silent-gateways crates/shared/src/patrol.rs \
@@ -51,26 +54,54 @@ plant zookeeper restore-goes-unnoticed crates/zookeeper/src/session/witness.rs \
 plant zookeeper lost-begin-counts-as-not-applied crates/zookeeper/src/attempt/begin/new_key.rs \
   'Err(RequestError::InDoubt(_)) => Ok(' \
   'Err(RequestError::InDoubt(_)) if PLANTED => Ok(Step::Again), Err(RequestError::InDoubt(_)) => Ok('
+plant shared lease-is-ten-times-too-long crates/shared/src/session/mod.rs \
+  'session_timeout.saturating_sub(MARGIN));' \
+  'session_timeout.saturating_sub(MARGIN) * if PLANTED { 10 } else { 1 });'
+plant zookeeper lease-is-ten-times-too-long crates/zookeeper/src/session/lease.rs \
+  'self.counted.sent.after(self.terms.length())' \
+  'self.counted.sent.after(self.terms.length() * if PLANTED { 10 } else { 1 })'
+plant shared send-comes-before-the-intent crates/shared/src/begin.rs \
+  'Reply::InDoubt => {' \
+  'Reply::InDoubt if PLANTED => Ok(Written::Ours(hold(0))), Reply::InDoubt => {'
+plant shared commit-needs-no-lock crates/shared/src/held.rs \
+  'let row = row.filter(|row| !value::is_marker(row));' \
+  'if PLANTED && matches!(ending, Ending::Complete(_)) {
+     (change.expect, self.epoch) = (Expect::of(row.as_ref()), epoch);
+     continue;
+   }
+   let row = row.filter(|row| !value::is_marker(row));'
+plant zookeeper commit-needs-no-lock crates/zookeeper/src/attempt/held.rs \
+  '(Operation::MultiCommit, vec![lock, ' \
+  '(Operation::MultiCommit, vec![if PLANTED { Op::Check { path: path.clone() } } else { lock }, '
+plant zookeeper read-lacks-its-barrier crates/zookeeper/src/attempt/begin/read.rs \
+  'if status.is_final() && !is_confirmed {' \
+  'if status.is_final() && !is_confirmed && !PLANTED {'
+plant shared,zookeeper window-counts-from-before-the-write crates/ledger/src/lifecycle/late.rs \
+  '(!length.is_zero() && ' \
+  '(!PLANTED && !length.is_zero() && '
 
-cargo test --locked --package oncegate-simulation --no-run 2>&1 | tee "$work/build"
+cargo test --locked --package oncegate-simulation --config tests/simulation/optimized.toml --no-run 2>&1 | tee "$work/build"
 program=$(sed -n 's/.*Executable .*(\(.*\))$/\1/p' "$work/build")
 
 # failure PROTOCOL MISTAKE SEEDS: prints the first broken promise, if there is one.
 failure() {
-  ONCEGATE_MISTAKE=$2 ONCEGATE_SEEDS=$3 "$program" --exact "$1::seeds_keep_the_promises" --nocapture >"$work/log" 2>&1 ||
+  ONCEGATE_MISTAKE=$2 ONCEGATE_SEEDS=$3 ONCEGATE_FAILURES=1 "$program" \
+    --exact "$1::seeds_keep_the_promises" --nocapture >"$work/log" 2>&1 ||
     grep -o -m 1 'seed [0-9]* fails .*' "$work/log"
 }
 
 for mistake in "${mistakes[@]}"; do
   read -r protocol name <<<"$mistake"
-  found=$(failure "$protocol" "$name" 0..1000)
+  found=$(failure "$protocol" "$name" 0..5000)
   read -r _ seed _ <<<"$found"
   if [[ -z $found ]]; then
-    echo "FAIL  $name: no seed finds it" && exit 1
+    echo "FAIL  $mistake: no seed finds it" && code=1
   elif [[ $(failure "$protocol" "$name" "$seed") != "$found" ]]; then
-    echo "FAIL  $name: seed $seed does not repeat it" && exit 1
+    echo "FAIL  $mistake: seed $seed does not repeat it" && code=1
   elif [[ -n $(failure "$protocol" none "$seed") ]]; then
-    echo "FAIL  $name: seed $seed also fails without it" && exit 1
+    echo "FAIL  $mistake: seed $seed also fails without it" && code=1
+  else
+    echo "ok    $mistake: $found"
   fi
-  echo "ok    $name: $found"
 done
+exit "${code:-0}"

@@ -8,3 +8,6 @@ mod engine;
 mod pause;
 mod shared;
 mod zookeeper;
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

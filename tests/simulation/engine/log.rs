@@ -1,4 +1,6 @@
-//! Copies the log of the gateways into the trace.
+//! Counts the rare branches that the gateways log, and copies their log into the trace.
+//!
+//! No check depends on the log.
 
 use std::{
     fmt::{self, Write},
@@ -13,37 +15,34 @@ use tracing::{
     subscriber::Interest,
 };
 
-use super::world::World;
+use super::world::{Count, World};
 
 pub(super) struct Log {
     pub(super) world: Arc<World>,
-    /// The least important level that is copied.
-    pub(super) level: Level,
+    /// The beginnings of the messages to count.
+    pub(super) rare: &'static [&'static str],
 }
 
 impl Subscriber for Log {
-    /// Other threads have other levels.
+    /// Other threads have other subscribers.
     fn register_callsite(&self, _: &'static Metadata<'static>) -> Interest {
         Interest::sometimes()
     }
 
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        metadata.is_event() && *metadata.level() <= self.level.max(Level::WARN)
+        metadata.is_event() && *metadata.level() <= Level::INFO
     }
 
     fn event(&self, event: &Event<'_>) {
         let Some(process) = Process::current().map(|it| it.id()) else { return };
         let (level, mut text) = (*event.metadata().level(), String::new());
-        event.record(&mut |field: &Field, value: &dyn fmt::Debug| {
-            match field.name() {
-                "message" => write!(text, "{value:?}"),
-                name => write!(text, " {name}={value:?}"),
-            }
-            .unwrap();
+        event.record(&mut |field: &Field, value: &dyn fmt::Debug| match field.name() {
+            "message" => write!(text, "{value:?}").unwrap(),
+            name if self.world.is_traced => write!(text, " {name}={value:?}").unwrap(),
+            _ => {}
         });
-        let complaint = if level == Level::ERROR { "could not" } else { "could not confirm" };
-        if text.starts_with(complaint) {
-            self.world.change_life(process, |it| it.has_complained |= it.stopping_since.is_some());
+        if let Some(name) = self.rare.iter().find(|name| text.starts_with(**name)) {
+            self.world.count(Count::Logged, name);
         }
         self.world.trace(format_args!("    g{process} {level} {text}"));
     }

@@ -1,7 +1,8 @@
-//! Runs one seed: a storm of requests and overlapping faults, and then a check of every key.
+//! Runs one seed: a storm of requests and overlapping faults, a check of every key, and a fault that stays.
 //!
 //! It knows nothing about any store. All of it runs on one thread, in paused time.
 
+mod api;
 mod book;
 mod clients;
 mod gateways;
@@ -13,26 +14,29 @@ mod seeds;
 mod store;
 mod world;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use http::HeaderValue;
 use oncegate_core::simulation::Random;
 use parking_lot::Mutex;
 use tokio::{
+    sync::watch,
     task::JoinSet,
-    time::{Instant, sleep},
+    time::{Instant, sleep, sleep_until},
 };
 use tokio_util::sync::CancellationToken;
 
 use self::{
     book::Book,
-    clients::Outcome,
+    clients::{Outcome, USUAL_AMOUNT},
     gateways::{GATEWAYS, Gateway},
-    plan::Plan,
+    plan::{File, Plan},
+    world::Count,
 };
 pub(crate) use self::{
     seeds::Protocol,
-    store::{Excuse, NewStore, Outage, Store},
-    world::World,
+    store::{Cause, Excuse, NewStore, Stop, Store, Written},
+    world::{Life, World},
 };
 
 struct Simulation {
@@ -40,14 +44,25 @@ struct Simulation {
     store: Arc<dyn Store>,
     plan: Arc<Plan>,
     book: Mutex<Book>,
+    /// The API's response for each receipt.
+    receipts: Mutex<BTreeMap<HeaderValue, String>>,
+    /// What the gateways should load.
+    file: watch::Sender<File>,
     /// The gateways that take requests.
     serving: Mutex<Vec<Gateway>>,
     /// Also those that have ended, because a killed process runs no destructors.
     all: Mutex<Vec<Gateway>>,
-    /// Cancelled once all faults have healed.
-    is_calm: CancellationToken,
+    phase: Mutex<Phase>,
     /// Cancelled before the runtime drops its tasks.
     is_over: CancellationToken,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Phase {
+    #[default]
+    Storm,
+    Calm,
+    LastingFault,
 }
 
 /// Between two tries of a key after the storm.
@@ -58,12 +73,27 @@ const MAX_RECOVERIES: u32 = 4;
 
 async fn simulate(world: Arc<World>, new_store: NewStore, mut random: Random) {
     let store = new_store(&world, random.fork());
-    let plan = Arc::new(Plan::draw(&mut random.fork(), store.session_timeout(), store.can_pause()));
+    let (timeout, can_pause) = (store.session_timeout(), store.can_pause());
+    let plan = Arc::new(Plan::draw(&mut random.fork(), timeout, can_pause, world.is_lossy));
     world.trace(format_args!("{plan:?}"));
+    for feature in plan.features().chain(world.is_lossy.then_some("lossy")) {
+        world.count(Count::Setting, feature);
+    }
     let book = Mutex::new(Book::new(Arc::clone(&world), Arc::clone(&store), Arc::clone(&plan)));
-    let (serving, all, is_calm, is_over) = Default::default();
-    let simulation =
-        Arc::new(Simulation { world, store, plan, book, serving, all, is_calm, is_over });
+    let (receipts, serving, all, phase, is_over) = Default::default();
+    let file = watch::Sender::new(File::FIRST);
+    let simulation = Arc::new(Simulation {
+        world,
+        store,
+        plan,
+        book,
+        receipts,
+        file,
+        serving,
+        all,
+        phase,
+        is_over,
+    });
     let _over = simulation.is_over.clone().drop_guard();
 
     simulation.command(|backend| backend.init(false)).await.unwrap();
@@ -72,72 +102,37 @@ async fn simulate(world: Arc<World>, new_store: NewStore, mut random: Random) {
         starts.spawn(async move { simulation.start().await });
     }
     starts.join_all().await;
-    let mut alerts = JoinSet::new();
-    alerts.spawn(Arc::clone(&simulation).watch_alerts(random.fork()));
-    simulation.storm(random.fork()).await;
-    simulation.calm(random.fork()).await;
-    if let Some(Err(error)) = alerts.try_join_next() {
-        simulation.world.violation(error);
+    let phases = async {
+        simulation.storm(random.fork()).await;
+        simulation.calm(random.fork()).await;
+        simulation.outlast_fault(random.fork()).await;
+    };
+    tokio::select! {
+        biased;
+        () = simulation.watch_gateways() => {}
+        () = simulation.watch_alerts() => {}
+        () = phases => {}
     }
 }
 
 // === impl Simulation ===
 
 impl Simulation {
-    /// Returns when all faults have healed.
+    /// Returns when all faults have healed, and all clients have left.
     async fn storm(self: &Arc<Self>, mut random: Random) {
         let until = Instant::now() + self.plan.storm();
-        let [mut of_faults, mut of_keys, mut of_operator] = [(); 3].map(|()| random.fork());
-        let faults = async {
-            let mut faults = JoinSet::new();
-            sleep(of_faults.up_to(self.plan.fault_interval / 2)).await;
-            while Instant::now() < until {
-                faults.spawn(Arc::clone(self).fault(of_faults.fork()));
-                // Most mistakes need two events at almost the same time.
-                let longest = [Duration::from_millis(30), Duration::from_secs(1)];
-                let longest = of_faults.pick(&[
-                    longest[0],
-                    longest[1],
-                    self.plan.fault_interval,
-                    self.plan.fault_interval,
-                ]);
-                sleep(of_faults.up_to(longest)).await;
-            }
-            faults.join_all().await;
-        };
-        let keys = async {
-            let mut clients = JoinSet::new();
-            while Instant::now() < until {
-                let key = self.new_key();
-                for _ in 0..of_keys.pick(&[1, 1, 1, 2, 3]) {
-                    clients.spawn(Arc::clone(self).client(key, of_keys.fork()));
-                }
-                let longest = of_keys.pick(&[5, 1000, 2000]);
-                sleep(of_keys.millis(0..=longest)).await;
-            }
-            clients
-        };
-        let decisions = async {
-            let (percent, mut is_hasty) = (of_operator.pick(&[0, 30, 100]), of_operator.percent(8));
-            while Instant::now() < until {
-                sleep(of_operator.millis(0..=4000)).await;
-                if let Some(gateway) = self.any_gateway(&mut of_operator).filter(|_| percent > 0) {
-                    self.decide(&gateway, (percent, false), &mut of_operator).await;
-                }
-                if is_hasty && of_operator.percent(20) {
-                    is_hasty = false;
-                    self.world.fault("accept-loss without a reason", "");
-                    self.accept_loss().await;
-                }
-            }
-        };
-        let ((), clients, ()) = tokio::join!(faults, keys, decisions);
+        let ((), clients, (), ()) = tokio::join!(
+            self.cause_faults(until, random.fork()),
+            self.start_clients(until, random.fork()),
+            self.operate(until, random.fork()),
+            self.edit_file(until, random.fork()),
+        );
         self.world.trace("all faults have healed");
-        self.is_calm.cancel();
+        *self.phase.lock() = Phase::Calm;
         let recovered = async {
             let gateways = self.serving.lock().clone();
             for gateway in gateways {
-                let key = self.new_key();
+                let key = self.book.lock().add_key(None);
                 if self.insist(&gateway, key, &mut random).await == Outcome::Unknown {
                     self.world.event("new keys that a recovery left unknown");
                 }
@@ -146,11 +141,42 @@ impl Simulation {
         tokio::join!(recovered, clients.join_all());
     }
 
+    async fn cause_faults(self: &Arc<Self>, until: Instant, mut random: Random) {
+        let (mut faults, interval) = (JoinSet::new(), self.plan.fault_interval);
+        sleep(random.up_to(interval / 2)).await;
+        while Instant::now() < until {
+            faults.spawn(Arc::clone(self).fault(random.fork()));
+            // Most mistakes need two events at almost the same time.
+            let short = [Duration::from_millis(30), Duration::from_secs(1)];
+            let longest = random.pick(&[short[0], short[1], interval, interval]);
+            sleep_until(until.min(Instant::now() + random.up_to(longest))).await;
+        }
+        faults.join_all().await;
+    }
+
+    async fn start_clients(self: &Arc<Self>, until: Instant, mut random: Random) -> JoinSet<()> {
+        let mut clients = JoinSet::new();
+        let mut burst_at = self.plan.has_burst.then(|| until - random.up_to(self.plan.storm()));
+        while Instant::now() < until {
+            let is_burst = burst_at.take_if(|at| *at <= Instant::now()).is_some();
+            for _ in 0..if is_burst { random.within(200..400) } else { 1 } {
+                let mut book = self.book.lock();
+                let namesake = book.len().checked_sub(1).filter(|_| random.percent(15));
+                let key = book.add_key(namesake);
+                for _ in 0..random.pick(&[1, 1, 1, 2, 3]) {
+                    clients.spawn(Arc::clone(self).client(key, random.fork()));
+                }
+            }
+            let longest = random.pick(&[5, 1000, 2000]);
+            sleep(random.millis(0..=longest)).await;
+        }
+        clients
+    }
+
     /// Asks for every key, also at a gateway without a cache. Then nothing may be left to decide.
     async fn calm(self: &Arc<Self>, mut random: Random) {
-        if !self.world.report.lock().violations.is_empty() {
-            return;
-        }
+        let idle_at = self.book.lock().idle_at();
+        sleep_until(idle_at.unwrap_or_else(Instant::now)).await;
         let Some(fresh) = self.start().await else { return };
         let (keys, mut unknown) = (self.book.lock().len(), Vec::new());
         for key in 0..keys {
@@ -158,29 +184,67 @@ impl Simulation {
                 unknown.push(key);
             }
         }
-        if unknown.is_empty() {
-            return;
-        }
+        let is_lost = |key: &usize| self.book.lock().lacks_response(*key);
         // A gateway that was cut off stores its responses with its next session.
-        sleep(self.plan.session_timeout).await;
+        if unknown.iter().any(is_lost) {
+            sleep(self.plan.session_timeout).await;
+        }
         for &key in &unknown {
-            if self.insist(&fresh, key, &mut random).await == Outcome::Unknown {
-                self.book.lock().stays_unknown(key);
+            let since = Instant::now();
+            if is_lost(&key) && self.insist(&fresh, key, &mut random).await == Outcome::Unknown {
+                self.book.lock().stays_unknown(key, since);
             }
         }
-        let until = Instant::now() + self.plan.recovery();
+        let limit = self.plan.time_to_recover() + self.plan.time_without_lock();
         for key in unknown {
-            let gateway = self.any_gateway(&mut random).unwrap();
+            let (gateway, until) = (self.any_gateway(&mut random).unwrap(), Instant::now() + limit);
             // With ZooKeeper each decision can wait for a lease, so an early round can end late.
             let mut round_began = None;
             while self.insist(&gateway, key, &mut random).await == Outcome::Unknown {
                 if round_began.replace(Instant::now()).is_some_and(|began| began > until) {
                     return self.world.violation(format_args!("nobody can decide about k{key}"));
                 }
-                let is_overdue = Instant::now() + self.plan.recovery() / 4 > until;
+                let is_overdue = Instant::now() + limit / 4 > until;
                 self.decide(&fresh, (100, is_overdue), &mut random).await;
                 sleep(RETRY_PAUSE).await;
             }
+        }
+    }
+
+    /// Lets a fault stay. Once the gateways have adapted, each payment must succeed at its first try, also
+    /// at a gateway that starts during the fault.
+    async fn outlast_fault(self: &Arc<Self>, mut random: Random) {
+        let began = Instant::now();
+        if !self.plan.has_lasting_fault || self.world.has_accepted_loss(began) {
+            return;
+        }
+        *self.phase.lock() = Phase::LastingFault;
+        let adapting = self.store.lasting_fault(self.plan.ledger_timeout, random.fork());
+        self.world.disturb(None, adapting);
+        self.start().await;
+        let mut payers = JoinSet::new();
+        for gateway in self.serving.lock().iter().cloned() {
+            let (simulation, random) = (Arc::clone(self), random.fork());
+            payers.spawn(simulation.keep_paying(gateway, began + adapting, random));
+        }
+        payers.join_all().await;
+    }
+
+    async fn keep_paying(self: Arc<Self>, gateway: Gateway, from: Instant, mut random: Random) {
+        sleep_until(from).await;
+        let key = self.book.lock().add_key(None);
+        self.insist(&gateway, key, &mut random).await;
+        let until = Instant::now() + self.plan.session_timeout;
+        while Instant::now() < until {
+            let key = self.book.lock().add_key(None);
+            let outcome = self.request(&gateway, key, USUAL_AMOUNT, random.fork()).await;
+            if outcome != Outcome::Paid {
+                let (id, health) = (gateway.id(), gateway.layer().health());
+                return self.world.violation(format_args!(
+                    "g{id} answers k{key} with {outcome:?} while a fault stays: {health:?}"
+                ));
+            }
+            self.world.event("payments while a fault stays");
         }
     }
 
@@ -193,14 +257,11 @@ impl Simulation {
     ) -> Outcome {
         let (mut since, mut recoveries) = (Instant::now(), 1);
         loop {
-            let outcome = self.request(gateway, key, random.fork()).await;
+            let outcome = self.request(gateway, key, USUAL_AMOUNT, random.fork()).await;
             let Outcome::Nothing(code) = &outcome else { return outcome };
-            if !self.world.report.lock().violations.is_empty() {
-                return outcome;
-            }
-            if since.elapsed() > self.plan.recovery() {
+            if since.elapsed() > self.plan.time_to_recover() {
                 if !self.world.has_accepted_loss(since) || recoveries == MAX_RECOVERIES {
-                    let (id, health) = (gateway.id(), gateway.layer.health());
+                    let (id, health) = (gateway.id(), gateway.layer().health());
                     self.world.violation(format_args!(
                         "g{id} still answers k{key} with {code}, long after the faults: {health:?}"
                     ));

@@ -1,14 +1,19 @@
-//! An operator who decides about unknown keys, and accepts a loss where the manual says so.
+//! An operator who decides about unknown keys, edits the configuration, and accepts a loss where the manual says so.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use http::Response;
 use oncegate_core::{domain::Clock, simulation::Random};
 use oncegate_ledger::{BoxFuture, backend::Backend};
-use oncegate_tower::{UnknownKey, common::Surroundings};
-use tokio::time::sleep;
+use oncegate_tower::{UnknownKey, common::Surroundings, idempotency::Mode};
+use tokio::time::{Instant, sleep, sleep_until};
 
-use super::{Simulation, gateways::Gateway, store::Outage};
+use super::{
+    Phase, Simulation,
+    book::request_of,
+    gateways::Gateway,
+    plan::{Change, File},
+};
 
 /// Between two looks at the health of the gateways.
 const ALERT_INTERVAL: Duration = Duration::from_millis(500);
@@ -35,7 +40,7 @@ impl Simulation {
         let (id, clock) = (process.id(), Clock::following_tokio(self.world.wall()));
         let backend = |settings: &_, common| self.store.backend(id, settings, common);
         let around = Surroundings { clock, backend: &backend };
-        let backend = self.store.configure(self.plan.builder()).backend_in(&around).unwrap();
+        let backend = self.builder(File::FIRST).backend_in(&around).unwrap();
         let result = process.own(run(&*backend)).await;
         process.kill();
         self.store.disconnect(id);
@@ -51,26 +56,53 @@ impl Simulation {
     }
 
     /// Never returns.
-    pub(super) async fn watch_alerts(self: Arc<Self>, mut random: Random) {
+    pub(super) async fn watch_alerts(&self) {
+        let mut random = Random::new(self.world.wall().as_millis());
         loop {
             sleep(ALERT_INTERVAL).await;
             let gateways = self.serving.lock().clone();
             let outage = gateways.iter().filter(|it| !it.process.is_paused()).find_map(|gateway| {
-                let reason = gateway.layer.health().err()?.to_string();
-                let excuse = match self.store.judge_outage(gateway.id(), &reason) {
-                    Outage::Passing => return None,
-                    Outage::NeedsPerson(excuse) => Some(excuse),
-                    Outage::Needless => None,
-                };
-                Some((excuse, format!("g{} needs a person: {reason}", gateway.id())))
+                let reason = gateway.layer().health().err()?.to_string();
+                self.store.asks_for_person(gateway.id(), &reason).then_some((gateway.id(), reason))
             });
-            if let Some((excuse, what)) = outage {
-                self.world.judge(excuse, what);
+            if let Some((id, reason)) = outage {
+                let what = format!("g{id} needs a person: {reason}");
+                self.world.judge(self.store.excuse_person(), what);
                 sleep(random.millis(0..=2000)).await;
                 self.accept_loss().await;
                 sleep(2 * ALERT_INTERVAL).await;
             }
         }
+    }
+
+    /// Decides about unknown keys during the storm.
+    pub(super) async fn operate(&self, until: Instant, mut random: Random) {
+        let percent = random.pick(&[0, 30, 100]);
+        let mut is_hasty = self.world.is_lossy && random.percent(12);
+        while Instant::now() < until {
+            sleep_until(until.min(Instant::now() + random.millis(0..=4000))).await;
+            if let Some(gateway) = self.any_gateway(&mut random).filter(|_| percent > 0) {
+                self.decide(&gateway, (percent, false), &mut random).await;
+            }
+            if is_hasty && random.percent(20) {
+                is_hasty = false;
+                self.world.fault("accept-loss without a reason", "");
+                self.accept_loss().await;
+            }
+        }
+    }
+
+    /// Changes the scope for good, or the mode for a while.
+    pub(super) async fn edit_file(&self, until: Instant, mut random: Random) {
+        let Some(change) = self.plan.change else { return };
+        sleep(random.up_to(self.plan.storm() * 2 / 3)).await;
+        if change == Change::Scope {
+            return self.file.send_modify(|file| file.has_new_scope = true);
+        }
+        let mode = random.pick(&[Mode::Retire, Mode::Retire, Mode::Bypass]);
+        self.file.send_modify(|file| file.mode = mode);
+        sleep(random.up_to(until - Instant::now())).await;
+        self.file.send_modify(|file| file.mode = Mode::Protect);
     }
 
     /// Decides about `percent` percent of the unknown keys. Once `is_overdue`, it may resolve instead of releasing.
@@ -80,14 +112,16 @@ impl Simulation {
         (percent, is_overdue): (usize, bool),
         random: &mut Random,
     ) {
-        let Some(Ok(page)) = gateway.run(gateway.layer.unknown_keys().list(None)).await else {
+        let Some(Ok(page)) = gateway.run(gateway.layer().unknown_keys().list(None)).await else {
             return;
         };
         for unknown in &page.keys {
-            let key = self.book.lock().find(&unknown.id).expect("the book has each key's id");
+            let key = self.book.lock().request(request_of(&unknown.request_id)).key;
             if random.percent(percent) {
                 // The list is old by now, which the ledger must notice.
-                sleep(random.millis(0..=300)).await;
+                if *self.phase.lock() == Phase::Storm {
+                    sleep(random.millis(0..=300)).await;
+                }
                 // Some operators are wrong, and release a key that has run.
                 let is_release = !self.book.lock().has_run(key) || random.percent(25);
                 // A clock that was ahead delays the release of a call that can outlive its lock.
@@ -103,9 +137,12 @@ impl Simulation {
         (key, unknown): (usize, &UnknownKey),
         is_release: bool,
     ) {
-        let (keys, id, token) = (gateway.layer.unknown_keys(), &unknown.id, unknown.fencing_token);
-        let body = format!("decision at {:?} of k{key}", self.world.elapsed());
-        self.book.lock().deciding(key, (token, is_release));
+        let (layer, request, since) =
+            (gateway.layer(), request_of(&unknown.request_id), Instant::now());
+        let (keys, id, token) = (layer.unknown_keys(), &unknown.id, unknown.fencing_token);
+        let body = format!("decision at {:?} about r{request}", self.world.elapsed());
+        self.book.lock().made(request, &body);
+        self.book.lock().deciding(key, token, is_release);
         let decided = gateway.run(async {
             if is_release {
                 return keys.release(id, token, "not found").await;
@@ -119,9 +156,9 @@ impl Simulation {
         match decided {
             Some(Ok(())) => {
                 self.world.event(action);
-                self.book.lock().was_unknown(key);
+                self.book.lock().was_unknown(key, since);
                 if !is_release {
-                    self.book.lock().answered(key, &body);
+                    self.book.lock().answered(request, &body);
                 }
             }
             Some(Err(code)) if UNDECIDED.contains(&code) => self.book.lock().not_decided(key),

@@ -4,30 +4,32 @@ use std::{sync::Arc, thread, time::Duration};
 
 use oncegate_core::simulation::{Random, seed_ids};
 use tokio::{runtime::Builder, time::timeout};
-use tracing::Level;
 
 use super::{
     log::Log,
+    seeds::Protocol,
     simulate,
-    store::NewStore,
     world::{Report, World},
 };
 
 /// No simulation takes that long, unless something waits for ever.
 const MAX_TIME: Duration = Duration::from_mins(20);
 
-/// Its trace has the gateways' log from `level` on.
-pub(super) fn run(new_store: NewStore, seed: u64, level: Level) -> Report {
+/// Only an odd seed has faults that lose data.
+pub(super) fn run(protocol: &Protocol, seed: u64, is_traced: bool) -> Report {
     let simulation = move || {
         let mut random = Random::new(seed);
         seed_ids(Some(random.fork()));
         let mut builder = Builder::new_current_thread();
         make_repeatable(builder.enable_time().start_paused(true), random.number());
         let runtime = builder.build().unwrap();
-        let world = Arc::new(runtime.block_on(async { World::new() }));
-        let log = tracing::subscriber::set_default(Log { world: Arc::clone(&world), level });
+        let world = Arc::new(runtime.block_on(async { World::new(seed % 2 == 1, is_traced) }));
+        let log = tracing::subscriber::set_default(Log {
+            world: Arc::clone(&world),
+            rare: protocol.rare,
+        });
         let report = runtime.block_on(async {
-            let simulation = Box::pin(simulate(Arc::clone(&world), new_store, random));
+            let simulation = Box::pin(simulate(Arc::clone(&world), protocol.new_store, random));
             if timeout(MAX_TIME, simulation).await.is_err() {
                 world.violation("the simulation does not end");
             }

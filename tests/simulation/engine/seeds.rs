@@ -1,27 +1,43 @@
 //! Runs many seeds of one protocol, and prints what they have exercised.
 
-use std::{collections::BTreeMap, env, ops::Range, process::Command, time::Duration};
+use std::{collections::BTreeMap, env, fmt::Write, ops::Range, process::Command, time::Duration};
 
 use oncegate_core::domain::Clock;
-use tracing::Level;
 
 use super::{runtime, store::NewStore};
 
 /// One seed, whose trace is then printed, or a range like `0..10000`.
 const SEEDS: &str = "ONCEGATE_SEEDS";
 
-/// No seed starts after so many real seconds.
-const SECONDS: &str = "ONCEGATE_SECONDS";
-
 const USUAL_SEEDS: Range<u64> = 0..20;
 
-/// A run ends after so many seeds have failed, by default after one.
+/// A run ends after so many seeds have failed. By default, it lists them all.
 const FAILURES: &str = "ONCEGATE_FAILURES";
+
+/// A run of so many seeds must reach each rare branch.
+const LONG_RUN: u64 = 10_000;
+
+/// The rare branches of all protocols, by their names in the report.
+const RARE: &[&str] = &[
+    "keys that expired and began again",
+    "resends",
+    "refusals of another body",
+    "calls that `bypass` forwards",
+    "calls that `retire` forwards",
+    "refused reloads",
+    "payments while a fault stays",
+    "stops that a fault hinders",
+    "second runs that need an excuse",
+    "overlap: a frozen gateway can't abort its call",
+    "lost lock: drain_timeout has passed",
+];
 
 pub(crate) struct Protocol {
     /// Its module, which has a test named `seeds_keep_the_promises`.
     pub(crate) name: &'static str,
     pub(crate) new_store: NewStore,
+    /// Its own rare branches: names in the report, or the beginnings of messages in the log.
+    pub(crate) rare: &'static [&'static str],
 }
 
 fn chosen_seeds() -> Range<u64> {
@@ -40,28 +56,25 @@ impl Protocol {
     /// Checks the seeds that the environment names, or else the usual ones.
     pub(crate) fn check_chosen_seeds(&self) {
         let seeds = chosen_seeds();
-        let limit = env::var(SECONDS).ok().map(|text| {
-            Duration::from_secs(text.parse().expect("ONCEGATE_SECONDS is a number of seconds"))
-        });
-        self.check(seeds.clone(), seeds.end - seeds.start == 1, limit);
+        self.check(seeds.clone(), seeds.end - seeds.start == 1);
     }
 
     /// Checks seeds that have once found a mistake.
     pub(crate) fn check_seeds(&self, seeds: &[u64]) {
-        self.check(seeds.iter().copied(), false, None);
+        self.check(seeds.iter().copied(), false);
     }
 
-    fn check(&self, seeds: impl Iterator<Item = u64>, is_traced: bool, limit: Option<Duration>) {
+    fn check(&self, seeds: impl Iterator<Item = u64>, is_traced: bool) {
         let (name, clock) = (self.name, Clock::system());
-        let (started, level) = (clock.boot(), if is_traced { Level::INFO } else { Level::ERROR });
         let (mut counts, mut failures) = (BTreeMap::<_, u64>::new(), Vec::new());
-        let (mut runs, mut simulated) = (0, Duration::ZERO);
+        let (started, mut runs, mut simulated) = (clock.boot(), 0, Duration::ZERO);
+        let max_failures = env::var(FAILURES).ok();
         let max_failures =
-            env::var(FAILURES).map_or(1, |it| it.parse().expect("ONCEGATE_FAILURES is a number"));
+            max_failures.map(|it| it.parse().expect("ONCEGATE_FAILURES is a number"));
         for seed in seeds {
-            let report = runtime::run(self.new_store, seed, level);
+            let report = runtime::run(self, seed, is_traced);
             (runs, simulated) = (runs + 1, simulated + report.simulated);
-            for line in report.trace.iter().filter(|_| is_traced) {
+            for line in &report.trace {
                 println!("| {line}");
             }
             for (what, count) in report.counts {
@@ -71,26 +84,27 @@ impl Protocol {
                 println!("{name}: seed {seed} fails {violation}");
                 failures.push(seed);
             }
-            let is_late = limit.is_some_and(|limit| clock.boot().since(started) >= limit);
-            if is_late || failures.len() >= max_failures {
+            if Some(failures.len()) == max_failures {
                 break;
             }
         }
-        let (simulated, real) =
-            (simulated.as_secs_f64(), clock.boot().since(started).as_secs_f64());
-        let speed = simulated / real;
-        println!(
-            "{name}: {runs} seeds, {simulated:.0} simulated seconds in {real:.1} real ones ({speed:.0} per second)"
-        );
-        for ((kind, what), count) in counts {
-            println!("{count:>10}  {kind:?}: {what}");
+        let (simulated, real) = (simulated.as_secs(), clock.boot().since(started).as_secs_f64());
+        // In one piece, because the other protocol can run at the same time.
+        let mut summary =
+            format!("{name}: {runs} seeds, {simulated} simulated seconds in {real:.1} real ones");
+        for ((kind, what), count) in &counts {
+            write!(summary, "\n{count:>10}  {kind:?}: {what}").unwrap();
         }
+        println!("{summary}");
         assert!(
             failures.is_empty(),
             "the seeds {failures:?} break a promise; to see the trace of the first, run\n\
              {SEEDS}={} cargo test --locked --test simulation {name}::seeds_keep -- --nocapture",
             failures[0]
         );
+        let is_missed = |rare: &&&str| counts.keys().all(|(_, what)| what != *rare);
+        let missed: Vec<_> = RARE.iter().chain(self.rare).filter(is_missed).collect();
+        assert!(runs < LONG_RUN || missed.is_empty(), "no seed of {name} reaches {missed:?}");
     }
 
     /// Runs each seed in two new processes, whose hash maps and addresses differ.

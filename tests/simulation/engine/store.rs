@@ -1,9 +1,9 @@
-//! What the engine needs from a kind of store: its ledger, its faults, and its documented limits.
+//! What the engine needs from a kind of store: its ledger, its faults, its history and its limits.
 
 use std::{sync::Arc, time::Duration};
 
 use oncegate_core::{domain::KeyId, simulation::Random};
-use oncegate_ledger::{BoxFuture, backend::Backend, section::Common};
+use oncegate_ledger::{BoxFuture, backend::Backend, codec::Stored, section::Common};
 use oncegate_tower::{Builder, common::LedgerModel};
 use tokio::time::Instant;
 
@@ -12,10 +12,17 @@ use super::world::World;
 /// Draws the settings of a store, and starts its servers. The engine then creates the ledger.
 pub(crate) type NewStore = fn(&Arc<World>, Random) -> Arc<dyn Store>;
 
-/// Names a limit that the manual describes. The report counts how often each was needed.
+/// Names the limit in the manual that allows a broken promise. The report counts how often each was needed.
 pub(crate) type Excuse = &'static str;
 
-/// The servers of one simulation. A `process` is the id of a gateway or a command in the [`World`].
+/// Names the reason for an aborted call or an unknown outcome. Neither breaks a promise.
+pub(crate) type Cause = &'static str;
+
+/// The servers of one simulation. A `process` is the id of a gateway or a command in the [`World`], and
+/// a `write` is an index into all [`writes`](Self::writes).
+///
+/// Causes and excuses follow only from the injected faults and from what the servers did, never from the
+/// log or the state of a gateway.
 ///
 /// Each task that a ledger spawns must be wrapped in `oncegate_core::in_process`, so that pauses and
 /// kills stop it. A task of a server that a gateway's call spawns needs `simulation::outside`.
@@ -37,31 +44,63 @@ pub(crate) trait Store: Send + Sync {
     /// Draws one fault, causes it, and heals it. Several run at the same time.
     fn fault(self: Arc<Self>, random: Random) -> BoxFuture<'static, ()>;
 
+    /// Causes a fault that never heals, but that must not stop payments. Returns how long the gateways may
+    /// take to adapt to it.
+    fn lasting_fault(&self, ledger_timeout: Duration, random: Random) -> Duration;
+
     /// The process has ended, and its system has closed its connections.
     fn disconnect(&self, _process: usize) {}
 
-    /// Why the process may have aborted its calls, or lost its locks, between `since` and now.
-    fn excuse_lost_lock(&self, process: usize, since: Instant) -> Option<Excuse>;
+    /// The durable changes of keys, from this one on.
+    fn writes(&self, from: usize) -> Vec<Written>;
 
-    /// The same under `on_session_loss: pause`, where the end of a lease is no excuse.
-    fn excuse_ended_pause(&self, _process: usize, _since: Instant) -> Option<Excuse> {
+    fn is_lost(&self, write: usize) -> bool;
+
+    /// Whether the servers have ended the session that wrote this intent.
+    fn has_ended(&self, write: usize) -> bool;
+
+    /// When the process last renewed a session.
+    fn renewed_at(&self, process: usize) -> Option<Instant>;
+
+    /// Whether a fault has kept the process, which ends just now, from a clean stop.
+    fn has_hindered(&self, process: usize, stop: Stop) -> bool;
+
+    /// Why the process may have aborted its calls, or lost its locks, between `since` and now.
+    fn explain_lost_lock(&self, process: usize, since: Instant) -> Option<Cause>;
+
+    /// The same under `on_session_loss: pause`, where the end of a lease is no cause.
+    fn explain_ended_pause(&self, _process: usize, _since: Instant) -> Option<Cause> {
         None
     }
 
-    /// Why the ledger may have forgotten a write of this key.
-    fn excuse_lost_key(&self, key: KeyId) -> Option<Excuse>;
+    /// Why gateways may have served without this write at some time between `since` and now.
+    fn excuse_loss(&self, write: usize, since: Instant) -> Option<Excuse>;
 
-    /// Judges the reason for which a gateway refuses protected requests.
-    fn judge_outage(&self, process: usize, reason: &str) -> Outage;
+    /// Whether the manual tells an operator to run `accept-loss` if the process is unhealthy for this `reason`.
+    fn asks_for_person(&self, process: usize, reason: &str) -> bool;
+
+    /// Why the ledger may need `accept-loss` now.
+    fn excuse_person(&self) -> Option<Excuse>;
 }
 
-/// What an operator makes of a ledger that is unavailable.
+/// How the stop of a gateway went. What the gateway reports about it doesn't count.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Outage {
-    /// It must end by itself, once the faults have healed.
-    Passing,
-    /// The manual asks for `accept-loss` here, so the operator runs it.
-    NeedsPerson(Excuse),
-    /// It asks for a person although the manual promises otherwise.
-    Needless,
+pub(crate) struct Stop {
+    /// Whether it took `drain_timeout`.
+    pub(crate) is_overdue: bool,
+    /// Whether it took that long or `ledger.timeout`.
+    pub(crate) has_waited: bool,
+    /// Whether a fault disturbed the gateway at its end.
+    pub(crate) is_disturbed: bool,
+}
+
+/// A durable change of a key.
+pub(crate) struct Written {
+    pub(crate) id: KeyId,
+    /// `None` if it frees the key. An intent has its final token.
+    pub(crate) value: Option<Stored>,
+    pub(crate) writer: usize,
+    pub(crate) at: Instant,
+    /// Whether it would have failed without the key's lock.
+    pub(crate) is_guarded: bool,
 }

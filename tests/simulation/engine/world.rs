@@ -1,18 +1,21 @@
-//! What all parts of one simulation share: its time, its processes, its trace and its findings.
+//! What all parts of one simulation share: its time, its processes, its faults and its findings.
 
-use std::{collections::BTreeMap, fmt::Display, time::Duration};
+use std::{collections::BTreeMap, fmt::Display, ops::Range, time::Duration};
 
 use oncegate_core::{domain::Timestamp, simulation::Process};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::store::Excuse;
+use super::store::{Cause, Excuse};
 
 pub(crate) struct World {
     started: Instant,
+    /// Whether its faults can lose data. Otherwise nothing is excused.
+    pub(crate) is_lossy: bool,
+    pub(super) is_traced: bool,
     lives: Mutex<Vec<Life>>,
-    /// The end of the last `accept-loss`, and how many are running.
-    accepted: Mutex<(Option<Instant>, usize)>,
+    disturbances: Mutex<Vec<Disturbance>>,
+    acceptances: Mutex<Vec<Acceptance>>,
     pub(super) report: Mutex<Report>,
 }
 
@@ -22,18 +25,28 @@ pub(crate) struct Life {
     pub(crate) process: Process,
     /// Empty for a command, and until a gateway has opened its ledger.
     pub(crate) name: String,
+    pub(crate) started_at: Instant,
+    /// The end of its last pause, which can lie ahead.
+    pub(crate) paused_until: Option<Instant>,
     pub(crate) stopping_since: Option<Instant>,
-    /// Whether it has reported that its stop has left something undone.
-    pub(crate) has_complained: bool,
-    pub(crate) exit: Option<Exit>,
+    pub(crate) ended_at: Option<Instant>,
+    /// Whether it was killed, or a fault kept it from stopping cleanly.
+    pub(crate) has_died: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Exit {
-    Killed,
-    /// It stopped with an error.
-    Complained,
-    Clean,
+/// The time of an injected fault, and of the reconnecting that may follow it.
+struct Disturbance {
+    /// `None` if it hits all.
+    process: Option<usize>,
+    span: Range<Instant>,
+}
+
+/// One run of `accept-loss`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Acceptance {
+    pub(crate) started_at: Instant,
+    pub(crate) ended_at: Option<Instant>,
+    pub(crate) has_succeeded: bool,
 }
 
 /// The result of one seed.
@@ -48,8 +61,11 @@ pub(crate) struct Report {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Count {
+    Setting,
     Fault,
     Event,
+    Logged,
+    Cause,
     Excused,
 }
 
@@ -59,9 +75,10 @@ const START: Timestamp = Timestamp::from_millis(1_800_000_000_000);
 // === impl World ===
 
 impl World {
-    pub(super) fn new() -> Self {
-        let (lives, accepted, report) = Default::default();
-        Self { started: Instant::now(), lives, accepted, report }
+    pub(super) fn new(is_lossy: bool, is_traced: bool) -> Self {
+        let (lives, disturbances, acceptances, report) = Default::default();
+        let started = Instant::now();
+        Self { started, is_lossy, is_traced, lives, disturbances, acceptances, report }
     }
 
     pub(crate) fn elapsed(&self) -> Duration {
@@ -74,8 +91,10 @@ impl World {
     }
 
     pub(crate) fn trace(&self, text: impl Display) {
-        let line = format!("{:8.3} {text}", self.elapsed().as_secs_f64());
-        self.report.lock().trace.push(line);
+        if self.is_traced {
+            let line = format!("{:8.3} {text}", self.elapsed().as_secs_f64());
+            self.report.lock().trace.push(line);
+        }
     }
 
     /// Counts and traces the start of a fault.
@@ -89,6 +108,29 @@ impl World {
         self.report.lock().counts.contains_key(&(Count::Fault, fault))
     }
 
+    /// Notes that a fault can keep a process, or all, from the store for the next `time`.
+    pub(crate) fn disturb(&self, process: Option<usize>, time: Duration) {
+        let now = Instant::now();
+        self.disturbances.lock().push(Disturbance { process, span: now..now + time });
+    }
+
+    /// For how much of `span` no fault has disturbed this process. With `None`, the faults of all count.
+    pub(crate) fn calm_time(&self, process: Option<usize>, span: Range<Instant>) -> Duration {
+        let (mut calm, mut reached) = (Duration::ZERO, span.start);
+        // They are in the order of their starts.
+        for disturbance in self.disturbances.lock().iter() {
+            if disturbance.process.zip(process).is_none_or(|(hit, own)| hit == own) {
+                calm += disturbance.span.start.min(span.end).saturating_duration_since(reached);
+                reached = reached.max(disturbance.span.end);
+            }
+        }
+        calm + span.end.saturating_duration_since(reached)
+    }
+
+    pub(crate) fn was_disturbed(&self, process: usize, span: Range<Instant>) -> bool {
+        span.end - span.start > self.calm_time(Some(process), span)
+    }
+
     pub(crate) fn event(&self, name: &'static str) {
         self.count(Count::Event, name);
     }
@@ -99,14 +141,28 @@ impl World {
         self.report.lock().violations.push(line);
     }
 
-    /// Reports a violation unless there is an excuse for it.
+    pub(super) fn has_failed(&self) -> bool {
+        !self.report.lock().violations.is_empty()
+    }
+
+    /// Reports a broken promise as a violation, unless the seed is lossy and there is an excuse.
     pub(crate) fn judge(&self, excuse: Option<Excuse>, what: impl Display) {
         let Some(excuse) = excuse else { return self.violation(what) };
+        if !self.is_lossy {
+            return self.violation(format_args!("{what}, in a seed without losses ({excuse})"));
+        }
         self.count(Count::Excused, excuse);
         self.trace(format_args!("EXCUSED {what}: {excuse}"));
     }
 
-    fn count(&self, kind: Count, name: &'static str) {
+    /// Reports an aborted call or an unknown outcome as a violation, unless it has a cause.
+    pub(crate) fn explain(&self, cause: Option<Cause>, what: impl Display) {
+        let Some(cause) = cause else { return self.violation(what) };
+        self.count(Count::Cause, cause);
+        self.trace(format_args!("{what}: {cause}"));
+    }
+
+    pub(super) fn count(&self, kind: Count, name: &'static str) {
         *self.report.lock().counts.entry((kind, name)).or_default() += 1;
     }
 
@@ -116,9 +172,11 @@ impl World {
         lives.push(Life {
             process: process.clone(),
             name: String::new(),
+            started_at: Instant::now(),
+            paused_until: None,
             stopping_since: None,
-            has_complained: false,
-            exit: None,
+            ended_at: None,
+            has_died: false,
         });
         process
     }
@@ -135,24 +193,34 @@ impl World {
     /// The gateways that have not ended.
     pub(crate) fn running(&self) -> Vec<usize> {
         let gateways = self.gateways().into_iter();
-        gateways.filter(|life| life.exit.is_none()).map(|life| life.process.id()).collect()
+        gateways.filter(|life| life.ended_at.is_none()).map(|life| life.process.id()).collect()
     }
 
     pub(super) fn change_life(&self, process: usize, change: impl FnOnce(&mut Life)) {
         change(&mut self.lives.lock()[process]);
     }
 
-    /// Whether `accept-loss` was running at any time from `since` until now.
-    pub(crate) fn has_accepted_loss(&self, since: Instant) -> bool {
-        let (ended_at, running) = *self.accepted.lock();
-        running > 0 || ended_at.is_some_and(|at| at >= since)
+    /// The runs of `accept-loss` that were under way at any time from `since` until now.
+    pub(crate) fn acceptances(&self, since: Instant) -> Vec<Acceptance> {
+        let all = self.acceptances.lock();
+        all.iter().filter(|it| it.ended_at.is_none_or(|at| at >= since)).copied().collect()
     }
 
-    pub(super) async fn accepting_loss<T>(&self, command: impl Future<Output = T>) -> T {
-        self.accepted.lock().1 += 1;
+    pub(crate) fn has_accepted_loss(&self, since: Instant) -> bool {
+        !self.acceptances(since).is_empty()
+    }
+
+    pub(super) async fn accepting_loss<T, E>(
+        &self,
+        command: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
+        let mut own =
+            Acceptance { started_at: Instant::now(), ended_at: None, has_succeeded: false };
+        let number = self.acceptances.lock().len();
+        self.acceptances.lock().push(own);
         let result = command.await;
-        let mut accepted = self.accepted.lock();
-        *accepted = (Some(Instant::now()), accepted.1 - 1);
+        (own.ended_at, own.has_succeeded) = (Some(Instant::now()), result.is_ok());
+        self.acceptances.lock()[number] = own;
         result
     }
 }
@@ -160,8 +228,8 @@ impl World {
 // === impl Life ===
 
 impl Life {
-    /// Whether it has ended without a clean stop.
-    pub(crate) fn has_died(&self) -> bool {
-        matches!(self.exit, Some(Exit::Killed | Exit::Complained))
+    /// Whether it is paused, or has had no time yet to notice that it was.
+    pub(super) fn is_frozen(&self) -> bool {
+        self.paused_until.is_some_and(|at| at.elapsed() < Duration::from_millis(200))
     }
 }

@@ -2,137 +2,199 @@
 
 use std::time::Duration;
 
-use oncegate_core::domain::KeyId;
+use oncegate_shared::testing::{Lost, LostHead};
 use tokio::time::Instant;
 
-use super::{Options, Servers};
-use crate::engine::{Excuse, Outage};
+use super::{Options, Servers, faults::SURVEY};
+use crate::engine::{Cause, Excuse, Life};
 
 /// A lease is this much shorter than its session.
 const MARGIN: Duration = Duration::from_secs(1);
 
-/// After this time, a gateway has noticed that only one server takes writes.
-const MAX_SURVEY: Duration = Duration::from_secs(8);
+/// Between two batches of an idle session, with room for their replies.
+const HEARTBEAT: Duration = Duration::from_millis(1200);
 
-const FELL_BACK: Excuse = "person: gateways fell back on an old primary";
+/// The shortest roll call.
+const ROLL_CALL: Duration = Duration::from_secs(3);
 
 // === impl Servers ===
 
 impl Servers {
-    /// Whether a lane of the process has been without an acknowledged batch for a whole lease.
+    pub(super) fn loss_of(&self, write: usize) -> Option<Lost> {
+        let history = self.pair.history();
+        history.lost.get(&history.writes[write].commit).cloned()
+    }
+
+    /// Whether faults have kept a lane of the process from the store for a whole lease, until `since` or later.
     fn has_lapsed(&self, process: usize, since: Instant) -> bool {
         let (path, lease) =
             (self.pair.path(process), self.options.session_timeout.saturating_sub(MARGIN));
         let current = path.renewed_at.values().map(|at| (*at, Instant::now()));
-        path.silences
-            .iter()
-            .copied()
-            .chain(current)
-            .any(|(from, to)| to >= since && to - from >= lease)
+        path.silences.iter().copied().chain(current).any(|(from, to)| {
+            to >= since
+                && to - from >= lease
+                && self.world.calm_time(Some(process), from..from + lease) <= HEARTBEAT
+        })
     }
 
-    pub(super) fn lost_lock(&self, process: usize, since: Instant) -> Option<Excuse> {
-        let saw_stop = self.pair.path(process).saw_stop_at.is_some_and(|at| at >= since);
+    pub(super) fn lost_lock(&self, process: usize, since: Instant) -> Option<Cause> {
         if self.has_lapsed(process, since) {
-            Some("lost lock: the lease has lapsed")
-        } else if saw_stop
-            || self.world.has_accepted_loss(since)
-            || self.may_stop(process).is_some()
+            return Some("lost lock: the lease has lapsed");
+        }
+        let saw_stop = self.pair.path(process).saw_stop_at >= Some(since);
+        let is_stopped =
+            saw_stop || self.world.has_accepted_loss(since) || self.may_stop(since).is_some();
+        (is_stopped && self.world.is_lossy).then_some("lost lock: the ledger was stopped")
+    }
+
+    /// Whether an operator had dealt with all that happened until `at`, before the time `by`.
+    fn is_accepted(&self, at: Instant, by: Instant) -> bool {
+        let runs = self.world.acceptances(at).into_iter().filter(|run| run.has_succeeded);
+        runs.filter(|run| run.started_at >= at).filter_map(|run| run.ended_at).any(|ended_at| {
+            // A failover can take that back.
+            let is_taken_back = |head: &LostHead| head.at >= at && self.is_command(head.writer);
+            // The gateways need a moment to notice it.
+            self.world.calm_time(None, ended_at..by) > HEARTBEAT
+                && !self.pair.history().lost_heads.iter().any(is_taken_back)
+        })
+    }
+
+    fn is_command(&self, process: usize) -> bool {
+        self.world.life(process).name.is_empty()
+    }
+
+    /// The lost heads that were not accepted before `since`.
+    fn lost_heads(&self, since: Instant) -> Vec<LostHead> {
+        let mut heads = self.pair.history().lost_heads.clone();
+        heads.retain(|head| !self.is_accepted(head.at, since));
+        heads
+    }
+
+    /// Whether a roll call has ended on an old primary, and the primary doesn't know that.
+    fn has_lost_roll_call(&self, since: Instant) -> bool {
+        self.lost_heads(since).iter().any(|head| !head.is_stopped)
+    }
+
+    /// Why the ledger may have been stopped, or stranded on an old primary, between `since` and now.
+    pub(super) fn may_stop(&self, since: Instant) -> Option<Excuse> {
+        let Options { trusts, writes_back, .. } = self.options;
+        let has_lost_roll_call = self.has_lost_roll_call(since);
+        let has_fallen_back = |life: &Life| {
+            let at = self.pair.path(life.process.id()).fell_back_at;
+            at.is_some_and(|at| !self.is_accepted(at, since))
+        };
+        let mut lost: Vec<_> = self.pair.history().lost.values().cloned().collect();
+        lost.retain(|lost| !self.is_accepted(lost.at, since));
+        let is_new = |lost: &Lost| lost.witnesses.is_some();
+        let is_late =
+            |lost: &Lost| is_new(lost) || (trusts && self.has_lapsed(lost.writer, lost.at));
+        let interrupted = self.world.acceptances(Instant::now() - self.world.elapsed());
+        let mut interrupted =
+            interrupted.iter().filter(|run| !run.has_succeeded).filter_map(|run| {
+                run.ended_at.filter(|at| {
+                    self.world.calm_time(None, run.started_at..*at) < *at - run.started_at
+                })
+            });
+        if self.lost_heads(since).iter().any(|head| head.has_rules || self.is_command(head.writer))
         {
-            Some("lost lock: the ledger was stopped")
+            Some("person: a loss of the key rules or of accept-loss")
+        } else if interrupted.any(|at| !self.is_accepted(at, since)) {
+            Some("person: a fault has interrupted accept-loss")
+        } else if !writes_back && !lost.is_empty() {
+            Some("person: a loss without write-back")
+        } else if has_lost_roll_call && self.world.gateways().iter().any(has_fallen_back) {
+            Some("person: gateways fell back on an old primary")
+        } else if has_lost_roll_call && (self.pair.is_fenced() || lost.iter().any(is_late)) {
+            Some("person: a late gateway, after a lost roll call")
+        } else if trusts && lost.iter().any(is_new) && self.world.has_had("wrong clock") {
+            Some("person: a wrong clock makes a new gateway's gap too long for `trust`")
         } else {
             None
         }
     }
 
-    /// Why the process may stop the ledger instead of writing back.
-    fn may_stop(&self, process: usize) -> Option<Excuse> {
-        let Options { trusts, writes_back, session_timeout, .. } = self.options;
-        let (lost, has_lost_roll_call) = (self.pair.lost(), self.pair.has_lost_roll_call());
-        if self.pair.path(process).has_fallen_back && (!writes_back || has_lost_roll_call) {
-            return Some(FELL_BACK);
+    /// Why a roll call may wait for a gateway that never comes.
+    pub(super) fn may_wait(&self) -> Option<Excuse> {
+        let Options { setup, trusts, session_timeout, .. } = self.options;
+        let mut changes = self.pair.history().promotions.clone();
+        if !setup.keeps_lineage {
+            changes.extend(&self.pair.history().restarts);
         }
-        lost.iter().filter(|lost| lost.writer == process).find_map(|lost| {
-            let before = lost.at.checked_sub(session_timeout).unwrap_or(lost.at);
-            let is_new = lost.witnesses.is_some();
-            if !writes_back || self.world.has_accepted_loss(before) {
-                Some("person: a loss without write-back, or around accept-loss")
-            } else if has_lost_roll_call && (is_new || (trusts && self.has_lapsed(process, before)))
-            {
-                Some("person: a late gateway, after a lost roll call")
-            } else if trusts && is_new && self.world.has_had("wrong clock") {
-                Some("person: a wrong clock makes a new gateway's gap too long for `trust`")
-            } else {
-                None
-            }
-        })
-    }
-
-    /// On a fenced server, the command keeps the reason of the stop.
-    fn is_left_by_accept_loss(&self, reason: &str) -> bool {
-        let start = Instant::now() - self.world.elapsed();
-        reason.contains("an operator accepts a loss")
-            || (reason.contains("a failover has replaced") && self.world.has_accepted_loss(start))
-    }
-
-    /// Whether the process can have left the only primary for an older one.
-    fn is_stranded(&self, process: usize, reason: &str) -> bool {
-        let has_left = reason.contains("has left") && self.pair.path(process).has_fallen_back;
-        self.pair.settled_for() > Some(MAX_SURVEY)
-            && (has_left || (self.pair.is_fenced() && self.pair.has_lost_roll_call()))
-    }
-
-    pub(super) fn lost_key(&self, key: KeyId) -> Option<Excuse> {
-        self.pair.lost().iter().filter(|lost| lost.keys.contains(&key)).find_map(|lost| {
-            let writer = self.world.life(lost.writer);
-            let is_away = writer.has_died()
-                || (writer.exit.is_none() && self.has_lapsed(lost.writer, lost.at));
-            let is_unseen = lost.witnesses.as_ref().is_some_and(|witnesses| {
-                witnesses.iter().all(|witness| self.world.life(*witness).exit.is_some())
-            });
-            if self.world.has_accepted_loss(lost.at) && (is_away || !self.options.writes_back) {
-                Some("lost key: accept-loss, and its gateway could not write back")
-            } else if self.options.trusts && is_away {
-                Some("lost key: `trust` has passed over its gateway")
-            } else if is_unseen && (writer.has_died() || writer.exit.is_none()) {
-                Some("lost key: no server or gateway has seen its session")
-            } else if !self.options.setup.keeps_lineage
-                && self.pair.has_lost_roll_call()
-                && self.pair.path(lost.writer).has_gone_back
-            {
-                Some("lost key: its gateway fell back on an old Redis that had restarted")
-            } else {
-                None
-            }
-        })
-    }
-
-    pub(super) fn outage(&self, process: usize, reason: &str) -> Outage {
+        let last = *changes.iter().max().filter(|_| !trusts)?;
+        // The others need this long to end its sessions, and the standby to learn that.
+        let ending = ROLL_CALL + session_timeout + 2 * HEARTBEAT + setup.lag;
+        let is_missed = |died_at: Instant| {
+            let is_near = |at: &Instant| {
+                self.world.calm_time(None, died_at..*at) <= ending
+                    && self.world.calm_time(None, *at..died_at) <= ROLL_CALL + HEARTBEAT
+            };
+            changes.iter().any(is_near) && !self.is_accepted(died_at.max(last), Instant::now())
+        };
         let gateways = self.world.gateways();
-        let named: Vec<_> = gateways.iter().filter(|life| reason.contains(&life.name)).collect();
-        if reason.contains("may lack the last writes of") {
-            // The manual says to wait for a gateway that still runs.
-            if named.iter().any(|life| life.exit.is_none()) {
-                return Outage::Passing;
-            }
-            let is_failover =
-                self.pair.promoted_at().is_some() || !self.options.setup.keeps_lineage;
-            if is_failover && !self.options.trusts && named.iter().any(|life| life.has_died()) {
-                return Outage::NeedsPerson("person: a gateway died around a failover");
-            }
-            Outage::Needless
-        } else if self.is_left_by_accept_loss(reason) {
-            if self.world.has_accepted_loss(Instant::now()) {
-                return Outage::Passing;
-            }
-            Outage::NeedsPerson("person: accept-loss was interrupted")
-        } else if reason.contains("has lost writes") {
-            let excuse = named.iter().find_map(|life| self.may_stop(life.process.id()));
-            excuse.map_or(Outage::Needless, Outage::NeedsPerson)
-        } else if reason.contains("is gone for good") && self.is_stranded(process, reason) {
-            Outage::NeedsPerson(FELL_BACK)
+        let mut deaths =
+            gateways.iter().filter(|life| life.has_died).filter_map(|life| life.ended_at);
+        deaths.any(is_missed).then_some("person: a gateway died around a failover")
+    }
+
+    /// Why gateways may have served without a lost batch between `since` and now.
+    pub(super) fn lost_key(&self, lost: &Lost, since: Instant) -> Option<Excuse> {
+        let Options { setup, trusts, writes_back, .. } = self.options;
+        // A gateway that is back has had its chance to write back.
+        if writes_back && lost.returned_at.is_some_and(|at| at < since) {
+            return None;
+        }
+        let (writer, now) = (self.world.life(lost.writer), Instant::now());
+        let is_accepted = self.world.acceptances(lost.at).iter().any(|run| {
+            let span = run.started_at..run.ended_at.unwrap_or(now);
+            !writes_back || writer.has_died || self.world.was_disturbed(lost.writer, span)
+        });
+        let is_running = writer.ended_at.is_none_or(|at| at >= since);
+        let is_away = writer.has_died || (is_running && self.has_lapsed(lost.writer, lost.at));
+        let is_unseen = lost.witnesses.as_ref().is_some_and(|witnesses| {
+            witnesses.iter().all(|witness| self.world.life(*witness).ended_at.is_some())
+        });
+        let is_delayed =
+            is_running && self.world.calm_time(Some(lost.writer), lost.at..since) <= HEARTBEAT;
+        if is_accepted && (writer.has_died || is_running || !writes_back) {
+            Some("lost key: accept-loss, and its gateway could not write back")
+        } else if trusts && is_away {
+            Some("lost key: `trust` has passed over its gateway")
+        } else if is_unseen && (writer.has_died || is_delayed) {
+            Some("lost key: no server or gateway has seen its session")
+        } else if !setup.keeps_lineage
+            && self.has_lost_roll_call(lost.at)
+            && self.pair.path(lost.writer).went_back_at >= Some(lost.at)
+        {
+            Some("lost key: its gateway fell back on an old Redis that had restarted")
         } else {
-            Outage::Passing
+            None
+        }
+    }
+
+    /// Reads the reason of an outage as an operator does.
+    pub(super) fn asks(&self, process: usize, reason: &str) -> bool {
+        if self.world.has_accepted_loss(Instant::now()) {
+            false
+        } else if reason.contains("may lack the last writes of") {
+            // The manual says to wait for a gateway that still runs.
+            let mut gateways = self.world.gateways().into_iter();
+            !gateways.any(|life| life.ended_at.is_none() && reason.contains(&life.name))
+        } else if reason.contains("an operator accepts a loss")
+            || reason.contains("has lost writes")
+        {
+            // A gateway can still report a stop that has ended.
+            self.pair.is_stopped()
+        } else if reason.contains("a failover has replaced") {
+            // On a fenced server, the command keeps the reason of the stop.
+            self.pair.is_stopped()
+                && self.world.has_accepted_loss(Instant::now() - self.world.elapsed())
+        } else {
+            // It has left the only primary for an older one.
+            let has_left =
+                reason.contains("has left") && self.pair.path(process).fell_back_at.is_some();
+            reason.contains("is gone for good")
+                && self.pair.settled_for() > Some(SURVEY)
+                && (has_left || self.pair.is_fenced())
         }
     }
 }

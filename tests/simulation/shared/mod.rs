@@ -5,10 +5,7 @@ mod faults;
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_core::{
-    domain::{Clock, KeyId},
-    simulation::Random,
-};
+use oncegate_core::{domain::Clock, simulation::Random};
 use oncegate_ledger::{BoxFuture, backend::Backend, section::Common};
 use oncegate_shared::testing::{self, Pair, Setup};
 use oncegate_tower::{
@@ -18,9 +15,26 @@ use oncegate_tower::{
 use tokio::{sync::Mutex, time::Instant};
 
 use self::faults::Fault;
-use crate::engine::{Excuse, Outage, Protocol, Store, World};
+use crate::engine::{Cause, Excuse, Protocol, Stop, Store, World, Written};
 
-const PROTOCOL: Protocol = Protocol { name: "shared", new_store };
+const PROTOCOL: Protocol = Protocol { name: "shared", new_store, rare: RARE };
+
+const RARE: &[&str] = &[
+    "wrote back keys that a failover had lost",
+    "a key may have run twice around a failover",
+    "continuing after a failover without a gateway",
+    "moving to the new primary of a failover",
+    "session ended by another gateway",
+    "could not hand the last writes to a standby",
+    "could not take the key back",
+    "key ids switched",
+    "switch of key ids waits",
+    "lost key: accept-loss, and its gateway could not write back",
+    "lost key: `trust` has passed over its gateway",
+    "person: a gateway died around a failover",
+    "person: a loss without write-back",
+    "person: a loss of the key rules or of accept-loss",
+];
 
 struct Servers {
     world: Arc<World>,
@@ -42,19 +56,25 @@ struct Options {
 }
 
 fn new_store(world: &Arc<World>, mut random: Random) -> Arc<dyn Store> {
-    let setup = Setup {
-        is_synchronous: random.percent(25),
+    let mut setup = Setup {
+        is_synchronous: random.percent(if world.is_lossy { 10 } else { 60 }),
         lag: Duration::from_millis(random.pick(&[0, 50, 500, 2500])),
         latency: Duration::from_millis(random.pick(&[1, 5, 30])),
         keeps_lineage: random.percent(60),
     };
+    let mut trusts = random.percent(if setup.is_synchronous { 50 } else { 25 });
+    // Without a loss, no person is needed if the settings are those that `doctor` recommends.
+    if !world.is_lossy {
+        trusts = setup.is_synchronous;
+        setup.keeps_lineage |= !trusts;
+    }
     let options = Options {
         setup,
         sessions: random.pick(&[1, 2, 2]),
         session_timeout: Duration::from_secs(random.pick(&[3, 6, 6, 12])),
-        trusts: random.percent(if setup.is_synchronous { 70 } else { 20 }),
+        trusts,
         writes_back: random.percent(90),
-        faults: Fault::draw_kinds(&mut random),
+        faults: Fault::draw_kinds(&mut random, world.is_lossy, setup.is_synchronous),
     };
     world.trace(format_args!("{options:?}"));
     let pair = Pair::new(setup, Clock::following_tokio(world.wall()), random);
@@ -90,16 +110,57 @@ impl Store for Servers {
         Box::pin(async move { self.cause_fault(random).await })
     }
 
-    fn excuse_lost_lock(&self, process: usize, since: Instant) -> Option<Excuse> {
+    fn lasting_fault(&self, ledger_timeout: Duration, random: Random) -> Duration {
+        self.cause_lasting_fault(ledger_timeout, random)
+    }
+
+    fn writes(&self, from: usize) -> Vec<Written> {
+        let history = self.pair.history();
+        let writes = history.writes[from..].iter().cloned();
+        // The server checks the version of each change.
+        let convert = |testing::Written { key, value, writer, at, .. }| Written {
+            id: key,
+            value,
+            writer,
+            at,
+            is_guarded: true,
+        };
+        writes.map(convert).collect()
+    }
+
+    fn is_lost(&self, write: usize) -> bool {
+        self.loss_of(write).is_some()
+    }
+
+    fn has_ended(&self, write: usize) -> bool {
+        self.pair.has_ended(write)
+    }
+
+    fn renewed_at(&self, process: usize) -> Option<Instant> {
+        self.pair.path(process).renewed_at.values().min().copied()
+    }
+
+    fn has_hindered(&self, process: usize, stop: Stop) -> bool {
+        let path = self.pair.path(process);
+        let lags = path.saw_lag_at.is_some_and(|at| at.elapsed() < Duration::from_secs(1));
+        path.missed_standby_at >= self.world.life(process).stopping_since
+            || (stop.is_overdue && (stop.is_disturbed || lags))
+    }
+
+    fn explain_lost_lock(&self, process: usize, since: Instant) -> Option<Cause> {
         self.lost_lock(process, since)
     }
 
-    fn excuse_lost_key(&self, key: KeyId) -> Option<Excuse> {
-        self.lost_key(key)
+    fn excuse_loss(&self, write: usize, since: Instant) -> Option<Excuse> {
+        self.lost_key(&self.loss_of(write)?, since)
     }
 
-    fn judge_outage(&self, process: usize, reason: &str) -> Outage {
-        self.outage(process, reason)
+    fn asks_for_person(&self, process: usize, reason: &str) -> bool {
+        self.asks(process, reason)
+    }
+
+    fn excuse_person(&self) -> Option<Excuse> {
+        self.may_stop(Instant::now()).or_else(|| self.may_wait())
     }
 }
 
@@ -111,20 +172,4 @@ fn seeds_keep_the_promises() {
 #[test]
 fn a_seed_gives_the_same_trace_in_two_processes() {
     PROTOCOL.check_repetition(&[1]);
-}
-
-#[test]
-fn seeds_that_have_found_mistakes_pass() {
-    // After `accept-loss`, a gateway dropped a response whose intent had survived.
-    PROTOCOL.check_seeds(&[2, 20]);
-    // A gateway stopped during a failover, or before the standby had its last writes.
-    PROTOCOL.check_seeds(&[41, 67]);
-    // A stopping gateway trusted an end that it had only read.
-    PROTOCOL.check_seeds(&[2886]);
-    // A gateway moved to a server that had just been demoted, or to the one that its own had replaced.
-    PROTOCOL.check_seeds(&[249, 409]);
-    // A gateway fell back on an old Redis that had restarted, or refused a new one that had.
-    PROTOCOL.check_seeds(&[9251, 73, 1872]);
-    // A step of the clock made a gap too long for `trust`.
-    PROTOCOL.check_seeds(&[594, 2348]);
 }

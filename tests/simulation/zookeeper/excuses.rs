@@ -4,21 +4,33 @@
 
 use std::time::Duration;
 
-use oncegate_core::domain::KeyId;
 use oncegate_zookeeper::{lease, memory::Story};
 use serde_json::Value;
+use tokio::time::Instant;
 
 use super::{Ensemble, ROOT};
-use crate::engine::{Excuse, Outage};
+use crate::engine::{Cause, Excuse};
 
 /// A gateway remembers only the first of the writes that it sends within this time.
 const ROUNDING: Duration = Duration::from_millis(100);
 
+/// Between two heartbeats, with room for their replies.
+const HEARTBEAT: Duration = Duration::from_millis(1700);
+
+/// How long a gateway that no fault disturbs may take to notice a restore, and to stop the ledger.
+const MAX_NOTICE: Duration = Duration::from_secs(3);
+
 // === impl Ensemble ===
 
 impl Ensemble {
-    /// The end of the last time without a lease, or now if that goes on. A write renews the lease once
-    /// a later one proves that the leader has heard of the session.
+    /// Whether faults have disturbed the process for all but two heartbeats of the `time` before `end`.
+    fn is_explained(&self, story: &Story, time: Duration, end: Duration) -> bool {
+        let span = self.started + end.saturating_sub(time)..self.started + end;
+        self.world.calm_time(Some(story.host), span) <= 2 * HEARTBEAT
+    }
+
+    /// The end of the last time that faults have left it without a lease, or now if that goes on. A write
+    /// renews the lease once a later one proves that the leader has heard of the session.
     fn lapsed_until(&self, story: &Story) -> Option<Duration> {
         let (timeout, tick) = (self.options.session_timeout, self.options.tick);
         let length = timeout.saturating_sub(tick / 2 + Duration::from_secs(1));
@@ -28,7 +40,7 @@ impl Ensemble {
         let mut writes = story.writes.clone();
         writes.retain(|(sent, _)| story.replies.binary_search(sent).is_err());
         for (sent, acknowledged) in &writes {
-            if *acknowledged + ROUNDING >= until {
+            if *acknowledged + ROUNDING >= until && self.is_explained(story, length, until) {
                 lapsed_until = Some(*acknowledged);
             }
             let proved = writes.partition_point(|(_, at)| *at + proof <= *sent);
@@ -37,7 +49,8 @@ impl Ensemble {
             }
         }
         let end = story.closed_at.unwrap_or_else(|| self.started.elapsed());
-        (end + ROUNDING >= until).then_some(end).or(lapsed_until)
+        let has_lapsed = end + ROUNDING >= until && self.is_explained(story, length, until);
+        has_lapsed.then_some(end).or(lapsed_until)
     }
 
     /// The sessions in which the process could begin something from `since` on.
@@ -50,16 +63,18 @@ impl Ensemble {
         stories
     }
 
-    pub(super) fn lost_lease(&self, process: usize, since: Duration) -> Option<Excuse> {
+    pub(super) fn lost_lease(&self, process: usize, since: Duration) -> Option<Cause> {
         let has_lapsed = |story| self.lapsed_until(story).is_some_and(|at| at >= since);
         let has_lapsed = self.sessions(process, since).iter().any(has_lapsed);
         let lapse = has_lapsed.then_some("lost lock: the lease has lapsed");
         lapse.or_else(|| self.lost_session(process, since))
     }
 
-    pub(super) fn lost_session(&self, process: usize, since: Duration) -> Option<Excuse> {
+    pub(super) fn lost_session(&self, process: usize, since: Duration) -> Option<Cause> {
+        let timeout = self.options.session_timeout;
         self.sessions(process, since).iter().find_map(|story| {
-            if story.ended_at.is_some() && story.closed_at.is_none() {
+            let expired_at = story.ended_at.filter(|_| story.closed_at.is_none());
+            if expired_at.is_some_and(|at| self.is_explained(story, timeout, at)) {
                 Some("lost session: the servers have expired it")
             } else if self.is_given_up(story, since) {
                 Some("lost session: no connection for session_timeout")
@@ -79,7 +94,8 @@ impl Ensemble {
         story.writes.iter().zip(next).any(|((sent, acknowledged), next)| {
             let silent = *sent + timeout * 2 / 3;
             let cut = story.disconnections.iter().find(|at| *at >= acknowledged);
-            next >= since && next >= cut.map_or(silent, |at| silent.min(*at)) + timeout
+            let limit = cut.map_or(silent, |at| silent.min(*at)) + timeout;
+            next >= since && next >= limit && self.is_explained(story, timeout, limit)
         })
     }
 
@@ -93,21 +109,21 @@ impl Ensemble {
         changed_at.max(self.restore.get().map(|restore| restore.at))
     }
 
-    fn head(&self) -> Value {
+    pub(super) fn head(&self) -> Value {
         let (json, _) = self.servers.node(&format!("{ROOT}/history")).unzip();
         serde_json::from_slice(&json.unwrap_or_default()).unwrap_or_default()
     }
 
     /// A generation is the time at which it was accepted.
-    fn is_restore_accepted(&self) -> bool {
+    pub(super) fn is_restore_accepted(&self) -> bool {
         let generation = self.head()["generation"].as_u64().unwrap_or_default();
         self.restore.get().is_some_and(|restore| generation >= restore.wall.as_millis())
     }
 
-    pub(super) fn lost_key(&self, key: KeyId) -> Option<Excuse> {
-        let (restore, key) = (self.restore.get()?, key.to_string());
-        restore.paths.iter().find(|path| path.contains(&key))?;
-        if self.is_restore_accepted() {
+    /// Why gateways may have served without a write that the restore has taken, from `since` on.
+    pub(super) fn lost_key(&self, since: Instant) -> Option<Excuse> {
+        let restore = self.restore.get()?;
+        if self.is_restore_accepted() && self.world.has_accepted_loss(self.started + restore.at) {
             return Some("lost key: accept-loss after a restore");
         }
         let is_unaware = |gateway| {
@@ -116,17 +132,14 @@ impl Ensemble {
             !restore.witnesses.contains(&gateway)
                 && self.servers.stories(gateway).iter().any(has_written)
         };
-        let is_unnoticed = self.world.gateways().iter().any(|life| is_unaware(life.process.id()));
+        // The excuse ends once a gateway with lost writes has had the time to stop the ledger.
+        let could_notice = |witness: &usize| {
+            let life = self.world.life(*witness);
+            let until = life.stopping_since.or(life.ended_at).map_or(since, |at| at.min(since));
+            self.world.calm_time(Some(*witness), self.started + restore.at..until) > MAX_NOTICE
+        };
+        let is_unnoticed = !restore.witnesses.iter().any(could_notice)
+            && self.world.gateways().iter().any(|life| is_unaware(life.process.id()));
         is_unnoticed.then_some("lost key: a gateway without lost writes works after a restore")
-    }
-
-    pub(super) fn outage(&self, reason: &str) -> Outage {
-        if !reason.contains("accept-loss") || self.head()["stopped"].is_null() {
-            Outage::Passing
-        } else if self.restore.get().is_some() && !self.is_restore_accepted() {
-            Outage::NeedsPerson("person: a restore")
-        } else {
-            Outage::Needless
-        }
     }
 }

@@ -1,6 +1,6 @@
 //! The faults of the three servers, and of the network between them and the gateways.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use oncegate_core::{domain::Timestamp, simulation::Random};
 use oncegate_zookeeper::memory::Fault::{
@@ -30,16 +30,21 @@ pub(super) enum Fault {
 pub(super) struct Restore {
     pub(super) at: Duration,
     pub(super) wall: Timestamp,
-    pub(super) paths: BTreeSet<String>,
     /// The gateways that had an acknowledgement for a lost write.
     pub(super) witnesses: Vec<usize>,
 }
+
+/// How long a gateway may take to reconnect after a fault has healed.
+const RECONNECT: Duration = Duration::from_secs(2);
+
+/// The longest election.
+const ELECTION: Duration = Duration::from_millis(1600);
 
 // === impl Fault ===
 
 impl Fault {
     /// Those of one seed.
-    pub(super) fn draw_kinds(random: &mut Random) -> Vec<Self> {
+    pub(super) fn draw_kinds(random: &mut Random, is_lossy: bool) -> Vec<Self> {
         let all = [
             Self::KilledServer,
             Self::HungServer,
@@ -53,7 +58,7 @@ impl Fault {
         ];
         let mut kinds = vec![random.pick(&all)];
         kinds.extend(all.into_iter().filter(|_| random.percent(35)));
-        kinds.extend(random.percent(12).then_some(Self::Restore));
+        kinds.extend((is_lossy && random.percent(40)).then_some(Self::Restore));
         kinds
     }
 }
@@ -95,12 +100,17 @@ impl Ensemble {
             }
             Fault::Reset => {
                 self.world.fault("reset connections", format_args!("gateways {gateways:?}"));
-                return gateways.into_iter().for_each(|host| self.servers.disconnect(host));
+                return gateways.into_iter().for_each(|host| {
+                    self.world.disturb(Some(host), RECONNECT);
+                    self.servers.disconnect(host);
+                });
             }
             Fault::Restore => return self.restore_after(time).await,
         };
         self.world.fault(name, format_args!("{causes:?}, for {time:?}"));
         for cause in &causes {
+            let (host, after) = self.effect(*cause);
+            self.world.disturb(host, time + after + RECONNECT);
             self.servers.cause(*cause);
         }
         sleep(time).await;
@@ -108,6 +118,43 @@ impl Ensemble {
         for cause in causes {
             self.servers.heal(cause);
         }
+    }
+
+    /// The only host that a fault hits, if any, and for how long its effects can outlast it.
+    fn effect(&self, cause: Cause) -> (Option<usize>, Duration) {
+        match cause {
+            // The leader notices a silent follower with its next ping.
+            Killed { .. } | Hung { .. } | Isolated { .. } => {
+                (None, ELECTION + self.options.tick / 2)
+            }
+            Lagging { by, .. } => (None, 2 * by),
+            CutOff { host } => (Some(host), Duration::ZERO),
+            Slow { host, by } => (Some(host), 2 * by),
+            // A client gives up on a silent connection after this time.
+            Lossy { host, .. } => (Some(host), self.options.session_timeout * 2 / 5),
+        }
+    }
+
+    /// Returns how long the gateways may take to adapt.
+    pub(super) fn cause_lasting_fault(
+        &self,
+        ledger_timeout: Duration,
+        mut random: Random,
+    ) -> Duration {
+        let (timeout, server) = (self.options.session_timeout, random.within(0..3));
+        let by = (timeout / 12).min(ledger_timeout / 8);
+        let (name, causes) = match random.within(0..4) {
+            0 => ("lasting: dead server", vec![Killed { server }]),
+            1 => ("lasting: hung server", vec![Hung { server }]),
+            2 => ("lasting: isolated server", vec![Isolated { server }]),
+            _ => ("lasting: slow disks", (0..3).map(|server| Lagging { server, by }).collect()),
+        };
+        self.world.fault(name, format_args!("{causes:?}"));
+        for cause in causes {
+            self.servers.cause(cause);
+        }
+        // The others replace a silent leader after five ticks.
+        5 * self.options.tick + ELECTION + RECONNECT
     }
 
     /// Takes a backup now, and restores it later.
@@ -118,12 +165,13 @@ impl Ensemble {
             let lost = self.servers.restore(backup);
             let mut witnesses = self.world.running();
             witnesses.retain(|gateway| {
-                self.servers.stories(*gateway).iter().any(|it| lost.zxids.contains(&it.newest_zxid))
+                self.servers.stories(*gateway).iter().any(|it| lost.contains(&it.newest_zxid))
             });
             let details = format!("to {time:?} ago, without writes of {witnesses:?}");
             self.world.fault("restore", details);
+            self.world.disturb(None, ELECTION + RECONNECT);
             let (at, wall) = (self.started.elapsed(), self.world.wall());
-            Restore { at, wall, paths: lost.paths, witnesses }
+            Restore { at, wall, witnesses }
         });
     }
 }

@@ -9,25 +9,39 @@ use std::{
 };
 
 use oncegate_core::{
-    domain::{Clock, KeyId},
+    domain::{Clock, FencingToken},
     simulation::Random,
 };
 use oncegate_ledger::{
     BoxFuture,
     backend::Backend,
+    codec::{Codec, Stored},
     section::{Common, Section},
 };
 use oncegate_tower::{
     Builder,
     common::{LedgerKindModel, LedgerModel},
 };
-use oncegate_zookeeper::memory::Servers;
+use oncegate_zookeeper::memory::{self, Servers};
 use tokio::time::Instant;
 
 use self::faults::{Fault, Restore};
-use crate::engine::{Excuse, Outage, Protocol, Store, World};
+use crate::engine::{Cause, Excuse, Protocol, Stop, Store, World, Written};
 
-const PROTOCOL: Protocol = Protocol { name: "zookeeper", new_store };
+const PROTOCOL: Protocol = Protocol { name: "zookeeper", new_store, rare: RARE };
+
+const RARE: &[&str] = &[
+    "new session is not used yet",
+    "lease is shorter than usual",
+    "could not take the key back",
+    "key ids switched",
+    "switch of key ids waits",
+    "lost session: the servers have expired it",
+    "lost session: no connection for session_timeout",
+    "lost key: accept-loss after a restore",
+    "lost key: a gateway without lost writes works after a restore",
+    "person: a restore",
+];
 
 const ROOT: &str = "/dedup";
 
@@ -56,13 +70,25 @@ fn new_store(world: &Arc<World>, mut random: Random) -> Arc<dyn Store> {
         session_timeout: Duration::from_secs(session_timeout),
         tick: Duration::from_millis(tick),
         latency: Duration::from_millis(random.pick(&[0, 2, 10])),
-        faults: Fault::draw_kinds(&mut random),
+        faults: Fault::draw_kinds(&mut random, world.is_lossy),
     };
     world.trace(format_args!("{options:?}"));
     let clock = Clock::following_tokio(world.wall());
     let servers = Servers::start(random.number(), clock, options.tick, options.latency);
     let (world, started) = (Arc::clone(world), Instant::now());
     Arc::new(Ensemble { world, servers, started, options, restore: OnceLock::new() })
+}
+
+/// The token of a new intent is the number of its transaction.
+fn decode(written: &memory::Written) -> Option<Stored> {
+    let data = written.data.as_deref()?.to_vec().into();
+    let mut stored = Codec::default().decode(&written.key, &data).unwrap();
+    if let Stored::Intent { intent, .. } = &mut stored
+        && intent.token.get() == 0
+    {
+        intent.token = FencingToken::new(written.zxid.cast_unsigned());
+    }
+    Some(stored)
 }
 
 impl Store for Ensemble {
@@ -99,20 +125,61 @@ impl Store for Ensemble {
         self.servers.disconnect(process);
     }
 
-    fn excuse_lost_lock(&self, process: usize, since: Instant) -> Option<Excuse> {
+    fn lasting_fault(&self, ledger_timeout: Duration, random: Random) -> Duration {
+        self.cause_lasting_fault(ledger_timeout, random)
+    }
+
+    fn writes(&self, from: usize) -> Vec<Written> {
+        self.servers.history(|writes, sessions| {
+            let convert = |written: &memory::Written| Written {
+                id: written.key,
+                value: decode(written),
+                writer: sessions[&written.session].host,
+                at: self.started + written.at,
+                is_guarded: written.has_lock,
+            };
+            writes[from..].iter().map(convert).collect()
+        })
+    }
+
+    fn is_lost(&self, write: usize) -> bool {
+        self.servers.history(|writes, _| writes[write].is_lost)
+    }
+
+    fn has_ended(&self, write: usize) -> bool {
+        self.servers.history(|writes, sessions| sessions[&writes[write].session].ended_at.is_some())
+    }
+
+    fn renewed_at(&self, process: usize) -> Option<Instant> {
+        self.servers.history(|_, sessions| {
+            let own = sessions.values().filter(|story| story.host == process);
+            own.filter_map(|story| Some(self.started + story.writes.last()?.1)).max()
+        })
+    }
+
+    fn has_hindered(&self, _process: usize, stop: Stop) -> bool {
+        stop.has_waited && stop.is_disturbed
+    }
+
+    fn explain_lost_lock(&self, process: usize, since: Instant) -> Option<Cause> {
         self.lost_lease(process, since - self.started)
     }
 
-    fn excuse_ended_pause(&self, process: usize, since: Instant) -> Option<Excuse> {
+    fn explain_ended_pause(&self, process: usize, since: Instant) -> Option<Cause> {
         self.lost_session(process, since - self.started)
     }
 
-    fn excuse_lost_key(&self, key: KeyId) -> Option<Excuse> {
-        self.lost_key(key)
+    fn excuse_loss(&self, write: usize, since: Instant) -> Option<Excuse> {
+        self.lost_key(since).filter(|_| self.is_lost(write))
     }
 
-    fn judge_outage(&self, _process: usize, reason: &str) -> Outage {
-        self.outage(reason)
+    fn asks_for_person(&self, _process: usize, reason: &str) -> bool {
+        reason.contains("accept-loss") && !self.head()["stopped"].is_null()
+    }
+
+    fn excuse_person(&self) -> Option<Excuse> {
+        let is_open = self.restore.get().is_some() && !self.is_restore_accepted();
+        is_open.then_some("person: a restore")
     }
 }
 
@@ -128,6 +195,6 @@ fn a_seed_gives_the_same_trace_in_two_processes() {
 
 #[test]
 fn seeds_that_have_found_mistakes_pass() {
-    // A stop gave up a response, a stop ignored a begin in doubt, and an unknown key was not listed.
-    PROTOCOL.check_seeds(&[1, 372, 1739]);
+    // A reload without a lease made the gateway give up a session that had survived.
+    PROTOCOL.check_seeds(&[879, 1153]);
 }

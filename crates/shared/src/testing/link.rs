@@ -7,7 +7,7 @@ use oncegate_core::simulation::{Random, outside};
 use oncegate_ledger::{BoxFuture, Finding, backend::Backend, section::Common};
 use tokio::time::{Instant, sleep};
 
-use super::pair::{Pair, State};
+use super::pair::{Pair, Sender, State};
 use crate::{
     rows::{HEAD, Head, SESSIONS},
     settings::{Options, Settings},
@@ -99,7 +99,9 @@ impl Link {
         let is_followed = server == state.primary && state.is_followed();
         Some(if answers && !other.is_standby {
             Standby::Behind("the other server also takes writes".to_owned())
-        } else if state.setup.is_synchronous || (is_followed && other.server.version >= position) {
+        } else if (state.setup.is_synchronous && server == state.primary)
+            || (is_followed && other.server.version >= position)
+        {
             Standby::Received
         } else if answers || is_followed {
             Standby::Behind("no standby has received the last writes".to_owned())
@@ -162,6 +164,10 @@ impl Connection {
         Err(StoreError::Unavailable("no server takes writes".to_owned()))
     }
 
+    fn sender(&self) -> Sender {
+        Sender { process: self.link.process, connection: self.id }
+    }
+
     fn is_silent(&self) -> bool {
         self.link.is_silent(&self.link.pair.state(), self.server)
     }
@@ -190,6 +196,7 @@ impl Connection {
     /// A sender can learn of a loss at once, or only by its timeout.
     async fn break_off(&mut self) -> StoreError {
         if self.link.pair.path(self.link.process).is_flaky > 0 && self.random.percent(20) {
+            self.link.pair.path(self.link.process).swallowed_at = Some(Instant::now());
             pending::<()>().await;
         }
         self.leave();
@@ -227,12 +234,18 @@ impl Connection {
                 (state.nodes[server].server.version, state.nodes[server].timeline);
             if let Some(path) = state.paths.get_mut(&self.link.process).filter(|_| !self.is_pinned)
             {
-                path.has_fallen_back |= timeline < path.timeline;
+                if timeline < path.timeline {
+                    path.fell_back_at = Some(Instant::now());
+                }
                 path.timeline = timeline.max(path.timeline);
             }
             let (result, after) = (work(&mut state, server), state.nodes[server].server.version);
             (result, (after != before).then_some(after))
         };
+        let disk = self.link.pair.faults().disk;
+        if written.is_some() && !disk.is_zero() {
+            sleep(disk).await;
+        }
         self.travel().await;
         self.reach(|state| written.is_none_or(|version| state.is_durable(server, version))).await?;
         match mishap {
@@ -246,12 +259,12 @@ impl Connection {
     /// The batch arrives even if its sender has died.
     fn send_late(&mut self, batch: Batch) {
         let (link, server, run) = (self.link.clone(), self.server, self.run);
-        let delay = self.random.up_to(MAX_DELAY);
+        let (delay, sender) = (self.random.up_to(MAX_DELAY), self.sender());
         tokio::spawn(outside(async move {
             sleep(delay).await;
             let mut state = link.pair.state();
             if run.is_some() && link.run(&state, server) == run {
-                drop(state.apply((server, link.process), &batch, false));
+                drop(state.apply((server, sender), &batch, false));
             }
         }));
     }
@@ -278,7 +291,7 @@ impl Connection {
 }
 
 /// The session that a batch renews. Such a batch guards and writes its row.
-fn own_session(batch: &Batch) -> Option<&Bytes> {
+pub(super) fn own_session(batch: &Batch) -> Option<&Bytes> {
     let (name, change) = (&batch.guards.get(1)?.0, batch.changes.last()?);
     let is_renewed = change.put.as_ref().map(|it| &it.1) != batch.guards[1].1.as_ref();
     (*name == change.name && is_renewed).then_some(name)
@@ -287,13 +300,13 @@ fn own_session(batch: &Batch) -> Option<&Bytes> {
 impl Store for Connection {
     fn apply<'a>(&'a mut self, batch: &'a Batch) -> BoxFuture<'a, Result<Applied, StoreError>> {
         Box::pin(async move {
-            let (mishap, writer, sent_at) = (self.mishap(), self.link.process, Instant::now());
+            let (mishap, sender, sent_at) = (self.mishap(), self.sender(), Instant::now());
             if mishap == Some(Mishap::Late) {
                 self.send_late(batch.clone());
             }
-            self.link.pair.path(writer).sessions.extend(own_session(batch).cloned());
+            self.link.pair.path(sender.process).sessions.extend(own_session(batch).cloned());
             let is_busy = mishap == Some(Mishap::Busy);
-            let apply = |state: &mut State, server| state.apply((server, writer), batch, is_busy);
+            let apply = |state: &mut State, server| state.apply((server, sender), batch, is_busy);
             let applied = self.call(mishap, apply).await??;
             self.observe(batch, &applied, sent_at);
             Ok(applied)
@@ -329,11 +342,11 @@ impl Store for Connection {
     }
 
     fn raise(&mut self, version: u64) -> BoxFuture<'_, Result<bool, StoreError>> {
-        let (mishap, writer) = (self.mishap(), self.link.process);
+        let (mishap, sender) = (self.mishap(), self.sender());
         Box::pin(self.call(mishap, move |state, server| {
             let own = &mut state.nodes[server].server.version;
             *own = version.max(*own);
-            state.commit((server, writer), Vec::new());
+            state.commit((server, sender), Vec::new());
             true
         }))
     }
@@ -342,6 +355,12 @@ impl Store for Connection {
         Box::pin(async move {
             let (mishap, link) = (self.mishap(), self.link.clone());
             let standby = self.call(mishap, |state, at| link.standby(state, at, mark)).await?;
+            let now = Some(Instant::now());
+            match standby {
+                Some(Standby::Behind(_)) => link.pair.path(link.process).saw_lag_at = now,
+                Some(Standby::Unknown(_)) => link.pair.path(link.process).missed_standby_at = now,
+                Some(Standby::Absent | Standby::Received) | None => {}
+            }
             standby.ok_or_else(|| {
                 self.leave();
                 broken()

@@ -1,6 +1,8 @@
 //! Stores in memory: one server for the unit tests, and a primary with its standby for the simulation.
 
 #[cfg(feature = "testing")]
+mod history;
+#[cfg(feature = "testing")]
 mod link;
 #[cfg(feature = "testing")]
 mod pair;
@@ -8,6 +10,7 @@ pub(crate) mod server;
 
 #[cfg(feature = "testing")]
 pub use self::{
+    history::{History, Lost, LostHead, Written},
     link::backend,
-    pair::{Faults, Lost, Pair, Path, Setup},
+    pair::{Faults, Pair, Path, Setup},
 };

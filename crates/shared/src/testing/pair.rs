@@ -1,4 +1,4 @@
-//! A primary and a standby that lags. It knows which acknowledged writes each failover has lost.
+//! A primary and a standby that lags.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -7,14 +7,11 @@ use std::{
 };
 
 use bytes::Bytes;
-use oncegate_core::{
-    domain::{Clock, KeyId},
-    simulation::Random,
-};
+use oncegate_core::{domain::Clock, simulation::Random};
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::time::Instant;
 
-use super::server::Server;
+use super::{history::History, link::own_session, server::Server};
 use crate::{
     rows::{self, HEAD, Head, SESSIONS},
     store::{Applied, Batch, Outcome, Row, Status, StoreError},
@@ -44,6 +41,8 @@ pub struct Faults {
     /// The standby receives nothing.
     pub stalls: u8,
     pub is_full: u8,
+    /// How much longer each write takes.
+    pub disk: Duration,
 }
 
 /// The way of one process to the servers. The numbers count faults, too.
@@ -61,10 +60,16 @@ pub struct Path {
     pub silences: Vec<(Instant, Instant)>,
     /// When a server has last shown it a stopped ledger.
     pub saw_stop_at: Option<Instant>,
-    /// Whether it has turned to an old primary after it had reached a newer one.
-    pub has_fallen_back: bool,
-    /// Whether it has written on an old primary after it had written on a newer one.
-    pub has_gone_back: bool,
+    /// When it has last sent a call that got neither a reply nor an error.
+    pub swallowed_at: Option<Instant>,
+    /// When a server has last reported that its standby lacks writes.
+    pub saw_lag_at: Option<Instant>,
+    /// When a server has last reported that it can't see its standby.
+    pub missed_standby_at: Option<Instant>,
+    /// When it has last used an old primary after it had reached a newer one.
+    pub fell_back_at: Option<Instant>,
+    /// When it has last written on an old primary after it had written on a newer one.
+    pub went_back_at: Option<Instant>,
     /// The highest timeline that it has written on.
     written_timeline: u64,
     /// The highest timeline that it has reached.
@@ -73,18 +78,6 @@ pub struct Path {
     pub(super) met: BTreeSet<Bytes>,
     /// Its own.
     pub(super) sessions: BTreeSet<Bytes>,
-}
-
-/// An acknowledged batch that the primary lacks.
-#[derive(Clone, Debug)]
-pub struct Lost {
-    pub writer: usize,
-    pub keys: Vec<KeyId>,
-    /// The time of the promotion.
-    pub at: Instant,
-    /// `None` if the new primary has a session of its writer. Otherwise the processes which have seen
-    /// one, and have a session there themselves.
-    pub witnesses: Option<Vec<usize>>,
 }
 
 #[derive(Debug)]
@@ -99,10 +92,9 @@ pub(super) struct State {
     pub(super) unsent: VecDeque<Commit>,
     pub(super) faults: Faults,
     pub(super) paths: BTreeMap<usize, Path>,
-    lost: Vec<Lost>,
-    promoted_at: Option<Instant>,
+    history: History,
+    commits: u64,
     rejoined_at: Option<Instant>,
-    has_lost_roll_call: bool,
     /// The sessions that the standby had when it was promoted.
     known: BTreeSet<Bytes>,
     /// The standby only lags from the first key on, so that it has the ledger and its rules.
@@ -123,10 +115,17 @@ pub(super) struct Node {
 
 #[derive(Debug)]
 pub(super) struct Commit {
+    pub(super) number: u64,
     at: Instant,
-    writer: usize,
+    pub(super) sender: Sender,
     pub(super) version: u64,
-    rows: Vec<(Bytes, Option<Row>)>,
+    pub(super) rows: Vec<(Bytes, Option<Row>)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Sender {
+    pub(super) process: usize,
+    pub(super) connection: u64,
 }
 
 // === impl Pair ===
@@ -135,7 +134,7 @@ impl Pair {
     pub fn new(setup: Setup, clock: Clock, random: Random) -> Self {
         let mut nodes = [Node::default(), Node { is_standby: true, ..Node::default() }];
         nodes[0].server.restart();
-        let (unsent, faults, paths, lost, promoted_at, known) = Default::default();
+        let (unsent, faults, paths, history, commits, known) = Default::default();
         let primary = 0;
         Self(Arc::new(Mutex::new(State {
             setup,
@@ -146,12 +145,11 @@ impl Pair {
             unsent,
             faults,
             paths,
-            lost,
-            promoted_at,
+            history,
+            commits,
             known,
             has_keys: false,
             rejoined_at: None,
-            has_lost_roll_call: false,
         })))
     }
 
@@ -166,10 +164,6 @@ impl Pair {
         self.state().primary
     }
 
-    pub fn promoted_at(&self) -> Option<Instant> {
-        self.state().promoted_at
-    }
-
     /// For how long the last failover has been over. `None` during one, and before the first.
     pub fn settled_for(&self) -> Option<Duration> {
         let state = self.state();
@@ -179,9 +173,12 @@ impl Pair {
             .map(|at| at.elapsed())
     }
 
-    /// Whether a roll call has ended on an old primary, and the primary doesn't know that.
-    pub fn has_lost_roll_call(&self) -> bool {
-        self.state().has_lost_roll_call
+    /// Whether a server that takes writes has a stopped ledger.
+    pub fn is_stopped(&self) -> bool {
+        let state = self.state();
+        let primaries = state.nodes.iter().filter(|node| !node.is_standby);
+        let mut heads = primaries.filter_map(|node| node.server.rows.get(&HEAD));
+        heads.any(|row| Head::decode(&row.value).unwrap().stopped.is_some())
     }
 
     /// Whether gateways have stopped the primary in favour of the other server.
@@ -199,8 +196,17 @@ impl Pair {
         MutexGuard::map(self.state(), |state| state.paths.entry(process).or_default())
     }
 
-    pub fn lost(&self) -> Vec<Lost> {
-        self.state().lost.clone()
+    pub fn history(&self) -> MappedMutexGuard<'_, History> {
+        MutexGuard::map(self.state(), |state| &mut state.history)
+    }
+
+    /// Whether the session that holds the key of this write has ended on each server that takes writes.
+    pub fn has_ended(&self, write: usize) -> bool {
+        let state = self.state();
+        let Some(holder) = &state.history.writes[write].holder else { return true };
+        let mut primaries = state.nodes.iter().filter(|node| !node.is_standby);
+        // Only the row of a live session has this rank.
+        primaries.all(|node| node.server.rows.get(holder).is_some_and(|row| row.rank != 0))
     }
 
     pub fn crash(&self, server: usize) {
@@ -210,9 +216,10 @@ impl Pair {
 
     /// Undoes one crash. The server has all its writes, and a new id.
     pub fn start(&self, server: usize) {
-        let node = &mut self.state().nodes[server];
-        node.crashes -= 1;
-        node.server.restart();
+        let mut state = self.state();
+        state.nodes[server].crashes -= 1;
+        state.nodes[server].server.restart();
+        state.history.restarts.push(Instant::now());
     }
 
     /// The old primary still takes writes, unless it is down. Returns how many batches are lost.
@@ -227,12 +234,13 @@ impl Pair {
         (node.is_standby, node.timeline) = (false, timeline + 1);
         node.server.status.promoted_from = Some(id);
         state.known = node.server.rows.keys().filter(|name| name[0] == SESSIONS).cloned().collect();
-        (state.primary, state.promoted_at) = (new, Some(Instant::now()));
-        let before = state.lost.len();
+        state.primary = new;
+        state.history.promotions.push(Instant::now());
+        let before = state.history.lost.len();
         for commit in std::mem::take(&mut state.unsent) {
             state.lose(&commit);
         }
-        state.lost.len() - before
+        state.history.lost.len() - before
     }
 
     /// Makes the old primary a standby, with a copy of the new one.
@@ -262,6 +270,9 @@ impl State {
         let lag = if lags { self.setup.lag } else { Duration::ZERO };
         let standby = &mut self.nodes[1 - self.primary].server;
         while let Some(commit) = self.unsent.pop_front_if(|commit| commit.at.elapsed() >= lag) {
+            if self.setup.is_synchronous {
+                self.history.note_durable(&commit);
+            }
             standby.version = standby.version.max(commit.version);
             for (name, row) in commit.rows {
                 match row {
@@ -293,7 +304,7 @@ impl State {
 
     pub(super) fn apply(
         &mut self,
-        (server, writer): (usize, usize),
+        (server, sender): (usize, Sender),
         batch: &Batch,
         is_busy: bool,
     ) -> Result<Applied, StoreError> {
@@ -305,46 +316,52 @@ impl State {
                 batch.changes.iter().zip(outcomes).filter(|it| matches!(it.1, Outcome::Done(_)));
             let rows =
                 done.map(|(it, _)| (it.name.clone(), own.rows.get(&it.name).cloned())).collect();
-            self.commit((server, writer), rows);
+            self.commit((server, sender), rows);
+            if server == self.primary && own_session(batch).is_some() {
+                self.history.note_return(sender.connection);
+            }
         }
         Ok(applied)
     }
 
     pub(super) fn commit(
         &mut self,
-        (server, writer): (usize, usize),
+        (server, sender): (usize, Sender),
         rows: Vec<(Bytes, Option<Row>)>,
     ) {
         self.has_keys |= rows.iter().any(|(name, _)| rows::key_of(name).is_some());
         let (version, timeline) = (self.nodes[server].server.version, self.nodes[server].timeline);
-        if let Some(path) = self.paths.get_mut(&writer) {
-            path.has_gone_back |= timeline < path.written_timeline;
+        if let Some(path) = self.paths.get_mut(&sender.process) {
+            if timeline < path.written_timeline {
+                path.went_back_at = Some(Instant::now());
+            }
             path.written_timeline = timeline.max(path.written_timeline);
         }
-        let commit = Commit { at: Instant::now(), writer, version, rows };
+        self.commits += 1;
+        let commit = Commit { number: self.commits, at: Instant::now(), sender, version, rows };
+        let has_standby = self.nodes[1 - server].is_standby;
+        if !self.setup.is_synchronous || (server == self.primary && !has_standby) {
+            self.history.note_durable(&commit);
+        }
         if server != self.primary {
             self.lose(&commit);
-        } else if self.nodes[1 - server].is_standby {
+        } else if has_standby {
             self.unsent.push_back(commit);
         }
     }
 
     fn lose(&mut self, commit: &Commit) {
-        let head = commit.rows.iter().find(|(name, _)| *name == HEAD).and_then(|it| it.1.as_ref());
-        self.has_lost_roll_call |=
-            head.is_some_and(|row| Head::decode(&row.value).unwrap().stopped.is_none());
+        self.history.note_lost_head(commit);
         // It was never acknowledged.
         if self.setup.is_synchronous {
             return;
         }
-        let (writer, at) = (commit.writer, self.promoted_at.unwrap_or(commit.at));
-        let keys = commit.rows.iter().filter_map(|(name, _)| rows::key_of(name)).collect();
         let is_known = |path: &Path| !path.sessions.is_disjoint(&self.known);
-        let own = self.paths.get(&writer).filter(|path| !is_known(path));
+        let own = self.paths.get(&commit.sender.process).filter(|path| !is_known(path));
         let witnesses = own.map(|own| {
             let has_met = |path: &Path| is_known(path) && !path.met.is_disjoint(&own.sessions);
             self.paths.iter().filter(|(_, path)| has_met(path)).map(|(id, _)| *id).collect()
         });
-        self.lost.push(Lost { writer, keys, at, witnesses });
+        self.history.note_lost(commit, witnesses);
     }
 }

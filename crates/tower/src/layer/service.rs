@@ -33,10 +33,10 @@ use crate::{
 /// examples.
 #[derive(Clone, Debug)]
 pub struct IdempotencyLayer {
-    layer: idempotency::IdempotencyLayer,
-    disputes: Arc<Disputes>,
+    pub(super) layer: idempotency::IdempotencyLayer,
+    pub(super) disputes: Arc<Disputes>,
     has_error_pages: bool,
-    arbiter: Arbiter,
+    pub(super) arbiter: Arbiter,
     pub(super) ledger: Arc<dyn Ledger>,
     rules: CurrentRules,
     limits: Deadlines,

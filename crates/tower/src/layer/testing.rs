@@ -1,9 +1,15 @@
 //! Builds a layer with the clock and the store of a simulation.
 
+use std::sync::Arc;
+
 use oncegate_ledger::{LedgerError, backend::Backend};
 
 use super::{builder::Builder, options::Error, service::IdempotencyLayer};
-use crate::{common::Surroundings, idempotency::Protection};
+use crate::{
+    agreement::shared::SharedRules,
+    common::Surroundings,
+    idempotency::{self, Protection},
+};
 
 #[doc(hidden)]
 impl Builder {
@@ -16,6 +22,27 @@ impl Builder {
         let (mut settings, _) = self.options.read(&self.name)?;
         adjust(&mut settings.route.1);
         IdempotencyLayer::open(&settings, around).await
+    }
+
+    /// Gives a layer on a shared ledger these settings for its route, as a gateway's reload does. Its clones
+    /// keep the old ones. `gateway` is its id with the suffix.
+    pub async fn reload_in(
+        self,
+        mut layer: IdempotencyLayer,
+        gateway: &str,
+        adjust: impl FnOnce(&mut Protection),
+    ) -> Result<IdempotencyLayer, Error> {
+        let (mut settings, _) = self.options.read(&self.name)?;
+        adjust(&mut settings.route.1);
+        let plan = settings.plan();
+        let rules = SharedRules::of(plan.agreement());
+        layer.disputes = Arc::new(rules.disputes());
+        layer.ledger.change_rules(Arc::new(rules)).await.map_err(|error| Error::of(&*error))?;
+        let basis = plan.agreement().bases().into_iter().flatten().next();
+        let protection = Protection { basis, ..settings.protection().clone() };
+        let shared = plan.shared(layer.arbiter.clone(), gateway.into());
+        layer.layer = idempotency::IdempotencyLayer::protecting(shared, protection);
+        Ok(layer)
     }
 
     /// The ledger, for a command.

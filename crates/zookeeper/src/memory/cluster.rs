@@ -9,7 +9,7 @@ use super::{
     network::{Channel, Event, Fault, Millis, Network, Outcome, Packet, Reply, Request, Socket},
     quorum::Quorum,
     server::{self, Accepted, View},
-    story::Story,
+    story::{Story, Written},
 };
 
 #[derive(Debug)]
@@ -19,6 +19,7 @@ pub(super) struct Cluster {
     pub(super) dialed: BTreeMap<Socket, Dialed>,
     accepted: BTreeMap<Socket, Accepted>,
     pub(super) sessions: BTreeMap<i64, Story>,
+    pub(super) writes: Vec<Written>,
     sockets: u64,
 }
 
@@ -32,6 +33,7 @@ impl Cluster {
             dialed: BTreeMap::new(),
             accepted: BTreeMap::new(),
             sessions: BTreeMap::new(),
+            writes: Vec::new(),
             sockets: 0,
         }
     }
@@ -127,7 +129,7 @@ impl Cluster {
             }
             Event::Acknowledged { length, outcome, .. } => {
                 quorum.commit(network, length, outcome);
-                self.note_ends(length - 1);
+                self.note_commits(length - 1);
             }
             Event::Commit { server, length, outcome, .. } => self.apply(server, length, outcome),
             Event::Resumed { socket, reply, .. } => self.reply((socket, Some(reply))),
@@ -138,17 +140,19 @@ impl Cluster {
             Event::Elect => {
                 let before = quorum.committed;
                 quorum.elect(network);
-                self.note_ends(before);
+                self.note_commits(before);
             }
         }
     }
 
-    /// Notes which sessions have ended in the commits after the first `before`.
-    fn note_ends(&mut self, before: usize) {
+    /// Notes the ended sessions and the changed records of the commits after the first `before`.
+    fn note_commits(&mut self, before: usize) {
+        let now = Duration::from_millis(self.network.now);
         for length in before + 1..=self.quorum.committed {
+            self.writes.extend(self.quorum.log.records(length, now));
             let closed = self.quorum.log.closed_session(length);
             if let Some(story) = closed.and_then(|it| self.sessions.get_mut(&it)) {
-                story.ended_at.get_or_insert(Duration::from_millis(self.network.now));
+                story.ended_at.get_or_insert(now);
             }
         }
     }

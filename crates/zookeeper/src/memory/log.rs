@@ -7,9 +7,12 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Bound,
     sync::Arc,
+    time::Duration,
 };
 
 use zookeeper_client::{CreateMode, Error, MultiWriteError, MultiWriteResult, Stat};
+
+use super::story::Written;
 
 /// One operation of a transaction. No version matches every version.
 #[derive(Clone, Debug)]
@@ -43,6 +46,10 @@ pub(super) struct Log {
 struct Transaction {
     zxid: i64,
     closed_session: Option<i64>,
+    /// The session of a client's write.
+    writer: Option<i64>,
+    /// The nodes that it checked.
+    checked: Vec<String>,
     /// The nodes that it changed, as they were before.
     replaced: Vec<(String, Option<Node>)>,
 }
@@ -127,13 +134,28 @@ impl Log {
         self.transactions[..applied].last()?.closed_session
     }
 
-    /// The later transactions, each with the paths that it changed.
-    pub(super) fn changes_after(
-        &self,
-        length: usize,
-    ) -> impl Iterator<Item = (i64, impl Iterator<Item = &String>)> {
-        let later = self.transactions[length..].iter();
-        later.map(|it| (it.zxid, it.replaced.iter().map(|(path, _)| path)))
+    /// The numbers of the later transactions.
+    pub(super) fn zxids_after(&self, length: usize) -> Vec<i64> {
+        self.transactions[length..].iter().map(|it| it.zxid).collect()
+    }
+
+    /// The records of keys that the last of the `applied` transactions has changed. It was committed `at`.
+    pub(super) fn records(&self, applied: usize, at: Duration) -> impl Iterator<Item = Written> {
+        let transaction = &self.transactions[applied - 1];
+        let changed = || transaction.replaced.iter().map(|(path, _)| path);
+        changed().filter_map(move |path| {
+            let node = path.strip_suffix("record")?;
+            let is_lock = |path: &String| path.starts_with(node) && path.contains("-lock-");
+            Some(Written {
+                key: node.rsplit('/').nth(1)?.parse().ok()?,
+                data: self.node(path, applied).map(|node| Arc::clone(&node.data)),
+                zxid: transaction.zxid,
+                session: transaction.writer?,
+                at,
+                has_lock: changed().chain(&transaction.checked).any(is_lock),
+                is_lost: false,
+            })
+        })
     }
 
     /// Lets the next transaction begin a new epoch.
@@ -147,6 +169,8 @@ impl Log {
         self.transactions.push(Transaction {
             zxid: self.zxid,
             closed_session: None,
+            writer: None,
+            checked: Vec::new(),
             replaced: Vec::new(),
         });
     }
@@ -158,6 +182,7 @@ impl Log {
         writes: Vec<Write>,
     ) -> Result<Vec<MultiWriteResult>, MultiWriteError> {
         let mut results = Vec::new();
+        self.newest().writer = Some(session);
         for (index, write) in writes.into_iter().enumerate() {
             match self.apply(session, write) {
                 Ok(result) => results.push(result),
@@ -201,7 +226,9 @@ impl Log {
     fn apply(&mut self, session: i64, write: Write) -> Result<MultiWriteResult, Error> {
         match write {
             Write::Check { path, version } => {
-                self.checked(&path, version).map(|_| MultiWriteResult::Check)
+                self.checked(&path, version)?;
+                self.newest().checked.push(path);
+                Ok(MultiWriteResult::Check)
             }
             Write::Create { path, data, mode } => self.create(session, path, &data, mode),
             Write::SetData { path, data, version } => {

@@ -17,7 +17,7 @@ pub(crate) mod wire;
 
 use std::{
     cell::RefCell,
-    collections::BTreeSet,
+    collections::BTreeMap,
     sync::{Arc, Weak},
     time::Duration,
 };
@@ -36,7 +36,10 @@ use self::{
     network::{Millis, Network, millis},
     quorum::SERVERS,
 };
-pub use self::{network::Fault, story::Story};
+pub use self::{
+    network::Fault,
+    story::{Story, Written},
+};
 
 /// The servers. A ledger on the same thread reaches them at their [`addresses`](Self::addresses).
 #[derive(Debug)]
@@ -48,14 +51,6 @@ pub struct Servers {
 /// What the servers had committed at one moment.
 #[derive(Clone, Copy, Debug)]
 pub struct Backup(usize);
-
-/// What a restore has lost.
-#[derive(Debug, Default)]
-pub struct Lost {
-    pub zxids: Vec<i64>,
-    /// The nodes that these transactions changed.
-    pub paths: BTreeSet<String>,
-}
 
 #[derive(Debug)]
 struct Shared {
@@ -141,6 +136,11 @@ impl Servers {
         self.shared.with(|it| it.sessions.values().filter(|it| it.host == host).cloned().collect())
     }
 
+    /// Shows each change of a key, oldest first, and all sessions by their ids.
+    pub fn history<T>(&self, read: impl FnOnce(&[Written], &BTreeMap<i64, Story>) -> T) -> T {
+        self.shared.with(|cluster| read(&cluster.writes, &cluster.sessions))
+    }
+
     /// The committed content of a node.
     pub fn node(&self, path: &str) -> Option<(Vec<u8>, Stat)> {
         self.shared.with(|cluster| {
@@ -153,13 +153,13 @@ impl Servers {
         Backup(self.shared.with(|cluster| cluster.quorum.committed))
     }
 
-    /// Restarts all servers with the nodes and the sessions of `backup`.
-    pub fn restore(&self, backup: Backup) -> Lost {
+    /// Restarts all servers with the nodes and the sessions of `backup`. Returns the lost transactions.
+    pub fn restore(&self, backup: Backup) -> Vec<i64> {
         self.shared.with(|cluster| {
-            let (mut lost, kept) = (Lost::default(), backup.0.min(cluster.quorum.committed));
-            for (zxid, paths) in cluster.quorum.log.changes_after(kept) {
-                lost.zxids.push(zxid);
-                lost.paths.extend(paths.cloned());
+            let kept = backup.0.min(cluster.quorum.committed);
+            let lost = cluster.quorum.log.zxids_after(kept);
+            for write in &mut cluster.writes {
+                write.is_lost |= lost.contains(&write.zxid);
             }
             cluster.quorum.restore(&mut cluster.network, kept);
             cluster.supervise();

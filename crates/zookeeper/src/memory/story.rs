@@ -1,7 +1,8 @@
-//! What has really happened to a session, so that a test can judge what its gateway did.
+//! What has really happened to the sessions and the keys, so that a test can judge the gateways.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
+use oncegate_core::domain::KeyId;
 use zookeeper_client::MultiWriteResult;
 
 use super::network::Millis;
@@ -9,7 +10,7 @@ use super::network::Millis;
 /// Its times count from the start of the servers.
 #[derive(Clone, Debug, Default)]
 pub struct Story {
-    pub(super) host: usize,
+    pub host: usize,
     pub opened_at: Duration,
     /// When each heartbeat or transaction was sent, and when its successful reply arrived.
     pub writes: Vec<(Duration, Duration)>,
@@ -22,6 +23,21 @@ pub struct Story {
     /// When the client asked for its end. `None` if it had expired before.
     pub closed_at: Option<Duration>,
     pub ended_at: Option<Duration>,
+}
+
+/// A committed change of a key's record.
+#[derive(Clone, Debug)]
+pub struct Written {
+    pub key: KeyId,
+    /// `None` if it was deleted.
+    pub data: Option<Arc<[u8]>>,
+    pub zxid: i64,
+    pub session: i64,
+    pub at: Duration,
+    /// Whether its transaction included a lock node of the key.
+    pub has_lock: bool,
+    /// Whether a restore has taken it back.
+    pub is_lost: bool,
 }
 
 // === impl Story ===

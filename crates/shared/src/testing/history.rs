@@ -1,0 +1,118 @@
+//! What the servers of a [`Pair`](super::Pair) have really stored and lost, so that a test can judge
+//! the gateways.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use oncegate_core::domain::{FencingToken, KeyId};
+use oncegate_ledger::codec::{Codec, Stored};
+use tokio::time::Instant;
+
+use super::pair::Commit;
+use crate::{
+    rows::{self, HEAD, Head, Holder, RULES},
+    store::Row,
+    value,
+};
+
+#[derive(Debug, Default)]
+pub struct History {
+    /// Each durable change of a key, oldest first.
+    pub writes: Vec<Written>,
+    /// By the number of the commit.
+    pub lost: BTreeMap<u64, Lost>,
+    /// The changes of the head that the primary lacks, also those that were never acknowledged.
+    pub lost_heads: Vec<LostHead>,
+    /// When a standby was promoted.
+    pub promotions: Vec<Instant>,
+    /// When a server started again.
+    pub restarts: Vec<Instant>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Written {
+    pub key: KeyId,
+    /// `None` if it frees the key.
+    pub value: Option<Stored>,
+    pub writer: usize,
+    pub at: Instant,
+    pub commit: u64,
+    /// The row of the session that holds the key.
+    pub(super) holder: Option<Bytes>,
+}
+
+/// A durable batch that the primary lacks.
+#[derive(Clone, Debug)]
+pub struct Lost {
+    pub writer: usize,
+    connection: u64,
+    /// The time of the promotion, or that of a later write on the old primary.
+    pub at: Instant,
+    /// `None` if the new primary has a session of its writer. Otherwise the processes which have seen
+    /// one, and have a session there themselves.
+    pub witnesses: Option<Vec<usize>>,
+    /// When its lane has renewed a session on the primary. The write-back must come before that.
+    pub returned_at: Option<Instant>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct LostHead {
+    pub writer: usize,
+    pub at: Instant,
+    pub is_stopped: bool,
+    pub has_rules: bool,
+}
+
+/// Returns the value with its final token, and the row of its holder.
+fn decode(key: &KeyId, row: &Row) -> (Stored, Option<Bytes>) {
+    let (holder, value) = Holder::strip(&row.value).expect("a key's value has a holder");
+    let mut stored = Codec::default().decode(key, &value).expect("a key's value is readable");
+    if let (Holder::Beginning(_), Stored::Intent { intent, .. }) = (holder, &mut stored) {
+        intent.token = FencingToken::new(intent.token.get() + row.version);
+    }
+    (stored, holder.session().map(rows::SessionId::name))
+}
+
+// === impl History ===
+
+impl History {
+    pub(super) fn note_durable(&mut self, commit: &Commit) {
+        for (name, row) in &commit.rows {
+            let Some(key) = rows::key_of(name) else { continue };
+            let row = row.as_ref().filter(|row| !value::is_marker(row));
+            let (value, holder) = row.map(|row| decode(&key, row)).unzip();
+            self.writes.push(Written {
+                key,
+                value,
+                writer: commit.sender.process,
+                at: Instant::now(),
+                commit: commit.number,
+                holder: holder.flatten(),
+            });
+        }
+    }
+
+    pub(super) fn note_lost(&mut self, commit: &Commit, witnesses: Option<Vec<usize>>) {
+        let (writer, connection) = (commit.sender.process, commit.sender.connection);
+        let lost = Lost { writer, connection, at: Instant::now(), witnesses, returned_at: None };
+        self.lost.insert(commit.number, lost);
+    }
+
+    pub(super) fn note_lost_head(&mut self, commit: &Commit) {
+        let written = |name| commit.rows.iter().find(|row| row.0 == name)?.1.as_ref();
+        if let Some(head) = written(HEAD) {
+            self.lost_heads.push(LostHead {
+                writer: commit.sender.process,
+                at: Instant::now(),
+                is_stopped: Head::decode(&head.value).is_ok_and(|head| head.stopped.is_some()),
+                has_rules: written(RULES).is_some(),
+            });
+        }
+    }
+
+    pub(super) fn note_return(&mut self, connection: u64) {
+        for lost in self.lost.values_mut().filter(|lost| lost.connection == connection) {
+            lost.returned_at.get_or_insert_with(Instant::now);
+        }
+    }
+}

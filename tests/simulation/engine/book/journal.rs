@@ -1,0 +1,196 @@
+//! Follows the store's writes of each key. They show when a key may expire, and what a loss has taken.
+
+use std::time::Duration;
+
+use oncegate_core::domain::StoredBody;
+use oncegate_ledger::codec::Stored;
+use tokio::time::Instant;
+
+use super::{Book, request_of};
+use crate::engine::store::{Excuse, Written};
+
+#[derive(Debug)]
+pub(super) struct Write {
+    /// Its index among the writes of the store.
+    pub(super) number: usize,
+    /// The request whose attempt it is about. `None` if it frees the key.
+    pub(super) request: Option<usize>,
+    pub(super) state: State,
+    writer: usize,
+    at: Instant,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum State {
+    Held { token: u64 },
+    Unknown,
+    Completed(String),
+    Free,
+}
+
+/// Readers notice a late write only if it is over two seconds late.
+const TOLERANCE: Duration = Duration::from_millis(2100);
+
+const UNSEEN_STALL: Excuse = "expiry: a late write, a dead writer and a new gateway";
+
+// === impl Book ===
+
+impl Book {
+    /// Reads what the store has written since the last call.
+    pub(super) fn follow_store(&mut self) {
+        for written in self.store.writes(self.read) {
+            self.add_write(written);
+            self.read += 1;
+        }
+    }
+
+    fn add_write(&mut self, Written { id, value, writer, at, is_guarded }: Written) {
+        let (origin, state) = match &value {
+            Some(Stored::Intent { intent, ended_at: None }) => {
+                (Some(&intent.origin), State::Held { token: intent.token.get() })
+            }
+            Some(Stored::Intent { intent, .. }) => (Some(&intent.origin), State::Unknown),
+            Some(Stored::Completed(record)) => {
+                let StoredBody::Kept(body) = &record.response.body else {
+                    return self.world.violation("a response is stored without its body");
+                };
+                (Some(&record.origin), State::Completed(String::from_utf8_lossy(body).into()))
+            }
+            None => (None, State::Free),
+        };
+        let request = origin.map(|origin| request_of(&origin.request_id));
+        let named = request.map(|request| self.requests[request].key);
+        let Some(key) = named.or(self.ids.get(&id).copied()) else { return };
+        if *self.ids.entry(id).or_insert(key) != key {
+            self.world.violation(format_args!("k{key} has the id of another key"));
+        }
+        if !is_guarded {
+            self.world.violation(format_args!("g{writer} writes k{key} without its lock"));
+        }
+        self.world.trace(format_args!("  g{writer} has stored k{key}, {request:?}: {state:?}"));
+        let is_first = matches!(&value, Some(Stored::Intent { intent, .. }) if intent.attempt == 1);
+        if is_first && self.keys[key].writes.iter().all(|write| write.request != request) {
+            self.expire(key, writer, at);
+        }
+        self.keys[key].writes.push(Write { number: self.read, request, state, writer, at });
+    }
+
+    /// The process has begun a key as a new one. Ends the earlier attempts that had expired by then.
+    fn expire(&mut self, key: usize, process: usize, at: Instant) {
+        let (expired, excuse) = self.expired(key, process, at);
+        if excuse.is_some() {
+            self.world.judge(excuse, format_args!("k{key} expires early"));
+        }
+        if !expired.is_empty() {
+            self.world.event("keys that expired and began again");
+        }
+        for request in expired {
+            self.requests[request].has_expired = true;
+        }
+    }
+
+    /// The requests whose attempts the process may newly take as expired, and the excuse if that needs one.
+    pub(super) fn expired(
+        &self,
+        key: usize,
+        process: usize,
+        at: Instant,
+    ) -> (Vec<usize>, Option<Excuse>) {
+        let writes = &self.keys[key].writes;
+        let is_live =
+            |write: &Write| write.request.is_some_and(|it| !self.requests[it].has_expired);
+        let is_due = |write: &Write| at + TOLERANCE >= self.expiry(write, write.at);
+        let is_due_by_stamp = |write: &Write| {
+            let stamp = write.request.map_or(write.at, |request| self.requests[request].since);
+            at >= self.expiry(write, stamp)
+                && self.world.life(write.writer).has_died
+                && self.world.life(process).started_at + TOLERANCE >= write.at
+        };
+        // An attempt that has expired takes the earlier ones with it, which it had replaced.
+        let last = |is_due: &dyn Fn(&Write) -> bool| {
+            let due =
+                writes.iter().filter(|it| is_live(it) && self.is_final(key, it) && is_due(it));
+            due.filter_map(|due| writes.iter().rposition(|it| it.request == due.request)).max()
+        };
+        let (due, early) = (last(&is_due), last(&is_due_by_stamp));
+        let ended = writes.iter().take(due.max(early).map_or(0, |last| last + 1));
+        let expired = ended.filter(|write| is_live(write)).filter_map(|write| write.request);
+        (expired.collect(), (early > due).then_some(UNSEEN_STALL))
+    }
+
+    /// When the value of a write expires, if it has appeared `at` that time.
+    fn expiry(&self, write: &Write, at: Instant) -> Instant {
+        match (&write.state, write.request) {
+            (State::Completed(_), _) => at + self.plan.completed_for,
+            (State::Held { .. }, Some(request)) => {
+                let held_for = self.plan.session_timeout.max(self.plan.time_without_lock());
+                self.requests[request].since + held_for + self.plan.unknown_for
+            }
+            (State::Held { .. } | State::Unknown | State::Free, _) => at + self.plan.unknown_for,
+        }
+    }
+
+    /// Whether some server can have this write as the last state of its attempt.
+    fn is_final(&self, key: usize, write: &Write) -> bool {
+        let replaces = |later: &Write| {
+            later.number > write.number
+                && later.request == write.request
+                && later.state.stage() > write.state.stage()
+                && !self.store.is_lost(later.number)
+        };
+        !self.keys[key].writes.iter().any(replaces)
+    }
+
+    /// The last intent that the request has written with a holder.
+    pub(super) fn intent_of(&self, request: usize) -> Option<&Write> {
+        let mut writes = self.keys[self.requests[request].key].writes.iter();
+        writes.rfind(|it| it.request == Some(request) && matches!(it.state, State::Held { .. }))
+    }
+
+    /// Why the ledger may have lacked the attempt of a request at some time from `since` on.
+    pub(super) fn excuse_lost_attempt(&self, request: usize, since: Instant) -> Option<Excuse> {
+        self.excuse(self.requests[request].key, since, |write| write.request == Some(request))
+    }
+
+    /// The same for a response.
+    pub(super) fn excuse_lost_response(
+        &self,
+        key: usize,
+        body: &str,
+        since: Instant,
+    ) -> Option<Excuse> {
+        let is_live =
+            |write: &Write| write.request.is_some_and(|it| !self.requests[it].has_expired);
+        self.excuse(key, since, |write| write.has_body(body) && is_live(write))
+    }
+
+    /// A loss excuses nothing once the store has the same fact again.
+    fn excuse(&self, key: usize, since: Instant, shows: impl Fn(&Write) -> bool) -> Option<Excuse> {
+        let writes = || self.keys[key].writes.iter().filter(|write| shows(write));
+        if writes().any(|write| write.at < since && !self.store.is_lost(write.number)) {
+            return None;
+        }
+        writes().find_map(|write| self.store.excuse_loss(write.number, since))
+    }
+}
+
+// === impl State ===
+
+impl State {
+    /// How far an attempt has come. Gateways can write back its states in any order.
+    fn stage(&self) -> u8 {
+        match self {
+            Self::Held { .. } => 0,
+            Self::Unknown => 1,
+            Self::Completed(_) | Self::Free => 2,
+        }
+    }
+}
+
+// === impl Write ===
+
+impl Write {
+    pub(super) fn has_body(&self, body: &str) -> bool {
+        matches!(&self.state, State::Completed(own) if own == body)
+    }
+}

@@ -1,0 +1,182 @@
+//! The oracle: notes what the API, the clients, the operator and the store have seen.
+
+mod calls;
+mod journal;
+mod responses;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use http::HeaderValue;
+use oncegate_core::domain::KeyId;
+use oncegate_tower::idempotency::Mode;
+use tokio::time::Instant;
+
+use self::journal::Write;
+use super::{plan::Plan, store::Store, world::World};
+
+pub(super) struct Book {
+    world: Arc<World>,
+    store: Arc<dyn Store>,
+    plan: Arc<Plan>,
+    keys: Vec<Key>,
+    requests: Vec<Request>,
+    calls: Vec<Call>,
+    /// The ids that the store has shown. A key has two while its scope changes.
+    ids: BTreeMap<KeyId, usize>,
+    /// How many of the store's writes it has read.
+    read: usize,
+}
+
+/// One payment of one caller.
+#[derive(Default)]
+struct Key {
+    /// The key that the client sends, or its order. Other callers can have the same.
+    name: usize,
+    calls: Vec<usize>,
+    writes: Vec<Write>,
+    /// The responses that the API or an operator has made, each with the amount that it is about.
+    made: Vec<(String, u8)>,
+    /// The stored responses that somebody has got, each with the first time.
+    answers: Vec<(String, Instant)>,
+    /// The responses that an excused loss has taken.
+    forgotten: Vec<String>,
+    decisions: Vec<Decision>,
+    /// Whether it has been unknown since its last call.
+    was_unknown: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
+pub(super) struct Request {
+    pub(super) key: usize,
+    /// A request with another amount is no retry.
+    pub(super) amount: u8,
+    pub(super) process: usize,
+    mode: Mode,
+    since: Instant,
+    /// Whether it has ended with a response that shows that it has left no lock behind.
+    is_finished: bool,
+    /// Whether it was forwarded without protection.
+    is_forwarded: bool,
+    /// Whether its key has expired since its attempt.
+    has_expired: bool,
+    /// Whether an excused loss has taken its attempt.
+    is_forgotten: bool,
+}
+
+/// A request that has reached the API.
+pub(super) struct Call {
+    pub(super) request: usize,
+    /// `None` without protection.
+    pub(super) token: Option<u64>,
+    /// The receipt or the key by which the API could recognise a resend.
+    pub(super) mark: Option<HeaderValue>,
+    pub(super) started: Instant,
+    pub(super) takes: Duration,
+    pub(super) reply: Reply,
+    /// `None` while the gateway waits for the reply.
+    pub(super) is_aborted: Option<bool>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Reply {
+    Paid,
+    /// The API pays, and then the connection breaks.
+    Broken,
+    /// The API does nothing, and says so with 429.
+    Declined,
+}
+
+/// A decision that may have been stored.
+#[derive(Clone, Copy, Debug)]
+struct Decision {
+    token: u64,
+    is_release: bool,
+    at: Instant,
+}
+
+pub(super) fn request_id(request: usize) -> String {
+    format!("r{request}")
+}
+
+pub(super) fn request_of(id: &str) -> usize {
+    id[1..].parse().expect("each request has an id from the book")
+}
+
+// === impl Book ===
+
+impl Book {
+    pub(super) fn new(world: Arc<World>, store: Arc<dyn Store>, plan: Arc<Plan>) -> Self {
+        let (keys, requests, calls, ids, read) = Default::default();
+        Self { world, store, plan, keys, requests, calls, ids, read }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// With `namesake`, another caller uses the name of that key.
+    pub(super) fn add_key(&mut self, namesake: Option<usize>) -> usize {
+        self.world.event("keys");
+        let name = namesake.map_or(self.keys.len(), |other| self.keys[other].name);
+        self.keys.push(Key { name, ..Key::default() });
+        self.keys.len() - 1
+    }
+
+    /// The name of a key, and its caller.
+    pub(super) fn identity(&self, key: usize) -> (usize, usize) {
+        let name = self.keys[key].name;
+        (name, if name == key { 0 } else { key })
+    }
+
+    pub(super) fn request(&self, request: usize) -> Request {
+        self.requests[request]
+    }
+
+    /// Returns the number of the request.
+    pub(super) fn requested(
+        &mut self,
+        key: usize,
+        amount: u8,
+        process: usize,
+        mode: Mode,
+    ) -> usize {
+        self.world.event("requests");
+        self.requests.push(Request {
+            key,
+            amount,
+            process,
+            mode,
+            since: Instant::now(),
+            is_finished: false,
+            is_forwarded: false,
+            has_expired: false,
+            is_forgotten: false,
+        });
+        self.requests.len() - 1
+    }
+
+    pub(super) fn finished(&mut self, request: usize) {
+        self.requests[request].is_finished = true;
+    }
+
+    /// The API or an operator has made this response to a request.
+    pub(super) fn made(&mut self, request: usize, body: &str) {
+        let Request { key, amount, .. } = self.requests[request];
+        self.keys[key].made.push((body.to_owned(), amount));
+    }
+
+    pub(super) fn deciding(&mut self, key: usize, token: u64, is_release: bool) {
+        self.keys[key].decisions.push(Decision { token, is_release, at: Instant::now() });
+    }
+
+    /// The last decision was certainly not stored.
+    pub(super) fn not_decided(&mut self, key: usize) {
+        self.keys[key].decisions.pop();
+    }
+
+    /// When the API has finished all calls so far.
+    pub(super) fn idle_at(&self) -> Option<Instant> {
+        self.calls.iter().map(|call| call.started + call.takes).max()
+    }
+}
