@@ -152,6 +152,21 @@ async fn a_call_outlives_its_lease_and_its_client_gets_the_response() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_reload_without_a_lease_does_not_abort_a_paused_call() {
+    let site = Site::new();
+    let layer = site.layer(0, json!({})).await;
+    let client = site.begin(&layer, 30 * SECOND).await;
+    site.outage(Servers::cause);
+    sleep(LEASE).await;
+    let longer = builder(0).set("idempotency.retention.completed", "48h");
+    let layer = longer.reload_in(layer, "reloaded", |_| {}).await.unwrap();
+    site.outage(Servers::heal);
+
+    assert_eq!(client.await.unwrap(), PAID);
+    assert_eq!((site.retry(&layer).await, site.calls()), (PAID.into(), (1, 1)));
+}
+
+#[tokio::test(start_paused = true)]
 async fn nothing_is_sent_until_the_session_has_a_lease_again() {
     let site = Site::new();
     let layer = site.layer(0, json!({})).await;

@@ -28,7 +28,7 @@ pub(super) async fn change(core: &Core, rules: Arc<dyn KeyRules>) -> Result<(), 
         }
         // A paused session would give out keys again without that check.
         for session in core.sessions.all() {
-            session.outdate();
+            session.outdate(&rules);
         }
     }
     core.settings.key_rules.set(rules);
@@ -44,6 +44,7 @@ async fn run(core: Arc<Core>) {
     let (mut seen, mut switch) = (None, Switch::default());
     loop {
         let rules = following.next().await;
+        confirm_sessions(&core, &rules).await;
         if following.is_due(&rules)
             && let Some(session) = core.sessions.any()
         {
@@ -56,6 +57,20 @@ async fn run(core: Arc<Core>) {
         seen = look(&core, &*rules, seen, &mut switch).await;
         switch.advance(&core, &*rules).await;
         following.report(&*rules);
+    }
+}
+
+/// Checks the rules of a reload in the sessions that had no lease then. If those were replaced instead,
+/// their paused calls would lose their responses.
+async fn confirm_sessions(core: &Core, rules: &Arc<dyn KeyRules>) {
+    for session in core.sessions.all() {
+        if session.awaits(rules)
+            && session.is_connected()
+            && agree(&session.client, &core.layout, &**rules, core.time()).await.is_ok()
+        {
+            session.root.forget_if(|_| true).await;
+            session.confirm(rules);
+        }
     }
 }
 

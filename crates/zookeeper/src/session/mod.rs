@@ -44,7 +44,7 @@ use oncegate_core::{
     domain::{AttemptId, BootInstant, Clock},
     telemetry::ensemble::Operation,
 };
-use oncegate_ledger::LedgerError;
+use oncegate_ledger::{KeyRules, LedgerError};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
@@ -79,6 +79,8 @@ pub(crate) struct Session {
     clock: Clock,
     time: Arc<ServerTime>,
     standing: Mutex<Standing>,
+    /// The rules of a reload that the servers have not accepted yet.
+    unchecked: Mutex<Option<Arc<dyn KeyRules>>>,
     attempts: Mutex<HashMap<AttemptId, Attempt>>,
     /// Notified whenever an attempt leaves.
     left: Notify,
@@ -161,6 +163,7 @@ impl Session {
             clock,
             time,
             standing: Mutex::new(standing),
+            unchecked: Mutex::default(),
             attempts: Mutex::default(),
             left: Notify::new(),
             wanted: Notify::new(),
@@ -198,10 +201,25 @@ impl Session {
         self.standing.lock().limit_timeout(timeout)
     }
 
-    /// Begins nothing in this session anymore. Another replaces it once its attempts have ended, or a
-    /// session timeout after its lease.
-    pub(crate) fn outdate(&self) {
+    /// Begins nothing in this session until the servers have accepted `rules`. Otherwise another replaces
+    /// it once its attempts have ended, or a session timeout after its lease.
+    pub(crate) fn outdate(&self, rules: &Arc<dyn KeyRules>) {
+        let mut unchecked = self.unchecked.lock();
+        *unchecked = Some(Arc::clone(rules));
         self.standing.lock().outdate();
+    }
+
+    /// Whether it gets no lease until the servers have accepted `rules`.
+    pub(crate) fn awaits(&self, rules: &Arc<dyn KeyRules>) -> bool {
+        self.unchecked.lock().as_ref().is_some_and(|own| Arc::ptr_eq(own, rules))
+    }
+
+    /// Lets it have a lease again, unless a later reload has outdated it.
+    pub(crate) fn confirm(&self, rules: &Arc<dyn KeyRules>) {
+        let mut unchecked = self.unchecked.lock();
+        if unchecked.take_if(|own| Arc::ptr_eq(own, rules)).is_some() {
+            self.standing.lock().confirm();
+        }
     }
 
     /// The generation of the ledger in which it was opened.

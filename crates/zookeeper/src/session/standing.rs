@@ -126,6 +126,11 @@ impl Standing {
         self.lease.cancel();
     }
 
+    /// Undoes [`outdate`](Self::outdate). The next review can begin a lease.
+    pub(super) fn confirm(&mut self) {
+        self.is_outdated = false;
+    }
+
     /// Whether it gets no other lease. A server can also have made its timeout too short for one.
     pub(super) fn is_outdated(&self) -> bool {
         self.is_outdated || self.shortest_lease().is_zero()
