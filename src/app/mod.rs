@@ -1,5 +1,6 @@
 //! Starts, reloads and stops the gateway.
 
+mod assemble;
 mod build;
 mod descriptors;
 mod directory;

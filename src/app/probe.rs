@@ -85,8 +85,9 @@ pub(super) fn start_prober(
     operator: Arc<dyn Operator>,
     upstreams: &[Arc<Upstream>],
     shared: Shared,
+    clock: Clock,
 ) -> (Prober, Shared) {
-    let prober = Prober::new(operator, shared.secret.clone(), Clock::system());
+    let prober = Prober::new(operator, shared.secret.clone(), clock);
     prober.set_matched_routes(keyed_routes(config, upstreams));
     let inquiry = Some(Arc::new(prober.clone()) as _);
     (prober, Shared { inquiry, ..shared })

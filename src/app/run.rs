@@ -3,32 +3,33 @@
 use std::{future::pending, path::Path, pin::pin, sync::Arc};
 
 use oncegate_core::domain::Clock;
-use oncegate_ledger::backend::{Handover, IfInUse, Opened};
-use oncegate_tower::{idempotency::Mode, watch::Tally};
+use oncegate_ledger::backend::{Handover, IfInUse};
+use oncegate_tower::idempotency::Mode;
 use tokio::{
-    sync::{mpsc, oneshot, watch},
+    sync::{mpsc, oneshot},
     task::JoinHandle,
 };
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    Addresses, RunError, build,
+    Addresses, RunError,
+    assemble::{Assembled, Process, assemble},
+    build,
     descriptors::Descriptors,
-    directory::{Directory, Verdict},
+    directory::Verdict,
     drain::Unfinished,
     handover::{Inherited, Predecessor, Sockets, Successor, notify, take_over, unless_ended},
     housekeeping::Housekeeping,
     init::{self, IfMissing},
     listen::{Listeners, cannot_listen, processors},
-    modes::{self, Agreed},
-    probe::start_prober,
+    modes,
     reload::Running,
     signals::{Request, Signals, unless_stopped},
     spans,
     workers::Workers,
 };
 use crate::{
-    admin::{Api, Readiness, Starting},
+    admin::{Readiness, Starting},
     config::{Model, Setup},
     server::{self, Bound},
     telemetry,
@@ -38,10 +39,6 @@ use crate::{
 ///
 /// Calls `started` when the gateway accepts requests. Call this once per process, within a runtime,
 /// because logs and metrics are global.
-#[expect(
-    clippy::too_many_lines,
-    reason = "the order of these steps matters, so they stay together"
-)]
 pub(crate) async fn serve(
     config: Setup,
     file: Option<&Path>,
@@ -83,23 +80,13 @@ pub(crate) async fn serve(
         tracing::info!("gateway stopped before it was ready");
         return Ok(());
     };
-    let (Opened { ledger, operator, watch, local, rules }, disputes) = opened?;
-    let tally = Tally::start(watch, &gateway_id, Clock::system());
-    let readiness = Readiness::new(Arc::clone(&ledger));
-    modes::show(None, &config, &readiness);
-    let arbiter = config.plan().arbiter((&ledger, &operator), &rules);
-    let in_effect = watch::Sender::new(Arc::new(config.clone()));
-    exporter.as_ref().inspect(|exporter| exporter.follow(in_effect.subscribe()));
-    let shared = build::shared(&config, arbiter.clone(), &tally, tracer, descriptors);
-    build::start_verifiers(&config, &[])?;
-    let upstreams = build::upstreams(&config, &[])?;
-    let (prober, shared) = start_prober(&config, Arc::clone(&operator), &upstreams, shared);
-    let changes = in_effect.subscribe();
-    let (reloader, reloads) = mpsc::channel(1);
-    let directory =
-        Directory::new(changes.clone(), arbiter.clone(), prober.clone(), tally.clone(), reloader);
-    let api = Api { operator: operator.clone(), directory: Arc::new(directory), token: None };
-    let services = watch::Sender::new(build::gateway(&config, &shared, &upstreams, &disputes));
+    let (opened, disputes) = opened?;
+    let embedded = opened.local.clone();
+    let drain = listener.drain.clone();
+    let process = Process { gateway_id, clock: Clock::system(), tracer, descriptors, drain };
+    let Assembled { mut running, api, tally, reloads } =
+        assemble(config, opened, disputes, process)?;
+    exporter.as_ref().inspect(|exporter| exporter.follow(running.in_effect.subscribe()));
 
     let Some(Ok(())) = unless_stopped(&mut signals, take_over(predecessor)).await else {
         tracing::info!("gateway stopped before it was ready");
@@ -107,49 +94,32 @@ pub(crate) async fn serve(
     };
     // Last, so that clients of a starting gateway are refused at once instead of waiting.
     let servers = public.listen().map_err(cannot_listen("listen.address", addresses.public))?;
-    let workers = Workers::start(servers, &services.subscribe()).map_err(RunError::Threads)?;
-    let housekeeping = Housekeeping {
-        metrics,
-        arbiter: arbiter.clone(),
-        buffered: shared.buffered.clone(),
-        embedded: local,
-    };
-    background.extend([tokio::spawn(housekeeping.run()), tokio::spawn(prober.clone().run())]);
+    let workers =
+        Workers::start(servers, &running.services.subscribe()).map_err(RunError::Threads)?;
+    let (arbiter, buffered) = (running.shared.arbiter.clone(), running.shared.buffered.clone());
+    let housekeeping =
+        Housekeeping { metrics, arbiter: arbiter.clone(), buffered: buffered.clone(), embedded };
+    background.push(tokio::spawn(housekeeping.run()));
+    background.push(tokio::spawn(running.prober.clone().run()));
     background.push(tokio::spawn(api.clone().report_census()));
-    starting.end_with(readiness.clone(), api, move || build::access(&changes.borrow()));
+    let changes = running.in_effect.subscribe();
+    starting.end_with(running.readiness.clone(), api, move || build::access(&changes.borrow()));
     may_answer.cancel();
     tracing::info!(
         address = %addresses.public,
         admin = %addresses.admin,
-        gateway = &*shared.gateway,
+        gateway = &*running.shared.gateway,
         version = env!("CARGO_PKG_VERSION"),
         "gateway started"
     );
     started(addresses);
 
-    let mut running = Running {
-        started_with: config.clone(),
-        agreed: Agreed { agreement: config.agreement(), rules: rules.get() },
-        readiness: readiness.clone(),
-        operator,
-        config,
-        shared,
-        descriptors,
-        upstreams,
-        disputes,
-        prober,
-        services,
-        drain: listener.drain.clone(),
-        in_effect,
-        ledger: Arc::clone(&ledger),
-        rules,
-    };
     let is_replaced =
         until_stopped(&mut signals, &mut successor, &mut running, file, reloads).await;
     // Closes the sockets here, and ends a new process that has not taken over.
     drop(successor);
-    refuse_more(is_replaced, &listener, &readiness);
-    let (limits, buffered) = (running.config.plan().deadlines(), running.shared.buffered.clone());
+    refuse_more(is_replaced, &listener, &running.readiness);
+    let (limits, ledger) = (running.config.plan().deadlines(), Arc::clone(&running.ledger));
     let unfinished = Unfinished { workers, arbiter, tally, ledger, buffered, limits };
     let losses = unfinished.finish(&mut signals, is_replaced).await;
     if let Some(exporter) = exporter {

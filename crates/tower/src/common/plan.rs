@@ -133,7 +133,8 @@ impl Plan<'_> {
         self.construct(self.new_gateway_id(), &Surroundings::REAL).0
     }
 
-    pub(crate) fn construct(
+    /// Like [`backend`](Self::backend), in other surroundings.
+    pub fn construct(
         &self,
         gateway: Arc<str>,
         around: &Surroundings<'_>,
@@ -164,7 +165,8 @@ impl Plan<'_> {
         self.open_in(gateway, if_in_use, &Surroundings::REAL).await
     }
 
-    pub(crate) async fn open_in(
+    /// Like [`open`](Self::open), in other surroundings.
+    pub async fn open_in(
         &self,
         gateway: &Arc<str>,
         if_in_use: IfInUse,
@@ -203,11 +205,7 @@ impl Plan<'_> {
         UnknownRetention::new(&routes.collect::<Vec<_>>())
     }
 
-    pub fn arbiter(&self, sides: Sides<'_>, rules: &CurrentRules) -> Arbiter {
-        self.arbiter_with(sides, rules, Clock::system())
-    }
-
-    pub(crate) fn arbiter_with(
+    pub fn arbiter(
         &self,
         (ledger, operator): Sides<'_>,
         rules: &CurrentRules,

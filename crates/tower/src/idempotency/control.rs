@@ -23,7 +23,7 @@ pub(super) struct Candidate {
 
 impl Candidate {
     /// `None` if the route has no `release_after`, or if this request's value can vouch for no other.
-    pub(super) fn of(call: &KeyedCall, probe: &Probing) -> Option<Box<Self>> {
+    pub(super) fn of(call: &KeyedCall, probe: &Probing, clock: &Clock) -> Option<Box<Self>> {
         let Probing::Frees(rule, release) = probe else { return None };
         let places = release.places(call.annex.as_ref()?)?;
         let reference: Option<Box<str>> =
@@ -34,7 +34,7 @@ impl Candidate {
                 }
                 (Some(_), _) => return None,
             };
-        let (key, begun_at) = (call.stored_key.clone()?, Clock::system().wall());
+        let (key, begun_at) = (call.stored_key.clone()?, clock.wall());
         let shape = reference
             .as_deref()
             .map_or_else(|| Shape::of_key(key.as_bytes()), Shape::of_reference)

@@ -21,7 +21,7 @@ pub(super) struct Notes {
 
 impl Notes {
     pub(super) fn new(parts: &Parts, call: &KeyedCall, route: &KeyedRoute) -> Self {
-        let candidate = Candidate::of(call, &route.recovery.probe);
+        let candidate = Candidate::of(call, &route.recovery.probe, route.shared.arbiter.clock());
         Self { access: parts.extensions.get().cloned(), candidate }
     }
 }

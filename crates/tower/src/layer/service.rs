@@ -72,7 +72,7 @@ impl IdempotencyLayer {
                 }
                 OpenError::Other(_) => Error::of(&error),
             })?;
-        let arbiter = plan.arbiter_with((&ledger, &operator), &rules, around.clock.clone());
+        let arbiter = plan.arbiter((&ledger, &operator), &rules, around.clock.clone());
         let shared = plan.shared(arbiter.clone(), id);
         let unknown = UnknownKeys {
             operator,
