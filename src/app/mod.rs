@@ -17,6 +17,8 @@ mod reload;
 mod run;
 mod signals;
 mod spans;
+#[cfg(test)]
+mod tests;
 mod workers;
 
 use std::net::SocketAddr;

@@ -51,6 +51,10 @@ impl Connector {
         endpoint: &Endpoint,
         address: SocketAddr,
     ) -> Result<Wire, ConnectError> {
+        #[cfg(test)]
+        if let Some(stream) = super::in_memory::connect() {
+            return Ok(Wire::new(stream));
+        }
         let failed = |source| ConnectError::Tcp { address: endpoint.at(address), source };
         let connecting = async {
             let stream = TcpStream::connect(address).await.map_err(failed)?;

@@ -1,0 +1,3 @@
+//! Tests of a whole gateway in one process, in paused time.
+
+mod pairs;
