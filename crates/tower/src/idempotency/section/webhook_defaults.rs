@@ -69,7 +69,10 @@ pub(super) fn is_id_signed(is_standard: bool, header: &str, from: &[String]) -> 
     if from.is_empty() {
         return is_standard && header.eq_ignore_ascii_case(Scheme::STANDARD_ID);
     }
-    !from.iter().any(|part| part.trim_start_matches(ScopePart::OPTIONAL).starts_with("query:"))
+    let parts = || from.iter().map(|part| part.trim_start_matches(ScopePart::OPTIONAL));
+    // No sender signs its URL. A path can still qualify an id from the body, like the name of a shop.
+    !parts().any(|part| part.starts_with("query:"))
+        && !parts().all(|part| part.starts_with("path:"))
 }
 
 /// Sets the field at `path`, unless the file has it.
