@@ -288,8 +288,12 @@ impl ProbedRoute {
         secret: Option<&Secret>,
         replies: &[Reply],
     ) -> Judgement {
+        let scope_of = |value: Option<&str>| Self::scope(&self.settings.scope, value, known.caller);
+        let gives = |id, value: Option<&str>| self.gives(id, key, (value, known.caller), secret);
         let is_caller = |value: Option<&str>| {
-            known.id.map(|id| self.gives(id, key, (value, known.caller), secret))
+            // The API names a caller by the new scope. Only a retry links that to the id of an old key.
+            let has_retried = || scope_of(value).is_some_and(|named| Some(named) == scope_of(None));
+            known.id.map(|id| gives(id, value) || has_retried() && gives(id, None))
         };
         let wanted = Wanted {
             keys: Some(spellings),
