@@ -77,7 +77,7 @@ fn play(route: &Route, only: Option<&str>) -> Vec<(String, String)> {
         };
         let details = format!(
             "{text}\n\nThe file:\n{}{earlier}\nTo repeat it:\n\
-             {ONLY_PAIR}='{name}' {ONLY_SITUATION}='{situation}' cargo test --locked --lib each_pair",
+             {ONLY_PAIR}='{name}' {ONLY_SITUATION}='{situation}' cargo test --locked --lib each_pair_of",
             route.file()
         );
         (format!("{name}, {situation}: {}", text.lines().next().unwrap_or_default()), details)
