@@ -228,6 +228,12 @@ impl World {
 // === impl Life ===
 
 impl Life {
+    /// Whether its stop has taken this long.
+    pub(super) fn has_stopped_for(&self, time: Duration) -> bool {
+        let until = self.ended_at.unwrap_or_else(Instant::now);
+        self.stopping_since.is_some_and(|since| until - since >= time)
+    }
+
     /// Whether it is paused, or has had no time yet to notice that it was.
     pub(super) fn is_frozen(&self) -> bool {
         self.paused_until.is_some_and(|at| at.elapsed() < Duration::from_millis(200))

@@ -202,10 +202,7 @@ impl Book {
     /// Why the attempt of a request may have lost its lock between `since` and now.
     pub(super) fn explain_lost_lock(&self, request: usize, since: Instant) -> Option<Cause> {
         let Request { process, since: arrived, .. } = self.requests[request];
-        let life = self.world.life(process);
-        let stopped_for =
-            life.stopping_since.map(|at| life.ended_at.unwrap_or_else(Instant::now) - at);
-        if stopped_for >= Some(self.plan.drain_timeout) {
+        if self.world.life(process).has_stopped_for(self.plan.drain_timeout) {
             return Some("lost lock: drain_timeout has passed");
         }
         // A layer pauses a call only for as long as it would drain it.

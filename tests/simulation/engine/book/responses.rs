@@ -113,9 +113,11 @@ impl Book {
     pub(crate) fn lacks_response(&self, key: usize) -> bool {
         let Some(last) = self.calls_of(key).last() else { return false };
         let request = self.requests[last.request];
+        let life = self.world.life(request.process);
         // A decision, a resend or an expiry takes the key from an attempt that is late.
         (last.reply, last.is_aborted) == (Reply::Paid, Some(false))
-            && !self.world.life(request.process).has_died
+            && !life.has_died
+            && !life.has_stopped_for(self.plan.drain_timeout)
             && self.keys[key].decisions.is_empty()
             && !self.plan.resends()
             && !request.has_expired
