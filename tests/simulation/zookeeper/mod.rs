@@ -196,5 +196,5 @@ fn a_seed_gives_the_same_trace_in_two_processes() {
 #[test]
 fn seeds_that_have_found_mistakes_pass() {
     // A reload without a lease made the gateway give up a session that had survived.
-    PROTOCOL.check_seeds(&[879, 1153]);
+    PROTOCOL.check_seeds(&[879, 1153, 1546]);
 }

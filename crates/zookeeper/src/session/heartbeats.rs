@@ -99,8 +99,10 @@ pub(super) async fn follow(
             // If it is idle, its server is too slow for a lease, and another may be faster. If it is
             // outdated, its attempts may be waiting for the session that replaces it.
             let now = session.clock.boot();
+            // After a reload it needs one timeout to reconnect, and then the time to check the rules.
+            let timeouts = if session.unchecked.lock().is_some() { 2 } else { 1 };
             let is_stuck = is_idle && session.standing.lock().has_tried_in_vain(now)
-                || is_outdated && now.since(since) >= session.terms.timeout;
+                || is_outdated && now.since(since) >= timeouts * session.terms.timeout;
             if is_stuck || session.is_overdue() {
                 return Some(SessionLoss::Lease);
             }

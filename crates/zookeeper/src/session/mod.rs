@@ -202,7 +202,7 @@ impl Session {
     }
 
     /// Begins nothing in this session until the servers have accepted `rules`. Otherwise another replaces
-    /// it once its attempts have ended, or a session timeout after its lease.
+    /// it once its attempts have ended, or two session timeouts after its lease.
     pub(crate) fn outdate(&self, rules: &Arc<dyn KeyRules>) {
         let mut unchecked = self.unchecked.lock();
         *unchecked = Some(Arc::clone(rules));
