@@ -46,7 +46,6 @@ struct Key {
 }
 
 #[derive(Clone, Copy, Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub(super) struct Request {
     pub(super) key: usize,
     /// A request with another amount is no retry.
@@ -54,8 +53,8 @@ pub(super) struct Request {
     pub(super) process: usize,
     mode: Mode,
     since: Instant,
-    /// Whether it has ended with a response that shows that it has left no lock behind.
-    is_finished: bool,
+    /// When it got a response that shows that it has left no lock behind.
+    finished_at: Option<Instant>,
     /// Whether it was forwarded without protection.
     is_forwarded: bool,
     /// Whether its key has expired since its attempt.
@@ -148,7 +147,7 @@ impl Book {
             process,
             mode,
             since: Instant::now(),
-            is_finished: false,
+            finished_at: None,
             is_forwarded: false,
             has_expired: false,
             is_forgotten: false,
@@ -157,7 +156,7 @@ impl Book {
     }
 
     pub(super) fn finished(&mut self, request: usize) {
-        self.requests[request].is_finished = true;
+        self.requests[request].finished_at = Some(Instant::now());
     }
 
     /// The API or an operator has made this response to a request.

@@ -83,7 +83,7 @@ impl Book {
             return;
         }
         self.world.event("unknown keys");
-        let (cause, what) = (self.explain_unknown(key), format_args!("k{key} is unknown"));
+        let (cause, what) = (self.explain_unknown(key, since), format_args!("k{key} is unknown"));
         let mut writes = self.keys[key].writes.iter();
         match writes.find_map(|write| self.store.excuse_loss(write.number, since)) {
             excuse @ Some(_) if cause.is_none() => self.world.judge(excuse, what),
@@ -91,7 +91,7 @@ impl Book {
         }
     }
 
-    fn explain_unknown(&self, key: usize) -> Option<Cause> {
+    fn explain_unknown(&self, key: usize, asked_at: Instant) -> Option<Cause> {
         let own = &self.keys[key];
         if own.calls.iter().any(|call| self.calls[*call].reply == Reply::Broken) {
             return Some("unknown: the call broke");
@@ -102,7 +102,8 @@ impl Book {
         }
         let intents = own.writes.iter().filter(|write| matches!(write.state, State::Held { .. }));
         let requests = intents.filter_map(|write| write.request);
-        requests.filter(|request| !self.requests[*request].is_finished).find_map(|request| {
+        let was_open = |it: &usize| self.requests[*it].finished_at.is_none_or(|at| at >= asked_at);
+        requests.filter(was_open).find_map(|request| {
             let Request { process, since, .. } = self.requests[request];
             let death = self.world.life(process).has_died.then_some("unknown: its gateway died");
             death.or_else(|| self.explain_lost_lock(request, since))
