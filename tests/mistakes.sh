@@ -87,7 +87,7 @@ program=$(sed -n 's/.*Executable .*(\(.*\))$/\1/p' "$work/build")
 failure() {
   ONCEGATE_MISTAKE=$2 ONCEGATE_SEEDS=$3 ONCEGATE_FAILURES=1 "$program" \
     --exact "$1::seeds_keep_the_promises" --nocapture >"$work/log" 2>&1 ||
-    grep -o -m 1 'seed [0-9]* fails .*' "$work/log"
+    grep -o -m 1 'seed [0-9]* fails .*' "$work/log" || true
 }
 
 for mistake in "${mistakes[@]}"; do

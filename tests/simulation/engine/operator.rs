@@ -1,16 +1,20 @@
-//! An operator who decides about unknown keys, edits the configuration, and accepts a loss where the manual says so.
+//! An operator who decides about unknown keys, edits the configuration, and accepts losses.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use http::Response;
 use oncegate_core::{domain::Clock, simulation::Random};
 use oncegate_ledger::{BoxFuture, backend::Backend};
 use oncegate_tower::{UnknownKey, common::Surroundings, idempotency::Mode};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep, sleep_until},
+};
 
 use super::{
     Phase, Simulation,
     book::request_of,
+    clients::USUAL_AMOUNT,
     gateways::Gateway,
     plan::{Change, File},
 };
@@ -76,7 +80,7 @@ impl Simulation {
     }
 
     /// Decides about unknown keys during the storm.
-    pub(super) async fn operate(&self, until: Instant, mut random: Random) {
+    pub(super) async fn operate(self: &Arc<Self>, until: Instant, mut random: Random) {
         let percent = random.pick(&[0, 30, 100]);
         let mut is_hasty = self.world.is_lossy && random.percent(12);
         while Instant::now() < until {
@@ -107,7 +111,7 @@ impl Simulation {
 
     /// Decides about `percent` percent of the unknown keys. Once `is_overdue`, it may resolve instead of releasing.
     pub(super) async fn decide(
-        &self,
+        self: &Arc<Self>,
         gateway: &Gateway,
         (percent, is_overdue): (usize, bool),
         random: &mut Random,
@@ -115,19 +119,57 @@ impl Simulation {
         let Some(Ok(page)) = gateway.run(gateway.layer().unknown_keys().list(None)).await else {
             return;
         };
-        for unknown in &page.keys {
+        let (is_storm, mut decisions) = (*self.phase.lock() == Phase::Storm, JoinSet::new());
+        for unknown in page.keys {
             let key = self.book.lock().request(request_of(&unknown.request_id)).key;
             if random.percent(percent) {
                 // The list is old by now, which the ledger must notice.
-                if *self.phase.lock() == Phase::Storm {
+                if is_storm {
                     sleep(random.millis(0..=300)).await;
                 }
                 // Some operators are wrong, and release a key that has run.
                 let is_release = !self.book.lock().has_run(key) || random.percent(25);
                 // A clock that was ahead delays the release of a call that can outlive its lock.
                 let is_release = is_release && !(is_overdue && self.plan.has_wrong_clocks());
-                self.decide_key(gateway, (key, unknown), is_release).await;
+                let (simulation, gateway) = (Arc::clone(self), gateway.clone());
+                let decision = async move {
+                    simulation.decide_key(&gateway, (key, &unknown), is_release).await;
+                };
+                // With ZooKeeper each decision can wait for a lease, and a burst leaves many.
+                if !is_storm {
+                    decisions.spawn(decision);
+                    continue;
+                }
+                let mut others = self.fault_during_decision(is_release);
+                decision.await;
+                if !others.is_empty() {
+                    self.ask_everywhere(key, &mut others);
+                    others.join_all().await;
+                    // The rest of the list is left for the next round, so that the storm ends in time.
+                    return;
+                }
             }
+        }
+        decisions.join_all().await;
+    }
+
+    /// Lets some resolutions meet a new fault of the store.
+    fn fault_during_decision(&self, is_release: bool) -> JoinSet<()> {
+        let (mut faults, mut random) = (JoinSet::new(), Random::new(self.world.wall().as_millis()));
+        if !is_release && random.percent(50) {
+            faults.spawn(Arc::clone(&self.store).fault(random));
+        }
+        faults
+    }
+
+    /// Retries a key at each gateway at once, because a server that lags can still show it as unknown.
+    fn ask_everywhere(self: &Arc<Self>, key: usize, requests: &mut JoinSet<()>) {
+        for gateway in self.serving.lock().iter().cloned() {
+            let (simulation, random) = (Arc::clone(self), Random::new(key as u64));
+            requests.spawn(async move {
+                sleep(Duration::from_millis(1)).await;
+                simulation.request(&gateway, key, USUAL_AMOUNT, random).await;
+            });
         }
     }
 

@@ -25,7 +25,8 @@ const MAX_NOTICE: Duration = Duration::from_secs(3);
 impl Ensemble {
     /// Whether faults have disturbed the process for all but two heartbeats of the `time` before `end`.
     fn is_explained(&self, story: &Story, time: Duration, end: Duration) -> bool {
-        let span = self.started + end.saturating_sub(time)..self.started + end;
+        let start = end.saturating_sub(time).max(story.opened_at);
+        let span = self.started + start..self.started + end;
         self.world.calm_time(Some(story.host), span) <= 2 * HEARTBEAT
     }
 
