@@ -52,6 +52,7 @@ impl Arbiter {
         {
             return Verdict::Refused(call.begin_failed(&error)).into();
         }
+        let mut may_be_stale = true;
         loop {
             let first = call.first_id();
             if let Some(hit) = self.0.cache.get(&first, self.generation()) {
@@ -75,6 +76,13 @@ impl Arbiter {
                     return response.await.unwrap_or_else(|_| Verdict::Refused(refusal).into());
                 }
                 Role::Follower(follower) => match self.follow(call, follower).await {
+                    // The other request may have read the key before this one arrived, and an operator
+                    // may have decided since. The next leader reads it later.
+                    WaitResult::Verdict(Verdict::Refused(Refusal::OutcomeUnknown))
+                        if may_be_stale =>
+                    {
+                        may_be_stale = false;
+                    }
                     WaitResult::Verdict(verdict) => {
                         return Judged::unexecuted(verdict, execute);
                     }
