@@ -288,12 +288,8 @@ impl ProbedRoute {
         secret: Option<&Secret>,
         replies: &[Reply],
     ) -> Judgement {
-        let scope_of = |value: Option<&str>| Self::scope(&self.settings.scope, value, known.caller);
-        let gives = |id, value: Option<&str>| self.gives(id, key, (value, known.caller), secret);
         let is_caller = |value: Option<&str>| {
-            // The API names a caller by the new scope. Only a retry links that to the id of an old key.
-            let has_retried = || scope_of(value).is_some_and(|named| Some(named) == scope_of(None));
-            known.id.map(|id| gives(id, value) || has_retried() && gives(id, None))
+            known.id.map(|id| self.gives(id, key, (value, known.caller), secret))
         };
         let wanted = Wanted {
             keys: Some(spellings),

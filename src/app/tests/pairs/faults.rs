@@ -60,11 +60,11 @@ async fn retry_after_loss(
         let effects = if is_recognised { 1 } else { 2 };
         let mut wanted = vec![paid(effects)];
         // The probe can be faster than the client.
-        wanted.extend(manual::finds(route, payment).then_some((Outcome::Replayed(1), 1)));
+        wanted.extend(manual::resolves(route, payment).then_some((Outcome::Replayed(1), 1)));
         scene.expect_any(payment, got, &wanted)?;
         return Ok(Some((Outcome::Replayed(effects), effects)));
     }
-    let is_found = manual::finds(route, payment);
+    let is_found = manual::resolves(route, payment);
     let wanted = (if is_found { Outcome::Replayed(1) } else { manual::unknown(route, payment) }, 1);
     scene.expect(payment, got, wanted.clone())?;
     Ok(Some(wanted))
@@ -123,6 +123,24 @@ pub(super) async fn lost_request(scene: &Scene) -> Check {
         vec![paid(1), unknown]
     };
     scene.expect_any(&payment, scene.insist(&payment, TRIES).await, &wanted)
+}
+
+/// The request is lost, and the probe's search shows only the payment of another caller with its key.
+pub(super) async fn lost_beside_a_rival(scene: &Scene) -> Check {
+    let (payment, route) = (scene.payment(), scene.route());
+    if !route.has("probe") || !route.has("scope") {
+        return Ok(());
+    }
+    scene.set_fault(&payment, Some(Fault::Crashes));
+    scene.expect_any(&payment, scene.send(&payment).await, &interrupted(&payment, 0))?;
+    scene.set_fault(&payment, None);
+    scene.cue().await;
+    let caller = format!("rival-of-{}", payment.caller);
+    let rival = Payment { caller, first: scene.payment().first, ..payment.clone() };
+    scene.expect(&rival, scene.send(&rival).await, paid(1))?;
+    let is_sent = manual::resends(route) || !manual::is_protected(route, &payment);
+    let wanted = if is_sent { paid(1) } else { (manual::unknown(route, &payment), 0) };
+    scene.expect(&payment, scene.insist(&payment, TRIES).await, wanted)
 }
 
 /// Sends a payment whose response leaves the API this long after the ledger has stalled. Returns the

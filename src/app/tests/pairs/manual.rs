@@ -56,6 +56,12 @@ pub(super) fn finds(route: &Route, payment: &Payment) -> bool {
     asks(route, payment) && (route.has("references") || !has_other_header)
 }
 
+/// Whether the probe can also tell that the payment is this caller's. The API names callers by the new
+/// scope, which several callers of the previous one can share (`restarts.md`).
+pub(super) fn resolves(route: &Route, payment: &Payment) -> bool {
+    finds(route, payment) && route.has("previous_scope") == payment.first.has("previous_scope")
+}
+
 /// Whether an error after an unknown outcome advises a retry (`answers.md`).
 pub(super) fn advises_retry(route: &Route, payment: &Payment) -> bool {
     resends(route) || asks(route, payment)
