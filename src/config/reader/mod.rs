@@ -203,7 +203,7 @@ fn read_network(value: &Value<'_>) -> Option<IpNet> {
     if network.trunc() != network {
         let right = format!("write `{}`", network.trunc());
         // The corrected network would show a value from the environment.
-        let right = if value.shown().contains("${") { "write its first address" } else { &right };
+        let right = if value.has_variable() { "write its first address" } else { &right };
         return value.is_not("has bits set after its prefix", right);
     }
     Some(network)

@@ -81,7 +81,7 @@ fn without_wildcard(value: &Value<'_>, prefix: &str) -> String {
     let plain: Vec<&str> = plain.filter(|segment| !segment.is_empty()).collect();
     let template = PathPattern::template(prefix).map_or("", |_| ", or use `path` for a template");
     // The corrected prefix would show a value from the environment.
-    if value.shown().contains("${") {
+    if value.has_variable() {
         format!("write only the path before it, which also matches everything below{template}")
     } else {
         format!("write `/{}`, which also matches everything below{template}", plain.join("/"))

@@ -17,6 +17,7 @@ const ACCEPTED: &[&str] = &[
     "certificate-scope.yaml",
     "contradictions.yaml",
     "duplicate-keys.yaml",
+    "environment-far-in.yaml",
     "environment-malformed.yaml",
     "environment-masked.yaml",
     "environment-unset.yaml",

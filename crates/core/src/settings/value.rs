@@ -50,6 +50,11 @@ impl<'a> Value<'a> {
         }
     }
 
+    /// Whether a part of it comes from the environment. A message must then show nothing that is made from it.
+    pub fn has_variable(&self) -> bool {
+        matches!(&self.node.kind, Kind::Scalar(scalar) if scalar.written.contains("${"))
+    }
+
     pub fn get(&self, key: &str) -> Option<Value<'a>> {
         let Kind::Mapping(entries) = &self.node.kind else { return None };
         entries.iter().find(|entry| entry.key == key).map(|entry| self.child(entry))
