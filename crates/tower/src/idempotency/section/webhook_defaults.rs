@@ -69,10 +69,14 @@ pub(super) fn is_id_signed(is_standard: bool, header: &str, from: &[String]) -> 
     if from.is_empty() {
         return is_standard && header.eq_ignore_ascii_case(Scheme::STANDARD_ID);
     }
-    let parts = || from.iter().map(|part| part.trim_start_matches(ScopePart::OPTIONAL));
+    let has = |place| {
+        from.iter().any(|part| part.trim_start_matches(ScopePart::OPTIONAL).starts_with(place))
+    };
+    let needs_body = from
+        .iter()
+        .any(|part| !part.starts_with(ScopePart::OPTIONAL) && !part.starts_with("path:"));
     // No sender signs its URL. A path can still qualify an id from the body, like the name of a shop.
-    !parts().any(|part| part.starts_with("query:"))
-        && !parts().all(|part| part.starts_with("path:"))
+    !has("query:") && (!has("path:") || needs_body)
 }
 
 /// Sets the field at `path`, unless the file has it.
@@ -104,4 +108,23 @@ fn items(list: &mut Node) -> &mut [Node] {
 fn text(node: &Node, references: &References<'_>) -> Option<String> {
     let Kind::Scalar(scalar) = &node.kind else { return None };
     references.substitute(&scalar.written).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_signed_only_if_each_delivery_has_a_part_of_it_in_the_body() {
+        for (from, is_signed) in [
+            ("/id", true),
+            ("path:shop /id", true),
+            ("path:event", false),
+            ("path:event optional:/version", false),
+            ("/id query:shop", false),
+        ] {
+            let parts: Vec<_> = from.split(' ').map(str::to_owned).collect();
+            assert_eq!(is_id_signed(false, "", &parts), is_signed, "{from}");
+        }
+    }
 }
