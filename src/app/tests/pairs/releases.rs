@@ -33,10 +33,8 @@ pub(super) async fn of_a_success(scene: &Scene) -> Check {
     let is_released = scene.release(&id, Release::Completed).await?;
     // A client's key from before the route had orders or events has no mark, and can be released like them.
     let is_older = |setting| route.has(setting) && !payment.first.has(setting);
-    if kind == Kind::Key && is_released && (is_older("key.client_key") || is_older("verifier")) {
-        return Ok(());
-    }
-    let may_release = matches!(kind, Kind::Order | Kind::Event);
+    let is_unmarked = kind == Kind::Key && (is_older("key.client_key") || is_older("verifier"));
+    let may_release = matches!(kind, Kind::Order | Kind::Event) || is_unmarked;
     ensure(is_released == may_release, &format!("the release of this {kind:?} is wrong"))?;
     let wanted = if is_released { manual::forwarded } else { manual::retry };
     scene.expect(&payment, scene.send(&payment).await, wanted(route, &payment))
