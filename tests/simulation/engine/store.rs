@@ -76,6 +76,11 @@ pub(crate) trait Store: Send + Sync {
     /// Why gateways may have served without this write at some time between `since` and now.
     fn excuse_loss(&self, write: usize, since: Instant) -> Option<Excuse>;
 
+    /// Why this write may have gone to a server that lacked the writes of other gateways.
+    fn excuse_stray(&self, _write: usize) -> Option<Excuse> {
+        None
+    }
+
     /// Whether the manual tells an operator to run `accept-loss` if the process is unhealthy for this `reason`.
     fn asks_for_person(&self, process: usize, reason: &str) -> bool;
 

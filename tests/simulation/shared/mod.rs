@@ -155,6 +155,10 @@ impl Store for Servers {
         self.lost_key(&self.loss_of(write)?, since)
     }
 
+    fn excuse_stray(&self, write: usize) -> Option<Excuse> {
+        self.stray(&self.loss_of(write)?)
+    }
+
     fn asks_for_person(&self, process: usize, reason: &str) -> bool {
         self.asks(process, reason)
     }

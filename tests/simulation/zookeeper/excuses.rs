@@ -40,8 +40,11 @@ impl Ensemble {
         // A gateway counts from when a write joined its queue, which the servers don't see.
         let mut writes = story.writes.clone();
         writes.retain(|(sent, _)| story.replies.binary_search(sent).is_err());
+        // So the lease has really ended at some time from `until` to `by`.
+        let is_explained =
+            |until, by| [until, by].iter().any(|at| self.is_explained(story, length, *at));
         for (sent, acknowledged) in &writes {
-            if *acknowledged + ROUNDING >= until && self.is_explained(story, length, until) {
+            if *acknowledged + ROUNDING >= until && is_explained(until, *acknowledged) {
                 lapsed_until = Some(*acknowledged);
             }
             let proved = writes.partition_point(|(_, at)| *at + proof <= *sent);
@@ -50,7 +53,7 @@ impl Ensemble {
             }
         }
         let end = story.closed_at.unwrap_or_else(|| self.started.elapsed());
-        let has_lapsed = end + ROUNDING >= until && self.is_explained(story, length, until);
+        let has_lapsed = end + ROUNDING >= until && is_explained(until, end);
         has_lapsed.then_some(end).or(lapsed_until)
     }
 

@@ -51,6 +51,8 @@ pub struct Lost {
     /// `None` if the new primary has a session of its writer. Otherwise the processes which have seen
     /// one, and have a session there themselves.
     pub witnesses: Option<Vec<usize>>,
+    /// Whether it was written on an old primary, by a process that had never reached the new one.
+    pub is_stray: bool,
     /// When its lane has renewed a session on the primary. The write-back must come before that.
     pub returned_at: Option<Instant>,
 }
@@ -92,9 +94,15 @@ impl History {
         }
     }
 
-    pub(super) fn note_lost(&mut self, commit: &Commit, witnesses: Option<Vec<usize>>) {
+    pub(super) fn note_lost(
+        &mut self,
+        commit: &Commit,
+        witnesses: Option<Vec<usize>>,
+        is_stray: bool,
+    ) {
         let (writer, connection) = (commit.sender.process, commit.sender.connection);
-        let lost = Lost { writer, connection, at: Instant::now(), witnesses, returned_at: None };
+        let lost =
+            Lost { writer, connection, at: Instant::now(), witnesses, is_stray, returned_at: None };
         self.lost.insert(commit.number, lost);
     }
 

@@ -362,6 +362,9 @@ impl State {
             let has_met = |path: &Path| is_known(path) && !path.met.is_disjoint(&own.sessions);
             self.paths.iter().filter(|(_, path)| has_met(path)).map(|(id, _)| *id).collect()
         });
-        self.history.note_lost(commit, witnesses);
+        let timeline = self.paths.get(&commit.sender.process).map(|path| path.timeline);
+        let is_stray = self.history.promotions.last() < Some(&commit.at)
+            && timeline < Some(self.nodes[self.primary].timeline);
+        self.history.note_lost(commit, witnesses, is_stray);
     }
 }

@@ -164,11 +164,12 @@ impl Book {
         self.excuse(key, since, |write| write.has_body(body) && is_live(write))
     }
 
-    /// A loss excuses nothing once the store has the same fact again.
+    /// A loss excuses nothing once the store has the same fact again. Only another server can lack it then.
     fn excuse(&self, key: usize, since: Instant, shows: impl Fn(&Write) -> bool) -> Option<Excuse> {
         let writes = || self.keys[key].writes.iter().filter(|write| shows(write));
         if writes().any(|write| write.at < since && !self.store.is_lost(write.number)) {
-            return None;
+            let mut recent = self.keys[key].writes.iter().filter(|write| write.at >= since);
+            return recent.find_map(|write| self.store.excuse_stray(write.number));
         }
         writes().find_map(|write| self.store.excuse_loss(write.number, since))
     }
