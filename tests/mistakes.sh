@@ -79,6 +79,13 @@ plant zookeeper read-lacks-its-barrier crates/zookeeper/src/attempt/begin/read.r
 plant shared,zookeeper window-counts-from-before-the-write crates/ledger/src/lifecycle/late.rs \
   '(!length.is_zero() && ' \
   '(!PLANTED && !length.is_zero() && '
+# The rules for late writes would make up for this mistake, so it switches them off, too.
+plant shared window-counts-from-the-call-start crates/shared/src/held.rs \
+  'let now = core.time.latest();' \
+  'let now = if PLANTED { self.intent.begun_at } else { core.time.latest() };'
+plant '' window-counts-from-the-call-start crates/ledger/src/lifecycle/late.rs \
+  '.then_some(Self { start, length })' \
+  '.then_some(Self { start, length }).filter(|_| !PLANTED)'
 
 cargo test --locked --package oncegate-simulation --config tests/simulation/optimized.toml --no-run 2>&1 | tee "$work/build"
 program=$(sed -n 's/.*Executable .*(\(.*\))$/\1/p' "$work/build")

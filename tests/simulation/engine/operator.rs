@@ -164,7 +164,8 @@ impl Simulation {
 
     /// Retries a key at each gateway at once, because a server that lags can still show it as unknown.
     fn ask_everywhere(self: &Arc<Self>, key: usize, requests: &mut JoinSet<()>) {
-        for gateway in self.serving.lock().iter().cloned() {
+        let gateways = self.serving.lock().clone();
+        for gateway in gateways {
             let (simulation, random) = (Arc::clone(self), Random::new(key as u64));
             requests.spawn(async move {
                 sleep(Duration::from_millis(1)).await;

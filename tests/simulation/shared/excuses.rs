@@ -77,7 +77,7 @@ impl Servers {
 
     /// Why the ledger may have been stopped, or stranded on an old primary, between `since` and now.
     pub(super) fn may_stop(&self, since: Instant) -> Option<Excuse> {
-        let Options { trusts, writes_back, .. } = self.options;
+        let Options { setup, trusts, writes_back, .. } = self.options;
         let has_lost_roll_call = self.has_lost_roll_call(since);
         let has_fallen_back = |life: &Life| {
             let at = self.pair.path(life.process.id()).fell_back_at;
@@ -102,7 +102,9 @@ impl Servers {
             Some("person: a fault has interrupted accept-loss")
         } else if !writes_back && !lost.is_empty() {
             Some("person: a loss without write-back")
-        } else if has_lost_roll_call && self.world.gateways().iter().any(has_fallen_back) {
+        } else if (has_lost_roll_call || !setup.keeps_lineage)
+            && self.world.gateways().iter().any(has_fallen_back)
+        {
             Some("person: gateways fell back on an old primary")
         } else if has_lost_roll_call && (self.pair.is_fenced() || lost.iter().any(is_late)) {
             Some("person: a late gateway, after a lost roll call")

@@ -82,7 +82,7 @@ impl Ensemble {
                 Some("lost session: the servers have expired it")
             } else if self.is_given_up(story, since) {
                 Some("lost session: no connection for session_timeout")
-            } else if self.stopped_at().is_some_and(|at| at >= story.opened_at) {
+            } else if self.may_have_stopped(self.started + story.opened_at) {
                 Some("lost session: a restore or accept-loss")
             } else {
                 None
@@ -103,14 +103,20 @@ impl Ensemble {
         })
     }
 
-    /// When the ledger was last restored, stopped or given a new generation.
-    fn stopped_at(&self) -> Option<Duration> {
-        let head = self.servers.node(&format!("{ROOT}/history")).filter(|(_, it)| it.version > 0);
-        let changed_at = head.map(|(_, stat)| {
-            let age = self.world.wall().as_millis().saturating_sub(stat.mtime.cast_unsigned());
-            self.started.elapsed().saturating_sub(Duration::from_millis(age))
-        });
-        changed_at.max(self.restore.get().map(|restore| restore.at))
+    /// Whether a restore or `accept-loss` can have ended a session that was opened at this time.
+    fn may_have_stopped(&self, opened_at: Instant) -> bool {
+        let runs = self.world.acceptances(opened_at);
+        self.needs_acceptance(opened_at)
+            || runs.iter().any(|run| run.has_succeeded || run.ended_at.is_none())
+    }
+
+    /// Whether there is a restore that no operator had accepted `by` then.
+    pub(super) fn needs_acceptance(&self, by: Instant) -> bool {
+        let Some(at) = self.restore.get().map(|restore| self.started + restore.at) else {
+            return false;
+        };
+        let mut runs = self.world.acceptances(at).into_iter();
+        !runs.any(|run| run.has_succeeded && run.started_at >= at && run.ended_at <= Some(by))
     }
 
     pub(super) fn head(&self) -> Value {
@@ -119,7 +125,7 @@ impl Ensemble {
     }
 
     /// A generation is the time at which it was accepted.
-    pub(super) fn is_restore_accepted(&self) -> bool {
+    fn is_restore_accepted(&self) -> bool {
         let generation = self.head()["generation"].as_u64().unwrap_or_default();
         self.restore.get().is_some_and(|restore| generation >= restore.wall.as_millis())
     }

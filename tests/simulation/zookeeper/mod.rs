@@ -178,8 +178,7 @@ impl Store for Ensemble {
     }
 
     fn excuse_person(&self) -> Option<Excuse> {
-        let is_open = self.restore.get().is_some() && !self.is_restore_accepted();
-        is_open.then_some("person: a restore")
+        self.needs_acceptance(Instant::now()).then_some("person: a restore")
     }
 }
 

@@ -234,7 +234,7 @@ impl Connection {
                 (state.nodes[server].server.version, state.nodes[server].timeline);
             if let Some(path) = state.paths.get_mut(&self.link.process).filter(|_| !self.is_pinned)
             {
-                if timeline < path.timeline {
+                if timeline < path.timeline && path.blocked_timeline > timeline {
                     path.fell_back_at = Some(Instant::now());
                 }
                 path.timeline = timeline.max(path.timeline);
@@ -369,6 +369,17 @@ impl Store for Connection {
     }
 
     fn leave(&mut self) {
+        let mut state = self.link.pair.state();
+        let (run, timeline) =
+            (self.link.run(&state, self.server), state.nodes[self.server].timeline);
+        let is_cut = run.is_none() || self.run.is_some_and(|own| Some(own) != run);
+        let is_blocked = is_cut || self.link.is_silent(&state, self.server);
+        let is_primary = self.server == state.primary;
+        if let Some(path) = state.paths.get_mut(&self.link.process).filter(|_| is_primary)
+            && (is_blocked || path.is_flaky > 0 || path.swallowed_at.is_some())
+        {
+            path.blocked_timeline = timeline;
+        }
         (self.server, self.run) = ((self.server + usize::from(!self.is_pinned)) % 2, None);
     }
 }

@@ -66,12 +66,14 @@ pub struct Path {
     pub saw_lag_at: Option<Instant>,
     /// When a server has last reported that it can't see its standby.
     pub missed_standby_at: Option<Instant>,
-    /// When it has last used an old primary after it had reached a newer one.
+    /// When it has last used an old primary, after a fault had driven it from a newer one.
     pub fell_back_at: Option<Instant>,
-    /// When it has last written on an old primary after it had written on a newer one.
+    /// The same for a write, if it had also written on the newer one.
     pub went_back_at: Option<Instant>,
     /// The highest timeline that it has written on.
     written_timeline: u64,
+    /// The highest timeline from whose primary a fault has kept it.
+    pub(super) blocked_timeline: u64,
     /// The highest timeline that it has reached.
     pub(super) timeline: u64,
     /// The sessions that its scans have shown.
@@ -332,7 +334,7 @@ impl State {
         self.has_keys |= rows.iter().any(|(name, _)| rows::key_of(name).is_some());
         let (version, timeline) = (self.nodes[server].server.version, self.nodes[server].timeline);
         if let Some(path) = self.paths.get_mut(&sender.process) {
-            if timeline < path.written_timeline {
+            if timeline < path.written_timeline && path.blocked_timeline > timeline {
                 path.went_back_at = Some(Instant::now());
             }
             path.written_timeline = timeline.max(path.written_timeline);

@@ -35,6 +35,7 @@ impl Book {
         let call = &mut self.calls[call];
         call.is_aborted = Some(is_aborted);
         let (request, started) = (call.request, call.started);
+        self.requests[request].called_until = Some(Instant::now());
         if is_aborted && call.token.is_some() {
             let Request { key, process, .. } = self.requests[request];
             self.world.event("aborted calls");
@@ -135,7 +136,9 @@ impl Book {
         let excuse = |earlier: &Call| self.excuse_lost_attempt(earlier.request, since);
         let runs: Vec<_> = self.runs(key).collect();
         let (lost, kept): (Vec<_>, Vec<_>) = runs.iter().partition(|run| excuse(run).is_some());
-        let answers = self.live_answers(key);
+        let mut answers = self.live_answers(key);
+        // A response also counts if its client has hung up.
+        answers.extend(self.stored_answers(key, since));
         let mut excuses: Vec<Option<Excuse>> =
             answers.iter().map(|(body, _)| self.excuse_lost_response(key, body, since)).collect();
         if !allows(&runs) {

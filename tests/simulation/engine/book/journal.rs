@@ -17,7 +17,7 @@ pub(super) struct Write {
     pub(super) request: Option<usize>,
     pub(super) state: State,
     writer: usize,
-    at: Instant,
+    pub(super) at: Instant,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -101,8 +101,13 @@ impl Book {
             |write: &Write| write.request.is_some_and(|it| !self.requests[it].has_expired);
         let is_due = |write: &Write| at + TOLERANCE >= self.expiry(write, write.at);
         let is_due_by_stamp = |write: &Write| {
-            let stamp = write.request.map_or(write.at, |request| self.requests[request].since);
+            // The end of the call, or a later decision.
+            let ended = write.request.and_then(|request| self.requests[request].called_until);
+            let decided =
+                self.keys[key].decisions.iter().map(|it| it.at).rfind(|at| *at <= write.at);
+            let stamp = ended.max(decided).map_or(write.at, |stamp| stamp.min(write.at));
             at >= self.expiry(write, stamp)
+                && self.world.was_disturbed(write.writer, stamp..write.at)
                 && self.world.life(write.writer).has_died
                 && self.world.life(process).started_at + TOLERANCE >= write.at
         };

@@ -54,6 +54,20 @@ impl Book {
         own.answers.iter().filter(is_live).cloned().collect()
     }
 
+    /// The responses that the store had before `until`, has not lost, and must still replay.
+    pub(super) fn stored_answers(&self, key: usize, until: Instant) -> Vec<(String, Instant)> {
+        let own = &self.keys[key];
+        let answers = own.writes.iter().filter_map(|write| {
+            let State::Completed(body) = &write.state else { return None };
+            let origin = self.requests[write.request?];
+            let is_live =
+                !origin.has_expired && !origin.is_forgotten && !own.forgotten.contains(body);
+            let is_stored = write.at < until && !self.store.is_lost(write.number);
+            (is_live && is_stored).then(|| (body.clone(), write.at))
+        });
+        answers.collect()
+    }
+
     /// A request has got 422.
     pub(crate) fn refused(&mut self, request: usize) {
         self.follow_store();
@@ -115,10 +129,14 @@ impl Book {
         let Some(last) = self.calls_of(key).last() else { return false };
         let request = self.requests[last.request];
         let life = self.world.life(request.process);
+        let span = last.started..life.ended_at.unwrap_or_else(Instant::now);
+        let is_cut_short = life.has_stopped_for(self.plan.drain_timeout)
+            && (self.world.was_disturbed(request.process, span)
+                || self.world.has_accepted_loss(last.started));
         // A decision, a resend or an expiry takes the key from an attempt that is late.
         (last.reply, last.is_aborted) == (Reply::Paid, Some(false))
             && !life.has_died
-            && !life.has_stopped_for(self.plan.drain_timeout)
+            && !is_cut_short
             && self.keys[key].decisions.is_empty()
             && !self.plan.resends()
             && !request.has_expired
