@@ -150,6 +150,11 @@ impl Store for Ensemble {
         self.servers.history(|writes, sessions| sessions[&writes[write].session].ended_at.is_some())
     }
 
+    fn joined_at(&self, process: usize) -> Option<Instant> {
+        let stories = self.servers.stories(process);
+        stories.iter().filter_map(|story| Some(self.started + story.writes.first()?.1)).min()
+    }
+
     fn renewed_at(&self, process: usize) -> Option<Instant> {
         self.servers.history(|_, sessions| {
             let own = sessions.values().filter(|story| story.host == process);

@@ -100,6 +100,8 @@ impl Book {
         let is_live =
             |write: &Write| write.request.is_some_and(|it| !self.requests[it].has_expired);
         let is_due = |write: &Write| at + TOLERANCE >= self.expiry(write, write.at);
+        let joined_at =
+            || self.store.joined_at(process).unwrap_or(self.world.life(process).started_at);
         let is_due_by_stamp = |write: &Write| {
             // The end of the call, or a later decision.
             let ended = write.request.and_then(|request| self.requests[request].called_until);
@@ -109,7 +111,7 @@ impl Book {
             at >= self.expiry(write, stamp)
                 && self.world.was_disturbed(write.writer, stamp..write.at)
                 && self.world.life(write.writer).has_died
-                && self.world.life(process).started_at + TOLERANCE >= write.at
+                && joined_at() + TOLERANCE >= write.at
         };
         // An attempt that has expired takes the earlier ones with it, which it had replaced.
         let last = |is_due: &dyn Fn(&Write) -> bool| {
