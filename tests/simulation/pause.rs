@@ -215,7 +215,7 @@ async fn a_paused_call_is_aborted_when_a_server_reports_that_the_session_has_exp
 #[tokio::test(start_paused = true)]
 async fn a_retry_after_the_resolution_of_an_aborted_call_shares_no_older_read() {
     let delay = SECOND / 2;
-    // One of these resolutions comes while the reply to the first retry's last read is on its way.
+    // One of these resolutions comes while the reply to an earlier retry's last read is on its way.
     for replies in 0..8 {
         let site = Site::new();
         let (slow, other) = (site.layer(0, json!({})).await, site.layer(1, json!({})).await);
@@ -225,12 +225,17 @@ async fn a_retry_after_the_resolution_of_an_aborted_call_shares_no_older_read() 
         sleep(DRAIN + 2 * SESSION).await;
         let key = other.unknown_keys().list(None).await.unwrap().keys.remove(0);
         site.servers.cause(Fault::Slow { host: 0, by: delay });
-        let _first = site.pay(&slow, "k", Duration::ZERO);
-        sleep(replies * delay + delay / 2).await;
-        let found = Response::new("paid".to_owned());
-        other.unknown_keys().resolve(&key.id, key.fencing_token, found, "found").await.unwrap();
+        // The resolution first waits for the end of the old lease, so one retry would be long over.
+        let retries = async { while site.retry(&slow).await == UNKNOWN {} };
+        let decision = async {
+            sleep(replies * delay + delay / 2).await;
+            let found = Response::new("paid".to_owned());
+            other.unknown_keys().resolve(&key.id, key.fencing_token, found, "found").await.unwrap();
+            site.retry(&slow).await
+        };
+        let ((), response) = tokio::join!(retries, decision);
 
-        assert_eq!((site.retry(&slow).await, site.calls()), (PAID.into(), (1, 0)), "{replies}");
+        assert_eq!((response, site.calls()), (PAID.into(), (1, 0)), "{replies}");
     }
 }
 
