@@ -81,6 +81,11 @@ pub(crate) trait Store: Send + Sync {
     /// Why gateways may have served without this write at some time between `since` and now.
     fn excuse_loss(&self, write: usize, since: Instant) -> Option<Excuse>;
 
+    /// Why this lost intent may be sent now, although a request has begun its key anew from `since` on.
+    fn excuse_late_send(&self, _intent: usize, _since: Instant) -> Option<Excuse> {
+        None
+    }
+
     /// Why this write may have gone to a server that lacked the writes of other gateways.
     fn excuse_stray(&self, _write: usize) -> Option<Excuse> {
         None

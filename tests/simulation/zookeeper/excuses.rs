@@ -130,6 +130,15 @@ impl Ensemble {
         self.restore.get().is_some_and(|restore| generation >= restore.wall.as_millis())
     }
 
+    /// Whether the writer of a lost intent can still have its lease, and had no time to notice the restore.
+    pub(super) fn trusts_lease(&self, intent: usize) -> bool {
+        let writer = self.servers.history(|writes, all| all[&writes[intent].session].host);
+        self.restore.get().map(|restore| self.started + restore.at).is_some_and(|at| {
+            at.elapsed() < self.options.session_timeout
+                && self.world.calm_time(Some(writer), at..Instant::now()) <= MAX_NOTICE
+        })
+    }
+
     /// Why gateways may have served without a write that the restore has taken, from `since` on.
     pub(super) fn lost_key(&self, since: Instant) -> Option<Excuse> {
         let restore = self.restore.get()?;

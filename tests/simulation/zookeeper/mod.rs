@@ -147,7 +147,11 @@ impl Store for Ensemble {
     }
 
     fn has_ended(&self, write: usize) -> bool {
-        self.servers.history(|writes, sessions| sessions[&writes[write].session].ended_at.is_some())
+        self.servers.history(|writes, sessions| {
+            let (story, at) = (&sessions[&writes[write].session], writes[write].at);
+            // A restore can bring a session back, but only its later intents may be sent.
+            story.ended_at.is_some() || story.undone_end.is_some_and(|end| end >= at)
+        })
     }
 
     fn joined_at(&self, process: usize) -> Option<Instant> {
@@ -178,6 +182,11 @@ impl Store for Ensemble {
         self.lost_key(since).filter(|_| self.is_lost(write))
     }
 
+    fn excuse_late_send(&self, intent: usize, since: Instant) -> Option<Excuse> {
+        let is_in_flight = self.excuse_loss(intent, since).is_some() && self.trusts_lease(intent);
+        is_in_flight.then_some("lost key: a request is in flight during a restore")
+    }
+
     fn asks_for_person(&self, _process: usize, reason: &str) -> bool {
         reason.contains("accept-loss") && !self.head()["stopped"].is_null()
     }
@@ -190,6 +199,12 @@ impl Store for Ensemble {
 #[test]
 fn seeds_keep_the_promises() {
     PROTOCOL.check_chosen_seeds();
+}
+
+#[test]
+fn seeds_with_a_gateway_that_sleeps_through_a_restore_pass() {
+    // It sends under its old lease, after a retry of the lost key. Or its expired session is back.
+    PROTOCOL.check_seeds(&[7085, 9357]);
 }
 
 #[test]

@@ -162,6 +162,11 @@ impl Servers {
                 write.is_lost |= lost.contains(&write.zxid);
             }
             cluster.quorum.restore(&mut cluster.network, kept);
+            for (session, _) in cluster.quorum.log.sessions() {
+                if let Some(story) = cluster.sessions.get_mut(&session) {
+                    story.undone_end = story.ended_at.take().or(story.undone_end);
+                }
+            }
             cluster.supervise();
             lost
         })

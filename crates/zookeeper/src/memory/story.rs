@@ -23,6 +23,8 @@ pub struct Story {
     /// When the client asked for its end. `None` if it had expired before.
     pub closed_at: Option<Duration>,
     pub ended_at: Option<Duration>,
+    /// An end that a restore has taken back.
+    pub undone_end: Option<Duration>,
 }
 
 /// A committed change of a key's record.

@@ -109,7 +109,10 @@ impl Book {
     fn check_order(&self, call: &Call) {
         let Request { key, since, .. } = self.requests[call.request];
         for earlier in self.calls_of(key) {
-            let lost = || self.excuse_lost_attempt(earlier.request, since);
+            let lost = || {
+                let lost = self.excuse_lost_attempt(earlier.request, since);
+                lost.or_else(|| self.excuse_overtaking(call.request, earlier.request))
+            };
             if earlier.token >= call.token {
                 self.world
                     .judge(lost(), format_args!("k{key} runs with a token that has not risen"));
@@ -134,15 +137,23 @@ impl Book {
             runs.len() < self.plan.max_attempts() && runs.iter().all(is_resend)
         };
         let excuse = |earlier: &Call| self.excuse_lost_attempt(earlier.request, since);
+        let overtaking = |other| self.excuse_overtaking(call.request, other);
+        let either = |earlier: &Call| excuse(earlier).or_else(|| overtaking(earlier.request));
         let runs: Vec<_> = self.runs(key).collect();
-        let (lost, kept): (Vec<_>, Vec<_>) = runs.iter().partition(|run| excuse(run).is_some());
+        let (lost, kept): (Vec<_>, Vec<_>) = runs.iter().partition(|run| either(run).is_some());
         let mut answers = self.live_answers(key);
         // A response also counts if its client has hung up.
         answers.extend(self.stored_answers(key, since));
-        let mut excuses: Vec<Option<Excuse>> =
-            answers.iter().map(|(body, _)| self.excuse_lost_response(key, body, since)).collect();
+        let mut excuses: Vec<Option<Excuse>> = Vec::new();
+        // The response of a request that has overtaken this one is not lost, so it goes on counting.
+        answers.retain(|(body, _)| {
+            let stored = self.keys[key].writes.iter().find(|write| write.has_body(body));
+            let newer = stored.and_then(|write| overtaking(write.request?));
+            excuses.push(newer.or_else(|| self.excuse_lost_response(key, body, since)));
+            newer.is_none()
+        });
         if !allows(&runs) {
-            excuses.push(lost.first().filter(|_| allows(&kept)).and_then(|run| excuse(run)));
+            excuses.push(lost.first().filter(|_| allows(&kept)).and_then(|run| either(run)));
         }
         if let Some(worst) = excuses.into_iter().min() {
             self.world.event("second runs that need an excuse");

@@ -6,7 +6,7 @@ use oncegate_core::domain::StoredBody;
 use oncegate_ledger::codec::Stored;
 use tokio::time::Instant;
 
-use super::{Book, request_of};
+use super::{Book, Request, request_of};
 use crate::engine::store::{Excuse, Written};
 
 #[derive(Debug)]
@@ -169,6 +169,15 @@ impl Book {
         let is_live =
             |write: &Write| write.request.is_some_and(|it| !self.requests[it].has_expired);
         self.excuse(key, since, |write| write.has_body(body) && is_live(write))
+    }
+
+    /// Why `other` may have run between the intent of `request` and its send: it began after the loss of that intent.
+    pub(super) fn excuse_overtaking(&self, request: usize, other: usize) -> Option<Excuse> {
+        let Request { key, since, .. } = self.requests[other];
+        let intent = self.intent_of(request)?.number;
+        let begun = self.keys[key].writes.iter().find(|it| it.request == Some(other))?.number;
+        let is_after_loss = begun > intent && !self.store.is_lost(begun);
+        self.store.excuse_late_send(intent, since).filter(|_| is_after_loss)
     }
 
     /// A loss excuses nothing once the store has the same fact again. Only another server can lack it then.
