@@ -367,3 +367,28 @@ async fn a_lease_does_not_lapse_while_writes_take_one_to_two_slow_syncs() {
         site.slow_disks(Servers::heal, delay);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_reused_key_does_not_shorten_the_lease() {
+    // At each point between two heartbeats.
+    for delay in (0..6).map(|step| step * SECOND / 4) {
+        let site = Site::new();
+        let layer = site.layer(0, json!({ "on_session_loss": "abort" })).await;
+        let other = site.layer(1, json!({ "on_session_loss": "abort" })).await;
+        let client = site.begin(&layer, 30 * SECOND).await;
+        assert_eq!(site.pay(&other, "old", Duration::ZERO).await.unwrap(), PAID);
+        sleep(5 * SECOND + delay).await;
+        // Before it refuses another body, the layer confirms its read with a heartbeat.
+        let api = service_fn(|_: Request<RequestBody>| async {
+            Ok::<_, Infallible>(Response::new(String::new()))
+        });
+        let reuse = Request::post("/").header("caller", "alice").header("idempotency-key", "old");
+        let refusal = layer.layer(api).oneshot(reuse.body("other".to_owned()).unwrap());
+        assert_eq!(refusal.await.unwrap().status(), 422);
+        sleep(Duration::from_millis(1400)).await;
+        site.outage(Servers::cause);
+        let since = Instant::now();
+        assert_eq!(client.await.unwrap(), SESSION_LOST);
+        assert!(since.elapsed() >= 7 * SECOND, "{:?} after {delay:?}", since.elapsed());
+    }
+}

@@ -216,4 +216,6 @@ fn a_seed_gives_the_same_trace_in_two_processes() {
 fn seeds_that_have_found_mistakes_pass() {
     // A reload without a lease made the gateway give up a session that had survived.
     PROTOCOL.check_seeds(&[879, 1153, 1546]);
+    // The heartbeat of a barrier postponed the regular one, so the lease lapsed early.
+    PROTOCOL.check_seeds(&[8789, 9097, 9217, 9514, 9659]);
 }

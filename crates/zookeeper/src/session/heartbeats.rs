@@ -35,7 +35,7 @@ pub(super) async fn beat(session: &Arc<Session>) {
             Ok(()) => {
                 tokio::select! {
                     () = rest(session, sent) => {}
-                    () = session.heartbeat_wanted() => {}
+                    () = send_wanted(session) => {}
                 }
             }
             // Its node is gone, and so is the session.
@@ -57,6 +57,17 @@ pub(super) async fn beat(session: &Arc<Session>) {
 fn send(session: &Arc<Session>) -> JoinHandle<Result<(), RequestError>> {
     let session = Arc::clone(session);
     tokio::spawn(in_process(async move { session.beat().await }))
+}
+
+/// Sends the heartbeats that somebody waits for, until one fails. They must not postpone the regular
+/// one, because they can come too early to prove the last, and then don't renew the lease.
+async fn send_wanted(session: &Arc<Session>) {
+    loop {
+        session.heartbeat_wanted().await;
+        if !matches!(send(session).await, Ok(Ok(()))) {
+            return;
+        }
+    }
 }
 
 /// Waits from a reply until a heartbeat can prove it. After a slow reply, sends another in between, so
