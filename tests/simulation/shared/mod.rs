@@ -177,3 +177,9 @@ fn seeds_keep_the_promises() {
 fn a_seed_gives_the_same_trace_in_two_processes() {
     PROTOCOL.check_repetition(&[1]);
 }
+
+#[test]
+fn seeds_that_have_found_mistakes_pass() {
+    // Gateways chose an old primary, because the new one had restarted since its roll call.
+    PROTOCOL.check_seeds(&[5105]);
+}

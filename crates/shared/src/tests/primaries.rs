@@ -55,6 +55,37 @@ async fn a_new_gateway_passes_over_an_old_primary_that_has_started_again() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_gateway_that_started_on_an_old_primary_leaves_it_when_the_new_one_has_restarted() {
+    // With `trust`, the old primary passes a roll call of its own.
+    for after_restart in [AfterRestart::Verify, AfterRestart::Trust] {
+        let world = World::new().await;
+        let running = world.gateway().await;
+        add(&world, Server::promote);
+        world.cluster.servers()[0].is_down = true;
+        sleep(2 * SECOND).await;
+        let paid = running.pay(1).await;
+        running.ledger.close().await;
+        for (at, server) in world.cluster.servers().iter_mut().enumerate() {
+            let promoted_from = server.status.promoted_from.clone();
+            server.restart();
+            // Then only the promotion tells them apart. PostgreSQL still shows it after a restart.
+            server.status.promoted_from =
+                promoted_from.filter(|_| after_restart == AfterRestart::Trust);
+            server.is_down = at == 1;
+        }
+        let stray =
+            world.gateway_with(|settings, _| settings.options.after_restart = after_restart).await;
+        sleep(2 * SESSION_TIMEOUT).await;
+
+        world.cluster.servers()[1].is_down = false;
+        sleep(8 * SECOND).await;
+
+        assert!(is_stopped(&world, 0), "{after_restart:?}");
+        assert_eq!(stray.replay(1).await, paid);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn gateways_stay_with_a_primary_until_it_is_demoted_and_then_write_back() {
     let world = World::new().await;
     let one = world.gateway().await;
