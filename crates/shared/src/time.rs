@@ -45,7 +45,7 @@ impl Reading {
 
 impl Time {
     pub(super) fn new(clock: Clock) -> Self {
-        Self { clock, others: Mutex::default(), arrivals: Mutex::default() }
+        Self { clock, others: Mutex::default(), arrivals: Mutex::new(Arrivals::joining()) }
     }
 
     /// Replaces all that is known about other clocks.

@@ -214,6 +214,8 @@ fn a_seed_gives_the_same_trace_in_two_processes() {
 
 #[test]
 fn seeds_that_have_found_mistakes_pass() {
+    // A new gateway trusted the stamp of a late response, before its writer could renew it.
+    PROTOCOL.check_seeds(&[1925]);
     // A reload without a lease made the gateway give up a session that had survived.
     PROTOCOL.check_seeds(&[879, 1153, 1546]);
     // The heartbeat of a barrier postponed the regular one, so the lease lapsed early.

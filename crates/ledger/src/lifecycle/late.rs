@@ -19,7 +19,11 @@ pub struct Term {
 
 /// Remembers by when this gateway had seen each version of a store, whose versions grow over all keys.
 #[derive(Debug, Default)]
-pub struct Arrivals(VecDeque<Tick>);
+pub struct Arrivals {
+    ticks: VecDeque<Tick>,
+    /// By when the versions before the first tick existed. `None` trusts their stamps.
+    joined_at: Option<Timestamp>,
+}
 
 #[derive(Clone, Copy, Debug)]
 struct Tick {
@@ -34,6 +38,10 @@ const MAX_DELAY: Duration = Duration::from_secs(10);
 
 /// An idle gateway sees a new version only with each heartbeat, so a shorter delay shows nothing.
 const MAX_UNSEEN: Duration = Duration::from_secs(2);
+
+/// A new gateway doubts a stamp that has expired up to this long before it joined. Without a limit, each
+/// start would revive all that is not swept yet.
+const MAX_DOUBT: Duration = Duration::from_mins(5);
 
 /// There are at most two ticks in this time.
 const TICK: Duration = Duration::from_secs(1);
@@ -98,9 +106,15 @@ impl Term {
 // === impl Arrivals ===
 
 impl Arrivals {
+    /// For a new gateway. The store can have hung until just now.
+    pub fn joining() -> Self {
+        Self { ticks: VecDeque::new(), joined_at: Some(expiry::NEVER) }
+    }
+
     /// Notes that the store has acknowledged a write with this version.
     pub fn observe(&mut self, version: u64, now: Timestamp) {
-        let ticks = &mut self.0;
+        self.joined_at = self.joined_at.map(|at| at.min(now));
+        let ticks = &mut self.ticks;
         if let Some(last) = ticks.back().filter(|last| last.version > version) {
             if now.since(last.at) < MAX_DISORDER {
                 return;
@@ -119,22 +133,24 @@ impl Arrivals {
         ticks.push_back(Tick { version, at: now });
     }
 
-    /// The expiry of a value with this version, if it may have been written long after its stamp. `None`
-    /// for a value that is older than all that this gateway has seen.
+    /// The expiry of a value with this version, if it may have been written long after its stamp.
     pub fn late_expiry(&self, term: Term, version: u64, now: Timestamp) -> Option<Timestamp> {
         if term.length > REMEMBERED {
             return None;
         }
-        let seen_at = self.seen_at(version, now)?;
+        let seen_at = self.seen_at(version, now).or_else(|| {
+            let joined_at = self.joined_at?.min(now);
+            (joined_at.since(term.start) <= term.length + MAX_DOUBT).then_some(joined_at)
+        })?;
         (seen_at.since(term.start) > MAX_UNSEEN).then(|| seen_at.after(term.length))
     }
 
     /// By when this version existed. `None` if it is older than all that this gateway has seen.
     pub fn seen_at(&self, version: u64, now: Timestamp) -> Option<Timestamp> {
-        if version <= self.0.front()?.version {
+        if version <= self.ticks.front()?.version {
             return None;
         }
-        let first = self.0.get(self.0.partition_point(|tick| tick.version < version));
+        let first = self.ticks.get(self.ticks.partition_point(|tick| tick.version < version));
         Some(first.map_or(now, |tick| tick.at))
     }
 }
@@ -149,7 +165,7 @@ mod tests {
 
     /// The second in which a window of 30 seconds ends, if it ends late.
     fn expiry(seen: &[(u64, u64)], version: u64, stamp: u64) -> Option<u64> {
-        let mut arrivals = Arrivals::default();
+        let mut arrivals = Arrivals::joining();
         for (version, second) in seen {
             arrivals.observe(*version, at(*second));
         }
@@ -160,10 +176,17 @@ mod tests {
     #[test]
     fn only_a_value_that_appears_long_after_its_stamp_expires_later() {
         let seen = [(10, 100), (20, 101), (30, 102), (40, 137)];
-        assert_eq!(expiry(&seen, 5, 50), None);
         assert_eq!(expiry(&seen, 30, 101), None);
         assert_eq!(expiry(&seen, 31, 102), Some(167));
         assert_eq!(expiry(&seen, 41, 137), Some(1030));
+    }
+
+    #[test]
+    fn a_new_gateway_counts_a_recent_value_from_when_it_joined() {
+        let seen = [(10, 500), (20, 501), (30, 600)];
+        assert_eq!(expiry(&seen, 5, 450), Some(530));
+        assert_eq!(expiry(&seen, 5, 169), None);
+        assert_eq!(expiry(&[], 5, 950), Some(1030));
     }
 
     #[test]
@@ -180,7 +203,7 @@ mod tests {
         for half in 0..20_000 {
             arrivals.observe(half, Timestamp::from_millis(half * 500));
         }
-        assert_eq!(arrivals.0.len(), MAX_TICKS);
-        assert!(at(10_000).since(arrivals.0[0].at) > REMEMBERED);
+        assert_eq!(arrivals.ticks.len(), MAX_TICKS);
+        assert!(at(10_000).since(arrivals.ticks[0].at) > REMEMBERED);
     }
 }

@@ -39,7 +39,7 @@ const MAX_DISORDER: Duration = Duration::from_secs(10);
 
 impl ServerTime {
     pub(crate) fn new(clock: Clock) -> Self {
-        Self { clock, state: Mutex::default(), arrivals: Mutex::default() }
+        Self { clock, state: Mutex::default(), arrivals: Mutex::new(Arrivals::joining()) }
     }
 
     /// Takes the stamp of a write that was acknowledged just now.

@@ -76,6 +76,30 @@ async fn a_key_that_becomes_unknown_without_a_lease_is_listed_although_its_sessi
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_new_gateway_keeps_a_late_response_whose_writer_is_still_cut_off() {
+    let clock = Clock::following_tokio(Timestamp::from_millis(1_800_000_000_000));
+    let servers = Servers::start(1, clock.clone(), TICK, Duration::ZERO);
+    let open = async |host| -> Arc<dyn Ledger> {
+        let settings = settings_with("/dedup", Servers::addresses(host), clock.clone());
+        Arc::new(ZooKeeper::open(settings).await.unwrap())
+    };
+    let writer = open(0).await;
+    let hold = executing(&writer, brief(1)).await;
+    let stall = async {
+        stamped(&servers, "/dedup").await;
+        servers.cause(Fault::CutOff { host: 0 });
+        sleep(STALL).await;
+    };
+    tokio::join!(biased; stall, hold.commit(answer("paid"))).1.unwrap_err();
+
+    let newcomer = open(1).await;
+
+    completed(begin(&newcomer, brief(1)).await);
+    sleep(WINDOW + STALL).await;
+    owner(begin(&newcomer, brief(1)).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_late_response_is_kept_for_its_window_although_its_gateway_never_returns() {
     let (servers, first, second) = start().await;
     let hold = executing(&first, brief(1)).await;
