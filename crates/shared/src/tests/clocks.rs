@@ -33,6 +33,9 @@ async fn a_gateway_whose_clock_is_ahead_expires_no_key_early() {
 
     completed(begin(&wrong.ledger, brief(1)).await);
     sleep(MINUTE + 2 * SECOND).await;
+    // The new gateway counts from when it joined, by the latest clock.
+    completed(begin(&wrong.ledger, brief(1)).await);
+    sleep(4 * MINUTE).await;
     owner(begin(&wrong.ledger, brief(1)).await);
 }
 

@@ -68,9 +68,13 @@ async fn a_gateway_that_started_on_an_old_primary_leaves_it_when_the_new_one_has
         for (at, server) in world.cluster.servers().iter_mut().enumerate() {
             let promoted_from = server.status.promoted_from.clone();
             server.restart();
-            // Then only the promotion tells them apart. PostgreSQL still shows it after a restart.
-            server.status.promoted_from =
-                promoted_from.filter(|_| after_restart == AfterRestart::Trust);
+            if after_restart == AfterRestart::Trust {
+                // As in PostgreSQL, the promotion still shows.
+                server.status.promoted_from = promoted_from;
+            } else {
+                // As in Redis, only the heads tell them apart.
+                server.status.lineage = Some(server.status.server.clone());
+            }
             server.is_down = at == 1;
         }
         let stray =
@@ -81,7 +85,12 @@ async fn a_gateway_that_started_on_an_old_primary_leaves_it_when_the_new_one_has
         sleep(8 * SECOND).await;
 
         assert!(is_stopped(&world, 0), "{after_restart:?}");
-        assert_eq!(stray.replay(1).await, paid);
+        if after_restart == AfterRestart::Trust {
+            // Both servers may have served, so the ledger stops.
+            stray.never_runs(1).await;
+        } else {
+            assert_eq!(stray.replay(1).await, paid);
+        }
     }
 }
 

@@ -79,9 +79,9 @@ async fn a_key_that_becomes_unknown_without_a_lease_is_listed_although_its_sessi
 async fn a_new_gateway_keeps_a_late_response_whose_writer_is_still_cut_off() {
     let clock = Clock::following_tokio(Timestamp::from_millis(1_800_000_000_000));
     let servers = Servers::start(1, clock.clone(), TICK, Duration::ZERO);
-    let open = async |host| -> Arc<dyn Ledger> {
+    let open = async |host| {
         let settings = settings_with("/dedup", Servers::addresses(host), clock.clone());
-        Arc::new(ZooKeeper::open(settings).await.unwrap())
+        Arc::new(ZooKeeper::open(settings).await.unwrap()) as Arc<dyn Ledger>
     };
     let writer = open(0).await;
     let hold = executing(&writer, brief(1)).await;
