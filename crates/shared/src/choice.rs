@@ -3,7 +3,6 @@
 use super::{
     connection::Contact,
     history::History,
-    roster::has_all_writes,
     settings::Settings,
     store::{Status, server_name},
 };
@@ -35,19 +34,17 @@ impl Primary {
 
     /// Whether a failover has gone from `old` to this server.
     pub(super) fn has_replaced(&self, old: &Self, settings: &Settings) -> bool {
-        self.is_promoted(old, settings) || self.has_taken_over(old, settings)
+        let Some((own, other)) = self.contact.as_ref().zip(old.contact.as_ref()) else {
+            return false;
+        };
+        let is_promoted = own.head.id == other.head.id
+            && own.head.token_base >= other.head.token_base
+            && settings.driver.is_promoted(&self.status, &old.status);
+        is_promoted || self.has_taken_over(old, settings)
     }
 
-    fn is_promoted(&self, old: &Self, settings: &Settings) -> bool {
-        self.contact.as_ref().zip(old.contact.as_ref()).is_some_and(|(own, other)| {
-            own.head.id == other.head.id
-                && own.head.token_base >= other.head.token_base
-                && settings.driver.is_promoted(&self.status, &old.status)
-        })
-    }
-
-    /// Whether it has passed a roll call after `old` or after its promotion, or was promoted and has got
-    /// its name. A restart undoes no roll call, because the server keeps the keys that it has served.
+    /// Whether it has passed a roll call after `old`, or was promoted and has got its name. A restart
+    /// undoes no roll call, because the server keeps the keys that it has served.
     fn has_taken_over(&self, old: &Self, settings: &Settings) -> bool {
         let Some((own, other)) = self.contact.as_ref().zip(old.contact.as_ref()) else {
             return false;
@@ -57,7 +54,6 @@ impl Primary {
             && (old.status.promoted_from.is_some()
                 || settings.driver.is_promoted(&old.status, &self.status));
         (own.head.follows(&other.head) && !is_waiting)
-            || (self.is_promoted(old, settings) && has_all_writes(own, &self.status))
             || (!old.is_listed && self.has_name_of(&old.status, settings))
     }
 

@@ -1,9 +1,12 @@
 //! While two servers take writes, all gateways use one of them, or none.
 
+use std::sync::Arc;
+
+use oncegate_core::domain::Record;
 use tokio::{join, time::sleep};
 
 use super::{
-    harness::{SECOND, SESSION_TIMEOUT, World},
+    harness::{Gateway, SECOND, SESSION_TIMEOUT, World},
     memory::Server,
 };
 use crate::{
@@ -56,42 +59,57 @@ async fn a_new_gateway_passes_over_an_old_primary_that_has_started_again() {
 
 #[tokio::test(start_paused = true)]
 async fn a_gateway_that_started_on_an_old_primary_leaves_it_when_the_new_one_has_restarted() {
-    // With `trust`, the old primary passes a roll call of its own.
-    for after_restart in [AfterRestart::Verify, AfterRestart::Trust] {
-        let world = World::new().await;
-        let running = world.gateway().await;
-        add(&world, Server::promote);
-        world.cluster.servers()[0].is_down = true;
-        sleep(2 * SECOND).await;
-        let paid = running.pay(1).await;
-        running.ledger.close().await;
-        for (at, server) in world.cluster.servers().iter_mut().enumerate() {
-            let promoted_from = server.status.promoted_from.clone();
-            server.restart();
-            if after_restart == AfterRestart::Trust {
-                // As in PostgreSQL, the promotion still shows.
-                server.status.promoted_from = promoted_from;
-            } else {
-                // As in Redis, only the heads tell them apart.
-                server.status.lineage = Some(server.status.server.clone());
-            }
-            server.is_down = at == 1;
-        }
-        let stray =
-            world.gateway_with(|settings, _| settings.options.after_restart = after_restart).await;
-        sleep(2 * SESSION_TIMEOUT).await;
+    let world = World::new().await;
+    let (paid, stray) = stray_after_restarts(&world, AfterRestart::Verify).await;
 
-        world.cluster.servers()[1].is_down = false;
-        sleep(8 * SECOND).await;
+    world.cluster.servers()[1].is_down = false;
+    sleep(8 * SECOND).await;
 
-        assert!(is_stopped(&world, 0), "{after_restart:?}");
+    assert!(is_stopped(&world, 0));
+    assert_eq!(stray.replay(1).await, paid);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_gateway_stays_with_an_old_primary_that_has_passed_a_roll_call_and_serves() {
+    let world = World::new().await;
+    let (_, stray) = stray_after_restarts(&world, AfterRestart::Trust).await;
+    let newest = stray.pay(2).await;
+
+    stray.link.plan().cut = vec![1];
+    world.cluster.servers()[1].is_down = false;
+    let trusting =
+        world.gateway_with(|settings, _| settings.options.after_restart = AfterRestart::Trust);
+
+    assert_eq!(trusting.await.replay(2).await, newest);
+}
+
+/// Pays key 1 on a promoted server, and restarts both servers. Then starts a gateway while only the old one is up.
+async fn stray_after_restarts(
+    world: &World,
+    after_restart: AfterRestart,
+) -> (Arc<Record>, Gateway) {
+    let running = world.gateway().await;
+    add(world, Server::promote);
+    world.cluster.servers()[0].is_down = true;
+    sleep(2 * SECOND).await;
+    let paid = running.pay(1).await;
+    running.ledger.close().await;
+    for (at, server) in world.cluster.servers().iter_mut().enumerate() {
+        let promoted_from = server.status.promoted_from.clone();
+        server.restart();
         if after_restart == AfterRestart::Trust {
-            // Both servers may have served, so the ledger stops.
-            stray.never_runs(1).await;
+            // As in PostgreSQL, the promotion still shows.
+            server.status.promoted_from = promoted_from;
         } else {
-            assert_eq!(stray.replay(1).await, paid);
+            // As in Redis, only the heads tell them apart.
+            server.status.lineage = Some(server.status.server.clone());
         }
+        server.is_down = at == 1;
     }
+    let stray =
+        world.gateway_with(|settings, _| settings.options.after_restart = after_restart).await;
+    sleep(2 * SESSION_TIMEOUT).await;
+    (paid, stray)
 }
 
 #[tokio::test(start_paused = true)]
