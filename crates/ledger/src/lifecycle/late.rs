@@ -39,8 +39,8 @@ const MAX_DELAY: Duration = Duration::from_secs(10);
 /// An idle gateway sees a new version only with each heartbeat, so a shorter delay shows nothing.
 const MAX_UNSEEN: Duration = Duration::from_secs(2);
 
-/// A new gateway doubts a stamp that has expired up to this long before it joined. Without a limit, each
-/// start would revive all that is not swept yet.
+/// A new gateway assumes that a write was at most this late. Without a limit, each start would revive all
+/// that is not swept yet.
 const MAX_DOUBT: Duration = Duration::from_mins(5);
 
 /// There are at most two ticks in this time.
@@ -138,10 +138,8 @@ impl Arrivals {
         if term.length > REMEMBERED {
             return None;
         }
-        let seen_at = self.seen_at(version, now).or_else(|| {
-            let joined_at = self.joined_at?.min(now);
-            (joined_at.since(term.start) <= term.length + MAX_DOUBT).then_some(joined_at)
-        })?;
+        let at_join = || Some(self.joined_at?.min(now).min(term.start.after(MAX_DOUBT)));
+        let seen_at = self.seen_at(version, now).or_else(at_join)?;
         (seen_at.since(term.start) > MAX_UNSEEN).then(|| seen_at.after(term.length))
     }
 
@@ -185,7 +183,7 @@ mod tests {
     fn a_new_gateway_counts_a_recent_value_from_when_it_joined() {
         let seen = [(10, 500), (20, 501), (30, 600)];
         assert_eq!(expiry(&seen, 5, 450), Some(530));
-        assert_eq!(expiry(&seen, 5, 169), None);
+        assert_eq!(expiry(&seen, 5, 100), Some(430));
         assert_eq!(expiry(&[], 5, 950), Some(1030));
     }
 
