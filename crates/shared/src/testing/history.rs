@@ -8,7 +8,7 @@ use oncegate_core::domain::{FencingToken, KeyId};
 use oncegate_ledger::codec::{Codec, Stored};
 use tokio::time::Instant;
 
-use super::pair::Commit;
+use super::commit::Commit;
 use crate::{
     rows::{self, HEAD, Head, Holder, RULES},
     store::Row,

@@ -7,7 +7,10 @@ use oncegate_core::simulation::{Random, outside};
 use oncegate_ledger::{BoxFuture, Finding, backend::Backend, section::Common};
 use tokio::time::{Instant, sleep};
 
-use super::pair::{Pair, Sender, State};
+use super::{
+    commit::{Sender, own_session},
+    pair::{Pair, State},
+};
 use crate::{
     rows::{HEAD, Head, SESSIONS},
     settings::{Options, Settings},
@@ -288,13 +291,6 @@ impl Connection {
             Applied::Yes(_) | Applied::Refused { .. } => {}
         }
     }
-}
-
-/// The session that a batch renews. Such a batch guards and writes its row.
-pub(super) fn own_session(batch: &Batch) -> Option<&Bytes> {
-    let (name, change) = (&batch.guards.get(1)?.0, batch.changes.last()?);
-    let is_renewed = change.put.as_ref().map(|it| &it.1) != batch.guards[1].1.as_ref();
-    (*name == change.name && is_renewed).then_some(name)
 }
 
 impl Store for Connection {

@@ -1,6 +1,8 @@
 //! Stores in memory: one server for the unit tests, and a primary with its standby for the simulation.
 
 #[cfg(feature = "testing")]
+mod commit;
+#[cfg(feature = "testing")]
 mod history;
 #[cfg(feature = "testing")]
 mod link;

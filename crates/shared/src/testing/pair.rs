@@ -11,7 +11,11 @@ use oncegate_core::{domain::Clock, simulation::Random};
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::time::Instant;
 
-use super::{history::History, link::own_session, server::Server};
+use super::{
+    commit::{Commit, Sender, own_session},
+    history::History,
+    server::Server,
+};
 use crate::{
     rows::{self, HEAD, Head, SESSIONS},
     store::{Applied, Batch, Outcome, Row, Status, StoreError},
@@ -113,21 +117,6 @@ pub(super) struct Node {
     pub(super) run: u64,
     /// Grows with each promotion.
     pub(super) timeline: u64,
-}
-
-#[derive(Debug)]
-pub(super) struct Commit {
-    pub(super) number: u64,
-    at: Instant,
-    pub(super) sender: Sender,
-    pub(super) version: u64,
-    pub(super) rows: Vec<(Bytes, Option<Row>)>,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Sender {
-    pub(super) process: usize,
-    pub(super) connection: u64,
 }
 
 // === impl Pair ===

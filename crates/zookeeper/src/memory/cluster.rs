@@ -6,10 +6,11 @@ use oncegate_core::domain::Clock;
 
 use super::{
     client::{Dialed, Waiting},
+    log::Written,
     network::{Channel, Event, Fault, Millis, Network, Outcome, Packet, Reply, Request, Socket},
     quorum::Quorum,
     server::{self, Accepted, View},
-    story::{Story, Written},
+    story::Story,
 };
 
 #[derive(Debug)]

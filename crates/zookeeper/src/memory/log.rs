@@ -10,9 +10,23 @@ use std::{
     time::Duration,
 };
 
+use oncegate_core::domain::KeyId;
 use zookeeper_client::{CreateMode, Error, MultiWriteError, MultiWriteResult, Stat};
 
-use super::story::Written;
+/// A committed change of a key's record.
+#[derive(Clone, Debug)]
+pub struct Written {
+    pub key: KeyId,
+    /// `None` if it was deleted.
+    pub data: Option<Arc<[u8]>>,
+    pub zxid: i64,
+    pub session: i64,
+    pub at: Duration,
+    /// Whether its transaction included a lock node of the key.
+    pub has_lock: bool,
+    /// Whether a restore has taken it back.
+    pub is_lost: bool,
+}
 
 /// One operation of a transaction. No version matches every version.
 #[derive(Clone, Debug)]

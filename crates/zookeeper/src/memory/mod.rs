@@ -36,10 +36,7 @@ use self::{
     network::{Millis, Network, millis},
     quorum::SERVERS,
 };
-pub use self::{
-    network::Fault,
-    story::{Story, Written},
-};
+pub use self::{log::Written, network::Fault, story::Story};
 
 /// The servers. A ledger on the same thread reaches them at their [`addresses`](Self::addresses).
 #[derive(Debug)]

@@ -1,8 +1,7 @@
 //! What has really happened to the sessions and the keys, so that a test can judge the gateways.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
-use oncegate_core::domain::KeyId;
 use zookeeper_client::MultiWriteResult;
 
 use super::network::Millis;
@@ -25,21 +24,6 @@ pub struct Story {
     pub ended_at: Option<Duration>,
     /// An end that a restore has taken back.
     pub undone_end: Option<Duration>,
-}
-
-/// A committed change of a key's record.
-#[derive(Clone, Debug)]
-pub struct Written {
-    pub key: KeyId,
-    /// `None` if it was deleted.
-    pub data: Option<Arc<[u8]>>,
-    pub zxid: i64,
-    pub session: i64,
-    pub at: Duration,
-    /// Whether its transaction included a lock node of the key.
-    pub has_lock: bool,
-    /// Whether a restore has taken it back.
-    pub is_lost: bool,
 }
 
 // === impl Story ===
