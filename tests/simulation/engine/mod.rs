@@ -30,7 +30,7 @@ use self::{
     book::Book,
     clients::{Outcome, USUAL_AMOUNT},
     gateways::{GATEWAYS, Gateway},
-    plan::{File, Plan},
+    plan::{Change, File, Plan},
     world::Count,
 };
 pub(crate) use self::{
@@ -214,6 +214,11 @@ impl Simulation {
     /// Lets a fault stay. Once the gateways have adapted, each payment must succeed at its first try, also
     /// at a gateway that starts during the fault.
     async fn outlast_fault(self: &Arc<Self>, mut random: Random) {
+        // The earlier faults can have held up a switch of the ids. That is a change of its own, during which
+        // a request reads and writes twice.
+        if self.plan.has_lasting_fault && self.plan.change == Some(Change::Scope) {
+            sleep(self.plan.session_timeout * 2).await;
+        }
         let began = Instant::now();
         if !self.plan.has_lasting_fault || self.world.has_accepted_loss(began) {
             return;
