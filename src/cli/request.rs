@@ -56,12 +56,12 @@ impl RequestLine {
                 row("protected", &format!("no, `match.methods` doesn't name {}", self.method))
             }
             Some(rules) => {
-                let text = protection(&setup.effective()["routes"][index]["idempotency"])
+                let text = protection(&setup.effective()["routes"][index]["idempotency"], rules)
                     + &row("kind", &kind(rules));
                 if route.idempotency.is_none() || rules.mode == Mode::Bypass {
                     text
                 } else {
-                    text + &row("recovery", &recovery(&Recovery::of(rules)).join(NEXT_LINE))
+                    text + &row("recovery", &recovery(rules).join(NEXT_LINE))
                 }
             }
         };
@@ -69,7 +69,7 @@ impl RequestLine {
     }
 }
 
-fn protection(rules: &Value) -> String {
+fn protection(rules: &Value, settings: &Protection) -> String {
     let protected = if rules["mode"] == "watch" {
         "no, only watched"
     } else if rules["mode"] == "bypass" {
@@ -82,9 +82,16 @@ fn protection(rules: &Value) -> String {
         "yes"
     };
     let (header, from) = (words(&rules["header"]), words(&rules["key"]["from"]));
-    let key = if from.is_empty() { from } else { format!("{from}, or ") } + "header " + &header;
+    let ignores_header =
+        settings.webhook().is_some() || settings.order.ignores_client_key && settings.required;
+    let key = match from {
+        from if from.is_empty() => format!("header {header}"),
+        from if ignores_header => from,
+        from => format!("{from}, or header {header}"),
+    };
     let caller = match &rules["scope"] {
         scope if scope == "none" => "none, all callers share their keys".to_owned(),
+        Value::Null => "the sender that the verifier checks".to_owned(),
         scope => words(scope),
     };
     row("protected", protected)
@@ -99,23 +106,23 @@ fn kind(rules: &Protection) -> String {
         KeyKind::Client => "the client's key",
         KeyKind::Order => "an order",
         KeyKind::Event => "an event",
-        KeyKind::Content => "the content",
+        KeyKind::Content => "the whole request",
     };
     let falls_back = rules.order.ignores_client_key && !rules.required;
     let own = falls_back.then_some("the client's key");
-    let kinds = [Some(usual), own, rules.keyless.as_ref().map(|_| "the content")];
+    let kinds =
+        [Some(usual), own, rules.keyless.as_ref().map(|_| "the whole request, by `keyless`")];
     kinds.into_iter().flatten().collect::<Vec<_>>().join(", or else ")
 }
 
 /// What follows a lost response or a lapsed lease, one sentence for each setting.
-fn recovery(
-    recovery @ Recovery { resend, probe, on_lapse, expect_continue }: &Recovery,
-) -> Vec<String> {
+fn recovery(rules: &Protection) -> Vec<String> {
+    let recovery = Recovery::of(rules);
     let time =
-        |time: &Duration| Measure::Duration.show(time.as_millis().try_into().unwrap_or(u64::MAX));
-    let retry = match resend {
-        Resend::Never if !recovery.has_probe() => "is refused until an operator decides".to_owned(),
-        Resend::Never => "is refused until the outcome is known".to_owned(),
+        |time: Duration| Measure::Duration.show(time.as_millis().try_into().unwrap_or(u64::MAX));
+    let retry = match &recovery.resend {
+        Resend::Never if recovery.has_probe() => "is refused until the outcome is known".to_owned(),
+        Resend::Never => "is refused until an operator decides".to_owned(),
         Resend::Blindly(attempts) => format!("runs again, up to {attempts} attempts in all"),
         Resend::WithKey(_) => "is sent with the same key, within the limits of `retry`".to_owned(),
         Resend::WithReceipt { limits: None, .. } => "is sent with the same receipt".to_owned(),
@@ -123,31 +130,39 @@ fn recovery(
             "is sent with the same receipt, within the limits of `receipts`".to_owned()
         }
     };
-    let probe = match probe {
-        Probing::Never => None,
-        Probing::Asks => Some("the probe asks the API how the request ended".to_owned()),
-        Probing::Frees(_, release) => Some(format!(
-            "the probe asks the API how the request ended, and frees a key that it lacks after {}",
-            time(&release.after)
-        )),
+    let mut lines = Vec::new();
+    if rules.mode == Mode::Retire {
+        lines.push("none for a new key; the rest is about keys that are already stored".to_owned());
+    }
+    lines.push(format!("after a lost response, a retry {retry}"));
+    if recovery.has_probe() {
+        lines.push("the probe asks the API how a request with a key has ended".to_owned());
+    }
+    if let Probing::Frees(_, release) = &recovery.probe {
+        lines.push(format!(
+            "it frees the key if the API has no such payment after {}",
+            time(release.after)
+        ));
+    }
+    let keyless = rules.keyless.as_ref().map(|keyless| ("request without a key", &keyless.policy));
+    for (what, policy) in [("key", &rules.policy)].into_iter().chain(keyless) {
+        let expiry = |kept| {
+            format!("an undecided {what} expires after {}, and can then run again", time(kept))
+        };
+        lines.extend(policy.retention.unknown.map(expiry));
+    }
+    if recovery.expect_continue.is_some() {
+        lines.push(
+            "if the API refuses a request before it gets the body, the key is free".to_owned(),
+        );
+    }
+    let lapse = match recovery.on_lapse {
+        OnLapse::Abort => "the call is aborted with 503",
+        OnLapse::Pause(_) => "the call goes on until the session is lost",
+        OnLapse::Settle(_) => "the client gets 503, and the call goes on",
     };
-    let turned_away = "a request that the API turns away before its body frees the key";
-    let lapse = match on_lapse {
-        OnLapse::Abort => "if the lock's lease lapses, the call is aborted with 503",
-        OnLapse::Pause(_) => {
-            "if the lock's lease lapses, the call goes on until the session is lost"
-        }
-        OnLapse::Settle(_) => {
-            "if the lock's lease lapses, the client gets 503, and the call goes on"
-        }
-    };
-    let lines = [
-        Some(format!("after a lost response, a retry {retry}")),
-        probe,
-        expect_continue.as_ref().map(|_| turned_away.to_owned()),
-        Some(lapse.to_owned()),
-    ];
-    lines.into_iter().flatten().collect()
+    lines.push(format!("if the gateway loses contact with its ledger, {lapse}"));
+    lines
 }
 
 fn words(value: &Value) -> String {
