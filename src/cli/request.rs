@@ -91,7 +91,7 @@ fn protection(rules: &Value, settings: &Protection) -> String {
     };
     let caller = match &rules["scope"] {
         scope if scope == "none" => "none, all callers share their keys".to_owned(),
-        Value::Null => "the sender that the verifier checks".to_owned(),
+        scope if scope.is_null() => "the sender that the verifier checks".to_owned(),
         scope => words(scope),
     };
     row("protected", protected)
