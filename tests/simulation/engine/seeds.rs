@@ -11,10 +11,10 @@ const SEEDS: &str = "ONCEGATE_SEEDS";
 
 const USUAL_SEEDS: Range<u64> = 0..20;
 
-/// A run ends after so many seeds have failed. By default, it lists them all.
+/// A run ends after this number of seeds have failed. By default, it lists them all.
 const FAILURES: &str = "ONCEGATE_FAILURES";
 
-/// A run of so many seeds must reach each rare branch.
+/// A run with at least this many seeds must reach each rare branch.
 const LONG_RUN: u64 = 10_000;
 
 /// The rare branches of all protocols, by their names in the report.

@@ -81,7 +81,7 @@ pub(crate) trait Store: Send + Sync {
     /// Why gateways may have served without this write at some time between `since` and now.
     fn excuse_loss(&self, write: usize, since: Instant) -> Option<Excuse>;
 
-    /// Why this lost intent may be sent now, although a request has begun its key anew from `since` on.
+    /// The excuse for sending a lost intent now, although another request has taken its key after `since`.
     fn excuse_late_send(&self, _intent: usize, _since: Instant) -> Option<Excuse> {
         None
     }

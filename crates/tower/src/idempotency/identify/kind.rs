@@ -1,4 +1,4 @@
-//! What a key stands for.
+//! The kinds of keys, and how a route's keys get theirs.
 
 use http::HeaderMap;
 use oncegate_ledger::Entry;
