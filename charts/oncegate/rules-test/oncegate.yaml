@@ -257,7 +257,7 @@ tests:
       - { expr: *firing, eval_time: 4m, exp_samples: [] }
       - { expr: *firing, eval_time: 7m, exp_samples: [{ labels: '{alertname="OncegateServerDown"}', value: 1 }] }
       - { expr: 'count by (alertname) (ALERTS{alertstate="firing", severity="page"})', eval_time: 10m, exp_samples: [] }
-      - { expr: 'count by (alertname) (ALERTS{alertstate="firing", severity="page"})', eval_time: 11m30s, exp_samples: [{ labels: '{alertname="OncegateQuorumLost"}', value: 1 }] }
+      - { expr: 'count by (alertname) (ALERTS{alertstate="firing", severity="page"})', eval_time: 10m30s, exp_samples: [{ labels: '{alertname="OncegateQuorumLost"}', value: 1 }] }
 
   - name: of five servers three are a majority, of four two are none
     interval: 10s
@@ -433,10 +433,10 @@ tests:
     interval: 10s
     input_series:
       - { series: 'oncegate_build_info{job="gw", instance="a"}', values: "1x150" }
-      - { series: 'oncegate_store_leases_lapsed_total{job="gw", instance="a"}', values: "0x10 2x50 2+1x60" }
+      - { series: 'oncegate_store_leases_lapsed_total{job="gw", instance="a"}', values: "0x10 2x50 2+1x30" }
     promql_expr_test:
       - { expr: *firing, eval_time: 5m, exp_samples: [] }
-      - { expr: *firing, eval_time: 15m, exp_samples: [{ labels: '{alertname="OncegateLeasesLapse"}', value: 1 }] }
+      - { expr: *firing, eval_time: 13m, exp_samples: [{ labels: '{alertname="OncegateLeasesLapse"}', value: 1 }] }
 
   - name: a tenth of the transactions fail; those of another job are only refused
     interval: 10s

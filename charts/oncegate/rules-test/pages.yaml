@@ -217,6 +217,20 @@ tests:
         exp_samples:
           - { labels: '{alertname="OncegateLedgerLostData", job="gw"}', value: 1 }
 
+  - name: a new gateway opens the empty ledger half a minute before an older one stops it
+    interval: 30s
+    input_series:
+      - { series: 'oncegate_build_info{job="gw", instance="a"}', values: "1x70" }
+      - { series: 'oncegate_ledger_created_timestamp_seconds{job="gw", instance="a"}', values: "100x70" }
+      - { series: 'oncegate_ledger_created_timestamp_seconds{job="gw", instance="b"}', values: "_x62 200x8" }
+      - { series: 'oncegate_ledger_stopped{job="gw", instance="a"}', values: "0x62 1x7" }
+      - { series: 'oncegate_ledger_stopped{job="gw", instance="b"}', values: "_x62 0 1x7" }
+    promql_expr_test:
+      - expr: *pages
+        eval_time: 34m
+        exp_samples:
+          - { labels: '{alertname="OncegateLedgerLostData", job="gw"}', value: 1 }
+
   - name: etcd fills up until it refuses writes
     interval: 1m
     input_series:
@@ -425,20 +439,112 @@ tests:
         exp_samples:
           - { labels: '{alertname="OncegateGone", job="gw"}', value: 1 }
 
-  - name: all pods of one installation have left Prometheus
+  - name: one of two installations is removed, and later the other is down
+    interval: 1m
+    input_series:
+      - { series: 'oncegate_build_info{job="eu", instance="a"}', values: "1x1 stale" }
+      - { series: 'up{job="eu", instance="a"}', values: "1x1 stale" }
+      - { series: 'oncegate_build_info{job="gw", instance="a"}', values: "1x9 stale" }
+      - { series: 'up{job="gw", instance="a"}', values: "1x9 0x10" }
+    promql_expr_test:
+      - expr: *pages
+        eval_time: 9m
+        exp_samples: []
+      - expr: *pages
+        eval_time: 11m
+        exp_samples:
+          - { labels: '{alertname="OncegateGone", job="gw"}', value: 1 }
+      - expr: *pages
+        eval_time: 17m
+        exp_samples:
+          - { labels: '{alertname="OncegateGone", job="gw"}', value: 1 }
+
+  - name: the pods of the only installation have left Prometheus
     interval: 1m
     input_series:
       - { series: 'oncegate_build_info{job="gw", instance="a"}', values: "1x1 stale" }
-      - { series: 'oncegate_build_info{job="gw", instance="b"}', values: "1x1 stale" }
-      - { series: 'oncegate_build_info{job="eu", instance="a"}', values: "1x20" }
     promql_expr_test:
       - expr: *pages
         eval_time: 6m
         exp_samples: []
       - expr: *pages
-        eval_time: 9m
+        eval_time: 7m
         exp_samples:
           - { labels: '{alertname="OncegateGone", job="gw"}', value: 1 }
+      - expr: *pages
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="OncegateGone", job="gw"}', value: 1 }
+
+  - name: lost sessions and leases page at once if there is no outage
+    interval: 1m
+    input_series:
+      - { series: 'oncegate_build_info{job="gw", instance="a"}', values: "1x20" }
+      - { series: 'zk_session_expired_total{job="gw", instance="a", reason="lease"}', values: "0x1 8x10" }
+      - { series: 'oncegate_store_leases_lapsed_total{job="gw", instance="a"}', values: "0x1 8x10" }
+    promql_expr_test:
+      - expr: *pages
+        eval_time: 2m
+        exp_samples:
+          - { labels: '{alertname="OncegateSessionsLost", job="gw"}', value: 1 }
+          - { labels: '{alertname="OncegateLeasesLapse", job="gw"}', value: 1 }
+
+  - name: many leases lapse in an outage whose alert is still pending
+    interval: 1m
+    input_series:
+      - { series: 'oncegate_build_info{job="gw", instance="a"}', values: "1x20" }
+      - { series: 'oncegate_store_leases_lapsed_total{job="gw", instance="a"}', values: "0x1 8x20" }
+      - { series: 'oncegate_store_sessions{job="gw", instance="a"}', values: "2x1 0x2 2x20" }
+    promql_expr_test:
+      - expr: *pages
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="OncegateStoreUnavailable", job="gw"}', value: 1 }
+
+  - name: many leases lapse before a roll call pages
+    interval: 1m
+    input_series:
+      - { series: 'oncegate_build_info{job="gw", instance="a"}', values: "1x20" }
+      - { series: 'oncegate_store_leases_lapsed_total{job="gw", instance="a"}', values: "0x1 8x20" }
+      - { series: 'oncegate_store_sessions{job="gw", instance="a"}', values: "2x1 0x2 2x20" }
+      - { series: 'oncegate_store_roll_call{job="gw", instance="a"}', values: "0x1 1x2 0x20" }
+    promql_expr_test:
+      - expr: *pages
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="OncegateRollCallStuck", job="gw"}', value: 1 }
+
+  - name: a short outage neither ends nor repeats the page for lapsed leases
+    interval: 1m
+    input_series:
+      - { series: 'oncegate_build_info{job="gw", instance="a"}', values: "1x20" }
+      - { series: 'oncegate_store_leases_lapsed_total{job="gw", instance="a"}', values: "0x1 8+8x10" }
+      - { series: 'oncegate_store_sessions{job="gw", instance="a"}', values: "2x2 0 2x10" }
+    promql_expr_test:
+      - expr: *pages
+        eval_time: 2m
+        exp_samples:
+          - { labels: '{alertname="OncegateLeasesLapse", job="gw"}', value: 1 }
+      - expr: *pages
+        eval_time: 7m
+        exp_samples:
+          - { labels: '{alertname="OncegateLeasesLapse", job="gw"}', value: 1 }
+
+  - name: sessions that are lost in turn hold the page back for at most three minutes
+    interval: 1m
+    input_series:
+      - { series: 'oncegate_build_info{job="gw", instance="a"}', values: "1x20" }
+      - { series: 'zk_session_expired_total{job="gw", instance="a", reason="lease"}', values: "0x1 8+8x10" }
+      - { series: 'zk_session_state{job="gw", instance="a", session="0", state="lost"}', values: "0 0 1 0 1 0 1 0" }
+      - { series: 'zk_session_state{job="gw", instance="a", session="1", state="lost"}', values: "0 0 0 1 0 1 0 1" }
+    promql_expr_test:
+      - expr: *pages
+        eval_time: 4m
+        exp_samples: []
+      - expr: *pages
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="OncegateSessionsLost", job="gw"}', value: 1 }
 
   - name: Prometheus has never found a gateway
     promql_expr_test:

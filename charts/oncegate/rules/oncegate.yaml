@@ -6,16 +6,21 @@
 # Scrape all gateways that share a ledger as one `job`.
 #
 # One fault gives one page: the alert for a symptom waits while the alert for its cause is active. The
-# first group records what the alerts need for that. Each of its rules stays within one `job`.
+# first rules record what the alerts need for that. Each of them stays within one `job`.
+#
+# Keep all rules in one group. Only there does Prometheus run them in order. An alert in another group
+# would read the records up to one evaluation late.
 
 groups:
-  - name: oncegate-causes
+  - name: oncegate
     rules:
-      # No gateway of the job answers. A job is forgotten after an hour, unless no other is left.
+      # No gateway of the job answers. While other jobs remain, a job is forgotten after an hour, or as soon
+      # as its targets have left Prometheus, because somebody may have removed it on purpose.
       - record: oncegate:gone
         expr: >-
           group by (namespace, job) (
-            last_over_time(oncegate_build_info[1h]) or oncegate:gone and on () absent(oncegate_build_info)
+            last_over_time(oncegate_build_info[1h]) and on (namespace, job) up == 0
+            or (last_over_time(oncegate_build_info[5m]) or oncegate:gone) and on () absent(oncegate_build_info)
           ) unless on (namespace, job) oncegate_build_info
           or on () absent(oncegate_build_info)
 
@@ -128,6 +133,33 @@ groups:
             and on (namespace, job) ALERTS{alertname="OncegateTwoPrimaries", alertstate="firing"}
           )
 
+      # More than one loss per minute that no firing page explains.
+      - record: oncegate:sessions_lost
+        expr: >-
+          sum by (namespace, job, reason) (
+            increase(zk_session_expired_total[5m])
+            unless on (namespace, job, instance) last_over_time(oncegate:explained[6m])
+          ) > 5
+      - record: oncegate:leases_lapsed
+        expr: >-
+          sum by (namespace, job) (
+            increase(oncegate_store_leases_lapsed_total[5m])
+            unless on (namespace, job, instance) last_over_time(oncegate:explained[6m])
+          ) > 5
+
+      # The page for these losses waits while the alert for an outage of the ledger is pending or firing, but for
+      # at most three minutes. A page that fires already goes on.
+      - record: oncegate:losses_wait
+        expr: >-
+          group by (namespace, job) (
+            oncegate:fault{cause!="api"} or oncegate_store_roll_call > 0
+            or oncegate_ledger_stopped > 0 or oncegate_store_several_primaries > 0
+          )
+          unless on (namespace, job) (
+            oncegate:sessions_lost offset 3m or oncegate:leases_lapsed offset 3m
+            or ALERTS{alertname=~"Oncegate(SessionsLost|LeasesLapse)", alertstate="firing"}
+          )
+
       # An outage that can leave unknown keys is going on. Its alert fires, or is about to.
       - record: oncegate:outage
         expr: >-
@@ -138,8 +170,6 @@ groups:
             rate(oncegate_requests_total{outcome=~"upstream_.*"}[2m]) > 0
           )
 
-  - name: oncegate
-    rules:
       - alert: OncegateGone
         # Targets that have left Prometheus get five minutes, because a deploy also removes them.
         expr: oncegate:gone and on (namespace, job) (up == 0 or oncegate:gone offset 4m)
@@ -478,6 +508,7 @@ groups:
           max by (namespace, job) (oncegate_ledger_created_timestamp_seconds)
           != max by (namespace, job) (last_over_time(oncegate_ledger_created_timestamp_seconds[1d] offset 30m))
           unless max by (namespace, job) (oncegate_ledger_created_timestamp_seconds) == last_over_time(oncegate:stopped[35m])
+        # A new gateway can report the new ledger before an older one finds the loss and stops it.
         for: 1m
         labels: { severity: page }
         annotations:
@@ -584,8 +615,6 @@ groups:
             it to `info`.
           runbook_url: docs/runbook.md#oncegateloglinesdropped
 
-  - name: oncegate-coordination
-    rules:
       - alert: OncegateQuorumLost
         expr: max without (cause) (oncegate:fault:named{cause="quorum"})
         for: 10s
@@ -614,13 +643,7 @@ groups:
           runbook_url: docs/runbook.md#oncegateserverdown
 
       - alert: OncegateSessionsLost
-        expr: >-
-          sum by (namespace, job, reason) (
-            increase(zk_session_expired_total[5m])
-            unless on (namespace, job, instance) last_over_time(oncegate:explained[6m])
-          ) > 5
-        # Longer than the alerts for an outage take.
-        for: 3m
+        expr: oncegate:sessions_lost unless on (namespace, job) oncegate:losses_wait
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.job }} loses more than one ZooKeeper session per minute ({{ $labels.reason }})'
@@ -744,8 +767,6 @@ groups:
             write a snapshot or collect garbage at these times.
           runbook_url: docs/runbook.md#oncegateensembleslow
 
-  - name: oncegate-store
-    rules:
       - alert: OncegateStoreUnavailable
         expr: max without (cause) (oncegate:fault:named{cause="store"})
         for: 1m
@@ -816,13 +837,7 @@ groups:
           runbook_url: docs/runbook.md#oncegategatewayskipped
 
       - alert: OncegateLeasesLapse
-        expr: >-
-          sum by (namespace, job) (
-            increase(oncegate_store_leases_lapsed_total[5m])
-            unless on (namespace, job, instance) last_over_time(oncegate:explained[6m])
-          ) > 5
-        # Longer than the alerts for an outage take.
-        for: 3m
+        expr: oncegate:leases_lapsed unless on (namespace, job) oncegate:losses_wait
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.job }} loses more than one lease per minute'
