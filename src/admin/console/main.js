@@ -25,8 +25,11 @@ const REPORT_PAUSE = 30_000;
 const line = find("connection");
 let startedAt = null;
 
-/** Repeats `work` while somebody looks at the page. It takes at most a tenth of the gateway's time. */
-async function repeat(work, pause = PAUSE) {
+/**
+ * Repeats `work` while somebody looks at the page. Between two runs it waits `load` times as long as
+ * the last one took, and at least for `pause`.
+ */
+async function repeat(work, { pause = PAUSE, load = LOAD } = {}) {
   for (;;) {
     if (document.hidden)
       await new Promise((resolve) =>
@@ -36,13 +39,17 @@ async function repeat(work, pause = PAUSE) {
     let wait = PAUSE;
     try {
       await work();
-      // The wait for a ledger that is down is no load, and the page must notice when it is back.
-      if (!isLedgerDown()) wait = Math.max(pause, (performance.now() - started) * LOAD);
+      wait = Math.max(pause, (performance.now() - started) * load);
     } catch (error) {
       // The status line says why a gateway refuses to answer.
       if (!(error instanceof Refused)) reportError(error);
     }
-    await new Promise((resolve) => setTimeout(resolve, wait));
+    // The wait for a ledger that is down is no load, and the page must notice when it is back.
+    const wasDown = isLedgerDown();
+    do {
+      await new Promise((resolve) => setTimeout(resolve, Math.min(wait, PAUSE)));
+      wait -= PAUSE;
+    } while (wait > 0 && !wasDown && !isLedgerDown());
   }
 }
 
@@ -107,11 +114,12 @@ keys.start(key.show);
 search.start(key.show);
 key.start({ done: decided, next: unknown.next });
 
-repeat(refreshStatus);
+// The status is slow when an outage begins, and only the next one can report that outage.
+repeat(refreshStatus, { load: 0 });
 repeat(unknown.refresh);
 repeat(keys.refresh);
 repeat(search.refresh);
-repeat(report.refresh, REPORT_PAUSE);
+repeat(report.refresh, { pause: REPORT_PAUSE });
 repeat(refreshSamples);
 repeat(async () => showLedger(await get("ensemble")));
 repeat(async () => showUpstreams(await get("upstreams")));
