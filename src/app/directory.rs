@@ -98,7 +98,8 @@ impl admin::Directory for Directory {
     }
 
     fn client_key(&self, id: &KeyId, stored: &StoredKey) -> Option<String> {
-        Some(String::from_utf8_lossy(&self.open(id, stored)?).into_owned())
+        let text = String::from_utf8(self.open(id, stored)?);
+        Some(text.unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned()))
     }
 
     fn references(&self, entry: &Entry) -> Vec<(String, String)> {

@@ -54,10 +54,14 @@ impl ClientRequest {
         if line.is_none() && text.is_empty() {
             return None;
         }
-        let no_key = StoredKey::Plain(Box::default());
-        let (method, path, key) = line.unwrap_or(("", "", &no_key));
-        let path = if text.is_empty() { path.into() } else { [path, "?", &text].concat().into() };
-        Some(Arc::new(Self { method: method.into(), path, key: key.clone() }))
+        let line = line.map(|(method, path, key)| (method, path, key.clone()));
+        Some(Arc::new(Self::with_annex_text(line, &text)))
+    }
+
+    pub(super) fn with_annex_text(line: Option<(&str, &str, StoredKey)>, text: &str) -> Self {
+        let (method, path, key) = line.unwrap_or(("", "", StoredKey::Plain(Box::default())));
+        let path = if text.is_empty() { path.into() } else { [path, "?", text].concat().into() };
+        Self { method: method.into(), path, key }
     }
 
     pub(super) fn split(&self) -> (&str, &str) {

@@ -35,13 +35,28 @@ pub(super) fn write(request: &ClientRequest) -> Option<HeaderValue> {
     HeaderValue::from_maybe_shared(Bytes::from(text)).ok()
 }
 
-fn read(text: &str) -> Option<Arc<ClientRequest>> {
-    let mut annex = Annex::read(text);
-    let request = text.rsplit('&').find_map(|part| read_stored(part, KEY)).and_then(|key| {
-        let (method, path) = annex.target.take()?;
-        Some(ClientRequest { method, path, key })
-    });
-    ClientRequest::with_annex(request.as_ref(), &annex)
+/// Leaves the annex as text, because a search reads the name of every key.
+fn read(text: &str) -> Arc<ClientRequest> {
+    let (mut method, mut path, mut key) = (None, None, None);
+    let mut annex = String::with_capacity(text.len());
+    for part in text.split('&') {
+        let value = || form_urlencoded::parse(part.as_bytes()).next().map(|(_, value)| value);
+        if part.starts_with("method=") {
+            method = value();
+        } else if part.starts_with("path=") {
+            path = value();
+        } else if let Some(stored) = read_stored(part, KEY) {
+            key = Some(stored);
+        } else {
+            annex.extend([if annex.is_empty() { "" } else { "&" }, part]);
+        }
+    }
+    Arc::new(match (&method, &path, key) {
+        (Some(method), Some(path), Some(key)) => {
+            ClientRequest::with_annex_text(Some((method, path, key)), &annex)
+        }
+        _ => ClientRequest::with_annex_text(None, text),
+    })
 }
 
 // === impl Record ===
@@ -51,7 +66,7 @@ impl Record {
     #[doc(hidden)]
     pub fn request(&self) -> Option<Arc<ClientRequest>> {
         match self.response.headers.get(StoredResponse::NAME) {
-            Some(name) => read(name.to_str().ok()?),
+            Some(name) => name.to_str().ok().map(read),
             None => ClientRequest::with_annex(None, &self.response.annex()?),
         }
     }
@@ -95,7 +110,7 @@ mod tests {
             (ClientRequest::with_annex(None, &keyless).unwrap(), "keep=1&method=PUT&path=%2F"),
         ] {
             assert_eq!(write(&request).unwrap(), text);
-            assert_eq!(read(text), Some(request));
+            assert_eq!(read(text), request);
         }
     }
 
@@ -107,7 +122,7 @@ mod tests {
 
         let name = write(&named(&"/".repeat(5000), key(), &open)).unwrap();
 
-        assert_eq!(read(name.to_str().unwrap()), Some(named(&"/".repeat(1024), key(), &kept)));
+        assert_eq!(read(name.to_str().unwrap()), named(&"/".repeat(1024), key(), &kept));
         assert_eq!(write(&named("/keep=1", key(), &Annex::default())), None);
     }
 }

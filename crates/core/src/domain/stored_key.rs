@@ -52,7 +52,9 @@ impl StoredKey {
         let mut bytes = bytes.to_vec();
         let cipher = Self::cipher(secret?, salt);
         let value = cipher.open_in_place(Self::nonce(), Aad::from(id.as_bytes()), &mut bytes);
-        value.ok().map(|value| value.to_vec())
+        let length = value.ok()?.len();
+        bytes.truncate(length);
+        Some(bytes)
     }
 
     fn cipher(secret: &Secret, salt: [u8; 16]) -> LessSafeKey {
