@@ -1,9 +1,19 @@
 //! The search by key or reference. All keys of the harness are named `order-1`.
 
+use std::{
+    future::ready,
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
+    time::Duration,
+};
+
 use axum::{Router, response::Response};
 use http::Method;
 use http_body_util::BodyExt;
-use oncegate_ledger::Takeover;
+use oncegate_core::domain::{FencingToken, KeyId, Probed, Record, StoredResponse};
+use oncegate_ledger::{BoxFuture, DecideError, LedgerError, LedgerStatus, Operator, Takeover};
 use serde_json::{Value, json};
 use tower::ServiceExt;
 
@@ -65,6 +75,56 @@ async fn a_search_with_too_many_matches_is_incomplete() {
     }
     let (ids, end) = finish(start(&harness.router(), "order-1").await).await;
     assert_eq!((ids.len(), &end["complete"]), (200, &json!(false)));
+}
+
+/// Answers a number of questions, and then fails.
+#[derive(Debug)]
+struct Failing(Arc<dyn Operator>, AtomicU32);
+
+impl Failing {
+    fn ask<'a, T: Send + 'a, E: From<LedgerError> + Send + 'a>(
+        &'a self,
+        ask: impl FnOnce(&'a dyn Operator) -> BoxFuture<'a, Result<T, E>>,
+    ) -> BoxFuture<'a, Result<T, E>> {
+        match self.1.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |it| it.checked_sub(1)) {
+            Ok(_) => ask(&*self.0),
+            Err(_) => Box::pin(ready(Err(LedgerError::SessionLost.into()))),
+        }
+    }
+}
+
+impl Operator for Failing {
+    oncegate_ledger::forward_operator!();
+
+    fn resolve(
+        &self,
+        key: KeyId,
+        attempt: FencingToken,
+        answer: StoredResponse,
+    ) -> BoxFuture<'_, Result<Arc<Record>, DecideError>> {
+        self.0.resolve(key, attempt, answer)
+    }
+
+    fn describe(&self) -> BoxFuture<'_, LedgerStatus> {
+        self.0.describe()
+    }
+}
+
+#[tokio::test]
+async fn a_search_is_incomplete_wherever_its_ledger_fails() {
+    let mut harness = Harness::new(None);
+    harness.left_unknown(1).await;
+    for answers in 0_u32.. {
+        let failing = Failing(Arc::clone(&harness.ledger) as _, answers.into());
+        harness.api.operator = Arc::new(failing);
+        let (ids, end) = finish(start(&harness.router(), "order-1").await).await;
+        if end["complete"] == true {
+            assert_eq!((ids, &end["seen"]), (vec![id(1)], &json!(1)), "after {answers} answers");
+            assert!(answers > 3, "it has not read all states");
+            break;
+        }
+        assert!(end["unseen"][0].as_str().unwrap().contains("the ledger failed"), "{end}");
+    }
 }
 
 #[tokio::test]
