@@ -25,6 +25,9 @@ cd "$(dirname "$0")/.."
 
 rounds=${ROUNDS:-3} duration=${DURATION:-3} in_flight=${IN_FLIGHT:-64} keys=${KEYS:-100000}
 
+# With a million keys, the serial collector pauses for longer than a client waits.
+export ONCEGATE_ZK_GC=${ONCEGATE_ZK_GC:-G1}
+
 . benches/stores.sh
 
 names=("$@")
@@ -90,7 +93,7 @@ measure_payments() {
       stop "$searches"
       searches=''
       awk '{ exit $4 > 0 }' "$dir/figures" || fail "requests failed: $(cat "$dir/log-0")"
-      [ "$case" = alone ] || grep -q seen "$dir/searches" || fail "no search ran beside the payments"
+      [ "$case" = alone ] || grep -q '"seen":[1-9]' "$dir/searches" || fail "no search advanced beside the payments"
       note "$case" "$(rate)"
     done
   done
