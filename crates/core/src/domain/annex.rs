@@ -49,7 +49,7 @@ impl Annex {
     pub(super) fn read(text: &str) -> Self {
         let mut annex = Self::default();
         let (mut limit, mut method, mut path) = (None, None, None);
-        for (name, value) in form_urlencoded::parse(text.as_bytes()) {
+        for (name, value) in text.split('&').map(read_part) {
             let bytes = || BASE64.decode(&*value).ok();
             match &*name {
                 "receipt" => annex.resend = read_mark(&value, Forwarded::Receipt),
@@ -143,6 +143,15 @@ impl Annex {
             target: self.target,
         }
     }
+}
+
+/// The name and the value of a part. Most parts have no escapes, and are read without a copy.
+pub(super) fn read_part(part: &str) -> (Cow<'_, str>, Cow<'_, str>) {
+    if part.contains('%') || part.contains('+') {
+        return form_urlencoded::parse(part.as_bytes()).next().unwrap_or_default();
+    }
+    let (name, value) = part.split_once('=').unwrap_or((part, ""));
+    (name.into(), value.into())
 }
 
 pub(super) fn write_target(method: &str, path: &str, text: &mut String) {

@@ -12,7 +12,7 @@ use http::HeaderValue;
 
 use super::{
     Annex, ClientRequest, Record, StoredResponse,
-    annex::{read_stored, write_stored, write_target},
+    annex::{read_part, read_stored, write_stored, write_target},
 };
 
 const KEY: (&str, &str) = ("key=", "sealed_key=");
@@ -40,11 +40,10 @@ fn read(text: &str) -> Arc<ClientRequest> {
     let (mut method, mut path, mut key) = (None, None, None);
     let mut annex = String::with_capacity(text.len());
     for part in text.split('&') {
-        let value = || form_urlencoded::parse(part.as_bytes()).next().map(|(_, value)| value);
         if part.starts_with("method=") {
-            method = value();
+            method = Some(read_part(part).1);
         } else if part.starts_with("path=") {
-            path = value();
+            path = Some(read_part(part).1);
         } else if let Some(stored) = read_stored(part, KEY) {
             key = Some(stored);
         } else {

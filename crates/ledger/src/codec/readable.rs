@@ -1,6 +1,7 @@
 //! Adds a line of JSON before the compact value, for people who read a node with other tools.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
+use memchr::memchr;
 use oncegate_core::domain::{Intent, Outline, Record, Timestamp};
 use serde::Serialize;
 
@@ -97,15 +98,15 @@ pub(super) fn add(
 
 /// The line, and the value behind it.
 pub(super) fn strip(value: &[u8]) -> Result<(&[u8], &[u8]), DecodeError> {
-    let end = value.iter().position(|byte| *byte == END);
-    end.and_then(|end| Some((&value[..end], value.get(end + 1..)?)))
+    memchr(END, value)
+        .and_then(|end| Some((&value[..end], value.get(end + 1..)?)))
         .ok_or(DecodeError::Corrupt("its summary has no end"))
 }
 
 /// Finds the text of the name without reading it.
 pub(super) fn name(line: &[u8]) -> Option<&[u8]> {
     let rest = line.strip_prefix(NAME)?;
-    Some(&rest[..rest.iter().position(|byte| *byte == b'"')?])
+    Some(&rest[..memchr(b'"', rest)?])
 }
 
 /// Reads the end of the line without parsing the rest, because every read of a key does this.
