@@ -7,7 +7,7 @@ export ONCEGATE_ZK_HEAP=${ONCEGATE_ZK_HEAP:-4g}
 export ONCEGATE_PG_SERVERS=${ONCEGATE_PG_SERVERS:-1} ONCEGATE_PG_SEGMENT=16
 export ONCEGATE_PG_CONFIG=${ONCEGATE_PG_CONFIG:-$'shared_buffers = 1GB\nmax_wal_size = 4GB'}
 export ONCEGATE_REDIS_SERVERS=${ONCEGATE_REDIS_SERVERS:-1}
-export ONCEGATE_ETCD_FLAGS=${ONCEGATE_ETCD_FLAGS:---quota-backend-bytes $((8 << 30))}
+export ONCEGATE_ETCD_FLAGS=${ONCEGATE_ETCD_FLAGS:---quota-backend-bytes $((8 << 30)) --auto-compaction-retention 5m}
 
 . benches/gateways.sh
 
