@@ -10,6 +10,7 @@
 mod agreement;
 mod attempt;
 mod backend;
+mod bulk;
 mod contention;
 mod core;
 mod election;

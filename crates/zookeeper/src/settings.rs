@@ -6,7 +6,10 @@ use oncegate_core::domain::Clock;
 use oncegate_ledger::CurrentRules;
 
 pub use super::section::ensemble::{Auth, Ensemble};
-use crate::record_store::{Pace, RecordStore};
+use crate::{
+    bulk::MAX_RATE,
+    record_store::{Pace, RecordStore},
+};
 
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -26,7 +29,7 @@ pub struct Settings {
 /// How fast the elected gateway deletes expired records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sweep {
-    /// From the end of one pass to the beginning of the next.
+    /// From the end of one pass to the beginning of the next, unless many keys are due earlier.
     pub interval: Duration,
     /// How many keys may be read per second.
     pub rate: u32,
@@ -36,6 +39,6 @@ pub struct Sweep {
 
 impl Default for Sweep {
     fn default() -> Self {
-        Self { interval: Duration::from_mins(5), rate: 500 }
+        Self { interval: Duration::from_mins(5), rate: MAX_RATE }
     }
 }

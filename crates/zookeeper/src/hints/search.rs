@@ -12,13 +12,14 @@ use oncegate_core::{
     telemetry::unknown_keys,
 };
 use oncegate_ledger::{Link, codec::Stored};
-use tokio::time::{MissedTickBehavior, interval, sleep};
+use tokio::time::sleep;
 
-use super::{BATCH, BATCH_INTERVAL, count, create};
+use super::{BATCH, count, create};
 use crate::{
+    bulk::{KeyNodes, Keys, MAX_RATE, Shards, Throttle},
     core::Core,
     election::elected,
-    paths::{self, Layout},
+    paths,
     session::{Session, join::join_all, request_error::RequestError},
 };
 
@@ -75,13 +76,14 @@ pub(crate) async fn search(
     session: &Session,
 ) -> Result<BTreeMap<Arc<str>, usize>, RequestError> {
     let mut found = BTreeMap::new();
-    let mut ticks = interval(BATCH_INTERVAL);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    for number in 0..Layout::SHARDS {
-        let names = session.client.children(&core.layout.shard(number)).await?.unwrap_or_default();
-        let keys: Vec<KeyId> = names.iter().filter_map(|name| name.parse().ok()).collect();
-        for batch in keys.chunks(BATCH) {
-            ticks.tick().await;
+    let mut shards = Shards::new(&session.client, &core.layout);
+    let mut throttle = Throttle::new(MAX_RATE);
+    while let Some(listed) = shards.next().await? {
+        let keys: Vec<KeyId> = listed.into_iter().flat_map(|(_, keys)| keys).collect();
+        let intents = unheld(core, Keys::new(&session.client, &core.layout, &keys)).await?;
+        // Only intents need their queue.
+        let reads = Keys::new(&session.client, &core.layout, &intents).with_children();
+        for batch in unheld(core, reads).await?.chunks(BATCH) {
             let read = batch.iter().map(|key| Box::pin(find(core, session, *key))).collect();
             for intent in join_all(read).await {
                 if let Some(mut intent) = intent?.filter(|it| !Link::is_alias(&it.origin)) {
@@ -90,8 +92,26 @@ pub(crate) async fn search(
                 }
             }
         }
+        throttle.after(keys.len()).await;
     }
     Ok(found)
+}
+
+/// The keys that have an intent, except those whose children show its lock.
+async fn unheld(core: &Core, mut reads: Keys<'_>) -> Result<Vec<KeyId>, RequestError> {
+    let mut unheld = Vec::new();
+    while let Some(keys) = reads.next().await? {
+        for KeyNodes { key, children, record } in keys {
+            let stored = record.map(|node| core.codec.decode(&key, &node.data.into()));
+            if let Some(Ok(Stored::Intent { intent, ended_at })) = stored
+                && (ended_at.is_some()
+                    || paths::find_own(&children.unwrap_or_default(), intent.attempt_id).is_none())
+            {
+                unheld.push(key);
+            }
+        }
+    }
+    Ok(unheld)
 }
 
 /// Adds a hint if the key is unknown and has none. Returns the key's intent then.

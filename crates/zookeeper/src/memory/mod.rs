@@ -55,6 +55,8 @@ struct Shared {
     start: Instant,
     /// Notified when an event is due earlier than all others.
     sooner: Notify,
+    grace: Mutex<Option<Duration>>,
+    records_read: Mutex<usize>,
 }
 
 thread_local! {
@@ -71,6 +73,11 @@ pub(crate) fn parse(address: &str) -> Option<(usize, usize)> {
     Some((host.parse().ok()?, server.parse().ok()?))
 }
 
+/// See [`Servers::set_grace`].
+pub(crate) fn grace() -> Option<Duration> {
+    *CURRENT.with_borrow(Weak::upgrade)?.grace.lock()
+}
+
 // === impl Servers ===
 
 impl Servers {
@@ -78,7 +85,8 @@ impl Servers {
     pub fn start(seed: u64, clock: Clock, tick: Duration, latency: Duration) -> Self {
         let cluster = Cluster::new(Network::new(seed, millis(latency)), millis(tick), clock);
         let (cluster, start) = (Mutex::new(cluster), Instant::now());
-        let shared = Arc::new(Shared { cluster, start, sooner: Notify::new() });
+        let (sooner, grace, records_read) = Default::default();
+        let shared = Arc::new(Shared { cluster, start, sooner, grace, records_read });
         CURRENT.set(Arc::downgrade(&shared));
         Self { _running: AbortOnDropHandle::new(tokio::spawn(Arc::clone(&shared).run())), shared }
     }
@@ -86,6 +94,16 @@ impl Servers {
     /// What `ledger.zookeeper.servers` is for the process on `host`.
     pub fn addresses(host: usize) -> Vec<String> {
         (0..SERVERS).map(|server| format!("zk{server}.from{host}{DOMAIN}")).collect()
+    }
+
+    /// Lets sweepers delete a record this long after its expiry, so that a short run sees them work.
+    pub fn set_grace(&self, grace: Duration) {
+        *self.shared.grace.lock() = Some(grace);
+    }
+
+    /// How many records were read together with others.
+    pub fn records_read(&self) -> usize {
+        *self.shared.records_read.lock()
     }
 
     pub fn leader(&self) -> Option<usize> {

@@ -3,9 +3,10 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use oncegate_core::simulation::Random;
-use zookeeper_client::{MultiWriteError, MultiWriteResult, Stat};
+use zookeeper_client::{MultiReadResult, MultiWriteError, MultiWriteResult, Stat};
 
 use super::log::Write;
+use crate::session::reads::Read;
 
 /// Milliseconds since the ensemble was started, or between two moments.
 pub(super) type Millis = u64;
@@ -43,6 +44,7 @@ pub(super) enum Request {
     Ping,
     Get { path: String, watch: bool },
     Children { path: String },
+    Reads(Vec<Read>),
     Ephemerals { prefix: String },
     Write(Vec<Write>),
     CloseSession,
@@ -56,6 +58,7 @@ pub(super) enum Reply {
     NoNode,
     Node(Vec<u8>, Stat),
     Names(Vec<String>),
+    Read(Vec<MultiReadResult>),
     Written(Result<Vec<MultiWriteResult>, MultiWriteError>),
 }
 

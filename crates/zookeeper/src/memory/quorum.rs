@@ -165,6 +165,7 @@ impl Quorum {
             | Request::Ping
             | Request::Get { .. }
             | Request::Children { .. }
+            | Request::Reads(_)
             | Request::Ephemerals { .. } => None,
         };
         self.propose(network, Some((socket, reply)));

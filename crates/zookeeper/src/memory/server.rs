@@ -2,10 +2,13 @@
 
 use std::collections::VecDeque;
 
+use zookeeper_client::{Error, MultiReadResult};
+
 use super::{
     log::Log,
     network::{Channel, Event, Fault, Network, Packet, Reply, Request, Socket, millis},
 };
+use crate::session::reads::Read;
 
 #[derive(Debug)]
 pub(super) struct Accepted {
@@ -91,6 +94,20 @@ impl Accepted {
                 let names = below.map(|(path, _)| &path[prefix.len()..]);
                 let names = names.filter(|name| !name.is_empty() && !name.contains('/'));
                 Reply::Names(names.map(str::to_owned).collect())
+            }
+            Request::Reads(reads) => {
+                let results = reads.into_iter().map(|read| {
+                    let request = match read {
+                        Read::Data(path) => Request::Get { path, watch: false },
+                        Read::Children(path) => Request::Children { path },
+                    };
+                    match self.read(request, View { log, applied }) {
+                        Some(Reply::Node(data, stat)) => MultiReadResult::Data { data, stat },
+                        Some(Reply::Names(children)) => MultiReadResult::Children { children },
+                        _ => MultiReadResult::Error { err: Error::NoNode },
+                    }
+                });
+                Reply::Read(results.collect())
             }
             Request::Ephemerals { prefix } => {
                 let below = log.below(&prefix, applied).into_iter();

@@ -5,7 +5,8 @@ use std::{fmt, future::ready, sync::Arc, time::Duration};
 use oncegate_ledger::BoxFuture;
 use tokio::sync::{oneshot, watch};
 use zookeeper_client::{
-    Acl, Acls, AuthUser, CreateMode, Error, MultiWriteError, MultiWriteResult, SessionState, Stat,
+    Acl, Acls, AuthUser, CreateMode, Error, MultiReadResult, MultiWriteError, MultiWriteResult,
+    SessionState, Stat,
 };
 
 use super::{
@@ -19,6 +20,7 @@ use crate::{
     session::{
         link::wire::{DialError, Dialer, Reply, Watch, Wire},
         op::Op,
+        reads::Read,
     },
     settings::Ensemble,
 };
@@ -184,6 +186,13 @@ impl Wire for Connection {
     fn get_children(&self, path: &str) -> Reply<Vec<String>> {
         let reply = self.ask(Request::Children { path: path.to_owned() });
         expected!(reply, network::Reply::Names(names) => names)
+    }
+
+    fn multi_read(&self, reads: &[Read]) -> Reply<Vec<MultiReadResult>> {
+        *self.shared.records_read.lock() +=
+            reads.iter().filter(|it| matches!(it, Read::Data(_))).count();
+        let reply = self.ask(Request::Reads(reads.to_vec()));
+        expected!(reply, network::Reply::Read(results) => results)
     }
 
     fn get_acl(&self, _path: &str) -> Reply<Vec<Acl>> {

@@ -18,6 +18,7 @@ use super::site::{Site, patiently};
 use crate::{
     agreement::count_keys,
     attempt::stored::Found,
+    bulk::{KeyNodes, Keys},
     paths::Layout,
     record_store::{Binding, Range},
     records::{
@@ -51,7 +52,7 @@ enum Stage {
     Counts(Vec<String>),
 }
 
-/// How many keys are read at once. Each has at most 1 MiB, without a body that is apart.
+/// How many rows of the record store are read at once. Each has at most 1 MiB, without a body that is apart.
 const PAGE: usize = 64;
 
 /// A page ends once its bodies have this many bytes.
@@ -154,8 +155,12 @@ impl Export {
             }
             Stage::Nodes(shard, ids) if ids.is_empty() => self.stage = Stage::Store(*shard, None),
             Stage::Nodes(_, ids) => {
-                let ids = ids.split_off(ids.len().saturating_sub(PAGE));
-                let reads = ids.into_iter().map(|id| Box::pin(read_key(site, id)));
+                let left = ids.as_slice();
+                let read =
+                    patiently(|| async move { Keys::new(&site.client, layout, left).next().await });
+                let read = read.await.map_err(|error| site.failed(&error))?.unwrap_or_default();
+                ids.drain(..read.len());
+                let reads = read.into_iter().map(|nodes| Box::pin(read_key(site, nodes)));
                 for key in join_all(reads.collect()).await {
                     self.pending.extend(key?);
                 }
@@ -247,9 +252,9 @@ async fn get(site: &Site, path: &str) -> Result<Option<Node>, BoxError> {
 }
 
 /// `None` if the key has no record, or if that has expired.
-async fn read_key(site: &Site, id: KeyId) -> Result<Option<Key>, BoxError> {
+async fn read_key(site: &Site, nodes: KeyNodes) -> Result<Option<Key>, BoxError> {
     let core = &site.core;
-    let Some(value) = get(site, &core.layout.key(&id).record).await? else { return Ok(None) };
+    let KeyNodes { key: id, record: Some(value), .. } = nodes else { return Ok(None) };
     let found = Found::read(&id, value, core).map_err(|error| format!("key {id}: {error}"))?;
     Ok(match found.stored {
         _ if found.is_expired => None,

@@ -11,6 +11,7 @@ use oncegate_ledger::{Entry, KeyState, LedgerError, ListError, Page, Query, code
 use super::fresh_session;
 use crate::{
     attempt::stored::Found,
+    bulk::{KeyNodes, Keys},
     core::Core,
     entry::{read_entry, unavailable},
     hints,
@@ -19,7 +20,7 @@ use crate::{
     session::{Session, join::join_all},
 };
 
-/// Keys that are read at once. Requests share the session, and wait behind them.
+/// Intents that are read at once. Requests share the session, and wait behind them.
 const BATCH: usize = 64;
 
 /// The hex digits of an id.
@@ -107,8 +108,23 @@ async fn read_nodes(
     let keys: Option<Vec<KeyId>> = ids.as_bytes()[start..].chunks(DIGITS).map(parse).collect();
     let keys = keys.ok_or(ListError::Cursor)?;
     ids.truncate(start);
-    for batch in keys.chunks(BATCH) {
-        let reads = batch.iter().map(|key| Box::pin(read_node(core, session, *key))).collect();
+    let mut intents = Vec::new();
+    let mut reads = Keys::new(&session.client, &core.layout, &keys);
+    while let Some(read) = reads.next().await.map_err(|error| unavailable(&error))? {
+        for KeyNodes { key, record, .. } in read {
+            match record.map(|node| Found::read(&key, node, core)) {
+                Some(Ok(Found { stored: Stored::Completed(record), is_expired, .. })) => {
+                    page.entries.extend((!is_expired).then(|| Entry::completed(key, &record)));
+                }
+                Some(Ok(_)) => intents.push(key),
+                Some(Err(_)) => page.unreadable.push(key),
+                None => {}
+            }
+        }
+    }
+    // Only the state of an intent depends on the key's lock.
+    for batch in intents.chunks(BATCH) {
+        let reads = batch.iter().map(|key| Box::pin(read_entry(core, session, *key))).collect();
         for (key, entry) in batch.iter().zip(join_all(reads).await) {
             match entry {
                 Ok(entry) => page.entries.extend(entry),
@@ -118,21 +134,6 @@ async fn read_nodes(
         }
     }
     Ok(keys.len())
-}
-
-/// A completed key takes one request. Only the state of an intent depends on the key's lock.
-async fn read_node(
-    core: &Core,
-    session: &Session,
-    key: KeyId,
-) -> Result<Option<Entry>, LedgerError> {
-    let node = session.client.get(&core.layout.key(&key).record).await;
-    let Some(node) = node.map_err(|error| unavailable(&error))? else { return Ok(None) };
-    let found = Found::read(&key, node, core)?;
-    match &found.stored {
-        Stored::Completed(record) => Ok((!found.is_expired).then(|| Entry::completed(key, record))),
-        Stored::Intent { .. } => Box::pin(read_entry(core, session, key)).await,
-    }
 }
 
 fn cursor(shard: usize, stage: &Stage) -> String {

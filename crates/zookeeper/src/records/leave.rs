@@ -4,10 +4,9 @@ use std::{collections::HashSet, sync::Arc};
 
 use oncegate_core::{
     domain::{KeyId, random_id},
-    in_process,
     telemetry::{self, ensemble::Operation},
 };
-use tokio::{task::JoinSet, time::Instant};
+use tokio::time::Instant;
 use uuid::Uuid;
 use zookeeper_client::MultiWriteResult;
 
@@ -16,11 +15,13 @@ use super::{
     moved::{self, Moved, MovedNode},
 };
 use crate::{
+    bulk::Keys,
     paths::{KeyPaths, Sequence},
     record_store::StoreError,
     session::{
         Session,
         client::Op,
+        op,
         request_error::{RequestError, ServerError},
     },
 };
@@ -86,11 +87,8 @@ pub(crate) enum MoveError {
     Ledger(#[from] oncegate_ledger::LedgerError),
 }
 
-/// How many keys are read at once. The requests of clients use the same session.
-pub(super) const MAX_CONCURRENT: usize = 32;
-
-/// How many records leave in one transaction.
-const MAX_DELETED: usize = 250;
+/// The most records that leave in one transaction.
+const MAX_DELETED: usize = 1000;
 
 // === impl Batch ===
 
@@ -189,8 +187,11 @@ impl Departures {
         batch: &mut Batch,
         node: MovedNode,
     ) -> Result<Deleted, MoveError> {
-        let rest = batch.entries.len().saturating_sub(MAX_DELETED);
-        let mut entries = unchanged(session, &batch.entries[rest..]).await?;
+        let KeyPaths { record, node: container, .. } = batch.entries[0].paths.clone();
+        let bytes = op::size(&[record, container].map(|path| Op::Delete { path, version: None }));
+        let rest =
+            batch.entries.len().saturating_sub(session.client.fitting(bytes).min(MAX_DELETED));
+        let mut entries = unchanged(records, session, &batch.entries[rest..]).await?;
         batch.entries.truncate(rest);
         let mut with_container = vec![true; entries.len()];
         let moved = Moved { mark: Some(batch.mark), ..node.moved.clone() };
@@ -264,20 +265,16 @@ pub(super) async fn replace(
 }
 
 /// Those records that are still the ones that were copied. Must be asked after `moved` was read.
-async fn unchanged(session: &Arc<Session>, entries: &[Entry]) -> Result<Vec<Entry>, RequestError> {
-    let mut same = Vec::new();
-    for entries in entries.chunks(MAX_CONCURRENT) {
-        let mut asked: JoinSet<Result<Option<Entry>, RequestError>> = JoinSet::new();
-        for entry in entries.iter().cloned() {
-            let session = Arc::clone(session);
-            asked.spawn(in_process(async move {
-                let stat = session.client.exists(&entry.paths.record).await?;
-                Ok(stat.is_some_and(|stat| stat.mzxid == entry.zxid).then_some(entry))
-            }));
-        }
-        for answer in asked.join_all().await {
-            same.extend(answer?);
-        }
+async fn unchanged(
+    records: &Records,
+    session: &Session,
+    entries: &[Entry],
+) -> Result<Vec<Entry>, RequestError> {
+    let keys: Vec<KeyId> = entries.iter().map(|entry| entry.key).collect();
+    let (mut reads, mut zxids) = (Keys::new(&session.client, &records.layout, &keys), Vec::new());
+    while let Some(read) = reads.next().await? {
+        zxids.extend(read.into_iter().map(|nodes| nodes.record.map(|node| node.stat.mzxid)));
     }
-    Ok(same)
+    let same = entries.iter().zip(zxids).filter(|(entry, zxid)| *zxid == Some(entry.zxid));
+    Ok(same.map(|(entry, _)| entry.clone()).collect())
 }

@@ -12,23 +12,20 @@ use std::{
 
 use oncegate_core::{domain::KeyId, in_process, telemetry};
 use oncegate_ledger::codec::Stored;
-use tokio::{
-    task::JoinSet,
-    time::{Instant, sleep},
-};
+use tokio::time::{Instant, sleep};
 
 use super::{
     Records,
-    leave::{Batch, Departure, Departures, Entry, MAX_CONCURRENT, MoveError, replace},
+    leave::{Batch, Departure, Departures, Entry, MoveError, replace},
     moved::Moved,
 };
 use crate::{
     attempt::stored::Found,
+    bulk::{KeyNodes, Keys, Shards},
     core::Core,
     election::elected_to_move,
-    paths::Layout,
     record_store::{Copied, StoreError},
-    session::{Session, client::Node, request_error::RequestError},
+    session::{Session, client::Node},
 };
 
 const TARGET: &str = "oncegate::ledger::zookeeper::records::mover";
@@ -64,7 +61,7 @@ enum State {
 }
 
 /// One statement copies at most this much.
-const MAX_RECORDS: usize = 500;
+const MAX_RECORDS: usize = 2000;
 const MAX_BYTES: usize = 4 * 1024 * 1024;
 
 /// How often `moved` says how many records wait.
@@ -160,28 +157,30 @@ impl Mover {
         let mut pending = Vec::new();
         let mut bytes = 0;
         let mut failure = Ok(());
-        for shard in 0..Layout::SHARDS {
-            let due = self.list(core, session, shard).await?;
-            // The keys of the other shards are still counted.
-            if failure.is_err() {
-                continue;
-            }
-            let mut reads = read_all(core, session, due);
-            while let Some(read) = reads.next().await {
-                let (key, node) = read?;
-                let Some((copied, entry)) = completed(core, key, node) else {
-                    self.keep(key);
-                    continue;
-                };
-                bytes += copied.value.len();
-                pending.push(copied);
-                batch.entries.push(entry);
-                if pending.len() == MAX_RECORDS || bytes >= MAX_BYTES {
-                    let full = std::mem::replace(&mut batch, Batch::new(named));
-                    failure = self.store(records, full, std::mem::take(&mut pending)).await;
-                    bytes = 0;
-                    if failure.is_err() {
-                        break;
+        let mut shards = Shards::new(&session.client, &core.layout);
+        while let Some(listed) = shards.next().await? {
+            let due: Vec<KeyId> =
+                listed.into_iter().flat_map(|(shard, keys)| self.update(shard, keys)).collect();
+            let mut reads = Keys::new(&session.client, &core.layout, &due);
+            // After a failure, the keys of the other shards are still counted.
+            while failure.is_ok()
+                && let Some(read) = reads.next().await?
+            {
+                for KeyNodes { key, record, .. } in read {
+                    let Some((copied, entry)) = completed(core, key, record) else {
+                        self.keep(key);
+                        continue;
+                    };
+                    bytes += copied.value.len();
+                    pending.push(copied);
+                    batch.entries.push(entry);
+                    if pending.len() == MAX_RECORDS || bytes >= MAX_BYTES {
+                        let full = std::mem::replace(&mut batch, Batch::new(named));
+                        failure = self.store(records, full, std::mem::take(&mut pending)).await;
+                        bytes = 0;
+                        if failure.is_err() {
+                            break;
+                        }
                     }
                 }
             }
@@ -192,15 +191,9 @@ impl Mover {
         Ok(failure?)
     }
 
-    /// Lists the keys of a shard. Returns those to read.
-    async fn list(
-        &mut self,
-        core: &Core,
-        session: &Session,
-        shard: usize,
-    ) -> Result<Vec<KeyId>, MoveError> {
-        let names = session.client.children(&core.layout.shard(shard)).await?.unwrap_or_default();
-        let present: HashSet<KeyId> = names.iter().filter_map(|name| name.parse().ok()).collect();
+    /// Takes the keys that a shard has now. Returns those to read.
+    fn update(&mut self, shard: usize, present: Vec<KeyId>) -> Vec<KeyId> {
+        let present: HashSet<KeyId> = present.into_iter().collect();
         let now = Instant::now();
         let keys = self.keys.entry(shard).or_default();
         keys.retain(|key, _| present.contains(key));
@@ -212,7 +205,7 @@ impl Mover {
             State::Open { again_at, .. } => again_at <= now,
             State::Copied => false,
         };
-        Ok(keys.iter().filter(|(_, seen)| is_due(seen)).map(|(key, _)| *key).collect())
+        keys.iter().filter(|(_, seen)| is_due(seen)).map(|(key, _)| *key).collect()
     }
 
     async fn store(
@@ -326,31 +319,4 @@ fn completed(core: &Core, key: KeyId, node: Option<Node>) -> Option<(Copied, Ent
     let value = core.records.as_ref()?.codec.encode_record(&key, &record);
     let entry = Entry { key, paths: core.layout.key(&key), version: found.version, zxid };
     Some((Copied { key, expires_at: record.expires_at, value }, entry))
-}
-
-/// Reads of several keys at once.
-struct Reads {
-    session: Arc<Session>,
-    due: Vec<(KeyId, String)>,
-    running: JoinSet<Result<(KeyId, Option<Node>), RequestError>>,
-}
-
-fn read_all(core: &Core, session: &Arc<Session>, due: Vec<KeyId>) -> Reads {
-    let due = due.into_iter().map(|key| (key, core.layout.key(&key).record)).collect();
-    Reads { session: Arc::clone(session), due, running: JoinSet::new() }
-}
-
-// === impl Reads ===
-
-impl Reads {
-    async fn next(&mut self) -> Option<Result<(KeyId, Option<Node>), RequestError>> {
-        while self.running.len() < MAX_CONCURRENT
-            && let Some((key, path)) = self.due.pop()
-        {
-            let session = Arc::clone(&self.session);
-            self.running
-                .spawn(in_process(async move { Ok((key, session.client.get(&path).await?)) }));
-        }
-        self.running.join_next().await?.ok()
-    }
 }

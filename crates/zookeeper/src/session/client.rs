@@ -15,15 +15,16 @@ use tokio::{
 };
 use zookeeper_client::{Acl, AuthUser, CreateMode, Error, MultiWriteResult, SessionState, Stat};
 
-pub(crate) use super::op::Op;
 use super::{
     group::{Servers, Transactions, Transactor},
     limits::{MAX_BYTES, MOVE_TIMEOUT, REQUEST_TIMEOUT},
     link::{Link, StateWatcher, Watcher, catch_up, wire::Wire},
     op,
+    reads::{self, Content, Read, Rounds},
     request_error::{Closed, Overdue, RequestError, ServerError},
     witness::Fence,
 };
+pub(crate) use super::{op::Op, reads::Node};
 
 /// The client of one session.
 #[derive(Debug)]
@@ -32,16 +33,10 @@ pub(crate) struct Client {
     /// For all requests but transactions and heartbeats.
     permits: Arc<Semaphore>,
     transactions: Transactions,
+    pub(crate) rounds: Rounds,
     order: Arc<tokio::sync::Mutex<()>>,
     acls: Arc<[Acl]>,
     metrics: OperationMetrics,
-}
-
-/// What a node holds.
-#[derive(Debug)]
-pub(crate) struct Node {
-    pub(crate) data: Vec<u8>,
-    pub(crate) stat: Stat,
 }
 
 /// The nodes of a key at one moment.
@@ -65,6 +60,7 @@ impl Client {
             link,
             permits: Arc::new(Semaphore::new(MAX_IN_FLIGHT - Transactions::MAX_IN_FLIGHT)),
             transactions: Transactions::new(),
+            rounds: Rounds::new(),
             order: Arc::default(),
             acls,
             metrics,
@@ -117,6 +113,31 @@ impl Client {
     /// Lists the children of a node, if it exists.
     pub(crate) async fn children(&self, path: &str) -> Result<Option<Vec<String>>, RequestError> {
         if_exists(self.call(Operation::GetChildren, |wire| wire.get_children(path)).await)
+    }
+
+    /// Reads many nodes in one round trip, in this order. The caller limits the size of the reply.
+    pub(crate) async fn read_all(&self, reads: &[Read]) -> Result<Vec<Content>, RequestError> {
+        let send = |wire: Arc<dyn Wire>| {
+            let replies: Vec<_> = reads::requests(reads).map(|it| wire.multi_read(it)).collect();
+            async {
+                let mut results = Vec::new();
+                for reply in replies {
+                    results.extend(reply.await?);
+                }
+                results.into_iter().map(Content::of).collect::<Result<Vec<_>, _>>()
+            }
+        };
+        // Not timed: it would hide how long the reads of payments take.
+        let contents = self.exchange(send, self.permits(1).await?).await??;
+        if contents.len() != reads.len() {
+            return Err(Error::UnexpectedError("a read has no result".to_owned()).into());
+        }
+        Ok(contents)
+    }
+
+    /// How many deletions of this many `bytes` a transaction should have. At least one.
+    pub(crate) fn fitting(&self, bytes: usize) -> usize {
+        (self.transactions.max_deletion() / bytes).max(1)
     }
 
     /// Who may do what with a node.

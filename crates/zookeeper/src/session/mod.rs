@@ -20,6 +20,7 @@ pub(super) mod op;
 pub(super) mod packets;
 pub(super) mod pool;
 pub(super) mod prepare;
+pub(super) mod reads;
 pub(super) mod request_error;
 pub(super) mod root;
 mod rotation;
@@ -58,7 +59,7 @@ use self::{
     time::ServerTime,
     witness::Fence,
 };
-pub(super) use self::{group::MAX_STEPS, guard::AttemptGuard};
+pub(super) use self::{group::MANY_STEPS, guard::AttemptGuard};
 
 /// One session. Once lost it stays lost, and its slot in the pool opens another.
 pub(crate) struct Session {

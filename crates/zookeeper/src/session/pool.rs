@@ -21,7 +21,7 @@ use super::{
     connect::{Connected, connect, ensure_lease},
     end::{end, ended},
     error::OpenError,
-    group::MAX_STEPS,
+    group::MANY_STEPS,
     heartbeats::{beat, follow},
     history::History,
     id::prepare_guarded,
@@ -64,8 +64,8 @@ pub(crate) struct SessionPool {
     metrics: OperationMetrics,
 }
 
-/// Enough to fill two transactions: some begin while others end.
-const MANY_ATTEMPTS: usize = 2 * MAX_STEPS;
+/// Enough for two large transactions: some begin while others end.
+const MANY_ATTEMPTS: usize = 2 * MANY_STEPS;
 
 // === impl SessionPool ===
 

@@ -13,4 +13,5 @@ mod outages;
 mod queue;
 mod records;
 mod retention;
+mod sweeper;
 mod values;

@@ -2,13 +2,13 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::session::MAX_STEPS;
+use crate::session::MANY_STEPS;
 
 /// How many new keys came in a row.
 ///
 /// A key that exists must be read, to replay its answer. A new key need not be: the transaction that
-/// begins it is refused if the key exists. But a refusal costs up to [`MAX_STEPS`] other keys in the
-/// same transaction another one. So reads are left out only after as many of them found nothing.
+/// begins it is refused if the key exists. But a refusal costs the other keys in the same
+/// transaction another one. So reads are left out only after [`MANY_STEPS`] of them found nothing.
 #[derive(Debug, Default)]
 pub(crate) struct NewKeys(AtomicUsize);
 
@@ -16,7 +16,7 @@ pub(crate) struct NewKeys(AtomicUsize);
 
 impl NewKeys {
     pub(super) fn are_likely(&self) -> bool {
-        self.0.load(Ordering::Relaxed) >= MAX_STEPS
+        self.0.load(Ordering::Relaxed) >= MANY_STEPS
     }
 
     pub(super) fn began_one(&self) {

@@ -5,17 +5,15 @@
 //! others are sent again without it.
 
 mod merged;
+mod size;
 #[cfg(test)]
 mod tests;
 mod transactor;
 
 use std::{
-    collections::VecDeque,
+    collections::{HashMap, VecDeque},
     pin::pin,
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering},
-    },
+    sync::Arc,
 };
 
 use oncegate_core::{in_process, telemetry::ensemble::Operation};
@@ -28,19 +26,21 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use zookeeper_client::MultiWriteResult;
 
+use self::size::GroupSize;
 pub(super) use self::transactor::{Servers, Transactor};
 use super::{
     join::join_all,
-    limits::{MIN_BYTES, REQUEST_TIMEOUT},
+    limits::REQUEST_TIMEOUT,
     op::{self, Op},
     request_error::{Closed, Overdue, RequestError},
 };
 
 /// The transactions of a session. Ends of attempts have their own, because an answered payment must
-/// not wait behind new ones.
+/// not wait behind new ones. So have deletions, which come in large batches.
 #[derive(Debug)]
 pub(super) struct Transactions {
     ends: Queue,
+    deletions: Queue,
     others: Queue,
 }
 
@@ -51,17 +51,6 @@ struct Queue {
     /// Held by the task that sends. So only one transaction is unanswered at a time.
     turn: Arc<Semaphore>,
     size: Arc<GroupSize>,
-}
-
-/// How many bytes a transaction of several steps can have.
-///
-/// Servers with a lower `jute.maxbuffer` close the connection if it has more. Its steps would be sent
-/// together again, and end the next connection, too.
-#[derive(Debug)]
-struct GroupSize {
-    max: AtomicUsize,
-    /// The most bytes that got a reply.
-    accepted: AtomicUsize,
 }
 
 /// The operations of one attempt that belong together.
@@ -76,22 +65,30 @@ type Ops = Arc<[Op]>;
 type Reply = Result<Vec<MultiWriteResult>, RequestError>;
 
 /// The most steps in one transaction.
-pub(crate) const MAX_STEPS: usize = 64;
+const MAX_STEPS: usize = 512;
 
-/// The largest transaction of several steps. Others need not wait for a large record.
-const MAX_GROUP_BYTES: usize = 256 * 1024;
+/// With this many steps, a transaction costs the servers little more than its steps do.
+pub(crate) const MANY_STEPS: usize = 64;
 
-/// How often steps are refused together before they are sent singly.
+/// The most transactions that refused steps are split into.
+const MAX_PARTS: usize = 64;
+
+/// How often steps are refused together before they are split up.
 const MAX_REFUSALS: usize = 2;
 
 // === impl Transactions ===
 
 impl Transactions {
-    /// As many requests may be in flight when steps are sent singly.
-    pub(super) const MAX_IN_FLIGHT: usize = 2 * MAX_STEPS;
+    /// As many requests may be in flight when refused steps are split up.
+    pub(super) const MAX_IN_FLIGHT: usize = 2 * MAX_PARTS;
 
     pub(super) fn new() -> Self {
-        Self { ends: Queue::new(), others: Queue::new() }
+        Self { ends: Queue::new(), deletions: Queue::new(), others: Queue::new() }
+    }
+
+    /// How many bytes a batch of deletions should have.
+    pub(super) fn max_deletion(&self) -> usize {
+        self.deletions.size.next()
     }
 
     /// Applies all of `ops` or none. If they still wait when the session is `lost`, they are not sent.
@@ -103,7 +100,13 @@ impl Transactions {
         lost: &CancellationToken,
     ) -> Reply {
         let is_end = matches!(operation, Operation::MultiCommit | Operation::MultiRelease);
-        let queue = if is_end { &self.ends } else { &self.others };
+        let queue = if is_end {
+            &self.ends
+        } else if matches!(operation, Operation::MultiExpire) {
+            &self.deletions
+        } else {
+            &self.others
+        };
         let gives_up = async {
             tokio::select! {
                 () = lost.cancelled() => "the session is lost",
@@ -119,11 +122,10 @@ impl Transactions {
 
 impl Queue {
     fn new() -> Self {
-        let (max, accepted) = (MAX_GROUP_BYTES.into(), MIN_BYTES.into());
         Self {
             waiting: Arc::default(),
             turn: Arc::new(Semaphore::new(1)),
-            size: Arc::new(GroupSize { max, accepted }),
+            size: Arc::new(GroupSize::new()),
         }
     }
 
@@ -187,22 +189,10 @@ impl Queue {
     /// Takes the steps of the next transaction. If there are none, gives up the `turn`.
     fn next(&self, turn: &mut Option<OwnedSemaphorePermit>) -> Vec<Step> {
         let mut waiting = self.lock();
-        let mut steps: Vec<Step> = Vec::new();
-        let mut bytes = 0;
-        let max_bytes = self.size.max.load(Ordering::Relaxed);
-        while let Some(step) = waiting.pop_front() {
-            if step.reply.is_closed() {
-                continue;
-            }
-            bytes += op::size(&step.ops);
-            let fits = steps.len() < MAX_STEPS && bytes <= max_bytes;
-            // Two steps of one key stay apart: the token of an attempt is the number of its
-            // transaction. And a refusal must not come from the effects of another step.
-            if !steps.is_empty() && (!fits || steps.iter().any(|other| other.conflicts(&step))) {
-                waiting.push_front(step);
-                break;
-            }
-            steps.push(step);
+        let mut steps = Vec::new();
+        while steps.is_empty() && !waiting.is_empty() {
+            let count = fitting(&waiting, self.size.of_group());
+            steps.extend(waiting.drain(..count).filter(|step| !step.reply.is_closed()));
         }
         if steps.is_empty() {
             // While the queue is locked: the next step must find the turn free.
@@ -216,6 +206,29 @@ impl Queue {
     }
 }
 
+/// How many of the first steps can share a transaction. At least one.
+fn fitting(waiting: &VecDeque<Step>, max_bytes: usize) -> usize {
+    let count = waiting.len().min(MAX_STEPS);
+    if count == 1 {
+        return 1;
+    }
+    // Whether the node at each path is changed, or only checked.
+    let (mut changes, mut bytes) = (HashMap::<&str, bool>::with_capacity(3 * count), 0);
+    for (place, step) in waiting.iter().take(count).enumerate() {
+        bytes += op::size(&step.ops);
+        // Two steps of one key stay apart: the token of an attempt is the number of its
+        // transaction. And a refusal must not come from the effects of another step.
+        let conflicts = |op: &Op| changes.get(op.path()).is_some_and(|it| *it || op.changes());
+        if place > 0 && (bytes > max_bytes || step.ops.iter().any(conflicts)) {
+            return place;
+        }
+        for op in step.ops.iter() {
+            *changes.entry(op.path()).or_default() |= op.changes();
+        }
+    }
+    count
+}
+
 /// Sends the steps together. If they are refused, finds out which of them is to blame.
 async fn settle(mut steps: Vec<Step>, servers: &impl Transactor, size: &GroupSize) {
     for _ in 0..MAX_REFUSALS {
@@ -224,8 +237,16 @@ async fn settle(mut steps: Vec<Step>, servers: &impl Transactor, size: &GroupSiz
             return;
         }
     }
-    let singly = steps.into_iter().map(|step| Box::pin(apply_once(vec![step], servers, size)));
-    join_all(singly.collect()).await;
+    let (length, mut parts) = (steps.len().div_ceil(MAX_PARTS), Vec::new());
+    while !steps.is_empty() {
+        let mut part: Vec<Step> = steps.drain(..length.min(steps.len())).collect();
+        parts.push(Box::pin(async move {
+            while !part.is_empty() {
+                part = apply_once(part, servers, size).await;
+            }
+        }));
+    }
+    join_all(parts).await;
 }
 
 /// Sends the steps in one transaction. Returns those that must be sent again, because the servers
@@ -292,31 +313,9 @@ fn answer_all(steps: Vec<Step>, error: &RequestError) {
     }
 }
 
-// === impl GroupSize ===
-
-impl GroupSize {
-    fn accepted(&self, bytes: usize) {
-        self.accepted.fetch_max(bytes, Ordering::Relaxed);
-    }
-
-    /// The connection broke, perhaps because of the size.
-    fn lost(&self, bytes: usize) {
-        let accepted = self.accepted.load(Ordering::Relaxed);
-        if bytes > accepted {
-            self.max.fetch_min(accepted, Ordering::Relaxed);
-        }
-    }
-}
-
 // === impl Step ===
 
 impl Step {
-    /// Whether one of them changes a node of the other. Both may check the same node.
-    fn conflicts(&self, other: &Self) -> bool {
-        let conflicts = |a: &Op, b: &Op| a.path() == b.path() && (a.changes() || b.changes());
-        self.ops.iter().any(|a| other.ops.iter().any(|b| conflicts(a, b)))
-    }
-
     fn answer(self, reply: Reply) {
         // The attempt may have been aborted.
         drop(self.reply.send(reply));

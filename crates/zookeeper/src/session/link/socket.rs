@@ -12,7 +12,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    task::Poll,
+    task::{Context, Poll, Waker},
     time::Duration,
 };
 
@@ -25,8 +25,8 @@ use tokio_util::{
     task::AbortOnDropHandle,
 };
 use zookeeper_client::{
-    Acl, Acls, AuthUser, Client, Connector, CreateMode, Error, MultiWriteError, MultiWriteResult,
-    SessionInfo, SessionState, Stat, StateWatcher,
+    Acl, Acls, AuthUser, Client, Connector, CreateMode, Error, MultiReadResult, MultiWriteError,
+    MultiWriteResult, SessionInfo, SessionState, Stat, StateWatcher,
 };
 
 use super::{
@@ -34,7 +34,7 @@ use super::{
     wire::{DialError, Dialer, Reply, Watch, Wire},
 };
 use crate::{
-    session::{error::OpenError, kerberos, login, op::Op},
+    session::{error::OpenError, kerberos, login, op::Op, reads::Read},
     settings::{Auth, Ensemble},
     tls::Tls,
 };
@@ -295,6 +295,25 @@ impl Wire for Socket {
     fn get_children(&self, path: &str) -> Reply<Vec<String>> {
         let reply = self.client.get_children(path);
         self.until_ended(async { Ok(reply.await?.0) })
+    }
+
+    fn multi_read(&self, reads: &[Read]) -> Reply<Vec<MultiReadResult>> {
+        let (client, reads) = (self.client.clone(), reads.to_vec());
+        let mut reply = self.until_ended(async move {
+            let mut reader = client.new_multi_reader();
+            for read in &reads {
+                match read {
+                    Read::Data(path) => reader.add_get_data(path)?,
+                    Read::Children(path) => reader.add_get_children(path)?,
+                }
+            }
+            reader.commit().await
+        });
+        // The reader borrows the client, so only the first poll queues the request.
+        match reply.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(results) => Box::pin(ready(results)),
+            Poll::Pending => reply,
+        }
     }
 
     fn get_acl(&self, path: &str) -> Reply<Vec<Acl>> {

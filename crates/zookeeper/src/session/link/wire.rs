@@ -4,10 +4,11 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use oncegate_ledger::BoxFuture;
 use zookeeper_client::{
-    Acl, AuthUser, CreateMode, Error, MultiWriteError, MultiWriteResult, SessionState, Stat,
+    Acl, AuthUser, CreateMode, Error, MultiReadResult, MultiWriteError, MultiWriteResult,
+    SessionState, Stat,
 };
 
-use crate::session::{error::OpenError, op::Op};
+use crate::session::{error::OpenError, op::Op, reads::Read};
 
 /// What a server replies. It doesn't borrow the wire, so it can outlive its caller.
 pub(crate) type Reply<T> = BoxFuture<'static, Result<T, Error>>;
@@ -21,8 +22,8 @@ pub(crate) type Watch = BoxFuture<'static, ()>;
 /// # Contract
 ///
 /// - It never connects again. Once it has ended, all its requests fail.
-/// - `get_data`, `get_children` and `multi` are queued when they are called, and others no later
-///   than their first poll. Dropping a reply doesn't take the request back.
+/// - `get_data`, `get_children`, `multi_read` and `multi` are queued when they are called, and others
+///   no later than their first poll. Dropping a reply doesn't take the request back.
 /// - Dropping it closes the session, unless it has ended before.
 pub(crate) trait Wire: fmt::Debug + Send + Sync + 'static {
     fn session_id(&self) -> i64;
@@ -46,6 +47,9 @@ pub(crate) trait Wire: fmt::Debug + Send + Sync + 'static {
     fn check_stat(&self, path: &str) -> Reply<Option<Stat>>;
 
     fn get_children(&self, path: &str) -> Reply<Vec<String>>;
+
+    /// Each read has a result of its own.
+    fn multi_read(&self, reads: &[Read]) -> Reply<Vec<MultiReadResult>>;
 
     fn get_acl(&self, path: &str) -> Reply<Vec<Acl>>;
 

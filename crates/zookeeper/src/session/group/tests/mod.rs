@@ -1,5 +1,7 @@
 //! Steps share transactions, but not their fate.
 
+mod sizes;
+
 use std::{
     collections::HashSet,
     sync::{Arc, Mutex},
@@ -14,7 +16,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use zookeeper_client::{Error, MultiWriteResult, Stat};
 
-use super::{MAX_GROUP_BYTES, MAX_STEPS, Ops, Reply, Transactions, transactor::Transactor};
+use super::{Ops, Reply, Transactions, transactor::Transactor};
 use crate::session::{
     limits::REQUEST_TIMEOUT,
     op::{self, Op},
@@ -274,7 +276,7 @@ async fn steps_share_a_transaction_if_they_only_check_the_same_node() {
     let steps = [
         session.begin_unmoved("a"),
         session.begin_unmoved("b"),
-        session.apply(Operation::MultiExpire, change),
+        session.apply(Operation::MultiBegin, change),
         session.begin_unmoved("d"),
     ];
     for step in steps {
@@ -294,20 +296,6 @@ async fn steps_with_the_same_failed_check_are_refused_together() {
     assert_eq!(session.servers.started.elapsed(), ROUND_TRIP);
     assert_applied(other, ["/d", "/d/record"]).await;
     assert_eq!(session.sent(), ["0ns: a b c d", "10ms: d"]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_large_record_travels_alone_and_a_transaction_has_a_bounded_size() {
-    let session = Session::new();
-    let mut steps = vec![session.begin("a"), session.begin_with("large", MAX_GROUP_BYTES)];
-    steps.extend((0..=MAX_STEPS).map(|number| session.begin(&format!("n{number}"))));
-    for step in steps {
-        step.await.unwrap().unwrap();
-    }
-    let sent = session.sent();
-    assert_eq!(sent[..2], ["0ns: a", "10ms: large"]);
-    let counts: Vec<_> = sent.iter().map(|sent| sent.split(' ').count() - 1).collect();
-    assert_eq!(counts, [1, 1, MAX_STEPS, 1]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,0 +1,174 @@
+//! The sweeper keeps up with many keys, on servers in memory.
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_core::domain::{AttemptId, Clock, KeyId, Timestamp};
+use oncegate_ledger::{
+    Begin, Ledger,
+    suite::requests::{COMPLETED, answer, begin, completed, executing, request},
+};
+use sha2::{Digest, Sha256};
+use tokio::time::{Instant, sleep};
+use zookeeper_client::CreateMode;
+
+use super::harness::{TICK, new_root, open, settings_with};
+use crate::{
+    Settings, ZooKeeper,
+    attempt::lock::Lock,
+    hints::search::search,
+    memory::{Fault, Servers},
+    record_store::{Pace, memory::Memory},
+    session::join::join_all,
+    sweep,
+};
+
+const ROUND_TRIP: Duration = Duration::from_millis(30);
+const KEYS: u32 = 3000;
+
+/// With a store, if there is a `pace`.
+async fn start(pace: Option<Pace>) -> (Servers, Arc<ZooKeeper>) {
+    let clock = Clock::following_tokio(Timestamp::from_millis(1_800_000_000_000));
+    let servers = Servers::start(1, clock.clone(), TICK, Duration::ZERO);
+    servers.cause(Fault::Slow { host: 0, by: ROUND_TRIP });
+    let records = pace.map(|pace| (Arc::new(Memory::new()) as _, pace));
+    let settings = Settings { records, ..settings_with("/dedup", Servers::addresses(0), clock) };
+    (servers, Arc::new(ZooKeeper::open(settings).await.unwrap()))
+}
+
+fn numbered(number: u32, retention: Duration) -> Begin {
+    let key = KeyId::from_bytes(Sha256::digest(number.to_be_bytes()).into());
+    let mut request = Begin { key, ..request(0) };
+    request.retention.completed = retention;
+    request
+}
+
+async fn pay(ledger: &Arc<ZooKeeper>, keys: u32, retention: Duration) {
+    let any = Arc::clone(ledger) as Arc<dyn Ledger>;
+    let mut payments = tokio::task::JoinSet::new();
+    for number in 0..keys {
+        let any = Arc::clone(&any);
+        payments.spawn(async move {
+            executing(&any, numbered(number, retention))
+                .await
+                .commit(answer("paid"))
+                .await
+                .unwrap();
+        });
+    }
+    payments.join_all().await;
+}
+
+/// How many keys have a node.
+fn nodes(servers: &Servers, ledger: &ZooKeeper) -> i32 {
+    (0..256).map(|it| servers.node(&ledger.core.layout.shard(it)).unwrap().1.num_children).sum()
+}
+
+async fn skip_retention(ledger: &ZooKeeper) {
+    sleep(Duration::from_millis(2)).await;
+    ledger.core.time().pass(COMPLETED + Duration::from_mins(6));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_thousand_keys_a_second_are_swept_from_far_away_also_with_a_record_store() {
+    let (interval, overlap) = (Duration::from_hours(1), Duration::ZERO);
+    for pace in [None, Some(Pace { interval, overlap, max_waiting: u32::MAX, moves: false })] {
+        let (servers, ledger) = start(pace).await;
+        pay(&ledger, KEYS, COMPLETED).await;
+        skip_retention(&ledger).await;
+        let (session, started) = (ledger.core.sessions.any().unwrap(), Instant::now());
+        assert_eq!(sweep::pass(&ledger.core, &session).await.unwrap().deleted, u64::from(KEYS));
+        assert!(started.elapsed() < Duration::from_secs(3), "{:?}", started.elapsed());
+        assert_eq!(nodes(&servers, &ledger), 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_response_is_read_once_until_it_is_due_and_then_swept_before_the_usual_pass() {
+    let (servers, ledger) = start(None).await;
+    pay(&ledger, KEYS, Duration::from_mins(6)).await;
+    sleep(Duration::from_secs(30)).await;
+    let reads = servers.records_read();
+    sleep(Duration::from_mins(10)).await;
+    assert_eq!((servers.records_read(), nodes(&servers, &ledger)), (reads, KEYS.cast_signed()));
+    sleep(Duration::from_secs(50)).await;
+    assert_eq!(nodes(&servers, &ledger), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_that_begins_again_before_its_response_is_swept_stays() {
+    let (servers, ledger) = start(None).await;
+    pay(&ledger, 2, Duration::from_mins(1)).await;
+    sleep(Duration::from_mins(2)).await;
+    pay(&ledger, 1, COMPLETED).await;
+    sleep(Duration::from_mins(10)).await;
+    assert_eq!(nodes(&servers, &ledger), 1);
+    completed(begin(&(ledger as Arc<dyn Ledger>), numbered(0, COMPLETED)).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_sweep_that_loses_a_reply_leaves_no_lock() {
+    for round_trips in 0..12 {
+        let (servers, ledger) = start(None).await;
+        pay(&ledger, 20, COMPLETED).await;
+        skip_retention(&ledger).await;
+        let session = ledger.core.sessions.any().unwrap();
+        let cut = async {
+            sleep(round_trips * ROUND_TRIP + ROUND_TRIP / 2).await;
+            servers.disconnect(0);
+        };
+        let (swept, ()) = tokio::join!(sweep::pass(&ledger.core, &session), cut);
+        assert!(swept.is_err());
+        let own = session.client.ephemerals("/dedup").await.unwrap();
+        assert!(own.iter().all(|path| !path.contains("-lock-")), "{round_trips}: {own:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_search_for_unknown_keys_and_the_mover_need_few_round_trips() {
+    let (interval, overlap) = (Duration::from_secs(5), Duration::ZERO);
+    let (servers, ledger) =
+        start(Some(Pace { interval, overlap, max_waiting: u32::MAX, moves: true })).await;
+    pay(&ledger, KEYS, COMPLETED).await;
+    let (session, started) = (ledger.core.sessions.any().unwrap(), Instant::now());
+    assert!(search(&ledger.core, &session).await.unwrap().is_empty());
+    assert!(started.elapsed() < 30 * ROUND_TRIP, "{:?}", started.elapsed());
+    sleep(interval + Duration::from_secs(2)).await;
+    assert_eq!(nodes(&servers, &ledger), 0);
+}
+
+/// One key is locked, one has a node that the sweeper doesn't know, and one has lost its record.
+async fn odd_keys_do_not_hold_up_the_others(ledger: &Arc<ZooKeeper>) {
+    let session = ledger.core.sessions.any().unwrap();
+    ledger.core.sessions.all_open().await;
+    for session in ledger.core.sessions.all() {
+        if let Some(candidate) = &session.candidate {
+            session.client.delete(candidate).await.unwrap();
+        }
+    }
+    pay(ledger, KEYS, COMPLETED).await;
+    let paths = |number| ledger.core.layout.key(&numbered(number, COMPLETED).key);
+    let _lock = Lock::enqueue(&session, &paths(0), AttemptId::random(), b"").await.unwrap();
+    session.client.create(&paths(1).child("note"), b"", CreateMode::Persistent).await.unwrap();
+    session.client.delete(&paths(2).record).await.unwrap();
+    skip_retention(ledger).await;
+
+    sweep::pass(&ledger.core, &session).await.unwrap();
+
+    let shards: Vec<_> = (0..256).map(|it| ledger.core.layout.shard(it)).collect();
+    let lists = join_all(shards.iter().map(|it| Box::pin(session.client.children(it))).collect());
+    assert_eq!(lists.await.into_iter().map(|it| it.unwrap().unwrap().len()).sum::<usize>(), 2);
+    assert_eq!(session.client.children(&paths(0).node).await.unwrap().unwrap().len(), 2);
+    assert_eq!(session.client.children(&paths(1).node).await.unwrap().unwrap(), ["note"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_locked_key_stays_and_the_others_are_swept() {
+    let (_servers, ledger) = start(None).await;
+    odd_keys_do_not_hold_up_the_others(&ledger).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
+async fn a_locked_key_stays_and_the_others_are_swept_from_real_servers() {
+    odd_keys_do_not_hold_up_the_others(&open(&new_root()).await).await;
+}
