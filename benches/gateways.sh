@@ -59,13 +59,18 @@ start_gateways() {
   done
 }
 
-# Makes `dir`, and starts the upstream.
-start_upstream() {
+# Makes `dir`, which also holds the data of the servers.
+make_dir() {
   dir=$(mktemp -d "${TMPDIR:-/tmp}/oncegate-bench.XXXXXX")
   # PostgreSQL has a user of its own.
   chmod 755 "$dir"
   export ONCEGATE_ZK_DIR=$dir/ensemble ONCEGATE_PG_DIR=$dir/postgres
   export ONCEGATE_REDIS_DIR=$dir/redis ONCEGATE_ETCD_DIR=$dir/etcd
+}
+
+# Makes `dir`, and starts the upstream.
+start_upstream() {
+  make_dir
   nginx -e stderr -c "$(filled "$first_port" upstream.conf)" 2>"$dir/log" &
   upstream_pid=$!
   await "$upstream_pid" "$upstream"

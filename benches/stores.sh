@@ -1,4 +1,4 @@
-# Starts, configures and fills each kind of ledger. For ledgers.sh and search.sh.
+# Starts, configures and fills each kind of ledger. For ledgers.sh, load.sh and search.sh.
 # shellcheck shell=bash
 # shellcheck disable=SC2034,SC2154 # used and set by those who source it
 
