@@ -42,7 +42,7 @@ ledger:
 
 limits:
   max_in_flight: 2000
-  # So that one caller can't use up the whole gateway.
+  # A fixed limit for each caller. Without this line, a caller can borrow spare capacity.
   max_in_flight_per_scope: 200
   max_waiters_per_key: 100
   buffered_bodies: 256MiB

@@ -188,12 +188,11 @@ dashboard:
   labels: { grafana_dashboard: "1" }
 
 # Don't limit the CPU: Kubernetes would pause the gateway, and it would lose its locks. The memory
-# limit is enough for `limits.buffered_bodies` (512MiB), `limits.replay_cache` (64MiB),
-# `ledger.write_back` (64MiB) and 9,000 idle connections. Many slow clients need more: see
-# docs/deploying.md.
+# limit is enough for the default `limits`, with 10,000 payments in flight. With less, one caller
+# can borrow less. Many slow clients need more: see docs/deploying.md.
 resources:
-  requests: { cpu: 500m, memory: 256Mi }
-  limits: { memory: 1Gi }
+  requests: { cpu: 500m, memory: 512Mi }
+  limits: { memory: 2Gi }
 
 # Spreads the pods evenly over these node labels, if possible. Add topology.kubernetes.io/zone
 # only if every node has it: nodes that lack a label are left out of all spreading.

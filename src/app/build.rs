@@ -8,7 +8,7 @@ use oncegate_core::{
     tls::{self, Reloaded},
 };
 use oncegate_tower::{
-    arbiter::{Arbiter, Quota},
+    arbiter::Arbiter,
     idempotency::{Protection, Shared},
     message::problem::{KnownOutcome, Problem},
     routing::Disputes,
@@ -123,15 +123,19 @@ pub(super) fn shared(
     tracer: Tracer,
     descriptors: Descriptors,
 ) -> Shared {
-    let max_in_flight = descriptors.max_in_flight(config.limits.max_in_flight);
-    Shared {
-        in_flight: Quota::new(max_in_flight, config.limits.max_in_flight_per_scope),
+    let shared = Shared {
         body_timeout: config.listen.body_timeout,
         key_naming: config.log.keys,
         tracer,
         tally: Some(tally.clone()),
         ..config.plan().shared(arbiter, tally.gateway())
-    }
+    };
+    set_quotas(config, &shared, descriptors);
+    shared
+}
+
+pub(super) fn set_quotas(config: &Model, shared: &Shared, descriptors: Descriptors) {
+    config.plan().set_quotas(shared, descriptors.max_in_flight(config.limits.max_in_flight));
 }
 
 /// Builds the upstreams in the order of the file. Reuses unchanged ones from `former`, with

@@ -158,11 +158,8 @@ impl Running {
             tracing::warn!(field, "change takes effect after a restart");
             warnings.push(format!("the change of `{field}` takes effect after a restart"));
         }
-        let limits = &config.limits;
-        let max_in_flight = self.descriptors.max_in_flight(limits.max_in_flight);
-        self.shared.in_flight.resize(max_in_flight, limits.max_in_flight_per_scope);
-        self.shared.buffered.resize(limits.buffered_bodies, limits.buffered_bodies_per_scope);
-        self.shared.arbiter.resize(limits.of_arbiter());
+        build::set_quotas(&config, &self.shared, self.descriptors);
+        self.shared.arbiter.resize(config.limits.of_arbiter());
         self.drain.send_replace(build::drain(&config));
         self.rules.set_retention(config.plan().unknown_retention());
         config.config.ledger.hand_passwords_to(&self.config.ledger);

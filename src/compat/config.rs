@@ -7,7 +7,11 @@ use oncegate_core::{
     domain::Secret,
     settings::{ConfigError, Environment, Warning},
 };
-use oncegate_tower::{common::Limits, idempotency, message::ErrorFormat};
+use oncegate_tower::{
+    common::{Lending, Limits},
+    idempotency,
+    message::ErrorFormat,
+};
 use serde_json::Value;
 
 use super::ledger::Ledger;
@@ -97,6 +101,8 @@ fn convert(file: &str, mut setup: Setup) -> Result<Loaded, Vec<ConfigError>> {
     for rules in routes.filter_map(|route| route.idempotency.as_mut().or(route.watched.as_mut())) {
         rules.pauses_within = None;
     }
+    // Nor can it say which limits were left out, so all of them hold as if they were written.
+    setup.config.lending = Lending::default();
     // An old setting can have a new form of value, which the conversion loses.
     let config = Config::of(setup.config.clone()).filter(|config| config.model() == setup.config);
     let Some(config) = config else {
@@ -184,6 +190,7 @@ impl From<Config> for Model {
             log: config.log,
             answer_secrets: oncegate_ledger::codec::AnswerSecrets::default(),
             tracing: config.tracing.map(Into::into),
+            lending: Lending::default(),
             admin_tls: None,
             operators: Operators::default(),
             verifiers: Vec::new(),

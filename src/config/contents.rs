@@ -22,6 +22,8 @@ const MAX_FILE: u64 = 1 << 20;
 pub(super) fn digest(tree: &Node, config: &Model) -> Secret {
     let mut digest = Sha256::new();
     add_node(&mut digest, tree, "");
+    // The checked tree doesn't show whether a limit was written or is a default.
+    add(&mut digest, format!("{:?}", config.lending).as_bytes());
     for path in config.verifiers.iter().filter_map(|it| it.settings().kind.file()) {
         add_file(&mut digest, path);
     }

@@ -32,7 +32,7 @@ pub(super) const HIDDEN: &str = "<hidden>";
 
 impl Model {
     /// The configuration as JSON with masked secrets. Read as a file, it gives the same configuration,
-    /// apart from the secrets.
+    /// apart from the secrets. But its limits are then written, so they lend nothing.
     pub(crate) fn to_masked_json(&self) -> Value {
         let upstreams = self.upstreams.iter().map(|it| (it.name.to_string(), upstream(it)));
         without_nulls(json!({

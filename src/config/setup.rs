@@ -13,6 +13,7 @@ use oncegate_core::{
     },
     text,
 };
+use oncegate_tower::common::Lending;
 use serde_json::Value;
 
 use super::{
@@ -134,6 +135,7 @@ impl Setup {
         let refusals = Diagnostics::new(&source);
         // Before the check, which adds the defaults.
         extra::refuse(&tree, fields::FILE, &refusals);
+        let lending = Lending::read(&tree);
         oncegate_tower::idempotency::section::webhook_defaults::add(&mut tree, references);
         let span = tree.span;
         Checker { diagnostics: &diagnostics, references }.check(
@@ -142,7 +144,7 @@ impl Setup {
             "",
             &Shape::Section(fields::FILE),
         );
-        let config = reader::read(&tree, &diagnostics, has_client_ca);
+        let config = reader::read(&tree, &diagnostics, has_client_ca, lending);
         reader::paths::refuse_lists(&tree, &refusals);
         extra::refuse_pause(&tree, &refusals);
         let errors = diagnostics.into_errors();

@@ -15,7 +15,7 @@ use oncegate_core::{domain::Secret, tls};
 use oncegate_ledger::codec::AnswerSecrets;
 use oncegate_tower::{
     agreement::{Agreement, index::MatchIndex},
-    common::{LedgerModel, Limits, Plan},
+    common::{Host, LedgerModel, Lending, Limits, Plan},
     idempotency::PreviousRules,
     message::headers::TrustedProxies,
 };
@@ -47,6 +47,7 @@ pub(crate) struct Model {
     /// The only ledger that the gateway may use.
     pub(crate) ledger_id: Option<Uuid>,
     pub(crate) limits: Limits,
+    pub(crate) lending: Lending,
     /// With a secret, key ids and fingerprints are HMACs instead of plain SHA-256.
     pub(crate) key_secret: Option<Secret>,
     pub(crate) answer_secrets: AnswerSecrets,
@@ -133,6 +134,8 @@ impl Model {
             ledger: &self.ledger,
             ledger_id: self.ledger_id,
             limits: &self.limits,
+            lending: self.lending,
+            host: Host::Gateway,
             key_secret: self.key_secret.as_ref(),
             answer_secrets: &self.answer_secrets,
             routes: self.routes.iter().map(RouteModel::view).collect(),

@@ -18,7 +18,7 @@ use std::net::{IpAddr, SocketAddr};
 use ipnet::IpNet;
 use oncegate_core::settings::{Diagnostics, Value, tree::Node};
 use oncegate_tower::{
-    common::{LedgerModel, Limits, read_answer_secrets, read_pause, read_previous},
+    common::{LedgerModel, Lending, Limits, read_answer_secrets, read_pause, read_previous},
     idempotency::{Protection, RouteVerifier, section::route::refuse_certificates},
     message::headers::TrustedProxies,
 };
@@ -31,6 +31,7 @@ pub(super) fn read(
     tree: &Node,
     diagnostics: &Diagnostics<'_>,
     has_client_ca: bool,
+    lending: Lending,
 ) -> Option<Model> {
     let file = Value::root(tree, diagnostics);
     // Reads every part before the first `?`, to find all errors.
@@ -77,6 +78,7 @@ pub(super) fn read(
         ledger: ledger?,
         ledger_id,
         limits: limits?,
+        lending,
         key_secret: file.secret("key_secret"),
         answer_secrets: answer_secrets?,
         upstreams: upstreams??,

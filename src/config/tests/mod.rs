@@ -3,6 +3,7 @@
 mod agreement;
 mod comparison;
 mod keys;
+mod lending;
 mod pause;
 mod secrets;
 mod stores;

@@ -51,6 +51,10 @@ struct ByMemory;
 /// The bytes that an answer takes in the cache's own tables.
 const ENTRY: usize = 216;
 
+/// The shortest pause between two sweeps. A sweep looks at each record, so a large cache pauses longer.
+const MIN_PAUSE: Duration = Duration::from_secs(30);
+const PAUSE_PER_RECORD: Duration = Duration::from_micros(100);
+
 // === impl ReplayCache ===
 
 impl ReplayCache {
@@ -107,6 +111,18 @@ impl ReplayCache {
         let record = Arc::clone(record);
         let (replays, left) = (AtomicU32::new(0), AtomicU64::new(0));
         self.records.insert(key, Arc::new(Cached { record, generation, until, replays, left }));
+    }
+
+    /// Drops the records that have expired.
+    pub(super) fn sweep(&self) {
+        let now = self.clock.boot();
+        self.records.retain(|_, cached| cached.until > now);
+    }
+
+    /// The time until the next sweep.
+    pub(super) fn pause(&self) -> Duration {
+        let records = u32::try_from(self.records.len()).unwrap_or(u32::MAX);
+        MIN_PAUSE.max(PAUSE_PER_RECORD * records)
     }
 
     pub(super) fn weight(&self) -> u64 {

@@ -8,6 +8,7 @@
 mod alias;
 mod arrived;
 mod begin;
+mod bounds;
 mod cache;
 mod call;
 mod deadline;
@@ -31,15 +32,24 @@ mod verdict;
 use std::{
     fmt,
     sync::{
-        Arc,
+        Arc, Weak,
         atomic::{AtomicBool, AtomicUsize, Ordering},
     },
 };
 
-use oncegate_core::domain::{Clock, KeyId};
+use oncegate_core::{
+    domain::{Clock, KeyId},
+    in_process,
+};
 use oncegate_ledger::{Ledger, Operator, Sealing};
+use tokio::{runtime::Handle, time::sleep};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
+pub(crate) use self::{
+    bounds::Bounds,
+    call::{KeyedCall, PreviousCall},
+    verdict::{Granted, Judged},
+};
 use self::{cache::ReplayCache, flight::Flights, newest::Newest, stored::StoredBytes};
 pub use self::{
     cache::Replays,
@@ -50,10 +60,6 @@ pub use self::{
     released::Call,
     stored::StoredLimits,
     verdict::{Attempt, Execution, Verdict},
-};
-pub(crate) use self::{
-    call::{KeyedCall, PreviousCall},
-    verdict::{Granted, Judged},
 };
 
 /// Limits of the [`Arbiter`].
@@ -105,7 +111,7 @@ impl Arbiter {
         limits: Limits,
         clock: Clock,
     ) -> Self {
-        Self(Arc::new(Inner {
+        let inner = Arc::new(Inner {
             ledger,
             sealing,
             operator,
@@ -119,7 +125,12 @@ impl Arbiter {
             lost_responses: AtomicUsize::new(0),
             finishing: AtomicBool::new(false),
             stopping: CancellationToken::new(),
-        }))
+        });
+        // A program may call `new` outside a runtime. Its records then stay until they are displaced.
+        if let Ok(runtime) = Handle::try_current() {
+            runtime.spawn(in_process(sweep_cache(Arc::downgrade(&inner))));
+        }
+        Self(inner)
     }
 
     pub(crate) fn clock(&self) -> &Clock {
@@ -209,6 +220,16 @@ impl Arbiter {
     pub fn abort(&self) -> usize {
         self.0.stopping.cancel();
         self.in_flight()
+    }
+}
+
+/// Drops expired responses from memory, also while no request comes. Ends after the arbiter.
+async fn sweep_cache(arbiter: Weak<Inner>) {
+    while let Some(pause) = arbiter.upgrade().map(|inner| inner.cache.pause()) {
+        sleep(pause).await;
+        if let Some(inner) = arbiter.upgrade() {
+            inner.cache.sweep();
+        }
     }
 }
 

@@ -12,6 +12,8 @@ use foldhash::HashMap;
 use oncegate_core::domain::Scope;
 use parking_lot::{Mutex, MutexGuard};
 
+use super::bounds::Bounds;
+
 /// A bound on something that requests hold, such as bytes of bodies. Clones share it.
 #[derive(Clone)]
 pub struct Quota(Arc<Inner>);
@@ -23,7 +25,10 @@ impl std::panic::RefUnwindSafe for Quota {}
 struct Inner {
     max: AtomicU64,
     max_per_scope: AtomicU64,
+    lendable: AtomicU64,
     held: AtomicU64,
+    /// The part of `held` that callers hold beyond their own bound.
+    lent: AtomicU64,
     callers: Arc<Callers>,
 }
 
@@ -37,8 +42,15 @@ const SHARDS: usize = 16;
 /// One caller. All its shares point here, so only the first and the last of them change the table.
 struct Caller {
     scope: Scope,
-    held: AtomicU64,
+    account: Mutex<Account>,
     callers: Arc<Callers>,
+}
+
+#[derive(Default)]
+struct Account {
+    held: u64,
+    /// What it adds to `lent`. The bounds may have changed since it was computed.
+    loan: u64,
 }
 
 /// What one request holds of a [`Quota`]. Dropping it gives it back.
@@ -66,15 +78,22 @@ impl Quota {
         Self(Arc::new(Inner {
             max: AtomicU64::new(max),
             max_per_scope: AtomicU64::new(max_per_scope),
+            lendable: AtomicU64::new(0),
             held: AtomicU64::new(0),
+            lent: AtomicU64::new(0),
             callers: Arc::default(),
         }))
     }
 
     /// Changes the bounds. Existing shares keep what they hold.
     pub fn resize(&self, max: u64, max_per_scope: u64) {
-        self.0.max.store(max, Relaxed);
-        self.0.max_per_scope.store(max_per_scope, Relaxed);
+        self.set(Bounds::fixed(max, max_per_scope));
+    }
+
+    pub(crate) fn set(&self, bounds: Bounds) {
+        self.0.max.store(bounds.max, Relaxed);
+        self.0.max_per_scope.store(bounds.per_scope, Relaxed);
+        self.0.lendable.store(bounds.lendable, Relaxed);
     }
 
     pub fn held(&self) -> u64 {
@@ -83,7 +102,8 @@ impl Quota {
 
     /// Whether more than half is held.
     pub fn is_scarce(&self) -> bool {
-        self.held() > self.0.max.load(Relaxed) / 2
+        let (held, max) = self.0.without_loans();
+        held > max / 2
     }
 
     /// An empty share. Without a `scope` only the total bounds it.
@@ -94,8 +114,8 @@ impl Quota {
 
     /// Takes `amount` for a request that may not use the last quarter. Others can then always go on.
     pub fn take_spare(&self, amount: u64) -> Result<Share, Full> {
-        let max = self.0.max.load(Relaxed);
-        if self.held().saturating_add(amount) > max - max / 4 {
+        let (held, max) = self.0.without_loans();
+        if held.saturating_add(amount) > max - max / 4 {
             return Err(Full::Total);
         }
         self.take(None, amount)
@@ -117,27 +137,58 @@ impl fmt::Debug for Quota {
 // === impl Inner ===
 
 impl Inner {
+    fn bounds(&self) -> Bounds {
+        Bounds {
+            max: self.max.load(Relaxed),
+            per_scope: self.max_per_scope.load(Relaxed),
+            lendable: self.lendable.load(Relaxed),
+        }
+    }
+
+    /// What is held and the bound, both less the loans. Otherwise one caller that borrows would
+    /// shut out all who give way early.
+    fn without_loans(&self) -> (u64, u64) {
+        let lent = self.lent.load(Relaxed);
+        (self.held.load(Relaxed).saturating_sub(lent), self.max.load(Relaxed).saturating_sub(lent))
+    }
+
     fn take(&self, caller: Option<&Caller>, amount: u64) -> Result<(), Full> {
-        grow(&self.held, amount, &self.max).ok_or(Full::Total)?;
+        let bounds = self.bounds();
+        let fits = |held: u64| held.checked_add(amount).filter(|&sum| sum <= bounds.max);
+        let before = self.held.fetch_update(Relaxed, Relaxed, fits).map_err(|_| Full::Total)?;
         let Some(caller) = caller else { return Ok(()) };
-        grow(&caller.held, amount, &self.max_per_scope).ok_or_else(|| {
-            self.held.fetch_sub(amount, Relaxed);
-            Full::Scope
-        })
+        let mut account = caller.account.lock();
+        let own = account.held + amount;
+        // Booked first, so that two callers can't both get the last loan.
+        let lent = self.book(&mut account, own, bounds);
+        if bounds.allows(own, before + amount, lent) {
+            return Ok(());
+        }
+        self.book(&mut account, own - amount, bounds);
+        self.held.fetch_sub(amount, Relaxed);
+        Err(Full::Scope)
     }
 
     fn give_back(&self, caller: Option<&Caller>, amount: u64) {
         self.held.fetch_sub(amount, Relaxed);
         if let Some(caller) = caller {
-            caller.held.fetch_sub(amount, Relaxed);
+            let mut account = caller.account.lock();
+            let own = account.held - amount;
+            self.book(&mut account, own, self.bounds());
         }
     }
-}
 
-/// Adds `amount` to `held`, unless the sum is above `max`.
-fn grow(held: &AtomicU64, amount: u64, max: &AtomicU64) -> Option<()> {
-    let fits = |held: u64| held.checked_add(amount).filter(|&sum| sum <= max.load(Relaxed));
-    held.fetch_update(Relaxed, Relaxed, fits).ok().map(drop)
+    /// Notes that a caller now holds `held`, and returns the sum of all loans.
+    fn book(&self, account: &mut Account, held: u64, bounds: Bounds) -> u64 {
+        let loan = bounds.loan(held);
+        // Adding the wrapped difference also subtracts.
+        let change = loan.wrapping_sub(account.loan);
+        *account = Account { held, loan };
+        if change == 0 {
+            return self.lent.load(Relaxed);
+        }
+        self.lent.fetch_add(change, Relaxed).wrapping_add(change)
+    }
 }
 
 // === impl Callers ===
@@ -148,7 +199,7 @@ impl Callers {
         if let Some(caller) = shard.get(&scope).and_then(Weak::upgrade) {
             return caller;
         }
-        let caller = Caller { scope, held: AtomicU64::new(0), callers: Arc::clone(self) };
+        let caller = Caller { scope, account: Mutex::default(), callers: Arc::clone(self) };
         let caller = Arc::new(caller);
         shard.insert(scope, Arc::downgrade(&caller));
         caller
@@ -243,6 +294,24 @@ mod tests {
     }
 
     #[test]
+    fn floods_that_borrow_leave_room_and_repay_their_loans() {
+        let quota = Quota::new(0, 0);
+        quota.set(Bounds::fixed(1000, 100).lending(1000));
+        let flood = |name| {
+            let share = quota.share(Some(scope(name)));
+            let taken = (1..=1000).take_while(|&amount| share.grow_to(amount).is_ok()).count();
+            (taken, share)
+        };
+        let floods = ["a", "b", "c", "d", "e", "f"].map(flood);
+        assert_eq!(floods.each_ref().map(|it| it.0), [600, 100, 100, 100, 80, 16]);
+        assert!(quota.take(Some(scope("g")), 1).is_ok());
+
+        quota.resize(1000, 700);
+        drop(floods);
+        assert_eq!((quota.held(), quota.0.lent.load(Relaxed)), (0, 0));
+    }
+
+    #[test]
     fn a_share_gives_back_exactly_what_it_took() {
         let quota = Quota::new(10, 8);
         let share = quota.take(Some(scope("a")), 2).unwrap();
@@ -272,7 +341,7 @@ mod tests {
         let quota = Quota::new(10, 1);
         let leaving = Caller {
             scope: scope("a"),
-            held: AtomicU64::new(0),
+            account: Mutex::default(),
             callers: Arc::clone(&quota.0.callers),
         };
         let _returned = quota.take(Some(scope("a")), 1).unwrap();

@@ -123,6 +123,18 @@ impl LedgerModel {
         })
     }
 
+    /// The bytes of memory that the ledger keeps to repair a loss.
+    pub(super) fn write_back(&self) -> u64 {
+        match self.kind {
+            #[cfg(feature = "embedded")]
+            LedgerKindModel::Embedded(_) => 0,
+            #[cfg(feature = "zookeeper")]
+            LedgerKindModel::ZooKeeper(_) => 0,
+            #[cfg(any(feature = "postgres", feature = "redis", feature = "etcd"))]
+            LedgerKindModel::Shared(ref section) => section.options.write_back as u64,
+        }
+    }
+
     pub(crate) fn section(&self) -> &dyn Section {
         match self.kind {
             #[cfg(feature = "embedded")]

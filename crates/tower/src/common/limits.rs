@@ -29,7 +29,7 @@ section! {
             "max_in_flight_per_scope",
             "1000",
             COUNT,
-            "The maximum number of protected requests of one caller at once. Does not apply with `scope: none`.",
+            "The maximum number of protected requests of one caller at once. Unless you write it, a caller can borrow spare capacity beyond it. Does not apply with `scope: none`.",
         ),
         pub max_waiters_per_key: usize = Field::default(
             "max_waiters_per_key",
@@ -42,13 +42,13 @@ section! {
             "buffered_bodies",
             "512MiB",
             Shape::Number(Measure::Size, 64 * KIB..=1024 * GIB),
-            "The memory for request and response bodies.",
+            "The memory for request and response bodies. Unless you write it, it grows to 768 MiB if the memory limit allows.",
         ),
         /// The part of `buffered_bodies` that one caller can take.
         pub buffered_bodies_per_scope: u64 = Field::optional(
             "buffered_bodies_per_scope",
             Shape::Number(Measure::Size, 64 * KIB..=1024 * GIB),
-            "The part of `buffered_bodies` that one caller can use. By default a quarter, or as much as the largest request needs.",
+            "The part of `buffered_bodies` that one caller can use. By default a quarter, or as much as the largest request needs. Unless you write it, a caller can borrow spare memory beyond it.",
         ) => read_share(limits, largest_request),
         /// Bytes of memory for stored answers.
         pub replay_cache: u64 = Field::default(

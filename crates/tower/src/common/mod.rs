@@ -3,7 +3,9 @@
 mod answer_secrets;
 mod invisible;
 mod ledger;
+mod lending;
 mod limits;
+mod memory;
 mod pause;
 mod plan;
 mod previous;
@@ -13,9 +15,12 @@ use oncegate_core::settings::{
     forms::{NAME, TIMEOUT},
 };
 
+#[cfg(test)]
+pub(crate) use self::lending::usable;
 pub use self::{
     answer_secrets::read_answer_secrets,
     ledger::{LedgerKindModel, LedgerModel},
+    lending::{Host, Lending},
     limits::Limits,
     pause::read_pause,
     plan::{Deadlines, Plan, Surroundings},

@@ -17,7 +17,11 @@ use oncegate_ledger::{
 use tokio::time::{Instant, timeout};
 use uuid::Uuid;
 
-use super::{ledger::LedgerModel, limits::Limits};
+use super::{
+    ledger::LedgerModel,
+    lending::{Host, Lending},
+    limits::Limits,
+};
 use crate::{
     agreement::{Agreement, RouteView, shared::SharedRules},
     arbiter::{Arbiter, Quota},
@@ -42,6 +46,8 @@ pub struct Plan<'a> {
     /// The only ledger that may be used.
     pub ledger_id: Option<Uuid>,
     pub limits: &'a Limits,
+    pub lending: Lending,
+    pub host: Host,
     pub key_secret: Option<&'a Secret>,
     pub answer_secrets: &'a AnswerSecrets,
     /// In the order of matching.
@@ -217,11 +223,10 @@ impl Plan<'_> {
 
     /// What the layer needs without a gateway around it.
     pub fn shared(&self, arbiter: Arbiter, gateway: Arc<str>) -> Shared {
-        let limits = self.limits;
-        Shared {
+        let shared = Shared {
             arbiter,
-            in_flight: Quota::new(limits.max_in_flight, limits.max_in_flight_per_scope),
-            buffered: Quota::new(limits.buffered_bodies, limits.buffered_bodies_per_scope),
+            in_flight: Quota::new(0, 0),
+            buffered: Quota::new(0, 0),
             hashing: FairSemaphore::default(),
             body_timeout: Shared::BODY_TIMEOUT,
             gateway,
@@ -230,7 +235,19 @@ impl Plan<'_> {
             inquiry: None,
             tracer: Tracer::default(),
             tally: None,
-        }
+        };
+        self.set_quotas(&shared, self.limits.max_in_flight);
+        shared
+    }
+
+    /// Bounds the requests and bodies of `shared`, by the memory limit that the process has now.
+    /// `max_in_flight` replaces that of the limits.
+    pub fn set_quotas(&self, shared: &Shared, max_in_flight: u64) {
+        let memory = self.host.memory().saturating_sub(self.ledger.write_back());
+        let limits = Limits { max_in_flight, ..self.limits.clone() };
+        let (requests, bodies) = self.lending.bounds(&limits, memory);
+        shared.in_flight.set(requests);
+        shared.buffered.set(bodies);
     }
 
     pub fn deadlines(&self) -> Deadlines {

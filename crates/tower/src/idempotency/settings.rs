@@ -58,7 +58,7 @@ pub struct Shared {
 impl Shared {
     pub(crate) const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
-    /// Uses `ledger` and the default limits of the configuration file.
+    /// Uses `ledger` and the default limits of the configuration file, without lending spare capacity.
     pub fn new(ledger: Arc<dyn Ledger>) -> Self {
         let limits = arbiter::Limits {
             max_waiters_per_key: 100,

@@ -12,7 +12,10 @@ use oncegate_core::{
 use serde_json::{Value, json};
 
 use super::section::{LayerSettings, read};
-use crate::idempotency::{Program, Verify};
+use crate::{
+    common::Lending,
+    idempotency::{Program, Verify},
+};
 
 const TARGET: &str = "oncegate::app::layer::options";
 
@@ -75,10 +78,10 @@ impl Options {
         let diagnostics = Diagnostics::new(&source);
         let references = &References::new(&environment, Path::new(""));
         let mut tree = Node::literal(&values);
-        let span = tree.span;
+        let (span, lending) = (tree.span, Lending::read(&tree));
         let checker = Checker { diagnostics: &diagnostics, references };
         checker.check(&mut tree, span, "", &Shape::Section(LayerSettings::FIELDS));
-        let (settings, errors) = (read(&tree, &diagnostics), diagnostics.into_errors());
+        let (settings, errors) = (read(&tree, lending, &diagnostics), diagnostics.into_errors());
         let Some(settings) = settings.filter(|_| errors.is_empty()) else {
             let lines = errors.iter().map(|it| format!("{}: {}", it.field(), it.text()));
             return Err(Error(lines.collect::<Vec<_>>().join("\n")));

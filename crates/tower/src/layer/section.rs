@@ -13,7 +13,10 @@ use uuid::Uuid;
 
 use crate::{
     agreement::RouteView,
-    common::{self, LedgerModel, Limits, Plan, read_answer_secrets, read_pause, read_previous},
+    common::{
+        self, Host, LedgerModel, Lending, Limits, Plan, read_answer_secrets, read_pause,
+        read_previous,
+    },
     idempotency::{
         OpensGate, Program, Protection, RouteVerifier,
         section::{
@@ -27,7 +30,7 @@ use crate::{
 };
 
 section! {
-    fn read(file, route: Option<(Matcher, Protection)>);
+    fn read(file, route: Option<(Matcher, Protection)>, lending: Lending);
 
     #[derive(Debug)]
     pub(super) struct LayerSettings {
@@ -36,6 +39,7 @@ section! {
         ledger: LedgerModel = common::LEDGER => file.get("ledger").and_then(|it| LedgerModel::read(&it)),
         ledger_id: Option<Uuid> => file.get("ledger").map(|it| LedgerModel::read_id(&it)),
         limits: Limits = common::LIMITS => read_limits(file, route.as_ref().map(|it| &it.1)),
+        lending: Lending => Some(lending),
         key_secret: Option<Secret> = common::KEY_SECRET,
         answer_secrets: AnswerSecrets = common::ANSWER_SECRETS => read_answer_secrets(file),
         drain_timeout: Duration = common::DRAIN_TIMEOUT,
@@ -55,10 +59,14 @@ const IDEMPOTENCY: Field = Field::mandatory("idempotency", Shape::Section(Protec
 const OTHERS: &str = "other-methods";
 
 /// Returns `None` if the settings have errors.
-pub(super) fn read(tree: &Node, diagnostics: &Diagnostics<'_>) -> Option<LayerSettings> {
+pub(super) fn read(
+    tree: &Node,
+    lending: Lending,
+    diagnostics: &Diagnostics<'_>,
+) -> Option<LayerSettings> {
     let file = Value::root(tree, diagnostics);
     let section = file.get("idempotency")?;
-    let mut settings = LayerSettings::read(&file, read_route(&file, &section))?;
+    let mut settings = LayerSettings::read(&file, read_route(&file, &section), lending)?;
     let rules = &mut settings.route.1;
     read_previous(&file, settings.key_secret.as_ref(), [(&mut *rules, section.clone(), true)]);
     // A layer has no `request_timeout`, but its requests must fit into a drain.
@@ -120,6 +128,8 @@ impl LayerSettings {
             ledger: &self.ledger,
             ledger_id: self.ledger_id,
             limits: &self.limits,
+            lending: self.lending,
+            host: Host::Program,
             key_secret: self.key_secret.as_ref(),
             answer_secrets: &self.answer_secrets,
             routes: vec![own, others],

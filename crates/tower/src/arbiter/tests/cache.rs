@@ -94,3 +94,16 @@ fn a_record_whose_read_began_before_an_erasure_is_not_replayed_after_it() {
 
     assert!(cache.get(&key, 1).is_none());
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_expired_response_leaves_the_cache_although_no_request_comes() {
+    let (world, minute) = (World::new(), Duration::from_mins(1));
+    assert_eq!(answer_of(&world.request("a").await), 1);
+
+    sleep(world.policy.retention.completed.saturating_sub(minute)).await;
+    assert!(world.arbiter.cached_bytes() > 0);
+    sleep(2 * minute).await;
+
+    assert_eq!(world.arbiter.cached_bytes(), 0);
+    assert_eq!(world.executions(), 1);
+}

@@ -1,6 +1,7 @@
 //! What the layer promises around any service. The one here counts its calls.
 
 mod cookies;
+mod floods;
 mod memory;
 mod new_key;
 mod redirects;

@@ -1,0 +1,46 @@
+//! The bounds of a quota, and when a caller may borrow beyond its own.
+
+/// While something is lent, a caller may hold this many times what is still free, as in the shared
+/// buffer of a switch. So each flood leaves a fifth of what it has found.
+const TIMES_FREE: u64 = 4;
+
+/// This many callers' bounds are never lent, or half of the capacity if that is less. A loan lasts
+/// as long as its request, so the callers that come later need room of their own.
+const KEPT_CALLERS: u64 = 5;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Bounds {
+    pub(crate) max: u64,
+    /// What a caller may hold without a loan.
+    pub(crate) per_scope: u64,
+    /// What all callers together may hold beyond `per_scope`.
+    pub(crate) lendable: u64,
+}
+
+// === impl Bounds ===
+
+impl Bounds {
+    pub(crate) fn fixed(max: u64, per_scope: u64) -> Self {
+        Self { max, per_scope, lendable: 0 }
+    }
+
+    /// Lends what is spare, if only `affordable` of `max` fits into memory.
+    pub(crate) fn lending(self, affordable: u64) -> Self {
+        let kept = self.per_scope.saturating_mul(KEPT_CALLERS).min(self.max / 2);
+        Self { lendable: affordable.min(self.max).saturating_sub(kept), ..self }
+    }
+
+    /// The loan of a caller that holds `held`.
+    pub(super) fn loan(self, held: u64) -> u64 {
+        if self.lendable == 0 { 0 } else { held.saturating_sub(self.per_scope) }
+    }
+
+    /// Whether a caller may hold `own`, if all callers then hold `total`, and `lent` of it as loans.
+    pub(super) fn allows(self, own: u64, total: u64, lent: u64) -> bool {
+        if self.lendable == 0 || lent == 0 {
+            return own <= self.per_scope;
+        }
+        let leaves_room = own <= self.max.saturating_sub(total).saturating_mul(TIMES_FREE);
+        leaves_room && (own <= self.per_scope || lent <= self.lendable)
+    }
+}
