@@ -46,12 +46,20 @@ pub(super) fn prepare(request: &mut Request<RequestBody>) {
                 headers.insert(CONTENT_LENGTH, HeaderValue::from_static("0"));
             }
         }
+        Some(length) if states_length(headers, length) => {}
         Some(length) => drop(headers.insert(CONTENT_LENGTH, length.into())),
         None => {
             headers.remove(CONTENT_LENGTH);
             headers.insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
         }
     }
+}
+
+/// Whether `Content-Length` is one line with `length`, spelled as the gateway would write it.
+fn states_length(headers: &HeaderMap, length: u64) -> bool {
+    let mut lines = headers.get_all(CONTENT_LENGTH).iter().map(HeaderValue::to_str);
+    let (Some(Ok(line)), None) = (lines.next(), lines.next()) else { return false };
+    !line.starts_with(['0', '+']) && line.parse() == Ok(length)
 }
 
 /// Removes a `Content-Length` beside a chunked coding, which takes precedence (RFC 9112 section
@@ -76,4 +84,24 @@ fn to_origin_form(request: &mut Request<RequestBody>) {
     let target = std::mem::take(request.uri_mut());
     host_from_target(&target, request.headers_mut());
     *request.uri_mut() = target.into_parts().path_and_query.map_or_else(Uri::default, Uri::from);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_upstream_gets_the_true_length_once_and_in_its_plain_spelling() {
+        for lines in [&[][..], &["5"], &["05"], &["+5"], &["6"], &["5, 5"], &["5", "5"]] {
+            let mut request = Request::new(RequestBody::full("a=bcd".into()));
+            for line in lines {
+                request.headers_mut().append(CONTENT_LENGTH, HeaderValue::from_static(line));
+            }
+
+            prepare(&mut request);
+
+            let sent: Vec<_> = request.headers().get_all(CONTENT_LENGTH).iter().collect();
+            assert_eq!(sent, ["5"], "{lines:?}");
+        }
+    }
 }

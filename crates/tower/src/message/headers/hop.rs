@@ -2,10 +2,7 @@
 
 use http::{
     HeaderMap, HeaderName, HeaderValue, StatusCode,
-    header::{
-        CONNECTION, CONTENT_LENGTH, HOST, PROXY_AUTHENTICATE, PROXY_AUTHORIZATION, TE, TRAILER,
-        TRANSFER_ENCODING, UPGRADE,
-    },
+    header::{CONNECTION, CONTENT_LENGTH, HOST, UPGRADE},
 };
 
 use super::{
@@ -14,17 +11,19 @@ use super::{
 };
 
 /// Never forwarded, whether or not `Connection` names them.
-static HOP_BY_HOP: [HeaderName; 10] = [
-    CONNECTION,
-    HeaderName::from_static("keep-alive"),
-    PROXY_AUTHENTICATE,
-    PROXY_AUTHORIZATION,
-    HeaderName::from_static("proxy-connection"),
-    TE,
-    TRAILER,
-    TRANSFER_ENCODING,
-    UPGRADE,
-    HeaderName::from_static("http2-settings"),
+///
+/// They are text, because then comparing their lengths rules out most names.
+const HOP_BY_HOP: [&str; 10] = [
+    "connection",
+    "keep-alive",
+    "proxy-authenticate",
+    "proxy-authorization",
+    "proxy-connection",
+    "te",
+    "trailer",
+    "transfer-encoding",
+    "upgrade",
+    "http2-settings",
 ];
 
 /// What only the gateway may say to a client.
@@ -88,13 +87,12 @@ pub fn strip_response(headers: &mut HeaderMap, status: StatusCode) {
 /// Removes every header that is for one connection only. `Connection` can't remove what
 /// `is_protected`.
 pub(super) fn strip(headers: &mut HeaderMap, is_protected: impl Fn(&str) -> bool) {
-    let is_hop_by_hop = |name: &HeaderName| HOP_BY_HOP.contains(name);
+    let is_hop_by_hop = |name: &HeaderName| HOP_BY_HOP.contains(&name.as_str());
     if !headers.keys().any(is_hop_by_hop) {
         return;
     }
     // Those are removed below in any case. Usually there is no other option.
-    let is_other =
-        |name: &&str| !HOP_BY_HOP.iter().any(|it| it.as_str().eq_ignore_ascii_case(name));
+    let is_other = |name: &&str| !HOP_BY_HOP.iter().any(|it| it.eq_ignore_ascii_case(name));
     let more: Vec<_> = headers.get_all(CONNECTION).iter().skip(1).cloned().collect();
     if let Some(first) = headers.remove(CONNECTION) {
         for line in std::iter::once(&first).chain(&more) {
