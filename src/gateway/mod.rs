@@ -1,6 +1,8 @@
 //! Receives HTTP requests, forwards them to upstreams, and answers them.
 
 mod cors;
+#[cfg(test)]
+mod footprint;
 mod forwarded_headers;
 mod http2;
 mod lenient;

@@ -193,7 +193,8 @@ impl Gateway {
                     let name = &route.names.route;
                     route.ignored_keys.record(name, request, request_id.as_str(), started);
                 }
-                self.stream(route, request, &request_id).await
+                // Boxed, so that a payment doesn't hold the memory of a second call.
+                boxed(|| self.stream(route, request, &request_id)).await
             }
             Err(problem) => Err(problem),
         };

@@ -44,9 +44,10 @@ impl Call {
             && let Some(request) = &self.request
             && let Some(copy) = expect::holding_body(request, link.exchange())
         {
-            let response = link.send(&mut Some(copy), gate, deadline, None).await?;
-            let sent = self.request.as_ref().map(Request::headers);
-            let receipt = sent.and_then(|it| it.get(Receipt::HEADER));
+            let receipt = request.headers().get(Receipt::HEADER);
+            // Boxed, so that the futures of all other requests have no room for the copy.
+            let response =
+                Box::pin(async { link.send(&mut Some(copy), gate, deadline, None).await }).await?;
             let response = expect::answered(receipt, response, link.exchange(), guarantee);
             self.is_repeated = response.is_none();
             return response.ok_or_else(|| Failure::Unsent("the upstream answered 417".into()));

@@ -153,11 +153,14 @@ impl Link {
         deadline: Instant,
         extension: Option<Duration>,
     ) -> Result<Response<Incoming>, Failure> {
-        let Some(mut sent) = request.take() else {
+        // It is borrowed where it lies. A borrowed variable would stay in this future after its move.
+        let mut holds_body = request.as_mut().is_some_and(|request| {
+            request.body_mut().send_on(&self.exchange);
+            request.body().is_held()
+        });
+        let Some(sent) = request.take() else {
             return Err(Failure::Unsent("the request was given to another connection".into()));
         };
-        sent.body_mut().send_on(&self.exchange);
-        let mut holds_body = sent.body().is_held();
         self.exchange.begin(gate, holds_body);
         // A held body leaves after half of the time, so that no timeout leaves a head without it.
         let halfway = || deadline - deadline.saturating_duration_since(Instant::now()) / 2;

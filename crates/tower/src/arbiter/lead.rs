@@ -11,6 +11,7 @@ use std::{
 };
 
 use oncegate_core::{
+    boxed,
     domain::{BootInstant, Cause, Clock},
     telemetry::{Happened, Phase, Transition, trace::Step},
 };
@@ -50,6 +51,8 @@ enum Aborted {
 
 impl Arbiter {
     /// Runs in a task of its own, so that a client that hangs up cancels nothing.
+    ///
+    /// Each running payment holds this future, which is as large as its largest step. So rare steps are boxed.
     pub(super) async fn lead<L, E, F>(
         self,
         current: Arc<KeyedCall>,
@@ -92,7 +95,7 @@ impl Arbiter {
                             let refusal = Refusal::Unanswered { reason, can_settle: true };
                             leader.end(fingerprint, Ending::Refused(refusal));
                             drop(reply.send(Verdict::Refused(refusal).into()));
-                            self.finish_without_lock(&call, hold, execution, until).await;
+                            Box::pin(self.finish_without_lock(&call, hold, execution, until)).await;
                             return self.end_any_alias(alias, call.key, None).await;
                         }
                     };
@@ -153,7 +156,7 @@ impl Arbiter {
         // The gateway may have begun to stop while the intent was written. This is checked here
         // because a single poll of the call can send the request.
         if self.0.stopping.is_cancelled() {
-            let refusal = release(call, hold, NotSent::SessionLost).await;
+            let refusal = Box::pin(release(call, hold, NotSent::SessionLost)).await;
             return CallResult::Ended(Verdict::Refused(refusal));
         }
         let deadline =
@@ -161,7 +164,7 @@ impl Arbiter {
         // The ledger has judged this retry by its arrival, but it may have waited since then.
         if hold.attempt() > 1 && deadline.as_ref().is_some_and(|it| it.has_passed()) {
             // The key stays unknown, also if this fails.
-            drop(hold.release().await);
+            drop(Box::pin(hold.release()).await);
             let is_asking = call.inquiry.is_some();
             let refusal = if is_asking { Refusal::AskingUpstream } else { Refusal::OutcomeUnknown };
             return CallResult::Ended(Verdict::Refused(refusal));
@@ -202,6 +205,18 @@ impl Arbiter {
             }
             // An aborted call is dropped here, which closes its connection to the upstream.
         };
+        // Boxed, so that it takes no memory while the upstream works.
+        CallResult::Ended(boxed(|| self.conclude(call, hold, execution, pauses)).await)
+    }
+
+    /// Stores the outcome of a call that has ended, or was aborted.
+    async fn conclude<L>(
+        &self,
+        call: &KeyedCall,
+        mut hold: Hold,
+        execution: Result<Execution<L>, Aborted>,
+        pauses: bool,
+    ) -> Verdict<L> {
         // Only a response is worth the wait for a suspended session.
         let pauses =
             pauses && matches!(execution, Ok(Execution::Answered { .. } | Execution::InUse { .. }));
@@ -213,7 +228,7 @@ impl Arbiter {
             Err(aborted) => Verdict::Refused(abort(call, hold, &aborted).await),
         };
         call.metrics.ledger_phase(Phase::Commit, started.elapsed());
-        CallResult::Ended(verdict)
+        verdict
     }
 
     /// Waits for the call to end, the lock to be lost or the gateway to stop.

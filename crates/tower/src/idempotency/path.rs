@@ -5,7 +5,7 @@ use std::{pin::Pin, sync::Arc};
 use bytes::Bytes;
 use http::{Request, Response};
 use http_body::Body;
-use oncegate_core::BoxError;
+use oncegate_core::{BoxError, boxed};
 use tower::Service;
 
 use super::{
@@ -46,13 +46,14 @@ where
     let expected = KeyKind::expected(request.headers(), &route.settings);
     let refused = |problem: Problem| Handled::Answered(refuse(problem, expected, &id, &route));
 
-    // 1. Identify the request: read the key's header, the caller and the body.
-    let request = match identify::read(request, &route).await {
-        Ok(request) => request,
-        Err(problem) => return refused(problem),
-    };
-    // 2. Act by the route's mode: protect the request, or forward it as it is.
-    let (parts, Admitted { call, kind, room }) = match by_mode::choose(request, &id, &route).await {
+    // Boxed, so that the memory of these steps is free while the upstream works.
+    let choosing = boxed(|| async {
+        // 1. Identify the request: read the key's header, the caller and the body.
+        let request = identify::read(request, &route).await?;
+        // 2. Act by the route's mode: protect the request, or forward it as it is.
+        by_mode::choose(request, &id, &route).await
+    });
+    let (parts, Admitted { call, kind, room }) = match choosing.await {
         Ok(Way::Protect(parts, admitted)) => (parts, admitted),
         Ok(Way::Forward(request, permit)) => {
             return Handled::Passed(Box::pin(service.call(request)), permit);

@@ -8,7 +8,7 @@ use http::{Request, Response, request::Parts};
 use http_body::Body;
 use oncegate_core::{
     BoxError,
-    domain::{Receipt, RequestPermit, Subject},
+    domain::{Receipt, RequestPermit},
 };
 use tower::{Service, ServiceExt};
 
@@ -20,7 +20,7 @@ use super::{
     keyed_route::KeyedRoute,
 };
 use crate::{
-    arbiter::{Attempt, Execution, Granted, KeyedCall, Share},
+    arbiter::{Execution, Granted, KeyedCall, Share},
     call::Delivery,
     message::headers,
     routing::Delay,
@@ -34,7 +34,8 @@ const MAX_RESENDS: usize = 2;
 /// All that is needed to send a request. It moves into the task of the attempt.
 pub(super) struct Sender<S> {
     service: S,
-    parts: Parts,
+    /// `None` once the request was sent for the last time.
+    parts: Option<Parts>,
     call: Arc<KeyedCall>,
     room: Arc<Share>,
     route: Arc<KeyedRoute>,
@@ -43,39 +44,42 @@ pub(super) struct Sender<S> {
 // === impl Sender ===
 
 impl<S> Sender<S> {
-    /// `service` must be ready.
+    /// `service` must be ready. Returns a box, because each future on the way would keep a copy.
     pub(super) fn new(
         service: S,
         parts: Parts,
         call: &Arc<KeyedCall>,
         room: &Arc<Share>,
         route: &Arc<KeyedRoute>,
-    ) -> Self {
+    ) -> Box<Self> {
         let (call, room, route) = (Arc::clone(call), Arc::clone(room), Arc::clone(route));
-        Self { service, parts, call, room, route }
+        Box::new(Self { service, parts: Some(parts), call, room, route })
     }
 
-    pub(super) async fn send<ReqBody, ResBody>(self, granted: Granted) -> Execution<Live<ResBody>>
+    pub(super) async fn send<ReqBody, ResBody>(
+        mut self: Box<Self>,
+        mut granted: Granted,
+    ) -> Execution<Live<ResBody>>
     where
         S: Service<Request<ReqBody>, Response = Response<ResBody>, Error: Into<BoxError>>,
         ReqBody: From<Bytes>,
         ResBody: Body<Data = Bytes, Error: Into<BoxError>> + Unpin,
     {
-        let Self { service, parts, call, room, route } = self;
-        let _permit = parts.extensions.get::<RequestPermit>().cloned();
-        let running = Running::new(&call, &granted.attempt, &route);
+        let Self { service, parts, call, room, route } = &mut *self;
+        let _permit = parts.as_ref().and_then(|it| it.extensions.get::<RequestPermit>()).cloned();
+        let running = Running::new(call, &granted.attempt, route);
         let mut execution =
-            send_until_answered(service, parts, granted, &call, &room, &route).await;
-        cookies::keep(&mut execution, &call, &route);
+            send_until_answered(service, parts, &mut granted, call, room, route).await;
+        cookies::keep(&mut execution, call, route);
         running.end(execution)
     }
 }
 
 /// If this is dropped after a resend, the attempt's gate is still passed.
 async fn send_until_answered<S, ReqBody, ResBody>(
-    mut service: S,
-    mut parts: Parts,
-    Granted { mut attempt, key, fingerprint, deadline, replacement }: Granted,
+    service: &mut S,
+    next: &mut Option<Parts>,
+    Granted { attempt, key, fingerprint, deadline, replacement }: &mut Granted,
     call: &KeyedCall,
     room: &Arc<Share>,
     route @ KeyedRoute { settings, recovery, .. }: &KeyedRoute,
@@ -87,17 +91,18 @@ where
 {
     // The note of a redirect needs the secret of the id that stores it.
     let subject = &*call.used_previous().unwrap_or(call).subject;
-    let receipt = recovery.receipts().map(|_| Receipt::new(&key, &fingerprint).to_header());
+    let receipt = recovery.receipts().map(|_| Receipt::new(key, fingerprint).to_header());
     // The setting was suspended while this retry waited for its key.
     if attempt.number > 1 && recovery.receipts().is_some_and(|receipts| !receipts.holds()) {
         return Execution::NotSent;
     }
     // The ledger has stored a new rule while this request waited for it.
-    if parts.extensions.get::<Delay>().is_some_and(|delay| !delay.is_over()) {
+    let delay = next.as_ref().and_then(|parts| parts.extensions.get::<Delay>());
+    if delay.is_some_and(|delay| !delay.is_over()) {
         return Execution::Lapsed;
     }
     // The proxy needs to know more only about a request that relies on a guarantee.
-    let delivery = recovery.guarantees().next().map(|_| {
+    let delivery = recovery.guarantees().next().and(next.as_mut()).map(|parts| {
         let delivery = Arc::new(Delivery::new(recovery.expect_continue.clone()));
         parts.extensions.insert(Arc::clone(&delivery));
         delivery
@@ -108,33 +113,23 @@ where
     } else {
         0
     };
-    let mut next = Some(parts);
     let mut sends = 0;
-    while let Some(parts) = next.take() {
-        next = (sends < resends).then(|| parts.clone());
+    loop {
         if let Some(deadline) = deadline.as_ref().filter(|_| attempt.number > 1 || sends > 0) {
             attempt.gate = deadline.guard(&attempt.gate);
         }
-        let mut request = request::<ReqBody>(parts, subject, &attempt, settings);
-        let replacement = replacement.as_deref();
-        if let Some(replacement) = replacement {
-            let uuid = replacement.uuid.to_string().try_into().expect("a UUID is a valid value");
-            request.headers_mut().insert(&settings.header, uuid);
-        }
-        if let Some(receipt) = &receipt {
-            request.headers_mut().insert(Receipt::HEADER, receipt.clone());
-        }
         let sent = Sent {
-            key: &key,
+            key,
             subject,
-            attempt: &attempt,
+            attempt,
             is_resend: sends > 0,
             receipt: receipt.as_ref(),
-            replacement,
+            replacement: replacement.as_deref(),
             room,
             in_flight: &call.permit,
         };
-        match execute(&mut service, request, sent, route).await {
+        let Some(parts) = (if sends < resends { next.clone() } else { next.take() }) else { break };
+        match execute(service, request(parts, sent, settings), sent, route).await {
             Execution::Interrupted => {}
             // The first send may have run.
             Execution::NotSent | Execution::Lapsed if sends > 0 => break,
@@ -171,13 +166,19 @@ where
 /// Builds the request for the wrapped service.
 fn request<B: From<Bytes>>(
     mut parts: Parts,
-    subject: &Subject,
-    attempt: &Attempt,
+    Sent { subject, attempt, receipt, replacement, .. }: Sent<'_>,
     settings: &Protection,
 ) -> Request<B> {
     parts.headers.clone_from(&subject.headers);
     KeyHeader::strip(&mut parts.headers, settings);
     headers::add_attempt(&mut parts.headers, attempt.number, attempt.token);
+    if let Some(replacement) = replacement {
+        let uuid = replacement.uuid.to_string().try_into().expect("a UUID is a valid value");
+        parts.headers.insert(&settings.header, uuid);
+    }
+    if let Some(receipt) = receipt {
+        parts.headers.insert(Receipt::HEADER, receipt.clone());
+    }
     parts.extensions.insert(attempt.gate.clone());
     Request::from_parts(parts, B::from(subject.body.clone()))
 }
