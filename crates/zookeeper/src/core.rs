@@ -11,6 +11,7 @@ use super::{
     attempt::begin::new_keys::NewKeys,
     contention::Contention,
     erasures::known::Erasures,
+    errand::Errand,
     hints::order::UnknownSince,
     paths::Layout,
     records::Records,
@@ -33,8 +34,7 @@ pub(super) struct Core {
     pub(super) ends: TaskTracker,
     /// Counts the tasks whose keys can become unknown if the sessions end before them.
     pub(super) outcomes: TaskTracker,
-    /// The sessions' runtime. Attempts run on it, too, so that a request to the servers needs no
-    /// other thread. Requests of clients are served elsewhere.
+    /// The sessions' runtime. It also runs the attempts that no caller waits for.
     runtime: tokio::runtime::Handle,
     pub(super) contention: Contention,
     /// Follows the election of the sweeper.
@@ -95,12 +95,15 @@ impl Core {
         session.root.get(&session.client, &self.layout, &self.settings.key_rules).await
     }
 
-    /// Runs a task to its end, even if nobody waits for it.
-    pub(super) fn spawn(&self, attempt: impl Future<Output = ()> + Send + 'static) {
-        drop(self.runtime.spawn(in_process(attempt)));
+    /// Work that runs to its end, even if its caller leaves.
+    pub(super) fn errand<F>(&self, make: impl FnOnce() -> F) -> Errand
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        Errand::new(self.runtime.clone(), make)
     }
 
-    /// Like [`spawn`](Self::spawn), but a close waits for the task.
+    /// Runs a task to its end, even if nobody waits for it. A close waits for it.
     pub(super) fn spawn_end(&self, end: impl Future<Output = ()> + Send + 'static) {
         drop(self.ends.spawn_on(in_process(end), &self.runtime));
     }

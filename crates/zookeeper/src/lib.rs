@@ -3,9 +3,8 @@
 //! Every change of a key is one transaction that names a lock node of ours, so a session that has
 //! ended cannot change anything. A gateway relies on a lock only while the lease of its session
 //! runs, and the lease ends before the servers can give the lock to anyone else. A call goes on
-//! after that only until the time that its intent names. Each attempt is a
-//! task of its own, from before its first request to the servers until its outcome is known.
-//! Callers only wait for it.
+//! after that only until the time that its intent names. Each step of an attempt runs until its
+//! outcome is known: in its caller's task, or in one of its own once the caller has left.
 
 mod agreement;
 mod attempt;
@@ -16,6 +15,7 @@ mod core;
 mod election;
 mod entry;
 mod erasures;
+mod errand;
 mod examine;
 mod follow_rules;
 mod hints;

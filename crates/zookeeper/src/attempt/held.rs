@@ -1,9 +1,8 @@
 //! The ledger's side of a hold: each end is one transaction that deletes our lock.
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use oncegate_core::{
-    boxed,
     domain::{BootInstant, Cause, Intent, KeyId, Record, jitter},
     telemetry::ensemble::{self, Operation},
 };
@@ -264,9 +263,9 @@ impl Held for HeldKey {
         let (refused, refusal) = oneshot::channel();
         self.lock.guard.set_lock(false);
         let is_answer = matches!(change, Ending::Complete(_));
-        let outcome = core.outcomes.token();
-        core.spawn_end(boxed(|| async move {
-            let _outcome = outcome;
+        let awaited = (core.outcomes.token(), core.ends.token());
+        let mut storing = core.errand(|| async move {
+            let _awaited = awaited;
             let body = match &mut change {
                 Ending::Complete(record) => records::body::put(&self.core, &self.key, record).await,
                 Ending::Abandon(_) | Ending::Free => None,
@@ -303,8 +302,16 @@ impl Held for HeldKey {
                 drop(self);
             }
             drop(reply.send(ended.map(|ended| records::body::restore(ended, body.as_ref()))));
-        }));
-        Box::pin(async move {
+        });
+        // Other ends are rare, and can come from a destructor. They get a task at once.
+        let storing = if is_answer {
+            storing.start();
+            Some(storing)
+        } else {
+            drop(storing);
+            None
+        };
+        let wait = async move {
             let lost = async { if pauses { lost.await } else { lapsed.await } };
             let response = tokio::select! {
                 biased;
@@ -321,6 +328,13 @@ impl Held for HeldKey {
                     Err(EndError::NotStored { reason: "the session was lost".to_owned() })
                 }
                 Some(Err(_)) | None => Err(EndError::LockLost),
+            }
+        };
+        Box::pin(async move {
+            let wait = pin!(wait);
+            match storing {
+                Some(mut storing) => storing.during(wait).await,
+                None => wait.await,
             }
         })
     }

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use oncegate_ledger::{CurrentRules, stored_rules::StoredRules};
-use tokio::sync::Mutex;
+use parking_lot::Mutex;
 
 use super::{client::Client, op::Op, request_error::RequestError};
 use crate::paths::Layout;
@@ -20,7 +20,11 @@ pub(crate) struct Root {
 
 /// Requests that find it empty share one read.
 #[derive(Debug, Default)]
-pub(crate) struct KnownRoot(Mutex<Option<Arc<Root>>>);
+pub(crate) struct KnownRoot {
+    /// Not behind `reading`, where the requests of all threads would form a queue.
+    root: Mutex<Option<Arc<Root>>>,
+    reading: tokio::sync::Mutex<()>,
+}
 
 // === impl Root ===
 
@@ -41,17 +45,27 @@ impl KnownRoot {
         layout: &Layout,
         own: &CurrentRules,
     ) -> Result<Arc<Root>, RequestError> {
-        let mut known = self.0.lock().await;
-        if let Some(root) = &*known {
-            return Ok(Arc::clone(root));
+        if let Some(root) = self.known() {
+            return Ok(root);
+        }
+        let _reading = self.reading.lock().await;
+        if let Some(root) = self.known() {
+            return Ok(root);
         }
         let node = client.get(layout.root()).await?;
         let node = node.ok_or(RequestError::NotSent("the root does not exist"))?;
         let rules = StoredRules::new(node.data, own.get());
-        Ok(Arc::clone(known.insert(Arc::new(Root { rules, version: node.stat.version }))))
+        Ok(Arc::clone(
+            self.root.lock().insert(Arc::new(Root { rules, version: node.stat.version })),
+        ))
     }
 
     pub(crate) async fn forget_if(&self, is_outdated: impl FnOnce(&Root) -> bool) {
-        self.0.lock().await.take_if(|root| is_outdated(root));
+        let _reading = self.reading.lock().await;
+        self.root.lock().take_if(|root| is_outdated(root));
+    }
+
+    fn known(&self) -> Option<Arc<Root>> {
+        self.root.lock().clone()
     }
 }

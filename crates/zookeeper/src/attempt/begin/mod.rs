@@ -9,12 +9,9 @@ mod read;
 mod recorded;
 mod visits;
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
-use oncegate_core::{
-    boxed,
-    domain::{AttemptId, Cause, Intent, KeyId},
-};
+use oncegate_core::domain::{AttemptId, Cause, Intent, KeyId};
 use oncegate_ledger::{
     Begin, Begun, Candidates, LedgerError, Side,
     lifecycle::begin::{Opening, Stamp},
@@ -69,7 +66,7 @@ struct BeginRequest<'a> {
 /// The longest pause before a key is read again.
 const MAX_PAUSE: Duration = Duration::from_millis(50);
 
-/// Cancel safe: the attempt is a task of its own, and releases a hold that nobody takes.
+/// Cancel safe: the attempt goes on without its caller, and releases a hold that nobody takes.
 pub(crate) async fn begin(core: &Arc<Core>, ids: Candidates) -> Result<(Side, Begun), LedgerError> {
     if core.closing.is_cancelled() {
         return Err(closed());
@@ -80,18 +77,21 @@ pub(crate) async fn begin(core: &Arc<Core>, ids: Candidates) -> Result<(Side, Be
     let deadline =
         ids.current.wait_until.map_or(now, |until| until.max(now)) + core.settings.timeout;
     let (task, outcome) = (Arc::clone(core), core.outcomes.token());
-    core.spawn(boxed(|| async move {
+    let mut attempt = core.errand(|| async move {
         let _outcome = outcome;
         let begun = visits::run(&task, &ids, &mut caller).await;
         // A hold that nobody takes is dropped here or in the channel, which releases the key.
         drop(caller.send(begun));
-    }));
-    tokio::select! {
-        biased;
-        begun = begun => begun.unwrap_or_else(|_dropped| Err(closed())),
-        () = core.closing.cancelled() => Err(closed()),
-        () = sleep_until(deadline) => Err(core.unavailable()),
-    }
+    });
+    let wait = pin!(async {
+        tokio::select! {
+            biased;
+            begun = begun => begun.unwrap_or_else(|_dropped| Err(closed())),
+            () = core.closing.cancelled() => Err(closed()),
+            () = sleep_until(deadline) => Err(core.unavailable()),
+        }
+    });
+    attempt.during(wait).await
 }
 
 // === impl BeginRequest ===
