@@ -76,6 +76,16 @@ plant zookeeper commit-needs-no-lock crates/zookeeper/src/attempt/held.rs \
 plant zookeeper read-lacks-its-barrier crates/zookeeper/src/attempt/begin/read.rs \
   'if status.is_final() && !is_confirmed {' \
   'if status.is_final() && !is_confirmed && !PLANTED {'
+plant zookeeper sweeper-deletes-a-live-key crates/zookeeper/src/sweep/expire.rs \
+  'found.is_expired_for(grace(), core.time())' \
+  'found.is_expired_for(grace(), core.time()) || PLANTED'
+plant shared sweeper-deletes-a-live-key crates/shared/src/sweep.rs \
+  'rows::expiry_rank(last.before(GRACE))' \
+  'rows::expiry_rank(if PLANTED { last.after(Duration::from_hours(25)) } else { last.before(GRACE) })'
+# The rule for late responses would keep each response for longer than a seed lasts.
+plant '' sweeper-deletes-a-live-key crates/shared/src/sweep.rs \
+  '&& core.time.has_seen_within(row.version, GRACE)' \
+  '&& core.time.has_seen_within(row.version, GRACE) && !PLANTED'
 plant shared,zookeeper window-counts-from-before-the-write crates/ledger/src/lifecycle/late.rs \
   '(!length.is_zero() && ' \
   '(!PLANTED && !length.is_zero() && '

@@ -64,7 +64,16 @@ impl Protocol {
         self.check(seeds.iter().copied(), false);
     }
 
-    fn check(&self, seeds: impl Iterator<Item = u64>, is_traced: bool) {
+    /// Checks seeds that must reach these branches.
+    pub(crate) fn check_reached(&self, seeds: &[u64], branches: &[&str]) {
+        let reached = self.check(seeds.iter().copied(), false);
+        for branch in branches {
+            assert!(reached.contains(branch), "none of the seeds {seeds:?} reaches: {branch}");
+        }
+    }
+
+    /// Returns the names in the report.
+    fn check(&self, seeds: impl Iterator<Item = u64>, is_traced: bool) -> Vec<&'static str> {
         let (name, clock) = (self.name, Clock::system());
         let (mut counts, mut failures) = (BTreeMap::<_, u64>::new(), Vec::new());
         let (started, mut runs, mut simulated) = (clock.boot(), 0, Duration::ZERO);
@@ -105,6 +114,7 @@ impl Protocol {
         let is_missed = |rare: &&&str| counts.keys().all(|(_, what)| what != *rare);
         let missed: Vec<_> = RARE.iter().chain(self.rare).filter(is_missed).collect();
         assert!(runs < LONG_RUN || missed.is_empty(), "no seed of {name} reaches {missed:?}");
+        counts.into_keys().map(|(_, what)| what).collect()
     }
 
     /// Runs each seed in two new processes, whose hash maps and addresses differ.

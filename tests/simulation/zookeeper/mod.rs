@@ -4,6 +4,7 @@ mod excuses;
 mod faults;
 
 use std::{
+    any::Any,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -22,7 +23,10 @@ use oncegate_tower::{
     Builder,
     common::{LedgerKindModel, LedgerModel},
 };
-use oncegate_zookeeper::memory::{self, Servers};
+use oncegate_zookeeper::{
+    Settings,
+    memory::{self, Servers},
+};
 use tokio::time::Instant;
 
 use self::faults::{Fault, Restore};
@@ -41,7 +45,16 @@ const RARE: &[&str] = &[
     "lost key: accept-loss after a restore",
     "lost key: a gateway without lost writes works after a restore",
     "person: a restore",
+    "sweep interrupted",
+    SWEPT,
+    LARGE,
 ];
+
+const SWEPT: &str = "responses that were swept";
+const LARGE: &str = "transactions with more than 64 keys";
+
+/// The pause between two sweeps, and how long an expired key stays. The defaults outlast a seed.
+const SWEEP: Duration = Duration::from_secs(3);
 
 const ROOT: &str = "/dedup";
 
@@ -75,6 +88,7 @@ fn new_store(world: &Arc<World>, mut random: Random) -> Arc<dyn Store> {
     world.trace(format_args!("{options:?}"));
     let clock = Clock::following_tokio(world.wall());
     let servers = Servers::start(random.number(), clock, options.tick, options.latency);
+    servers.set_grace(SWEEP);
     let (world, started) = (Arc::clone(world), Instant::now());
     Arc::new(Ensemble { world, servers, started, options, restore: OnceLock::new() })
 }
@@ -114,7 +128,10 @@ impl Store for Ensemble {
             unreachable!("`configure` has chosen the kind")
         };
         configured.ensemble.servers = Servers::addresses(process);
-        configured.backend(common)
+        let backend: Box<dyn Any> = configured.backend(common);
+        let mut settings = backend.downcast::<Settings>().unwrap();
+        settings.sweep.interval = SWEEP;
+        settings
     }
 
     fn fault(self: Arc<Self>, random: Random) -> BoxFuture<'static, ()> {
@@ -138,6 +155,11 @@ impl Store for Ensemble {
                 at: self.started + written.at,
                 is_guarded: written.has_lock,
             };
+            for transaction in writes[from..].chunk_by(|one, other| one.zxid == other.zxid) {
+                if transaction.len() > 64 {
+                    self.world.event(LARGE);
+                }
+            }
             writes[from..].iter().map(convert).collect()
         })
     }
@@ -199,6 +221,11 @@ impl Store for Ensemble {
 #[test]
 fn seeds_keep_the_promises() {
     PROTOCOL.check_chosen_seeds();
+}
+
+#[test]
+fn seeds_sweep_expired_keys_and_fill_large_transactions() {
+    PROTOCOL.check_reached(&[297], &[SWEPT, LARGE]);
 }
 
 #[test]

@@ -72,6 +72,10 @@ impl Book {
         if is_first && self.keys[key].writes.iter().all(|write| write.request != request) {
             self.expire(key, writer, at);
         }
+        let last = self.keys[key].writes.last();
+        if state == State::Free && last.is_some_and(|it| matches!(it.state, State::Completed(_))) {
+            self.world.event("responses that were swept");
+        }
         self.keys[key].writes.push(Write { number: self.read, request, state, writer, at });
     }
 
