@@ -43,9 +43,6 @@ pub(crate) struct Throttle {
     since: Instant,
 }
 
-/// How many keys work in the background reads per second, at most.
-pub(crate) const MAX_RATE: u32 = 20_000;
-
 /// About as many names are listed at once, unless one shard has more.
 const MAX_NAMES: usize = 8192;
 const MAX_SHARDS: usize = 32;

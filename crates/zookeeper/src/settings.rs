@@ -6,10 +6,7 @@ use oncegate_core::domain::Clock;
 use oncegate_ledger::CurrentRules;
 
 pub use super::section::ensemble::{Auth, Ensemble};
-use crate::{
-    bulk::MAX_RATE,
-    record_store::{Pace, RecordStore},
-};
+use crate::record_store::{Pace, RecordStore};
 
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -34,6 +31,9 @@ pub struct Sweep {
     /// How many keys may be read per second.
     pub rate: u32,
 }
+
+/// The most keys per second that a pass in the background reads.
+pub(crate) const MAX_RATE: u32 = 20_000;
 
 // === impl Sweep ===
 

@@ -16,11 +16,12 @@ use tokio::time::sleep;
 
 use super::{BATCH, count, create};
 use crate::{
-    bulk::{KeyNodes, Keys, MAX_RATE, Shards, Throttle},
+    bulk::{KeyNodes, Keys, Shards, Throttle},
     core::Core,
     election::elected,
     paths,
     session::{Session, join::join_all, request_error::RequestError},
+    settings::MAX_RATE,
 };
 
 const TARGET: &str = "oncegate::ledger::zookeeper::hints::search";
