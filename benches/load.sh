@@ -13,7 +13,7 @@
 #              gateways, and other ledgers one.
 # latency      the time that a payment takes beyond the API's delay, at 200 a second
 # level        the size of the ledger at half of its highest rate, with a retention of a minute. It runs
-#              only ONCEGATE. Expired keys stay for five more minutes, so a run under nine minutes fails.
+#              only ONCEGATE. A shared ledger keeps expired keys for five minutes, so it needs nine or more.
 #
 # The ledgers are embedded, zookeeper, postgres, redis, etcd, and records (ZooKeeper with a record store).
 # By default, the first three cases use embedded, the next two zookeeper and postgres, and the last two all
