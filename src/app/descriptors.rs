@@ -2,7 +2,7 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use crate::config::Model;
+use crate::{config::Model, server::max_leaving};
 
 /// Connections to the admin address.
 pub(super) const MAX_ADMIN_CONNECTIONS: usize = 256;
@@ -34,8 +34,10 @@ impl Descriptors {
     pub(super) fn claim(config: &Model, workers: usize) -> Self {
         let limit = raise_limit();
         let reserved = count(MAX_ADMIN_CONNECTIONS) + PER_PROCESS + PER_WORKER * count(workers);
-        let available = limit.saturating_sub(reserved);
         let max_connections = count(config.listen.limits.max_connections);
+        let available = limit.saturating_sub(reserved);
+        let leaving = max_leaving(max_connections.min(available).try_into().unwrap_or(usize::MAX));
+        let available = available.saturating_sub(count(leaving));
         let (clients, upstreams) = divide(available, max_connections, config.limits.max_in_flight);
         Self { limit, clients, upstreams }
     }

@@ -17,7 +17,7 @@ use super::http1::Progress;
 pub struct ClientBody {
     incoming: Incoming,
     is_http2: bool,
-    /// For reporting a drop before the end. `None` after the end, and in HTTP/2.
+    /// For reporting the end, or a drop before it. `None` after the end, and in HTTP/2.
     progress: Option<Progress>,
 }
 
@@ -26,6 +26,9 @@ pub struct ClientBody {
 impl ClientBody {
     pub(super) fn http1(incoming: Incoming, progress: &Progress) -> Self {
         let progress = (!incoming.is_end_stream()).then(|| progress.clone());
+        if let Some(progress) = &progress {
+            progress.set_body_open(true);
+        }
         Self { incoming, is_http2: false, progress }
     }
 
@@ -48,8 +51,8 @@ impl Body for ClientBody {
         if frame.is_none() && self.is_http2 && !self.incoming.is_end_stream() {
             return Poll::Ready(Some(Err("the client reset the stream".into())));
         }
-        if frame.is_none() {
-            self.progress = None;
+        if let Some(progress) = self.progress.take_if(|_| frame.is_none()) {
+            progress.set_body_open(false);
         }
         Poll::Ready(frame.map(|frame| frame.map_err(Into::into)))
     }
@@ -65,7 +68,9 @@ impl Body for ClientBody {
 
 impl Drop for ClientBody {
     fn drop(&mut self) {
-        if let Some(progress) = self.progress.take().filter(|_| !self.incoming.is_end_stream()) {
+        let Some(progress) = self.progress.take() else { return };
+        progress.set_body_open(false);
+        if !self.incoming.is_end_stream() {
             progress.body_dropped();
         }
     }

@@ -1,11 +1,15 @@
 //! What HTTP/1.1 and HTTP/2 need of a connection: its transport, its client and its settings.
 
-use std::{io, sync::atomic::AtomicBool, time::Duration};
+use std::{io, sync::atomic::AtomicBool, task::Poll, time::Duration};
 
 use hyper::server::conn::http1::Builder;
 use oncegate_core::{
     domain::{Connection, Peer},
     telemetry::RouteMetrics,
+};
+use rustix::{
+    io::Errno,
+    net::{RecvFlags, recv},
 };
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
@@ -20,6 +24,9 @@ use super::{Limits, Settings};
 pub(super) trait Transport: AsyncRead + AsyncWrite + Unpin + Send + 'static {
     /// Makes the connection end with a reset when it is closed.
     fn reset_on_close(&self);
+
+    /// Whether bytes have arrived that no read has returned yet. Doesn't wait.
+    fn has_unread(&self) -> bool;
 
     /// Tells the client that nothing follows, if the transport can. Doesn't wait.
     fn announce_end(&mut self) {}
@@ -73,6 +80,18 @@ fn http1_builder(limits: &Limits) -> Builder {
     builder
 }
 
+/// Returns the next byte and leaves it in the socket, or `None` if the connection has ended.
+///
+/// It asks the kernel, because the runtime learns of new bytes only when it has nothing else to do.
+pub(super) fn peek_now(stream: &TcpStream) -> Poll<Option<u8>> {
+    let mut next = [0];
+    match recv(stream, &mut next, RecvFlags::PEEK | RecvFlags::DONTWAIT) {
+        Ok((1.., _)) => Poll::Ready(Some(next[0])),
+        Err(Errno::AGAIN) => Poll::Pending,
+        Ok(_) | Err(_) => Poll::Ready(None),
+    }
+}
+
 /// Writes the rest and closes our side, then reads until the client closes its own. Closing a
 /// socket with unread bytes would reset the connection, and the client could lose the last answer.
 pub(super) async fn close<T>(
@@ -115,6 +134,10 @@ impl Transport for TcpStream {
     fn reset_on_close(&self) {
         // It fails for connections that the client has closed already.
         self.set_zero_linger().ok();
+    }
+
+    fn has_unread(&self) -> bool {
+        matches!(peek_now(self), Poll::Ready(Some(_)))
     }
 }
 

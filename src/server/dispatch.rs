@@ -13,6 +13,7 @@ use super::{
     ClientBody,
     connection::{Client, Common, Protocol, Transport},
     first_bytes, http1, http2,
+    room::Slot,
 };
 
 /// Serves the requests of a connection until it is closed, by either side.
@@ -21,6 +22,7 @@ use super::{
 pub(super) async fn serve<T, S, B>(
     mut stream: T,
     client: Client,
+    slot: &Slot,
     services: watch::Receiver<S>,
     common: Arc<Common>,
 ) where
@@ -35,7 +37,8 @@ pub(super) async fn serve<T, S, B>(
         Protocol::Http2 => (Protocol::Http2, Bytes::new()),
         agreed @ (Protocol::Http1 | Protocol::Unknown) => {
             let time_limit = settings.limits.header_timeout;
-            match first_bytes::recognize(&mut stream, time_limit, client.must_end(&common)).await {
+            let must_end = slot.idle_until(client.must_end(&common));
+            match first_bytes::recognize(&mut stream, time_limit, must_end).await {
                 Ok(Some((_, first))) if agreed == Protocol::Http1 => (agreed, first),
                 Ok(Some((protocol, first))) => {
                     first_bytes::report(&first, protocol, !settings.http2, client.peer);
@@ -48,11 +51,11 @@ pub(super) async fn serve<T, S, B>(
     };
     match protocol {
         Protocol::Http1 | Protocol::Unknown => {
-            http1::serve(stream, first, client, services, &common).await;
+            http1::serve(stream, first, client, slot, services, &common).await;
         }
         // In a box, so that connections of HTTP/1.1 don't need its memory.
         Protocol::Http2 => {
-            Box::pin(http2::serve(stream, first, client, services, &common)).await;
+            Box::pin(http2::serve(stream, first, client, slot, services, &common)).await;
         }
     }
 }

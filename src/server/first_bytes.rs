@@ -10,7 +10,7 @@ use bytes::{Bytes, BytesMut};
 use oncegate_core::domain::Peer;
 use tokio::{
     io::AsyncReadExt,
-    time::{Instant, sleep_until, timeout},
+    time::{Instant, sleep_until, timeout_at},
 };
 
 use super::connection::{Protocol, Transport};
@@ -26,7 +26,7 @@ const MAX_READ: usize = 4096;
 
 /// How long a new connection may take for its first byte, even if the drain begins meanwhile. Its client
 /// has connected in order to send, and doesn't retry as it would on an idle connection.
-const GRACE: Duration = Duration::from_millis(250);
+pub(super) const GRACE: Duration = Duration::from_millis(250);
 
 /// Resolves when a new connection that has sent nothing must close: after both `drain` and [`GRACE`].
 pub(super) async fn after_grace(drain: impl Future<Output = ()>) {
@@ -44,23 +44,25 @@ pub(super) async fn recognize<T: Transport>(
     drain: impl Future<Output = ()>,
 ) -> io::Result<Option<(Protocol, Bytes)>> {
     let mut bytes = BytesMut::with_capacity(MAX_READ);
-    let reading = async {
-        while PREFACE.starts_with(&bytes) {
-            if stream.read_buf(&mut bytes).await? == 0 {
-                break;
-            }
-            if bytes.starts_with(PREFACE) {
-                return Ok(Protocol::Http2);
-            }
-        }
-        Ok::<_, io::Error>(Protocol::Http1)
-    };
-    let protocol = tokio::select! {
+    let deadline = Instant::now() + time_limit;
+    let has_ended = tokio::select! {
         // First, so that a request that arrived before the drain is still served.
         biased;
-        protocol = timeout(time_limit, reading) => protocol.unwrap_or(Ok(Protocol::Http1))?,
-        () = after_grace(drain) => Protocol::Http1,
+        read = timeout_at(deadline, stream.read_buf(&mut bytes)) => read.unwrap_or(Ok(0))? == 0,
+        () = after_grace(drain) => !stream.has_unread(),
     };
+    if has_ended {
+        return Ok(None);
+    }
+    let reading = async {
+        while !bytes.starts_with(PREFACE) {
+            if !PREFACE.starts_with(&bytes) || stream.read_buf(&mut bytes).await? == 0 {
+                return Ok(Protocol::Http1);
+            }
+        }
+        Ok::<_, io::Error>(Protocol::Http2)
+    };
+    let protocol = timeout_at(deadline, reading).await.unwrap_or(Ok(Protocol::Http1))?;
     Ok((!bytes.is_empty()).then(|| (protocol, bytes.freeze())))
 }
 

@@ -13,18 +13,25 @@ use std::{
 use bytes::Bytes;
 use http::{Request, Response};
 use http_body::Body;
-use oncegate_core::{BoxError, domain::Peer};
+use oncegate_core::BoxError;
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use tokio::{
-    net::{TcpListener, TcpStream},
-    sync::{OwnedSemaphorePermit, Semaphore, watch},
+    net::TcpListener,
+    sync::watch,
     task::{JoinError, JoinSet},
-    time::{Instant, sleep, sleep_until},
+    time::sleep,
 };
 use tokio_util::sync::CancellationToken;
 use tower::Service;
 
-use super::{ClientBody, Drain, Settings, accept::Acceptor, connection::Common, dispatch};
+use super::{
+    ClientBody, Drain, Settings,
+    accept::Acceptor,
+    connection::Common,
+    dispatch,
+    intake::{Admitted, Intake},
+    room::Room,
+};
 use crate::telemetry;
 
 /// A bound address. It refuses connections until [`listen`](Self::listen).
@@ -42,8 +49,9 @@ pub struct Bound {
 pub struct Server {
     listener: net::TcpListener,
     local_address: SocketAddr,
-    /// One permit per connection, shared by all servers of an address.
-    permits: Arc<Semaphore>,
+    room: Arc<Room>,
+    /// Its number among the servers of the address.
+    index: usize,
     settings: Settings,
 }
 
@@ -62,13 +70,6 @@ const BACKLOG: i32 = 4096;
 /// How long idle connections stay open after another process has taken over. Each answer closes its
 /// connection then, so that few are closed while their client sends a request.
 const FAREWELL: Duration = Duration::from_secs(1);
-
-/// A pause after a failure to accept, which is usually a lack of file descriptors.
-#[derive(Clone, Copy, Debug)]
-struct Pause {
-    length: Duration,
-    until: Instant,
-}
 
 /// Whether other sockets of this user may be bound to the same address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,35 +92,6 @@ fn bind(address: SocketAddr, sharing: Sharing) -> io::Result<net::TcpListener> {
 /// with another process of the same user.
 fn ensure_free(address: SocketAddr) -> io::Result<()> {
     bind(address, Sharing::Alone).map(drop)
-}
-
-/// Waits for a connection and for its permit.
-///
-/// Cancel safe: a connection without a permit stays in `waiting`.
-async fn accept(
-    listener: &TcpListener,
-    permits: &Arc<Semaphore>,
-    pause: &Pause,
-    waiting: &mut Option<(TcpStream, Peer)>,
-) -> io::Result<(OwnedSemaphorePermit, TcpStream, Peer)> {
-    let (stream, peer) = if let Some(connection) = waiting.take() {
-        connection
-    } else {
-        sleep_until(pause.until).await;
-        let (stream, peer) = listener.accept().await?;
-        // It fails for connections that are closed already, which their first read reports.
-        stream.set_nodelay(true).ok();
-        (stream, Peer(peer))
-    };
-    if let Ok(permit) = Arc::clone(permits).try_acquire_owned() {
-        return Ok((permit, stream, peer));
-    }
-    *waiting = Some((stream, peer));
-    let permit = Arc::clone(permits).acquire_owned().await.map_err(io::Error::other)?;
-    match waiting.take() {
-        Some((stream, peer)) => Ok((permit, stream, peer)),
-        None => Err(io::ErrorKind::ConnectionAborted.into()),
-    }
 }
 
 async fn sleep_unless(length: Duration, skip_drain: &CancellationToken) {
@@ -208,10 +180,10 @@ impl Server {
     ) -> io::Result<Bound> {
         let first = listeners.first().ok_or(io::ErrorKind::InvalidInput)?;
         let (local_address, sockets) = (first.local_addr()?, listeners.len());
-        let permits = Arc::new(Semaphore::new(settings.limits.max_connections));
-        let servers = listeners.into_iter().map(|listener| {
-            let (permits, settings) = (Arc::clone(&permits), settings.clone());
-            Self { listener, local_address, permits, settings }
+        let room = Arc::new(Room::new(settings.limits.max_connections, listeners.len()));
+        let servers = listeners.into_iter().enumerate().map(|(index, listener)| {
+            let (room, settings) = (Arc::clone(&room), settings.clone());
+            Self { listener, local_address, room, index, settings }
         });
         Ok(Bound { servers: servers.collect(), local_address, sockets, is_listening })
     }
@@ -241,7 +213,7 @@ impl Server {
         S: Clone + Send + Sync + 'static,
         B: Body<Data = Bytes, Error: Into<BoxError>> + Send + 'static,
     {
-        let Self { listener, local_address, permits, settings } = self;
+        let Self { listener, local_address, room, index, settings } = self;
         let listener = match TcpListener::from_std(listener) {
             Ok(listener) => listener,
             Err(error) => {
@@ -252,11 +224,19 @@ impl Server {
         let drain = settings.drain.clone();
         let replaced = settings.replaced.clone();
         let counts_clients = settings.counts_clients;
+        let mut intake = Intake::new(listener, local_address, room, index, &settings);
         let common = Arc::new(Common::new(settings));
         let acceptor = Arc::new(Acceptor::new(Arc::clone(&common)));
         let mut connections = JoinSet::new();
-        let mut pause = Pause::default();
-        let mut waiting = None;
+        let serve = |(slot, stream, peer): Admitted| {
+            let (acceptor, services) = (Arc::clone(&acceptor), services.clone());
+            async move {
+                let _counted = counts_clients.then(telemetry::connection_opened);
+                if let Some((stream, client)) = acceptor.prepare(stream, peer, &slot).await {
+                    dispatch::serve(stream, client, &slot, services, acceptor.common()).await;
+                }
+            }
+        };
         let mut stop = pin!(async {
             let stopped = async {
                 shutdown.await;
@@ -267,39 +247,20 @@ impl Server {
         });
 
         loop {
-            let accepted = tokio::select! {
+            tokio::select! {
                 biased;
                 () = &mut stop => break,
                 Some(ended) = connections.join_next() => {
                     log_panic(ended);
-                    continue;
+                    intake.connection_ended();
                 }
-                accepted = accept(&listener, &permits, &pause, &mut waiting) => accepted,
-            };
-            match accepted {
-                Ok((permit, stream, peer)) => {
-                    pause = Pause::default();
-                    let (acceptor, services) = (Arc::clone(&acceptor), services.clone());
-                    connections.spawn(async move {
-                        let _permit = permit;
-                        let _counted = counts_clients.then(telemetry::connection_opened);
-                        if let Some((stream, client)) = acceptor.prepare(stream, peer).await {
-                            dispatch::serve(stream, client, services, acceptor.common()).await;
-                        }
-                    });
-                }
-                Err(error) => {
-                    telemetry::accept_failed();
-                    tracing::warn!(%local_address, %error, "could not accept a connection");
-                    // The client gave up this connection while it waited; the next one may work.
-                    if error.kind() != io::ErrorKind::ConnectionAborted {
-                        pause = pause.longer();
-                    }
-                }
+                admitted = intake.next() => drop(connections.spawn(serve(admitted))),
             }
         }
 
-        drop((listener, waiting));
+        if let Some(admitted) = intake.close() {
+            connections.spawn(serve(admitted));
+        }
         if replaced.is_cancelled() {
             common.is_replaced.store(true, Ordering::Relaxed);
             tokio::select! {
@@ -321,40 +282,5 @@ impl Server {
         let open = connections.len();
         connections.shutdown().await;
         Drained { finished, open }
-    }
-}
-
-// === impl Pause ===
-
-impl Pause {
-    const FIRST: Duration = Duration::from_millis(10);
-    const MAX: Duration = Duration::from_secs(1);
-
-    /// Twice as long as this one, from now on.
-    fn longer(self) -> Self {
-        let length = (self.length * 2).clamp(Self::FIRST, Self::MAX);
-        Self { length, until: Instant::now() + length }
-    }
-}
-
-impl Default for Pause {
-    fn default() -> Self {
-        Self { length: Duration::ZERO, until: Instant::now() }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn pauses_grow_to_a_second_while_nothing_can_be_accepted() {
-        let mut pause = Pause::default();
-        assert_eq!(pause.until, Instant::now());
-        let lengths = [10, 20, 40, 80, 160, 320, 640, 1000, 1000];
-        for length in lengths.map(Duration::from_millis) {
-            pause = pause.longer();
-            assert_eq!(pause.until, Instant::now() + length);
-        }
     }
 }

@@ -11,7 +11,9 @@ mod dispatch;
 mod first_bytes;
 mod http1;
 mod http2;
+mod intake;
 mod listener;
+mod room;
 mod services;
 
 #[cfg(test)]
@@ -28,6 +30,7 @@ use oncegate_tower::message::headers::TrustedProxies;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use self::room::max_leaving;
 pub use self::{
     body::ClientBody,
     listener::{Bound, Drained, Server},
@@ -67,8 +70,9 @@ pub struct Limits {
     /// From the first byte of a request's head to its last, and from a connection's start to its
     /// first byte. Also for the PROXY header and the TLS handshake together.
     pub header_timeout: Duration,
-    /// Connections served at once, over all servers of an address. Further connections wait: one at
-    /// each server, the others in the kernel's backlog. None is refused.
+    /// Connections served at once, over all servers of an address. At the limit, the longest idle
+    /// connection makes room for a new one. If none is idle, new connections wait: one at each server,
+    /// the others in the kernel's backlog. None is refused.
     pub max_connections: usize,
     /// Bytes of a request's head, including the request line.
     pub max_header_size: usize,

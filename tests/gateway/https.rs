@@ -106,6 +106,33 @@ async fn a_load_balancer_that_only_connects_leaves_no_trace() {
 }
 
 #[tokio::test]
+async fn idle_connections_make_room_but_serve_a_request_whose_first_record_has_begun() {
+    let ca = Authority::new();
+    let upstream = Upstream::start();
+    let listen = format!("max_connections: 1, {}", tls(&ca.sign("gateway", HERE)));
+    let (gateway, _home) = Gateway::start(&Config::to(upstream.address).listen(&listen)).await;
+    let mut silent = TcpStream::connect(gateway.address).await.unwrap();
+    gateway.metric_is("oncegate_connections", &[], 1.0).await;
+    let mut idle = connect(&gateway, &ca).await;
+    assert_eq!(silent.read(&mut [0]).await.unwrap(), 0);
+    let mut slow = connect(&gateway, &ca).await;
+    assert_eq!(idle.read(&mut [0]).await.unwrap(), 0, "it ends with `close_notify`");
+    let (socket, session) = slow.get_mut();
+    std::io::Write::write_all(&mut session.writer(), &post("k").bytes()).unwrap();
+    let mut record = Vec::new();
+    session.write_tls(&mut record).unwrap();
+    socket.write_all(&record[..9]).await.unwrap();
+
+    let _new = connect(&gateway, &ca).await;
+
+    socket.write_all(&record[9..]).await.unwrap();
+    let mut response = String::new();
+    soon("the response", slow.read_to_string(&mut response)).await.unwrap();
+    assert!(response.starts_with("HTTP/1.1 201"), "{response}");
+    assert_eq!(upstream.executions("k"), 1);
+}
+
+#[tokio::test]
 async fn slow_handshakes_end_in_time_and_others_are_served() {
     let ca = Authority::new();
     let upstream = Upstream::start();

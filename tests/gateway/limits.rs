@@ -308,19 +308,6 @@ async fn the_rest_of_a_large_answer_streams_and_joined_requests_are_refused() {
 }
 
 #[tokio::test]
-async fn connections_over_the_limit_wait() {
-    let (upstream, gateway, _home) = start(|config| config.listen("max_connections: 1")).await;
-    let mut first = gateway.send(&get("/elsewhere")).await;
-    assert_eq!(first.answer().await.status, 201);
-    let mut second = gateway.send(&get("/elsewhere")).await;
-    first.send(&get("/elsewhere")).await;
-    assert_eq!(first.answer().await.status, 201);
-    assert_eq!(upstream.count(), 2);
-    drop(first);
-    assert_eq!(second.answer().await.status, 201);
-}
-
-#[tokio::test]
 async fn half_a_request_to_the_admin_address_is_refused_in_time_and_counts_for_no_route() {
     let (_upstream, gateway, _home) = start(|config| config.listen("header_timeout: 2s")).await;
     let mut client = Client::connect(gateway.admin).await;
@@ -330,29 +317,6 @@ async fn half_a_request_to_the_admin_address_is_refused_in_time_and_counts_for_n
     assert!(client.is_closed().await);
     gateway.metric_is("oncegate_requests_total", &[], 0.0).await;
     gateway.metric_is("oncegate_connections", &[], 0.0).await;
-}
-
-#[tokio::test]
-async fn connections_to_the_admin_address_over_its_limit_wait() {
-    let (_upstream, gateway, _home) = start(|config| config).await;
-    let mut clients = Vec::new();
-    for _ in 0..256 {
-        let mut client = Client::connect(gateway.admin).await;
-        client.send(&get("/livez")).await;
-        assert_eq!(client.answer().await.status, 200);
-        clients.push(client);
-    }
-    let mut waiting = Client::connect(gateway.admin).await;
-    waiting.send(&get("/livez")).await;
-    // Were there a place, the answer would come in between.
-    for client in &mut clients[..20] {
-        client.send(&get("/livez")).await;
-        assert_eq!(client.answer().await.status, 200);
-    }
-    let unread = waiting.stream.try_read(&mut [0]).unwrap_err();
-    assert_eq!(unread.kind(), std::io::ErrorKind::WouldBlock);
-    clients.pop();
-    assert_eq!(waiting.answer().await.status, 200);
 }
 
 #[tokio::test]
@@ -368,6 +332,9 @@ async fn idle_clients_leave_descriptors_for_probes_and_upstreams() {
 
     let mut first = gateway.send(&get("/elsewhere")).await;
     assert_eq!(first.answer().await.status, 201);
+    // A request that has begun keeps its connection open.
+    let payment = post("k").bytes();
+    first.send_bytes(&payment[..1]).await;
     let mut idle = Vec::new();
     for _ in 0..OPEN_FILES + 100 {
         idle.push(Client::connect(gateway.address).await);
@@ -377,7 +344,7 @@ async fn idle_clients_leave_descriptors_for_probes_and_upstreams() {
 
     assert_eq!(gateway.ask_admin("/livez").await.status, 200);
     // The first request can't share its upstream connection with a protected one.
-    first.send(&post("k")).await;
+    first.send_bytes(&payment[1..]).await;
     assert_eq!(first.answer().await.status, 201);
     assert_eq!(upstream.connections(), 2);
 }

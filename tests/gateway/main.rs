@@ -12,6 +12,7 @@ mod chaos;
 mod cli;
 mod client_certificates;
 mod concurrency;
+mod connection_limit;
 mod console;
 mod cors;
 mod crash;

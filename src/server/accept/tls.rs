@@ -15,7 +15,7 @@ use tokio::{
 };
 use tokio_rustls::{LazyConfigAcceptor, server::TlsStream};
 
-use super::{Acceptor, Closed};
+use super::{Acceptor, Closed, records::Records};
 use crate::{
     server::connection::{Common, Protocol, close},
     telemetry,
@@ -47,7 +47,7 @@ impl Acceptor {
         stream: TcpStream,
         acceptance: &Acceptance,
         deadline: Instant,
-    ) -> Result<TlsStream<TcpStream>, Closed> {
+    ) -> Result<TlsStream<Records>, Closed> {
         let made = timeout_at(deadline, self.accept(stream, acceptance)).await;
         let made = made.map_err(io::Error::from).flatten();
         count(
@@ -65,7 +65,8 @@ impl Acceptor {
         &self,
         stream: TcpStream,
         acceptance: &Acceptance,
-    ) -> io::Result<TlsStream<TcpStream>> {
+    ) -> io::Result<TlsStream<Records>> {
+        let stream = Records::new(stream);
         let hello = LazyConfigAcceptor::new(rustls::server::Acceptor::default(), stream).await?;
         let handshake = {
             let turn = self.handshakes.acquire().await.map_err(io::Error::other)?;
@@ -106,11 +107,11 @@ pub(super) fn certificate(session: &ServerConnection) -> Option<Arc<ClientCertif
 }
 
 /// Clients can't distinguish an end without it from an attack. Does nothing if it was sent already.
-pub(super) fn send_close_notify(stream: &mut TlsStream<TcpStream>) {
-    let (socket, session) = stream.get_mut();
+pub(super) fn send_close_notify(stream: &mut TlsStream<Records>) {
+    let (records, session) = stream.get_mut();
     session.send_close_notify();
     // The client may have left, or may read nothing.
-    session.write_tls(&mut Now(socket)).ok();
+    session.write_tls(&mut Now(&records.socket)).ok();
 }
 
 /// Answers a client that speaks HTTP without TLS.

@@ -9,13 +9,14 @@ use std::{
     future::poll_fn,
     pin::{Pin, pin},
     sync::atomic::Ordering,
-    task::{Poll, ready},
+    task::{Context, Poll, ready},
     time::Duration,
 };
 
 use bytes::Bytes;
 use http::{Request, Response};
 use http_body::Body;
+use hyper::server::conn::http1::{Connection, Parts};
 use hyper_util::rt::TokioIo;
 use oncegate_core::BoxError;
 use tokio::{
@@ -33,6 +34,7 @@ use self::{
 use super::{
     ClientBody,
     connection::{Client, Common, Transport, close},
+    room::Slot,
 };
 
 /// Why hyper no longer serves a connection.
@@ -44,6 +46,8 @@ enum Exit {
     TimedOut(Phase),
     /// The request's framing is refused.
     Refused,
+    /// It must end, and is between two requests.
+    Idle,
 }
 
 /// Serves the requests of a connection until it is closed, by either side. `first` was read from it
@@ -54,6 +58,7 @@ pub(super) async fn serve<T, S, B>(
     stream: T,
     first: Bytes,
     client: Client,
+    slot: &Slot,
     services: watch::Receiver<S>,
     common: &Common,
 ) where
@@ -68,28 +73,30 @@ pub(super) async fn serve<T, S, B>(
     let wire = Wire::new(stream, first, progress.clone(), settings.responses.clone());
     let last_answer = Instant::now() + settings.connection_age();
     let service = bridge(services, client.clone(), progress.clone(), || {
-        common.is_replaced.load(Ordering::Relaxed) || Instant::now() >= last_answer
+        slot.busy()
+            || slot.gives_way()
+            || common.is_replaced.load(Ordering::Relaxed)
+            || Instant::now() >= last_answer
     });
     let mut connection = http1.serve_connection(TokioIo::new(wire), service);
 
     let mut drained = pin!(client.must_end(common));
-    let mut is_draining = false;
     let mut deadline = Instant::now() + settings.limits.header_timeout;
     let mut alarm = pin!(sleep_until(deadline));
     let mut changes = progress.changes();
     // `None` if the head arrived at once.
     let mut head_began = None;
 
-    let exit = poll_fn(|cx| {
+    let mut poll = |connection: &mut Connection<_, _>, cx: &mut Context<'_>| {
         loop {
-            // During a request the drain comes first, so that the answer announces the end.
-            let is_serving = progress.phase() == Phase::Serving;
-            if is_serving && !is_draining && drained.as_mut().poll(cx).is_ready() {
-                is_draining = true;
-                Pin::new(&mut connection).graceful_shutdown();
+            if !progress.is_ending() && drained.as_mut().poll(cx).is_ready() {
+                progress.end();
+                // Between two requests, hyper would close although the next one has begun.
+                if progress.has_request() {
+                    Pin::new(&mut *connection).graceful_shutdown();
+                }
             }
-            // Otherwise it comes last, so that a request that arrived earlier is still served.
-            if let Poll::Ready(result) = Pin::new(&mut connection).poll(cx) {
+            if let Poll::Ready(result) = Pin::new(&mut *connection).poll(cx) {
                 // If a request asked to switch protocols, hyper stops before it has written the
                 // last answer, even if that refuses to switch. Polled again, it writes the rest.
                 if result.is_ok() && progress.take_switch() {
@@ -97,12 +104,12 @@ pub(super) async fn serve<T, S, B>(
                 }
                 return Poll::Ready(Exit::Done(result));
             }
-            if !is_serving && !is_draining && drained.as_mut().poll(cx).is_ready() {
-                is_draining = true;
-                Pin::new(&mut connection).graceful_shutdown();
-                continue;
-            }
             let phase = progress.phase();
+            if phase != Phase::Idle || progress.has_request() {
+                slot.busy();
+            } else if progress.is_ending() || slot.idle(cx.waker()) {
+                return Poll::Ready(Exit::Idle);
+            }
             let limit = match phase {
                 Phase::Idle => settings.keep_alive,
                 Phase::Head => settings.limits.header_timeout,
@@ -127,17 +134,29 @@ pub(super) async fn serve<T, S, B>(
                 return Poll::Ready(Exit::TimedOut(phase));
             }
         }
-    })
-    .await;
-
-    if progress.phase() == Phase::HandedOver {
-        progress.take_switch();
-        // An error means that the client has left.
-        drop(Box::pin(connection.with_upgrades()).await);
-        // Another task has the connection now, which counts as open until that task ends.
-        return progress.handed_back().await;
+    };
+    let (exit, mut wire) = loop {
+        let exit = poll_fn(|cx| poll(&mut connection, cx)).await;
+        slot.busy();
+        if progress.phase() == Phase::HandedOver {
+            progress.take_switch();
+            // An error means that the client has left.
+            drop(Box::pin(connection.with_upgrades()).await);
+            // Another task has the connection now, which counts as open until that task ends.
+            return progress.handed_back().await;
+        }
+        let Parts { io, read_buf, service, .. } = connection.into_parts();
+        let mut wire = io.into_inner();
+        if !matches!(exit, Exit::Idle) || !wire.take_back(&read_buf) {
+            break (exit, wire);
+        }
+        progress.bytes_arrived();
+        connection = http1.serve_connection(TokioIo::new(wire), service);
+    };
+    // A client that makes room may not look at its connection for a long time, so don't wait for it.
+    if matches!(exit, Exit::Idle) && !progress.is_ending() {
+        return;
     }
-    let mut wire = connection.into_parts().io.into_inner();
     if let Exit::Done(Err(error)) = &exit {
         let error = error as &dyn std::error::Error;
         tracing::debug!(peer = %peer.0, error, "connection failed");
@@ -164,7 +183,9 @@ impl Exit {
     /// good order; otherwise it is dropped.
     fn answer<T: Transport>(&self, phase: Phase, wire: &mut Wire<T>) -> bool {
         match self {
-            Self::Done(Ok(())) | Self::TimedOut(Phase::Refused | Phase::HandedOver) => true,
+            Self::Done(Ok(()))
+            | Self::Idle
+            | Self::TimedOut(Phase::Refused | Phase::HandedOver) => true,
             // The client sends no request, or does not read.
             Self::TimedOut(Phase::Idle | Phase::Serving) => false,
             Self::TimedOut(Phase::Head) => {

@@ -24,6 +24,10 @@ struct Inner {
     phase: AtomicU8,
     /// Whether the service dropped the request's body before its end.
     body_dropped: AtomicBool,
+    /// Whether the service still reads the request's body. It may do so after its answer.
+    body_open: AtomicBool,
+    /// Whether the next answer is the last of the connection.
+    ending: AtomicBool,
     /// Whether the body of the answer has ended. Some of it may not be written yet.
     answered: AtomicBool,
     /// Whether an answer waits for the client to read.
@@ -96,6 +100,24 @@ impl Progress {
 
     pub(super) fn is_body_dropped(&self) -> bool {
         self.0.body_dropped.load(Relaxed)
+    }
+
+    pub(in crate::server) fn set_body_open(&self, is_open: bool) {
+        self.0.body_open.store(is_open, Relaxed);
+    }
+
+    /// Whether a request is being served, or its body is still being read.
+    pub(super) fn has_request(&self) -> bool {
+        self.phase() == Phase::Serving || self.0.body_open.load(Relaxed)
+    }
+
+    /// Makes the next answer the last of the connection.
+    pub(super) fn end(&self) {
+        self.0.ending.store(true, Relaxed);
+    }
+
+    pub(super) fn is_ending(&self) -> bool {
+        self.0.ending.load(Relaxed)
     }
 
     /// Head -> Refused.

@@ -91,7 +91,7 @@ where
                 progress.hand_over(upgrade);
                 // The connection's task must let hyper switch before it sees the answer.
                 progress.switch_taken().await;
-            } else if is_last() {
+            } else if is_last() || progress.is_ending() {
                 // The client learns it before it can send another request, so none is lost.
                 let close = HeaderValue::from_static("close");
                 response.headers_mut().insert(header::CONNECTION, close);

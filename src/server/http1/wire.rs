@@ -72,6 +72,14 @@ impl<T: Transport> Wire<T> {
         self.read_closed
     }
 
+    /// Takes back bytes that hyper has read but not used. Returns whether a request has begun, with them
+    /// or with bytes that it has not read.
+    pub(super) fn take_back(&mut self, unused: &[u8]) -> bool {
+        // Some clients send an empty line after a body.
+        self.first = [unused.trim_ascii_start(), &self.first].concat().into();
+        !self.first.is_empty() || self.stream.has_unread()
+    }
+
     /// Gives a static response; the next flush or shutdown writes it. Only the first call counts.
     pub(super) fn answer(&mut self, response: StaticResponse) {
         if self.given.is_none() {

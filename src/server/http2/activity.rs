@@ -1,11 +1,11 @@
 //! Decides when a connection of HTTP/2 has to end.
 
-use std::{sync::Arc, time::Duration};
+use std::{sync::Arc, task::Waker, time::Duration};
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::server::Settings;
+use crate::server::{Settings, room::Slot};
 
 /// The most requests in a row that a client may cancel before its connection ends. After twice as
 /// many the connection is cut.
@@ -28,6 +28,8 @@ struct State {
     frame_since: Option<Instant>,
     /// Since when the socket accepts no bytes.
     blocked_since: Option<Instant>,
+    /// Whether a stream has ended.
+    has_served: bool,
     /// Requests that the client cancelled, less those that were answered.
     cancelled: u32,
     /// Whether a client took nothing of an answer for too long.
@@ -62,6 +64,7 @@ impl Activity {
             cancelled,
             is_stalled,
             ending_since,
+            ..
         } = *self.0.lock();
         let header_timeout = settings.limits.header_timeout;
         // The last answer may still be on its way to a slow client.
@@ -82,6 +85,18 @@ impl Activity {
         ];
         let look = (now + header_timeout, Next::Look);
         deadlines.into_iter().flatten().min().map_or(look, |first| first.min(look))
+    }
+
+    /// Reports to `slot` whether the connection is idle. Returns whether it must end to make room.
+    pub(super) fn must_leave(&self, slot: &Slot, waker: &Waker) -> bool {
+        let State { running, frame_since, blocked_since, has_served, ending_since, .. } =
+            *self.0.lock();
+        // A new connection also waits for a frame, its preface.
+        let is_receiving = has_served && frame_since.is_some();
+        if running > 0 || blocked_since.is_some() || is_receiving || ending_since.is_some() {
+            return slot.busy() && ending_since.is_none();
+        }
+        slot.idle(waker) || has_served && slot.gives_way()
     }
 
     /// Records that the client was asked to use another connection.
@@ -106,6 +121,7 @@ impl Activity {
 
     pub(super) fn stream_ended(&self, is_answered: bool) {
         let mut state = self.0.lock();
+        state.has_served = true;
         state.running = state.running.saturating_sub(1);
         if state.running == 0 {
             state.idle_since = Instant::now();
@@ -153,6 +169,7 @@ impl Default for Activity {
             idle_since: now,
             frame_since: Some(now),
             blocked_since: None,
+            has_served: false,
             cancelled: 0,
             is_stalled: false,
             ending_since: None,

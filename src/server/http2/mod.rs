@@ -39,6 +39,7 @@ use self::{
 use super::{
     ClientBody, Limits,
     connection::{Client, Common, Transport, close},
+    room::Slot,
 };
 
 /// The most requests of one connection that run at once.
@@ -95,6 +96,7 @@ pub(super) async fn serve<T, S, B>(
     mut stream: T,
     first: Bytes,
     client: Client,
+    slot: &Slot,
     services: watch::Receiver<S>,
     common: &Common,
 ) where
@@ -126,7 +128,9 @@ pub(super) async fn serve<T, S, B>(
                 if let Poll::Ready(result) = connection.as_mut().poll(cx) {
                     return Poll::Ready(Exit::Done(result));
                 }
-                if !activity.is_ending() && end.as_mut().poll(cx).is_ready() {
+                if activity.must_leave(slot, cx.waker())
+                    || !activity.is_ending() && end.as_mut().poll(cx).is_ready()
+                {
                     activity.ending();
                     // Asks the client to use another connection. Requests that are already under way
                     // are still served.
@@ -156,6 +160,7 @@ pub(super) async fn serve<T, S, B>(
         })
         .await
     };
+    slot.busy();
     match exit {
         Exit::Cut => {
             tracing::debug!(peer = %peer.0, "connection cut");

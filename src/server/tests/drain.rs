@@ -14,7 +14,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::support::{
-    DRAIN, SOON, connect, draining, echo, read_to_end, read_until, settings, start,
+    DRAIN, SOON, connect, draining, echo, read_to_end, read_until, settings, slot, start,
 };
 use crate::server::{
     Drain, Drained, Settings,
@@ -81,7 +81,8 @@ async fn a_request_that_closely_follows_its_tls_handshake_is_answered_in_a_drain
         let plain = Client::plain(Peer(([127, 0, 0, 1], 1).into()));
         let after_handshake = Client { protocol: Protocol::Http1, ..plain };
         let ((mut client, server), (echo, _seen)) = (duplex(1024), echo());
-        tokio::spawn(serve(server, after_handshake, watch::channel(echo).1, common));
+        let services = watch::channel(echo).1;
+        tokio::spawn(async { serve(server, after_handshake, &slot(), services, common).await });
 
         sleep(Duration::from_millis(milliseconds)).await;
         drop(client.write_all(b"GET /x HTTP/1.1\r\nHost: x\r\n\r\n").await);
@@ -102,7 +103,8 @@ async fn a_proxy_header_that_closely_follows_its_connection_is_read_in_a_drain()
     let ((stream, peer), acceptor) = (listener.accept().await.unwrap(), Acceptor::new(common));
 
     let header = client.write_all(b"PROXY TCP4 203.0.113.7 10.0.0.1 40000 443\r\n");
-    let (prepared, _) = tokio::join!(biased; acceptor.prepare(stream, Peer(peer)), header);
+    let slot = slot();
+    let (prepared, _) = tokio::join!(biased; acceptor.prepare(stream, Peer(peer), &slot), header);
 
     assert_eq!(prepared.unwrap().1.peer.0, "203.0.113.7:40000".parse().unwrap());
 }

@@ -5,6 +5,7 @@ mod drain;
 mod http2;
 mod protocol;
 mod refusals;
+mod room;
 mod sharing;
 mod support;
 mod unread_bodies;

@@ -8,7 +8,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::support::{Echo, SOON, for_one_connection, read_to_end, read_until, settings, start};
+use super::support::{Echo, SOON, read_to_end, read_until, settings, start};
 
 #[tokio::test]
 async fn a_connection_serves_one_request_after_another() {
@@ -107,28 +107,6 @@ async fn the_last_service_also_answers_on_connections_that_are_older_than_it() {
 
     stream.write_all(b"GET /two HTTP/1.1\r\nHost: x\r\n\r\n").await.unwrap();
     assert!(read_until(&mut stream, ";").await.ends_with("second /two ;"));
-}
-
-#[tokio::test]
-async fn a_connection_over_the_limit_waits_and_is_then_served() {
-    let mut running = start(&for_one_connection());
-    let mut first = running.connect().await;
-    first.write_all(b"GET /gated HTTP/1.1\r\nHost: x\r\n\r\n").await.unwrap();
-    assert_eq!(running.next_seen().await.target, "/gated");
-    let mut second = running.connect().await;
-    second.write_all(b"GET /second HTTP/1.1\r\nHost: x\r\n\r\n").await.unwrap();
-
-    running.echo.gate.add_permits(1);
-    read_until(&mut first, ";").await;
-    // If it were served now, the service would see it in between.
-    for _ in 0..20 {
-        first.write_all(b"GET /first HTTP/1.1\r\nHost: x\r\n\r\n").await.unwrap();
-        assert_eq!(running.next_seen().await.target, "/first");
-        read_until(&mut first, ";").await;
-    }
-    drop(first);
-
-    assert!(read_until(&mut second, ";").await.ends_with("first /second ;"));
 }
 
 #[tokio::test]

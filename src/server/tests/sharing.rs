@@ -11,7 +11,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::support::{SOON, echo, for_one_connection, read_until, settings};
+use super::support::{SOON, echo, for_one_connection, read_to_end, read_until, settings};
 use crate::server::{Drained, Server, Settings};
 
 /// A server that runs until its sender is dropped.
@@ -50,26 +50,13 @@ async fn each_server_serves_the_connections_that_it_accepts() {
 #[tokio::test]
 async fn all_servers_share_one_limit_on_connections() {
     let (address, _serving) = serve_two(&for_one_connection());
-    for _ in 0..16 {
+    for _ in 0..8 {
         let mut first = TcpStream::connect(address).await.unwrap();
         timeout(SOON, ask(&mut first)).await.unwrap();
         let mut second = TcpStream::connect(address).await.unwrap();
-        let mut asking = Box::pin(ask(&mut second));
-        assert!(is_pending(&mut asking).await, "a second connection is served");
-        drop(first);
-        timeout(SOON, asking).await.unwrap();
+        timeout(SOON, ask(&mut second)).await.unwrap();
+        assert_eq!(read_to_end(&mut first).await, "", "it has made room");
     }
-}
-
-/// Whether the future is still pending after every other task had its turn.
-async fn is_pending(future: &mut (impl Future + Unpin)) -> bool {
-    for _ in 0..16 {
-        if timeout(std::time::Duration::ZERO, &mut *future).await.is_ok() {
-            return false;
-        }
-        tokio::task::yield_now().await;
-    }
-    true
 }
 
 #[tokio::test]

@@ -30,6 +30,7 @@ use crate::server::{
     ClientBody, Drain, Drained, Limits, Server, Settings, StaticResponses,
     connection::{Client as Connected, Common, Transport},
     dispatch::serve,
+    room::{Room, Slot},
 };
 
 /// How long a test waits for what must happen. Only a failing test waits this long.
@@ -124,6 +125,11 @@ pub(super) fn for_one_connection() -> Settings {
     Settings { limits, ..settings() }
 }
 
+/// A slot that no other client wants.
+pub(super) fn slot() -> Slot {
+    Arc::new(Room::new(1, 1)).slot(0)
+}
+
 pub(super) fn echo() -> (Echo, mpsc::UnboundedReceiver<Seen>) {
     let (sender, seen) = mpsc::unbounded_channel();
     (Echo { name: "first", gate: Arc::new(Semaphore::new(0)), seen: sender }, seen)
@@ -167,7 +173,7 @@ pub(super) fn connect_with(settings: Settings) -> Client {
     let connected = Connected::plain(peer);
     let common = Arc::new(Common::new(settings));
     let drain = common.drain.clone();
-    let served = tokio::spawn(serve(served, connected, services, common));
+    let served = tokio::spawn(async { serve(served, connected, &slot(), services, common).await });
     Client { stream, echo, seen, served, drain }
 }
 
@@ -199,6 +205,11 @@ pub(super) async fn read_to_end(stream: &mut (impl AsyncRead + Unpin)) -> String
 impl Transport for DuplexStream {
     /// A duplex stream has no resets.
     fn reset_on_close(&self) {}
+
+    /// A read sees its bytes at once.
+    fn has_unread(&self) -> bool {
+        false
+    }
 }
 
 // === impl Running ===
