@@ -10,6 +10,7 @@ mod duty;
 mod error;
 mod finding;
 mod following;
+pub mod forecast;
 mod forward;
 mod gate;
 mod hold;
