@@ -19,7 +19,7 @@ use tokio::{runtime::Handle, sync::oneshot, task::spawn_blocking};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-use crate::{self as embedded, Awaited, Durability};
+use crate::{self as embedded, Awaited, Durability, forecast};
 
 impl Backend for embedded::Settings {
     fn init(&self, importing: bool) -> BoxFuture<'_, Result<Uuid, BoxError>> {
@@ -66,6 +66,9 @@ impl Backend for embedded::Settings {
         let examined = spawn_blocking(move || {
             let mut findings = embedded::examine(&settings);
             findings.extend(embedded::examine_id(&settings));
+            if let Durability::Fsync { path } = &settings.durability {
+                findings.extend(forecast::examine(path, settings.clock.wall()));
+            }
             findings
         });
         Box::pin(async {

@@ -217,7 +217,7 @@ async fn own(
     let (owner, receiver) = oneshot::channel();
     core.submit(Operation::begin(change, Box::new(Opening { held: key, owner })));
     match timeout_at(patience, receiver).await {
-        Ok(Ok(hold)) => Ok(hold),
+        Ok(Ok(hold)) => hold,
         Ok(Err(_dropped)) => Err(core.ensure_back_in_place().err().unwrap_or_else(closed)),
         Err(_elapsed) => Err(core.unavailable()),
     }

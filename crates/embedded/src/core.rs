@@ -20,6 +20,7 @@ use super::{
     damaged::Damaged,
     generation::CurrentGeneration,
     operation::Operation,
+    room::{Load, Room},
     settings::Settings,
     store::{ErrorOrigin, Mark, Store, StoreError},
     sweep::Sweeper,
@@ -35,6 +36,7 @@ pub(super) struct Core {
     pub(super) timeout: Duration,
     pub(super) driver: Box<dyn Driver>,
     pub(super) sweeper: Sweeper,
+    pub(super) room: Room,
     pub(super) damaged: Damaged,
     pub(super) rules: CurrentRules,
     pub(super) generation: CurrentGeneration,
@@ -100,6 +102,7 @@ impl Core {
             timeout: settings.timeout,
             driver,
             sweeper: Sweeper::new(settings.sweep, time.now()),
+            room: Room::default(),
             damaged: Damaged::default(),
             rules: settings.key_rules.clone(),
             generation: CurrentGeneration::new(StoredRules::new(rules, settings.key_rules.get())),
@@ -163,7 +166,17 @@ impl Core {
 
     /// Deletes some of the expired values, if that is due.
     pub(super) fn sweep(&self) -> Result<(), StoreError> {
-        self.sweeper.step(&*self.store, &self.time, &self.rules, || self.mark())
+        if self.room.is_full() {
+            self.sweeper.hurry(self.time.now());
+        }
+        let limit = || self.room.max_deletes();
+        self.sweeper.step(&*self.store, &self.time, &self.rules, limit, || self.mark())
+    }
+
+    /// How many of `wanted` new keys the disk has room for.
+    pub(super) fn admit(&self, wanted: usize) -> Result<usize, StoreError> {
+        let (store, running) = (&*self.store, self.table.in_progress());
+        self.room.admit(&Load { store, time: &self.time, mark: &|| self.mark(), running }, wanted)
     }
 
     pub(super) fn health(&self) -> Result<(), LedgerError> {

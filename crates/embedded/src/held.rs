@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use oncegate_core::domain::{Cause, Intent};
 use oncegate_ledger::{
-    BoxFuture, End, EndError, Ended, Gate, Held, Hold,
+    BoxFuture, End, EndError, Ended, Gate, Held, Hold, LedgerError,
     lifecycle::{end::Ending, expiry, late::Term},
 };
 use tokio::{
@@ -32,7 +32,7 @@ pub(super) struct HeldKey {
 #[derive(Debug)]
 pub(super) struct Opening {
     pub(super) held: HeldKey,
-    pub(super) owner: oneshot::Sender<Hold>,
+    pub(super) owner: oneshot::Sender<Result<Hold, LedgerError>>,
 }
 
 // === impl HeldKey ===
@@ -111,6 +111,12 @@ impl HoldReceiver for Opening {
         let gate = Gate::new(Some(held.core.lease()));
         // If the caller has left, the hold is dropped here or in the channel, which releases the
         // key.
-        drop(owner.send(Hold::new(&intent, gate, Box::new(held))));
+        drop(owner.send(Ok(Hold::new(&intent, gate, Box::new(held)))));
+    }
+
+    fn refuse(self: Box<Self>, error: LedgerError) {
+        let Self { held, owner } = *self;
+        drop(held);
+        drop(owner.send(Err(error)));
     }
 }

@@ -14,6 +14,7 @@ mod damaged;
 mod driver;
 mod entry;
 mod examine;
+mod forecast;
 mod generation;
 mod held;
 #[cfg(any(test, feature = "testing"))]
@@ -24,6 +25,7 @@ mod operation;
 mod operator;
 mod queue;
 mod retention;
+mod room;
 mod section;
 mod settings;
 mod snapshot;
@@ -176,6 +178,8 @@ impl Embedded {
     fn with_writer(settings: &Settings, opened: Opened) -> io::Result<Self> {
         let writer = WriterThread::default();
         let core = Core::new(settings, Box::new(writer.clone()), opened);
+        // The writer tries again after an error.
+        drop(core.admit(0));
         writer.start(Arc::clone(&core))?;
         Ok(Self { core, durability: settings.durability.clone() })
     }

@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc};
 use bytes::Bytes;
 use oncegate_core::domain::{FencingToken, Timestamp};
 use oncegate_ledger::{
-    Ended,
+    Ended, LedgerError,
     codec::{Codec, Stored},
     lifecycle::{
         expiry,
@@ -43,6 +43,9 @@ pub(super) trait HoldReceiver: fmt::Debug + Send {
     /// The intent is durable: the caller gets its hold. If the caller has left, the key is
     /// released.
     fn own(self: Box<Self>);
+
+    /// The intent was never written.
+    fn refuse(self: Box<Self>, error: LedgerError);
 }
 
 // === impl Operation ===
@@ -76,6 +79,18 @@ impl Operation {
         match &self.waiter {
             Waiter::Begin(_) => false,
             Waiter::End { .. } => true,
+        }
+    }
+
+    /// Whether it begins a key, and has certainly not been written.
+    pub(super) fn is_new(&self) -> bool {
+        !self.is_end() && !self.tried
+    }
+
+    /// Only for an operation that [is new](Self::is_new).
+    pub(super) fn refuse(self, error: LedgerError) {
+        if let Waiter::Begin(receiver) = self.waiter {
+            receiver.refuse(error);
         }
     }
 

@@ -24,7 +24,7 @@ pub enum Durability {
     Memory,
 }
 
-/// How fast expired values are deleted: up to `batch` of them every `pause`.
+/// How fast expired values are deleted: `batch` of them every `pause`, and more while new ones arrive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sweep {
     /// From the end of one pass to the beginning of the next.

@@ -15,6 +15,12 @@ use super::{
 
 const TARGET: &str = "oncegate::ledger::embedded::sweep";
 
+/// How many times its usual size a batch can have.
+const MAX_GROWTH: usize = 16;
+
+/// The time between two passes while the disk is full.
+const HURRIED_INTERVAL: Duration = Duration::from_secs(1);
+
 #[derive(Debug)]
 pub(super) struct Sweeper {
     settings: Sweep,
@@ -27,6 +33,8 @@ struct State {
     stopped: bool,
     /// Where the last batch of this pass ended.
     after: Option<Place>,
+    /// How many values that batch has left in the store.
+    left: u64,
 }
 
 // === impl Sweeper ===
@@ -34,19 +42,30 @@ struct State {
 impl Sweeper {
     pub(super) fn new(settings: Sweep, now: Timestamp) -> Self {
         let next_at = now.after(settings.interval);
-        Self { settings, state: Mutex::new(State { next_at, stopped: false, after: None }) }
+        Self {
+            settings,
+            state: Mutex::new(State { next_at, stopped: false, after: None, left: 0 }),
+        }
     }
 
     pub(super) fn due_in(&self, now: Timestamp) -> Duration {
         self.state.lock().next_at.since(now)
     }
 
-    /// Deletes one batch, if that is due.
+    /// Lets the next pass begin soon.
+    pub(super) fn hurry(&self, now: Timestamp) {
+        let mut state = self.state.lock();
+        state.next_at = state.next_at.min(now.after(HURRIED_INTERVAL));
+    }
+
+    /// Deletes one batch, if that is due. Within a pass, a batch grows by twice the values that were
+    /// stored since the last one, so that the sweep outruns them. The disk can `limit` it.
     pub(super) fn step(
         &self,
         store: &dyn Store,
         time: &LedgerTime,
         rules: &CurrentRules,
+        limit: impl FnOnce() -> Option<usize>,
         mark: impl FnOnce() -> Mark,
     ) -> Result<(), StoreError> {
         let now = time.now();
@@ -78,7 +97,15 @@ impl Sweeper {
         if stopped {
             return Ok(());
         }
-        let (until, batch) = (time.certain_time(), self.settings.batch);
+        let count = || {
+            let totals = store.totals();
+            totals.completed + totals.unknown
+        };
+        let added = after.map_or(0, |_| count().saturating_sub(state.left));
+        let usual = self.settings.batch;
+        let batch = usual.saturating_add(usize::try_from(2 * added).unwrap_or(usize::MAX));
+        let batch = batch.min(usual.saturating_mul(MAX_GROWTH)).min(limit().unwrap_or(usize::MAX));
+        let until = time.certain_time();
         let (mut seen, mut last, mut kept) = (0, None, Vec::new());
         store.walk(Walk { after, kind: None, is_rising: true }, &mut |row| {
             if seen == batch || !row.place.is_expired(until) {
@@ -96,7 +123,7 @@ impl Sweeper {
             store.sweep(&Expired { after, last, kept }, mark())?;
         }
         if seen == batch {
-            state.after = last;
+            (state.after, state.left) = (last, count());
             state.next_at = now.after(self.settings.pause);
         }
         Ok(())

@@ -17,6 +17,7 @@ use super::{
     Embedded,
     core::Core,
     entry::{read, read_failed},
+    room::FULL,
     snapshot::{Snapshot, decide, snapshot},
     store::{Change, Found, Kind, Place, Store},
     table::Claim,
@@ -35,6 +36,9 @@ impl Watch for Embedded {
             let Snapshot { claim, value } = snapshot(&self.core, key).await?;
             if let Some(earlier) = value {
                 return Ok(Some(earlier.stored.into_fingerprint()));
+            }
+            if self.core.room.is_full() {
+                return Err(FULL);
             }
             let record = request.into_record(self.core.next_token(), self.core.now());
             self.store(key, claim, None, record).await.map(|()| None)

@@ -6,9 +6,11 @@ use tokio::time::Instant;
 
 use super::{
     core::Core,
+    forecast,
     operation::Operation,
     queue::{BatchDelay, Queue},
-    store::StoreError,
+    room::{FULL, REVIEW_INTERVAL},
+    store::{Change, Kind, StoreError},
 };
 
 const MIN_BACKOFF: Duration = Duration::from_millis(100);
@@ -22,10 +24,13 @@ const ENOUGH_OPERATIONS: usize = 32;
 /// Writes until the queue is closed and empty. Needs a thread of its own, because an fsync blocks.
 pub(super) fn run(core: &Arc<Core>, queue: &Queue) {
     let mut delay = BatchDelay::default();
+    let has_disk = core.store.space().is_some_and(|space| space.reserve().is_some());
+    let longest_wait = if has_disk { REVIEW_INTERVAL } else { Duration::MAX };
+    let mut labelled_at = core.time.now();
     loop {
-        let mut taken = queue.take(core.sweeper.due_in(core.time.now()), delay);
-        refuse_if_displaced(core, &mut taken.operations);
-        let trouble = taken.reopen.then_some(StoreError::Closed);
+        let mut taken = queue.take(core.sweeper.due_in(core.time.now()).min(longest_wait), delay);
+        let trouble = admit(core, &mut taken.operations).err();
+        let trouble = trouble.or(taken.reopen.then_some(StoreError::Closed));
         if !taken.operations.is_empty() || trouble.is_some() {
             let started = Instant::now();
             let operations = taken.operations.len();
@@ -37,19 +42,41 @@ pub(super) fn run(core: &Arc<Core>, queue: &Queue) {
         } else if taken.closing && queue.seal() {
             break;
         }
-        if let Err(error) = core.sweep() {
+        // Takes back at once what the writes have left of the reserve.
+        if let Err(error) = core.sweep().and_then(|()| core.admit(0)) {
             write(core, queue, Vec::new(), Some(error));
+        }
+        if core.time.now().since(labelled_at) >= forecast::INTERVAL {
+            labelled_at = core.time.now();
+            forecast::write_label(core);
         }
     }
     core.shut_down();
 }
 
-/// Drops the new keys of a batch if the file is not in its place. One look serves the whole batch.
-fn refuse_if_displaced(core: &Core, operations: &mut Vec<Operation>) {
-    let is_new = |operation: &Operation| !operation.is_end() && !operation.tried;
-    if operations.iter().any(is_new) && core.ensure_in_place().is_err() {
-        operations.retain(|operation| !is_new(operation));
+/// Refuses the new keys of a batch if the file is not in its place, and those for which the disk has no
+/// room. One look serves the whole batch.
+fn admit(core: &Core, operations: &mut Vec<Operation>) -> Result<(), StoreError> {
+    for operation in &*operations {
+        if let Change::Settle { kind: Kind::Completed, value, .. } = &operation.change {
+            core.room.note_response(value.len());
+        }
     }
+    let wanted = operations.iter().filter(|operation| operation.is_new()).count();
+    if wanted == 0 {
+        return Ok(());
+    }
+    if core.ensure_in_place().is_err() {
+        operations.retain(|operation| !operation.is_new());
+        return Ok(());
+    }
+    let (places, mut seen) = (core.admit(wanted)?, 0);
+    let is_refused = |operation: &mut Operation| {
+        seen += usize::from(operation.is_new());
+        operation.is_new() && seen > places
+    };
+    operations.extract_if(.., is_refused).for_each(|operation| operation.refuse(FULL));
+    Ok(())
 }
 
 /// Returns once all of `operations` are durable, however often the file has to be reopened for
@@ -79,7 +106,15 @@ fn write(
                 trouble = Some(error);
                 continue;
             }
-            refuse_if_displaced(core, &mut operations);
+            if error.is_disk_full() {
+                core.room.note_full_disk();
+                // After another error, the write fails too, and the next try goes without this.
+                drop(core.admit(0).and_then(|_| core.sweep()));
+            }
+            if let Err(error) = admit(core, &mut operations) {
+                trouble = Some(error);
+                continue;
+            }
         }
         operations.retain(Operation::is_wanted);
         for operation in &mut operations {

@@ -3,17 +3,20 @@
 pub(super) mod file;
 mod layout;
 pub(super) mod memory;
+pub(super) mod reserve;
 mod settled;
 
 use std::{
     fmt,
     ops::{Bound, ControlFlow},
+    time::Duration,
 };
 
 use bytes::Bytes;
 use oncegate_core::domain::{FencingToken, KeyId, Timestamp};
 
 pub use self::layout::FORMAT;
+use self::reserve::Reserve;
 
 /// Keeps intents and settled values.
 ///
@@ -63,6 +66,25 @@ pub(super) trait Store: fmt::Debug + Send + Sync {
     fn close(&self);
 
     fn totals(&self) -> Totals;
+
+    /// `None` for a store in memory.
+    fn space(&self) -> Option<&dyn Space> {
+        None
+    }
+}
+
+/// The disk of a store.
+pub(super) trait Space {
+    fn reserve(&self) -> Option<&Reserve>;
+
+    /// Gives free pages back to the file system, for about as long as `patience`.
+    fn trim(&self, mark: Mark, patience: Duration) -> Result<(), StoreError>;
+
+    /// The settled keys with the lowest ids.
+    fn lowest_keys(&self, count: usize) -> Result<Vec<KeyId>, StoreError>;
+
+    /// Leaves a forecast where another process can read it.
+    fn label(&self, forecast: &[u8]);
 }
 
 /// The most keys that [`Store::between`] returns of each kind. Two are enough to see an ambiguous id.
@@ -134,6 +156,7 @@ pub(super) struct Walk {
 pub(super) struct Expired {
     pub(super) after: Option<Place>,
     pub(super) last: Place,
+    /// In order.
     pub(super) kept: Vec<Place>,
 }
 
@@ -197,6 +220,10 @@ pub(super) enum ErrorOrigin {
 // === impl StoreError ===
 
 impl StoreError {
+    pub(super) fn is_disk_full(&self) -> bool {
+        matches!(self, Self::Redb(redb::Error::Io(error)) if reserve::is_full(error))
+    }
+
     #[expect(clippy::wildcard_enum_match_arm, reason = "the engine's errors are open-ended")]
     pub(super) fn origin(&self) -> ErrorOrigin {
         match self {

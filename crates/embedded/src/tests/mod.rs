@@ -6,6 +6,7 @@ mod decisions;
 mod disk;
 mod examined;
 mod faults;
+mod full;
 mod handover;
 mod harness;
 mod leftovers;

@@ -44,8 +44,9 @@ async fn a_missing_file_is_created_for_its_owner_only() {
     let mode = std::fs::metadata(&path).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
     open(&path).unwrap().close().await;
-    // There is no other file beside it.
-    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
+    // Only the reserve is beside it.
+    assert!(path.with_added_extension("reserve").exists());
+    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 2);
 }
 
 #[tokio::test]

@@ -1,37 +1,86 @@
-//! Lets the storage engine use a backend that is chosen at run time.
+//! Lets the storage engine use a backend that is chosen at run time, and the reserve of its disk.
 
-use std::io;
+use std::{
+    io,
+    sync::{Arc, atomic::Ordering},
+};
 
 use redb::StorageBackend;
 
+use crate::store::reserve::{Reserve, is_full};
+
 /// Without the engine's locks, because [`FileLock`](super::lock::FileLock) covers them.
 #[derive(Debug)]
-pub(super) struct Boxed(pub(super) Box<dyn StorageBackend>);
+pub(super) struct Boxed {
+    pub(super) file: Box<dyn StorageBackend>,
+    pub(super) reserve: Option<Arc<Reserve>>,
+}
+
+/// What a failed sync takes from the reserve, for the transaction that repeats it.
+const BYTES_FOR_SYNC: u64 = 1 << 20;
+
+fn without_last_zeros(page: &[u8]) -> &[u8] {
+    const ZEROS: [u8; 128] = [0; 128];
+    let zeros = page.rchunks_exact(ZEROS.len()).take_while(|chunk| **chunk == ZEROS).count();
+    &page[..page.len() - zeros * ZEROS.len()]
+}
 
 // === impl Boxed ===
 
 impl StorageBackend for Boxed {
     fn len(&self) -> io::Result<u64> {
-        self.0.len()
+        self.file.len()
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.0.read(offset, out)
+        if let Some(reserve) = &self.reserve
+            && let Some(trim) = &*reserve.trim.read()
+            && let Some(page) = trim.pages.get(&offset)
+        {
+            let (start, rest) = out.split_at_mut(page.len().min(out.len()));
+            start.copy_from_slice(&page[..start.len()]);
+            rest.fill(0);
+            return Ok(());
+        }
+        self.file.read(offset, out)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.0.set_len(len)
+        let Some(reserve) = &self.reserve else { return self.file.set_len(len) };
+        if let Some(trim) = &mut *reserve.trim.write() {
+            trim.has_grown = true;
+        }
+        reserve.spend(0, || self.file.set_len(len))
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
+        // A second sync could succeed without the pages that the first has lost.
+        self.file.sync_data().inspect_err(|error| {
+            if let Some(reserve) = self.reserve.as_ref().filter(|_| is_full(error)) {
+                reserve.release(BYTES_FOR_SYNC, u64::MAX);
+            }
+        })
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.0.write(offset, data)
+        let Some(reserve) = &self.reserve else { return self.file.write(offset, data) };
+        let bytes = data.len() as u64;
+        // The header at offset 0 is the only page that the engine writes in place.
+        if offset > 0
+            && let Some(trim) = &mut *reserve.trim.write()
+        {
+            trim.pages.insert(offset, without_last_zeros(data).to_vec());
+            // After an error, the page only stays allocated.
+            let punched = reserve.volume.punch_hole(offset, bytes);
+            if punched.is_err_and(|error| error.kind() == io::ErrorKind::Unsupported) {
+                reserve.keeps_free_pages.store(true, Ordering::Relaxed);
+            }
+            return Ok(());
+        }
+        reserve.spend(bytes, || self.file.write(offset, data))
     }
 
     fn close(&self) -> io::Result<()> {
-        self.0.close()
+        self.file.close()
     }
 }

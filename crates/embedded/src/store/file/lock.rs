@@ -78,6 +78,11 @@ impl FileLock {
         Some(seal)
     }
 
+    /// Fails if no file is locked.
+    pub(super) fn with_file<T>(&self, work: impl FnOnce(&File) -> io::Result<T>) -> io::Result<T> {
+        work(self.0.lock().as_ref().ok_or(io::ErrorKind::NotFound)?)
+    }
+
     pub(super) fn release(&self) {
         drop(self.0.lock().take());
     }

@@ -2,11 +2,16 @@
 
 mod boxed;
 mod check;
+mod create;
 pub(crate) mod id;
 mod lock;
 mod moving;
 mod open;
 mod page_cache;
+mod snapshot;
+mod space;
+mod trim;
+mod volume;
 
 use std::{
     collections::BTreeSet,
@@ -32,11 +37,14 @@ pub(crate) use self::{
     check::{Check, check, rules_of_keys},
     lock::{ensure_in_use, wait_until_free},
     open::Opener,
+    space::FORECAST_LABEL,
+    volume::usage_at,
 };
 use super::{
-    Change, Expired, Found, Kind, MAX_BETWEEN, Mark, Place, Row, Store, StoreError, Totals, Walk,
-    layout::{FileKind, HELD, IDENTITY, INDEX, Identity, RULES, SETTLED, split_row},
-    settled::{Settled, UNKNOWN},
+    Change, Expired, Found, Kind, MAX_BETWEEN, Mark, Place, Row, Space, Store, StoreError, Totals,
+    Walk,
+    layout::{FileKind, HELD, IDENTITY, INDEX, Identity, RULES, split_row},
+    settled::Settled,
 };
 
 const TARGET: &str = "oncegate::ledger::embedded::store::file";
@@ -219,7 +227,7 @@ impl Store for FileStore {
             let mut index = transaction.open_table(INDEX)?;
             let Settled { mut rows, mut unknown } = Settled::open(transaction)?;
             let range = expired.places(Place::to_row);
-            let is_kept = |place| expired.kept.contains(&Place::from_row(place));
+            let is_kept = |place| expired.kept.binary_search(&Place::from_row(place)).is_ok();
             for row in rows.extract_from_if::<(u64, u64), _>(range, |place, _| !is_kept(place))? {
                 let (place, row) = row?;
                 let Some((kind, key, value)) = split_row(row.value()) else { continue };
@@ -330,66 +338,14 @@ impl Store for FileStore {
         // Does not ask the writer, because that is locked during a commit.
         *self.totals.lock()
     }
+
+    fn space(&self) -> Option<&dyn Space> {
+        Some(self)
+    }
 }
 
 impl fmt::Debug for FileStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("FileStore").field("opener", &self.opener).finish_non_exhaustive()
-    }
-}
-
-// === impl Snapshot ===
-
-impl Snapshot {
-    fn of(database: &Database, totals: Totals) -> Result<Self, redb::Error> {
-        let transaction = database.begin_read()?;
-        Ok(Self {
-            held: transaction.open_table(HELD)?,
-            index: transaction.open_table(INDEX)?,
-            settled: transaction.open_table(SETTLED)?,
-            unknown: transaction.open_table(UNKNOWN)?,
-            totals,
-        })
-    }
-
-    fn walk(
-        &self,
-        walk: Walk,
-        visit: &mut dyn FnMut(Row<'_>) -> ControlFlow<()>,
-    ) -> Result<bool, redb::Error> {
-        let mut see = |place, row: &[u8]| {
-            let Some((kind, key, value)) = split_row(row) else { return ControlFlow::Continue(()) };
-            let (place, key) = (Place::from_row(place), KeyId::from_bytes(*key));
-            visit(Row { place, kind, key, value })
-        };
-        let only_unknown = walk.kind == Some(Kind::Unknown);
-        let table = if only_unknown { &self.unknown } else { &self.settled };
-        let mut range = table.range::<(u64, u64)>(walk.places(Place::to_row))?;
-        while let Some(found) = walk.next(&mut range) {
-            let (place, mut row) = found?;
-            if only_unknown {
-                let Some(settled) = self.settled.get(place.value())? else { continue };
-                row = settled;
-            }
-            if see(place.value(), row.value()).is_break() {
-                return Ok(false);
-            }
-        }
-        Ok(true)
-    }
-
-    fn find(&self, key: &KeyId) -> Result<Found, redb::Error> {
-        if let Some(intent) = self.held.get(key.as_bytes())? {
-            return Ok(Found::Held(Bytes::copy_from_slice(intent.value())));
-        }
-        let Some(place) = self.index.get(key.as_bytes())? else { return Ok(Found::Nothing) };
-        let row = self.settled.get(place.value())?;
-        // An index without its row is damage. An empty value makes the key unreadable, not absent.
-        let value = row.as_ref().and_then(|row| match split_row(row.value()) {
-            Some((_, owner, value)) if owner == key.as_bytes() => Some(value),
-            Some(_) | None => None,
-        });
-        let value = Bytes::copy_from_slice(value.unwrap_or_default());
-        Ok(Found::Settled(Place::from_row(place.value()), value))
     }
 }

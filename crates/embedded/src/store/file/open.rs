@@ -2,9 +2,8 @@
 
 use std::{
     fmt,
-    fs::{self, File, OpenOptions},
+    fs::{self, File},
     io,
-    os::unix::fs::OpenOptionsExt,
     panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
     sync::Arc,
@@ -18,21 +17,26 @@ use redb::{
 
 use oncegate_core::domain::{FencingToken, KeyId, Timestamp};
 use oncegate_ledger::{IdGuard, WrongLedger, transfer::Refusal};
-use uuid::Uuid;
 
 use super::{
-    FileStore, Snapshot, Writer, boxed::Boxed, id::write_label, lock::FileLock, page_cache,
+    FileStore, Snapshot, Writer,
+    boxed::Boxed,
+    create::{create, options},
+    id::write_label,
+    lock::FileLock,
+    page_cache,
+    space::make_room,
+    trim::CACHE,
+    volume::FileSystem,
 };
 use crate::store::{
     Kind, Mark, Place, Row, StoreError,
     layout::{FORMAT, FileKind, HELD, INDEX, Identity, created_at},
+    reserve::{Reserve, Volume, is_full},
     settled::Settled,
 };
 
 const TARGET: &str = "oncegate::ledger::embedded::store::file::open";
-
-/// Enough for the inner pages of about ten million keys. The kernel caches the rest.
-const CACHE: usize = 64 << 20;
 
 /// Why the ledger's file could not be opened. Files that are not a ledger are not written to.
 #[derive(Debug, thiserror::Error)]
@@ -60,7 +64,7 @@ pub enum OpenError {
         #[source]
         source: io::Error,
     },
-    #[error("{path} cannot be prepared; check the disk that it is on")]
+    #[error("{path} cannot be prepared{}", store_advice(.source))]
     Store {
         path: PathBuf,
         #[source]
@@ -80,6 +84,7 @@ pub(crate) struct Opener {
     /// The same path, even if the process changes its working directory.
     absolute: PathBuf,
     pub(super) lock: Arc<FileLock>,
+    pub(super) reserve: Option<Arc<Reserve>>,
 }
 
 /// Creates a new backend each time.
@@ -93,7 +98,18 @@ pub(crate) enum Purpose {
     Recovery,
 }
 
+const DISK_FULL: &str = "; its disk is full: free 16 MiB or enlarge the disk, and start again. Never \
+                         delete this file, or retries run again";
+
+fn store_advice(error: &redb::Error) -> &'static str {
+    let is_disk_full = matches!(error, redb::Error::Io(error) if is_full(error));
+    if is_disk_full { DISK_FULL } else { "; check the disk that it is on" }
+}
+
 fn advice(error: &io::Error) -> &'static str {
+    if is_full(error) {
+        return DISK_FULL;
+    }
     let has_own = error.get_ref().is_some_and(|it| it.is::<WrongLedger>() || it.is::<Refusal>());
     if has_own { "" } else { "; check that its folder exists and is writable" }
 }
@@ -142,7 +158,12 @@ impl Opener {
             let backend = FileBackend::new(file).map_err(io::Error::other)?;
             Ok(Box::new(backend))
         });
-        Self { lock, ..opener }
+        let volume = FileSystem::new(opener.absolute.clone(), Arc::clone(&lock));
+        Self { lock, ..opener }.on(Box::new(volume))
+    }
+
+    pub(crate) fn on(self, volume: Box<dyn Volume>) -> Self {
+        Self { reserve: Some(Arc::new(Reserve::new(volume))), ..self }
     }
 
     pub(crate) fn with_backend(
@@ -150,7 +171,7 @@ impl Opener {
         backend: impl Fn(&Path, Purpose) -> io::Result<Box<dyn StorageBackend>> + Send + Sync + 'static,
     ) -> Self {
         let absolute = std::path::absolute(&path).unwrap_or_else(|_| path.clone());
-        Self { path, absolute, backend: Box::new(backend), lock: Arc::default() }
+        Self { path, absolute, backend: Box::new(backend), lock: Arc::default(), reserve: None }
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -183,7 +204,7 @@ impl Opener {
                 );
             });
         }
-        builder.create_with_backend(Boxed(backend))
+        builder.create_with_backend(Boxed { file: backend, reserve: self.reserve.clone() })
     }
 }
 
@@ -199,32 +220,6 @@ fn open_file(path: &Path, purpose: Purpose) -> io::Result<File> {
         }
         (opened, Purpose::Start | Purpose::Recovery) => opened,
     }
-}
-
-/// Creates an empty database beside `path` and renames it at the end, so that a crash in between
-/// leaves no file that the next start would refuse.
-fn create(path: &Path) -> io::Result<()> {
-    let draft = path.with_added_extension(format!("{}.new", Uuid::new_v4().simple()));
-    let backend = FileBackend::new(options().create_new(true).open(&draft)?);
-    let made = backend
-        .and_then(|backend| Database::builder().create_with_backend(backend)?.close())
-        .map_err(io::Error::other)
-        // Unlike a rename, a link never replaces the file of another process.
-        .and_then(|()| match fs::hard_link(&draft, path) {
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
-            linked => linked,
-        });
-    fs::remove_file(&draft)?;
-    made?;
-    // The file's name must survive a power cut, too.
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-    File::open(folder.unwrap_or(Path::new(".")))?.sync_all()
-}
-
-fn options() -> OpenOptions {
-    let mut options = OpenOptions::new();
-    options.read(true).write(true).mode(0o600);
-    options
 }
 
 impl fmt::Debug for Opener {
@@ -272,6 +267,7 @@ impl FileStore {
                 }
             };
             guard.check(Some(identity.id)).map_err(wrong)?;
+            opener.reserve.as_ref().map_or(Ok(()), |reserve| make_room(&database, reserve))?;
             let (identity, created_at) = prepare(&database, identity, start, settle)?;
             let snapshot = Snapshot::of(&database, identity.totals())?;
             Ok((database, identity, created_at, snapshot))

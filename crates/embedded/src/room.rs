@@ -1,0 +1,215 @@
+//! Lets a key begin only if the disk's reserve has room for its response, and for all running ones.
+
+use std::{
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
+
+use oncegate_core::{domain::Timestamp, telemetry};
+use oncegate_ledger::LedgerError;
+use parking_lot::Mutex;
+
+use super::{
+    store::{
+        Mark, Space, Store, StoreError, Totals,
+        reserve::{Reserve, Usage},
+    },
+    time::LedgerTime,
+};
+
+const TARGET: &str = "oncegate::ledger::embedded::room";
+
+pub(super) const FULL: LedgerError = LedgerError::Overloaded { what: "space on its disk" };
+
+/// How often the writer looks at the disk.
+pub(super) const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The size that a response is expected to have while the ledger has seen none.
+const FIRST_GUESS: u64 = 60 << 10;
+
+/// A larger response counts as an exception, unless the average is as large.
+const MAX_EXPECTED: u64 = 120 << 10;
+
+/// What a call writes besides its response: its intent, and a copy of a page of the index.
+const BYTES_PER_CALL: u64 = 6 << 10;
+
+/// What a sweep writes for a key, at most. It copies pages before it frees any.
+const BYTES_PER_DELETE: u64 = 16 << 10;
+
+/// The most that a key takes in the file besides twice its value.
+const BYTES_PER_KEY: u64 = 400;
+
+/// How long a trim may delay the responses of running calls.
+const TRIM_PATIENCE: Duration = Duration::from_secs(1);
+
+/// The pause after a trim, in multiples of its duration.
+const TRIM_PAUSE: u32 = 10;
+
+/// The time between two trims if nothing was deleted.
+const IDLE_TRIM_INTERVAL: Duration = Duration::from_mins(5);
+
+#[derive(Debug, Default)]
+pub(super) struct Room {
+    state: Mutex<State>,
+    is_full: AtomicBool,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// As of the last review. `None` if the store has no disk, or knows nothing about it.
+    usage: Option<Usage>,
+    reviewed_at: Option<Timestamp>,
+    /// The largest response since the start.
+    largest: u64,
+    /// Whether a key was refused since the last review, and in the interval before it.
+    has_refused: bool,
+    was_refusing: bool,
+    /// The highest [`bound`] since the start, and the size of the file at that time.
+    peak: (u64, u64),
+    /// The last bound that was seen, and whether it has fallen since the last trim.
+    last_bound: u64,
+    has_freed: bool,
+    /// The earliest time for the next trim.
+    trim_at: Option<Timestamp>,
+}
+
+/// What a decision depends on.
+pub(super) struct Load<'a> {
+    pub(super) store: &'a dyn Store,
+    pub(super) time: &'a LedgerTime,
+    pub(super) mark: &'a dyn Fn() -> Mark,
+    /// The calls whose responses are not stored yet.
+    pub(super) running: usize,
+}
+
+/// The most that the keys can take in the file.
+fn bound(totals: Totals) -> u64 {
+    2 * totals.bytes + BYTES_PER_KEY * (totals.completed + totals.unknown + 1)
+}
+
+// === impl Room ===
+
+impl Room {
+    /// Whether the next key would be refused.
+    pub(super) fn is_full(&self) -> bool {
+        self.is_full.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn note_response(&self, bytes: usize) {
+        let mut state = self.state.lock();
+        state.largest = state.largest.max(bytes as u64);
+    }
+
+    /// Lets the next decision look at the disk again, and trim the file.
+    pub(super) fn note_full_disk(&self) {
+        let mut state = self.state.lock();
+        (state.reviewed_at, state.has_freed) = (None, true);
+    }
+
+    /// How many keys one sweep can delete. `None` without a known disk.
+    pub(super) fn max_deletes(&self) -> Option<usize> {
+        let deletes = self.state.lock().usage?.available() / BYTES_PER_DELETE;
+        Some(usize::try_from(deletes).unwrap_or(usize::MAX).max(1))
+    }
+
+    /// About how much of the file is in use. `None` without a known disk.
+    pub(super) fn size(&self, totals: Totals) -> Option<u64> {
+        let state = self.state.lock();
+        state.usage.map(|usage| state.size(usage, totals))
+    }
+
+    /// Returns how many of `wanted` new keys may begin. Also call it without any, to keep the reserve
+    /// and the metrics up to date. Blocks while it trims the file.
+    pub(super) fn admit(&self, load: &Load<'_>, wanted: usize) -> Result<usize, StoreError> {
+        let Some(space) = load.store.space() else { return Ok(wanted) };
+        let Some(reserve) = space.reserve() else { return Ok(wanted) };
+        let (mut state, totals, now) = (self.state.lock(), load.store.totals(), load.time.now());
+        state.has_freed |= bound(totals) < state.last_bound;
+        state.last_bound = bound(totals);
+        let per_call = state.bytes_per_call(totals);
+        let for_calls = (load.running + wanted.max(1)) as u64 * per_call;
+        if state.reviewed_at.is_none_or(|at| now.since(at) >= REVIEW_INTERVAL) {
+            state.reviewed_at = Some(now);
+            state.review(reserve, for_calls, totals, self.is_full());
+        }
+        let Some(usage) = state.usage else { return Ok(wanted) };
+        let needed = usage.base() + for_calls;
+        let mut secured = reserve.secure(needed);
+        if secured < needed && state.trim(space, load)? {
+            state.usage = reserve.review(needed).or(state.usage);
+            secured = reserve.secure(needed);
+        }
+        if reserve.keeps_free_pages.load(Ordering::Relaxed) {
+            secured =
+                secured.saturating_add(usage.ledger.saturating_sub(state.size(usage, totals)));
+        }
+        let calls = secured.saturating_sub(usage.base()) / per_call;
+        let places = usize::try_from(calls).unwrap_or(usize::MAX).saturating_sub(load.running);
+        self.is_full.store(places == 0, Ordering::Relaxed);
+        state.has_refused |= places < wanted.max(1);
+        Ok(places.min(wanted))
+    }
+}
+
+// === impl State ===
+
+impl State {
+    fn bytes_per_call(&self, totals: Totals) -> u64 {
+        let average = totals.bytes.checked_div(totals.completed).unwrap_or(0);
+        let expected = match average.max(self.largest.min(MAX_EXPECTED)) {
+            0 => FIRST_GUESS,
+            seen => seen,
+        };
+        // The size of a page is a power of two.
+        (expected + BYTES_PER_KEY).next_power_of_two() + BYTES_PER_CALL
+    }
+
+    /// The file keeps the pages of expired keys, so this scales its size at the time of the most keys.
+    fn size(&self, usage: Usage, totals: Totals) -> u64 {
+        let (peak, file) = (u128::from(self.peak.0.max(1)), u128::from(self.peak.1));
+        let scaled = u64::try_from(file * u128::from(bound(totals)) / peak).unwrap_or(u64::MAX);
+        scaled.min(bound(totals)).min(usage.ledger).max(1)
+    }
+
+    fn review(&mut self, reserve: &Reserve, for_calls: u64, totals: Totals, is_full: bool) {
+        let base = self.usage.or_else(|| reserve.volume.usage()).map_or(0, Usage::base);
+        self.usage = reserve.review(base + for_calls);
+        let Some(usage) = self.usage else { return };
+        if bound(totals) >= self.peak.0 {
+            self.peak = (bound(totals), usage.ledger);
+        }
+        let size = self.size(usage, totals);
+        let capacity = if is_full { size } else { usage.capacity().max(size) };
+        telemetry::shared::size(size, Some(capacity));
+        match (self.was_refusing, self.has_refused) {
+            (false, true) => tracing::error!(
+                target: TARGET,
+                free_bytes = usage.free,
+                ledger_bytes = usage.ledger,
+                "ledger's disk is full, refusing new keys until keys expire or space is freed"
+            ),
+            (true, false) => tracing::info!(target: TARGET, "ledger's disk has room again"),
+            (false, false) | (true, true) => {}
+        }
+        self.was_refusing = std::mem::take(&mut self.has_refused);
+    }
+
+    /// Returns whether a trim was due.
+    fn trim(&mut self, space: &dyn Space, load: &Load<'_>) -> Result<bool, StoreError> {
+        let started = load.time.now();
+        let delay = if self.has_freed { Duration::ZERO } else { IDLE_TRIM_INTERVAL };
+        if self.trim_at.is_some_and(|at| started < at.after(delay)) {
+            return Ok(false);
+        }
+        let patience = if load.running > 0 { TRIM_PATIENCE } else { Duration::MAX };
+        let trimmed = space.trim((load.mark)(), patience);
+        let now = load.time.now();
+        self.trim_at = Some(now.after(REVIEW_INTERVAL.max(now.since(started) * TRIM_PAUSE)));
+        // A trim that has freed something, or ran out of time, may have left more.
+        let after = space.reserve().and_then(|reserve| reserve.volume.usage());
+        let gain =
+            self.usage.zip(after).map_or(0, |(old, new)| old.ledger.saturating_sub(new.ledger));
+        self.has_freed = gain > MAX_EXPECTED || now.since(started) >= patience;
+        trimmed.map(|()| true)
+    }
+}

@@ -1,0 +1,64 @@
+//! What the file offers about its disk.
+
+use std::time::Duration;
+
+use oncegate_core::domain::KeyId;
+use redb::{Database, ReadableTable};
+use rustix::fs::{XattrFlags, fsetxattr};
+
+use super::{FileStore, catch_panic, trim::trim};
+use crate::store::{Mark, Space, StoreError, reserve::Reserve};
+
+/// An extended attribute for `doctor`, because a file in use can't be read.
+pub(crate) const FORECAST_LABEL: &str = "user.oncegate.use";
+
+/// What a transaction without changes needs at most.
+const BYTES_TO_COMMIT: u64 = 128 << 10;
+
+/// Makes room for the first transaction in a file whose disk is full, and has no reserve.
+pub(super) fn make_room(database: &Database, reserve: &Reserve) -> Result<(), redb::Error> {
+    let is_short = reserve.volume.usage().is_some_and(|usage| usage.available() < usage.base());
+    if is_short { trim(database, reserve, Duration::MAX) } else { Ok(()) }
+}
+
+// === impl FileStore ===
+
+impl Space for FileStore {
+    fn reserve(&self) -> Option<&Reserve> {
+        self.opener.reserve.as_deref()
+    }
+
+    fn trim(&self, mark: Mark, patience: Duration) -> Result<(), StoreError> {
+        let Some(reserve) = self.reserve() else { return Ok(()) };
+        // The pages that a transaction has deleted are free two transactions later.
+        for _ in 0..2 {
+            if reserve.volume.usage().is_some_and(|usage| usage.available() >= BYTES_TO_COMMIT) {
+                self.transact(mark, |_, _| Ok(()))?;
+            }
+        }
+        let mut writer = self.writer();
+        self.ensure_sealed(&writer)?;
+        writer.seal = None;
+        let database = writer.database.as_ref().ok_or(StoreError::Closed)?;
+        catch_panic(|| trim(database, reserve, patience))?;
+        writer.seal = self.opener.lock.seal();
+        Ok(())
+    }
+
+    fn lowest_keys(&self, count: usize) -> Result<Vec<KeyId>, StoreError> {
+        let snapshot = self.snapshot().ok_or(StoreError::Closed)?;
+        catch_panic(|| {
+            let rows = snapshot.index.iter()?.take(count);
+            rows.map(|row| Ok(KeyId::from_bytes(*row?.0.value()))).collect()
+        })
+    }
+
+    fn label(&self, forecast: &[u8]) {
+        // Without the label, `doctor` only lacks its forecast.
+        drop(
+            self.opener.lock.with_file(|file| {
+                Ok(fsetxattr(file, FORECAST_LABEL, forecast, XattrFlags::empty())?)
+            }),
+        );
+    }
+}
