@@ -462,6 +462,16 @@ tests:
       - { expr: *firing, eval_time: 9m, exp_samples: [] }
       - { expr: *firing, eval_time: 12m, exp_samples: [{ labels: '{alertname="OncegateStoreNearlyFull"}', value: 1 }] }
 
+  - name: another program fills the disk of an embedded ledger; a slow log does not count
+    interval: 1m
+    input_series:
+      - { series: 'oncegate_build_info{job="gw", instance="a"}', values: "1x70" }
+      - { series: 'oncegate_store_size_bytes{job="gw", instance="a"}', values: "100x70" }
+      - { series: 'oncegate_store_capacity_bytes{job="gw", instance="a"}', values: "9000-1x30 8900-100x40" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 39m, exp_samples: [] }
+      - { expr: *firing, eval_time: 60m, exp_samples: [{ labels: '{alertname="OncegateStoreNearlyFull"}', value: 1 }] }
+
   - name: an old primary takes writes for half a minute, and later for good
     interval: 10s
     input_series:

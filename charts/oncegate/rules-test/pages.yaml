@@ -285,6 +285,24 @@ tests:
         exp_samples:
           - { labels: '{alertname="OncegateRefuses", job="gw"}', value: 1 }
 
+  - name: the disk of an embedded ledger fills up
+    interval: 1m
+    input_series:
+      - { series: 'oncegate_build_info{job="gw", instance="a"}', values: "1x30" }
+      - { series: 'oncegate_store_size_bytes{job="gw", instance="a"}', values: "81+2x9 100x20" }
+      - { series: 'oncegate_store_capacity_bytes{job="gw", instance="a"}', values: "100x30" }
+      - { series: 'oncegate_requests_total{job="gw", instance="a", route="pay", outcome="overloaded"}', values: "0x10 60+60x20" }
+    promql_expr_test:
+      - { expr: *pages, eval_time: 9m, exp_samples: [] }
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 9m
+        exp_samples:
+          - { labels: 'ALERTS{alertname="OncegateStoreNearlyFull", alertstate="firing", job="gw", severity="ticket"}', value: 1 }
+      - expr: *pages
+        eval_time: 19m
+        exp_samples:
+          - { labels: '{alertname="OncegateRefuses", job="gw"}', value: 1 }
+
   - name: the record store takes no writes, until ZooKeeper is full
     interval: 1m
     input_series:

@@ -866,16 +866,25 @@ groups:
           runbook_url: docs/runbook.md#oncegatestorefails
 
       - alert: OncegateStoreNearlyFull
-        expr: max by (namespace, job) (oncegate_store_size_bytes / oncegate_store_capacity_bytes) > 0.8
+        # The capacity falls while another program fills the disk of an embedded ledger.
+        expr: >-
+          max by (namespace, job) (
+            oncegate_store_size_bytes / oncegate_store_capacity_bytes > 0.8
+            or oncegate_store_size_bytes / oncegate_store_capacity_bytes
+            and predict_linear(oncegate_store_capacity_bytes[30m], 2 * 3600) < oncegate_store_size_bytes
+            and oncegate_store_capacity_bytes offset 30m
+          )
         for: 5m
         labels: { severity: ticket }
         annotations:
           summary: 'the store of {{ $labels.job }} is {{ $value | humanizePercentage }} full'
           description: >-
             At 100 %, requests with new keys get 503 overloaded. Stored answers are still replayed.
+            Below 80 %, another program is about to fill the ledger's disk.
           steps: >-
-            1. Redis: raise `maxmemory`. 2. etcd: compact and defragment, or raise its quota and
-            `ledger.etcd.quota`. 3. Shorten `retention.completed`. Never delete keys by hand.
+            1. Embedded: free space on the ledger's disk, or enlarge it. 2. Redis: raise `maxmemory`.
+            3. etcd: compact and defragment, or raise its quota and `ledger.etcd.quota`. 4. Shorten
+            `retention.completed`. Never delete keys by hand.
           runbook_url: docs/runbook.md#oncegatestorenearlyfull
 
       - alert: OncegateEtcdFileNearlyFull
