@@ -1,6 +1,11 @@
 //! Checks a shared ledger for `oncegate doctor`, as a start would. Changes nothing.
 
-use oncegate_ledger::{Finding, RULES_SUBJECT, rule_findings};
+use oncegate_ledger::{
+    Finding, RULES_SUBJECT,
+    codec::Stored,
+    forecast::{Capacity, Sample},
+    rule_findings,
+};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
@@ -8,9 +13,10 @@ use super::{
     connection::{Connection, Contact},
     losses::Loss,
     roster::{Roster, can_end},
+    rows::{self, KEYS},
     rules,
     settings::{AfterRestart, Settings},
-    store::Status,
+    store::{MAX_PAGE, Range, Scan, Status},
     survey::{WATCH, steer},
     time::{MAX_SPREAD, Reading, Time},
     trouble::Trouble,
@@ -123,7 +129,42 @@ async fn ledger(settings: &Settings, findings: &mut Vec<Finding>) -> Result<(), 
             Err(trouble) => findings.push(Finding::fail(RULES_SUBJECT, trouble.to_string())),
         }
     }
+    findings.extend(forecast(settings, &mut connection, &status).await);
     Ok(())
+}
+
+/// `None` if the ledger has too few keys, or they can't be read.
+async fn forecast(
+    settings: &Settings,
+    connection: &mut Connection,
+    status: &Status,
+) -> Option<Finding> {
+    let limit = Sample::KEYS.min(MAX_PAGE);
+    let scan = |range| Scan { range, limit, with_values: true };
+    // etcd counts all keys in a range, so a large ledger gets a narrow one.
+    let narrow = Range::Names { from: rows::name(KEYS, b""), to: rows::name(KEYS, &[1]) };
+    let mut found = connection.scan(&scan(narrow)).await.ok()?;
+    if found.len() < limit {
+        found = connection.scan(&scan(rows::all(KEYS))).await.ok()?;
+    }
+    let last = rows::key_of(&found.last()?.0)?;
+    let share = if found.len() < limit { 1.0 } else { Sample::share_up_to(&last) };
+    let mut sample = Sample::new(settings.clock.wall());
+    for (name, row) in &found {
+        if let Some(key) = rows::key_of(name)
+            && let Some((_, value)) = rows::Holder::strip(&row.value)
+            && let Ok(Stored::Completed(record)) = settings.key_rules.codec().decode(&key, &value)
+        {
+            sample.add(&record, value.len());
+        }
+    }
+    let (name, overhead) = match settings.driver.kind() {
+        "etcd" => ("the quota", 650),
+        "redis" => ("the memory", 450),
+        _ => ("the server's disk", 800),
+    };
+    let capacity = Capacity { name, bytes: status.capacity.filter(|bytes| *bytes > 0) };
+    Some(sample.forecast(share, Sample::SHORTEST_SPAN)?.finding(overhead, capacity))
 }
 
 /// Says which `after_restart` fits.

@@ -181,3 +181,18 @@ async fn an_unsafe_store_without_a_ledger_is_refused_for_its_settings() {
     assert!(init(&world.settings(), false).await.unwrap_err().to_string().contains("fsync is off"));
     assert!(open(world.settings()).await.unwrap_err().contains("fsync is off"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn doctor_estimates_the_rate_of_all_keys_from_some_of_them() {
+    let world = World::new().await;
+    let gateway = world.gateway().await;
+    for key in 0..=255 {
+        executing(&gateway.ledger, request(key)).await.commit(answer("receipt")).await.unwrap();
+    }
+
+    let findings = examine(&world.settings(), &CancellationToken::new()).await;
+
+    let forecast = findings.iter().find(|it| it.subject == "forecast").unwrap();
+    // 256 keys in the shortest span, which is a minute.
+    assert!(forecast.detail.starts_with("at 4.2"), "{forecast:?}");
+}

@@ -6,6 +6,7 @@
 
 mod access;
 mod certificates;
+mod forecast;
 mod history;
 mod pace;
 mod records;
@@ -124,6 +125,7 @@ impl Examination<'_> {
             self.findings.extend(history::loss(&client, &self.layout).await);
             self.pace(&client, &home).await?;
             self.rules(&client).await?;
+            self.forecast(&client).await;
         }
         self.packets().await;
         Ok(())

@@ -1,0 +1,101 @@
+//! Estimates how large the ledger becomes, from the keys of its first shards.
+
+use std::time::Duration;
+
+use oncegate_core::domain::KeyId;
+use oncegate_ledger::{
+    codec::Stored,
+    forecast::{Capacity, Forecast, Sample},
+};
+use tokio::time::{Instant, timeout};
+
+use super::{Client, Examination, Layout, Tls};
+use crate::session::ask::{value, word};
+
+/// What a key takes besides its value, in a server's heap and in the record store.
+const HEAP_OVERHEAD: u32 = 850;
+const STORE_OVERHEAD: u32 = 250;
+
+/// The record store deletes a day's responses together, so it has up to a day more.
+const SECONDS_PER_DAY: f64 = 86_400.0;
+
+/// The sample ends after this time, or if so many shards have no key.
+const READ_TIME: Duration = Duration::from_secs(3);
+const MAX_EMPTY_SHARDS: usize = 16;
+
+// === impl Examination ===
+
+impl Examination<'_> {
+    /// Adds nothing if the ledger has too few keys, or they can't be read.
+    pub(super) async fn forecast(&mut self, client: &Client) {
+        let sampled = timeout(READ_TIME + self.settings.timeout, self.first_keys(client)).await;
+        let Ok(Some((sample, share))) = sampled else { return };
+        let finding = match &self.settings.records {
+            Some((_, pace)) if pace.moves => {
+                // ZooKeeper has only the keys that have not moved yet.
+                let span = pace.overlap.min(Sample::SHORTEST_SPAN);
+                let Some(found) = sample.forecast(share, span) else { return };
+                let keys = found.keys + found.keys_per_second * SECONDS_PER_DAY;
+                let capacity = Capacity { name: "the record store's disk", bytes: None };
+                Forecast { keys, ..found }.finding(STORE_OVERHEAD, capacity)
+            }
+            Some(_) | None => {
+                let Some(found) = sample.forecast(share, Sample::SHORTEST_SPAN) else { return };
+                // The garbage collector needs the last third.
+                let bytes = self.smallest_heap().await.map(|heap| heap / 3 * 2);
+                let name = if bytes.is_some() { "the heap" } else { "two thirds of the heap" };
+                found.finding(HEAP_OVERHEAD, Capacity { name, bytes })
+            }
+        };
+        self.findings.push(finding);
+    }
+
+    /// Also returns the share of all keys that it has read.
+    #[expect(clippy::cast_precision_loss, reason = "the numbers are small")]
+    async fn first_keys(&self, client: &Client) -> Option<(Sample, f64)> {
+        let (mut sample, until) =
+            (Sample::new(self.settings.clock.wall()), Instant::now() + READ_TIME);
+        let (mut read, mut shards) = (0, 0.0);
+        for shard in 0..Layout::SHARDS {
+            let is_over = |read| read == Sample::KEYS || Instant::now() >= until;
+            if is_over(read) || (read == 0 && shard == MAX_EMPTY_SHARDS) {
+                break;
+            }
+            let names = client.children(&self.layout.shard(shard)).await.ok()?.unwrap_or_default();
+            let mut keys: Vec<KeyId> = names.iter().filter_map(|name| name.parse().ok()).collect();
+            keys.sort_unstable_by_key(|key| *key.as_bytes());
+            let before = read;
+            for key in &keys {
+                if is_over(read) {
+                    break;
+                }
+                read += 1;
+                let Some(node) = client.get(&self.layout.key(key).record).await.ok()? else {
+                    continue;
+                };
+                let (bytes, codec) = (node.data.len(), self.settings.key_rules.codec());
+                if let Ok(Stored::Completed(record)) = codec.decode(key, &node.data.into()) {
+                    sample.add(&record, bytes);
+                }
+            }
+            shards +=
+                if keys.is_empty() { 1.0 } else { (read - before) as f64 / keys.len() as f64 };
+        }
+        Some((sample, shards / Layout::SHARDS as f64))
+    }
+
+    /// Of the servers that allow the command `envi`.
+    async fn smallest_heap(&self) -> Option<u64> {
+        let mut heaps = Vec::new();
+        for session in &self.sessions {
+            let answer = word(&session.server, "envi", self.tls.as_deref().map(Tls::config)).await;
+            heaps.extend(answer.ok().and_then(|answer| heap(&answer)));
+        }
+        heaps.into_iter().min()
+    }
+}
+
+fn heap(environment: &str) -> Option<u64> {
+    let mebibytes: u64 = value(environment, "os.memory.max=")?.strip_suffix("MB")?.parse().ok()?;
+    mebibytes.checked_mul(1 << 20)
+}
