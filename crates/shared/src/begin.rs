@@ -2,10 +2,7 @@
 
 use std::sync::{Arc, Weak};
 
-use oncegate_core::{
-    boxed,
-    domain::{AttemptId, FencingToken},
-};
+use oncegate_core::domain::{AttemptId, FencingToken};
 use oncegate_ledger::{
     Begin, Begun, Candidates, Hold, LedgerError, LockPlace, Side,
     lifecycle::begin::{KeyStatus, Opening, Stamp, judge},
@@ -15,6 +12,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::{
     core::{Core, closed},
+    errand::Errand,
     held::{HeldKey, place},
     lane::{Reply, Terms},
     look::{Interrupted, Look},
@@ -40,7 +38,7 @@ enum Written {
     Found(Option<Row>),
 }
 
-/// Cancel safe: the attempt is a task of its own, and an unclaimed hold frees its key.
+/// Cancel safe: the attempt is an [`Errand`], and an unclaimed hold frees its key.
 pub(super) async fn begin(core: &Arc<Core>, ids: Candidates) -> Result<(Side, Begun), LedgerError> {
     if core.closing.is_cancelled() {
         return Err(closed());
@@ -49,11 +47,8 @@ pub(super) async fn begin(core: &Arc<Core>, ids: Candidates) -> Result<(Side, Be
     let deadline =
         ids.current.wait_until.map_or(now, |until| until.max(now)) + core.settings.timeout;
     let (owner, waiting) = (Arc::clone(core), Arc::downgrade(&caller));
-    let task = core.spawn(boxed(|| run(owner, slot, ids, waiting)));
-    match timeout_at(deadline, task).await {
-        Ok(begun) => begun.unwrap_or_else(|_stopped| Err(closed())),
-        Err(_elapsed) => Err(core.unavailable(slot)),
-    }
+    let errand = Errand::new(Arc::clone(core), || run(owner, slot, ids, waiting));
+    timeout_at(deadline, errand).await.unwrap_or_else(|_elapsed| Err(core.unavailable(slot)))
 }
 
 async fn run(
@@ -183,8 +178,8 @@ async fn write(
         intent.token = FencingToken::new(token_base + version);
         let expect = Expect::Version { version, rank };
         let earlier_cause = opening.earlier_cause;
-        let epoch = view.epoch;
-        HeldKey { core: owner, slot, view, key, intent, expect, epoch, earlier_cause }
+        let (epoch, since) = (view.epoch, Instant::now());
+        HeldKey { core: owner, slot, view, key, intent, expect, epoch, earlier_cause, since }
             .into_hold(None)
     };
     match reply {

@@ -304,6 +304,13 @@ impl Pages {
         Self { scan: Some(Scan { range, limit: MAX_PAGE, with_values: false }) }
     }
 
+    /// Sets the number of rows in the next pages. See [`Scan::limit`].
+    pub(super) fn resize(&mut self, limit: usize) {
+        if let Some(scan) = &mut self.scan {
+            scan.limit = limit;
+        }
+    }
+
     /// Leaves out this row, and all that come before it.
     pub(super) fn skip_through(&mut self, rank: i64, name: &Bytes) {
         let after = || Bytes::from([name, &[0][..]].concat());
@@ -322,7 +329,7 @@ impl Pages {
     ) -> Result<Option<Vec<(Bytes, Row)>>, StoreError> {
         let Some(scan) = &self.scan else { return Ok(None) };
         let rows = connection.scan(scan).await?;
-        match rows.last().filter(|_| rows.len() >= MAX_PAGE) {
+        match rows.last().filter(|_| rows.len() >= scan.limit) {
             Some((name, row)) => self.skip_through(row.rank, name),
             None => self.scan = None,
         }

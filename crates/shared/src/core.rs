@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use oncegate_core::{domain::KeyId, in_process};
+use oncegate_core::{domain::KeyId, in_process, telemetry};
 use oncegate_ledger::{Duty, LedgerError};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{
@@ -25,9 +25,10 @@ use super::{
     history::History,
     lane::{Lane, View},
     met::Met,
+    pace::Load,
     rows::SessionId,
     settings::Settings,
-    store::Status,
+    store::{MAX_CHANGES, Status},
     survey::Survey,
     time::Time,
     trouble::Trouble,
@@ -47,6 +48,7 @@ pub(super) struct Core {
     /// Grows whenever a response that was read earlier may have been erased.
     erasures: AtomicU64,
     pub(super) time: Time,
+    pub(super) load: Load,
     pub(super) waiters: Waiters,
     seen: Mutex<Seen>,
     /// Follows the election of the sweeper.
@@ -63,7 +65,7 @@ pub(super) struct Core {
     pub(super) closed: CancellationToken,
     /// Attempts and decisions, which a close waits for.
     pub(super) tasks: TaskTracker,
-    runtime: Handle,
+    pub(super) runtime: Handle,
 }
 
 /// What the patrol has seen last.
@@ -73,6 +75,8 @@ pub(super) struct Seen {
     pub(super) status: Option<(Status, Duration)>,
     /// A session can have ended a second ago, or be missing because it is new.
     pub(super) live: HashSet<SessionId>,
+    /// How many sessions share the store. Unlike `live`, it outlasts a failed round.
+    pub(super) sessions: usize,
     /// Whether this gateway has the live session with the lowest name.
     pub(super) is_sweeper: bool,
     /// The gateways that a roll call has waited for too long.
@@ -108,6 +112,15 @@ pub(super) fn closed() -> LedgerError {
     LedgerError::Unavailable { reason: "the ledger is closed".to_owned(), source: None }
 }
 
+// === impl Seen ===
+
+impl Seen {
+    /// See [`Status::batch_limit`].
+    pub(super) fn batch_limit(&self, batches: usize) -> usize {
+        self.status.as_ref().map_or(MAX_CHANGES, |(status, _)| status.batch_limit(batches))
+    }
+}
+
 // === impl Core ===
 
 impl Core {
@@ -120,6 +133,7 @@ impl Core {
             survey: sync::Mutex::default(),
             erasures: AtomicU64::new(0),
             time: Time::new(settings.clock.clone()),
+            load: Load::default(),
             waiters: Waiters::default(),
             seen: Mutex::default(),
             sweeping: Duty::new(settings.options.session_timeout),
@@ -158,6 +172,11 @@ impl Core {
             .iter()
             .find_map(|lane| lane.usable().ok())
             .map_or_else(|| self.lanes[0].usable(), Ok)
+    }
+
+    /// Sets the gauge of the usable sessions.
+    pub(super) fn count_sessions(&self) {
+        telemetry::shared::sessions(self.lanes.iter().filter(|lane| lane.usable().is_ok()).count());
     }
 
     /// Waits until the lane has a view whose lease runs.

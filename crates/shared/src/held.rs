@@ -7,10 +7,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use oncegate_core::{
-    boxed,
-    domain::{Cause, Intent, KeyId},
-};
+use oncegate_core::domain::{Cause, Intent, KeyId};
 use oncegate_ledger::{
     BoxFuture, End, EndError, Ended, Gate, Held, Hold, LockPlace,
     codec::Stored,
@@ -23,6 +20,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     core::Core,
+    errand::Errand,
     lane::{Reply, Terms, View},
     renew,
     rows::{self, Holder, SessionId},
@@ -44,6 +42,8 @@ pub(super) struct HeldKey {
     pub(super) epoch: u64,
     /// Why the outcome of the attempt before this one is unknown.
     pub(super) earlier_cause: Option<Cause>,
+    /// When the attempt got its key.
+    pub(super) since: Instant,
 }
 
 /// How long the client of an aborted call waits for its end to be stored.
@@ -208,7 +208,8 @@ impl Held for HeldKey {
         let term = Term::of_ending(&ending, now);
         let (is_answer, is_free) =
             (matches!(ending, Ending::Complete(_)), matches!(ending, Ending::Free));
-        let stored = core.spawn(boxed(|| self.store(ending, term)));
+        core.load.count_end(self.since);
+        let stored = Errand::new(Arc::clone(&core), || self.store(ending, term)).started();
         // Long enough for a restart of the store and its roll call.
         let patience = core.settings.timeout.max(core.settings.options.session_timeout);
         Box::pin(async move {
@@ -219,7 +220,7 @@ impl Held for HeldKey {
             tokio::select! {
                 biased;
                 stored = timeout(patience, stored) => match stored {
-                    Ok(stored) => stored.unwrap_or(Err(EndError::LockLost)),
+                    Ok(stored) => stored,
                     Err(_elapsed) => Err(not_stored(core.unavailable(slot).to_string())),
                 },
                 () = aborted, if !is_answer => {

@@ -6,12 +6,16 @@ use std::{
         Arc, Weak,
         atomic::{AtomicU64, AtomicUsize, Ordering},
     },
+    time::Duration,
 };
 
 use bytes::Bytes;
 use oncegate_ledger::{Lease, stored_rules::StoredRules};
 use parking_lot::Mutex;
-use tokio::sync::{Notify, oneshot, watch};
+use tokio::{
+    sync::{Notify, oneshot, watch},
+    time::{Instant, timeout_at},
+};
 
 use super::{
     connection::Contact,
@@ -66,6 +70,13 @@ pub(super) enum Reply {
     Full,
 }
 
+/// Why a batch is due.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Woken {
+    ByRequest,
+    ByChanges,
+}
+
 #[derive(Debug)]
 pub(super) struct Queued {
     pub(super) change: Change,
@@ -79,6 +90,8 @@ pub(super) struct Queued {
 struct Queue {
     ends: VecDeque<Queued>,
     others: VecDeque<Queued>,
+    /// When the oldest change was queued. `None` if it must not wait.
+    since: Option<Instant>,
     /// Whether a batch is due, even without changes.
     is_woken: bool,
     is_closed: bool,
@@ -122,13 +135,21 @@ impl Lane {
         terms: Terms,
     ) -> Reply {
         let (reply, replied) = oneshot::channel();
-        {
+        let waiting = {
             let mut queue = self.queue.lock();
-            if !queue.is_closed {
-                queue.of(&terms).push_back(Queued { change, marker, terms, reply });
+            if queue.is_closed {
+                return Reply::Void;
             }
+            if queue.len() == 0 {
+                queue.since = Some(Instant::now());
+            }
+            queue.of(&terms).push_back(Queued { change, marker, terms, reply });
+            queue.len()
+        };
+        // The session waits for nothing else, and each call can wake its thread.
+        if waiting == 1 || waiting == MAX_CHANGES {
+            self.has_work.notify_one();
         }
-        self.has_work.notify_one();
         replied.await.unwrap_or(Reply::Void)
     }
 
@@ -176,23 +197,36 @@ impl Lane {
     }
 
     /// Resolves after a [`wake`](Self::wake), and with `by_changes` also while any are queued.
-    pub(super) async fn woken(&self, by_changes: bool) {
+    pub(super) async fn woken(&self, by_changes: bool) -> Woken {
         loop {
-            let is_woken = std::mem::take(&mut self.queue.lock().is_woken);
-            if is_woken || (by_changes && self.waiting() > 0) {
-                return;
+            if std::mem::take(&mut self.queue.lock().is_woken) {
+                return Woken::ByRequest;
+            }
+            if by_changes && self.waiting() > 0 {
+                return Woken::ByChanges;
             }
             self.has_work.notified().await;
         }
     }
 
+    /// Resolves once the oldest change has waited this long, or more waiting is of no use.
+    pub(super) async fn filled(&self, wait: Duration) {
+        let Some(until) = self.queue.lock().since.map(|since| since + wait) else { return };
+        while Instant::now() < until
+            && self.holds.load(Ordering::Relaxed) > 1
+            && self.waiting() < MAX_CHANGES
+            && !std::mem::take(&mut self.queue.lock().is_woken)
+        {
+            timeout_at(until, self.has_work.notified()).await.ok();
+        }
+    }
+
     pub(super) fn waiting(&self) -> usize {
-        let queue = self.queue.lock();
-        queue.ends.len() + queue.others.len()
+        self.queue.lock().len()
     }
 
     /// Takes the changes of the next batch, and voids those whose terms no longer hold.
-    pub(super) fn take(&self) -> Vec<Queued> {
+    pub(super) fn take(&self, limit: usize) -> Vec<Queued> {
         let view = self.usable().ok();
         let is_wanted = |queued: &Queued| match &queued.terms {
             Terms::Epoch(_) => true,
@@ -205,7 +239,7 @@ impl Lane {
         let (mut taken, mut later) = (Vec::new(), Vec::new());
         let (mut names, mut bytes) =
             (HashSet::with_hasher(foldhash::fast::RandomState::default()), 0);
-        while taken.len() < MAX_CHANGES
+        while taken.len() < limit
             && let Some(mut queued) = queue.ends.pop_front().or_else(|| queue.others.pop_front())
         {
             if !is_wanted(&queued) {
@@ -239,6 +273,10 @@ impl Lane {
 // === impl Queue ===
 
 impl Queue {
+    fn len(&self) -> usize {
+        self.ends.len() + self.others.len()
+    }
+
     fn of(&mut self, terms: &Terms) -> &mut VecDeque<Queued> {
         match terms {
             Terms::Epoch(_) => &mut self.ends,
@@ -247,7 +285,9 @@ impl Queue {
     }
 
     fn put_back(&mut self, changes: Vec<Queued>) {
-        if !self.is_closed {
+        if !self.is_closed && !changes.is_empty() {
+            // They have waited already.
+            self.since = None;
             for queued in changes.into_iter().rev() {
                 self.of(&queued.terms).push_front(queued);
             }

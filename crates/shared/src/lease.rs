@@ -31,7 +31,11 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 // === impl SessionLease ===
 
 impl SessionLease {
-    pub(super) fn start(clock: Clock, until: BootInstant) -> Arc<Self> {
+    pub(super) fn start(
+        clock: Clock,
+        until: BootInstant,
+        on_lapse: impl FnOnce() + Send + 'static,
+    ) -> Arc<Self> {
         let lease = Arc::new(Self {
             clock,
             until: Mutex::new(Some(until)),
@@ -43,6 +47,7 @@ impl SessionLease {
                 sleep(left.min(CHECK_INTERVAL)).await;
             }
             if !watched.lost.is_cancelled() {
+                on_lapse();
                 telemetry::shared::lease_lapsed();
                 tracing::warn!(
                     target: TARGET,

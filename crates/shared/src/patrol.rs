@@ -64,7 +64,7 @@ pub(super) async fn run(core: Arc<Core>) {
             seen.is_sweeper = false;
             contacts.is_empty()
         });
-        metrics::sessions(core.lanes.iter().filter(|lane| lane.usable().is_ok()).count());
+        core.count_sessions();
         if is_settled {
             drop(timeout(INTERVAL, core.has_news.notified()).await);
         } else {
@@ -182,6 +182,7 @@ impl Patrol {
         }
         (seen.status, seen.is_sweeper) = (Some(status), is_sweeper);
         seen.live = self.roster.0.keys().copied().collect();
+        seen.sessions = seen.live.len();
         seen.silent = self.roster.absent_from(&contact.server).filter(|_| is_overdue);
         if is_news {
             core.wake_sessions();

@@ -63,7 +63,7 @@ pub(super) const SESSIONS: Field = Field::default(
     "sessions",
     "2",
     Shape::Number(Measure::Count, 1..=16),
-    "The number of sessions. Each has one transaction in flight, with up to 64 keys.",
+    "The number of sessions. Each has one transaction in flight, which many keys share.",
 );
 
 pub(super) const SESSION_TIMEOUT: Field = Field::default(

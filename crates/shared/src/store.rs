@@ -162,7 +162,7 @@ pub struct Batch {
     pub(crate) server: String,
     /// At most three names, each with its exact value, or `None` if it must be absent.
     pub(crate) guards: Vec<(Bytes, Option<Bytes>)>,
-    /// At most [`MAX_CHANGES`] and two more, with different names. A guarded row can be among them.
+    /// At most [`Status::batch_limit`] and two more, with different names. A guarded row can be among them.
     pub(crate) changes: Vec<Change>,
     /// Whether a full store must refuse the batch. It must accept all others.
     pub(crate) has_new_keys: bool,
@@ -218,7 +218,7 @@ pub enum Outcome {
 #[derive(Clone, Debug)]
 pub struct Scan {
     pub(crate) range: Range,
-    /// At most [`MAX_PAGE`].
+    /// At most [`MAX_PAGE`]. Without values, it can also be twice [`Status::batch_limit`].
     pub(crate) limit: usize,
     /// Without this, the values of the rows may be empty.
     pub(crate) with_values: bool,
@@ -265,6 +265,10 @@ pub struct Status {
     pub(crate) capacity: Option<u64>,
     /// The size of the server's file, and the one at which it refuses all writes.
     pub(crate) file: Option<(u64, u64)>,
+    /// The most keys in a batch, if that is more than [`MAX_CHANGES`].
+    pub(crate) max_changes: usize,
+    /// The size of the server's lock table, if each change of an open batch takes a place there.
+    pub(crate) locks: Option<usize>,
     /// Settings with which the server can lose acknowledged writes, each with its remedy.
     pub(crate) unsafe_settings: Vec<String>,
     /// The same, for a setting that the configuration lets pass.
@@ -297,8 +301,12 @@ pub(crate) const ALONE: &str = "alone";
 /// The longest that a driver waits for one host to accept a connection.
 pub(crate) const MAX_LOGIN: Duration = Duration::from_secs(4);
 
-/// The most keys in a batch.
+/// The most keys in a batch that every store takes.
 pub(crate) const MAX_CHANGES: usize = 64;
+
+/// The same for a store that has no lower limit of its own.
+#[cfg(any(test, feature = "testing", feature = "postgres", feature = "redis"))]
+pub(crate) const MAX_GROWN_CHANGES: usize = 512;
 
 /// The most bytes of the values in a batch with more than one key.
 pub(crate) const MAX_BATCH_BYTES: usize = 1 << 20;
@@ -325,6 +333,17 @@ impl Expect {
     /// The row must be as it was read.
     pub(crate) fn of(row: Option<&Row>) -> Self {
         row.map_or(Self::Absent, |row| Self::Version { version: row.version, rank: row.rank })
+    }
+}
+
+// === impl Status ===
+
+impl Status {
+    /// The most keys in each of this many batches at once. They only grow into half of a lock table,
+    /// because a full one fails every client of the server.
+    pub(crate) fn batch_limit(&self, batches: usize) -> usize {
+        let share = self.locks.map_or(usize::MAX, |locks| locks / 2 / batches.max(1));
+        self.max_changes.min(share).max(MAX_CHANGES)
     }
 }
 

@@ -12,8 +12,9 @@ use super::{
     lane::View,
     list,
     look::{self, Interrupted},
+    pace::Room,
     rows,
-    store::{Change, Expect, MAX_CHANGES, Outcome, Row},
+    store::{Change, Expect, Outcome, Row},
     trouble::Trouble,
     value::{self, Value},
 };
@@ -28,6 +29,9 @@ const INTENT_INTERVAL: Duration = Duration::from_secs(30);
 /// A row stays this long after its expiry, for gateways whose clocks are behind.
 const GRACE: Duration = Duration::from_mins(5);
 
+/// The sweeper deletes for all sessions, so its batch may be as large as if there were only this many.
+const LOCK_SHARE: usize = 4;
+
 /// Up to this many unknown keys are counted for each question. More are counted every 30 seconds.
 const FEW: u64 = 1000;
 
@@ -37,8 +41,11 @@ const MAX_UNSETTLED: usize = 100_000;
 /// Cancel safe: each delete is by version.
 pub(super) async fn run(core: Arc<Core>) {
     let mut counted_at: Option<Instant> = None;
+    let mut is_behind = false;
     loop {
-        sleep(INTERVAL).await;
+        if !std::mem::take(&mut is_behind) {
+            sleep(INTERVAL).await;
+        }
         let (is_sweeper, is_off) = (core.seen().is_sweeper, core.sweeping.is_off());
         if is_sweeper || is_off {
             telemetry::sweep_stopped(is_sweeper && core.time.last_expiry().is_none());
@@ -54,8 +61,9 @@ pub(super) async fn run(core: Arc<Core>) {
             counted_at = Some(Instant::now());
             swept = intents(&core, &view).await;
         }
-        if let Err(error) = swept.and(expired(&core, &view).await) {
-            tracing::warn!(target: TARGET, fault = %error, "sweep interrupted");
+        match swept.and(expired(&core, &view).await) {
+            Ok(has_more) => is_behind = has_more,
+            Err(error) => tracing::warn!(target: TARGET, fault = %error, "sweep interrupted"),
         }
     }
 }
@@ -121,31 +129,42 @@ async fn intents(core: &Arc<Core>, view: &View) -> Result<(), LedgerError> {
     Ok(())
 }
 
-/// Deletes records, notes, counts and ended sessions, for up to 30 seconds.
-async fn expired(core: &Core, view: &View) -> Result<(), LedgerError> {
-    let Some(last) = core.time.last_expiry() else { return Ok(()) };
-    let mut pages = Pages::of_names(rows::ranks(1, rows::expiry_rank(last.before(GRACE)), false));
-    let started = Instant::now();
+/// Deletes records, notes, counts and ended sessions, for up to 30 seconds. Returns whether that was too
+/// short for its work.
+async fn expired(core: &Core, view: &View) -> Result<bool, LedgerError> {
+    let Some(last) = core.time.last_expiry() else { return Ok(false) };
+    let first_kept = rows::expiry_rank(last.before(GRACE));
+    let mut pages = Pages::of_names(rows::ranks(1, first_kept, false));
+    let (started, mut room, mut has_swept) = (Instant::now(), Room::default(), false);
     while started.elapsed() < INTENT_INTERVAL {
+        let limit = room.within(core.seen().batch_limit(LOCK_SHARE));
+        pages.resize(2 * limit);
         // The deletes use the connection of their scan, so its versions are those of their server.
         let mut side = core.side(view).await?;
-        let Some(mut page) = pages.next(&mut side).await.map_err(Trouble::from)? else { break };
+        let mut sent_at = Instant::now();
+        let Some(mut page) = pages.next(&mut side).await.map_err(Trouble::from)? else {
+            return Ok(false);
+        };
+        let mut slowest = sent_at.elapsed();
         page.retain(|(name, row)| !is_late_response(core, name, row));
-        for rows in page.chunks(MAX_CHANGES) {
+        for rows in page.chunks(limit) {
             let deletes = rows.iter().map(|(name, row)| Change {
                 name: name.clone(),
                 expect: Expect::of(Some(row)),
                 put: None,
             });
+            sent_at = Instant::now();
             let outcomes =
                 side.change(&view.contact, deletes.collect()).await.map_err(Trouble::from)?;
-            let Some(outcomes) = outcomes else { return Ok(()) };
-            telemetry::shared::swept(
-                outcomes.iter().filter(|it| matches!(it, Outcome::Done(_))).count(),
-            );
+            let Some(outcomes) = outcomes else { return Ok(false) };
+            slowest = slowest.max(sent_at.elapsed());
+            room = Room::after(&outcomes, slowest);
+            let swept = outcomes.iter().filter(|it| matches!(it, Outcome::Done(_))).count();
+            telemetry::shared::swept(swept);
+            has_swept |= swept > 0;
         }
     }
-    Ok(())
+    Ok(has_swept)
 }
 
 /// After a long outage, a response arrives with a stamp that has expired. Its writer must get the time to

@@ -21,8 +21,9 @@ use super::{
     connection::{Connection, Contact},
     core::Core,
     journal::Journal,
-    lane::{Lane, Queued, Reply, View},
+    lane::{Lane, Queued, Reply, View, Woken},
     lease::{MARGIN, SessionLease},
+    pace::Room,
     rows::{SessionId, SessionRow},
     rules::{self, Wish},
     store::{Applied, Change, Expect, Outcome, StoreError},
@@ -58,6 +59,7 @@ struct Runner {
     /// Batches in a row that were refused or failed.
     failures: u32,
     sent_at: Instant,
+    room: Room,
 }
 
 /// An idle session sends a batch this often.
@@ -90,6 +92,7 @@ pub(super) async fn run(core: Arc<Core>, slot: usize) {
         wish: Wish::default(),
         failures: 0,
         sent_at: Instant::now(),
+        room: Room::default(),
         core,
     };
     while !runner.core.closed.is_cancelled() {
@@ -114,13 +117,16 @@ impl Runner {
         let contact = if let Some(contact) = self.trusted.clone().filter(|_| self.is_in_touch) {
             let is_verified = contact.is_verified();
             let idle = if is_verified { HEARTBEAT } else { HEARTBEAT_IN_ROLL_CALL };
-            timeout_at(self.sent_at + idle, self.lane().woken(is_verified)).await.ok();
+            timeout_at(self.sent_at + idle, self.due(is_verified)).await.ok();
             // One reply wakes many attempts. Their next changes can travel together.
             yield_now().await;
             self.ensure_current(&contact)?;
             self.publish(&contact).await?;
             if is_verified && self.witness.is_open() {
-                changes = self.lane().take();
+                let seen = self.core.seen();
+                let limit = self.room.within(seen.batch_limit(seen.sessions));
+                drop(seen);
+                changes = self.lane().take(limit);
             }
             contact
         } else {
@@ -130,6 +136,15 @@ impl Runner {
             self.publish(&contact).await?;
         }
         Ok(())
+    }
+
+    /// Resolves when the lane has a reason for a batch. Under load, it lets the batch fill first.
+    async fn due(&self, by_changes: bool) {
+        if self.lane().woken(by_changes).await == Woken::ByChanges
+            && let Some(wait) = self.core.load.wait()
+        {
+            self.core.closing.run_until_cancelled(self.lane().filled(wait)).await;
+        }
     }
 
     /// Returns whether the batch was applied.
@@ -164,11 +179,13 @@ impl Runner {
 
         let sent_at = settings.clock.boot();
         self.sent_at = Instant::now();
+        self.room = Room::default();
         let applied = self.connection.apply(&batch).await;
         let count = |result| metrics::batch(queued.len(), self.sent_at.elapsed(), result);
         let trouble = match applied {
             Ok(Applied::Yes(outcomes)) if !core.history.has_left(&contact.server) => {
                 count(BatchResult::Applied);
+                self.room = Room::after(&outcomes, self.sent_at.elapsed());
                 if !self.witness.is_open() && !is_ended {
                     self.opened();
                 }
@@ -233,7 +250,10 @@ impl Runner {
         let (core, lane) = (&self.core, self.lane());
         let until = sent_at.after(core.settings.options.session_timeout.saturating_sub(MARGIN));
         if !lane.lease.borrow().as_ref().is_some_and(|lease| lease.renew(until)) {
-            lane.lease.send_replace(Some(SessionLease::start(core.settings.clock.clone(), until)));
+            // While the store hangs, the patrol would count the sessions seconds later.
+            let (clock, owner) = (core.settings.clock.clone(), Arc::clone(core));
+            let lease = SessionLease::start(clock, until, move || owner.count_sessions());
+            lane.lease.send_replace(Some(lease));
         }
         let is_known = lane.contact.borrow().as_ref().is_some_and(|it| Arc::ptr_eq(&it.1, contact));
         if !is_known {

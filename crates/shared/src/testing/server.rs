@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use oncegate_core::domain::random_id;
 
-use crate::store::{Applied, Batch, Expect, Outcome, Range, Row, Scan, Status, StoreError};
+use crate::store::{
+    Applied, Batch, Expect, MAX_GROWN_CHANGES, Outcome, Range, Row, Scan, Status, StoreError,
+};
 
 /// A clone is a backup, or a standby that gets no more writes.
 #[derive(Clone, Debug, Default)]
@@ -29,6 +31,7 @@ impl Server {
         self.status.promoted_from = None;
         "1".clone_into(&mut self.status.release);
         self.status.size = 1;
+        self.status.max_changes = MAX_GROWN_CHANGES;
     }
 
     #[cfg(test)]

@@ -42,6 +42,9 @@ struct Keys {
 /// How long a size is used to decide whether there is room for new keys.
 const MAX_SIZE_AGE: Duration = Duration::from_secs(1);
 
+/// By default, etcd allows 128 operations. They include the three within one change, and two more changes.
+const MAX_TXN_CHANGES: usize = 120;
+
 async fn read(link: &mut Link, reads: &Txn) -> Result<Vec<Option<Row>>, StoreError> {
     let reply = link.call(reads).await?;
     layout::rows(&reply.replies).ok_or_else(|| malformed(&link.host))
@@ -191,6 +194,7 @@ impl Keys {
             size,
             capacity: Some(capacity),
             file: Some((member.file_size, self.settings.quota(member.quota))),
+            max_changes: MAX_TXN_CHANGES,
             ..Status::default()
         })
     }

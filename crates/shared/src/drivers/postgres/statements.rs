@@ -7,7 +7,7 @@ use tokio_postgres::{
     types::{ToSql, Type},
 };
 
-use crate::store::{Applied, Batch, Expect, Outcome, Range, Row, Scan, Status};
+use crate::store::{Applied, Batch, Expect, MAX_GROWN_CHANGES, Outcome, Range, Row, Scan, Status};
 
 type Parameters<'a> = [(&'a (dyn ToSql + Sync), Type)];
 
@@ -21,7 +21,8 @@ const STATUS: &str = "SELECT current_setting('transaction_read_only') = 'off', \
     split_part(current_setting('server_version'), ' ', 1), \
     (extract(epoch FROM clock_timestamp()) * 1000)::int8, pg_total_relation_size(oid), \
     current_setting('fsync') = 'off' AND current_setting('neon.timeline_id', true) IS NULL, \
-    relpersistence <> 'p', current_setting('synchronous_standby_names') <> '' \
+    relpersistence <> 'p', current_setting('synchronous_standby_names') <> '', \
+    current_setting('max_locks_per_transaction')::int8 * current_setting('max_connections')::int8 \
     FROM pg_class WHERE oid = 'oncegate_ledger.entry'::regclass";
 
 /// `setval` needs another right, and could go back behind a version that another gateway has drawn.
@@ -160,6 +161,8 @@ pub(super) async fn status(client: &Client, host: &str) -> Result<Option<Status>
         clock: Some(Timestamp::from_millis(row.try_get::<_, i64>(4)?.cast_unsigned())),
         size: row.try_get::<_, i64>(5)?.cast_unsigned(),
         is_synchronous: row.try_get(8)?,
+        max_changes: MAX_GROWN_CHANGES,
+        locks: Some(usize::try_from(row.try_get::<_, i64>(9)?).unwrap_or(0)),
         unsafe_settings,
         ..Status::default()
     }))

@@ -15,8 +15,8 @@ use crate::{
         targets::{Turns, ask_all},
     },
     store::{
-        ALONE, Applied, Batch, Expect, MAX_PAGE, Mark, Outcome, Range, Row, Scan, Standby, Status,
-        Store, StoreError,
+        ALONE, Applied, Batch, Expect, MAX_GROWN_CHANGES, MAX_PAGE, Mark, Outcome, Range, Row,
+        Scan, Standby, Status, Store, StoreError,
     },
 };
 
@@ -115,6 +115,7 @@ async fn status(
         promoted_from: info.promoted_from(),
         lacks_replicas: info.replicas() < min_replicas,
         risk: info.eviction(&link.host).filter(|_| unsafe_settings.is_empty()),
+        max_changes: MAX_GROWN_CHANGES,
         unsafe_settings,
         ..Status::default()
     })
