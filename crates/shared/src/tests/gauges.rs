@@ -56,3 +56,21 @@ async fn two_primaries_stay_reported_while_neither_answers() {
     sleep(SESSION_TIMEOUT).await;
     assert_eq!(value(&recorder, "oncegate_store_several_primaries"), Some(0));
 }
+
+#[tokio::test(start_paused = true)]
+async fn no_session_is_counted_once_its_lease_has_lapsed_in_a_store_that_hangs() {
+    let recorder = PrometheusBuilder::new().build_recorder();
+    let _local = metrics::set_default_local_recorder(&recorder);
+    let world = World::new().await;
+    let gateway =
+        world.gateway_with(|settings, _| settings.options.session_timeout = 3 * SECOND).await;
+    sleep(2 * SECOND + SECOND / 2).await;
+    assert_eq!(value(&recorder, "oncegate_store_sessions "), Some(2));
+
+    gateway.link.plan().distance = 60 * SECOND;
+    while value(&recorder, "oncegate_store_leases_lapsed_total") < Some(2) {
+        sleep(SECOND / 100).await;
+    }
+
+    assert_eq!(value(&recorder, "oncegate_store_sessions "), Some(0));
+}

@@ -47,6 +47,8 @@ pub(super) struct Plan {
     pub(super) stall: Option<Duration>,
     /// How long the disk takes for each batch.
     pub(super) disk: Duration,
+    /// How much longer each reply takes.
+    pub(super) distance: Duration,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -209,7 +211,8 @@ impl Session {
             self.leave();
             return Err(broken());
         };
-        sleep(LATENCY).await;
+        let distance = self.link.plan().distance;
+        sleep(LATENCY + distance).await;
         Ok(result)
     }
 }

@@ -10,6 +10,7 @@ mod formats;
 mod gaps;
 mod gauges;
 mod harness;
+mod load;
 mod memory;
 mod primaries;
 mod sessions;

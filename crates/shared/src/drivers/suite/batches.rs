@@ -7,7 +7,7 @@ use crate::{
     MAX_STORED_BODY,
     store::{
         Applied, Batch, Change, Driver, Expect, MAX_BATCH_BYTES, MAX_CHANGES, MAX_PAGE, Outcome,
-        Row,
+        Range, Row, Scan,
     },
 };
 
@@ -195,30 +195,37 @@ pub(crate) async fn the_largest_values_are_stored_and_guarded(driver: &dyn Drive
 }
 
 pub(crate) async fn a_full_batch_is_stored_and_read(driver: &dyn Driver) {
-    const ROWS: usize = MAX_CHANGES + 2;
     let mut client = Client::new(driver).await;
-    let names: Vec<Bytes> = (0..MAX_PAGE).map(|number| bytes(format!("{number:040}"))).collect();
-    let mut rows: Vec<Option<Row>> = vec![None; MAX_PAGE];
+    let count = client.store.status().await.unwrap().batch_limit(1) + 2;
+    assert!(count > MAX_CHANGES + 2);
+    let names: Vec<Bytes> =
+        (0..count + MAX_PAGE).map(|number| bytes(format!("{number:040}"))).collect();
+    let mut rows: Vec<Option<Row>> = vec![None; names.len()];
     // Inserts all rows, replaces them with another rank, and deletes them.
     for rank in [Some(-1), Some(1), None] {
         let change = |(name, row): (&Bytes, &Option<Row>)| Change {
             name: name.clone(),
             expect: Expect::of(row.as_ref()),
-            put: rank.map(|rank| (rank, noise(MAX_BATCH_BYTES / ROWS))),
+            put: rank.map(|rank| (rank, noise(MAX_BATCH_BYTES / count))),
         };
         let batch = Batch {
             guards: ["x", "y", "z"].map(|name| (bytes(name), None)).to_vec(),
-            ..client.batch(names.iter().zip(&rows).take(ROWS).map(change).collect())
+            ..client.batch(names.iter().zip(&rows).take(count).map(change).collect())
         };
         let Applied::Yes(outcomes) = client.store.apply(&batch).await.unwrap() else {
             panic!("refused")
         };
-        assert_eq!(outcomes.len(), ROWS);
+        assert_eq!(outcomes.len(), count);
         for ((row, change), outcome) in rows.iter_mut().zip(batch.changes).zip(outcomes) {
             let Outcome::Done(version) = outcome else { panic!("{:?} failed", change.name) };
             *row = change.put.map(|(rank, value)| Row { version, rank, value });
         }
-        let is_intact = client.store.read(&names).await.unwrap() == rows;
-        assert!(is_intact, "{rank:?}");
+        for (names, rows) in names.chunks(MAX_PAGE).zip(rows.chunks(MAX_PAGE)) {
+            let is_intact = client.store.read(names).await.unwrap() == rows;
+            assert!(is_intact, "{rank:?}");
+        }
+        let range = Range::Ranks { from: (-1, bytes("")), to: (2, bytes("")), descending: false };
+        let scan = Scan { range, limit: 2 * (count - 2), with_values: false };
+        assert_eq!(client.store.scan(&scan).await.unwrap().len(), rank.map_or(0, |_| count));
     }
 }
