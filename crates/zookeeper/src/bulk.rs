@@ -9,7 +9,7 @@ use crate::{
     paths::Layout,
     session::{
         client::{Client, Node},
-        reads::{Content, Read},
+        reads::{Content, FIRST_KEYS, Read},
         request_error::RequestError,
     },
 };
@@ -27,6 +27,8 @@ pub(crate) struct Keys<'a> {
     layout: &'a Layout,
     left: &'a [KeyId],
     with_children: bool,
+    /// Follows its own replies, because other readers of the session may have smaller records.
+    max_keys: usize,
 }
 
 /// The nodes of a key. The record was read after the children.
@@ -79,7 +81,12 @@ impl<'a> Shards<'a> {
 
 impl<'a> Keys<'a> {
     pub(crate) fn new(client: &'a Client, layout: &'a Layout, keys: &'a [KeyId]) -> Self {
-        Self { client, layout, left: keys, with_children: false }
+        Self { client, layout, left: keys, with_children: false, max_keys: FIRST_KEYS }
+    }
+
+    /// Begins with a full round. For keys of known size, or the only reader of a session.
+    pub(crate) fn without_sample(self) -> Self {
+        Self { max_keys: usize::MAX, ..self }
     }
 
     pub(crate) fn with_children(self) -> Self {
@@ -92,16 +99,16 @@ impl<'a> Keys<'a> {
             return Ok(None);
         }
         let mut turn = self.client.rounds.turn().await;
-        let (keys, left) = self.left.split_at(turn.keys().min(self.left.len()));
+        let (keys, left) = self.left.split_at(turn.keys().min(self.max_keys).min(self.left.len()));
         let mut reads = Vec::new();
         for paths in keys.iter().map(|key| self.layout.key(key)) {
             reads.extend(self.with_children.then_some(Read::Children(paths.node)));
             reads.push(Read::Data(paths.record));
         }
         let contents = self.client.read_all(&reads).await;
-        turn.adapt(keys.len(), contents.as_deref().ok());
+        let fitting = turn.adapt(keys.len(), contents.as_deref().ok());
         let mut contents = contents?.into_iter();
-        self.left = left;
+        (self.left, self.max_keys) = (left, fitting);
         let nodes = keys.iter().map(|&key| {
             let children = if self.with_children { contents.next() } else { None };
             let record = contents.next().and_then(Content::into_node);

@@ -84,6 +84,11 @@ impl Core {
         &self.sessions.time
     }
 
+    /// Changes whenever a response that was read earlier may be gone.
+    pub(super) fn generation(&self) -> u64 {
+        self.sessions.history.generation().wrapping_add(self.erasures.count())
+    }
+
     /// The token of a transaction. Transaction numbers grow over all keys and leaders.
     pub(super) fn token(&self, zxid: i64) -> FencingToken {
         let base = self.sessions.history.token_base();

@@ -33,7 +33,7 @@ pub(super) async fn change(core: &Core, rules: Arc<dyn KeyRules>) -> Result<(), 
     }
     core.settings.key_rules.set(rules);
     for session in core.sessions.all() {
-        session.root.forget_if(|_| true).await;
+        session.root.forget_if(|_| true);
     }
     Ok(())
 }
@@ -68,7 +68,7 @@ async fn confirm_sessions(core: &Core, rules: &Arc<dyn KeyRules>) {
             && session.is_connected()
             && agree(&session.client, &core.layout, &**rules, core.time()).await.is_ok()
         {
-            session.root.forget_if(|_| true).await;
+            session.root.forget_if(|_| true);
             session.confirm(rules);
         }
     }
@@ -89,7 +89,7 @@ async fn look(
         rules.follow(&stored.data, core.time().last_expiry());
         switch.is_wanted = rules.switch(&stored.data, core.time().retention_start()).is_some();
         for session in core.sessions.all() {
-            session.root.forget_if(|root| root.version != stored.stat.version).await;
+            session.root.forget_if(|root| root.version != stored.stat.version);
         }
     }
     version

@@ -205,7 +205,7 @@ impl Ledger for ZooKeeper {
     }
 
     fn generation(&self) -> u64 {
-        self.core.sessions.history.generation().wrapping_add(self.core.erasures.count())
+        self.core.generation()
     }
 
     fn change_rules(&self, rules: Arc<dyn KeyRules>) -> BoxFuture<'_, Result<(), BoxError>> {

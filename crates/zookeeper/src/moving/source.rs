@@ -156,8 +156,9 @@ impl Export {
             Stage::Nodes(shard, ids) if ids.is_empty() => self.stage = Stage::Store(*shard, None),
             Stage::Nodes(_, ids) => {
                 let left = ids.as_slice();
-                let read =
-                    patiently(|| async move { Keys::new(&site.client, layout, left).next().await });
+                let read = patiently(|| async move {
+                    Keys::new(&site.client, layout, left).without_sample().next().await
+                });
                 let read = read.await.map_err(|error| site.failed(&error))?.unwrap_or_default();
                 ids.drain(..read.len());
                 let reads = read.into_iter().map(|nodes| Box::pin(read_key(site, nodes)));

@@ -1,27 +1,22 @@
 //! The few requests that the ledger sends, with the limits that the client library lacks.
 //!
-//! A caller waits for [`REQUEST_TIMEOUT`] at most, but a request that was sent cannot be taken
+//! A caller waits for a few seconds at most, but a request that was sent cannot be taken
 //! back. Until its outcome is known, it counts as one in flight.
 
 use std::{future::Future, sync::Arc};
 
-use oncegate_core::{
-    in_process,
-    telemetry::ensemble::{Operation, OperationMetrics},
-};
-use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore},
-    time::{Instant, sleep, timeout, timeout_at},
-};
+use oncegate_core::telemetry::ensemble::{Operation, OperationMetrics};
+use tokio::time::{Instant, timeout};
 use zookeeper_client::{Acl, AuthUser, CreateMode, Error, MultiWriteResult, SessionState, Stat};
 
 use super::{
     group::{Servers, Transactions, Transactor},
-    limits::{MAX_BYTES, MOVE_TIMEOUT, REQUEST_TIMEOUT},
+    limits::{MAX_BYTES, MOVE_TIMEOUT, Proven},
     link::{Link, StateWatcher, Watcher, catch_up, wire::Wire},
     op,
     reads::{self, Content, Read, Rounds},
-    request_error::{Closed, Overdue, RequestError, ServerError},
+    request_error::{Overdue, RequestError, ServerError},
+    requests::{CLOSED, Requests},
     witness::Fence,
 };
 pub(crate) use super::{op::Op, reads::Node};
@@ -31,7 +26,7 @@ pub(crate) use super::{op::Op, reads::Node};
 pub(crate) struct Client {
     link: Link,
     /// For all requests but transactions and heartbeats.
-    permits: Arc<Semaphore>,
+    requests: Requests,
     transactions: Transactions,
     pub(crate) rounds: Rounds,
     order: Arc<tokio::sync::Mutex<()>>,
@@ -50,21 +45,24 @@ pub(crate) struct Snapshot {
 /// With more unanswered requests of one session, a server may stop reading from it.
 const MAX_IN_FLIGHT: usize = 256;
 
-const CLOSED: &str = "the session is closed";
-
 // === impl Client ===
 
 impl Client {
     pub(crate) fn new(link: Link, acls: Arc<[Acl]>, metrics: OperationMetrics) -> Self {
         Self {
+            requests: Requests::new(link.clone(), MAX_IN_FLIGHT - Transactions::MAX_IN_FLIGHT),
             link,
-            permits: Arc::new(Semaphore::new(MAX_IN_FLIGHT - Transactions::MAX_IN_FLIGHT)),
-            transactions: Transactions::new(),
+            transactions: Transactions::new(&Arc::default()),
             rounds: Rounds::new(),
             order: Arc::default(),
             acls,
             metrics,
         }
+    }
+
+    /// Lets its transactions grow to the size that is `proven`.
+    pub(super) fn within(self, proven: &Arc<Proven>) -> Self {
+        Self { transactions: Transactions::new(proven), ..self }
     }
 
     /// Closes the session. Requests in flight are in doubt. `None` if it was closed before.
@@ -85,7 +83,7 @@ impl Client {
 
     /// Reads a node, if it exists.
     pub(crate) async fn get(&self, path: &str) -> Result<Option<Node>, RequestError> {
-        let node = self.call(Operation::GetData, |wire| wire.get_data(path)).await;
+        let node = self.call(Operation::GetData, path, |wire, path| wire.get_data(path)).await;
         Ok(if_exists(node)?.map(|(data, stat)| Node { data, stat }))
     }
 
@@ -101,24 +99,28 @@ impl Client {
         &self,
         path: &str,
     ) -> Result<Option<(Node, Watcher)>, RequestError> {
-        let watched = self.call(Operation::GetData, |wire| wire.get_and_watch_data(path));
+        let watched =
+            self.call(Operation::GetData, path, |wire, path| wire.get_and_watch_data(path));
         let watched = if_exists(watched.await)?;
         Ok(watched.map(|(data, stat, watch)| (Node { data, stat }, self.link.watcher(watch))))
     }
 
     pub(crate) async fn exists(&self, path: &str) -> Result<Option<Stat>, RequestError> {
-        self.call(Operation::Exists, |wire| wire.check_stat(path)).await
+        self.call(Operation::Exists, path, |wire, path| wire.check_stat(path)).await
     }
 
     /// Lists the children of a node, if it exists.
     pub(crate) async fn children(&self, path: &str) -> Result<Option<Vec<String>>, RequestError> {
-        if_exists(self.call(Operation::GetChildren, |wire| wire.get_children(path)).await)
+        if_exists(
+            self.call(Operation::GetChildren, path, |wire, path| wire.get_children(path)).await,
+        )
     }
 
     /// Reads many nodes in one round trip, in this order. The caller limits the size of the reply.
     pub(crate) async fn read_all(&self, reads: &[Read]) -> Result<Vec<Content>, RequestError> {
-        let send = |wire: Arc<dyn Wire>| {
-            let replies: Vec<_> = reads::requests(reads).map(|it| wire.multi_read(it)).collect();
+        let own = reads.to_vec();
+        let send = move |wire: Arc<dyn Wire>| {
+            let replies: Vec<_> = reads::requests(&own).map(|it| wire.multi_read(it)).collect();
             async {
                 let mut results = Vec::new();
                 for reply in replies {
@@ -128,7 +130,7 @@ impl Client {
             }
         };
         // Not timed: it would hide how long the reads of payments take.
-        let contents = self.exchange(send, self.permits(1).await?).await??;
+        let contents = self.requests.send(1, send).await?.0?;
         if contents.len() != reads.len() {
             return Err(Error::UnexpectedError("a read has no result".to_owned()).into());
         }
@@ -142,29 +144,32 @@ impl Client {
 
     /// Who may do what with a node.
     pub(crate) async fn acl(&self, path: &str) -> Result<Vec<Acl>, RequestError> {
-        self.call(Operation::GetData, |wire| wire.get_acl(path)).await
+        self.call(Operation::GetData, path, |wire, path| wire.get_acl(path)).await
     }
 
     /// The users that the servers take this session for.
     pub(crate) async fn identities(&self) -> Result<Vec<AuthUser>, RequestError> {
-        self.call(Operation::GetData, |wire| wire.list_auth_users()).await
+        self.call(Operation::GetData, "", |wire, _| wire.list_auth_users()).await
     }
 
     /// Lets later reads show everything that was written before this call, through any server.
     pub(crate) async fn catch_up(&self, path: &str) -> Result<(), RequestError> {
-        let path = path.to_owned();
-        self.call(Operation::GetData, |wire| async move { catch_up(&*wire, &path).await }).await
+        let send = |wire: Arc<dyn Wire>, path: &str| {
+            let path = path.to_owned();
+            async move { catch_up(&*wire, &path).await }
+        };
+        self.call(Operation::GetData, path, send).await
     }
 
     /// The configuration of the ensemble, as the servers store it.
     pub(crate) async fn ensemble(&self) -> Result<String, RequestError> {
-        let config = self.call(Operation::GetData, |wire| wire.get_config()).await?;
+        let config = self.call(Operation::GetData, "", |wire, _| wire.get_config()).await?;
         Ok(String::from_utf8_lossy(&config).into_owned())
     }
 
     /// This session's ephemeral nodes below `path`.
     pub(crate) async fn ephemerals(&self, path: &str) -> Result<Vec<String>, RequestError> {
-        self.call(Operation::GetChildren, |wire| wire.list_ephemerals(path)).await
+        self.call(Operation::GetChildren, path, |wire, path| wire.list_ephemerals(path)).await
     }
 
     /// Reads the nodes of a key in one round trip. `None` if the record changed in between.
@@ -176,14 +181,13 @@ impl Client {
         record: &str,
         node: &str,
     ) -> Result<Option<Snapshot>, RequestError> {
-        let permits = self.permits(3).await?;
-        let started = Instant::now();
-        let send = |wire: Arc<dyn Wire>| {
-            let sent = (wire.get_data(record), wire.get_children(node), wire.get_data(record));
+        let (record, node) = (record.to_owned(), node.to_owned());
+        let send = move |wire: Arc<dyn Wire>| {
+            let sent = (wire.get_data(&record), wire.get_children(&node), wire.get_data(&record));
             async { tokio::join!(sent.0, sent.1, sent.2) }
         };
-        let (first, children, second) = self.exchange(send, permits).await?;
-        self.metrics.answered(Operation::GetData, started.elapsed());
+        let ((first, children, second), time) = self.requests.send(3, send).await?;
+        self.metrics.answered(Operation::GetData, time);
         let first = if_exists(first.map_err(RequestError::from))?;
         let children = if_exists(children.map_err(RequestError::from))?;
         let record = if_exists(second.map_err(RequestError::from))?;
@@ -201,7 +205,7 @@ impl Client {
         data: &[u8],
         mode: CreateMode,
     ) -> Result<(String, Stat), RequestError> {
-        self.call(Operation::Create, |wire| wire.create(path, data, mode, &self.acls)).await
+        self.write(|wire| wire.create(path, data, mode, &self.acls)).await
     }
 
     /// Replaces the data of a node if it has this version.
@@ -211,12 +215,12 @@ impl Client {
         data: &[u8],
         version: i32,
     ) -> Result<(), RequestError> {
-        let replaced = self.call(Operation::Create, |wire| wire.set_data(path, data, version));
+        let replaced = self.write(|wire| wire.set_data(path, data, version));
         replaced.await.map(drop)
     }
 
     pub(crate) async fn delete(&self, path: &str) -> Result<(), RequestError> {
-        self.call(Operation::Delete, |wire| wire.delete(path)).await
+        self.call(Operation::Delete, path, |wire, path| wire.delete(path)).await
     }
 
     /// Sends a heartbeat: a write to the quorum that does not count as one in flight. Waits for its
@@ -284,63 +288,31 @@ impl Client {
         if self.link.closed.is_cancelled() { Err(RequestError::NotSent(CLOSED)) } else { Ok(()) }
     }
 
+    /// For requests that do no harm if they are sent just after their caller has left.
     async fn call<T, F>(
         &self,
         operation: Operation,
-        request: impl FnOnce(Arc<dyn Wire>) -> F,
+        path: &str,
+        request: impl FnOnce(Arc<dyn Wire>, &str) -> F + Send + 'static,
     ) -> Result<T, RequestError>
     where
         F: Future<Output = Result<T, Error>> + Send + 'static,
         T: Send + 'static,
     {
-        let permit = self.permits(1).await?;
-        let started = Instant::now();
-        let reply = self.exchange(request, permit).await?;
-        self.metrics.answered(operation, started.elapsed());
+        let path = path.to_owned();
+        let (reply, time) = self.requests.send(1, move |wire| request(wire, &path)).await?;
+        self.metrics.answered(operation, time);
         Ok(reply?)
     }
 
-    async fn permits(&self, number: u32) -> Result<OwnedSemaphorePermit, RequestError> {
-        let permits = Arc::clone(&self.permits).acquire_many_owned(number);
-        tokio::select! {
-            permits = permits => permits.map_err(|_closed| RequestError::NotSent(CLOSED)),
-            () = self.link.closed.cancelled() => Err(RequestError::NotSent(CLOSED)),
-            () = sleep(REQUEST_TIMEOUT) => {
-                Err(RequestError::NotSent("too many requests of the session are in flight"))
-            }
-        }
-    }
-
-    /// Waits for a connection and then for the reply, until the timeout or the end of the session.
-    /// Keeps `permit` until the outcome is known.
-    async fn exchange<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
-        &self,
-        send: impl FnOnce(Arc<dyn Wire>) -> F,
-        permit: impl Send + 'static,
-    ) -> Result<T, RequestError> {
-        self.ensure_open()?;
-        let until = Instant::now() + REQUEST_TIMEOUT;
-        // Callers try again after a doubt, but give up after a request that was not sent.
-        let wire = timeout_at(until, self.link.wire()).await;
-        let wire = wire.map_err(|_elapsed| RequestError::InDoubt(Arc::new(Overdue)))?;
-        let reply = send(wire.ok_or_else(|| RequestError::InDoubt(Arc::new(Closed)))?);
-        let closed = self.link.closed.clone();
-        let mut reply = Box::pin(async move {
-            let reply = tokio::select! {
-                biased;
-                reply = reply => Ok(reply),
-                () = closed.cancelled() => Err(RequestError::InDoubt(Arc::new(Closed))),
-            };
-            drop(permit);
-            reply
-        });
-        match timeout_at(until, &mut reply).await {
-            Ok(reply) => reply,
-            Err(_elapsed) => {
-                tokio::spawn(in_process(reply));
-                Err(RequestError::InDoubt(Arc::new(Overdue)))
-            }
-        }
+    async fn write<T, F>(&self, request: impl FnOnce(Arc<dyn Wire>) -> F) -> Result<T, RequestError>
+    where
+        F: Future<Output = Result<T, Error>> + Send + 'static,
+        T: Send + 'static,
+    {
+        let (reply, time) = self.requests.send_here(1, request).await?;
+        self.metrics.answered(Operation::Create, time);
+        Ok(reply?)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Ties an attempt to its session, and to one lease of it.
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::Ordering};
 
 use oncegate_core::domain::{AttemptId, BootInstant};
 use oncegate_ledger::Lease;
@@ -17,6 +17,8 @@ pub(crate) struct AttemptGuard {
     lease: LockLease,
     /// When it took its lease. It writes its intent after that.
     since: BootInstant,
+    /// How many locks it has besides the first.
+    more_locks: usize,
 }
 
 /// The lease of one lock. Once it has ended, it stays so, even if the session gets another. Unlike the
@@ -38,7 +40,16 @@ impl AttemptGuard {
         session.attempts.lock().insert(attempt, entry);
         let ended = session.standing.lock().lease();
         let lease = LockLease { session: Arc::clone(session), ended, lock_gone };
-        Self { attempt, lease, since: session.clock.boot() }
+        Self { attempt, lease, since: session.clock.boot(), more_locks: 0 }
+    }
+
+    /// Counts up to `wanted` locks for this attempt, and returns how many. Payments come first, so it
+    /// takes at most a quarter of the session's room.
+    pub(crate) fn count_locks(&mut self, wanted: usize) -> usize {
+        let more = wanted.saturating_sub(1).min(self.session().room() / 4);
+        self.session().batched.fetch_add(more, Ordering::Relaxed);
+        self.more_locks += more;
+        more + 1
     }
 
     pub(crate) fn session(&self) -> &Arc<Session> {
@@ -123,6 +134,9 @@ impl AttemptGuard {
 impl Drop for AttemptGuard {
     fn drop(&mut self) {
         self.session().attempts.lock().remove(&self.attempt);
+        if self.more_locks > 0 {
+            self.session().batched.fetch_sub(self.more_locks, Ordering::Relaxed);
+        }
         self.session().left.notify_waiters();
     }
 }

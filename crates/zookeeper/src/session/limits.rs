@@ -1,6 +1,16 @@
 //! How large a request can be, and how long its reply may take.
 
-use std::time::Duration;
+use std::{sync::atomic::AtomicUsize, time::Duration};
+
+use tokio::sync::Notify;
+
+/// How large a request all servers have answered, apart from the connections of payments.
+#[derive(Debug, Default)]
+pub(crate) struct Proven {
+    pub(super) bytes: AtomicUsize,
+    /// Notified when transactions could use more.
+    pub(super) wanted: Notify,
+}
 
 /// Every ensemble accepts requests of this size.
 pub(super) const MIN_BYTES: usize = 16 * 1024;

@@ -22,6 +22,7 @@ pub(super) mod pool;
 pub(super) mod prepare;
 pub(super) mod reads;
 pub(super) mod request_error;
+mod requests;
 pub(super) mod root;
 mod rotation;
 mod standing;
@@ -83,6 +84,8 @@ pub(crate) struct Session {
     /// The rules of a reload that the servers have not accepted yet.
     unchecked: Mutex<Option<Arc<dyn KeyRules>>>,
     attempts: Mutex<HashMap<AttemptId, Attempt>>,
+    /// The locks of attempts that have many.
+    batched: AtomicUsize,
     /// Notified whenever an attempt leaves.
     left: Notify,
     /// Notified when somebody wants a heartbeat now.
@@ -166,6 +169,7 @@ impl Session {
             standing: Mutex::new(standing),
             unchecked: Mutex::default(),
             attempts: Mutex::default(),
+            batched: AtomicUsize::new(0),
             left: Notify::new(),
             wanted: Notify::new(),
             sent: AtomicU64::new(0),
@@ -292,10 +296,15 @@ impl Session {
 
     /// Fails if the session has as many locks as it can have.
     pub(crate) fn check_room(&self) -> Result<(), LedgerError> {
-        if self.attempt_count() < MAX_LOCKS {
+        if self.room() > 0 {
             return Ok(());
         }
         Err(LedgerError::Overloaded { what: "live locks of a session" })
+    }
+
+    /// How many more locks it can have.
+    pub(crate) fn room(&self) -> usize {
+        MAX_LOCKS.saturating_sub(self.attempt_count() + self.batched.load(Ordering::Relaxed))
     }
 
     /// Counts `path` as watched until the guard is dropped. Fails if there are too many.

@@ -9,15 +9,19 @@ use std::{
         Arc,
         atomic::{AtomicUsize, Ordering},
     },
+    time::Duration,
 };
 
 use oncegate_core::telemetry::ensemble::OperationMetrics;
-use tokio::{sync::Mutex, time::timeout};
+use tokio::{
+    sync::Mutex,
+    time::{sleep, timeout},
+};
 
 use super::{
     client::Client,
     connect::connect,
-    limits::{MAX_BYTES, MIN_BYTES},
+    limits::{MAX_BYTES, MIN_BYTES, Proven},
     request_error::{Overdue, RequestError},
     timeouts::PATIENCE,
 };
@@ -25,11 +29,18 @@ use crate::{settings::Settings, tls::Tls};
 
 const TARGET: &str = "oncegate::ledger::zookeeper::session::packets";
 
+/// The sizes that a proof tries, largest first.
+const PROOFS: [usize; 3] = [MAX_BYTES, 256 * 1024, 64 * 1024];
+
+/// The shortest time between two proofs.
+const PROOF_PAUSE: Duration = Duration::from_mins(10);
+
 /// The largest request, as far as known.
 pub(crate) struct PacketLimit {
     max: AtomicUsize,
     /// A size that all servers accepted. Locked during a search, so that there is only one.
     accepted: Mutex<usize>,
+    pub(super) proven: Arc<Proven>,
     settings: Settings,
     tls: Option<Arc<Tls>>,
     metrics: OperationMetrics,
@@ -38,11 +49,17 @@ pub(crate) struct PacketLimit {
 /// Whether the server of this session accepts a request of `bytes`. Only the end of the connection means
 /// that it does not.
 pub(crate) async fn accepts(client: &Client, bytes: usize) -> bool {
+    answers(client, bytes).await != Some(false)
+}
+
+/// `None` if that stays unknown.
+async fn answers(client: &Client, bytes: usize) -> Option<bool> {
     // Asking whether a node with such a long name exists changes nothing.
     let path = format!("/{}", "x".repeat(bytes));
     match client.exists(&path).await {
-        Ok(_) | Err(RequestError::Refused { .. } | RequestError::NotSent(_)) => true,
-        Err(RequestError::InDoubt(error)) => error.is::<Overdue>(),
+        Ok(_) | Err(RequestError::Refused { .. }) => Some(true),
+        Err(RequestError::NotSent(_)) => None,
+        Err(RequestError::InDoubt(error)) => (!error.is::<Overdue>()).then_some(false),
     }
 }
 
@@ -55,7 +72,7 @@ impl PacketLimit {
         metrics: OperationMetrics,
     ) -> Self {
         let (max, accepted) = (AtomicUsize::new(MAX_BYTES), Mutex::new(MIN_BYTES));
-        Self { max, accepted, settings, tls, metrics }
+        Self { max, accepted, proven: Arc::default(), settings, tls, metrics }
     }
 
     /// The most bytes that a request can have.
@@ -93,6 +110,28 @@ impl PacketLimit {
         );
     }
 
+    /// Finds out whether transactions may grow, whenever they need to. Unlike a check, it takes no
+    /// silence for a yes, and never lowers [`max`](Self::max).
+    pub(super) async fn prove(&self) {
+        while self.proven.bytes.load(Ordering::Relaxed) < MAX_BYTES {
+            self.proven.wanted.notified().await;
+            'sizes: for bytes in PROOFS {
+                if bytes <= self.proven.bytes.load(Ordering::Relaxed) {
+                    break;
+                }
+                for server in &self.settings.ensemble.servers {
+                    match self.answers_at(server, bytes).await {
+                        Some(true) => {}
+                        Some(false) => continue 'sizes,
+                        None => break 'sizes,
+                    }
+                }
+                self.proven.bytes.store(bytes, Ordering::Relaxed);
+            }
+            sleep(PROOF_PAUSE).await;
+        }
+    }
+
     /// Whether all servers accept a request of `bytes`, as far as they can be asked.
     async fn accept(&self, bytes: usize) -> bool {
         for server in &self.settings.ensemble.servers {
@@ -104,14 +143,18 @@ impl PacketLimit {
         true
     }
 
-    /// Uses a session of its own, because a refusal ends the connection.
     async fn accepts_at(&self, server: &String, bytes: usize) -> bool {
+        self.answers_at(server, bytes).await != Some(false)
+    }
+
+    /// Uses a session of its own, because a refusal ends the connection.
+    async fn answers_at(&self, server: &String, bytes: usize) -> Option<bool> {
         let connecting = connect(&self.settings, slice::from_ref(server), self.tls.as_deref());
         let limit = PATIENCE + super::link::lookup_time(&self.settings.ensemble);
-        let Ok(Ok(connected)) = timeout(limit, connecting).await else { return true };
+        let connected = timeout(limit, connecting).await.ok()?.ok()?;
         let client = Client::new(connected.link, connected.acls, self.metrics.clone());
-        let accepts = accepts(&client, bytes).await;
+        let answers = answers(&client, bytes).await;
         client.close();
-        accepts
+        answers
     }
 }

@@ -104,7 +104,8 @@ impl SessionPool {
         let comparing = async move {
             let Self { shortest_timeout, settings, tls, closing, .. } = &*pool;
             let comparing = shortest_timeout.compare(settings, tls.as_deref(), || pool.all());
-            closing.run_until_cancelled(comparing).await;
+            let both = async { tokio::join!(biased; comparing, pool.packets.prove()) };
+            closing.run_until_cancelled(both).await;
         };
         self.tasks.spawn_on(in_process(comparing), runtime);
         self.tasks.close();
@@ -278,7 +279,7 @@ impl SessionPool {
                 "the servers gave another session timeout than ledger.zookeeper.session_timeout"
             );
         }
-        let client = Client::new(link, acls, self.metrics.clone());
+        let client = Client::new(link, acls, self.metrics.clone()).within(&self.packets.proven);
         prepare_guarded(&client, &self.layout, &settings.key_rules.id).await?;
         let started = Instant::now();
         let fence = self.history.admit(&client, settings).await?;

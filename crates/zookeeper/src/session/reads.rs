@@ -45,11 +45,11 @@ pub(crate) struct Turn<'a> {
     since: Instant,
 }
 
-const FIRST_KEYS: usize = 32;
+pub(crate) const FIRST_KEYS: usize = 32;
 const MAX_KEYS: usize = 512;
 
 /// The replies of a round should have no more bytes, and take no longer.
-const MAX_ROUND_BYTES: usize = 2 << 20;
+pub(crate) const MAX_ROUND_BYTES: usize = 2 << 20;
 const MAX_ROUND_TIME: Duration = Duration::from_millis(250);
 
 /// Splits `reads` into requests that every ensemble accepts.
@@ -111,8 +111,9 @@ impl Turn<'_> {
         *self.keys
     }
 
-    /// Sets the size of the next round from the `reply` for this number of `keys`.
-    pub(crate) fn adapt(&mut self, keys: usize, reply: Option<&[Content]>) {
+    /// Sets the size of the next round from the `reply` for this number of `keys`. Returns how many
+    /// such keys fit a round.
+    pub(crate) fn adapt(&mut self, keys: usize, reply: Option<&[Content]>) -> usize {
         let bytes: usize = reply.unwrap_or_default().iter().map(Content::size).sum();
         let fitting = (MAX_ROUND_BYTES * keys / bytes.max(1)).clamp(1, MAX_KEYS);
         let is_slow = reply.is_none() || self.since.elapsed() > MAX_ROUND_TIME;
@@ -122,6 +123,7 @@ impl Turn<'_> {
             (2 * keys).max(*self.keys)
         };
         *self.keys = wanted.min(fitting);
+        fitting
     }
 }
 

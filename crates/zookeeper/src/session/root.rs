@@ -18,12 +18,15 @@ pub(crate) struct Root {
     pub(crate) version: i32,
 }
 
-/// Requests that find it empty share one read.
+/// Requests that find it empty each read the root. A shared read would depend on one caller's thread.
 #[derive(Debug, Default)]
-pub(crate) struct KnownRoot {
-    /// Not behind `reading`, where the requests of all threads would form a queue.
-    root: Mutex<Option<Arc<Root>>>,
-    reading: tokio::sync::Mutex<()>,
+pub(crate) struct KnownRoot(Mutex<Known>);
+
+#[derive(Debug, Default)]
+struct Known {
+    root: Option<Arc<Root>>,
+    /// Grows whenever a read in flight may be outdated.
+    doubts: u64,
 }
 
 // === impl Root ===
@@ -45,27 +48,24 @@ impl KnownRoot {
         layout: &Layout,
         own: &CurrentRules,
     ) -> Result<Arc<Root>, RequestError> {
-        if let Some(root) = self.known() {
-            return Ok(root);
-        }
-        let _reading = self.reading.lock().await;
-        if let Some(root) = self.known() {
-            return Ok(root);
-        }
+        let doubts = match &*self.0.lock() {
+            Known { root: Some(root), .. } => return Ok(Arc::clone(root)),
+            Known { doubts, .. } => *doubts,
+        };
         let node = client.get(layout.root()).await?;
         let node = node.ok_or(RequestError::NotSent("the root does not exist"))?;
         let rules = StoredRules::new(node.data, own.get());
-        Ok(Arc::clone(
-            self.root.lock().insert(Arc::new(Root { rules, version: node.stat.version })),
-        ))
+        let root = Arc::new(Root { rules, version: node.stat.version });
+        let mut known = self.0.lock();
+        if known.doubts == doubts {
+            known.root.get_or_insert_with(|| Arc::clone(&root));
+        }
+        Ok(root)
     }
 
-    pub(crate) async fn forget_if(&self, is_outdated: impl FnOnce(&Root) -> bool) {
-        let _reading = self.reading.lock().await;
-        self.root.lock().take_if(|root| is_outdated(root));
-    }
-
-    fn known(&self) -> Option<Arc<Root>> {
-        self.root.lock().clone()
+    pub(crate) fn forget_if(&self, is_outdated: impl FnOnce(&Root) -> bool) {
+        let mut known = self.0.lock();
+        known.doubts += 1;
+        known.root.take_if(|root| is_outdated(root));
     }
 }

@@ -19,9 +19,13 @@ use crate::{
         Session,
         client::Op,
         op,
+        reads::MAX_ROUND_BYTES,
         request_error::{RequestError, ServerError},
     },
 };
+
+/// A key to delete, with the size of its record.
+pub(super) type Due = (KeyId, u32);
 
 /// Keys whose locks all have the name of one attempt.
 struct Batch<'a> {
@@ -67,21 +71,32 @@ pub(super) fn is_due(core: &Core, found: &Found) -> bool {
 pub(super) async fn expire(
     core: &Arc<Core>,
     session: &Arc<Session>,
-    mut keys: &[KeyId],
+    mut keys: &[Due],
 ) -> Result<u64, RequestError> {
     let mut deleted = 0;
-    while let Some(first) = keys.first() {
+    while let Some((first, _)) = keys.first() {
         // Until this is dropped, the locks don't count as stray nodes.
-        let guard = session.register(AttemptId::random());
+        let mut guard = session.register(AttemptId::random());
         let (attempt, paths) = (guard.attempt(), core.layout.key(first));
         let each = [paths.lock_prefix(attempt), paths.record, paths.node];
         let bytes = op::size(&each.map(|path| Op::Delete { path, version: None }));
-        let (now, later) =
-            keys.split_at(session.client.fitting(bytes).min(MAX_KEYS).min(keys.len()));
-        deleted += Batch { core, session, attempt, keys: now.to_vec() }.run().await?;
+        let wanted = session.client.fitting(bytes).min(readable(keys));
+        let (now, later) = keys.split_at(guard.count_locks(wanted));
+        let now = now.iter().map(|(key, _)| *key).collect();
+        deleted += Batch { core, session, attempt, keys: now }.run().await?;
         keys = later;
     }
     Ok(deleted)
+}
+
+/// How many of the first `keys` a batch can read at once. At least one.
+fn readable(keys: &[Due]) -> usize {
+    let mut sum = 0;
+    let fitting = keys.iter().take(MAX_KEYS).take_while(|(_, bytes)| {
+        sum += *bytes as usize;
+        sum <= MAX_ROUND_BYTES
+    });
+    fitting.count().max(1)
 }
 
 // === impl Batch ===
@@ -129,8 +144,9 @@ impl Batch<'_> {
     /// Deletes our locks. If it `may_expire`, also deletes the keys that are due.
     async fn finish(&self, may_expire: bool) -> Result<u64, RequestError> {
         let mut deletions = Vec::new();
-        let mut reads =
-            Keys::new(&self.session.client, &self.core.layout, &self.keys).with_children();
+        let mut reads = Keys::new(&self.session.client, &self.core.layout, &self.keys)
+            .with_children()
+            .without_sample();
         while let Some(keys) = reads.next().await? {
             deletions.extend(keys.into_iter().filter_map(|nodes| self.plan(nodes, may_expire)));
         }
@@ -211,5 +227,16 @@ fn blamed(deletions: &mut [Deletion], mut index: usize) -> Option<(&mut Deletion
 impl Deletion {
     fn frees_key(&self) -> bool {
         self.ops.len() > 1
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_batch_has_no_more_records_than_fit_a_round() {
+        let keys = |bytes| vec![(KeyId::from_bytes([0; 32]), bytes); 4000];
+        assert_eq!([300, 512 << 10, 3 << 20].map(|it| readable(&keys(it))), [MAX_KEYS, 4, 1]);
     }
 }

@@ -43,6 +43,7 @@ async fn run(core: &Arc<Core>) {
         let elected = elected(core).await;
         if let Some(session) = &elected {
             if Instant::now() >= next {
+                survey.follow(core.generation(), interval);
                 let pause = match sweep(core, session, &mut survey).await {
                     Ok(Some(_)) => survey.pause(core.time().now(), interval),
                     Ok(None) => interval,

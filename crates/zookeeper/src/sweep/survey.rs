@@ -7,8 +7,9 @@ use std::{collections::BTreeMap, time::Duration};
 
 use oncegate_core::domain::{KeyId, Timestamp};
 use oncegate_ledger::{codec::Stored, lifecycle::expiry::NEVER};
+use tokio::time::Instant;
 
-use super::expire::{grace, is_due};
+use super::expire::{Due, grace, is_due};
 use crate::{
     attempt::stored::Found,
     bulk::{KeyNodes, Keys},
@@ -32,12 +33,14 @@ pub(crate) struct Pass {
 pub(super) struct Survey {
     /// By shard, each in the order of its tags.
     known: BTreeMap<usize, Vec<Known>>,
+    /// The ledger's generation when it was last empty, and when that was.
+    since: Option<(u64, Instant)>,
 }
 
 /// What some shards have for the sweeper.
 #[derive(Debug, Default)]
 pub(super) struct Work {
-    pub(super) due: Vec<KeyId>,
+    pub(super) due: Vec<Due>,
     /// What it costs to find and delete them, in reads of a key.
     pub(super) cost: usize,
 }
@@ -68,6 +71,13 @@ fn tag(key: &KeyId) -> u32 {
 // === impl Survey ===
 
 impl Survey {
+    /// Forgets all responses if one may have been released or erased, at most once in `interval`.
+    pub(super) fn follow(&mut self, generation: u64, interval: Duration) {
+        if self.since.is_none_or(|(seen, at)| seen != generation && at.elapsed() >= interval) {
+            *self = Self { since: Some((generation, Instant::now())), ..Self::default() };
+        }
+    }
+
     /// Adds the keys of `shards` to `seen`, except those that are due.
     pub(super) async fn look(
         &mut self,
@@ -84,7 +94,7 @@ impl Survey {
             work.cost += keys.len() / NAMES_PER_READ;
             for key in keys {
                 match before.binary_search_by_key(&tag(&key), |it| it.tag).map(|at| before[at]) {
-                    Ok(known) if known.due_at <= now => work.due.push(key),
+                    Ok(known) if known.due_at <= now => work.due.push((key, known.bytes)),
                     Ok(known) => kept.push(known),
                     Err(_) => unread.push(key),
                 }
@@ -100,7 +110,7 @@ impl Survey {
                 match record.map(|node| Found::read(&key, node, core)) {
                     Some(Ok(found)) if matches!(found.stored, Stored::Completed(_)) => {
                         if is_due(core, &found) {
-                            work.due.push(key);
+                            work.due.push((key, bytes));
                             continue;
                         }
                         let due_at = found.expires_at().map_or(NEVER, |at| at.after(grace()));
@@ -149,11 +159,11 @@ impl Survey {
 }
 
 /// Counts a key that had no response, or returns it if it is due.
-fn look_at_open(core: &Core, nodes: KeyNodes, seen: &mut Pass) -> Option<KeyId> {
+fn look_at_open(core: &Core, nodes: KeyNodes, seen: &mut Pass) -> Option<Due> {
     let KeyNodes { key, children, record } = nodes;
     let children = children?;
-    let Some(node) = record else { return children.is_empty().then_some(key) };
-    let bytes = node.data.len() as u64;
+    let Some(node) = record else { return children.is_empty().then_some((key, 0)) };
+    let bytes = node.stat.data_length.cast_unsigned();
     let found = Found::read(&key, node, core).ok()?;
     match &found.stored {
         Stored::Intent { intent, .. }
@@ -161,10 +171,10 @@ fn look_at_open(core: &Core, nodes: KeyNodes, seen: &mut Pass) -> Option<KeyId> 
         {
             seen.in_progress += 1;
         }
-        _ if is_due(core, &found) => return Some(key),
+        _ if is_due(core, &found) => return Some((key, bytes)),
         Stored::Intent { .. } => seen.unknown += 1,
         Stored::Completed(_) => seen.completed += 1,
     }
-    seen.bytes += bytes;
+    seen.bytes += u64::from(bytes);
     None
 }

@@ -15,6 +15,8 @@ use super::harness::{TICK, new_root, open, settings_with};
 use crate::{
     Settings, ZooKeeper,
     attempt::lock::Lock,
+    bulk::Keys,
+    erasures,
     hints::search::search,
     memory::{Fault, Servers},
     record_store::{Pace, memory::Memory},
@@ -171,4 +173,51 @@ async fn a_locked_key_stays_and_the_others_are_swept() {
 #[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn a_locked_key_stays_and_the_others_are_swept_from_real_servers() {
     odd_keys_do_not_hold_up_the_others(&open(&new_root()).await).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_begins_with_a_small_round_whatever_others_have_read() {
+    let (_servers, ledger) = start(None).await;
+    let keys: Vec<_> = (0..2000).map(|it| numbered(it, COMPLETED).key).collect();
+    let session = ledger.core.sessions.any().unwrap();
+    let mut small = Keys::new(&session.client, &ledger.core.layout, &keys);
+    while small.next().await.unwrap().is_some() {}
+    let mut reads = Keys::new(&session.client, &ledger.core.layout, &keys);
+    assert_eq!(reads.next().await.unwrap().unwrap().len(), 32);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_locks_of_a_batch_are_counted_and_leave_room_for_payments() {
+    let (_servers, ledger) = start(None).await;
+    let session = ledger.core.sessions.any().unwrap();
+    let _payments: Vec<_> = (0..7599).map(|_| session.register(AttemptId::random())).collect();
+    let mut batch = session.register(AttemptId::random());
+    assert_eq!((batch.count_locks(1000), session.room()), (101, 300));
+    drop(batch);
+    assert_eq!(session.room(), 401);
+}
+
+#[tokio::test(start_paused = true)]
+async fn responses_are_counted_anew_after_an_erasure() {
+    let (servers, ledger) = start(None).await;
+    pay(&ledger, 3, COMPLETED).await;
+    sleep(Duration::from_secs(30)).await;
+    let reads = servers.records_read();
+    erasures::announce(&ledger.core, &ledger.core.sessions.any().unwrap()).await.unwrap();
+    sleep(Duration::from_mins(5)).await;
+    assert_eq!(servers.records_read(), reads + 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn callers_that_stall_hold_up_no_other_read() {
+    let (_servers, ledger) = start(None).await;
+    let session = ledger.core.sessions.any().unwrap();
+    session.root.forget_if(|_| true);
+    let mut stalled: Vec<_> = (0..500).map(|_| Box::pin(ledger.core.root(&session))).collect();
+    for read in &mut stalled {
+        let mut context = std::task::Context::from_waker(std::task::Waker::noop());
+        assert!(read.as_mut().poll(&mut context).is_pending());
+    }
+    let read = tokio::time::timeout(Duration::from_secs(1), ledger.core.root(&session));
+    read.await.unwrap().unwrap();
 }

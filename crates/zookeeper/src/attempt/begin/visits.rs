@@ -76,7 +76,7 @@ impl Tries<'_> {
             step = self.refuse_if_newest(session, &root).await;
         }
         if matches!(step, Step::RulesChanged) {
-            session.root.forget_if(|known| known.version == root.version).await;
+            session.root.forget_if(|known| known.version == root.version);
         }
         step
     }

@@ -26,11 +26,11 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use zookeeper_client::MultiWriteResult;
 
-use self::size::GroupSize;
+use self::size::{FIRST_BYTES, GroupSize};
 pub(super) use self::transactor::{Servers, Transactor};
 use super::{
     join::join_all,
-    limits::REQUEST_TIMEOUT,
+    limits::{MIN_BYTES, Proven, REQUEST_TIMEOUT},
     op::{self, Op},
     request_error::{Closed, Overdue, RequestError},
 };
@@ -82,8 +82,9 @@ impl Transactions {
     /// As many requests may be in flight when refused steps are split up.
     pub(super) const MAX_IN_FLIGHT: usize = 2 * MAX_PARTS;
 
-    pub(super) fn new() -> Self {
-        Self { ends: Queue::new(), deletions: Queue::new(), others: Queue::new() }
+    pub(super) fn new(proven: &Arc<Proven>) -> Self {
+        let queue = |first| Queue::new(GroupSize::new(first, Arc::clone(proven)));
+        Self { ends: queue(FIRST_BYTES), deletions: queue(MIN_BYTES), others: queue(FIRST_BYTES) }
     }
 
     /// How many bytes a batch of deletions should have.
@@ -121,12 +122,8 @@ impl Transactions {
 // === impl Queue ===
 
 impl Queue {
-    fn new() -> Self {
-        Self {
-            waiting: Arc::default(),
-            turn: Arc::new(Semaphore::new(1)),
-            size: Arc::new(GroupSize::new()),
-        }
+    fn new(size: GroupSize) -> Self {
+        Self { waiting: Arc::default(), turn: Arc::new(Semaphore::new(1)), size: Arc::new(size) }
     }
 
     /// Applies all of `ops` or none. If no transaction is unanswered, sends them at once.
@@ -191,7 +188,7 @@ impl Queue {
         let mut waiting = self.lock();
         let mut steps = Vec::new();
         while steps.is_empty() && !waiting.is_empty() {
-            let count = fitting(&waiting, self.size.of_group());
+            let count = fitting(&waiting, self.size.next());
             steps.extend(waiting.drain(..count).filter(|step| !step.reply.is_closed()));
         }
         if steps.is_empty() {

@@ -1,42 +1,61 @@
 //! Finds out how many bytes a transaction of several steps can have.
 //!
 //! Servers with a lower `jute.maxbuffer` close the connection if it has more. Its steps would be sent
-//! together again, and end the next connection, too. So the size grows only with what got a reply.
+//! together again, and end the next connection, too. So large sizes need a proof, and a loss lowers
+//! the size.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
 
-use crate::session::limits::MIN_BYTES;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use crate::session::limits::{MIN_BYTES, Proven};
 
 #[derive(Debug)]
 pub(super) struct GroupSize {
+    /// The size that needs no proof.
+    first: usize,
+    proven: Arc<Proven>,
     max: AtomicUsize,
     /// The most bytes that got a reply.
     accepted: AtomicUsize,
+    /// A lower limit, and its end.
+    halved: Mutex<Option<(usize, Instant)>>,
 }
 
-/// The limit for the first transactions of a session.
+/// The size that needs no proof for steps that callers wait for.
 pub(super) const FIRST_BYTES: usize = 256 * 1024;
 
 /// Well below the default `jute.maxbuffer`, because a transaction grows on its way between servers.
 pub(super) const MAX_BYTES: usize = 768 * 1024;
 
+/// Not for ever, because most connections break for other reasons.
+const HALVED_FOR: Duration = Duration::from_mins(10);
+
 impl GroupSize {
-    pub(super) fn new() -> Self {
-        Self { max: MAX_BYTES.into(), accepted: MIN_BYTES.into() }
+    pub(super) fn new(first: usize, proven: Arc<Proven>) -> Self {
+        let (max, accepted) = (MAX_BYTES.into(), MIN_BYTES.into());
+        Self { first, proven, max, accepted, halved: Mutex::default() }
     }
 
-    /// The largest size that is worth a try.
+    /// The size of the next transaction.
     pub(super) fn next(&self) -> usize {
-        self.max.load(Ordering::Relaxed).min(2 * self.accepted.load(Ordering::Relaxed))
-    }
-
-    /// The same for steps that callers wait for.
-    pub(super) fn of_group(&self) -> usize {
-        self.max.load(Ordering::Relaxed).min(self.next().max(FIRST_BYTES))
+        let halved = self.halved.lock().filter(|(_, until)| Instant::now() < *until);
+        let max = self.max.load(Ordering::Relaxed).min(self.allowed());
+        halved.map_or(max, |(bytes, _)| bytes.min(max))
     }
 
     pub(super) fn accepted(&self, bytes: usize) {
         self.accepted.fetch_max(bytes, Ordering::Relaxed);
+        if 2 * bytes > self.allowed() {
+            self.proven.wanted.notify_one();
+        }
     }
 
     /// The connection broke, perhaps because of the size.
@@ -44,6 +63,29 @@ impl GroupSize {
         let accepted = self.accepted.load(Ordering::Relaxed);
         if bytes > accepted {
             self.max.fetch_min(accepted, Ordering::Relaxed);
+        } else if bytes > MIN_BYTES {
+            // Sizes are estimates, so the accepted transaction may have been the smaller one.
+            let half = (self.next() / 2).max(MIN_BYTES);
+            *self.halved.lock() = Some((half, Instant::now() + HALVED_FOR));
         }
+    }
+
+    fn allowed(&self) -> usize {
+        self.first.max(self.proven.bytes.load(Ordering::Relaxed))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_loss_lowers_the_size_even_if_as_much_was_accepted() {
+        let size = GroupSize::new(FIRST_BYTES, Arc::default());
+        size.accepted(FIRST_BYTES);
+        size.lost(FIRST_BYTES);
+        assert_eq!(size.next(), FIRST_BYTES / 2);
+        tokio::time::sleep(HALVED_FOR).await;
+        assert_eq!(size.next(), FIRST_BYTES);
     }
 }

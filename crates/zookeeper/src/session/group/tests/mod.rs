@@ -18,7 +18,7 @@ use zookeeper_client::{Error, MultiWriteResult, Stat};
 
 use super::{Ops, Reply, Transactions, transactor::Transactor};
 use crate::session::{
-    limits::REQUEST_TIMEOUT,
+    limits::{Proven, REQUEST_TIMEOUT},
     op::{self, Op},
     request_error::{RequestError, ServerError},
 };
@@ -61,8 +61,13 @@ const ROUND_TRIP: Duration = Duration::from_millis(10);
 
 impl Session {
     fn new() -> Self {
+        Self::with_proven(0)
+    }
+
+    fn with_proven(bytes: usize) -> Self {
+        let proven = Arc::new(Proven { bytes: bytes.into(), ..Proven::default() });
         let servers = Servers { started: Instant::now(), state: Arc::default() };
-        let transactions = Arc::new(Transactions::new());
+        let transactions = Arc::new(Transactions::new(&proven));
         Self { transactions, lost: CancellationToken::new(), servers }
     }
 

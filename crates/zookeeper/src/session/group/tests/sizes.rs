@@ -21,7 +21,7 @@ fn counts(session: &Session) -> Vec<usize> {
 
 #[tokio::test(start_paused = true)]
 async fn a_large_record_travels_alone_and_a_transaction_has_a_bounded_size() {
-    let session = Session::new();
+    let session = Session::with_proven(MAX_BYTES);
     let _first = [session.begin("a"), session.begin_with("large", MAX_BYTES)];
     begin_all(&session, MAX_STEPS + 1, 300).await;
     assert_eq!(counts(&session), [1, 1, MAX_STEPS, 1]);
@@ -29,25 +29,22 @@ async fn a_large_record_travels_alone_and_a_transaction_has_a_bounded_size() {
 
 #[tokio::test(start_paused = true)]
 async fn transactions_grow_with_the_queue() {
-    let session = Session::new();
+    let session = Session::with_proven(MAX_BYTES);
     let _first = session.busy().await;
     assert_eq!(begin_all(&session, 1000, 3000).await, 1000);
     assert!(
-        matches!(counts(&session)[1..4], [70..=80, 150..=160, 230..=240]),
+        matches!(counts(&session)[1..4], [230..=240, 230..=240, 230..=240]),
         "{:?}",
         counts(&session)
     );
 }
 
 #[tokio::test(start_paused = true)]
-async fn servers_with_a_lower_limit_lose_one_transaction_and_then_get_the_last_size_that_worked() {
+async fn servers_that_have_not_proven_more_lose_no_transaction_to_their_lower_limit() {
     let session = Session::new();
     session.servers.state.lock().unwrap().max_bytes = Some(300 * 1024);
     let _first = session.busy().await;
-    let applied = begin_all(&session, 1000, 3000).await;
-    let counts = counts(&session);
-    assert_eq!(applied, 1000 - counts[2]);
-    assert!(counts[3] + 1 >= counts[1], "{counts:?}");
+    assert_eq!(begin_all(&session, 1000, 3000).await, 1000);
 }
 
 #[tokio::test(start_paused = true)]
