@@ -8,6 +8,10 @@ const TIMES_FREE: u64 = 4;
 /// as long as its request, so the callers that come later need room of their own.
 const KEPT_CALLERS: u64 = 5;
 
+/// The same for what fits into memory. It doesn't depend on the capacity, so that a higher limit
+/// never lends less.
+const KEPT_CALLERS_IN_MEMORY: u64 = 3;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Bounds {
     pub(crate) max: u64,
@@ -15,19 +19,23 @@ pub(crate) struct Bounds {
     pub(crate) per_scope: u64,
     /// What all callers together may hold beyond `per_scope`.
     pub(crate) lendable: u64,
+    /// The total that fits into memory. No loan is made above it.
+    pub(crate) affordable: u64,
 }
 
 // === impl Bounds ===
 
 impl Bounds {
     pub(crate) fn fixed(max: u64, per_scope: u64) -> Self {
-        Self { max, per_scope, lendable: 0 }
+        Self { max, per_scope, lendable: 0, affordable: max }
     }
 
-    /// Lends what is spare, if only `affordable` of `max` fits into memory.
+    /// Lends what is spare, if only `affordable` fits into memory.
     pub(crate) fn lending(self, affordable: u64) -> Self {
         let kept = self.per_scope.saturating_mul(KEPT_CALLERS).min(self.max / 2);
-        Self { lendable: affordable.min(self.max).saturating_sub(kept), ..self }
+        let kept_in_memory = self.per_scope.saturating_mul(KEPT_CALLERS_IN_MEMORY);
+        let lendable = (self.max - kept).min(affordable.saturating_sub(kept_in_memory));
+        Self { lendable, affordable, ..self }
     }
 
     /// The loan of a caller that holds `held`.
@@ -41,6 +49,7 @@ impl Bounds {
             return own <= self.per_scope;
         }
         let leaves_room = own <= self.max.saturating_sub(total).saturating_mul(TIMES_FREE);
-        leaves_room && (own <= self.per_scope || lent <= self.lendable)
+        let may_borrow = lent <= self.lendable && total <= self.affordable;
+        leaves_room && (own <= self.per_scope || may_borrow)
     }
 }

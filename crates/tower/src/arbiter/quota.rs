@@ -26,6 +26,7 @@ struct Inner {
     max: AtomicU64,
     max_per_scope: AtomicU64,
     lendable: AtomicU64,
+    affordable: AtomicU64,
     held: AtomicU64,
     /// The part of `held` that callers hold beyond their own bound.
     lent: AtomicU64,
@@ -79,6 +80,7 @@ impl Quota {
             max: AtomicU64::new(max),
             max_per_scope: AtomicU64::new(max_per_scope),
             lendable: AtomicU64::new(0),
+            affordable: AtomicU64::new(max),
             held: AtomicU64::new(0),
             lent: AtomicU64::new(0),
             callers: Arc::default(),
@@ -94,6 +96,7 @@ impl Quota {
         self.0.max.store(bounds.max, Relaxed);
         self.0.max_per_scope.store(bounds.per_scope, Relaxed);
         self.0.lendable.store(bounds.lendable, Relaxed);
+        self.0.affordable.store(bounds.affordable, Relaxed);
     }
 
     pub fn held(&self) -> u64 {
@@ -142,6 +145,7 @@ impl Inner {
             max: self.max.load(Relaxed),
             per_scope: self.max_per_scope.load(Relaxed),
             lendable: self.lendable.load(Relaxed),
+            affordable: self.affordable.load(Relaxed),
         }
     }
 

@@ -11,7 +11,7 @@ use super::{limits::Limits, memory};
 use crate::arbiter::Bounds;
 
 /// The memory of a request in flight, with its two connections and without its bodies.
-const PER_REQUEST: u64 = 76 * KIB;
+const PER_REQUEST: u64 = 68 * KIB;
 
 /// The memory of a process without requests and caches.
 const PER_PROCESS: u64 = 100 * MIB;
@@ -19,6 +19,9 @@ const PER_PROCESS: u64 = 100 * MIB;
 /// How far `buffered_bodies` grows. Each of the default 10,000 requests then has 64 KiB for its
 /// response, and 14 KiB for its own body.
 const GROWN_BODIES: u64 = 768 * MIB;
+
+/// The part of [`GROWN_BODIES`] for one request.
+const BODIES_PER_REQUEST: u64 = GROWN_BODIES / 10_000;
 
 /// Which limits may be exceeded, because the user hasn't written them. By default none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -74,19 +77,19 @@ impl Lending {
     /// are never below the `limits`.
     pub(crate) fn bounds(self, limits: &Limits, memory: u64) -> (Bounds, Bounds) {
         let memory = memory.saturating_sub(limits.replay_cache);
-        let requests = limits.max_in_flight.saturating_mul(PER_REQUEST);
-        let grown = if self.total { memory.saturating_sub(requests).min(GROWN_BODIES) } else { 0 };
+        // The limits have no say in how memory is divided. Otherwise raising one of them would take
+        // memory from the other, for capacity that may never be used.
+        let requests = memory / (PER_REQUEST + BODIES_PER_REQUEST);
+        let bytes = memory - requests * PER_REQUEST;
+        let grown = if self.total { bytes.min(GROWN_BODIES) } else { 0 };
         let bodies = limits.buffered_bodies.max(grown);
-        // If requests and bodies don't both fit, the same fraction of each does.
-        let needed = u128::from(requests) + u128::from(bodies);
-        let bounds = |max, per_scope, lends| {
-            let affordable = u128::from(max) * u128::from(memory) / needed.max(1);
+        let bounds = |max, per_scope, lends, affordable| {
             let fixed = Bounds::fixed(max, per_scope);
-            if lends { fixed.lending(affordable.try_into().unwrap_or(max)) } else { fixed }
+            if lends { fixed.lending(affordable) } else { fixed }
         };
         (
-            bounds(limits.max_in_flight, limits.max_in_flight_per_scope, self.slots),
-            bounds(bodies, limits.buffered_bodies_per_scope, self.bytes),
+            bounds(limits.max_in_flight, limits.max_in_flight_per_scope, self.slots, requests),
+            bounds(bodies, limits.buffered_bodies_per_scope, self.bytes, bytes),
         )
     }
 }

@@ -133,3 +133,40 @@ async fn a_process_with_little_memory_lends_nothing_and_keeps_the_defaults() {
     assert!(buffered.take(None, 512 * MIB - held + 1).is_err());
     shop.finish().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn no_loan_takes_the_total_beyond_the_memory_limit() {
+    let mut shop = Shop::new("max_in_flight: 30000, buffered_bodies: 2GiB", CHART);
+    let _small_callers = shop.world.shared.in_flight.take(None, 9_000).unwrap();
+    // 11,368 payments fit with their bodies.
+    assert_eq!(shop.pay("large", 2_500).await, 2_368);
+    assert_eq!(shop.pay("small", 10).await, 10, "its own share is no loan");
+}
+
+/// How many payments that reserve `bytes` are admitted, of one caller and then of all.
+fn admitted(limits: &str, memory: u64, bytes: u64) -> [usize; 2] {
+    let shop = Shop::new(limits, memory);
+    let (slots, bodies) = (&shop.world.shared.in_flight, &shop.world.shared.buffered);
+    let rule = oncegate_core::domain::ScopeRule::headers([http::header::AUTHORIZATION]);
+    let headers = [(http::header::AUTHORIZATION, http::HeaderValue::from_static("a"))];
+    let caller = oncegate_core::domain::Scope::read(&headers.into_iter().collect(), &rule).unwrap();
+    [Some(caller), None].map(|scope| {
+        let (slots, bodies) = (slots.share(scope), bodies.share(scope));
+        let fits = |&count: &u64| slots.grow_to(count).and(bodies.grow_to(count * bytes)).is_ok();
+        (1..100_000).take_while(fits).count()
+    })
+}
+
+#[tokio::test(start_paused = true)]
+async fn raising_a_limit_never_lowers_what_is_admitted() {
+    let slots = [2_000, 5_000, 10_000, 20_000, 1_000_000].map(|it| format!("max_in_flight: {it}"));
+    let bodies = [512, 768, 1024, 2048, 16_384].map(|it| format!("buffered_bodies: {it}MiB"));
+    for memory in [512 * MIB, GIB, 3 * GIB / 2, CHART, 8 * GIB] {
+        for (rising, bytes) in [&slots, &bodies].map(|it| [(it, MIB / 16), (it, MIB)]).concat() {
+            let counts = rising.each_ref().map(|limits| admitted(limits, memory, bytes));
+            let never_falls =
+                counts.is_sorted_by(|low, high| low[0] <= high[0] && low[1] <= high[1]);
+            assert!(never_falls, "{rising:?} in {memory} bytes: {counts:?}");
+        }
+    }
+}
