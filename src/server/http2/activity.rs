@@ -14,6 +14,10 @@ const MAX_CANCELLED: u32 = 200;
 /// How long an ending connection accepts requests that were already under way.
 const LAST_REQUESTS: Duration = Duration::from_secs(5);
 
+/// How long an idle connection that makes room waits for its client to confirm the end. Only a few
+/// connections can be leaving at once, so a longer wait would hold up new clients.
+const LEAVING: Duration = Duration::from_secs(1);
+
 /// What a connection is doing. Shared by its wire and its streams.
 #[derive(Clone, Debug)]
 pub(super) struct Activity(Arc<Mutex<State>>);
@@ -36,6 +40,8 @@ struct State {
     is_stalled: bool,
     /// When the client was asked to use another connection.
     ending_since: Option<Instant>,
+    /// Whether it ends to make room for another client.
+    is_dismissed: bool,
 }
 
 /// What to do with a connection once a deadline has passed.
@@ -43,6 +49,8 @@ struct State {
 pub(super) enum Next {
     /// Reset it.
     Cut,
+    /// Close it without waiting for the client.
+    Leave,
     /// Close it.
     Close,
     /// Accept no further requests.
@@ -64,12 +72,14 @@ impl Activity {
             cancelled,
             is_stalled,
             ending_since,
-            ..
+            is_dismissed,
+            has_served,
         } = *self.0.lock();
         let header_timeout = settings.limits.header_timeout;
         // The last answer may still be on its way to a slow client.
         let is_idle = running == 0 && blocked_since.is_none();
         let is_ending = ending_since.is_some();
+        let is_receiving = has_served && frame_since.is_some();
         let deadlines = [
             blocked_since.map(|since| (since + settings.write_timeout, Next::Cut)),
             (cancelled > 2 * MAX_CANCELLED).then_some((now, Next::Cut)),
@@ -78,6 +88,9 @@ impl Activity {
             ending_since
                 .filter(|_| is_idle)
                 .map(|since| (since.max(idle_since) + header_timeout, Next::Close)),
+            ending_since
+                .filter(|_| is_dismissed && is_idle && !is_receiving)
+                .map(|since| (since.max(idle_since) + LEAVING, Next::Leave)),
             (is_idle && !is_ending).then(|| (idle_since + settings.keep_alive, Next::End)),
             frame_since
                 .filter(|_| is_idle)
@@ -93,10 +106,16 @@ impl Activity {
             *self.0.lock();
         // A new connection also waits for a frame, its preface.
         let is_receiving = has_served && frame_since.is_some();
-        if running > 0 || blocked_since.is_some() || is_receiving || ending_since.is_some() {
-            return slot.busy() && ending_since.is_none();
+        let is_busy = running > 0 || blocked_since.is_some() || is_receiving;
+        let must_leave = if is_busy || ending_since.is_some() {
+            slot.busy() && ending_since.is_none()
+        } else {
+            slot.idle(waker) || has_served && slot.gives_way()
+        };
+        if must_leave {
+            self.0.lock().is_dismissed = true;
         }
-        slot.idle(waker) || has_served && slot.gives_way()
+        must_leave
     }
 
     /// Records that the client was asked to use another connection.
@@ -173,6 +192,7 @@ impl Default for Activity {
             cancelled: 0,
             is_stalled: false,
             ending_since: None,
+            is_dismissed: false,
         })))
     }
 }

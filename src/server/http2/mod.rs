@@ -16,6 +16,7 @@ use std::{
     future::poll_fn,
     pin::pin,
     task::{Poll, ready},
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -69,6 +70,8 @@ enum Exit {
     Done(hyper::Result<()>),
     /// The client is idle or sends too slowly.
     Idle,
+    /// It has made room, and the idle client hasn't confirmed the end.
+    Dismissed,
     /// The client reads nothing, or resets one request after the other.
     Cut,
 }
@@ -154,6 +157,7 @@ pub(super) async fn serve<T, S, B>(
                         connection.as_mut().graceful_shutdown();
                     }
                     Next::Close => return Poll::Ready(Exit::Idle),
+                    Next::Leave => return Poll::Ready(Exit::Dismissed),
                     Next::Cut => return Poll::Ready(Exit::Cut),
                 }
             }
@@ -161,6 +165,7 @@ pub(super) async fn serve<T, S, B>(
         .await
     };
     slot.busy();
+    let linger = if matches!(exit, Exit::Dismissed) { Duration::ZERO } else { settings.linger };
     match exit {
         Exit::Cut => {
             tracing::debug!(peer = %peer.0, "connection cut");
@@ -170,8 +175,8 @@ pub(super) async fn serve<T, S, B>(
             let error = &error as &dyn std::error::Error;
             tracing::debug!(peer = %peer.0, error, "connection failed");
         }
-        Exit::Done(Ok(())) | Exit::Idle => {}
+        Exit::Done(Ok(())) | Exit::Idle | Exit::Dismissed => {}
     }
     // An error means that the client has left.
-    drop(close(&mut stream, false, settings.linger).await);
+    drop(close(&mut stream, false, linger).await);
 }
