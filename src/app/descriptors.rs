@@ -33,7 +33,8 @@ impl Descriptors {
     /// Raises the limit of open files as far as the system allows, and divides it.
     pub(super) fn claim(config: &Model, workers: usize) -> Self {
         let limit = raise_limit();
-        let reserved = count(MAX_ADMIN_CONNECTIONS) + PER_PROCESS + PER_WORKER * count(workers);
+        let admin = MAX_ADMIN_CONNECTIONS + max_leaving(MAX_ADMIN_CONNECTIONS);
+        let reserved = count(admin) + PER_PROCESS + PER_WORKER * count(workers);
         let max_connections = count(config.listen.limits.max_connections);
         let available = limit.saturating_sub(reserved);
         let leaving = max_leaving(max_connections.min(available).try_into().unwrap_or(usize::MAX));

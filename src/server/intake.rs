@@ -152,7 +152,7 @@ impl Intake {
             return Some((slot, stream, peer));
         }
         if self.counts_clients {
-            telemetry::accept_failed();
+            oncegate_core::telemetry::connection_waited();
         }
         if self.full.is_due() {
             tracing::warn!(

@@ -1,10 +1,16 @@
 //! New clients, when the gateway has no connection or no file descriptor left.
 
+use std::time::Duration;
+
 use oncegate_testing::{Client, Config, Gateway, Home, Step, Upstream, get, post};
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
+use tokio::time::Instant;
+
+/// Idle connections end by themselves after this time, which no setting changes.
+const KEEP_ALIVE: Duration = Duration::from_secs(75);
 
 async fn start(upstream: &Upstream, max_connections: usize) -> (Gateway, Home) {
-    let listen = format!("max_connections: {max_connections}");
+    let listen = format!("max_connections: {max_connections}, header_timeout: 1h");
     Gateway::start(&Config::to(upstream.address).listen(&listen)).await
 }
 
@@ -17,7 +23,8 @@ async fn a_payment_that_waits_at_the_limit_is_reported_and_runs_after_the_next_r
     let mut second = gateway.send(&post("l")).await;
     let warning = gateway.logged("connection limit reached, new clients wait").await;
     assert_eq!(warning["max_connections"], 1);
-    gateway.metric_is("oncegate_accept_errors_total", &[], 1.0).await;
+    gateway.metric_is("oncegate_connections_waited_total", &[], 1.0).await;
+    gateway.metric_is("oncegate_accept_errors_total", &[], 0.0).await;
     assert_eq!(upstream.count(), 1);
 
     upstream.go();
@@ -54,6 +61,7 @@ async fn an_upgraded_connection_never_makes_room() {
 #[tokio::test]
 async fn idle_connections_to_the_admin_address_make_room_for_a_probe() {
     let (gateway, _home) = start(&Upstream::start(), 1).await;
+    let began = Instant::now();
     let mut clients = Vec::new();
     for _ in 0..=256 {
         let mut client = Client::connect(gateway.admin).await;
@@ -62,7 +70,15 @@ async fn idle_connections_to_the_admin_address_make_room_for_a_probe() {
         clients.push(client);
     }
     // Several threads serve this address, so the first client need not be the first to become idle.
-    gateway.says("connection limit reached").await;
+    let (probe, mut closed) = (get("/livez"), 0);
+    for client in &mut clients[..256] {
+        client.try_send(&probe).await;
+        // A connection that is still leaving serves one last request.
+        let answer = client.try_answer_to(&probe).await;
+        closed += usize::from(answer.is_none_or(|it| it.header("connection") == Some("close")));
+    }
+    assert_eq!(closed, 1);
+    assert!(began.elapsed() < KEEP_ALIVE);
 }
 
 #[tokio::test]
@@ -74,6 +90,7 @@ async fn idle_connections_make_room_when_file_descriptors_run_out() {
     let pid = Pid::from_raw(gateway.pid().try_into().unwrap());
     prlimit(pid, Resource::Nofile, Rlimit { current: limit, maximum: limit }).unwrap();
 
+    let began = Instant::now();
     let mut idle = Vec::new();
     for _ in 0..40 {
         let mut client = gateway.send(&get("/elsewhere")).await;
@@ -82,5 +99,8 @@ async fn idle_connections_make_room_when_file_descriptors_run_out() {
     }
 
     assert!(idle[0].is_closed().await);
+    assert!(began.elapsed() < KEEP_ALIVE);
+    idle[39].send(&get("/elsewhere")).await;
+    assert_eq!(idle[39].answer().await.status, 201);
     gateway.logged("could not accept a connection").await;
 }

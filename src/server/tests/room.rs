@@ -58,7 +58,7 @@ async fn pass_a_second() {
 
 async fn until_a_client_waits(metrics: &PrometheusHandle) {
     let counted = async {
-        while !metrics.render().contains("oncegate_accept_errors_total 1\n") {
+        while !metrics.render().contains("oncegate_connections_waited_total 1\n") {
             sleep(Duration::from_millis(1)).await;
         }
     };
@@ -208,6 +208,22 @@ async fn an_idle_client_of_http2_gets_goaway_and_need_not_confirm_it() {
         let byte = timeout(SOON, idle.read_u8()).await;
         frames.push(byte.unwrap().unwrap());
     }
+}
+
+#[tokio::test]
+async fn clients_of_http2_that_never_confirm_goaway_hold_up_no_new_client() {
+    let running = start(&limited(1));
+    let no_settings = [0, 0, 0, 4, 0, 0, 0, 0, 0];
+    let mut silent = Vec::new();
+    // More than can be leaving at once.
+    for _ in 0..4 {
+        let mut stream = send(&running, [PREFACE, &no_settings].concat()).await;
+        timeout(SOON, stream.read_u8()).await.expect("it is served").unwrap();
+        silent.push(stream);
+        pass_a_second().await;
+    }
+
+    served(&running).await;
 }
 
 #[tokio::test]

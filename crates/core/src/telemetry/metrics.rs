@@ -147,6 +147,11 @@ pub fn accept_failed() {
     counter!(names::ACCEPT_ERRORS).increment(1);
 }
 
+/// Counts a client that has to wait at the limit of connections.
+pub fn connection_waited() {
+    counter!(names::CONNECTIONS_WAITED).increment(1);
+}
+
 /// Counts an open connection of a client until the guard is dropped.
 pub fn connection_opened() -> GaugeGuard {
     GaugeGuard::new(&gauge!(names::CONNECTIONS))
@@ -181,6 +186,7 @@ pub fn register() {
     gauge!(names::BUFFERED_BYTES).set(0.0);
     gauge!(names::REPLAY_CACHE_BYTES).set(0.0);
     counter!(names::ACCEPT_ERRORS).absolute(0);
+    counter!(names::CONNECTIONS_WAITED).absolute(0);
     counter!(names::RECORDS_UNREADABLE).absolute(0);
     sweep_stopped(false);
     for result in [ReloadResult::Applied, ReloadResult::Refused] {

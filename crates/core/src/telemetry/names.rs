@@ -80,6 +80,8 @@ table! {
     pub CONNECTIONS = "oncegate_connections", Gauge of Count;
     /// TLS handshakes of clients, by how they ended.
     pub TLS_HANDSHAKES = "oncegate_tls_handshakes_total", Counter of Count;
+    /// Connections that had to wait at the limit of connections.
+    pub(crate) CONNECTIONS_WAITED = "oncegate_connections_waited_total", Counter of Count;
     /// Failures to accept a connection.
     pub ACCEPT_ERRORS = "oncegate_accept_errors_total", Counter of Count;
     /// Log lines that were dropped because the reader of the log was too slow.
