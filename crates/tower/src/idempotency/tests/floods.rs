@@ -147,8 +147,8 @@ async fn no_loan_takes_the_total_beyond_the_memory_limit() {
 fn admitted(limits: &str, memory: u64, bytes: u64) -> [usize; 2] {
     let shop = Shop::new(limits, memory);
     let (slots, bodies) = (&shop.world.shared.in_flight, &shop.world.shared.buffered);
-    let rule = oncegate_core::domain::ScopeRule::headers([http::header::AUTHORIZATION]);
-    let headers = [(http::header::AUTHORIZATION, http::HeaderValue::from_static("a"))];
+    let rule = ScopeRule::headers([http::header::AUTHORIZATION]);
+    let headers = [(http::header::AUTHORIZATION, HeaderValue::from_static("a"))];
     let caller = oncegate_core::domain::Scope::read(&headers.into_iter().collect(), &rule).unwrap();
     [Some(caller), None].map(|scope| {
         let (slots, bodies) = (slots.share(scope), bodies.share(scope));
