@@ -8,10 +8,6 @@ const TIMES_FREE: u64 = 4;
 /// as long as its request, so the callers that come later need room of their own.
 const KEPT_CALLERS: u64 = 5;
 
-/// The same for what fits into memory. It doesn't depend on the capacity, so that a higher limit
-/// never lends less.
-const KEPT_CALLERS_IN_MEMORY: u64 = 3;
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Bounds {
     pub(crate) max: u64,
@@ -30,10 +26,10 @@ impl Bounds {
         Self { max, per_scope, lendable: 0, affordable: max }
     }
 
-    /// Lends what is spare, if only `affordable` fits into memory.
-    pub(crate) fn lending(self, affordable: u64) -> Self {
+    /// Lends what is spare, if only `affordable` fits into memory. `kept_in_memory` of that
+    /// is never lent.
+    pub(crate) fn lending(self, affordable: u64, kept_in_memory: u64) -> Self {
         let kept = self.per_scope.saturating_mul(KEPT_CALLERS).min(self.max / 2);
-        let kept_in_memory = self.per_scope.saturating_mul(KEPT_CALLERS_IN_MEMORY);
         let lendable = (self.max - kept).min(affordable.saturating_sub(kept_in_memory));
         Self { lendable, affordable, ..self }
     }

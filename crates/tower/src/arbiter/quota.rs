@@ -300,7 +300,7 @@ mod tests {
     #[test]
     fn floods_that_borrow_leave_room_and_repay_their_loans() {
         let quota = Quota::new(0, 0);
-        quota.set(Bounds::fixed(1000, 100).lending(1000));
+        quota.set(Bounds::fixed(1000, 100).lending(1000, 0));
         let flood = |name| {
             let share = quota.share(Some(scope(name)));
             let taken = (1..=1000).take_while(|&amount| share.grow_to(amount).is_ok()).count();

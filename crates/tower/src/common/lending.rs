@@ -23,6 +23,13 @@ const GROWN_BODIES: u64 = 768 * MIB;
 /// The part of [`GROWN_BODIES`] for one request.
 const BODIES_PER_REQUEST: u64 = GROWN_BODIES / 10_000;
 
+/// Of the requests that fit into memory, these are never lent: three callers' default shares. It
+/// doesn't grow with the limits, so that a higher limit never lends less.
+const KEPT_REQUESTS: u64 = 3_000;
+
+/// The same for bodies.
+const KEPT_BODIES: u64 = 384 * MIB;
+
 /// Which limits may be exceeded, because the user hasn't written them. By default none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Lending {
@@ -83,10 +90,11 @@ impl Lending {
         let bytes = memory - requests * PER_REQUEST;
         let grown = if self.total { bytes.min(GROWN_BODIES) } else { 0 };
         let bodies = limits.buffered_bodies.max(grown);
-        let bounds = |max, per_scope, lends, affordable| {
+        let bounds = |max, per_scope, lends, (affordable, kept)| {
             let fixed = Bounds::fixed(max, per_scope);
-            if lends { fixed.lending(affordable) } else { fixed }
+            if lends { fixed.lending(affordable, kept) } else { fixed }
         };
+        let (requests, bytes) = ((requests, KEPT_REQUESTS), (bytes, KEPT_BODIES));
         (
             bounds(limits.max_in_flight, limits.max_in_flight_per_scope, self.slots, requests),
             bounds(bodies, limits.buffered_bodies_per_scope, self.bytes, bytes),
