@@ -119,6 +119,11 @@ impl Seen {
     pub(super) fn batch_limit(&self, batches: usize) -> usize {
         self.status.as_ref().map_or(MAX_CHANGES, |(status, _)| status.batch_limit(batches))
     }
+
+    /// See [`Status::sweep_limit`].
+    pub(super) fn sweep_limit(&self) -> usize {
+        self.status.as_ref().map_or(MAX_CHANGES, |(status, _)| status.sweep_limit())
+    }
 }
 
 // === impl Core ===

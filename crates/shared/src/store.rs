@@ -267,6 +267,8 @@ pub struct Status {
     pub(crate) file: Option<(u64, u64)>,
     /// The most keys in a batch, if that is more than [`MAX_CHANGES`].
     pub(crate) max_changes: usize,
+    /// A lower limit for the sweeper, if the server loads each value that it deletes while all others wait.
+    pub(crate) max_deletes: Option<usize>,
     /// The size of the server's lock table, if each change of an open batch takes a place there.
     pub(crate) locks: Option<usize>,
     /// Settings with which the server can lose acknowledged writes, each with its remedy.
@@ -339,11 +341,17 @@ impl Expect {
 // === impl Status ===
 
 impl Status {
-    /// The most keys in each of this many batches at once. They only grow into half of a lock table,
+    /// The most keys in each of this many batches at once. They only grow into a sixth of a lock table,
     /// because a full one fails every client of the server.
     pub(crate) fn batch_limit(&self, batches: usize) -> usize {
-        let share = self.locks.map_or(usize::MAX, |locks| locks / 2 / batches.max(1));
+        let share = self.locks.map_or(usize::MAX, |locks| locks / 6 / batches.max(1));
         self.max_changes.min(share).max(MAX_CHANGES)
+    }
+
+    /// The most rows in a batch of the sweeper. It deletes for all sessions, so it gets half as many locks
+    /// as they do together. That makes a quarter of the table in all.
+    pub(crate) fn sweep_limit(&self) -> usize {
+        self.batch_limit(2).min(self.max_deletes.unwrap_or(usize::MAX))
     }
 }
 

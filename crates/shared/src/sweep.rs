@@ -2,19 +2,22 @@
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_core::{domain::KeyId, telemetry};
+use oncegate_core::{domain::KeyId, in_process, telemetry};
 use oncegate_ledger::{LedgerError, lifecycle::state::State};
-use tokio::time::{Instant, sleep};
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep},
+};
 
 use super::{
     connection::Pages,
-    core::{Core, Unknown},
-    lane::View,
+    core::{Core, Unknown, closed},
+    lane::{Reply, View},
     list,
     look::{self, Interrupted},
     pace::Room,
     rows,
-    store::{Change, Expect, Outcome, Row},
+    store::{Change, Expect, MAX_CHANGES, Outcome, Row},
     trouble::Trouble,
     value::{self, Value},
 };
@@ -29,8 +32,8 @@ const INTENT_INTERVAL: Duration = Duration::from_secs(30);
 /// A row stays this long after its expiry, for gateways whose clocks are behind.
 const GRACE: Duration = Duration::from_mins(5);
 
-/// The sweeper deletes for all sessions, so its batch may be as large as if there were only this many.
-const LOCK_SHARE: usize = 4;
+/// After this time, the other expired intents wait for the next scan, so that records get their turn.
+const INTENT_TURN: Duration = Duration::from_secs(5);
 
 /// Up to this many unknown keys are counted for each question. More are counted every 30 seconds.
 const FEW: u64 = 1000;
@@ -114,19 +117,30 @@ async fn intents(core: &Arc<Core>, view: &View) -> Result<(), LedgerError> {
     let (unknown, expired) = scan_intents(core, view).await?;
     telemetry::keys_unknown(unknown.count);
     *core.unknown.lock().await = Some((Instant::now(), Arc::new(unknown)));
-    for key in expired {
-        look::retrying(core, &key, async |look| {
-            let found = look.find(&key).await?;
-            let expect = found.expect;
-            if expect != Expect::Absent && matches!(found.into_state(core), State::Absent) {
-                look.send(Change { name: rows::key_name(&key), expect, put: None }).await;
-                telemetry::shared::swept(1);
-            }
-            Ok::<_, Interrupted>(())
-        })
-        .await?;
+    let started = Instant::now();
+    for keys in expired.chunks(MAX_CHANGES).take_while(|_| started.elapsed() < INTENT_TURN) {
+        let mut deletes = JoinSet::new();
+        for key in keys {
+            deletes.spawn(in_process(delete_if_expired(Arc::clone(core), *key)));
+        }
+        while let Some(deleted) = deletes.join_next().await {
+            deleted.map_err(|_stopped| closed())??;
+        }
     }
     Ok(())
+}
+
+async fn delete_if_expired(core: Arc<Core>, key: KeyId) -> Result<(), LedgerError> {
+    look::retrying(&core, &key, async |look| {
+        let found = look.find(&key).await?;
+        let expect = found.expect;
+        if expect != Expect::Absent && matches!(found.into_state(&core), State::Absent) {
+            let reply = look.send(Change { name: rows::key_name(&key), expect, put: None }).await;
+            telemetry::shared::swept(usize::from(matches!(reply, Reply::Done(_))));
+        }
+        Ok::<_, Interrupted>(())
+    })
+    .await
 }
 
 /// Deletes records, notes, counts and ended sessions, for up to 30 seconds. Returns whether that was too
@@ -137,7 +151,7 @@ async fn expired(core: &Core, view: &View) -> Result<bool, LedgerError> {
     let mut pages = Pages::of_names(rows::ranks(1, first_kept, false));
     let (started, mut room, mut has_swept) = (Instant::now(), Room::default(), false);
     while started.elapsed() < INTENT_INTERVAL {
-        let limit = room.within(core.seen().batch_limit(LOCK_SHARE));
+        let limit = room.within(core.seen().sweep_limit());
         pages.resize(2 * limit);
         // The deletes use the connection of their scan, so its versions are those of their server.
         let mut side = core.side(view).await?;

@@ -23,7 +23,7 @@ use super::{
     journal::Journal,
     lane::{Lane, Queued, Reply, View, Woken},
     lease::{MARGIN, SessionLease},
-    pace::Room,
+    pace::{Largest, Room},
     rows::{SessionId, SessionRow},
     rules::{self, Wish},
     store::{Applied, Change, Expect, Outcome, StoreError},
@@ -60,6 +60,7 @@ struct Runner {
     failures: u32,
     sent_at: Instant,
     room: Room,
+    largest: Largest,
 }
 
 /// An idle session sends a batch this often.
@@ -93,6 +94,7 @@ pub(super) async fn run(core: Arc<Core>, slot: usize) {
         failures: 0,
         sent_at: Instant::now(),
         room: Room::default(),
+        largest: Largest::new(),
         core,
     };
     while !runner.core.closed.is_cancelled() {
@@ -124,9 +126,9 @@ impl Runner {
             self.publish(&contact).await?;
             if is_verified && self.witness.is_open() {
                 let seen = self.core.seen();
-                let limit = self.room.within(seen.batch_limit(seen.sessions));
+                let limit = seen.batch_limit(seen.sessions).min(self.largest.limit());
                 drop(seen);
-                changes = self.lane().take(limit);
+                changes = self.lane().take(self.room.within(limit));
             }
             contact
         } else {
@@ -180,12 +182,14 @@ impl Runner {
         let sent_at = settings.clock.boot();
         self.sent_at = Instant::now();
         self.room = Room::default();
+        self.largest.note_written(&batch.changes);
         let applied = self.connection.apply(&batch).await;
         let count = |result| metrics::batch(queued.len(), self.sent_at.elapsed(), result);
         let trouble = match applied {
             Ok(Applied::Yes(outcomes)) if !core.history.has_left(&contact.server) => {
                 count(BatchResult::Applied);
                 self.room = Room::after(&outcomes, self.sent_at.elapsed());
+                self.largest.note_found(&outcomes);
                 if !self.witness.is_open() && !is_ended {
                     self.opened();
                 }

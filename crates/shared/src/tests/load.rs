@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use oncegate_core::domain::KeyId;
+use oncegate_core::domain::{Cause, KeyId, Retention};
 use oncegate_ledger::{
     Begin,
     suite::requests::{answer, begin, completed, executing, request},
@@ -19,7 +19,7 @@ use super::{
     memory::Fault,
 };
 use crate::{
-    rows::{self, NOTES},
+    rows::{self, KEYS, NOTES},
     store::Row,
 };
 
@@ -36,6 +36,29 @@ fn numbered(number: u32) -> Begin {
 
 async fn with_one_session(world: &World) -> Gateway {
     world.gateway_with(|settings, _| settings.options.sessions = 1).await
+}
+
+fn add_expired_note(world: &World, number: u32, age: Duration) {
+    let rank = rows::expiry_rank(START.before(age));
+    let row = Row { version: 1, rank, value: Bytes::from_static(b"note") };
+    world.cluster.servers()[0].rows.insert(rows::name(NOTES, &number.to_be_bytes()), row);
+}
+
+/// The most rows that the sweeper deletes at once.
+async fn largest_sweep(world: &World) -> usize {
+    let _gateway = world.gateway().await;
+    for number in 0..1500 {
+        add_expired_note(world, number, 600 * SECOND);
+    }
+    let stored = || world.cluster.servers()[0].rows.len();
+    let mut largest = 0;
+    for _ in 0..11_000 {
+        let before = stored();
+        sleep(MILLISECOND).await;
+        largest = largest.max(before.saturating_sub(stored()));
+    }
+    assert_eq!(world.count(NOTES), 0);
+    largest
 }
 
 /// Begins 1,500 keys at once, and returns the sizes of their batches.
@@ -84,9 +107,9 @@ async fn batches_stay_small_while_they_are_slow() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_batches_of_all_gateways_grow_into_half_of_a_lock_table() {
+async fn the_batches_of_all_gateways_grow_into_a_sixth_of_a_lock_table() {
     let world = World::new().await;
-    world.cluster.servers()[0].status.locks = Some(600);
+    world.cluster.servers()[0].status.locks = Some(1800);
     let (gateway, _other) = tokio::join!(with_one_session(&world), world.gateway());
     sleep(2 * SECOND).await;
 
@@ -123,14 +146,14 @@ async fn nothing_waits_at_200_a_second_or_with_a_quick_api() {
 async fn the_sweeper_deletes_8000_rows_a_second_from_30_ms_away_and_only_expired_ones() {
     const EXPIRED: u32 = 12_000;
     let world = World::new().await;
+    // PostgreSQL's default.
+    world.cluster.servers()[0].status.locks = Some(6400);
     let gateway = world.gateway().await;
     gateway.link.plan().distance = 28 * MILLISECOND;
     for number in 0..EXPIRED + 100 {
         // The others have expired, too, but clocks can be five minutes behind.
         let age = if number < EXPIRED { 600 } else { 240 } * SECOND;
-        let rank = rows::expiry_rank(START.before(age));
-        let row = Row { version: 1, rank, value: Bytes::from_static(b"note") };
-        world.cluster.servers()[0].rows.insert(rows::name(NOTES, &number.to_be_bytes()), row);
+        add_expired_note(&world, number, age);
     }
     let stored = || world.cluster.servers()[0].rows.len();
     let before = stored();
@@ -141,6 +164,66 @@ async fn the_sweeper_deletes_8000_rows_a_second_from_30_ms_away_and_only_expired
     sleep(SECOND * EXPIRED / 8000).await;
 
     assert_eq!(world.count(NOTES), 100);
+}
+
+#[tokio::test(start_paused = true)]
+async fn batches_stay_small_for_a_while_after_a_large_response_was_written_or_found() {
+    for (is_found, pause, largest) in [(false, 50, 111), (true, 50, 111), (false, 130, 512)] {
+        let world = World::new().await;
+        let (writer, reader) = tokio::join!(with_one_session(&world), with_one_session(&world));
+        let hold = executing(&writer.ledger, request(1)).await;
+        hold.commit(answer("x".repeat(300_000).leak())).await.unwrap();
+        reader.replay(1).await;
+        sleep(pause * SECOND).await;
+
+        let sizes = burst(if is_found { &reader } else { &writer }).await;
+
+        assert_eq!(sizes.iter().max(), Some(&largest), "{is_found} {pause}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_sweepers_batches_grow_into_a_twelfth_of_a_lock_table() {
+    let world = World::new().await;
+    world.cluster.servers()[0].status.locks = Some(1200);
+
+    assert_eq!(largest_sweep(&world).await, 100);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_sweepers_batches_stay_small_where_payments_wait_behind_them() {
+    let world = World::new().await;
+    world.cluster.servers()[0].status.max_deletes = Some(64);
+
+    assert_eq!(largest_sweep(&world).await, 64);
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_expired_unknown_keys_leave_in_batches_and_never_stall_the_sweeper() {
+    let world = World::new().await;
+    let gateway = world.gateway().await;
+    let mut attempts = JoinSet::new();
+    for key in 0..1500 {
+        let ledger = Arc::clone(&gateway.ledger);
+        let retention = Retention { completed: 60 * SECOND, unknown: Some(60 * SECOND) };
+        attempts.spawn(async move {
+            let hold = executing(&ledger, Begin { retention, ..numbered(key) }).await;
+            hold.abandon(Cause::TimedOut).await.unwrap();
+        });
+    }
+    attempts.join_all().await;
+    gateway.link.plan().distance = 200 * MILLISECOND;
+    while world.count(KEYS) == 1500 {
+        sleep(SECOND).await;
+    }
+    add_expired_note(&world, 0, 600 * SECOND);
+
+    sleep(8 * SECOND).await;
+
+    assert_eq!(world.count(NOTES), 0);
+    assert!((1..1200).contains(&world.count(KEYS)), "{}", world.count(KEYS));
+    sleep(180 * SECOND).await;
+    assert_eq!(world.count(KEYS), 0);
 }
 
 #[tokio::test(start_paused = true)]

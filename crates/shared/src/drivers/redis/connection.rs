@@ -15,8 +15,8 @@ use crate::{
         targets::{Turns, ask_all},
     },
     store::{
-        ALONE, Applied, Batch, Expect, MAX_GROWN_CHANGES, MAX_PAGE, Mark, Outcome, Range, Row,
-        Scan, Standby, Status, Store, StoreError,
+        ALONE, Applied, Batch, Expect, MAX_CHANGES, MAX_GROWN_CHANGES, MAX_PAGE, Mark, Outcome,
+        Range, Row, Scan, Standby, Status, Store, StoreError,
     },
 };
 
@@ -116,6 +116,7 @@ async fn status(
         lacks_replicas: info.replicas() < min_replicas,
         risk: info.eviction(&link.host).filter(|_| unsafe_settings.is_empty()),
         max_changes: MAX_GROWN_CHANGES,
+        max_deletes: Some(MAX_CHANGES),
         unsafe_settings,
         ..Status::default()
     })
