@@ -30,6 +30,15 @@ const FIRST_GUESS: u64 = 60 << 10;
 /// A larger response counts as an exception, unless the average is as large.
 const MAX_EXPECTED: u64 = 120 << 10;
 
+/// About how many responses the recent average covers.
+const RECENT_RESPONSES: u64 = 256;
+
+/// The most that is kept for responses above the average, in multiples of the reserve's base.
+const ALLOWANCE: u64 = 4;
+
+/// A large response counts for one to two such periods.
+const LARGE_PERIOD: Duration = Duration::from_mins(10);
+
 /// What a call writes besides its response: its intent, and a copy of a page of the index.
 const BYTES_PER_CALL: u64 = 6 << 10;
 
@@ -59,8 +68,12 @@ struct State {
     /// As of the last review. `None` if the store has no disk, or knows nothing about it.
     usage: Option<Usage>,
     reviewed_at: Option<Timestamp>,
-    /// The largest response since the start.
-    largest: u64,
+    /// The average [`page`] of the recent responses, and their number.
+    recent: u64,
+    responses: u64,
+    /// The largest page of this period and of the one before, and the start of this period.
+    largest: [u64; 2],
+    period_at: Option<Timestamp>,
     /// Whether a key was refused since the last review, and in the interval before it.
     has_refused: bool,
     was_refusing: bool,
@@ -82,9 +95,37 @@ pub(super) struct Load<'a> {
     pub(super) running: usize,
 }
 
+/// What the reserve keeps for calls.
+#[derive(Clone, Copy)]
+struct Demand {
+    /// For a call with an average response, and with the largest one.
+    usual: u64,
+    large: u64,
+    /// The limit for the difference, over all calls.
+    allowance: u64,
+}
+
+/// What a response takes in the file. The size of a page is a power of two.
+fn page(response: u64) -> u64 {
+    (response + BYTES_PER_KEY).next_power_of_two().max(4 << 10)
+}
+
 /// The most that the keys can take in the file.
 fn bound(totals: Totals) -> u64 {
     2 * totals.bytes + BYTES_PER_KEY * (totals.completed + totals.unknown + 1)
+}
+
+// === impl Demand ===
+
+impl Demand {
+    fn bytes(self, calls: u64) -> u64 {
+        (calls * self.large).min(calls * self.usual + self.allowance)
+    }
+
+    /// The inverse of [`Self::bytes`].
+    fn calls(self, bytes: u64) -> u64 {
+        (bytes / self.large).max(bytes.saturating_sub(self.allowance) / self.usual)
+    }
 }
 
 // === impl Room ===
@@ -97,7 +138,10 @@ impl Room {
 
     pub(super) fn note_response(&self, bytes: usize) {
         let mut state = self.state.lock();
-        state.largest = state.largest.max(bytes as u64);
+        let page = page(MAX_EXPECTED.min(bytes as u64));
+        state.largest[0] = state.largest[0].max(page);
+        state.responses = RECENT_RESPONSES.min(state.responses + 1);
+        state.recent = (state.recent * (state.responses - 1) + page) / state.responses;
     }
 
     /// Lets the next decision look at the disk again, and trim the file.
@@ -126,24 +170,27 @@ impl Room {
         let (mut state, totals, now) = (self.state.lock(), load.store.totals(), load.time.now());
         state.has_freed |= bound(totals) < state.last_bound;
         state.last_bound = bound(totals);
-        let per_call = state.bytes_per_call(totals);
-        let for_calls = (load.running + wanted.max(1)) as u64 * per_call;
+        if state.period_at.is_none_or(|at| now.since(at) >= LARGE_PERIOD) {
+            (state.period_at, state.largest) = (Some(now), [0, state.largest[0]]);
+        }
+        let calls = (load.running + wanted.max(1)) as u64;
         if state.reviewed_at.is_none_or(|at| now.since(at) >= REVIEW_INTERVAL) {
             state.reviewed_at = Some(now);
-            state.review(reserve, for_calls, totals, self.is_full());
+            state.review(reserve, calls, totals, self.is_full());
         }
         let Some(usage) = state.usage else { return Ok(wanted) };
-        let needed = usage.base() + for_calls;
+        let demand = state.demand(usage, totals);
+        let needed = usage.base() + demand.bytes(calls);
         let mut secured = reserve.secure(needed);
-        if secured < needed && state.trim(space, load)? {
+        let keeps_free_pages = || reserve.keeps_free_pages.load(Ordering::Relaxed);
+        if secured < needed && !keeps_free_pages() && state.trim(space, load)? {
             state.usage = reserve.review(needed).or(state.usage);
             secured = reserve.secure(needed);
         }
-        if reserve.keeps_free_pages.load(Ordering::Relaxed) {
-            secured =
-                secured.saturating_add(usage.ledger.saturating_sub(state.size(usage, totals)));
-        }
-        let calls = secured.saturating_sub(usage.base()) / per_call;
+        // Free pages never count for calls, because the engine may prefer a hole.
+        let free_pages = usage.ledger.saturating_sub(state.size(usage, totals));
+        let base = usage.base().saturating_sub(if keeps_free_pages() { free_pages } else { 0 });
+        let calls = demand.calls(secured.saturating_sub(base));
         let places = usize::try_from(calls).unwrap_or(usize::MAX).saturating_sub(load.running);
         self.is_full.store(places == 0, Ordering::Relaxed);
         state.has_refused |= places < wanted.max(1);
@@ -154,14 +201,17 @@ impl Room {
 // === impl State ===
 
 impl State {
-    fn bytes_per_call(&self, totals: Totals) -> u64 {
-        let average = totals.bytes.checked_div(totals.completed).unwrap_or(0);
-        let expected = match average.max(self.largest.min(MAX_EXPECTED)) {
-            0 => FIRST_GUESS,
-            seen => seen,
-        };
-        // The size of a page is a power of two.
-        (expected + BYTES_PER_KEY).next_power_of_two() + BYTES_PER_CALL
+    fn demand(&self, usage: Usage, totals: Totals) -> Demand {
+        // The totals include the bytes of unknown keys, so they only give limits for the average.
+        let lowest = totals.bytes / (totals.completed + totals.unknown).max(1);
+        let highest = totals.bytes.checked_div(totals.completed).unwrap_or(FIRST_GUESS);
+        let recent = if self.responses > 0 { self.recent } else { page(highest.min(FIRST_GUESS)) };
+        let usual = recent.max(page(lowest));
+        Demand {
+            usual: usual + BYTES_PER_CALL,
+            large: self.largest.into_iter().fold(usual, u64::max) + BYTES_PER_CALL,
+            allowance: ALLOWANCE * usage.base(),
+        }
     }
 
     /// The file keeps the pages of expired keys, so this scales its size at the time of the most keys.
@@ -171,9 +221,10 @@ impl State {
         scaled.min(bound(totals)).min(usage.ledger).max(1)
     }
 
-    fn review(&mut self, reserve: &Reserve, for_calls: u64, totals: Totals, is_full: bool) {
-        let base = self.usage.or_else(|| reserve.volume.usage()).map_or(0, Usage::base);
-        self.usage = reserve.review(base + for_calls);
+    fn review(&mut self, reserve: &Reserve, calls: u64, totals: Totals, is_full: bool) {
+        let last = self.usage.or_else(|| reserve.volume.usage());
+        let needed = last.map_or(0, |it| it.base() + self.demand(it, totals).bytes(calls));
+        self.usage = reserve.review(needed);
         let Some(usage) = self.usage else { return };
         if bound(totals) >= self.peak.0 {
             self.peak = (bound(totals), usage.ledger);

@@ -1,8 +1,14 @@
 //! Keeps disk space for the writes that must not fail, where no other program can take it.
 
-use std::{collections::HashMap, fmt, io, sync::atomic::AtomicBool};
+use std::{
+    collections::HashMap,
+    fmt, io,
+    sync::{Once, atomic::AtomicBool},
+};
 
 use parking_lot::{Mutex, RwLock};
+
+const TARGET: &str = "oncegate::ledger::embedded::store::reserve";
 
 /// The file system that the ledger's file is on.
 pub(crate) trait Volume: fmt::Debug + Send + Sync {
@@ -30,9 +36,10 @@ pub(crate) struct Usage {
 #[derive(Debug)]
 pub(crate) struct Reserve {
     pub(crate) volume: Box<dyn Volume>,
-    /// Whether a trim has found that the file system can't take pages back.
+    /// Whether a trim has found that the file system can't take pages back. No trim follows then.
     pub(crate) keeps_free_pages: AtomicBool,
     state: Mutex<State>,
+    warning: Once,
     /// Only during a [trim](super::Store::trim).
     pub(super) trim: RwLock<Option<Trim>>,
 }
@@ -42,6 +49,8 @@ struct State {
     bytes: u64,
     /// Whether it could not grow. Trying is slow on a full disk, so the next try waits for a review.
     is_exhausted: bool,
+    /// If it can't be allocated: the available space at the last look, less all writes since then.
+    unreserved: Option<u64>,
 }
 
 /// What the engine has done in a transaction that is never committed.
@@ -90,6 +99,7 @@ impl Reserve {
             volume,
             keeps_free_pages: false.into(),
             state: Mutex::default(),
+            warning: Once::new(),
             trim: RwLock::default(),
         }
     }
@@ -101,17 +111,33 @@ impl Reserve {
         if state.bytes >= needed || state.is_exhausted {
             return state.bytes;
         }
+        if let Some(available) = state.unreserved.filter(|available| *available >= needed) {
+            return available;
+        }
         let Some(before) = self.volume.usage() else { return u64::MAX };
+        if state.unreserved.is_some() {
+            return *state.unreserved.insert(before.available());
+        }
         // Asks for `needed` even if less seems free, because root may use more.
         let wanted = (needed + needed / 4).min(before.available()).max(needed);
-        let is_disk_full = self.volume.grow_reserve(wanted).is_err_and(|error| is_full(&error));
+        let grown = self.volume.grow_reserve(wanted);
+        let is_disk_full = grown.as_ref().is_err_and(is_full);
         if is_disk_full && before.free > 0 {
             drop(self.volume.grow_reserve(before.available().min(needed)));
         }
         let after = self.volume.usage().unwrap_or(before);
-        *state = State { bytes: after.reserve, is_exhausted: is_disk_full };
-        // A file system that can't allocate in advance leaves only its free space to count on.
-        if is_disk_full || after.reserve >= needed { after.reserve } else { after.available() }
+        *state = State { bytes: after.reserve, is_exhausted: is_disk_full, unreserved: None };
+        if is_disk_full || after.reserve >= needed {
+            return after.reserve;
+        }
+        self.warning.call_once(|| {
+            tracing::warn!(
+                target: TARGET,
+                error = grown.err().map(tracing::field::display),
+                "cannot keep a reserve beside the ledger's file, counting on the disk's free space"
+            );
+        });
+        *state.unreserved.insert(after.available())
     }
 
     /// Looks at the disk again, and gives back what is far more than `needed`.
@@ -121,13 +147,16 @@ impl Reserve {
         if usage.reserve / 2 > needed && self.volume.shrink_reserve(needed + needed / 4).is_ok() {
             usage = self.volume.usage()?;
         }
-        *state = State { bytes: usage.reserve, is_exhausted: false };
+        *state = State { bytes: usage.reserve, ..State::default() };
         Some(usage)
     }
 
     /// Repeats a `write` of this many `bytes` while the disk is full. Frees only a little before each
     /// try, because another program may be waiting for the space.
     pub(super) fn spend(&self, bytes: u64, write: impl Fn() -> io::Result<()>) -> io::Result<()> {
+        if let Some(available) = &mut self.state.lock().unreserved {
+            *available = available.saturating_sub(bytes);
+        }
         let mut left = u64::MAX;
         loop {
             match write() {
@@ -145,7 +174,7 @@ impl Reserve {
         let held = self.volume.usage().map(|usage| usage.reserve).filter(|held| *held > 0)?;
         let left = held.min(limit).saturating_sub(bytes.saturating_add(STEP));
         self.volume.shrink_reserve(left).ok()?;
-        *state = State { bytes: left, is_exhausted: false };
+        *state = State { bytes: left, ..State::default() };
         Some(left)
     }
 }

@@ -28,50 +28,59 @@ use crate::{
 };
 
 const PAGE: u64 = 4096;
-const MIB: u64 = 1 << 20;
+pub(super) const MIB: u64 = 1 << 20;
 
 /// A small file system with sparse files. Clones are the same one.
 #[derive(Clone, Debug)]
-struct Small(Arc<Mutex<State>>);
+pub(super) struct Small(Arc<Mutex<State>>);
 
 #[derive(Clone, Debug, Default)]
-struct State {
+pub(super) struct State {
     total: u64,
     length: u64,
     pages: BTreeMap<u64, Vec<u8>>,
-    reserve: u64,
+    pub(super) reserve: u64,
     /// What other programs have written.
-    others: u64,
+    pub(super) others: u64,
+    /// Whether they take what the reserve gives up while the file can't get longer.
+    pub(super) is_greedy: bool,
+    pub(super) cannot_allocate: bool,
+    pub(super) cannot_punch: bool,
+    /// Like a file system without sparse files that has no room for a longer file.
+    pub(super) cannot_lengthen: bool,
+    /// How often these were tried.
+    pub(super) allocations: u64,
+    pub(super) punches: u64,
 }
 
 // === impl Small ===
 
 impl Small {
-    fn new(total: u64) -> Self {
+    pub(super) fn new(total: u64) -> Self {
         Self(Arc::new(Mutex::new(State { total, ..State::default() })))
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    pub(super) fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap()
     }
 
     /// The disk after `kill -9`.
-    fn kill(&self) -> Self {
+    pub(super) fn kill(&self) -> Self {
         Self(Arc::new(Mutex::new(self.state().clone())))
     }
 
-    fn fill(&self) {
+    pub(super) fn fill(&self) {
         let mut state = self.state();
         state.others += state.free();
     }
 
     /// Like a version that keeps no reserve.
-    fn plain_opener(&self) -> Opener {
+    pub(super) fn plain_opener(&self) -> Opener {
         let disk = self.clone();
         Opener::with_backend(PathBuf::from("/small"), move |_, _| Ok(Box::new(disk.clone())))
     }
 
-    fn open(&self, clock: &Clock) -> Arc<Embedded> {
+    pub(super) fn open(&self, clock: &Clock) -> Arc<Embedded> {
         let opener = self.plain_opener().on(Box::new(self.clone()));
         let timeout = Duration::from_mins(1);
         let settings = Settings { timeout, ..settings(clock, Durability::Memory) };
@@ -98,6 +107,10 @@ impl Volume for Small {
 
     fn grow_reserve(&self, bytes: u64) -> io::Result<()> {
         let mut state = self.state();
+        state.allocations += 1;
+        if state.cannot_allocate {
+            return Err(io::ErrorKind::Unsupported.into());
+        }
         state.ensure_free(bytes.saturating_sub(state.reserve))?;
         state.reserve = state.reserve.max(bytes);
         Ok(())
@@ -110,6 +123,10 @@ impl Volume for Small {
 
     fn punch_hole(&self, offset: u64, bytes: u64) -> io::Result<()> {
         let mut state = self.state();
+        state.punches += 1;
+        if state.cannot_punch {
+            return Err(io::ErrorKind::Unsupported.into());
+        }
         for page in offset / PAGE..(offset + bytes) / PAGE {
             state.pages.remove(&page);
         }
@@ -136,6 +153,12 @@ impl StorageBackend for Small {
 
     fn set_len(&self, length: u64) -> io::Result<()> {
         let mut state = self.state();
+        if state.cannot_lengthen && length > state.length {
+            if state.is_greedy {
+                state.others += state.free();
+            }
+            return Err(io::ErrorKind::StorageFull.into());
+        }
         state.length = length;
         state.pages.split_off(&length.div_ceil(PAGE));
         Ok(())
@@ -158,7 +181,7 @@ impl StorageBackend for Small {
     }
 }
 
-fn payment(number: u32) -> Begin {
+pub(super) fn payment(number: u32) -> Begin {
     Begin { key: KeyId::from_bytes(Sha256::digest(number.to_be_bytes()).into()), ..request(0) }
 }
 
@@ -167,7 +190,10 @@ fn receipt() -> StoredResponse {
 }
 
 /// Begins all of these payments at once. Returns those that were not refused.
-async fn begin_all(ledger: &Arc<Embedded>, numbers: std::ops::Range<u32>) -> Vec<(u32, Hold)> {
+pub(super) async fn begin_all(
+    ledger: &Arc<Embedded>,
+    numbers: std::ops::Range<u32>,
+) -> Vec<(u32, Hold)> {
     let mut begun = JoinSet::new();
     for number in numbers {
         let ledger = Arc::clone(ledger);
@@ -184,7 +210,7 @@ async fn begin_all(ledger: &Arc<Embedded>, numbers: std::ops::Range<u32>) -> Vec
     running
 }
 
-async fn commit_all(running: Vec<(u32, Hold)>) -> Vec<u32> {
+pub(super) async fn commit_all(running: Vec<(u32, Hold)>) -> Vec<u32> {
     let commit = |(number, hold): (u32, Hold)| async move {
         hold.commit(receipt()).await.unwrap();
         number
@@ -193,7 +219,7 @@ async fn commit_all(running: Vec<(u32, Hold)>) -> Vec<u32> {
 }
 
 /// Pays until every payment is refused. Returns those that ran.
-async fn fill(ledger: &Arc<Embedded>, first: u32) -> Vec<u32> {
+pub(super) async fn fill(ledger: &Arc<Embedded>, first: u32) -> Vec<u32> {
     let mut paid = Vec::new();
     for first in (first..).step_by(100) {
         let stored = commit_all(begin_all(ledger, first..first + 100).await).await;
@@ -205,14 +231,14 @@ async fn fill(ledger: &Arc<Embedded>, first: u32) -> Vec<u32> {
     paid
 }
 
-async fn assert_replayed(ledger: &Embedded, paid: &[u32]) {
+pub(super) async fn assert_replayed(ledger: &Embedded, paid: &[u32]) {
     for number in paid {
         assert_eq!(completed(ledger.begin(payment(*number)).await.unwrap()).response, receipt());
     }
 }
 
 /// Lets time pass until the sweeper has left no more than `left` keys.
-async fn sweep(ledger: &Arc<Embedded>, control: &ClockControl, left: usize) {
+pub(super) async fn sweep(ledger: &Arc<Embedded>, control: &ClockControl, left: usize) {
     while ledger.stats().completed > left as u64 {
         control.advance(Duration::from_secs(2));
         // Wakes the writer.

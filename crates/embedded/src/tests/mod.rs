@@ -13,6 +13,7 @@ mod leftovers;
 mod moments;
 mod opening;
 mod pages;
+mod reserve;
 mod retention;
 
 use oncegate_ledger::{ledger_suite, operator_suite, stall_suite};

@@ -49,6 +49,10 @@ impl StorageBackend for Boxed {
         let Some(reserve) = &self.reserve else { return self.file.set_len(len) };
         if let Some(trim) = &mut *reserve.trim.write() {
             trim.has_grown = true;
+            // With sparse files this needs no space. Without them, no trim can succeed.
+            return self.file.set_len(len).inspect_err(|_| {
+                reserve.keeps_free_pages.store(true, Ordering::Relaxed);
+            });
         }
         reserve.spend(0, || self.file.set_len(len))
     }

@@ -267,7 +267,7 @@ impl FileStore {
                 }
             };
             guard.check(Some(identity.id)).map_err(wrong)?;
-            opener.reserve.as_ref().map_or(Ok(()), |reserve| make_room(&database, reserve))?;
+            let database = make_room(database, &opener)?;
             let (identity, created_at) = prepare(&database, identity, start, settle)?;
             let snapshot = Snapshot::of(&database, identity.totals())?;
             Ok((database, identity, created_at, snapshot))
