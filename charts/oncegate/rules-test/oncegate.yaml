@@ -470,7 +470,18 @@ tests:
       - { series: 'oncegate_store_capacity_bytes{job="gw", instance="a"}', values: "9000-1x30 8900-100x40" }
     promql_expr_test:
       - { expr: *firing, eval_time: 39m, exp_samples: [] }
-      - { expr: *firing, eval_time: 60m, exp_samples: [{ labels: '{alertname="OncegateStoreNearlyFull"}', value: 1 }] }
+      - { expr: *firing, eval_time: 65m, exp_samples: [{ labels: '{alertname="OncegateStoreNearlyFull"}', value: 1 }] }
+
+  - name: one file is copied to the disk of an embedded ledger
+    interval: 1m
+    input_series:
+      - { series: 'oncegate_build_info{job="gw", instance="a"}', values: "1x70" }
+      - { series: 'oncegate_store_size_bytes{job="gw", instance="a"}', values: "3000x70" }
+      - { series: 'oncegate_store_capacity_bytes{job="gw", instance="a"}', values: "9000-1x35 5900-1x35" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 45m, exp_samples: [] }
+      - { expr: *firing, eval_time: 55m, exp_samples: [] }
+      - { expr: *firing, eval_time: 65m, exp_samples: [] }
 
   - name: an old primary takes writes for half a minute, and later for good
     interval: 10s

@@ -866,13 +866,15 @@ groups:
           runbook_url: docs/runbook.md#oncegatestorefails
 
       - alert: OncegateStoreNearlyFull
-        # The capacity falls while another program fills the disk of an embedded ledger.
+        # The capacity falls while another program fills the disk of an embedded ledger. Each of three
+        # windows must fall fast enough to fill it in two hours, so that one copied file does not count.
         expr: >-
           max by (namespace, job) (
             oncegate_store_size_bytes / oncegate_store_capacity_bytes > 0.8
             or oncegate_store_size_bytes / oncegate_store_capacity_bytes
-            and predict_linear(oncegate_store_capacity_bytes[30m], 2 * 3600) < oncegate_store_size_bytes
-            and oncegate_store_capacity_bytes offset 30m
+            and -12 * delta(oncegate_store_capacity_bytes[10m]) > oncegate_store_capacity_bytes - oncegate_store_size_bytes
+            and -12 * delta(oncegate_store_capacity_bytes[10m] offset 10m) > oncegate_store_capacity_bytes - oncegate_store_size_bytes
+            and -12 * delta(oncegate_store_capacity_bytes[10m] offset 20m) > oncegate_store_capacity_bytes - oncegate_store_size_bytes
           )
         for: 5m
         labels: { severity: ticket }
