@@ -46,8 +46,8 @@ pub trait Observer: fmt::Debug + Send + Sync {
 ///
 /// # Contract
 ///
-/// - `end` takes effect when it is called. The ledger stores it in a task of its own, so dropping
-///   the future changes nothing.
+/// - `end` takes effect when it is called. Await the future or drop it: the ledger goes on by itself
+///   after a drop, but a future that is only kept makes no progress.
 /// - The ledger repeats a failed `end` while the lock is ours.
 pub trait Held: Send + Sync {
     fn end(self: Box<Self>, end: End) -> BoxFuture<'static, Result<Ended, EndError>>;

@@ -7,6 +7,7 @@ mod amendment;
 pub mod backend;
 pub mod codec;
 mod duty;
+mod errand;
 mod error;
 mod finding;
 mod following;
@@ -53,6 +54,7 @@ pub use self::{
     alias::{Aliases, Link, copy_for_alias},
     amendment::Amendment,
     duty::Duty,
+    errand::Errand,
     error::{Effect, EndError, LedgerError},
     finding::{Finding, Severity},
     following::Following,

@@ -12,7 +12,6 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::{
     core::{Core, closed},
-    errand::Errand,
     held::{HeldKey, place},
     lane::{Reply, Terms},
     look::{Interrupted, Look},
@@ -38,7 +37,7 @@ enum Written {
     Found(Option<Row>),
 }
 
-/// Cancel safe: the attempt is an [`Errand`], and an unclaimed hold frees its key.
+/// Cancel safe: the attempt is an errand, and an unclaimed hold frees its key.
 pub(super) async fn begin(core: &Arc<Core>, ids: Candidates) -> Result<(Side, Begun), LedgerError> {
     if core.closing.is_cancelled() {
         return Err(closed());
@@ -47,7 +46,7 @@ pub(super) async fn begin(core: &Arc<Core>, ids: Candidates) -> Result<(Side, Be
     let deadline =
         ids.current.wait_until.map_or(now, |until| until.max(now)) + core.settings.timeout;
     let (owner, waiting) = (Arc::clone(core), Arc::downgrade(&caller));
-    let errand = Errand::new(Arc::clone(core), || run(owner, slot, ids, waiting));
+    let errand = core.errand(|| run(owner, slot, ids, waiting));
     timeout_at(deadline, errand).await.unwrap_or_else(|_elapsed| Err(core.unavailable(slot)))
 }
 

@@ -10,7 +10,7 @@ use std::{
 };
 
 use oncegate_core::{domain::KeyId, in_process, telemetry};
-use oncegate_ledger::{Duty, LedgerError};
+use oncegate_ledger::{Duty, Errand, LedgerError};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     runtime::Handle,
@@ -65,7 +65,7 @@ pub(super) struct Core {
     pub(super) closed: CancellationToken,
     /// Attempts and decisions, which a close waits for.
     pub(super) tasks: TaskTracker,
-    pub(super) runtime: Handle,
+    runtime: Handle,
 }
 
 /// What the patrol has seen last.
@@ -231,6 +231,14 @@ impl Core {
         task: impl Future<Output = T> + Send + 'static,
     ) -> JoinHandle<T> {
         self.tasks.spawn_on(in_process(task), &self.runtime)
+    }
+
+    /// Work that runs to its end, even if its caller leaves. A close waits for it.
+    pub(super) fn errand<F>(&self, make: impl FnOnce() -> F) -> Errand<F::Output>
+    where
+        F: Future + Send + 'static,
+    {
+        Errand::new(self.runtime.clone(), Some(self.tasks.token()), make)
     }
 
     /// Makes every session send a batch now, so that it notices a new head.

@@ -20,7 +20,6 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     core::Core,
-    errand::Errand,
     lane::{Reply, Terms, View},
     renew,
     rows::{self, Holder, SessionId},
@@ -209,7 +208,8 @@ impl Held for HeldKey {
         let (is_answer, is_free) =
             (matches!(ending, Ending::Complete(_)), matches!(ending, Ending::Free));
         core.load.count_end(self.since);
-        let stored = Errand::new(Arc::clone(&core), || self.store(ending, term)).started();
+        let mut stored = core.errand(|| self.store(ending, term));
+        stored.start();
         // Long enough for a restart of the store and its roll call.
         let patience = core.settings.timeout.max(core.settings.options.session_timeout);
         Box::pin(async move {

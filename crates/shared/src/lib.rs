@@ -16,7 +16,6 @@ mod core;
 mod decide;
 pub mod drivers;
 mod erase;
-mod errand;
 mod examine;
 mod follow;
 mod held;

@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use oncegate_core::{domain::FencingToken, in_process, telemetry::ensemble};
-use oncegate_ledger::{Duty, LedgerError, codec::Codec};
+use oncegate_ledger::{Duty, Errand, LedgerError, codec::Codec};
 use tokio::time::{Instant, timeout_at};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
@@ -11,7 +11,6 @@ use super::{
     attempt::begin::new_keys::NewKeys,
     contention::Contention,
     erasures::known::Erasures,
-    errand::Errand,
     hints::order::UnknownSince,
     paths::Layout,
     records::Records,
@@ -101,11 +100,11 @@ impl Core {
     }
 
     /// Work that runs to its end, even if its caller leaves.
-    pub(super) fn errand<F>(&self, make: impl FnOnce() -> F) -> Errand
+    pub(super) fn errand<F>(&self, make: impl FnOnce() -> F) -> Errand<()>
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        Errand::new(self.runtime.clone(), make)
+        Errand::new(self.runtime.clone(), None, make)
     }
 
     /// Runs a task to its end, even if nobody waits for it. A close waits for it.

@@ -15,7 +15,6 @@ mod core;
 mod election;
 mod entry;
 mod erasures;
-mod errand;
 mod examine;
 mod follow_rules;
 mod hints;
