@@ -18,6 +18,7 @@ mod hold;
 mod id;
 mod key_rules;
 pub mod lifecycle;
+mod load;
 pub mod names;
 mod operator;
 mod operator_error;
@@ -66,6 +67,7 @@ pub use self::{
         RULES_SUBJECT, disagreement, rule_findings, safe_way,
     },
     lifecycle::expiry::UnknownRetention,
+    load::Load,
     operator::{Answer, Entry, Operator, Page, Query},
     operator_error::{DecideError, EraseError, ListError},
     password::{Attempts, Password},

@@ -10,7 +10,7 @@ use std::{
 };
 
 use oncegate_core::{domain::KeyId, in_process, telemetry};
-use oncegate_ledger::{Duty, Errand, LedgerError};
+use oncegate_ledger::{Duty, Errand, LedgerError, Load};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     runtime::Handle,
@@ -25,7 +25,6 @@ use super::{
     history::History,
     lane::{Lane, View},
     met::Met,
-    pace::Load,
     rows::SessionId,
     settings::Settings,
     store::{MAX_CHANGES, Status},

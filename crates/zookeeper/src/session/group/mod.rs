@@ -17,11 +17,12 @@ use std::{
 };
 
 use oncegate_core::{in_process, telemetry::ensemble::Operation};
+use oncegate_ledger::Load;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, oneshot},
     task::yield_now,
-    time::{sleep, timeout},
+    time::{Instant, sleep, sleep_until, timeout},
 };
 use tokio_util::sync::CancellationToken;
 use zookeeper_client::MultiWriteResult;
@@ -42,6 +43,7 @@ pub(super) struct Transactions {
     ends: Queue,
     deletions: Queue,
     others: Queue,
+    pub(super) load: Arc<Load>,
 }
 
 /// The steps that wait for the next transaction. Clones share them.
@@ -51,6 +53,7 @@ struct Queue {
     /// Held by the task that sends. So only one transaction is unanswered at a time.
     turn: Arc<Semaphore>,
     size: Arc<GroupSize>,
+    load: Arc<Load>,
 }
 
 /// The operations of one attempt that belong together.
@@ -83,8 +86,11 @@ impl Transactions {
     pub(super) const MAX_IN_FLIGHT: usize = 2 * MAX_PARTS;
 
     pub(super) fn new(proven: &Arc<Proven>) -> Self {
-        let queue = |first| Queue::new(GroupSize::new(first, Arc::clone(proven)));
-        Self { ends: queue(FIRST_BYTES), deletions: queue(MIN_BYTES), others: queue(FIRST_BYTES) }
+        let load = Arc::default();
+        let queue =
+            |first| Queue::new(GroupSize::new(first, Arc::clone(proven)), Arc::clone(&load));
+        let [ends, deletions, others] = [FIRST_BYTES, MIN_BYTES, FIRST_BYTES].map(queue);
+        Self { ends, deletions, others, load }
     }
 
     /// How many bytes a batch of deletions should have.
@@ -122,11 +128,13 @@ impl Transactions {
 // === impl Queue ===
 
 impl Queue {
-    fn new(size: GroupSize) -> Self {
-        Self { waiting: Arc::default(), turn: Arc::new(Semaphore::new(1)), size: Arc::new(size) }
+    fn new(size: GroupSize, load: Arc<Load>) -> Self {
+        let turn = Arc::new(Semaphore::new(1));
+        Self { waiting: Arc::default(), turn, size: Arc::new(size), load }
     }
 
-    /// Applies all of `ops` or none. If no transaction is unanswered, sends them at once.
+    /// Applies all of `ops` or none. If no transaction is unanswered, sends them at once, unless the
+    /// session has so much [`Load`] that a short wait pays.
     ///
     /// Takes the step back if it still waits when `gives_up` resolves or the caller is dropped.
     /// After that, its outcome is in doubt until the reply.
@@ -171,10 +179,16 @@ impl Queue {
     }
 
     async fn send_all(self, turn: OwnedSemaphorePermit, servers: impl Transactor) {
-        let mut turn = Some(turn);
+        // Unless a transaction was full, no step has waited since before this time.
+        let (mut turn, mut since) = (Some(turn), Instant::now());
         loop {
             // One packet of replies wakes many tasks. Their next steps can travel together.
             yield_now().await;
+            let until = self.load.wait().map(|wait| since + wait).filter(|it| *it > Instant::now());
+            if let Some(until) = until.filter(|_| (1..MANY_STEPS).contains(&self.lock().len())) {
+                sleep_until(until).await;
+            }
+            since = Instant::now();
             let steps = self.next(&mut turn);
             if steps.is_empty() {
                 return;
