@@ -28,7 +28,7 @@ pub(crate) struct Keys<'a> {
     left: &'a [KeyId],
     with_children: bool,
     /// Follows its own replies, because other readers of the session may have smaller records.
-    max_keys: usize,
+    limit: usize,
 }
 
 /// The nodes of a key. The record was read after the children.
@@ -81,12 +81,12 @@ impl<'a> Shards<'a> {
 
 impl<'a> Keys<'a> {
     pub(crate) fn new(client: &'a Client, layout: &'a Layout, keys: &'a [KeyId]) -> Self {
-        Self { client, layout, left: keys, with_children: false, max_keys: FIRST_KEYS }
+        Self { client, layout, left: keys, with_children: false, limit: FIRST_KEYS }
     }
 
     /// Begins with a full round. For keys of known size, or the only reader of a session.
     pub(crate) fn without_sample(self) -> Self {
-        Self { max_keys: usize::MAX, ..self }
+        Self { limit: usize::MAX, ..self }
     }
 
     pub(crate) fn with_children(self) -> Self {
@@ -99,7 +99,7 @@ impl<'a> Keys<'a> {
             return Ok(None);
         }
         let mut turn = self.client.rounds.turn().await;
-        let (keys, left) = self.left.split_at(turn.keys().min(self.max_keys).min(self.left.len()));
+        let (keys, left) = self.left.split_at(turn.keys().min(self.limit).min(self.left.len()));
         let mut reads = Vec::new();
         for paths in keys.iter().map(|key| self.layout.key(key)) {
             reads.extend(self.with_children.then_some(Read::Children(paths.node)));
@@ -108,7 +108,7 @@ impl<'a> Keys<'a> {
         let contents = self.client.read_all(&reads).await;
         let fitting = turn.adapt(keys.len(), contents.as_deref().ok());
         let mut contents = contents?.into_iter();
-        (self.left, self.max_keys) = (left, fitting);
+        (self.left, self.limit) = (left, fitting);
         let nodes = keys.iter().map(|&key| {
             let children = if self.with_children { contents.next() } else { None };
             let record = contents.next().and_then(Content::into_node);

@@ -35,6 +35,7 @@ pub(super) const MIB: u64 = 1 << 20;
 pub(super) struct Small(Arc<Mutex<State>>);
 
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent trait of the volume")]
 pub(super) struct State {
     total: u64,
     length: u64,
