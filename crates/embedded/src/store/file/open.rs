@@ -25,8 +25,7 @@ use super::{
     id::write_label,
     lock::FileLock,
     page_cache,
-    space::make_room,
-    trim::CACHE,
+    trim::{CACHE, make_room},
     volume::FileSystem,
 };
 use crate::store::{
@@ -267,7 +266,8 @@ impl FileStore {
                 }
             };
             guard.check(Some(identity.id)).map_err(wrong)?;
-            let database = make_room(database, &opener)?;
+            let reopen = || Ok(opener.open_existing()?);
+            let database = make_room(database, opener.reserve.as_deref(), reopen)?;
             let (identity, created_at) = prepare(&database, identity, start, settle)?;
             let snapshot = Snapshot::of(&database, identity.totals())?;
             Ok((database, identity, created_at, snapshot))

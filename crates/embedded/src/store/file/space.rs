@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use oncegate_core::domain::KeyId;
-use redb::{Database, ReadableTable};
+use redb::ReadableTable;
 use rustix::fs::{XattrFlags, fsetxattr};
 
-use super::{FileStore, Opener, catch_panic, trim::trim};
+use super::{FileStore, catch_panic, trim::trim};
 use crate::store::{Mark, Space, StoreError, reserve::Reserve};
 
 /// An extended attribute for `doctor`, because a file in use can't be read.
@@ -14,18 +14,6 @@ pub(crate) const FORECAST_LABEL: &str = "user.oncegate.use";
 
 /// What a transaction without changes needs at most.
 const BYTES_TO_COMMIT: u64 = 128 << 10;
-
-/// Makes room for the first transaction in a file whose disk is full, and has no reserve.
-pub(super) fn make_room(database: Database, opener: &Opener) -> Result<Database, redb::Error> {
-    let Some(reserve) = &opener.reserve else { return Ok(database) };
-    let is_short = reserve.volume.usage().is_some_and(|usage| usage.available() < usage.base());
-    if is_short && trim(&database, reserve, Duration::MAX).is_err() {
-        // The file may work without a trim, but the engine refuses everything after an error.
-        drop(database);
-        return Ok(opener.open_existing()?);
-    }
-    Ok(database)
-}
 
 // === impl FileStore ===
 

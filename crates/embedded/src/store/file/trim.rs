@@ -31,6 +31,22 @@ const CHECK_INTERVAL: u32 = 256;
 /// Ends the trim, also after an error or a panic.
 struct Trimming<'a>(&'a Reserve);
 
+/// Makes room for the first transaction in a file whose disk is full, and has no reserve.
+pub(super) fn make_room(
+    database: Database,
+    reserve: Option<&Reserve>,
+    reopen: impl FnOnce() -> Result<Database, redb::Error>,
+) -> Result<Database, redb::Error> {
+    let Some(reserve) = reserve else { return Ok(database) };
+    let is_short = reserve.volume.usage().is_some_and(|usage| usage.available() < usage.base());
+    if is_short && trim(&database, reserve, Duration::MAX).is_err() {
+        // The file may work without a trim, but the engine refuses everything after an error.
+        drop(database);
+        return reopen();
+    }
+    Ok(database)
+}
+
 /// Nothing else may write meanwhile. Reads go on.
 pub(super) fn trim(
     database: &Database,
