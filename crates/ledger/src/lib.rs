@@ -18,7 +18,6 @@ mod hold;
 mod id;
 mod key_rules;
 pub mod lifecycle;
-mod load;
 pub mod names;
 mod operator;
 mod operator_error;
@@ -67,7 +66,6 @@ pub use self::{
         RULES_SUBJECT, disagreement, rule_findings, safe_way,
     },
     lifecycle::expiry::UnknownRetention,
-    load::Load,
     operator::{Answer, Entry, Operator, Page, Query},
     operator_error::{DecideError, EraseError, ListError},
     password::{Attempts, Password},

@@ -10,7 +10,7 @@ use std::{
 };
 
 use oncegate_core::{domain::KeyId, in_process, telemetry};
-use oncegate_ledger::{Duty, Errand, LedgerError, Load};
+use oncegate_ledger::{Duty, Errand, LedgerError};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     runtime::Handle,
@@ -25,6 +25,7 @@ use super::{
     history::History,
     lane::{Lane, View},
     met::Met,
+    pace::Load,
     rows::SessionId,
     settings::Settings,
     store::{MAX_CHANGES, Status},

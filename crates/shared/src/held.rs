@@ -207,7 +207,7 @@ impl Held for HeldKey {
         let term = Term::of_ending(&ending, now);
         let (is_answer, is_free) =
             (matches!(ending, Ending::Complete(_)), matches!(ending, Ending::Free));
-        core.load.count_end(self.since.elapsed());
+        core.load.count_end(self.since);
         let mut stored = core.errand(|| self.store(ending, term));
         stored.start();
         // Long enough for a restart of the store and its roll call.

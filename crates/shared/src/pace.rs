@@ -1,7 +1,8 @@
-//! Decides how large a batch may be.
+//! Decides how large a batch may be, and how long its changes wait for others.
 
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::store::{Change, MAX_BATCH_BYTES, MAX_CHANGES, Outcome};
@@ -19,6 +20,20 @@ pub(super) struct Largest {
     earlier: usize,
 }
 
+/// The attempts that a gateway has ended lately.
+#[derive(Debug, Default)]
+pub(super) struct Load(Mutex<Option<Window>>);
+
+#[derive(Debug)]
+struct Window {
+    began_at: Instant,
+    ends: u32,
+    /// The sum of what each of these attempts could have waited.
+    allowed: Duration,
+    /// What the window before has shown.
+    wait: Duration,
+}
+
 /// Batches only grow while they take less, so that they stay far from the time between two heartbeats.
 const QUICK: Duration = Duration::from_millis(250);
 
@@ -27,6 +42,19 @@ const MAX_REPLY_BYTES: usize = 32 << 20;
 
 /// A value's size counts for one or two of these periods.
 const SIZE_PERIOD: Duration = Duration::from_mins(1);
+
+const WINDOW: Duration = Duration::from_millis(500);
+
+/// With fewer attempts in a window, a wait would rarely meet another change. This is 350 a second.
+const MIN_ENDS: u32 = 175;
+
+/// A change waits for at most this part of an attempt's time, and for at most [`MAX_WAIT`].
+const WAIT_PART: u32 = 100;
+
+const MAX_WAIT: Duration = Duration::from_millis(5);
+
+/// How late a timer can fire.
+const TIMER_STEP: Duration = Duration::from_millis(1);
 
 fn found_bytes(outcome: &Outcome) -> usize {
     match outcome {
@@ -76,5 +104,30 @@ impl Largest {
             *self = Self { earlier: self.current, ..Self::new() };
         }
         self.current = sizes.fold(self.current, usize::max);
+    }
+}
+
+// === impl Load ===
+
+impl Load {
+    /// Notes the end of an attempt whose intent was stored at this time.
+    pub(super) fn count_end(&self, held_since: Instant) {
+        let (now, mut window) = (Instant::now(), self.0.lock());
+        let next = |wait| Window { began_at: now, ends: 0, allowed: Duration::ZERO, wait };
+        let window = window.get_or_insert_with(|| next(Duration::ZERO));
+        let age = now - window.began_at;
+        if age >= WINDOW {
+            let is_busy = window.ends >= MIN_ENDS && age < 2 * WINDOW;
+            *window = next(if is_busy { window.allowed / window.ends } else { Duration::ZERO });
+        }
+        window.ends += 1;
+        window.allowed += MAX_WAIT.min((now - held_since) / WAIT_PART);
+    }
+
+    /// How long a change may wait for others. `None` unless the gateway is busy, and its API is slow.
+    pub(super) fn wait(&self) -> Option<Duration> {
+        let window = self.0.lock();
+        let window = window.as_ref().filter(|it| it.wait > TIMER_STEP)?;
+        window.wait.checked_sub(TIMER_STEP).filter(|_| window.began_at.elapsed() < 2 * WINDOW)
     }
 }

@@ -257,7 +257,6 @@ impl Held for HeldKey {
         let (pauses, lost, lapsed) =
             (self.pauses_until.is_some(), self.lock.guard.lost(), self.lock.guard.lapsed());
         let now = core.time().retention_start();
-        self.lock.session().client.load().count_end(now.since(self.intent.begun_at));
         let mut change = Ending::of(end, self.intent.clone(), self.earlier_cause, now);
         let (term, token) = (Term::of_ending(&change, now), self.intent.token);
         let (reply, mut response) = oneshot::channel();

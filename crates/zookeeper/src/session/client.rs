@@ -6,7 +6,6 @@
 use std::{future::Future, sync::Arc};
 
 use oncegate_core::telemetry::ensemble::{Operation, OperationMetrics};
-use oncegate_ledger::Load;
 use tokio::time::{Instant, timeout};
 use zookeeper_client::{Acl, AuthUser, CreateMode, Error, MultiWriteResult, SessionState, Stat};
 
@@ -141,10 +140,6 @@ impl Client {
     /// How many deletions of this many `bytes` a transaction should have. At least one.
     pub(crate) fn fitting(&self, bytes: usize) -> usize {
         (self.transactions.max_deletion() / bytes).max(1)
-    }
-
-    pub(crate) fn load(&self) -> &Load {
-        &self.transactions.load
     }
 
     /// Who may do what with a node.

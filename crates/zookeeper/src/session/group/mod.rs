@@ -17,12 +17,11 @@ use std::{
 };
 
 use oncegate_core::{in_process, telemetry::ensemble::Operation};
-use oncegate_ledger::Load;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, oneshot},
     task::yield_now,
-    time::{Instant, sleep, sleep_until, timeout},
+    time::{sleep, timeout},
 };
 use tokio_util::sync::CancellationToken;
 use zookeeper_client::MultiWriteResult;
@@ -43,7 +42,6 @@ pub(super) struct Transactions {
     ends: Queue,
     deletions: Queue,
     others: Queue,
-    pub(super) load: Arc<Load>,
 }
 
 /// The steps that wait for the next transaction. Clones share them.
@@ -53,7 +51,6 @@ struct Queue {
     /// Held by the task that sends. So only one transaction is unanswered at a time.
     turn: Arc<Semaphore>,
     size: Arc<GroupSize>,
-    load: Arc<Load>,
 }
 
 /// The operations of one attempt that belong together.
@@ -86,11 +83,8 @@ impl Transactions {
     pub(super) const MAX_IN_FLIGHT: usize = 2 * MAX_PARTS;
 
     pub(super) fn new(proven: &Arc<Proven>) -> Self {
-        let load = Arc::default();
-        let queue =
-            |first| Queue::new(GroupSize::new(first, Arc::clone(proven)), Arc::clone(&load));
-        let [ends, deletions, others] = [FIRST_BYTES, MIN_BYTES, FIRST_BYTES].map(queue);
-        Self { ends, deletions, others, load }
+        let queue = |first| Queue::new(GroupSize::new(first, Arc::clone(proven)));
+        Self { ends: queue(FIRST_BYTES), deletions: queue(MIN_BYTES), others: queue(FIRST_BYTES) }
     }
 
     /// How many bytes a batch of deletions should have.
@@ -128,13 +122,11 @@ impl Transactions {
 // === impl Queue ===
 
 impl Queue {
-    fn new(size: GroupSize, load: Arc<Load>) -> Self {
-        let turn = Arc::new(Semaphore::new(1));
-        Self { waiting: Arc::default(), turn, size: Arc::new(size), load }
+    fn new(size: GroupSize) -> Self {
+        Self { waiting: Arc::default(), turn: Arc::new(Semaphore::new(1)), size: Arc::new(size) }
     }
 
-    /// Applies all of `ops` or none. If no transaction is unanswered, sends them at once, unless the
-    /// session has so much [`Load`] that a short wait pays.
+    /// Applies all of `ops` or none. If no transaction is unanswered, sends them at once.
     ///
     /// Takes the step back if it still waits when `gives_up` resolves or the caller is dropped.
     /// After that, its outcome is in doubt until the reply.
@@ -179,16 +171,10 @@ impl Queue {
     }
 
     async fn send_all(self, turn: OwnedSemaphorePermit, servers: impl Transactor) {
-        // Unless a transaction was full, no step has waited since before this time.
-        let (mut turn, mut since) = (Some(turn), Instant::now());
+        let mut turn = Some(turn);
         loop {
             // One packet of replies wakes many tasks. Their next steps can travel together.
             yield_now().await;
-            let until = self.load.wait().map(|wait| since + wait).filter(|it| *it > Instant::now());
-            if let Some(until) = until.filter(|_| (1..MANY_STEPS).contains(&self.lock().len())) {
-                sleep_until(until).await;
-            }
-            since = Instant::now();
             let steps = self.next(&mut turn);
             if steps.is_empty() {
                 return;

@@ -1,9 +1,5 @@
 //! Transactions grow with the queue, as far as the servers accept them.
 
-use std::time::Duration;
-
-use tokio::time::sleep;
-
 use super::{
     super::{MAX_PARTS, MAX_STEPS, size::MAX_BYTES},
     Op, Operation, ROUND_TRIP, Session,
@@ -67,27 +63,4 @@ async fn a_begin_does_not_wait_for_deletions() {
     sleep(ROUND_TRIP / 2).await;
     session.begin("b").await.unwrap().unwrap();
     assert_eq!(session.sent(), ["0ns: a", "5ms: b"]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_step_waits_for_others_only_under_load_with_a_slow_api() {
-    let (slow, quick) = (Duration::from_secs(1), Duration::from_millis(50));
-    for (ends, call, expected) in [
-        (300, slow, &["604ms: a b"][..]),
-        (100, slow, &["600ms: a", "610ms: b"]),
-        (300, quick, &["600ms: a", "610ms: b"]),
-    ] {
-        let session = Session::new();
-        let load = &session.transactions.load;
-        (0..ends).for_each(|_| load.count_end(call));
-        sleep(Duration::from_millis(600)).await;
-        load.count_end(call);
-
-        let first = session.begin("a");
-        sleep(Duration::from_millis(2)).await;
-        session.begin("b").await.unwrap().unwrap();
-        first.await.unwrap().unwrap();
-
-        assert_eq!(session.sent(), expected, "{ends} ends of {call:?}");
-    }
 }
