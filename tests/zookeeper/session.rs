@@ -433,8 +433,9 @@ async fn few_keys_share_a_session_and_many_are_spread() {
     for (keys, sessions) in [(16, 1), (160, 2)] {
         while clients.len() < keys {
             clients.push(gateway.send(&post(&format!("k-{}", clients.len()))).await);
+            // A request counts for its session only after its first read.
+            upstream.received(clients.len()).await;
         }
-        upstream.received(keys).await;
         let nodes = deployment.key_nodes(&mut peer).await;
         let owners: std::collections::BTreeSet<_> =
             nodes.values().filter(|node| node.is_ephemeral).map(|node| node.owner).collect();
