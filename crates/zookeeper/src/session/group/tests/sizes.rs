@@ -60,7 +60,7 @@ async fn a_begin_does_not_wait_for_deletions() {
     let session = Session::new();
     let ops = ["/a/record", "/a"].map(|path| Op::Delete { path: path.to_owned(), version: None });
     let _deleting = session.apply(Operation::MultiExpire, ops.into());
-    sleep(ROUND_TRIP / 2).await;
+    tokio::time::sleep(ROUND_TRIP / 2).await;
     session.begin("b").await.unwrap().unwrap();
     assert_eq!(session.sent(), ["0ns: a", "5ms: b"]);
 }
