@@ -19,7 +19,7 @@ const STORE_OVERHEAD: u32 = 250;
 /// The record store deletes a day's responses together, so it has up to a day more.
 const SECONDS_PER_DAY: f64 = 86_400.0;
 
-/// The sample ends after this time, or if so many shards have no key.
+/// Sampling stops after this time, or after this number of empty shards.
 const READ_TIME: Duration = Duration::from_secs(3);
 const MAX_EMPTY_SHARDS: usize = 16;
 

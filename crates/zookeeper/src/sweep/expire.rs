@@ -1,5 +1,5 @@
 //! Deletes many keys in three round trips: takes their locks, reads them again, and deletes those
-//! that are still expired. It waits for nobody who uses a key.
+//! that are still expired. It skips each key that is in use.
 
 use std::{sync::Arc, time::Duration};
 
