@@ -38,12 +38,18 @@ pub(super) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
 async fn run(core: &Arc<Core>) {
     let (mut was_elected, mut next, mut survey) = (false, Instant::now(), Survey::default());
     let interval = core.settings.sweep.interval;
+    // Early passes neither refresh the survey nor postpone that. So the gauges are exact once in
+    // each interval, and all keys are read at most that often.
+    let mut next_refresh = next;
     loop {
         sleep(interval.clamp(Duration::from_secs(1), ELECTION_CHECK_INTERVAL)).await;
         let elected = elected(core).await;
         if let Some(session) = &elected {
             if Instant::now() >= next {
-                survey.follow(core.generation(), interval);
+                let is_early = Instant::now() < next_refresh;
+                if !is_early {
+                    survey.refresh(core.generation(), core.time().now());
+                }
                 let pause = match sweep(core, session, &mut survey).await {
                     Ok(Some(_)) => survey.pause(core.time().now(), interval),
                     Ok(None) => interval,
@@ -52,7 +58,10 @@ async fn run(core: &Arc<Core>) {
                         interval.min(RETRY_PAUSE)
                     }
                 };
-                next = Instant::now() + pause;
+                if !is_early {
+                    next_refresh = Instant::now() + interval;
+                }
+                next = next_refresh.min(Instant::now() + pause);
             }
         } else if was_elected {
             // Another gateway reports the totals now, and their sum over all gateways must be right.
@@ -60,7 +69,7 @@ async fn run(core: &Arc<Core>) {
         }
         if core.sweeping.is_off() {
             telemetry::sweep_stopped(false);
-            survey = Survey::default();
+            (survey, next_refresh) = (Survey::default(), Instant::now());
         }
         was_elected = elected.is_some();
     }

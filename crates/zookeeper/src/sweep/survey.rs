@@ -1,13 +1,12 @@
 //! Counts the keys, and finds those that are due.
 //!
-//! A response keeps its expiry, so it is read once and then remembered. What is remembered only
-//! decides when a key is read again, under its lock.
+//! A response stays the same until it expires, so it is read once and then remembered. What is
+//! remembered is counted, and decides when a key is read again under its lock. It deletes nothing.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use oncegate_core::domain::{KeyId, Timestamp};
 use oncegate_ledger::{codec::Stored, lifecycle::expiry::NEVER};
-use tokio::time::Instant;
 
 use super::expire::{Due, grace, is_due};
 use crate::{
@@ -33,8 +32,8 @@ pub(crate) struct Pass {
 pub(super) struct Survey {
     /// By shard, each in the order of its tags.
     known: BTreeMap<usize, Vec<Known>>,
-    /// The ledger's generation when it was last empty, and when that was.
-    since: Option<(u64, Instant)>,
+    /// The ledger's generation at the last refresh.
+    generation: u64,
 }
 
 /// What some shards have for the sweeper.
@@ -71,10 +70,16 @@ fn tag(key: &KeyId) -> u32 {
 // === impl Survey ===
 
 impl Survey {
-    /// Forgets all responses if one may have been released or erased, at most once in `interval`.
-    pub(super) fn follow(&mut self, generation: u64, interval: Duration) {
-        if self.since.is_none_or(|(seen, at)| seen != generation && at.elapsed() >= interval) {
-            *self = Self { since: Some((generation, Instant::now())), ..Self::default() };
+    /// Forgets the responses that may have changed, so that the next pass counts exactly.
+    pub(super) fn refresh(&mut self, generation: u64, now: Timestamp) {
+        // Any of them may have been released or erased.
+        if self.generation != generation {
+            *self = Self { generation, ..Self::default() };
+        }
+        // The key of an expired response can run again.
+        let after_grace = now.after(grace());
+        for known in self.known.values_mut() {
+            known.retain(|it| it.due_at > after_grace);
         }
     }
 

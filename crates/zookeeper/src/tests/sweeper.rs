@@ -2,9 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_core::domain::{AttemptId, Clock, KeyId, Timestamp};
+use metrics_exporter_prometheus::PrometheusBuilder;
+use oncegate_core::domain::{AttemptId, Cause, Clock, KeyId, Timestamp};
 use oncegate_ledger::{
-    Begin, Ledger,
+    Begin, Ledger, Operator,
     suite::requests::{COMPLETED, answer, begin, completed, executing, request},
 };
 use sha2::{Digest, Sha256};
@@ -16,7 +17,6 @@ use crate::{
     Settings, ZooKeeper,
     attempt::lock::Lock,
     bulk::Keys,
-    erasures,
     hints::search::search,
     memory::{Fault, Servers},
     record_store::{Pace, memory::Memory},
@@ -85,13 +85,15 @@ async fn a_thousand_keys_a_second_are_swept_from_far_away_also_with_a_record_sto
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_response_is_read_once_until_it_is_due_and_then_swept_before_the_usual_pass() {
+async fn a_response_is_read_once_until_it_expires_and_is_swept_before_the_usual_pass() {
     let (servers, ledger) = start(None).await;
-    pay(&ledger, KEYS, Duration::from_mins(6)).await;
+    pay(&ledger, KEYS, Duration::from_mins(12)).await;
     sleep(Duration::from_secs(30)).await;
     let reads = servers.records_read();
     sleep(Duration::from_mins(10)).await;
     assert_eq!((servers.records_read(), nodes(&servers, &ledger)), (reads, KEYS.cast_signed()));
+    sleep(Duration::from_mins(6)).await;
+    assert_eq!(nodes(&servers, &ledger), KEYS.cast_signed());
     sleep(Duration::from_secs(50)).await;
     assert_eq!(nodes(&servers, &ledger), 0);
 }
@@ -198,14 +200,40 @@ async fn the_locks_of_a_batch_are_counted_and_leave_room_for_payments() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn responses_are_counted_anew_after_an_erasure() {
+async fn an_erasure_shows_in_the_gauges_within_five_minutes_also_after_an_early_pass() {
+    let recorder = PrometheusBuilder::new().build_recorder();
+    let _local = metrics::set_default_local_recorder(&recorder);
     let (servers, ledger) = start(None).await;
-    pay(&ledger, 3, COMPLETED).await;
-    sleep(Duration::from_secs(30)).await;
-    let reads = servers.records_read();
-    erasures::announce(&ledger.core, &ledger.core.sessions.any().unwrap()).await.unwrap();
+    // These cause a pass after nine minutes.
+    pay(&ledger, 1100, Duration::from_mins(4)).await;
+    let any = Arc::clone(&ledger) as Arc<dyn Ledger>;
+    let keys = [2000, 2001].map(|number| numbered(number, COMPLETED));
+    for key in &keys {
+        executing(&any, key.clone()).await.commit(answer("paid")).await.unwrap();
+    }
+    sleep(Duration::from_mins(1)).await;
+    for key in &keys {
+        ledger.erase(key.key).await.unwrap();
+        sleep(Duration::from_mins(5)).await;
+    }
+    let records = keys.map(|it| servers.node(&ledger.core.layout.key(&it.key).record).unwrap());
+    let bytes: usize = records.iter().map(|(data, _)| data.len()).sum();
+    let text = recorder.handle().render();
+    assert!(text.contains(&format!("\noncegate_stored_bytes {bytes}\n")), "{bytes}: {text}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_expired_key_that_runs_again_shows_in_the_gauges_within_five_minutes() {
+    let recorder = PrometheusBuilder::new().build_recorder();
+    let _local = metrics::set_default_local_recorder(&recorder);
+    let (_servers, ledger) = start(None).await;
+    pay(&ledger, 1, Duration::from_mins(1)).await;
+    sleep(Duration::from_mins(2)).await;
+    let any = ledger as Arc<dyn Ledger>;
+    executing(&any, numbered(0, COMPLETED)).await.abandon(Cause::TimedOut).await.unwrap();
     sleep(Duration::from_mins(5)).await;
-    assert_eq!(servers.records_read(), reads + 3);
+    let text = recorder.handle().render();
+    assert!(text.contains("\noncegate_keys_stored{state=\"unknown\"} 1\n"), "{text}");
 }
 
 #[tokio::test(start_paused = true)]
