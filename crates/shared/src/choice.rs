@@ -101,7 +101,7 @@ impl<'a> Choice<'a> {
     }
 
     /// Keeps those that fit, if any does.
-    fn prefer(&mut self, fits: impl Fn(usize) -> bool) {
+    pub(super) fn prefer(&mut self, fits: impl Fn(usize) -> bool) {
         if self.left.iter().any(|at| fits(*at)) {
             self.left.retain(|at| fits(*at));
         }

@@ -18,6 +18,7 @@ pub mod drivers;
 mod erase;
 mod examine;
 mod follow;
+mod fork;
 mod held;
 mod history;
 mod journal;

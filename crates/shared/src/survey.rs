@@ -12,6 +12,7 @@ use tokio::{
 use super::{
     choice::{Choice, Primary},
     connection::Connection,
+    fork::Forks,
     history::History,
     roster::Roster,
     rows::{HEAD, Head},
@@ -29,6 +30,7 @@ pub(super) struct Survey {
     /// One for each server.
     connections: Vec<Connection>,
     chosen: Option<usize>,
+    forks: Forks,
     pub(super) ended_at: Instant,
 }
 
@@ -158,7 +160,13 @@ impl Survey {
                 connections.push(connection);
             }
         }
+        let forks = Forks::find(&servers, &mut connections).await;
         let mut choice = Choice::new(&servers, settings, history);
+        match &forks {
+            Ok(forks) if !forks.is_split() => choice.prefer(|at| !forks.lacks_writes(at)),
+            // A server that fails has not shown that it has the keys of the other.
+            Ok(_) | Err(_) => choice.left.clear(),
+        }
         if choice.left.len() > 1 {
             let (mut advancing, silent) = advancing(settings, &mut connections, &choice.left).await;
             advancing.extend(
@@ -172,8 +180,8 @@ impl Survey {
                 choice.left.clear();
             }
         }
-        let chosen = choice.only();
-        Self { servers, connections, chosen, ended_at: Instant::now() }
+        let (chosen, forks) = (choice.only(), forks.unwrap_or_default());
+        Self { servers, connections, chosen, forks, ended_at: Instant::now() }
     }
 
     /// `None` if no server takes writes, or if the gateway can't choose between several.
@@ -197,7 +205,10 @@ impl Survey {
 
     /// Stops the ledger on each server that the chosen one has replaced. Then no gateway serves from
     /// there, not even one of an older build, or one that can't reach the new primary.
+    ///
+    /// If two servers each lack writes of the other, it stops both.
     pub(super) async fn fence(&mut self, settings: &Settings) {
+        self.forks.stop(&self.servers, &mut self.connections).await;
         let Some(new) = self.chosen.map(|at| &self.servers[at]) else { return };
         if new.contact.as_ref().is_none_or(|it| it.head.replaced_by.is_some()) {
             return;

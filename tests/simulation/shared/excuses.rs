@@ -191,6 +191,7 @@ impl Servers {
             !gateways.any(|life| life.ended_at.is_none() && reason.contains(&life.name))
         } else if reason.contains("an operator accepts a loss")
             || reason.contains("has lost writes")
+            || reason.contains("have both served")
         {
             // A gateway can still report a stop that has ended.
             self.pair.is_stopped()

@@ -6,6 +6,7 @@ mod commands;
 mod contract;
 mod erasures;
 mod failover;
+mod forks;
 mod formats;
 mod gaps;
 mod gauges;

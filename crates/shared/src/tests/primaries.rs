@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Adds a second server with the data of the first.
-fn add(world: &World, change: fn(&mut Server)) {
+pub(super) fn add(world: &World, change: fn(&mut Server)) {
     let mut copy = world.cluster.backup();
     change(&mut copy);
     world.cluster.servers().push(copy);
@@ -27,7 +27,7 @@ fn keys_at(world: &World, server: usize) -> usize {
 }
 
 /// What a gateway of an older build would obey.
-fn is_stopped(world: &World, server: usize) -> bool {
+pub(super) fn is_stopped(world: &World, server: usize) -> bool {
     Head::decode(&world.cluster.servers()[server].rows[&HEAD].value).unwrap().stopped.is_some()
 }
 
@@ -69,22 +69,8 @@ async fn a_gateway_that_started_on_an_old_primary_leaves_it_when_the_new_one_has
     assert_eq!(stray.replay(1).await, paid);
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_new_gateway_stays_with_an_old_primary_that_has_passed_a_roll_call_and_serves() {
-    let world = World::new().await;
-    let (_, stray) = stray_after_restarts(&world, AfterRestart::Trust).await;
-    let newest = stray.pay(2).await;
-
-    stray.link.plan().cut = vec![1];
-    world.cluster.servers()[1].is_down = false;
-    let trusting =
-        world.gateway_with(|settings, _| settings.options.after_restart = AfterRestart::Trust);
-
-    assert_eq!(trusting.await.replay(2).await, newest);
-}
-
 /// Pays key 1 on a promoted server, and restarts both servers. Then starts a gateway while only the old one is up.
-async fn stray_after_restarts(
+pub(super) async fn stray_after_restarts(
     world: &World,
     after_restart: AfterRestart,
 ) -> (Arc<Record>, Gateway) {
