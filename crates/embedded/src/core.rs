@@ -22,7 +22,7 @@ use super::{
     operation::Operation,
     room::{Load, Room},
     settings::Settings,
-    store::{ErrorOrigin, Mark, Store, StoreError},
+    store::{ErrorOrigin, Mark, Space, Store, StoreError},
     sweep::Sweeper,
     table::Table,
     time::LedgerTime,
@@ -176,7 +176,19 @@ impl Core {
     /// How many of `wanted` new keys the disk has room for.
     pub(super) fn admit(&self, wanted: usize) -> Result<usize, StoreError> {
         let (store, running) = (&*self.store, self.table.in_progress());
-        self.room.admit(&Load { store, time: &self.time, mark: &|| self.mark(), running }, wanted)
+        let (mark, compact) = (&|| self.mark(), &|space: &dyn Space| self.compact(space));
+        self.room.admit(&Load { store, time: &self.time, mark, compact, running }, wanted)
+    }
+
+    /// Makes reads wait for the compaction, as they do while the file is reopened.
+    fn compact(&self, space: &dyn Space) -> Result<(), StoreError> {
+        tracing::warn!(target: TARGET, "compacting the ledger's file, because its disk is full");
+        let was_usable = self.note_trouble(&"the file is being compacted");
+        let compacted = space.compact();
+        if was_usable {
+            self.trouble.send_replace(None);
+        }
+        compacted
     }
 
     pub(super) fn health(&self) -> Result<(), LedgerError> {
@@ -241,17 +253,18 @@ impl Core {
     /// Has the file reopened after a failed read, unless that is under way already. Asking for it
     /// twice would reopen a file that works.
     pub(super) fn read_failed(&self, reason: &StoreError) {
-        if reason.origin() == ErrorOrigin::Writer {
-            return;
+        if reason.origin() != ErrorOrigin::Writer && self.note_trouble(reason) {
+            self.driver.reopen();
         }
-        let is_new = self.trouble.send_if_modified(|trouble| {
+    }
+
+    /// Keeps an earlier reason. Returns whether there was none.
+    fn note_trouble(&self, reason: &impl ToString) -> bool {
+        self.trouble.send_if_modified(|trouble| {
             let is_new = trouble.is_none();
             trouble.get_or_insert_with(|| reason.to_string());
             is_new
-        });
-        if is_new {
-            self.driver.reopen();
-        }
+        })
     }
 
     /// Resolves once the file can be used.

@@ -12,6 +12,7 @@ use rustix::fs::getxattr;
 
 use super::{
     core::Core,
+    room::footprint,
     store::{
         Found,
         file::{FORECAST_LABEL, usage_at},
@@ -34,20 +35,21 @@ pub(super) fn write_label(core: &Core) {
 }
 
 #[expect(clippy::cast_precision_loss, reason = "it is an estimate")]
-fn label(core: &Core) -> Option<Label> {
+pub(super) fn label(core: &Core) -> Option<Label> {
     let keys = core.store.space()?.lowest_keys(Sample::KEYS).ok()?;
     let mut sample = Sample::new(core.now());
     for key in &keys {
         if let Found::Settled(_, value) = core.store.find(key).ok()?
             && let Ok(Stored::Completed(record)) = core.codec().decode(key, &value)
         {
-            sample.add(&record, value.len());
+            sample.add(&record, footprint(value.len()));
         }
     }
     let totals = core.store.totals();
     let count = (totals.completed + totals.unknown) as f64;
     let forecast = sample.forecast(keys.len() as f64 / count, Sample::SHORTEST_SPAN)?;
-    let bytes_per_key = core.room.size(totals)? as f64 / count;
+    // After a restart, the size also counts the pages of keys that expired before it.
+    let bytes_per_key = forecast.bytes_per_key.min(core.room.size(totals)? as f64 / count);
     Some((core.now().as_millis(), forecast.keys_per_second, forecast.keys, bytes_per_key))
 }
 

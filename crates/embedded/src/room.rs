@@ -64,6 +64,7 @@ pub(super) struct Room {
 }
 
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is independent of the others")]
 struct State {
     /// As of the last review. `None` if the store has no disk, or knows nothing about it.
     usage: Option<Usage>,
@@ -84,6 +85,8 @@ struct State {
     has_freed: bool,
     /// The earliest time for the next trim.
     trim_at: Option<Timestamp>,
+    /// Whether a compaction waits for the running calls to end.
+    is_draining: bool,
 }
 
 /// What a decision depends on.
@@ -91,6 +94,7 @@ pub(super) struct Load<'a> {
     pub(super) store: &'a dyn Store,
     pub(super) time: &'a LedgerTime,
     pub(super) mark: &'a dyn Fn() -> Mark,
+    pub(super) compact: &'a dyn Fn(&dyn Space) -> Result<(), StoreError>,
     /// The calls whose responses are not stored yet.
     pub(super) running: usize,
 }
@@ -108,6 +112,12 @@ struct Demand {
 /// What a response takes in the file. The size of a page is a power of two.
 fn page(response: u64) -> u64 {
     (response + BYTES_PER_KEY).next_power_of_two().max(4 << 10)
+}
+
+/// About the most that one key with a value of this size takes in the file.
+pub(super) fn footprint(value: usize) -> usize {
+    let bytes = page(value as u64).min(2 * value as u64) + BYTES_PER_KEY;
+    usize::try_from(bytes).unwrap_or(usize::MAX)
 }
 
 /// The most that the keys can take in the file.
@@ -163,7 +173,7 @@ impl Room {
     }
 
     /// Returns how many of `wanted` new keys may begin. Also call it without any, to keep the reserve
-    /// and the metrics up to date. Blocks while it trims the file.
+    /// and the metrics up to date. Blocks while it trims or compacts the file.
     pub(super) fn admit(&self, load: &Load<'_>, wanted: usize) -> Result<usize, StoreError> {
         let Some(space) = load.store.space() else { return Ok(wanted) };
         let Some(reserve) = space.reserve() else { return Ok(wanted) };
@@ -182,15 +192,21 @@ impl Room {
         let demand = state.demand(usage, totals);
         let needed = usage.base() + demand.bytes(calls);
         let mut secured = reserve.secure(needed);
-        let keeps_free_pages = || reserve.keeps_free_pages.load(Ordering::Relaxed);
-        if secured < needed && !keeps_free_pages() && state.trim(space, load)? {
+        let keeps_free_pages = reserve.keeps_free_pages();
+        let size = state.size(usage, totals);
+        let kept = if keeps_free_pages { usage.ledger.saturating_sub(size) } else { 0 };
+        let is_due = secured < needed && state.is_trim_due(now);
+        // With half of the file free, the pages that a compaction moves need no new space.
+        state.is_draining |= is_due && kept >= size.max(usage.base());
+        if is_due && !keeps_free_pages || state.is_draining && load.running == 0 {
+            state.trim(space, load)?;
             state.usage = reserve.review(needed).or(state.usage);
             secured = reserve.secure(needed);
         }
-        // Free pages never count for calls, because the engine may prefer a hole.
-        let free_pages = usage.ledger.saturating_sub(state.size(usage, totals));
-        let base = usage.base().saturating_sub(if keeps_free_pages() { free_pages } else { 0 });
-        let calls = demand.calls(secured.saturating_sub(base));
+        // Free pages never count for calls, because the engine may prefer a hole. They stand in for
+        // half of the base, and the other half is left for sweeps and a compaction.
+        let base = usage.base() - kept.min(usage.base() / 2);
+        let calls = if state.is_draining { 0 } else { demand.calls(secured.saturating_sub(base)) };
         let places = usize::try_from(calls).unwrap_or(usize::MAX).saturating_sub(load.running);
         self.is_full.store(places == 0, Ordering::Relaxed);
         state.has_refused |= places < wanted.max(1);
@@ -245,15 +261,17 @@ impl State {
         self.was_refusing = std::mem::take(&mut self.has_refused);
     }
 
-    /// Returns whether a trim was due.
-    fn trim(&mut self, space: &dyn Space, load: &Load<'_>) -> Result<bool, StoreError> {
-        let started = load.time.now();
+    fn is_trim_due(&self, now: Timestamp) -> bool {
         let delay = if self.has_freed { Duration::ZERO } else { IDLE_TRIM_INTERVAL };
-        if self.trim_at.is_some_and(|at| started < at.after(delay)) {
-            return Ok(false);
-        }
+        self.trim_at.is_none_or(|at| now >= at.after(delay))
+    }
+
+    /// Gives free pages back to the file system. After a drain, it compacts the file for that.
+    fn trim(&mut self, space: &dyn Space, load: &Load<'_>) -> Result<(), StoreError> {
+        let (started, compacts) = (load.time.now(), std::mem::take(&mut self.is_draining));
         let patience = if load.running > 0 { TRIM_PATIENCE } else { Duration::MAX };
-        let trimmed = space.trim((load.mark)(), patience);
+        let trimmed =
+            if compacts { (load.compact)(space) } else { space.trim((load.mark)(), patience) };
         let now = load.time.now();
         self.trim_at = Some(now.after(REVIEW_INTERVAL.max(now.since(started) * TRIM_PAUSE)));
         // A trim that has freed something, or ran out of time, may have left more.
@@ -261,6 +279,8 @@ impl State {
         let gain =
             self.usage.zip(after).map_or(0, |(old, new)| old.ledger.saturating_sub(new.ledger));
         self.has_freed = gain > MAX_EXPECTED || now.since(started) >= patience;
-        trimmed.map(|()| true)
+        // A trim that could not free its pages leaves them to a compaction.
+        self.has_freed |= !compacts && space.reserve().is_some_and(Reserve::keeps_free_pages);
+        trimmed
     }
 }

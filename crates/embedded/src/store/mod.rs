@@ -80,6 +80,9 @@ pub(super) trait Space {
     /// Gives free pages back to the file system, for about as long as `patience`.
     fn trim(&self, mark: Mark, patience: Duration) -> Result<(), StoreError>;
 
+    /// Moves all pages to the start of the file, and cuts off the rest. Reads fail meanwhile.
+    fn compact(&self) -> Result<(), StoreError>;
+
     /// The settled keys with the lowest ids.
     fn lowest_keys(&self, count: usize) -> Result<Vec<KeyId>, StoreError>;
 

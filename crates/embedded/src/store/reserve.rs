@@ -3,7 +3,10 @@
 use std::{
     collections::HashMap,
     fmt, io,
-    sync::{Once, atomic::AtomicBool},
+    sync::{
+        Once,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use parking_lot::{Mutex, RwLock};
@@ -36,8 +39,8 @@ pub(crate) struct Usage {
 #[derive(Debug)]
 pub(crate) struct Reserve {
     pub(crate) volume: Box<dyn Volume>,
-    /// Whether a trim has found that the file system can't take pages back. No trim follows then.
-    pub(crate) keeps_free_pages: AtomicBool,
+    /// Whether a trim has found that the file system can't take pages back. Compactions follow then.
+    pub(super) keeps_free_pages: AtomicBool,
     state: Mutex<State>,
     warning: Once,
     /// Only during a [trim](super::Store::trim).
@@ -102,6 +105,10 @@ impl Reserve {
             warning: Once::new(),
             trim: RwLock::default(),
         }
+    }
+
+    pub(crate) fn keeps_free_pages(&self) -> bool {
+        self.keeps_free_pages.load(Ordering::Relaxed)
     }
 
     /// Grows to `needed` bytes if it can, and returns how many the ledger can count on. Costs no system

@@ -9,7 +9,7 @@ use super::{
     full::{MIB, Small, assert_replayed, begin_all, commit_all, fill, sweep},
     harness::START,
 };
-use crate::Embedded;
+use crate::{Embedded, forecast};
 
 async fn pay(ledger: &Arc<Embedded>, numbers: std::ops::Range<u32>) -> Vec<u32> {
     commit_all(begin_all(ledger, numbers).await).await
@@ -32,7 +32,9 @@ async fn a_new_ledger_on_one_gibibyte_admits_a_burst() {
 async fn one_large_response_costs_a_bounded_allowance_for_a_while() {
     let (disk, (clock, control)) = (Small::new(64 * MIB), Clock::manual(START));
     let ledger = disk.open(&clock);
-    pay(&ledger, 0..300).await;
+    // A burst on an empty ledger would reserve more, depending on its batches.
+    pay(&ledger, 0..1).await;
+    pay(&ledger, 1..300).await;
     pay_large(&ledger, 300).await;
 
     let running = begin_all(&ledger, 1_000..2_000).await;
@@ -109,19 +111,91 @@ async fn a_failed_trim_leaves_the_reserve_to_running_calls() {
 }
 
 #[tokio::test]
-async fn without_holes_calls_need_free_space_and_trims_end() {
-    let (disk, (clock, control)) = (Small::new(5 * MIB), Clock::manual(START));
+async fn without_holes_a_full_disk_takes_keys_again_once_most_have_expired() {
+    for cannot_allocate in [false, true] {
+        let (disk, (clock, control)) = (Small::new(3 * MIB), Clock::manual(START));
+        disk.state().cannot_punch = true;
+        disk.state().cannot_allocate = cannot_allocate;
+        let ledger = disk.open(&clock);
+        for first in [0, 100_000] {
+            for first in (first..first + 450).step_by(10) {
+                assert_eq!(pay(&ledger, first..first + 10).await.len(), 10, "{first}");
+            }
+            control.advance(COMPLETED / 2);
+            let later = fill(&ledger, first + 1_000).await;
+            control.advance(COMPLETED / 2);
+            sweep(&ledger, &control, later.len()).await;
+
+            let running = begin_all(&ledger, first + 50_000..first + 50_100).await;
+
+            assert_eq!(running.len(), 100);
+            // Only a real reserve is safe from other programs.
+            if !cannot_allocate {
+                disk.fill();
+            }
+            let paid = [later, commit_all(running).await].concat();
+            disk.state().others = 0;
+            assert_replayed(&ledger, &paid).await;
+            assert_replayed(&disk.kill().open(&clock), &paid).await;
+            control.advance(COMPLETED);
+            sweep(&ledger, &control, 0).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn without_holes_a_disk_that_is_too_small_keeps_taking_keys() {
+    let (disk, (clock, control)) = (Small::new(3 * MIB), Clock::manual(START));
     disk.state().cannot_punch = true;
     let ledger = disk.open(&clock);
-    fill(&ledger, 0).await;
+    let mut quarters = Vec::new();
+    for quarter in 0..12 {
+        let mut paid = Vec::new();
+        for first in (quarter * 250..(quarter + 1) * 250).step_by(25) {
+            paid.extend(pay(&ledger, first..first + 25).await);
+        }
+        assert_replayed(&ledger, &paid).await;
+        quarters.push(paid.len());
+        control.advance(COMPLETED / 4);
+        sweep(&ledger, &control, quarters.iter().rev().take(3).sum()).await;
+    }
+
+    assert!(quarters.chunks(4).all(|it| it.iter().sum::<usize>() > 450), "{quarters:?}");
+}
+
+#[tokio::test]
+async fn a_compaction_waits_for_running_calls_and_admits_none_meanwhile() {
+    let (disk, (clock, control)) = (Small::new(3 * MIB), Clock::manual(START));
+    disk.state().cannot_punch = true;
+    let ledger = disk.open(&clock);
+    pay(&ledger, 0..1).await;
+    let running = begin_all(&ledger, 1..3).await;
+    fill(&ledger, 100).await;
     let punches = disk.state().punches;
     control.advance(COMPLETED);
     sweep(&ledger, &control, 0).await;
 
-    let running = begin_all(&ledger, 10_000..10_300).await;
+    assert!(begin_all(&ledger, 10_000..10_001).await.is_empty());
+    let paid = commit_all(running).await;
 
-    assert!(running.len() as u64 * (10 << 10) <= 512 << 10, "{}", running.len());
-    assert!(!running.is_empty());
+    assert_eq!(begin_all(&ledger, 20_000..20_100).await.len(), 100);
+    assert_replayed(&ledger, &paid).await;
     assert_eq!(disk.state().punches, punches);
-    assert_replayed(&ledger, &commit_all(running).await).await;
+}
+
+#[tokio::test]
+async fn the_forecast_after_a_restart_leaves_out_the_pages_of_expired_keys() {
+    let (disk, (clock, control)) = (Small::new(64 * MIB), Clock::manual(START));
+    let first = disk.open(&clock);
+    pay(&first, 0..300).await;
+    control.advance(COMPLETED / 2);
+    pay(&first, 300..400).await;
+    control.advance(COMPLETED / 2);
+    sweep(&first, &control, 100).await;
+
+    let ledger = disk.kill().open(&clock);
+    pay(&ledger, 400..401).await;
+
+    let (.., bytes_per_key) = forecast::label(&ledger.core).unwrap();
+    assert!((4_096.0..4_600.0).contains(&bytes_per_key), "{bytes_per_key}");
 }

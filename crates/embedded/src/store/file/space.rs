@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use oncegate_core::domain::KeyId;
-use redb::ReadableTable;
+use redb::{CompactionError, ReadableTable};
 use rustix::fs::{XattrFlags, fsetxattr};
 
-use super::{FileStore, catch_panic, trim::trim};
-use crate::store::{Mark, Space, StoreError, reserve::Reserve};
+use super::{FileStore, Snapshot, catch_panic, trim::trim};
+use crate::store::{Mark, Space, Store as _, StoreError, reserve::Reserve};
 
 /// An extended attribute for `doctor`, because a file in use can't be read.
 pub(crate) const FORECAST_LABEL: &str = "user.oncegate.use";
@@ -36,6 +36,25 @@ impl Space for FileStore {
         let database = writer.database.as_ref().ok_or(StoreError::Closed)?;
         catch_panic(|| trim(database, reserve, patience))?;
         writer.seal = self.opener.lock.seal();
+        Ok(())
+    }
+
+    fn compact(&self) -> Result<(), StoreError> {
+        let mut writer = self.writer();
+        self.ensure_sealed(&writer)?;
+        writer.seal = None;
+        let database = writer.database.as_mut().ok_or(StoreError::Closed)?;
+        // The engine compacts only while nothing reads.
+        self.publish(None);
+        let snapshot = catch_panic(|| match database.compact() {
+            // An operator's long read only postpones the compaction.
+            Ok(_) | Err(CompactionError::TransactionInProgress) => {
+                Snapshot::of(database, self.totals())
+            }
+            Err(error) => Err(error.into()),
+        })?;
+        writer.seal = self.opener.lock.seal();
+        self.publish(Some(snapshot));
         Ok(())
     }
 
