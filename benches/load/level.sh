@@ -55,7 +55,8 @@ case_level() {
     echo "| $elapsed | $((size - empty)) |"
   done
   collect
-  figure "payments that passed, of $((rate * seconds))" "${got[passed]}"
+  figure "payments that passed" "${got[passed]}"
+  figure "payments that were refused, failed or hung" "${got[lost]}"
   figure "most entries" "$(sort -n "$dir/sizes" | tail -n 1)"
   ((got[passed] * 100 >= rate * seconds * 99)) || miss "over 1% of the payments didn't pass"
   if levels_off; then remark "$kind: the number of entries levels off."; else miss "the number of entries still grows"; fi
