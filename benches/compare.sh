@@ -228,7 +228,7 @@ run() {
   tail -n 1 "$dir/figures" | awk '{ printf "  %s: %.0f/s\n", $1, $3 }' >&2
 }
 
-tests/packages.sh wrk nghttp2-client=h2load curl openssl nginx-light=nginx haproxy
+tests/tools/apt.sh wrk nghttp2-client=h2load curl openssl nginx-light=nginx haproxy
 for port in $oncegate $admin $nginx $haproxy $floor $upstream; do
   if (exec 4<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; then fail "port $port is in use"; fi
 done
@@ -241,7 +241,7 @@ fi
 dir=$(mktemp -d "${DATA:-${TMPDIR:-/tmp}}/oncegate-compare.XXXXXX")
 run=$(date +%s)-$$
 if [[ " ${cases[*]} " = *" jwt-"* ]]; then
-  tests/callers.sh many-tokens.mjs "$(realpath "$dir")/jwks.json" "${TOKENS:-20000}" >"$dir/tokens"
+  tests/callers/run.sh many-tokens.mjs "$(realpath "$dir")/jwks.json" "${TOKENS:-20000}" >"$dir/tokens"
 fi
 
 openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -days 2 \

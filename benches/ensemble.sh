@@ -65,7 +65,7 @@ run() {
     tee -a "$dir/all" | awk '{ printf "  %s: %.0f/s, p50 %d µs\n", $1, $2, $3 }' >&2
 }
 
-tests/packages.sh wrk curl nginx-light=nginx
+tests/tools/apt.sh wrk curl nginx-light=nginx
 build_gateway
 build_bare_client
 run=$(date +%s)-$$

@@ -228,7 +228,7 @@ part_write-back() {
   done
 }
 
-tests/packages.sh wrk curl python3 nginx-light=nginx time=/usr/bin/time
+tests/tools/apt.sh wrk curl python3 nginx-light=nginx time=/usr/bin/time
 build_gateway
 start_upstream
 measurements=0

@@ -60,7 +60,7 @@ for word in "$@"; do
 done
 ((${#cases[@]})) || fail "name a case; see the first lines of $0"
 
-tests/packages.sh curl
+tests/tools/apt.sh curl
 build_gateway
 declare -A programs=([old]=${BEFORE:-} [new]=$program)
 [[ -z ${BEFORE:-} || -x $BEFORE ]] || fail "$BEFORE does not exist"

@@ -118,7 +118,7 @@ measure_search() {
   note export "$(since "$began")"
 }
 
-tests/packages.sh wrk curl jq nginx-light=nginx
+tests/tools/apt.sh wrk curl jq nginx-light=nginx
 build_gateway
 start_upstream
 store_key always

@@ -47,7 +47,7 @@ sample() {
     "$(heap 1) $rows $bytes $log"
 }
 
-tests/packages.sh wrk curl nginx-light=nginx
+tests/tools/apt.sh wrk curl nginx-light=nginx
 build_gateway
 start_servers
 start_record_store

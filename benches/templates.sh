@@ -15,7 +15,7 @@ set -euo pipefail
 program=$(realpath "${1:?usage: benches/templates.sh BINARY}")
 cd "$(dirname "$0")/.."
 . benches/tools.sh
-tests/packages.sh wrk curl nginx-light=nginx
+tests/tools/apt.sh wrk curl nginx-light=nginx
 
 max_percent=120 first=1000 last=1999
 port=${PORT:-18080}

@@ -2,7 +2,7 @@
 # shellcheck disable=SC2034 # used by those who source it
 # Installs the packages for receipts from their archives, with what their tests need. For other scripts.
 
-. tests/tools.sh
+. tests/tools/common.sh
 trap 'rm -rf -- "$work"' EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP

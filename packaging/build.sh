@@ -15,7 +15,7 @@ target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 profile=$PWD/oncegate.profdata
 counting=$target/counting
 
-tests/packages.sh libkrb5-dev=krb5-config libclang-dev=/usr/share/doc/libclang-dev pkgconf=pkg-config
+tests/tools/apt.sh libkrb5-dev=krb5-config libclang-dev=/usr/share/doc/libclang-dev pkgconf=pkg-config
 
 # Writes the counts of the benchmarks to $counting/profile.
 measure() {
@@ -35,7 +35,7 @@ measure() {
 if [[ ! -e $profile ]]; then
   llvm=$(rustc --version --verbose | sed -n 's/^LLVM version: \([0-9]*\).*/\1/p')
   merge=$(compgen -G "$(rustc --print sysroot)/lib/rustlib/*/bin/llvm-profdata") || {
-    tests/packages.sh "llvm-$llvm=llvm-profdata-$llvm"
+    tests/tools/apt.sh "llvm-$llvm=llvm-profdata-$llvm"
     merge=llvm-profdata-$llvm
   }
   measure >&2

@@ -11,7 +11,7 @@
 #   SHA256SUMS
 #
 # It builds three optimised binaries, which takes most of an hour on two processors. ONCEGATE names a binary for
-# the Debian package, and spares two of them. `tests/release.sh FOLDER` tries each file.
+# the Debian package, and spares two of them. `tests/release/files.sh FOLDER` tries each file.
 #
 # Needs rustup, and helm or micromamba. As root on Debian, the script installs the rest.
 set -euo pipefail
@@ -23,7 +23,7 @@ folder=${1:+$(realpath -m "$1")}
 program=${ONCEGATE:+$(realpath -e "$ONCEGATE")}
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-. tests/tools.sh
+. tests/tools/common.sh
 trap 'rm -rf -- "$work"' EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
@@ -45,9 +45,9 @@ machine=$(uname -m)
 musl=$machine-unknown-linux-musl
 [[ -d $(rustc --print target-libdir --target "$musl") ]] || rustup target add "$musl" >&2 ||
   cannot_run "it needs Rust's target $musl"
-tests/packages.sh musl-tools=musl-gcc binutils=objdump
+tests/tools/apt.sh musl-tools=musl-gcc binutils=objdump
 tests/servers/install.sh languages
-PATH+=:$(tests/conda.sh helm)
+PATH+=:$(tests/tools/conda.sh helm)
 
 # From the commit, so that no ignored file gets into a package.
 source=$work/source out=$work/out

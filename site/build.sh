@@ -10,8 +10,8 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# shellcheck source=tests/tools.sh
-. tests/tools.sh
+# shellcheck source=tests/tools/common.sh
+. tests/tools/common.sh
 trap 'rm -rf -- "$work"' EXIT
 
 [[ $* == '' || $* == serve ]] || fail "usage: site/build.sh [serve]"

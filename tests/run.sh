@@ -27,14 +27,14 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-6}
 
 tests/servers/install.sh
-tests/callers.sh
+tests/callers/run.sh
 ONCEGATE_ZK_CLASSPATH=${ONCEGATE_ZK_CLASSPATH-$(tests/servers/zookeeper-3.9.sh || true)}
 export ONCEGATE_ZK_CLASSPATH
 export ONCEGATE_TEST_INSTALLED=yes
 
 # The tests `program::record` write the recording of a release.
 options=(--locked --no-fail-fast) skipped=(--skip program::record)
-traefik=$(tests/conda.sh traefik) || (($? == 77))
+traefik=$(tests/tools/conda.sh traefik) || (($? == 77))
 if [[ -n $traefik ]]; then PATH+=:$traefik; else skipped+=(--skip traefik); fi
 
 if [[ ${1:-} == --times ]]; then

@@ -7,7 +7,7 @@
 set -euo pipefail
 cd "$(dirname "$0")"
 
-../../tests/packages.sh gcc
+../../tests/tools/apt.sh gcc
 flags=(-std=gnu2x -D_GNU_SOURCE -Wall -Wextra)
 if [[ ${1:?name a folder, or --lint} == --lint ]]; then
   for file in *.c; do gcc "${flags[@]}" -Werror -fanalyzer -S -o - "$file" >/dev/null; done

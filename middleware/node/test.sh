@@ -25,7 +25,7 @@ if (($# == 0)); then
   (cd "$work/package" && ../node_modules/.bin/eslint . && ../node_modules/.bin/tsc)
   ok "eslint and tsc"
   find_gateway
-  tests/packages.sh curl
+  tests/tools/apt.sh curl
 fi
 
 start_postgres

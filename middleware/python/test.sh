@@ -25,7 +25,7 @@ fi
 PYTHONPATH='' "$python" -m mypy --strict --cache-dir "$venv/mypy-cache" --follow-imports=silent \
   "$package/src" "$package"/tests/{app_orders,test_setup,test_verify}.py
 find_gateway
-tests/packages.sh curl redis-server
+tests/tools/apt.sh curl redis-server
 
 run_tests() { "$python" -m unittest discover --start-directory "$package/tests" "$@"; }
 test_verify() { run_tests --pattern test_verify.py; }

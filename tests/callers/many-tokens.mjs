@@ -1,7 +1,7 @@
 // @ts-check
 // For benches/compare.sh: writes a JWKS to a file, and prints RS256 tokens of one caller.
 //
-//   tests/callers.sh many-tokens.mjs JWKS COUNT
+//   tests/callers/run.sh many-tokens.mjs JWKS COUNT
 
 import { randomUUID } from "node:crypto";
 import { writeFileSync } from "node:fs";

@@ -1,22 +1,22 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2154 # cluster.sh sets `older`
-# Part of tests/cluster.sh: restarts that script in a network namespace with only loopback, and starts
+# Part of tests/chart/cluster.sh: restarts that script in a network namespace with only loopback, and starts
 # an API server there, with the controllers that create a Deployment's pods.
 
-# shellcheck source-path=SCRIPTDIR source=../tools.sh
-source tests/tools.sh
+# shellcheck source=tests/tools/common.sh
+source tests/tools/common.sh
 trap 'rm -rf -- "$work"' EXIT
 
 if (($$ != 1)) || [[ -z ${ONCEGATE_CLUSTER:-} ]]; then
-  tests/packages.sh etcd-server=etcd iproute2=ip jq openssl util-linux=unshare
+  tests/tools/apt.sh etcd-server=etcd iproute2=ip jq openssl util-linux=unshare
   # The servers end with the first process of their namespace, even if that is killed.
   isolated=(unshare --net --pid --mount-proc --kill-child)
   "${isolated[@]}" true || cannot_run "it needs root, to create namespaces"
   for program in kube-apiserver kubectl helm; do
-    PATH+=:$(tests/conda.sh "$program")
+    PATH+=:$(tests/tools/conda.sh "$program")
   done
   rmdir "$work"
-  ONCEGATE_CLUSTER=1 exec "${isolated[@]}" tests/cluster.sh ${older:+"$older"}
+  ONCEGATE_CLUSTER=1 exec "${isolated[@]}" tests/chart/cluster.sh ${older:+"$older"}
 fi
 # The first process of a namespace ignores signals that it doesn't trap.
 trap 'exit 1' INT TERM

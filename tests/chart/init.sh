@@ -8,8 +8,8 @@ oncegate=$(realpath "$1") helm=$(realpath "$2")
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 repository=$PWD
 
-# shellcheck source-path=SCRIPTDIR source=../tools.sh
-source tests/tools.sh
+# shellcheck source=tests/tools/common.sh
+source tests/tools/common.sh
 trap 'rm -rf -- "$work"' EXIT
 
 export WEBHOOK_SECRET=whsec_0123456789abcdef0123 ONCEGATE_CLIENT_SECRET=0123456789abcdef0123

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2154 # chart.sh sets the variables
-# Part of tests/chart.sh: what keeps an upgrade safe. tests/cluster.sh tests what needs a cluster.
+# shellcheck disable=SC2154 # run.sh sets the variables
+# Part of tests/chart/run.sh: what keeps an upgrade safe. tests/chart/cluster.sh tests what needs a cluster.
 
 printf 'config: {routes: [{name: all, upstream: payments, match: {path_prefix: /%0250000d}}]}\n' 0 | render --values - >"$work/large.yaml"
 grep -q 'oncegate/config' "$work/large.yaml" && fail "an annotation is too large for Kubernetes"

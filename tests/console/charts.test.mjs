@@ -1,4 +1,4 @@
-// The charts in a real browser, with fixed samples. Run it with tests/console.sh.
+// The charts in a real browser, with fixed samples. Run it with tests/console/run.sh.
 // @ts-check
 
 import assert from "node:assert/strict";

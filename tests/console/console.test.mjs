@@ -1,4 +1,4 @@
-// The console in a real browser, in front of a real gateway. Run it with tests/console.sh.
+// The console in a real browser, in front of a real gateway. Run it with tests/console/run.sh.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

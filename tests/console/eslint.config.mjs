@@ -1,4 +1,4 @@
-// The lint rules of tests/console.sh, which copies this file next to the npm packages.
+// The lint rules of tests/console/run.sh, which copies this file next to the npm packages.
 
 import js from "@eslint/js";
 

@@ -1,4 +1,4 @@
-// References, receipts, `release_after` and stored failures in a real browser. Run it with tests/console.sh.
+// References, receipts, `release_after` and stored failures in a real browser. Run it with tests/console/run.sh.
 // @ts-check
 
 import assert from "node:assert/strict";

@@ -1,4 +1,4 @@
-// Each role in a real browser, with a token and behind an SSO proxy. Run it with tests/console.sh.
+// Each role in a real browser, with a token and behind an SSO proxy. Run it with tests/console/run.sh.
 
 import assert from "node:assert/strict";
 import { generateKeyPairSync, sign } from "node:crypto";

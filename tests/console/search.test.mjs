@@ -1,5 +1,5 @@
 // @ts-check
-// The console's search and its first page. Run it with tests/console.sh.
+// The console's search and its first page. Run it with tests/console/run.sh.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -11,12 +11,12 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 # The commands have fixed ports, so they get a network of their own.
 if [[ -z ${HAS_OWN_NETWORK:-} ]]; then
-  tests/packages.sh curl openssl python3 iptables iproute2=ip
+  tests/tools/apt.sh curl openssl python3 iptables iproute2=ip
   HAS_OWN_NETWORK=1 exec unshare --net tests/image/init.sh "$program" "$image"
 fi
 
-# shellcheck source-path=SCRIPTDIR source=../tools.sh
-source tests/tools.sh
+# shellcheck source=tests/tools/common.sh
+source tests/tools/common.sh
 pids=()
 clean_up() {
   podman rm --force --ignore --time 0 oncegate >/dev/null || true

@@ -1,4 +1,4 @@
-"""Retries a payment after each fault of a server, and counts executions. lenient.sh runs it.
+"""Retries a payment after each fault of a server, and counts executions. run.sh runs it.
 
 faults.py BINARY FOLDER
 """

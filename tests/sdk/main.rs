@@ -1,7 +1,7 @@
 //! Real SDKs pay through a real gateway: none of them takes a refusal for a payment. And the gateway
 //! finds lost payments in a real API.
 //!
-//! Run them with `tests/sdk.sh`, which installs what they need.
+//! Run them with `tests/sdk/run.sh`, which installs what they need.
 #![expect(clippy::panic, clippy::unwrap_used, reason = "a test may panic")]
 
 mod payments;

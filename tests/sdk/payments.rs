@@ -20,7 +20,7 @@ struct Api {
 impl Api {
     /// Port 0 picks a free one.
     fn start(port: u16, database: &Path) -> Self {
-        let sdks = std::env::var("ONCEGATE_SDKS").expect("run these tests with tests/sdk.sh");
+        let sdks = std::env::var("ONCEGATE_SDKS").expect("run these tests with tests/sdk/run.sh");
         let mut process = Command::new(format!("{sdks}/python/bin/python"))
             .arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/sdk/api.py"))
             .arg(port.to_string())

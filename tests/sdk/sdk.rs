@@ -47,9 +47,9 @@ pub(crate) enum Outcome {
 // === impl Sdk ===
 
 impl Sdk {
-    /// Needs the folder of libraries that `tests/sdk.sh` makes.
+    /// Needs the folder of libraries that `tests/sdk/run.sh` makes.
     pub(crate) fn start(library: Library) -> Self {
-        let sdks = std::env::var("ONCEGATE_SDKS").expect("run these tests with tests/sdk.sh");
+        let sdks = std::env::var("ONCEGATE_SDKS").expect("run these tests with tests/sdk/run.sh");
         let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/sdk");
         let (program, script, argument) = match library {
             Library::StripeNode => ("node".into(), "pay.mjs", "stripe"),

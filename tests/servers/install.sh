@@ -27,4 +27,4 @@ for group in "${@:-${!groups[@]}}"; do
   read -ra packages <<<"${groups[$group]:?is no group; the groups are ${!groups[*]}}"
   arguments+=("${packages[@]}")
 done
-exec "$(dirname "${BASH_SOURCE[0]}")/../packages.sh" "${arguments[@]}"
+exec "$(dirname "${BASH_SOURCE[0]}")/../tools/apt.sh" "${arguments[@]}"

@@ -1,4 +1,4 @@
-//! Servers that require SASL or a client certificate. tests/kerberos.sh tests Kerberos.
+//! Servers that require SASL or a client certificate. tests/image/kerberos.sh tests Kerberos.
 
 use std::{
     cell::Cell,

@@ -1,4 +1,4 @@
-# Alert rules for any Prometheus. tests/ops.sh tests them.
+# Alert rules for any Prometheus. tests/ops/run.sh tests them.
 #
 # severity: page    Wake somebody up. Payments are refused, or may have run without an answer.
 # severity: ticket  Look at it during the working day.

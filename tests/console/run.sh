@@ -1,18 +1,18 @@
 #!/usr/bin/env bash
 # Tests the console, `cors_origins` and forms in a real browser, in front of real gateways.
 #
-#   tests/console.sh [ARGUMENTS OF node --test]      for example: tests/console.sh --test-name-pattern=phone
+#   tests/console/run.sh [ARGUMENTS OF node --test]      for example: tests/console/run.sh --test-name-pattern=phone
 #
 # Needs npm, Python and a Rust toolchain. Installs chromium and ZooKeeper as root on Debian, and Django and
 # npm packages once, into cargo's build folder.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-# shellcheck source-path=SCRIPTDIR source=tools.sh
-source tests/tools.sh
+# shellcheck source=tests/tools/common.sh
+source tests/tools/common.sh
 trap 'rm -rf -- "$work"' EXIT
 
-tests/packages.sh chromium
+tests/tools/apt.sh chromium
 tests/servers/install.sh zookeeper
 
 packages=$PWD/tests/console
@@ -23,7 +23,7 @@ install_packages() {
 name=console-$(sha256sum <"$packages/package-lock.json" | cut -c1-12)
 fetch "$name" install_packages
 # The scripts of tests/callers are checked against the types of their packages.
-tests/callers.sh
+tests/callers/run.sh
 
 # Lints and checks the types of each file that has the line `// @ts-check`. The flag `--checkJs`
 # would also check the untyped files that they import.

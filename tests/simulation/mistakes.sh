@@ -4,7 +4,7 @@
 #
 # One build has all of them, and ONCEGATE_MISTAKE switches one on.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 # With a target folder of its own, so that no other build can get a mistake.
 work=$(realpath -m "${CARGO_TARGET_DIR:-target}/mistakes")

@@ -5,10 +5,10 @@
 # It downloads no images. It makes both base images from Debian packages, and mounts this machine's
 # Rust toolchain and cargo's downloads. To be faster, it builds without optimisation.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-# shellcheck source-path=SCRIPTDIR source=tools.sh
-source tests/tools.sh
+# shellcheck source=tests/tools/common.sh
+source tests/tools/common.sh
 
 # Separate storage, so that `--all` affects only this script's containers.
 export CONTAINERS_STORAGE_CONF=$work/storage.conf CONTAINERS_CONF=$work/containers.conf
@@ -29,7 +29,7 @@ trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 
 ((EUID == 0)) || cannot_run "it needs root on Debian"
-tests/packages.sh buildah podman runc mmdebstrap curl iproute2=ip binutils=objdump
+tests/tools/apt.sh buildah podman runc mmdebstrap curl iproute2=ip binutils=objdump
 
 storage() { printf '[storage]\ndriver = "%s"\ngraphroot = "%s"\nrunroot = "%s"\n' "$1" "$work/root" "$work/run"; }
 
@@ -231,4 +231,4 @@ package=$(COMPRESSION=none packaging/deb.sh "$work/oncegate" "$work" 2>"$work/de
   fail "a package of this program does not depend on the GSSAPI library"
 ok "a package of this program depends on the GSSAPI library"
 
-tests/kerberos.sh "$work/oncegate" localhost/oncegate
+tests/image/kerberos.sh "$work/oncegate" localhost/oncegate

@@ -4,10 +4,10 @@
 #
 # That Debian runs in namespaces of this machine, from Debian packages. It can't reach the network.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-# shellcheck source-path=SCRIPTDIR source=tools.sh
-source tests/tools.sh
+# shellcheck source=tests/tools/common.sh
+source tests/tools/common.sh
 
 root=$work/root
 groups=()
@@ -34,7 +34,7 @@ trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 
 ((EUID == 0)) || cannot_run "it needs root on Debian"
-tests/packages.sh mmdebstrap curl jq binutils=objdump
+tests/tools/apt.sh mmdebstrap curl jq binutils=objdump
 
 # --- build ---
 

@@ -2,11 +2,11 @@
 # Counts the pages for a lost quorum: two gateways with traffic, three ZooKeeper servers, Prometheus,
 # Alertmanager and a webhook. The rules run six times as fast as usual, so it takes about two minutes.
 #
-#   tests/pages.sh          expects one page
-#   tests/pages.sh FILE     also prints the pages that these other rules send
+#   tests/ops/pages.sh          expects one page
+#   tests/ops/pages.sh FILE     also prints the pages that these other rules send
 set -euo pipefail
 other=${1:+$(realpath "$1")}
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 # shellcheck source=tests/ops/common.sh
 . tests/ops/common.sh
@@ -72,7 +72,7 @@ pages() { sed -n "s/^$1 //p" "$work/webhook.log"; }
 
 has_paged() { [[ -n $(pages shipped) ]]; }
 
-tests/packages.sh prometheus=promtool prometheus-alertmanager python3 jq curl
+tests/tools/apt.sh prometheus=promtool prometheus-alertmanager python3 jq curl
 start_zookeeper
 start_gateways
 start_alertmanager

@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
 # Tests the alert rules, the dashboard and the metrics with a real Prometheus.
 #
-#   tests/ops.sh            runs both parts at once
-#   tests/ops.sh files      checks the alert rules, the queries of the dashboard, and the systemd unit
-#   tests/ops.sh live       runs two gateways with ZooKeeper, one with PostgreSQL, load and Prometheus;
+#   tests/ops/run.sh            runs both parts at once
+#   tests/ops/run.sh files      checks the alert rules, the queries of the dashboard, and the systemd unit
+#   tests/ops/run.sh live       runs two gateways with ZooKeeper, one with PostgreSQL, load and Prometheus;
 #                           alerts must fire, and every query of the dashboard must return data
 #
 # Needs prometheus, jq and curl. As root on Debian it installs them. SECONDS_OF_LOAD sets the length
 # of the load.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 dashboard=charts/oncegate/dashboards/oncegate.json
 load=${SECONDS_OF_LOAD:-8}
@@ -182,7 +182,7 @@ check_live() {
   echo "ops: two alerts fired, $asked queries returned data, and each of $keys keys ran once"
 }
 
-tests/packages.sh prometheus=promtool systemd=systemd-analyze jq curl
+tests/tools/apt.sh prometheus=promtool systemd=systemd-analyze jq curl
 case ${1:-all} in
 files) check_files ;;
 live) check_live ;;

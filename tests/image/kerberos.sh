@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
 # Tests the login with Kerberos, with MIT's KDC and a ZooKeeper server on loopback. Takes a minute.
 #
-#   tests/kerberos.sh PROGRAM [IMAGE]
+#   tests/image/kerberos.sh PROGRAM [IMAGE]
 #
 # PROGRAM needs the feature `kerberos`. With IMAGE, a container of podman logs in, too.
 set -euo pipefail
 program=$(realpath "$1")
 image=${2:-}
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-# shellcheck source-path=SCRIPTDIR source=tools.sh
-source tests/tools.sh
-# shellcheck source-path=SCRIPTDIR source=servers/ports.sh
+# shellcheck source=tests/tools/common.sh
+source tests/tools/common.sh
+# shellcheck source=tests/servers/ports.sh
 source tests/servers/ports.sh
 
 export ONCEGATE_ZK_DIR=$work/zookeeper ONCEGATE_ZK_SERVERS=1
@@ -31,7 +31,7 @@ services=()
 for pair in krb5-kdc=krb5kdc krb5-admin-server=kadmin.local; do
   command -v "${pair#*=}" >/dev/null || services+=("${pair%=*}")
 done
-tests/packages.sh krb5-kdc=krb5kdc krb5-admin-server=kadmin.local curl
+tests/tools/apt.sh krb5-kdc=krb5kdc krb5-admin-server=kadmin.local curl
 for service in "${services[@]}"; do
   rm -f "/etc/systemd/system/multi-user.target.wants/$service.service"
 done

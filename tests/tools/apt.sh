@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs Debian packages if a program or a file of theirs is missing.
 #
-#   tests/packages.sh curl nginx-light=nginx python3-h2=/usr/lib/python3/dist-packages/h2
+#   tests/tools/apt.sh curl nginx-light=nginx python3-h2=/usr/lib/python3/dist-packages/h2
 #
 # A file can be a pattern. With --check, or without root, it only lists the missing packages. It then
 # exits with 77, which .ci/run reports as "did not run".

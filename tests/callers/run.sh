@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Installs Node.js and the packages of tests/callers once. Then runs a script of that folder, if any.
 #
-#   tests/callers.sh [SCRIPT [ARGUMENTS]]      for example: tests/callers.sh issuer.mjs
+#   tests/callers/run.sh [SCRIPT [ARGUMENTS]]      for example: tests/callers/run.sh issuer.mjs
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/callers"
+cd "$(dirname "${BASH_SOURCE[0]}")"
 
 # Tests run at once, and only the first installs.
 {

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # Runs or installs each file of a release, outside the checkout. Needs root on Debian.
 #
-#   tests/release.sh FOLDER    a release that packaging/release.sh has made
-#   tests/release.sh           makes one first, without optimisation
+#   tests/release/files.sh FOLDER    a release that packaging/release.sh has made
+#   tests/release/files.sh           makes one first, without optimisation
 set -euo pipefail
 release=${1:+$(realpath -e "$1")}
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-. tests/tools.sh
+. tests/tools/common.sh
 . tests/servers/ports.sh
 demo=
 clean_up() {
@@ -19,9 +19,9 @@ trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 
 ((EUID == 0)) || cannot_run "it needs root on Debian"
-tests/packages.sh mmdebstrap curl
+tests/tools/apt.sh mmdebstrap curl
 tests/servers/install.sh languages
-PATH+=:$(tests/conda.sh helm)
+PATH+=:$(tests/tools/conda.sh helm)
 reserve_ports port
 checkout=$PWD
 

@@ -2,9 +2,9 @@
 # Prints the folder of a program that Debian doesn't have. If it isn't on the PATH, micromamba installs it
 # from conda-forge into cargo's build folder. Without micromamba, this exits with 77.
 #
-#   PATH+=:$(tests/conda.sh traefik)
+#   PATH+=:$(tests/tools/conda.sh traefik)
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 declare -A packages=(
   [traefik]=traefik=3.7
@@ -18,7 +18,7 @@ if found=$(command -v "$1"); then
   dirname "$found"
   exit
 fi
-. tests/tools.sh
+. tests/tools/common.sh
 trap 'rm -rf -- "$work"' EXIT
 command -v micromamba >/dev/null || cannot_run "put $1 or micromamba on the PATH"
 name=${packages[$1]/=/-}

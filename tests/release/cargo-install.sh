@@ -2,9 +2,9 @@
 # Installs the last commit from a git URL and from its packages, and runs the demo with each binary.
 # To be faster, it builds without optimisation, and keeps the dependencies in cargo's build folder.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-. tests/tools.sh
+. tests/tools/common.sh
 . tests/servers/ports.sh
 trap 'rm -rf -- "$work"' EXIT
 reserve_ports port

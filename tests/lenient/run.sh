@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
 # Tests `expect_continue` in front of Tomcat and Go, whose handlers also run without their body.
 #
-#   tests/lenient.sh [BINARY]      by default, it builds the gateway
+#   tests/lenient/run.sh [BINARY]      by default, it builds the gateway
 set -euo pipefail
 binary=${1:+$(realpath -e "$1")}
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-. tests/tools.sh
+. tests/tools/common.sh
 trap 'rm -rf -- "$work"' EXIT
 
 jars=/usr/share/java/tomcat10
-tests/packages.sh python3 golang-go=go default-jdk-headless=javac \
+tests/tools/apt.sh python3 golang-go=go default-jdk-headless=javac \
   "libtomcat10-embed-java=$jars-embed-core.jar" "libtomcat10-java=$jars-annotations-api.jar"
 
 if [[ -z $binary ]]; then

@@ -2,15 +2,15 @@
 # Tests the gateway with real client libraries, two of Stripe's, Square's and one by Stainless, and
 # with a payment API in Python.
 #
-#   tests/sdk.sh [ARGUMENTS OF cargo test]      for example: tests/sdk.sh stripe_for_node
+#   tests/sdk/run.sh [ARGUMENTS OF cargo test]      for example: tests/sdk/run.sh stripe_for_node
 #
 # The libraries are downloaded once, from npm and PyPI, into cargo's build folder. The lock files in
 # tests/sdk name their versions. You need npm, python3 and a Rust toolchain.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-# shellcheck source-path=SCRIPTDIR source=tools.sh
-source tests/tools.sh
+# shellcheck source=tests/tools/common.sh
+source tests/tools/common.sh
 trap 'rm -rf -- "$work"' EXIT
 
 locks=$PWD/tests/sdk

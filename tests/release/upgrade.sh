@@ -3,7 +3,7 @@
 # before a release, with the binary of the previous one. Then it sends requests that have an alias to both
 # releases, in turn and at once. An embedded ledger has one gateway, so it gets only those, in turn.
 #
-#   tests/upgrade.sh OLD NEW [zookeeper] [postgres] [redis] [etcd] [embedded]      by default, with all
+#   tests/release/upgrade.sh OLD NEW [zookeeper] [postgres] [redis] [etcd] [embedded]      by default, with all
 #
 # It prints counts for each ledger. After a failure, it keeps the gateways' logs.
 #
@@ -18,7 +18,7 @@ old=$(realpath -e "$1")
 new=$(realpath -e "$2")
 shift 2
 (($#)) || set -- zookeeper postgres redis etcd embedded
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 # shellcheck source=tests/servers/ports.sh
 . tests/servers/ports.sh
@@ -41,7 +41,7 @@ clean_up() {
   tests/servers/redis.sh destroy
   tests/servers/etcd.sh destroy
   if ((status != 0)) && compgen -G "$work/*/gateway.log" >/dev/null; then
-    echo "FAIL  tests/upgrade.sh: the logs are in $work" >&2
+    echo "FAIL  tests/release/upgrade.sh: the logs are in $work" >&2
   else
     rm -rf -- "$work"
   fi
@@ -69,7 +69,7 @@ for kind in "$@"; do
     settings="hosts: [$($servers servers)]"
     ;;
   embedded)
-    python3 tests/upgrade_spellings.py "$old" "$new" "$kind" "path: '$work/ledger'" "$port" "$work"
+    python3 tests/release/upgrade_spellings.py "$old" "$new" "$kind" "path: '$work/ledger'" "$port" "$work"
     continue
     ;;
   *)
@@ -77,7 +77,7 @@ for kind in "$@"; do
     exit 2
     ;;
   esac
-  python3 tests/upgrade.py "$old" "$new" "$kind" "$settings" "$port" "$work"
-  python3 tests/upgrade_spellings.py "$old" "$new" "$kind" "$settings" "$port" "$work"
+  python3 tests/release/upgrade.py "$old" "$new" "$kind" "$settings" "$port" "$work"
+  python3 tests/release/upgrade_spellings.py "$old" "$new" "$kind" "$settings" "$port" "$work"
   $servers destroy
 done

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Lints the Python files, and checks their formatting.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-. tests/tools.sh
+. tests/tools/common.sh
 trap 'rm -rf -- "$work"' EXIT
 
 tests/servers/install.sh languages

@@ -2,17 +2,17 @@
 # Tests the Helm chart on a real Kubernetes API server that enforces restricted Pod Security. There is no
 # kubelet, so pods are created but never start.
 #
-#   tests/cluster.sh          installs, upgrades and rolls back each set of values
-#   tests/cluster.sh CHART    the same, but first installs an older chart from this folder or archive
+#   tests/chart/cluster.sh          installs, upgrades and rolls back each set of values
+#   tests/chart/cluster.sh CHART    the same, but first installs an older chart from this folder or archive
 #
-# Needs root, for a network namespace with only loopback. Kubernetes and Helm come through tests/conda.sh.
+# Needs root, for a network namespace with only loopback. Kubernetes and Helm come through tests/tools/conda.sh.
 
 # shellcheck disable=SC2016 # messages have backticks, and jq has variables
 set -euo pipefail
 older=${1:+$(realpath -e "$1")}
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-# shellcheck source-path=SCRIPTDIR source=chart/apiserver.sh
+# shellcheck source=tests/chart/apiserver.sh
 source tests/chart/apiserver.sh
 
 chart=charts/oncegate
@@ -64,7 +64,7 @@ configuration() {
   fi
 }
 
-# The chart's Prometheus objects, with any content. tests/chart.sh checks their fields.
+# The chart's Prometheus objects, with any content. tests/chart/run.sh checks their fields.
 for kind in ServiceMonitor PrometheusRule; do
   cat <<END
 ---
