@@ -1,8 +1,9 @@
-//! Runs the scripts of this folder and the demo's tour. Each gets its own demo.
+//! Runs the scripts of this folder, the demo's tour and the manual's first pages.
 
 #![expect(clippy::panic, clippy::unwrap_used, reason = "a test may panic")]
 
 mod demo;
+mod pages;
 mod tour;
 
 use std::{fs, path::PathBuf, process::Stdio, time::Duration};

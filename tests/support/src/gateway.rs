@@ -41,7 +41,7 @@ struct Log {
 /// The table of all metrics.
 const METRICS: &str = include_str!("../../../crates/core/src/telemetry/names.rs");
 
-fn binary() -> String {
+pub(super) fn binary() -> String {
     std::env::var("CARGO_BIN_EXE_oncegate").expect("cargo sets it for the tests of the gateway")
 }
 

@@ -18,6 +18,7 @@ mod issuer;
 pub mod keyless;
 mod load;
 mod node;
+pub mod page;
 pub mod patterns;
 mod payments;
 pub mod ports;

@@ -1,0 +1,49 @@
+//! Runs the commands of the quick start and of the page about ZooKeeper's lock.
+
+use std::{env, net::Ipv4Addr, process};
+
+use oncegate_testing::{needs, page};
+
+const QUICK_START: &str = include_str!("../../docs/quick-start.md");
+const LOCK: &str = include_str!("../../docs/zookeeper-lock.md");
+
+/// A loopback address for this process alone, so that the fixed ports of the pages are free.
+fn own_host() -> String {
+    let [_, high, middle, low] = process::id().to_be_bytes();
+    Ipv4Addr::new(127, high | 0x40, middle, low).to_string()
+}
+
+#[tokio::test]
+async fn the_quick_start_stops_a_duplicate() {
+    let host = own_host();
+    // Other programs often listen on the ports that `init` writes, on all addresses.
+    let move_gateway = format!(
+        "sed -i 's/127[.]0[.]0[.]1:8080/{host}:8703/; s/127[.]0[.]0[.]1:9090/{host}:8704/' oncegate.yaml"
+    );
+    let script = page::blocks(QUICK_START, "sh")
+        .join("\n")
+        .replace("127.0.0.1:8080", "127.0.0.1:8703")
+        .replace("127.0.0.1:9090", "127.0.0.1:8704")
+        .replace("127.0.0.1", &host)
+        .replace("oncegate serve", &format!("{move_gateway}\noncegate serve"));
+    let printed = page::run(&script).await;
+
+    page::assert_shows(&printed, &page::shown(QUICK_START));
+    assert!(printed.contains("charges: 1\n"), "{printed}");
+}
+
+#[tokio::test]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
+async fn a_frozen_gateway_loses_its_lock_and_returns_503() {
+    needs("ZooKeeper");
+    let servers = env::var("ONCEGATE_TEST_ZK").unwrap();
+    let tick = env::var("ONCEGATE_ZK_TICK").unwrap_or_else(|_| "500".to_owned());
+    // The servers are already running.
+    let mut commands = page::blocks(LOCK, "sh");
+    commands.retain(|block| !block.starts_with("tests/ensemble.sh start"));
+    let commands = commands.join("\n").replace("127.0.0.1", &own_host());
+    let printed = page::run(&format!("ZK={servers} TICK={tick}ms\n{commands}")).await;
+
+    page::assert_shows(&printed, &page::shown(LOCK));
+    assert_eq!(printed.matches("charged order-").count(), 2, "{printed}");
+}
