@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034 # used by those who source it
-# Functions for the scripts in this folder.
+# Functions that the test scripts share.
 
 # `work` is deleted at the end. Downloaded programs stay in cargo's build folder.
 work=$(mktemp -d)

@@ -7,6 +7,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 declare -A packages=(
+  [actionlint]=actionlint=1.7
   [traefik]=traefik=3.7
   ["cargo-deny"]=cargo-deny=0.19
   ["kube-apiserver"]=kubernetes-server=1.34
