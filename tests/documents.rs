@@ -110,6 +110,17 @@ fn each_link_leads_to_what_it_names() {
 }
 
 #[test]
+fn each_link_in_a_release_still_leads_to_its_text() {
+    let (list, index) = (read("tests/compatibility/links.tsv"), root().join("docs/README.md"));
+    for line in list.lines().filter(|line| !line.starts_with('#')) {
+        let (target, text) = line.split_once('\t').unwrap();
+        assert_eq!(broken(&index, "", target), None, "{target}");
+        let page = read(&format!("docs/{}", target.split('#').next().unwrap()));
+        assert!(page.contains(text), "{target} lacks `{text}`");
+    }
+}
+
+#[test]
 fn the_readme_is_a_front_page() {
     assert!(read("README.md").lines().count() <= 130);
 }
@@ -176,8 +187,8 @@ fn error_codes() -> BTreeSet<String> {
     page.lines().filter_map(code).collect()
 }
 
-/// The pages with the operator's steps for each alert and each error code.
-const RUNBOOK: [&str; 2] = ["docs/runbook.md", "docs/answers.md"];
+/// The pages with the operator's steps for the usual incidents, each alert and each error code.
+const RUNBOOK: [&str; 3] = ["docs/incidents.md", "docs/runbook.md", "docs/answers.md"];
 
 /// The sections right below a heading such as `## Codes`, with their texts.
 fn sections(page: &str, heading: &str) -> BTreeMap<String, String> {
@@ -270,6 +281,7 @@ fn between(paths: &[&str], before: &str, after: &str) -> BTreeSet<String> {
 #[test]
 fn queries_name_outcomes_that_exist() {
     let asking = [
+        "docs/incidents.md",
         "docs/runbook.md",
         "docs/answers.md",
         "charts/oncegate/rules/oncegate.yaml",
