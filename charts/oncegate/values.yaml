@@ -46,7 +46,7 @@ config:
       auth:
         - scheme: digest
           credentials: ${ZK_AUTH}
-    # Moves answers to PostgreSQL after a minute: see docs/record-store.md.
+    # Moves responses to PostgreSQL after a minute: see docs/record-store.md.
     # records:
     #   postgres: { hosts: [postgres:5432], password: "${file:secrets/postgres}" }
   # Encrypts the stored responses.
@@ -163,7 +163,7 @@ networkPolicy:
   clients: []
   # Who may use the admin port, such as Prometheus. If this is empty, only Kubernetes can.
   operators: []
-  # Egress rules for the ledger's servers, the upstreams, the verifiers and DNS.
+  # Egress rules for the ledger's servers, the APIs, the verifiers and DNS.
   # Empty means no restriction.
   egress: []
 

@@ -1,6 +1,6 @@
 # Alert rules for any Prometheus. tests/ops/run.sh tests them.
 #
-# severity: page    Wake somebody up. Payments are refused, or may have run without an answer.
+# severity: page    Wake somebody up. Payments are refused, or may have run without a response.
 # severity: ticket  Look at it during the working day.
 #
 # Scrape all gateways that share a ledger as one `job`.
@@ -14,8 +14,9 @@
 groups:
   - name: oncegate
     rules:
-      # No gateway of the job answers. While other jobs remain, a job is forgotten after an hour, or as soon
-      # as its targets have left Prometheus, because somebody may have removed it on purpose.
+      # No gateway of the job responds. While other jobs remain, a job is forgotten after an hour,
+      # or as soon as its targets have left Prometheus, because somebody may have removed it on
+      # purpose.
       - record: oncegate:gone
         expr: >-
           group by (namespace, job) (
@@ -176,13 +177,13 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: 'no gateway answers'
+          summary: 'no gateway responds'
           description: >-
             All gateways are down, or Prometheus can't find them. While they are down, no request is
             forwarded.
           steps: >-
-            1. Ask a gateway: `oncegate health --admin ADDRESS`. 2. If it answers, check the targets
-            in Prometheus. 3. If it does not, read the last lines of its log and start it.
+            1. Ask a gateway: `oncegate health --admin ADDRESS`. 2. If it responds, check the
+            targets in Prometheus. 3. If it does not, read the last lines of its log and start it.
           runbook_url: docs/runbook.md#oncegategone
 
       - alert: OncegateDown
@@ -192,9 +193,9 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.instance }} does not answer'
+          summary: '{{ $labels.instance }} does not respond'
           description: >-
-            This gateway answered within the last hour. If it has died, the keys of its running
+            This gateway responded within the last hour. If it has died, the keys of its running
             requests are unknown.
           steps: >-
             1. Check whether the process is running, and read its log. 2. Start it again. 3. Look
@@ -217,7 +218,7 @@ groups:
         annotations:
           summary: '{{ $labels.job }} has {{ $value }} keys with an unknown outcome'
           description: >-
-            These payments may have run, but no answer was stored. Their retries get 409
+            These payments may have run, but no response was stored. Their retries get 409
             outcome-unknown.
           steps: >-
             1. `oncegate keys list --state unknown` lists them. 2. Find out at the API whether each
@@ -244,8 +245,8 @@ groups:
         annotations:
           summary: 'a server of the route {{ $labels.route }} keeps no receipts'
           description: >-
-            It answered with success, but did not repeat Idempotency-Receipt. A payment may have run
-            twice. Until a reload, the gateway that noticed sends no retries of unknown keys.
+            It responded with success, but did not repeat Idempotency-Receipt. A payment may have
+            run twice. Until a reload, the gateway that noticed sends no retries of unknown keys.
           steps: >-
             1. Take the server out, or add the middleware to it. 2. Search the API for payments that
             ran twice, and undo them. 3. Reload the gateways.
@@ -342,7 +343,8 @@ groups:
         annotations:
           summary: 'The verifier {{ $labels.verifier }} fails for {{ $value | humanizePercentage }} of its requests'
           description: >-
-            These requests get 503, even if their answers are stored. The gateways did not send them.
+            These requests get 503, even if their responses are stored. The gateways did not send
+            them.
           steps: >-
             1. Run `oncegate doctor`, which tries each verifier. 2. Repair its service, or the way to it.
             3. Don't restart gateways: they would lose the issuer's last keys.
@@ -374,7 +376,7 @@ groups:
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.job }} answers {{ $value | humanizePercentage }} of all requests with 503'
+          summary: '{{ $labels.job }} responds to {{ $value | humanizePercentage }} of all requests with 503'
           description: >-
             The gateways can't use their ledger or have reached a limit. They did not send these
             requests, except with the outcomes session_lost and answer_not_stored. Those may have run.
@@ -395,7 +397,7 @@ groups:
         annotations:
           summary: '{{ $value | humanizePercentage }} of the requests to {{ $labels.route }} fail at the API'
           description: >-
-            The API can't be reached, breaks off, is too slow, or answers with an error. Most of
+            The API can't be reached, breaks off, is too slow, or responds with an error. Most of
             these failures leave unknown keys. With `receipts`, retries settle them. Other routes of this
             API can fail, too.
           steps: >-
@@ -414,7 +416,7 @@ groups:
             All servers of this API fail their health checks. The gateway refuses protected requests
             with 502 and sends nothing. Their keys stay free.
           steps: >-
-            1. `oncegate doctor --config FILE` shows what each server answers. 2. Fix the API. 3. If
+            1. `oncegate doctor --config FILE` shows what each server returns. 2. Fix the API. 3. If
             the API works, correct the upstream's `health`.
           runbook_url: docs/runbook.md#oncegateupstreamunhealthy
 
@@ -468,7 +470,7 @@ groups:
         annotations:
           summary: '{{ $value | humanizePercentage }} of the requests to {{ $labels.route }} are retries'
           description: >-
-            Clients retry three times as often as an hour ago. Nothing runs twice. Either answers
+            Clients retry three times as often as an hour ago. Nothing runs twice. Either responses
             don't reach the clients, or a client uses one key for several payments.
           steps: >-
             1. Compare `oncegate_request_duration_seconds` with the timeouts of the clients. 2.
@@ -525,9 +527,9 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.job }} misses answers that were in PostgreSQL'
+          summary: '{{ $labels.job }} misses responses that were in PostgreSQL'
           description: >-
-            No server of the record store has all answers that have left ZooKeeper. All keys that
+            No server of the record store has all responses that have left ZooKeeper. All keys that
             ZooKeeper does not know get 503, because one of them could be a payment that was made.
           steps: >-
             1. `oncegate doctor` shows what each server lacks. 2. Start the server that has the data,
@@ -542,7 +544,7 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: '{{ $value }} answers of {{ $labels.job }} wait in ZooKeeper'
+          summary: '{{ $value }} responses of {{ $labels.job }} wait in ZooKeeper'
           description: >-
             They can't leave for PostgreSQL. Once `ledger.records.max_waiting` is reached, requests
             with new keys get 503.
@@ -555,7 +557,7 @@ groups:
         expr: max by (namespace, job) (oncegate_records_oldest_seconds) > 600
         labels: { severity: ticket }
         annotations:
-          summary: 'answers of {{ $labels.job }} have been in ZooKeeper for {{ $value | humanizeDuration }}'
+          summary: 'responses of {{ $labels.job }} have been in ZooKeeper for {{ $value | humanizeDuration }}'
           description: >-
             They should leave for PostgreSQL after a minute. ZooKeeper needs more and more memory.
           steps: >-
@@ -570,7 +572,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} lacks a protected route of its ledger'
           description: >-
-            It answers 503 to requests of that route that have a key. Other requests work.
+            It returns 503 to requests of that route that have a key. Other requests work.
           steps: >-
             1. Find the route in the gateway's log.
             2. Give all gateways the configuration with that route.
@@ -583,7 +585,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} does not delete expired keys'
           description: >-
-            Its clock differs from the ledger's clock by more than 5 minutes. Answers are correct,
+            Its clock differs from the ledger's clock by more than 5 minutes. Responses are correct,
             but the ledger grows.
           steps: >-
             1. Compare the clocks of the gateways and the ledger's servers with `chronyc tracking`.
@@ -594,10 +596,10 @@ groups:
         expr: sum by (namespace, job, route, reason) (increase(oncegate_answers_dropped_total{reason!="max_stored_body"}[15m])) > 0
         labels: { severity: ticket }
         annotations:
-          summary: answers of {{ $labels.route }} are not stored
+          summary: responses of {{ $labels.route }} are not stored
           description: >-
             `limits.{{ $labels.reason }}` is reached. Requests still run once, but their retries get 409
-            not-replayable instead of the answer.
+            not-replayable instead of the response.
           steps: >-
             1. `stored_bytes_per_scope`: find the caller in the access log of the API. 2. `stored_bytes`:
             raise the limit if the ledger has room, or shorten `retention.completed`.
@@ -626,7 +628,7 @@ groups:
             become unknown. Other gateways can have the same fault.
           steps: >-
             1. Ask each server: `echo srvr | nc SERVER 2181`. 2. Start the servers that don't
-            answer. 3. If all answer, check the network between them and to this gateway.
+            respond. 3. If all respond, check the network between them and to this gateway.
           runbook_url: docs/runbook.md#oncegatequorumlost
 
       - alert: OncegateServerDown
@@ -638,8 +640,8 @@ groups:
           description: >-
             The others still have a majority. The next failure can stop all protected requests.
           steps: >-
-            1. Ask each server: `echo srvr | nc SERVER 2181`. 2. Start the one that does not answer.
-            3. If it is running, add `srvr` to its `4lw.commands.whitelist`.
+            1. Ask each server: `echo srvr | nc SERVER 2181`. 2. Start the one that does not
+            respond. 3. If it is running, add `srvr` to its `4lw.commands.whitelist`.
           runbook_url: docs/runbook.md#oncegateserverdown
 
       - alert: OncegateSessionsLost
@@ -777,8 +779,8 @@ groups:
             The gateway can't use PostgreSQL, Redis or etcd, or the ledger there is not open. It
             refuses protected requests with 503. Other gateways can have the same fault.
           steps: >-
-            1. `/readyz` gives the reason. 2. `oncegate doctor` shows what each server answers. 3. Repair
-            the store, or the way to it. The gateway then continues by itself.
+            1. `/readyz` gives the reason. 2. `oncegate doctor` shows what each server returns.
+            3. Repair the store, or the way to it. The gateway then continues by itself.
           runbook_url: docs/runbook.md#oncegatestoreunavailable
 
       - alert: OncegateRollCallStuck
@@ -881,8 +883,8 @@ groups:
         annotations:
           summary: 'the store of {{ $labels.job }} is {{ $value | humanizePercentage }} full'
           description: >-
-            At 100 %, requests with new keys get 503 overloaded. Stored answers are still replayed.
-            Below 80 %, another program is about to fill the ledger's disk.
+            At 100 %, requests with new keys get 503 overloaded. Stored responses are still
+            replayed. Below 80 %, another program is about to fill the ledger's disk.
           steps: >-
             1. Embedded: free space on the ledger's disk, or enlarge it. 2. Redis: raise `maxmemory`.
             3. etcd: compact and defragment, or raise its quota and `ledger.etcd.quota`. 4. Shorten
