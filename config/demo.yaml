@@ -11,8 +11,8 @@ admin:
   address: 127.0.0.1:9090 # metrics and health checks, for operators only
 
 ledger:
-  # Stores keys and answers in a local file. They survive restarts and crashes. Only one gateway can
-  # use the file.
+  # Stores keys and responses in a local file. They survive restarts and crashes. Only one gateway
+  # can use the file.
   kind: embedded
   embedded:
     path: ./oncegate.redb
@@ -40,7 +40,7 @@ routes:
       namespace: charges
       # A retry waits this long if the first request is still running.
       in_progress: { wait: 10s }
-      # How long answers are replayed, and how long an unknown outcome is remembered.
+      # How long responses are replayed, and how long an unknown outcome is remembered.
       retention: { completed: 24h, unknown: 7d }
 
   # The API can look up payments by their key. If a connection breaks, the gateway asks what happened,

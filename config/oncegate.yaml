@@ -17,7 +17,7 @@ admin:
   address: 127.0.0.1:9090 # metrics and health checks, for operators only
 
 ledger:
-  # Stores keys and answers in a local file. Only one gateway can use it.
+  # Stores keys and responses in a local file. Only one gateway can use it.
   kind: embedded
   # After the first start, set this to `ledger_id` from the log. Then no gateway starts with an
   # empty or wrong ledger, where retries would run again.

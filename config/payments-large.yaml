@@ -1,5 +1,5 @@
 # Several gateways for more payments than fit into ZooKeeper's memory. They share their keys through
-# ZooKeeper, and move the answers to PostgreSQL after a minute. docs/record-store.md explains it.
+# ZooKeeper, and move the responses to PostgreSQL after a minute. docs/record-store.md explains it.
 
 listen:
   address: 0.0.0.0:8080
@@ -32,7 +32,7 @@ ledger:
     # Must be the same as tickTime in the servers' zoo.cfg.
     tick_time: 2s
     sessions: 2
-    # Without credentials, anybody who can reach the servers can read and change stored answers.
+    # Without credentials, anybody who can reach the servers can read and change stored responses.
     # Prefer `credentials: "${file:private/zookeeper}"`. docs/zookeeper.md also explains logins with
     # SASL, Kerberos and client certificates.
     auth: [{ scheme: digest, credentials: "${ZK_AUTH:-oncegate:change-me}" }]
@@ -50,15 +50,15 @@ ledger:
       user: oncegate
       # With "${file:private/postgres}", a reload applies a new password.
       password: "${PG_PASSWORD:-change-me-please}"
-      # Without `tls`, others on the network can read the stored answers. The authority signs the
+      # Without `tls`, others on the network can read the stored responses. The authority signs the
       # certificates of the servers.
       # tls:
       #   ca: /etc/oncegate/postgres/ca.crt
-    # An answer is in ZooKeeper and in PostgreSQL for this long. Must be longer than the standbys lag
-    # behind, and longer than a replaced primary still accepts writes.
+    # A response is in ZooKeeper and in PostgreSQL for this long. Must be longer than the standbys
+    # lag behind, and longer than a replaced primary still accepts writes.
     overlap: 60s
-    # If PostgreSQL accepts no writes, ZooKeeper keeps up to this many answers: about 1.9 GB if each has
-    # 2 KB.
+    # If PostgreSQL accepts no writes, ZooKeeper keeps up to this many responses: about 1.9 GB if
+    # each has 2 KB.
     max_waiting: 500000
 
 # Without these, anyone with the ledger or a backup can read stored responses and guess keys.
@@ -91,7 +91,7 @@ routes:
       store_key: true # shows operators the key of a payment that needs a decision
       fingerprint: { body: json, ignore: [/meta/sent_at] }
       in_progress: { wait: 20s }
-      # If an answer is lost, a person decides whether the payment runs again. With a `probe`, the
+      # If a response is lost, a person decides whether the payment runs again. With a `probe`, the
       # gateway first asks the API what happened: see docs/unknown.md.
       unknown_outcome: reject
       retention: { completed: 24h, unknown: 7d }

@@ -31,7 +31,7 @@ ledger:
   timeout: 5s
   embedded:
     path: ${ONCEGATE_DATA:-/var/lib/oncegate}/oncegate.redb
-    # Writes each answer to disk before the client gets it.
+    # Writes each response to disk before the client gets it.
     durability: fsync
 
 # Without these, anyone with the ledger or a backup can read stored responses and guess keys.
@@ -58,8 +58,8 @@ upstreams:
     #   ca: /etc/oncegate/tls/upstream-ca.crt
     #   certificate: /etc/oncegate/tls/client.crt
     #   private_key: /etc/oncegate/tls/client.key
-    # Payments go only to servers that answer this path with 200. If your API has no such path, delete
-    # the line. Otherwise all payments are refused.
+    # Payments go only to servers that respond to this path with 200. If your API has no such path,
+    # delete the line. Otherwise all payments are refused.
     health: { path: /healthz, interval: 5s, timeout: 2s }
     balance: least_requests
     connect_timeout: 2s
@@ -90,13 +90,13 @@ routes:
       # Retries may format their JSON differently. The mobile app also changes `sent_at` each time.
       fingerprint: { body: json, ignore: [/meta/sent_at] }
       in_progress: { wait: 20s }
-      # If an answer is lost, a person decides whether the payment runs again. With a `probe`, the
+      # If a response is lost, a person decides whether the payment runs again. With a `probe`, the
       # gateway first asks the API what happened: see docs/unknown.md.
       unknown_outcome: reject
       retention: { completed: 24h, unknown: 7d }
       max_request_body: 256KiB
       max_stored_body: 64KiB
-      # This API answers 404 before it does anything, so a retry may run.
+      # This API returns 404 before it does anything, so a retry may run.
       responses: { "404": release }
 
   - name: webhooks
@@ -111,7 +111,7 @@ routes:
       namespace: webhooks
       store_key: true
       key: { max_length: 64, format: uuid }
-      # Creating a webhook twice does no harm, so a retry may run again if the answer was lost.
+      # Creating a webhook twice does no harm, so a retry may run again if the response was lost.
       # `oncegate check` warns about this, because it would be wrong for payments.
       unknown_outcome: { retry: { attempts: 3 } }
       retention: { completed: 1h, unknown: 1d }

@@ -45,7 +45,7 @@ routes:
       scope: [X-Api-Key]
       namespace: charges
       store_key: true # shows operators the key of a payment that needs a decision
-      # This ledger can store answers of up to 512KiB.
+      # This ledger can store responses of up to 512KiB.
       max_stored_body: 64KiB
 
   - name: everything-else

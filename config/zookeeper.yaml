@@ -31,7 +31,7 @@ ledger:
     # Must be the same as tickTime in the servers' zoo.cfg.
     tick_time: 2s
     sessions: 2
-    # Without credentials, anybody who can reach the servers can read and change stored answers.
+    # Without credentials, anybody who can reach the servers can read and change stored responses.
     # Prefer `credentials: "${file:private/zookeeper}"`. docs/zookeeper.md also explains logins with
     # SASL, Kerberos and client certificates.
     auth: [{ scheme: digest, credentials: "${ZK_AUTH:-oncegate:change-me}" }]
@@ -72,11 +72,11 @@ routes:
       store_key: true # shows operators the key of a payment that needs a decision
       fingerprint: { body: json, ignore: [/meta/sent_at] }
       in_progress: { wait: 20s }
-      # If an answer is lost, a person decides whether the payment runs again. With a `probe`, the
+      # If a response is lost, a person decides whether the payment runs again. With a `probe`, the
       # gateway first asks the API what happened: see docs/unknown.md.
       unknown_outcome: reject
       retention: { completed: 24h, unknown: 7d }
-      # ZooKeeper can store answers of up to 512KiB.
+      # ZooKeeper can store responses of up to 512KiB.
       max_stored_body: 64KiB
 
   # The same host as above. Otherwise a client could avoid the protection by using another host name.

@@ -3,7 +3,7 @@ upstreams:
   api: { endpoints: ["http://127.0.0.1:9000"] }
 
 routes:
-  # Each POST and PATCH needs an Idempotency-Key. A retry gets the answer of the first request.
+  # Each POST and PATCH needs an Idempotency-Key. A retry gets the response of the first request.
   - name: charges
     match: { path_prefix: /v1/charges }
     upstream: api

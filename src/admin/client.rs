@@ -30,7 +30,7 @@ pub enum ApiError {
     /// With the code and the detail of the gateway's answer.
     #[error("{detail} ({code})")]
     Refused { status: StatusCode, code: String, detail: String },
-    #[error("answered {status}, but not like the admin API; is this a gateway's admin address?")]
+    #[error("returned {status}, but not like the admin API; is this a gateway's admin address?")]
     Foreign { status: StatusCode },
 }
 

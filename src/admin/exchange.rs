@@ -16,7 +16,7 @@ use crate::client;
 pub enum AskError {
     #[error("{url} is not an http or https URL with a host; write one like http://127.0.0.1:9090")]
     Url { url: String },
-    #[error("no answer within {0:?}")]
+    #[error("no response within {0:?}")]
     TimedOut(Duration),
     #[error("could not reach {address}")]
     Unreachable {

@@ -13,7 +13,7 @@ use super::exchange::{AskError, Limits, exchange};
 pub enum HealthError {
     #[error(transparent)]
     NotAsked(#[from] AskError),
-    #[error("answered {status}: {reason}")]
+    #[error("returned {status}: {reason}")]
     NotReady { status: StatusCode, reason: String },
 }
 

@@ -216,7 +216,7 @@ async fn started(readiness: Readiness) -> String {
 async fn until_the_ledger_is_open_it_is_alive_but_not_ready() {
     let (url, starting) = start().await;
     let error = health_check(&url).await.unwrap_err().to_string();
-    assert_eq!(error, "answered 503 Service Unavailable: not ready: starting");
+    assert_eq!(error, "returned 503 Service Unavailable: not ready: starting");
     for (target, status) in [
         ("/livez", StatusCode::OK),
         ("/metrics", StatusCode::OK),
@@ -265,7 +265,7 @@ async fn the_health_check_reports_why_a_gateway_is_not_ready() {
 
     let url = started(ill()).await;
     let error = health_check(&url).await.unwrap_err();
-    let expected = "answered 503 Service Unavailable: not ready: ledger is unavailable: no session";
+    let expected = "returned 503 Service Unavailable: not ready: ledger is unavailable: no session";
     assert_eq!(error.to_string(), expected);
 }
 

@@ -78,7 +78,7 @@ pub(super) enum Command {
     /// Exits with 0 if `retry`, `at_once`, `hang_up` and `again` each run exactly once, 1 if one doesn't, 2
     /// if the configuration or a request has errors.
     Try(Try),
-    /// Examine the ledger, the upstreams and the verifiers of a configuration.
+    /// Examine the ledger, the APIs and the verifiers of a configuration.
     ///
     /// Connects to each server like the gateway and prints the results: `ok`, `warn` if something
     /// works but could be better, and `FAIL` if it doesn't work. For a ZooKeeper ensemble, it checks
@@ -101,8 +101,8 @@ pub(super) enum Command {
     ///
     /// Needs the role `decider`. Takes the token from the environment variable `ONCEGATE_ADMIN_TOKEN`.
     ///
-    /// Exits with 0 if the file is in effect, 1 if the gateway refuses it or doesn't answer, 2 if the
-    /// command line is wrong.
+    /// Exits with 0 if the file is in effect, 1 if the gateway refuses it or doesn't respond, 2 if
+    /// the command line is wrong.
     Reload(Reload),
     /// Print the JSON Schema of the configuration file, for editors.
     Schema,
@@ -111,8 +111,8 @@ pub(super) enum Command {
     /// All commands except `path` call the API on a gateway's admin address. They take an operator's
     /// token from the environment variable `ONCEGATE_ADMIN_TOKEN`.
     ///
-    /// Exits with 0 on success, 1 if the gateway refuses, finds nothing or doesn't answer, 2 if the
-    /// command line is wrong. `find` has exit codes of its own.
+    /// Exits with 0 on success, 1 if the gateway refuses, finds nothing or doesn't respond, 2 if
+    /// the command line is wrong. `find` has exit codes of its own.
     #[command(subcommand)]
     Keys(Keys),
     /// Try the `probe` of a route with a key, and print what it would conclude.
@@ -120,8 +120,8 @@ pub(super) enum Command {
     /// Asks the API like the gateway, and changes nothing. With `--scope-from`, it also checks whose
     /// operation the API returns.
     ///
-    /// Exits with 0 if the answer fits, 1 if it doesn't, 2 if the configuration or the command line has
-    /// errors.
+    /// Exits with 0 if the response fits, 1 if it doesn't, 2 if the configuration or the command
+    /// line has errors.
     Probe {
         #[command(flatten)]
         name: Name,
@@ -139,7 +139,7 @@ pub(super) enum Command {
     ///
     /// Adds up the counts of all gateways that share the ledger.
     ///
-    /// Exits with 0 on success, 1 if the gateway doesn't answer, 2 if the command line is wrong.
+    /// Exits with 0 on success, 1 if the gateway doesn't respond, 2 if the command line is wrong.
     Report(Report),
     /// Create a ledger, move its keys to another one, or continue after a loss.
     ///
@@ -158,7 +158,7 @@ pub(super) enum Command {
     Man,
     /// Ask a running gateway whether it is ready, for a container's HEALTHCHECK.
     ///
-    /// Exits with 0 if it is ready, 1 if it isn't or doesn't answer.
+    /// Exits with 0 if it is ready, 1 if it isn't or doesn't respond.
     Health {
         #[command(flatten)]
         address: AdminAddress,
@@ -204,13 +204,13 @@ pub(super) enum Records {
     /// Let gateways without `ledger.records` start again.
     ///
     /// First write `move: false` into `ledger.records`, restart the gateways, and wait for the longest
-    /// retention. The command refuses while PostgreSQL has an answer that has not expired.
+    /// retention. The command refuses while PostgreSQL has a response that has not expired.
     Leave {
         /// The configuration file.
         #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
         config: PathBuf,
     },
-    /// Go on although PostgreSQL has lost answers, for example after a restore.
+    /// Go on although PostgreSQL has lost responses, for example after a restore.
     ///
     /// Retries of the lost requests run again. First try to bring the data back.
     AcceptLoss {

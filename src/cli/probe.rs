@@ -13,7 +13,7 @@ pub(super) fn table(judgement: &Judgement) -> String {
         format!("{mark:4}{name:15}{detail}\n")
     };
     let conclusion = if fits(judgement) {
-        "retries of an unknown key would get this answer if its attempt began before `created`\n"
+        "retries of an unknown key would get this response if its attempt began before `created`\n"
     } else {
         "an unknown key would stay unknown, and the gateway would ask again later\n"
     };

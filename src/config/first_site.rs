@@ -151,7 +151,7 @@ listen: {{ address: 127.0.0.1:8080 }} # for clients; 0.0.0.0 lets other machines
 admin: {{ address: 127.0.0.1:9090 }} # metrics, health checks and `oncegate keys`
 
 ledger:
-  kind: embedded # keys and answers are in a file; several gateways need a shared store
+  kind: embedded # keys and responses are in a file; several gateways need a shared store
   embedded: {{ path: {ledger} }}
 "
     )

@@ -18,7 +18,7 @@ Paste these commands into a second terminal.
 
    curl -si {url}/v1/charges -H 'X-Api-Key: shop-1' -H 'Idempotency-Key: order-1' -d '{"amount": 1999, "currency": "eur"}'
 
-2. Send it again. The gateway replays the answer (Idempotent-Replayed: true). The API has
+2. Send it again. The gateway replays the response (Idempotent-Replayed: true). The API has
    run one charge:
 
    curl -si {url}/v1/charges -H 'X-Api-Key: shop-1' -H 'Idempotency-Key: order-1' -d '{"amount": 1999, "currency": "eur"}'
@@ -28,13 +28,13 @@ Paste these commands into a second terminal.
 
    curl -si {url}/v1/charges -H 'X-Api-Key: shop-1' -H 'Idempotency-Key: order-1' -d '{"amount": 1, "currency": "eur"}'
 
-4. Send twenty equal charges at once. One runs, and all get the same answer:
+4. Send twenty equal charges at once. One runs, and all get the same response:
 
    seq 20 | xargs -P 20 -I{} curl -s {url}/v1/charges -H 'X-Api-Key: shop-1' -H 'Idempotency-Key: order-4' -H 'X-Demo: slow' -d '{"amount": 4, "currency": "eur"}'
    curl -s http://{api}/executions
 
 5. The client hangs up after one second and gets nothing. The charge continues, and a retry gets
-   its answer:
+   its response:
 
    curl -si -m 1 {url}/v1/charges -H 'X-Api-Key: shop-1' -H 'Idempotency-Key: order-5' -H 'X-Demo: slow' -d '{"amount": 5, "currency": "eur"}'
    curl -si {url}/v1/charges -H 'X-Api-Key: shop-1' -H 'Idempotency-Key: order-5' -d '{"amount": 5, "currency": "eur"}'
@@ -46,7 +46,7 @@ Paste these commands into a second terminal.
    curl -si {url}/v1/charges -H 'X-Api-Key: shop-1' -H 'Idempotency-Key: order-6' -d '{"amount": 6, "currency": "eur"}'
    curl -s http://{api}/v1/charges
 
-7. The API answers that it did nothing (503 with Retry-After). The retry runs:
+7. The API responds that it did nothing (503 with Retry-After). The retry runs:
 
    curl -si {url}/v1/charges -H 'X-Api-Key: shop-1' -H 'Idempotency-Key: order-7' -H 'X-Demo: busy' -d '{"amount": 7, "currency": "eur"}'
    curl -si {url}/v1/charges -H 'X-Api-Key: shop-1' -H 'Idempotency-Key: order-7' -d '{"amount": 7, "currency": "eur"}'

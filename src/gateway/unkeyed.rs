@@ -12,12 +12,12 @@ use super::timeout::BodyTimeout;
 pub(super) fn unkeyed(error: UpstreamError) -> Problem {
     let (code, detail) = match error {
         UpstreamError::NotSent(_) | UpstreamError::Lapsed => {
-            (Code::UpstreamUnreachable, "No connection to the upstream could be used.")
+            (Code::UpstreamUnreachable, "No connection to the API could be used.")
         }
         UpstreamError::Interrupted(_) => {
-            (Code::UpstreamInterrupted, "The connection broke or the answer was not whole.")
+            (Code::UpstreamInterrupted, "The connection broke or the response was not whole.")
         }
-        UpstreamError::TimedOut => (Code::UpstreamTimeout, "The upstream did not answer in time."),
+        UpstreamError::TimedOut => (Code::UpstreamTimeout, "The API did not respond in time."),
         UpstreamError::RequestBody(cause) if is_too_slow(&*cause) => {
             (Code::RequestTimeout, "The body paused for too long.")
         }

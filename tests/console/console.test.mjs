@@ -27,10 +27,10 @@ test("an unknown key appears, is resolved, and the retry gets the answer", async
   await page.getByLabel("Body").fill('{"id": "ch_1"}');
   await page.getByLabel("Reason").fill("ch_1 is in the API");
   await page.getByLabel("Your name").fill("ann");
-  await page.getByRole("button", { name: "Store this answer" }).click();
+  await page.getByRole("button", { name: "Store this response" }).click();
 
   await page.getByText("Each retry gets 201").waitFor();
-  await page.getByText("ann stored the answer").waitFor();
+  await page.getByText("ann stored the response").waitFor();
   assert.equal(await page.locator("#key-title").textContent(), "order-6");
   assert.deepEqual(await gateway.pay("order-6"), { status: 201, body: '{"id": "ch_1"}' });
   assert.equal(upstream.count(), 1);
@@ -240,7 +240,7 @@ test("the page waits for a gateway that restarts, and then goes on", async () =>
   await page.getByText("Running for").waitFor();
 
   await gateway.kill();
-  await page.getByText("The gateway does not answer").waitFor();
+  await page.getByText("The gateway does not respond").waitFor();
   await gateway.start();
 
   await page.getByText("The gateway has restarted").waitFor();
@@ -343,7 +343,7 @@ test("a phone shows everything without scrolling sideways", async () => {
     });
   await page.getByRole("heading", { name: "2 payments may have run" }).waitFor();
   await page.locator("#rows tr").first().waitFor();
-  await page.getByRole("button", { name: "The API answered 502 (1)", exact: true }).waitFor();
+  await page.getByRole("button", { name: "The API returned 502 (1)", exact: true }).waitFor();
   await page.getByText("upstream interrupted 1, upstream unknown 1").waitFor();
   assert.equal(await overhang(), 0);
 

@@ -189,7 +189,7 @@ test("a stored 5xx is found and released after a warning, and a 201 is not", asy
   await page.getByLabel("Your name").fill("ann");
   await page.getByRole("button", { name: "Release the key" }).click();
 
-  await page.getByText("ann freed the key, and discarded its stored answer: status 500").waitFor();
+  await page.getByText("ann freed the key, and discarded its stored response: status 500").waitFor();
   assert.equal((await gateway.pay("order-2")).status, 201);
   assert.equal(upstream.count("order-2"), 2);
   await page.getByText("No key has a stored 5xx.").waitFor();
@@ -206,7 +206,7 @@ test("a stored 404 is released as a failure", async () => {
   await page.getByLabel("this request changed nothing").check();
   await page.getByRole("button", { name: "Release the key" }).click();
 
-  await page.getByText("discarded its stored answer: status 404").waitFor();
+  await page.getByText("discarded its stored response: status 404").waitFor();
   assert.equal((await gateway.pay("order-1")).status, 201);
   assert.equal(upstream.count(), 2);
 });
@@ -280,7 +280,7 @@ test("only a decider can release the event of a webhook", async () => {
   await page.getByLabel("Reason").fill("the handler dropped it");
   await page.getByLabel("this event may be handled again").check();
   await page.getByRole("button", { name: "Release the key" }).click();
-  await page.getByText("on-call freed the key, and discarded its stored answer").waitFor();
+  await page.getByText("on-call freed the key, and discarded its stored response").waitFor();
   await deliver();
   await deliver();
   assert.equal(upstream.count(), 2);

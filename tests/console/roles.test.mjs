@@ -42,7 +42,7 @@ async function resolve(page, key) {
   await page.getByRole("button", { name: `It ran: ${key}` }).click();
   await page.getByLabel("Body").fill('{"id": "ch_1"}');
   await page.getByLabel("Reason").fill("ch_1 is in the API");
-  await page.getByRole("button", { name: "Store this answer" }).click();
+  await page.getByRole("button", { name: "Store this response" }).click();
 }
 
 test("a viewer sees keys and who decided, and only a decider gets the buttons", async () => {
@@ -62,7 +62,7 @@ test("a viewer sees keys and who decided, and only a decider gets the buttons", 
   await decider.locator("#facts").getByText("on-call (decider)").waitFor();
   await resolve(decider, "order-1");
 
-  for (const page of [decider, viewer]) await page.getByText("on-call stored the answer").waitFor();
+  for (const page of [decider, viewer]) await page.getByText("on-call stored the response").waitFor();
   assert.deepEqual(await gateway.pay("order-1"), { status: 201, body: '{"id": "ch_1"}' });
   assert.equal(upstream.count(), 2);
 });
@@ -99,7 +99,7 @@ test("behind an SSO proxy the page asks for no token, and says when the session 
 
   groups = ["payments"];
   await resolve(page, "order-1");
-  await page.getByText("sso:ann stored the answer").waitFor();
+  await page.getByText("sso:ann stored the response").waitFor();
   assert.equal((await gateway.pay("order-1")).status, 201);
   assert.equal(upstream.count(), 2);
 

@@ -47,7 +47,7 @@ async fn without_a_healthy_server_keys_stay_free_and_other_requests_pass() {
     let doctor = run(&["doctor", "--config", file.to_str().unwrap()]).await;
     let report = String::from_utf8([doctor.stdout, doctor.stderr].concat()).unwrap();
     assert_eq!(doctor.status.code(), Some(1), "{report}");
-    assert!(report.contains("the answer is 503, not 2xx"), "{report}");
+    assert!(report.contains("the response is 503, not 2xx"), "{report}");
 
     is_healthy.store(true, Ordering::SeqCst);
     gateway.logged("address is healthy again").await;

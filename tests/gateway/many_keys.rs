@@ -164,7 +164,7 @@ async fn answers_that_were_interrupted_can_be_stored_again_and_the_first_ones_st
         "resolved 2 of 5 keys\n",
         "(key-completed)\n",
         "(key-absent)\n",
-        "the file has an earlier answer for this key\n",
+        "the file has an earlier response for this key\n",
     ] {
         assert!(again.error.contains(part), "{part}: {again:?}");
     }

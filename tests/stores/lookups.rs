@@ -103,7 +103,7 @@ async fn doctor_blames_a_failed_lookup_and_not_the_server() {
         let report =
             String::from_utf8(run_with(&arguments, &environment, "").await.stdout).unwrap();
         assert!(report.contains("the name lookup failed"), "{report}");
-        assert!(!report.contains("not answer"), "{report}");
+        assert!(!report.contains("not respond"), "{report}");
     };
     join!(
         check("postgres", "url: 'postgres://oncegate@store.test:1/ledger'"),

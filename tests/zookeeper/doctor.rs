@@ -174,7 +174,7 @@ async fn a_server_that_is_down_is_a_warning_and_no_quorum_is_a_failure() {
     deployment.ensemble.pause(Which::Number(second)).await;
     let report = examine(&deployment.plan().text()).await;
     assert_eq!(report.code, Some(1), "{}", report.text);
-    report.says(&server(second), "FAIL", &["does not answer", "hang"]);
+    report.says(&server(second), "FAIL", &["does not respond", "hang"]);
     report.says(&server(leader), "FAIL", &["quorum"]);
     report.says("session", "FAIL", &["503"]);
 }
@@ -210,7 +210,7 @@ async fn a_server_that_speaks_something_else_is_named() {
 #[tokio::test]
 async fn a_server_that_never_answers_is_named() {
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    finds_no_server(silent.local_addr().unwrap(), &["does not answer within 2 s"]).await;
+    finds_no_server(silent.local_addr().unwrap(), &["does not respond within 2 s"]).await;
 }
 
 #[tokio::test]
@@ -224,7 +224,7 @@ async fn a_server_that_closes_is_named() {
             tokio::io::AsyncReadExt::read(&mut stream, &mut [0; 4096]).await.ok();
         }
     });
-    finds_no_server(address, &["closes connections without an answer"]).await;
+    finds_no_server(address, &["closes connections without a response"]).await;
     closing.abort();
 }
 

@@ -47,7 +47,7 @@ async fn servers_that_speak_something_else_are_named_and_nothing_is_forwarded() 
 #[tokio::test]
 async fn servers_that_never_answer_are_named_and_nothing_is_forwarded() {
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    stays_closed(&[silent.local_addr().unwrap()], "does not answer").await;
+    stays_closed(&[silent.local_addr().unwrap()], "does not respond").await;
 }
 
 #[tokio::test]

@@ -108,7 +108,7 @@ async fn servers_that_speak_tls_only_are_examined_and_counted() {
     let answered = async {
         loop {
             let report = examine(&deployment.plan().text()).await;
-            if report.line(&server).contains("answers in") {
+            if report.line(&server).contains("responds in") {
                 return report;
             }
         }

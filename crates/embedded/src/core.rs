@@ -225,7 +225,7 @@ impl Core {
     /// Why the store does not answer at the moment.
     pub(super) fn trouble(&self) -> String {
         let trouble = self.trouble.borrow().clone();
-        trouble.unwrap_or_else(|| format!("the file did not answer within {:?}", self.timeout))
+        trouble.unwrap_or_else(|| format!("the file did not respond within {:?}", self.timeout))
     }
 
     pub(super) fn unavailable(&self) -> LedgerError {

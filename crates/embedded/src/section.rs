@@ -20,7 +20,7 @@ pub const FIELDS: &[Field] = &[
         "durability",
         "fsync",
         Shape::OneOf(&["fsync", "memory"]),
-        "`fsync` writes each answer to disk before the client gets it. `memory` loses all keys at a restart.",
+        "`fsync` writes each response to disk before the client gets it. `memory` loses all keys at a restart.",
     ),
 ];
 

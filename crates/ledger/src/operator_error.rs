@@ -23,7 +23,7 @@ pub enum DecideError {
     Absent,
     #[error("the key is in progress: an attempt holds it")]
     InProgress,
-    #[error("the key is completed: its answer is final")]
+    #[error("the key is completed: its response is final")]
     Completed,
     #[error("the key holds another attempt by now, with the fencing token {now}; look at it again")]
     KeyChanged { now: FencingToken },

@@ -67,7 +67,7 @@ impl Backend for shared::Settings {
                     Some(Mismatch::Away(format!("{section} can't be used: {trouble}")))
                 }
                 Err(_elapsed) => {
-                    Some(Mismatch::Away(format!("the servers in {section} don't answer in time")))
+                    Some(Mismatch::Away(format!("the servers in {section} don't respond in time")))
                 }
             }
         })

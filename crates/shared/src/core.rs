@@ -210,7 +210,7 @@ impl Core {
     /// Why a lane has not answered in time.
     pub(super) fn unavailable(&self, slot: usize) -> LedgerError {
         self.lanes[slot].usable().map_or_else(LedgerError::from, |_| LedgerError::Unavailable {
-            reason: format!("the store did not answer within {:?}", self.settings.timeout),
+            reason: format!("the store did not respond within {:?}", self.settings.timeout),
             source: None,
         })
     }

@@ -122,7 +122,7 @@ impl Section for Configured {
     fn body_limit(&self) -> Option<BodyLimit> {
         Some(BodyLimit {
             bytes: MAX_STORED_BODY as u64,
-            wrong: "is too large: this kind of ledger can't store such an answer",
+            wrong: "is too large: this kind of ledger can't store such a response",
             right: format!("write {}KiB or less", MAX_STORED_BODY / 1024),
         })
     }
@@ -136,7 +136,7 @@ impl Section for Configured {
         let (kind, is_remote) = (store.kind(), !are_local(store.servers()));
         if is_remote && store.tls().is_none() {
             let right = store.tls_remedy();
-            let text = format!("others on the network can read the stored answers; {right}");
+            let text = format!("others on the network can read the stored responses; {right}");
             warnings.warn(Name::LedgerWithoutTls, &["ledger", kind], &text);
         }
         if is_remote && store.is_anonymous() && store.tls().is_none_or(|tls| tls.identity.is_none())
@@ -144,7 +144,7 @@ impl Section for Configured {
             warnings.warn(
                 Name::LedgerAuth,
                 &["ledger", kind],
-                "anyone who reaches the servers can read and change stored answers; write \
+                "anyone who reaches the servers can read and change stored responses; write \
                  `password`, or a client certificate in `tls`",
             );
         }

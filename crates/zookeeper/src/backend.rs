@@ -55,7 +55,7 @@ impl Backend for zookeeper::Settings {
         let compared = async move {
             let Some(own) = running.identity().await else {
                 let reason =
-                    "`ledger.zookeeper.servers` has changed, and the old ones don't answer";
+                    "`ledger.zookeeper.servers` has changed, and the old ones don't respond";
                 return (servers != self.servers()).then(|| Mismatch::Away(reason.to_owned()));
             };
             match zookeeper::identity(self).await {
@@ -69,7 +69,7 @@ impl Backend for zookeeper::Settings {
         }
         };
         let late =
-            || Mismatch::Away("the servers in `ledger.zookeeper` don't answer in time".to_owned());
+            || Mismatch::Away("the servers in `ledger.zookeeper` don't respond in time".to_owned());
         Box::pin(async move {
             link::learn_names(self).await;
             let limit = self.timeout + link::lookup_time(&self.ensemble);

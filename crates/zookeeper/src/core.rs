@@ -128,7 +128,7 @@ impl Core {
             };
         }
         let reason = if self.sessions.any().is_some() {
-            format!("the ensemble did not answer within {:?}", self.settings.timeout)
+            format!("the ensemble did not respond within {:?}", self.settings.timeout)
         } else {
             "there is no usable session with the ensemble".to_owned()
         };

@@ -102,7 +102,7 @@ const refusal = ({ status }, answer) =>
   new Refused({
     status,
     code: answer?.code ?? "no-json",
-    detail: answer?.detail ?? `the answer has the status ${status} and is not from the API`,
+    detail: answer?.detail ?? `the response has the status ${status} and is not from the API`,
   });
 
 /** Repeats a request until the gateway accepts the token. */
@@ -133,7 +133,7 @@ function send(path, body, sent, signal) {
 }
 
 function unreachable(cause) {
-  throw new Unreachable("the gateway does not answer", { cause });
+  throw new Unreachable("the gateway does not respond", { cause });
 }
 
 const isAway = (error) => error instanceof Unreachable || isStarting(error);

@@ -27,7 +27,7 @@ const bypass = () => [
 /** The outcomes of requests that were refused through no fault of their client. */
 const REFUSALS = {
   ledger_unavailable: [
-    "The ledger did not answer, or it protects a route that this gateway lacks.",
+    "The ledger did not respond, or it protects a route that this gateway lacks.",
     "Run `oncegate doctor --config FILE`, and search the log for `could not acquire the key` and `refusing requests`.",
   ],
   overloaded: [
@@ -35,7 +35,7 @@ const REFUSALS = {
     "Search the log for the limit. Raise it and reload, or add a gateway.",
   ],
   verifier_unavailable: [
-    "The service that verifies callers does not answer.",
+    "The service that verifies callers does not respond.",
     "Run `oncegate doctor --config FILE`, and repair the service that `verifiers` names.",
   ],
   upstream_unreachable: [
@@ -47,7 +47,7 @@ const REFUSALS = {
 /** @type {Record<string, { text: string, steps: string[] }>} */
 const SUSPENDED = {
   receipts: {
-    text: "The API answered without its receipt, so a payment may have run twice. Unknown keys now need a person.",
+    text: "The API responded without its receipt, so a payment may have run twice. Unknown keys now need a person.",
     steps: [
       "Take out the server that lacks the receipt middleware, or deploy the middleware to it.",
       "Search the API for payments that ran twice, and undo the second run.",

@@ -25,14 +25,14 @@ const MAX_AT_ONCE = 5;
 const ACTIONS = {
   resolve: {
     title: (count) => `These ${several(count, "payment")} ran`,
-    button: (count) => `Store ${several(count, "answer")}`,
-    result: (count) => `Stored ${several(count, "answer")}.`,
+    button: (count) => `Store ${several(count, "response")}`,
+    result: (count) => `Stored ${several(count, "response")}.`,
     fields: (status) => [
       consequence(
-        "Each retry gets the answer that you write here. The payments do not run again.",
-        "Stored answers are final.",
+        "Each retry gets the response that you write here. The payments do not run again.",
+        "Stored responses are final.",
       ),
-      element("div.short", {}, field("Status of all answers", status)),
+      element("div.short", {}, field("Status of all responses", status)),
     ],
     option: "--answers answers.txt",
     file: "Each line of answers.txt is ID TOKEN: STATUS BODY, with the key's fencing token.",
@@ -140,7 +140,7 @@ class Row {
       rows: 1,
       spellcheck: "false",
       placeholder: 'Body, like {"id": "ch_3"}',
-      "aria-label": `Body of the answer for ${name}`,
+      "aria-label": `Body of the response for ${name}`,
       input: () => checkJson(this.body),
     });
     const about = [` ${requestOf(key)}`, referencesInLine(key)];

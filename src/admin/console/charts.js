@@ -33,7 +33,7 @@ const TROUBLES = ["refused", "unknown"];
 const LATENCIES = {
   upstream: "API",
   begin: "locking the key",
-  commit: "storing the answer",
+  commit: "storing the response",
   wait: "retries waiting",
 };
 

@@ -12,7 +12,7 @@ import { Form } from "./forms.js";
  */
 
 const FAILURE = {
-  title: "The stored answer is a failure",
+  title: "The stored response is a failure",
   state: "Retries don’t reach the API until this key expires, or until you release it.",
   effect: "The next retry runs the request again.",
   warning: "A 500 can follow a commit. If the payment ran, it runs twice.",

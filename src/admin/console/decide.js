@@ -34,7 +34,7 @@ export function decision(key, action, end) {
   const choices = element(
     "div.choices.for-decider",
     {},
-    choice("resolve", "It ran…", "Retries get the answer that you store."),
+    choice("resolve", "It ran…", "Retries get the response that you store."),
     choice("release", "It did not run…", "The next retry runs the payment."),
   );
   // The form takes the focus, so it must be on the page first.
@@ -117,14 +117,14 @@ export function decided(key, { wasCompleted, next, show, close }) {
 const NOW = {
   unknown: "Another attempt has begun since. Its outcome is unknown, too. Nothing was decided.",
   in_progress: "Another attempt is running. Nothing was decided.",
-  completed: "Its answer is stored now, so there is nothing left to decide.",
+  completed: "Its response is stored now, so there is nothing left to decide.",
   absent: "It is free now: the next retry runs the payment.",
 };
 
 /** What differs for a key that was completed when the person looked. */
 const NOW_AFTER_COMPLETED = {
   unknown: "Another attempt has begun since, and its outcome is unknown. Nothing was decided.",
-  completed: "Another attempt has stored its answer since. Nothing was decided.",
+  completed: "Another attempt has stored its response since. Nothing was decided.",
   absent: "It is free now: the next retry runs again.",
 };
 
@@ -137,7 +137,7 @@ export function changes(before, after, goOn) {
     ["State", STATES[before.state], STATES[after.state]],
     ["Attempt", before.attempt, after.attempt],
     ["Fencing token", before.fencing_token, after.fencing_token],
-    ["Answer", before.response?.status, after.response?.status],
+    ["Response", before.response?.status, after.response?.status],
   ].filter(([, was, is]) => was !== is && (is ?? was) !== undefined);
   const news = before.state === "completed" ? { ...NOW, ...NOW_AFTER_COMPLETED } : NOW;
   const text = isDecidable(after) ? "Look again and decide" : "Close";

@@ -40,15 +40,15 @@ export function resolve(key, end) {
   ];
   form.check = () => {
     checkJson(body, /^content-type:.*json/im.test(headers.value));
-    return body.value ? "Store this answer" : `Store ${status.value} without a body`;
+    return body.value ? "Store this response" : `Store ${status.value} without a body`;
   };
   return form.show(
     consequence(
-      "Each retry gets the answer that you write here. The payment does not run again.",
-      "A stored answer is final.",
+      "Each retry gets the response that you write here. The payment does not run again.",
+      "A stored response is final.",
     ),
     element("div.answer", {}, field("Status", status), field("Headers", headers)),
-    field("Body", body, "what the API would have answered"),
+    field("Body", body, "what the API would have returned"),
   );
 }
 
@@ -132,7 +132,7 @@ export class Form {
       this.#problem.textContent =
         error instanceof Refused
           ? `${capital(error.message)}.`
-          : "The gateway does not answer. The decision may or may not be stored.";
+          : "The gateway does not respond. The decision may or may not be stored.";
     }
     this.button.disabled = false;
   }

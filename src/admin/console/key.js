@@ -210,7 +210,7 @@ function details(key, path) {
     ["Gateway", key.gateway],
     ["Request id", copied(key.request_id)],
     ["Trace id", key.trace_id && copied(key.trace_id)],
-    ["Stored answer", response && answer(response)],
+    ["Stored response", response && answer(response)],
     ["Its headers", response?.headers.length > 0 && response.headers.join(", ")],
     ["Decided by", key.decided_by],
     ["Erased by", key.erased_by],

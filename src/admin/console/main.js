@@ -58,7 +58,7 @@ function connection(event, status) {
   if (event === "lost")
     show(
       event,
-      "The gateway does not answer. This page shows what it knew last, and tries again each second.",
+      "The gateway does not respond. This page shows what it knew last, and tries again each second.",
     );
   if (event === "starting") show(event, "The gateway is starting.");
   if (event === "back") {

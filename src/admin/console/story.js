@@ -9,10 +9,10 @@ const EVENTS = {
   begun: () => ["A request began"],
   taken_over: ({ attempt }) => [`Attempt ${attempt} began`],
   sent: () => ["It was sent to the API"],
-  waited: ({ times }) => [`${several(times, "retry", "retries")} waited for the answer`],
+  waited: ({ times }) => [`${several(times, "retry", "retries")} waited for the response`],
   session_lost: () => ["The gateway lost its session, and with it the lock", "bad"],
   answered: ({ detail }) => [
-    `The API answered: ${detail}`,
+    `The API returned: ${detail}`,
     detail.startsWith("status 5") ? "bad" : "good",
   ],
   unknown: ({ detail, operator }) => [
@@ -27,13 +27,13 @@ const EVENTS = {
       ? `${who(event)} had the gateway ask the API`
       : `The gateway asked the API ${several(event.times, "time")}: ${event.detail}`,
   ],
-  replayed: ({ times }) => [`${several(times, "retry", "retries")} got the stored answer`, "good"],
+  replayed: ({ times }) => [`${several(times, "retry", "retries")} got the stored response`, "good"],
   resolved: (event) =>
     isByProbe(event)
       ? ["The gateway found the payment at the API", "good"]
-      : [`${who(event)} stored the answer: ${event.detail}`, "good"],
+      : [`${who(event)} stored the response: ${event.detail}`, "good"],
   released: (event, events) => [release(event, events)],
-  erased: (event) => [`${who(event)} erased the stored answer`],
+  erased: (event) => [`${who(event)} erased the stored response`],
 };
 
 const isByProbe = ({ actor, operator }) => actor === "probe" && !operator;
@@ -46,7 +46,7 @@ function release(event, events) {
       ["answered", "resolved"].includes(other.event) && other.fencing_token === event.fencing_token,
   );
   const answer = event.detail ?? stored?.detail;
-  if (answer) return `${who(event)} freed the key, and discarded its stored answer: ${answer}`;
+  if (answer) return `${who(event)} freed the key, and discarded its stored response: ${answer}`;
   return isByProbe(event)
     ? "The probe freed the key, because the API has no such payment"
     : `${who(event)} freed the key`;

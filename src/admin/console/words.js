@@ -22,12 +22,12 @@ export const badgeOf = (key) =>
 const CAUSES = {
   interrupted: [
     "The connection to the API broke",
-    "The connection to the API broke, or its answer was invalid.",
+    "The connection to the API broke, or its response was invalid.",
   ],
-  "timed-out": ["The API took too long", "The API did not answer in time."],
+  "timed-out": ["The API took too long", "The API did not respond in time."],
   "in-use": [
     "An earlier copy still runs",
-    "The API answered that an earlier copy of the request is still running.",
+    "The API responded that an earlier copy of the request is still running.",
   ],
   "session-lost": [
     "The gateway lost the lock",
@@ -42,13 +42,13 @@ const CAUSES = {
 
 /** Why an outcome is unknown, in a few words. */
 export function cause(code) {
-  if (code?.startsWith("status-")) return `The API answered ${code.slice(7)}`;
+  if (code?.startsWith("status-")) return `The API returned ${code.slice(7)}`;
   return CAUSES[code]?.[0] ?? code ?? "";
 }
 
 export function causeInFull(code) {
   if (code?.startsWith("status-")) {
-    return `The API answered ${code.slice(7)}, which does not show whether the request ran.`;
+    return `The API returned ${code.slice(7)}, which does not show whether the request ran.`;
   }
   return CAUSES[code]?.[1] ?? "";
 }

@@ -91,7 +91,7 @@ async fn check_endpoint(
             return findings;
         }
         Ok(Err(error)) => Chain(&error).to_string(),
-        Err(_) => format!("no answer within {limit:?}"),
+        Err(_) => format!("no response within {limit:?}"),
     };
     let subject = format!("upstream {} {endpoint}", settings.name);
     let detail = format!("name lookup failed ({reason}); is the name right?");

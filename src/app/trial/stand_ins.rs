@@ -26,7 +26,7 @@ pub(super) fn verifier_kind<'a>(config: &'a Model, rules: &Protection) -> Option
 
 pub(super) fn of(config: &Setup, lacking: &[String], captured: &[&Routed<'_>]) -> Vec<String> {
     let mut notes =
-        vec!["The API answers 200 with `{}` in time, and the ledger is in memory.".to_owned()];
+        vec!["The API returns 200 with `{}` in time, and the ledger is in memory.".to_owned()];
     for (sent, rules) in captured.iter().filter_map(|sent| Some((sent, sent.enforced()?))) {
         for note in [expiry(sent, rules)].into_iter().chain(of_route(config, rules)) {
             if !notes.contains(&note) {

@@ -72,7 +72,7 @@ Answer in the same way, like 422 or 400,422. With none, invalid input blocks its
 
 const HTML: Question<'_> = Question {
     text: "\
-Many shops answer an invalid form with 200 and the form. That blocks the order, so prefer 422.
+Many shops respond to an invalid form with 200 and the form. That blocks the order, so prefer 422.
 A 200 with HTML can free the order instead. Is it certain that such a 200 never follows a call
 that may have charged, including a provider's timeout and 3-D Secure?",
     flag: "--release-html",
@@ -226,7 +226,7 @@ fn responses(draft: &mut Draft<'_>, is_form: bool) -> Result<(), InitError> {
     }
     let mut unpaid = Unpaid::default();
     // Without an answer, only a 402 is certain to mean that nothing was paid.
-    let no_decline = "a declined order can't be paid with another card; let your API answer 402, and \
+    let no_decline = "a declined order can't be paid with another card; let your API return 402, and \
                       add `\"402\": release` to `responses`";
     for (question, given, default, note) in [
         (DECLINE, &flags.decline, DECLINE.example, no_decline),
@@ -249,7 +249,7 @@ fn responses(draft: &mut Draft<'_>, is_form: bool) -> Result<(), InitError> {
         unpaid.rules.extend(HTML_TYPES.map(rule));
     } else if is_form {
         draft.note(
-            "a 200 that shows the form again blocks its order for 90 days; answer an invalid form \
+            "a 200 that shows the form again blocks its order for 90 days; respond to an invalid form \
              with 422, and a decline with 402 (docs/forms.md)",
         );
     }

@@ -90,9 +90,9 @@ pub(crate) enum Keys {
         #[arg(long)]
         forget_previous: bool,
     },
-    /// Store an answer for a key with an unknown outcome. Every retry then gets it.
+    /// Store a response for a key with an unknown outcome. Every retry then gets it.
     ///
-    /// First look up at the upstream what happened. Shows the answer and asks before it stores it.
+    /// First look up at the API what happened. Shows the response and asks before it stores it.
     Resolve {
         #[command(flatten)]
         api: ApiArguments,
@@ -111,7 +111,7 @@ pub(crate) enum Keys {
     },
     /// Free a key with an unknown outcome, or a stored failure. The next request with it runs.
     ///
-    /// First look up at the upstream what happened. If the operation ran after all, it will run twice.
+    /// First look up at the API what happened. If the operation ran after all, it will run twice.
     /// Shows the key and asks before it frees it.
     Release {
         #[command(flatten)]
@@ -154,19 +154,19 @@ pub(crate) struct Erasure {
     pub(super) yes: bool,
 }
 
-/// The answer that retries get.
+/// The response that retries get.
 #[derive(Args, Debug)]
 pub(crate) struct Answer {
-    /// The status of the answer, from 200 to 599.
+    /// The status of the response, from 200 to 599.
     #[arg(long, value_parser = clap::value_parser!(u16).range(200..=599), required_unless_present = "answers")]
     pub(super) status: Option<u16>,
-    /// A header of the answer. Can be repeated.
+    /// A header of the response. Can be repeated.
     #[arg(long = "header", value_name = "NAME: VALUE", value_parser = header)]
     pub(super) headers: Vec<(HeaderName, HeaderValue)>,
-    /// A file with the body of the answer. `-` reads standard input.
+    /// A file with the body of the response. `-` reads standard input.
     #[arg(long, value_name = "FILE")]
     pub(super) body: Option<PathBuf>,
-    /// The answer has no body.
+    /// The response has no body.
     #[arg(long, conflicts_with = "body")]
     pub(super) no_body: bool,
 }

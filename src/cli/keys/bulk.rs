@@ -49,7 +49,7 @@ pub(super) async fn release(
         let others: Vec<_>;
         (keys, others) = all.into_iter().partition(is_releasable);
         if !others.is_empty() {
-            note = format!("left out {}, because their answers are final\n", others.len());
+            note = format!("left out {}, because their responses are final\n", others.len());
         }
         // They are often the API's real answer, so a class of statuses doesn't select them.
         if filter.status.as_deref() == Some("4xx") {
@@ -124,7 +124,7 @@ pub(super) async fn resolve(
         let id = table::word(&key["id"]);
         // The answers are stored in any order, and each is final.
         if !answered.insert(id.clone()) {
-            let why = Why::Refused("the file has an earlier answer for this key".to_owned());
+            let why = Why::Refused("the file has an earlier response for this key".to_owned());
             left_out.push(LeftOut { id, token, why });
             continue;
         }
@@ -136,7 +136,7 @@ pub(super) async fn resolve(
         let wanted = resolve_of(decision, token, status, &headers, body.into());
         prepared.push(Prepared { id, wanted });
     }
-    let question = "Retries will get these answers. They are final. Resolve".to_owned();
+    let question = "Retries will get these responses. They are final. Resolve".to_owned();
     let (action, rows) = (Action::Resolve, rows.concat());
     let batch = Batch { action, rows, question, is_by_probe: false, prepared, left_out };
     with_note(listed.note, decide_all(&client, batch, decision, confirm).await)

@@ -23,7 +23,7 @@ const MAY_HAVE_WORKED: &str =
 const MAY_BE_PAID: &str =
     "an order with a stored 2xx or 3xx may be paid; if it is, the next request pays it twice";
 
-const NO_BODY: &str = "warning: the answer has no body; add --body or --no-body\n";
+const NO_BODY: &str = "warning: the response has no body; add --body or --no-body\n";
 
 pub(super) async fn resolve(
     api: &ApiArguments,
@@ -49,7 +49,7 @@ pub(super) async fn resolve(
             )
         });
         let text = format!(
-            "{}\nRetries of {id} will get this answer:\n\n  {}\n{}\n{}\nIt is final. Store it?",
+            "{}\nRetries of {id} will get this response:\n\n  {}\n{}\n{}\nIt is final. Store it?",
             table::key(&key),
             answer.status.and_then(|status| StatusCode::from_u16(status).ok()).unwrap_or_default(),
             lines.collect::<String>(),

@@ -45,7 +45,7 @@ pub(super) async fn forget_previous(
     confirm: Confirm<'_>,
 ) -> Result<Output, Failed> {
     const QUESTION: &str = "warning: keys under the previous ids lose their protection, on all routes. \
-        Settle the unknown ones first, and wait until their clients have the answer.\n\
+        Settle the unknown ones first, and wait until their clients have the response.\n\
         Forget the previous values?";
     let backend = load(file)?.plan().backend();
     if !yes && confirm(QUESTION) != Some(true) {

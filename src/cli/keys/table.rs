@@ -42,7 +42,7 @@ const NOTHING: &str = "-";
 const ADVICE: &str = "
 The request may have run. Look it up at the API, by its key, its request id or a reference. Then decide:
 
-  oncegate keys resolve --help    if it ran: retries get the answer that you store
+  oncegate keys resolve --help    if it ran: retries get the response that you store
   oncegate keys release --help    if it did not run: the next retry runs
 ";
 
@@ -51,7 +51,7 @@ The client's next retry is sent with the same receipt or key, and settles the ke
 ";
 
 const AWAITS_PROBE: &str = "
-The probe keeps asking. It stores the answer or frees the key, so decide only if you can't wait.
+The probe keeps asking. It stores the response or frees the key, so decide only if you can't wait.
 ";
 
 const RELEASABLE: &str = "
@@ -186,7 +186,7 @@ pub(super) fn key(key: &Value) -> String {
     }
     line("fingerprint", &key["request"]["fingerprint"]);
     let response = &key["response"];
-    line("answer", &response["status"]);
+    line("response", &response["status"]);
     if response["erased"] == true {
         line("", &"an operator has erased it".into());
     } else if response["replayable"] == false {

@@ -147,7 +147,7 @@ impl Answer {
         if !status.is_success() {
             let remedy = "the request must succeed: check its credentials and the API's log, and write \
                           `{unique}` into a value that the API accepts only once";
-            return Err(Failure(format!("the API answers {status}"), remedy));
+            return Err(Failure(format!("the API returns {status}"), remedy));
         }
         if head.headers.get(Receipt::HEADER).is_none_or(|echo| echo != call.receipt.as_str()) {
             let text = format!("the response {status} does not repeat Idempotency-Receipt");

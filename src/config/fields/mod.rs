@@ -120,7 +120,7 @@ const LISTEN: &[Field] = &[
         "max_connection_age",
         "1h",
         Shape::Number(Measure::Duration, SECOND..=DAY),
-        "After this time, more or less a tenth, a connection ends as soon as its running requests are answered.",
+        "After this time, more or less a tenth, a connection ends as soon as its running requests have their responses.",
     ),
     Field::optional(
         "tls",

@@ -17,7 +17,7 @@ pub(super) const ROUTE: &[Field] = &[
     Field::optional(
         "cors_origins",
         Shape::List(&Shape::Text(ORIGIN)),
-        "The origins of pages that may read the gateway's errors, replays and headers, also with cookies. `*` adds all others, without cookies. The API still answers preflights.",
+        "The origins of pages that may read the gateway's errors, replays and headers, also with cookies. `*` adds all others, without cookies. The API still responds to preflights.",
     )
     .extra(),
     Field::optional(

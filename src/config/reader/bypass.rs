@@ -76,7 +76,7 @@ fn refuse_shared_keys(fields: &[Value<'_>], config: &Model) {
             let first = written(&fields[first], &["name"]);
             let wrong = format!(
                 "is also the namespace of `{first}`, which has another `host`, so a request could get \
-                 the answer of the other host"
+                 the response of the other host"
             );
             let right = "write `fingerprint: { host: ignore }` in both routes if both hosts are the \
                          same API; otherwise write another namespace, but then retries of this \

@@ -24,7 +24,7 @@ pub(super) fn read_of_balancer(value: &Value<'_>) -> Option<HeaderName> {
     let is_usual = matches!(name.as_str(), "cache-control" | "retry-after" | "server" | "warning");
     if is_usual || name.as_str().starts_with("x-envoy-") {
         return value.is_not(
-            "can also be in an answer to a request that has run",
+            "can also be in a response to a request that has run",
             "name a header that only your load balancer adds, like `X-Not-Sent`",
         );
     }

@@ -39,7 +39,7 @@ async fn finds_none(
 ) -> Result<(), (ProbeResult, String)> {
     let reply = asker.ask_once(value).await;
     let reply =
-        reply.map_err(|error| (ProbeResult::Failed, format!("the API didn't answer: {error}")))?;
+        reply.map_err(|error| (ProbeResult::Failed, format!("the API didn't respond: {error}")))?;
     // An upstream that calls the question invalid has read the value, too.
     if matches!(reply.status.as_u16(), 400 | 422) || is_blank(asker.rule, more, &reply) {
         return Ok(());

@@ -56,7 +56,7 @@ pub(super) fn operations(
     match status {
         200 => {}
         404 => return Ok(Vec::new()),
-        _ => return Err((ProbeResult::Failed, format!("the API answered status {status}"))),
+        _ => return Err((ProbeResult::Failed, format!("the API returned status {status}"))),
     }
     let body = reply.json().map_err(|error| unusable(error.to_string()))?;
     let operations = match &rule.list {
@@ -69,13 +69,13 @@ pub(super) fn operations(
             let found = body.pointer(list).and_then(Json::as_array);
             found
                 .map(<[_]>::to_vec)
-                .ok_or_else(|| unusable(format!("the answer has no list at `{list}`")))?
+                .ok_or_else(|| unusable(format!("the response has no list at `{list}`")))?
         }
     };
     if operations.iter().all(Json::is_object) {
         Ok(operations)
     } else {
-        Err(unusable("the answer has something else than objects".to_owned()))
+        Err(unusable("the response has something else than objects".to_owned()))
     }
 }
 

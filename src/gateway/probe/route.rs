@@ -355,7 +355,7 @@ fn unasked(why: &str) -> Examined {
 }
 
 fn unanswered(error: &BoxError) -> Judgement {
-    failed(ProbeResult::Failed, format!("the API didn't answer: {}", Chain(&**error)))
+    failed(ProbeResult::Failed, format!("the API didn't respond: {}", Chain(&**error)))
 }
 
 fn failed(result: ProbeResult, detail: String) -> Judgement {

@@ -44,12 +44,12 @@ section! {
             "host_header",
             "client",
             Shape::OneOf(&["client", "endpoint"]),
-            "With `client`, the upstream gets the `Host` that the client sent. With `endpoint`, it gets the host and port of the endpoint.",
+            "With `client`, the API gets the `Host` that the client sent. With `endpoint`, it gets the host and port of the endpoint.",
         ).extra(); Field::default(
             "forwarded_headers",
             "true",
             Shape::Flag,
-            "With `false`, the upstream gets no `Forwarded`, `X-Forwarded-*`, `X-Real-Ip`, `Via`, `Client-Cert` or `Client-Cert-Chain`.",
+            "With `false`, the API gets no `Forwarded`, `X-Forwarded-*`, `X-Real-Ip`, `Via`, `Client-Cert` or `Client-Cert-Chain`.",
         ).extra() => Some(checked.endpoints),
         pub balance: Balance = Field::default(
             "balance",
@@ -77,14 +77,14 @@ section! {
             "request_timeout",
             "30s",
             TIMEOUT,
-            "How long the upstream may take for a whole protected request. For other requests, until it sends the response head.",
+            "How long the API may take for a whole protected request. For other requests, until it sends the response head.",
         ),
         /// A connection that was idle for longer is not used again.
         pub idle_timeout: Duration = Field::default(
             "idle_timeout",
             "1s",
             TIMEOUT,
-            "Protected requests never use a connection that was idle for longer. Set it below the keep-alive timeout of the upstream.",
+            "Protected requests never use a connection that was idle for longer. Set it below the keep-alive timeout of the API.",
         ),
         /// Requests without a key: between two pieces of the answer's body, or on an upgraded
         /// connection.
@@ -102,13 +102,13 @@ section! {
             "keyed_connections",
             "reuse",
             Shape::OneOf(KeyedConnections::WORDS),
-            "With `reuse`, a protected request can use the connection of an earlier one. With `fresh`, each gets a new connection, so an upstream that closes idle connections can't swallow one.",
+            "With `reuse`, a protected request can use the connection of an earlier one. With `fresh`, each gets a new connection, so an API that closes idle connections can't swallow one.",
         ),
         /// A load balancer in between adds this header to a 503 if it had no server for the request.
         pub not_sent_header: Option<HeaderName> = Field::optional(
             "not_sent_header",
             HEADER,
-            "For a load balancer between the gateway and the API: the header that it adds to a 503 only if it had no server for the request. Such an answer frees the key.",
+            "For a load balancer between the gateway and the API: the header that it adds to a 503 only if it had no server for the request. Such a response frees the key.",
         ) => Some(checked.not_sent_header),
         /// Without it, addresses are only judged by the calls of clients.
         pub health: Option<HealthCheck> = Field::optional(
@@ -117,7 +117,7 @@ section! {
             "Asks each address of the `endpoints` for its health. Protected requests go only to healthy ones.",
         ) => Some(checked.health),
     }
-    also [Field::not_built("protocol", "another protocol than HTTP/1.1 to upstreams")]
+    also [Field::not_built("protocol", "another protocol than HTTP/1.1 to the API")]
 }
 
 words!(Balance { LeastRequests = "least_requests", RoundRobin = "round_robin" });
@@ -147,7 +147,7 @@ const HEALTH: &[Field] = &[
             Shape::Number(Measure::Count, 200..=599),
             Shape::OneOf(&["2xx", "3xx", "4xx", "5xx"]),
         ]),
-        "The status of a healthy answer, or a class of them: `2xx`, `3xx`, `4xx` or `5xx`.",
+        "The status of a healthy response, or a class of them: `2xx`, `3xx`, `4xx` or `5xx`.",
     ),
     Field::default(
         "interval",
@@ -158,7 +158,7 @@ const HEALTH: &[Field] = &[
     Field::optional(
         "timeout",
         TIMEOUT,
-        "How long an answer may take, including connecting. By default 2 seconds, or the `interval` if that is shorter.",
+        "How long a response may take, including connecting. By default 2 seconds, or the `interval` if that is shorter.",
     ),
 ];
 

@@ -81,8 +81,8 @@ impl fmt::Display for ProbeResult {
             Self::OtherCaller => "the API's operation belongs to another caller",
             Self::TooOld => "the API's operation is older than this attempt",
             Self::NoAnswerFits => "the API's operation has no final state",
-            Self::Unusable => "the API's answer can't be used",
-            Self::Failed => "the API didn't answer the question",
+            Self::Unusable => "the API's response can't be used",
+            Self::Failed => "the API didn't respond to the question",
             Self::Other => "a newer gateway asked the API",
         })
     }

@@ -26,15 +26,15 @@ table! {
     pub KEYS_IGNORED = "oncegate_keys_ignored_total", Counter of Count;
     /// Whole requests, by how they ended.
     pub REQUEST_DURATION = "oncegate_request_duration_seconds", Histogram of Seconds;
-    /// Time that the ledger adds to a request: to take the lock, wait for it, store the answer.
+    /// Time that the ledger adds to a request: to take the lock, wait for it, store the response.
     pub LEDGER_DURATION = "oncegate_ledger_duration_seconds", Histogram of Seconds;
     /// When the ledger was created.
     pub(crate) LEDGER_CREATED = "oncegate_ledger_created_timestamp_seconds", Gauge of Seconds;
     /// 1 while the ledger is stopped after a loss of data.
     pub(crate) LEDGER_STOPPED = "oncegate_ledger_stopped", Gauge of Count;
-    /// Calls of an upstream, by the class of its status, or none.
+    /// Calls of an API, by the class of its status, or none.
     pub UPSTREAM_DURATION = "oncegate_upstream_duration_seconds", Histogram of Seconds;
-    /// Connections to an upstream, by what happened to them.
+    /// Connections to an API, by what happened to them.
     pub UPSTREAM_CONNECTIONS = "oncegate_upstream_connections_total", Counter of Count;
     /// Keys that this process is executing.
     pub KEYS_IN_FLIGHT = "oncegate_keys_in_flight", Gauge of Count;
@@ -44,7 +44,7 @@ table! {
     pub KEYS_STORED = "oncegate_keys_stored", Gauge of Count;
     /// Bytes of the records in the ledger.
     pub STORED_BYTES = "oncegate_stored_bytes", Gauge of Bytes;
-    /// Answers that were not stored, by the setting that they exceeded.
+    /// Responses that were not stored, by the setting that they exceeded.
     pub ANSWERS_DROPPED = "oncegate_answers_dropped_total", Counter of Count;
     /// Runs of an equal request with the same key under another scope.
     pub(crate) POSSIBLE_DUPLICATES = "oncegate_possible_duplicates_total", Counter of Count;
@@ -66,11 +66,11 @@ table! {
     pub(crate) ROUTE_MODE = "oncegate_route_mode", Gauge of Count;
     /// 1 while a setting of a route is suspended, because the API has contradicted it.
     pub(crate) SETTING_SUSPENDED = "oncegate_setting_suspended", Gauge of Count;
-    /// Questions to upstreams about unknown outcomes, by result.
+    /// Questions to APIs about unknown outcomes, by result.
     pub PROBES = "oncegate_probes_total", Counter of Count;
     /// Checks of credentials, by verifier and result.
     pub(crate) VERIFICATIONS = "oncegate_verifications_total", Counter of Count;
-    /// Bytes of stored answers held in memory.
+    /// Bytes of stored responses held in memory.
     pub REPLAY_CACHE_BYTES = "oncegate_replay_cache_bytes", Gauge of Bytes;
     /// Bytes of request and response bodies held in memory.
     pub BUFFERED_BYTES = "oncegate_buffered_bytes", Gauge of Bytes;

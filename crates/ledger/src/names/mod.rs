@@ -31,7 +31,7 @@ const TARGET: &str = "oncegate::ledger::names";
 pub enum LookupError {
     #[error("the name lookup failed ({0}); check the name and DNS")]
     Failed(String),
-    #[error("the name lookup has no answer after {0:.1?}; check DNS")]
+    #[error("the name lookup has no response after {0:.1?}; check DNS")]
     Pending(Duration),
 }
 

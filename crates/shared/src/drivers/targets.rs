@@ -56,7 +56,7 @@ pub(super) async fn within<T>(
     exchange: impl Future<Output = Result<T, StoreError>>,
 ) -> Result<T, StoreError> {
     timeout(limit, exchange).await.unwrap_or_else(|_| {
-        Err(StoreError::Unavailable(format!("{host} did not answer within {limit:?}")))
+        Err(StoreError::Unavailable(format!("{host} did not respond within {limit:?}")))
     })
 }
 

@@ -71,7 +71,7 @@ pub(super) const FIELDS: &[Field] = &[
     Field::optional(
         "records",
         Shape::Section(zookeeper::RECORDS),
-        "With `kind: zookeeper`: moves answers to PostgreSQL after a minute, so that ZooKeeper needs little memory. By default they stay in ZooKeeper until they expire.",
+        "With `kind: zookeeper`: moves responses to PostgreSQL after a minute, so that ZooKeeper needs little memory. By default they stay in ZooKeeper until they expire.",
     ),
 ];
 

@@ -55,13 +55,13 @@ section! {
             "replay_cache",
             "64MiB",
             Shape::Number(Measure::Size, 64 * KIB..=64 * GIB),
-            "The memory for stored answers.",
+            "The memory for stored responses.",
         ),
         /// Limits on the answers in the ledger.
         pub stored: StoredLimits = Field::optional(
             "stored_bytes",
             STORED,
-            "The most bytes of answers in the ledger. Above that, the gateway stores only that a request ran, and retries get 409 `not-replayable`.",
+            "The most bytes of responses in the ledger. Above that, the gateway stores only that a request ran, and retries get 409 `not-replayable`.",
         ); Field::optional(
             "stored_bytes_per_scope",
             STORED,

@@ -46,7 +46,7 @@ pub const GATEWAY_ID: Field = Field::default(
 pub const LEDGER: Field = Field::mandatory(
     "ledger",
     Shape::Section(ledger::FIELDS),
-    "Where keys and answers are stored.",
+    "Where keys and responses are stored.",
 );
 
 pub const LIMITS: Field =

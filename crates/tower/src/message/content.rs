@@ -14,11 +14,11 @@ use ruzstd::decoding::StreamingDecoder as ZstdDecoder;
 /// Why a body has no JSON document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unreadable {
-    #[error("the answer is too large")]
+    #[error("the response is too large")]
     TooLarge,
-    #[error("the answer's Content-Encoding can't be decoded")]
+    #[error("the response's Content-Encoding can't be decoded")]
     Coding,
-    #[error("the answer is not JSON")]
+    #[error("the response is not JSON")]
     NotJson,
 }
 

@@ -32,7 +32,7 @@ pub fn check_reason(reason: &str, actor: Option<&str>) -> Result<(), String> {
 
 pub fn check_size(body: &[u8]) -> Result<(), String> {
     if body.len() > MAX_ANSWER_BODY {
-        return Err(format!("the answer's body is over {MAX_ANSWER_BODY} bytes"));
+        return Err(format!("the response's body is over {MAX_ANSWER_BODY} bytes"));
     }
     Ok(())
 }
@@ -43,7 +43,7 @@ pub fn response(status: u16, headers: HeaderMap, body: Bytes) -> Result<StoredRe
     let status = status.ok_or("status: write 200 to 599")?;
     let has_no_body = matches!(status, StatusCode::NO_CONTENT | StatusCode::NOT_MODIFIED);
     if has_no_body && !body.is_empty() {
-        return Err(format!("an answer with status {} has no body", status.as_u16()));
+        return Err(format!("a response with status {} has no body", status.as_u16()));
     }
     let kept = storable(headers.clone(), &REPLAYED, &[]);
     if let Some(name) = headers.keys().find(|name| !kept.contains_key(*name)) {

@@ -65,10 +65,10 @@ impl Problem {
         let why = if record.response.is_erased() {
             "an operator has erased it"
         } else {
-            "it was too large, or a limit on stored answers was reached"
+            "it was too large, or a limit on stored responses was reached"
         };
         let detail = format!(
-            "The operation was executed and answered with status {status}. The answer is \
+            "The operation was executed and returned status {status}. The response is \
              not stored: {why}."
         );
         Self::new(Code::NotReplayable, KnownOutcome::Completed, detail)

@@ -27,11 +27,11 @@ pub(super) fn detail(refusal: Refusal, topic: Topic) -> Cow<'static, str> {
         }
         Refusal::OutcomeUnknown => format!(
             "{earlier} may have been executed; how it ended is not known. Look the operation up at \
-             the upstream, or ask its operator."
+             the API, or ask its operator."
         )
         .into(),
         Refusal::AskingUpstream => {
-            format!("{earlier} may have been executed. The gateway asks the upstream how it ended.")
+            format!("{earlier} may have been executed. The gateway asks the API how it ended.")
                 .into()
         }
         Refusal::TooManyWaiters => {
@@ -57,7 +57,7 @@ pub(super) fn detail(refusal: Refusal, topic: Topic) -> Cow<'static, str> {
             format!("The gateway lost its session while it waited for the one that {runs}.").into()
         }
         Refusal::AnswerNotStored => {
-            "The upstream answered, but the answer could not be stored yet.".into()
+            "The API responded, but the response could not be stored yet.".into()
         }
     }
 }
@@ -79,12 +79,10 @@ fn key_reused(differs: Option<Part>, topic: Topic) -> String {
 
 fn unanswered(reason: Unanswered, lock: &str) -> Cow<'static, str> {
     match reason {
-        Unanswered::SessionLost => {
-            format!("The gateway lost {lock} while the upstream worked.").into()
-        }
-        Unanswered::Stopped => "The gateway stopped while the upstream worked.".into(),
-        Unanswered::Interrupted => "The connection broke or the answer was not whole.".into(),
-        Unanswered::TimedOut => "The upstream did not answer in time.".into(),
+        Unanswered::SessionLost => format!("The gateway lost {lock} while the API worked.").into(),
+        Unanswered::Stopped => "The gateway stopped while the API worked.".into(),
+        Unanswered::Interrupted => "The connection broke or the response was not whole.".into(),
+        Unanswered::TimedOut => "The API did not respond in time.".into(),
     }
 }
 
@@ -97,7 +95,7 @@ fn not_sent(reason: NotSent, lock: &str) -> Cow<'static, str> {
             format!("The gateway lost {lock}, or stopped, before it sent this request.").into()
         }
         NotSent::UpstreamUnreachable => {
-            "No connection to the upstream could be used, so this request was not sent.".into()
+            "No connection to the API could be used, so this request was not sent.".into()
         }
     }
 }

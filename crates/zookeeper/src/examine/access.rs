@@ -120,7 +120,7 @@ impl Examination<'_> {
             }
             Ok(_) if self.settings.ensemble.auth.is_empty() => (
                 Severity::Warn,
-                "anyone who can reach the servers can read and change stored answers; set \
+                "anyone who can reach the servers can read and change stored responses; set \
                  ledger.zookeeper.auth (a TLS client certificate needs the scheme x509 there)"
                     .to_owned(),
             ),

@@ -173,7 +173,7 @@ impl Examination<'_> {
         match step {
             Err(error) if error.server_error().is_none() => {
                 let detail =
-                    format!("{error}: the servers stopped answering; check their logs and disks");
+                    format!("{error}: the servers stopped responding; check their logs and disks");
                 self.findings.push(Finding::fail(subject, detail));
                 Err(Silent)
             }

@@ -103,11 +103,11 @@ pub(super) fn knows_who_am_i(server: &Server) -> bool {
 /// Judges a server that gave a session.
 fn judge(server: &Server) -> (Severity, String) {
     let (Some(mode), Some(version)) = (&server.mode, &server.version) else {
-        let trouble = server.trouble.as_deref().unwrap_or("does not answer srvr");
+        let trouble = server.trouble.as_deref().unwrap_or("does not respond to srvr");
         return (Severity::Warn, format!("gives sessions, but {trouble}"));
     };
     let after = server.round_trip.unwrap_or_default().as_secs_f64() * 1000.0;
-    let state = format!("{mode}, version {version}, answers in {after:.1} ms");
+    let state = format!("{mode}, version {version}, responds in {after:.1} ms");
     let release = release(version);
     match release.and_then(known_loss) {
         _ if release.is_some_and(|release| release < MIN_VERSION) => {

@@ -30,7 +30,7 @@ pub enum RecordsError {
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error(
-        "the record store still has answers that have not expired, and their retries would run \
+        "the record store still has responses that have not expired, and their retries would run \
          again; write `move: false` into ledger.records, restart the gateways, and wait for the \
          longest retention"
     )]

@@ -198,7 +198,7 @@ impl Records {
                 }
                 Ok(Err(error)) => error,
                 Err(_elapsed) => {
-                    return Err(failed(&StoreError::Unavailable("it does not answer".to_owned())));
+                    return Err(failed(&StoreError::Unavailable("it does not respond".to_owned())));
                 }
             };
             if error.is_final() || Instant::now() + pause >= until {

@@ -56,7 +56,7 @@ section! {
         pub auth: Vec<Auth> = Field::optional(
             "auth",
             Shape::List(&Shape::Section(AUTH)),
-            "Credentials for ZooKeeper. With them, other programs can't read or change the stored answers.",
+            "Credentials for ZooKeeper. With them, other programs can't read or change the stored responses.",
         ) => read_logins(section),
         /// Without TLS, others on the network can read the stored answers.
         pub tls: Option<Files> = Field::optional(

@@ -120,7 +120,7 @@ impl Section for Configured {
     fn body_limit(&self) -> Option<BodyLimit> {
         self.records.is_none().then(|| BodyLimit {
             bytes: MAX_ZOOKEEPER_BODY,
-            wrong: "is too large: ZooKeeper can't store such an answer",
+            wrong: "is too large: ZooKeeper can't store such a response",
             right: "write 512KiB or less, or use `ledger.records`".to_owned(),
         })
     }
@@ -135,7 +135,7 @@ impl Section for Configured {
         let Some(postgres) = self.records.as_ref().map(|records| &records.postgres) else { return };
         let (path, tls) = (["ledger", "records", "postgres"], postgres.tls.as_ref());
         if tls.is_none() && !are_local(&postgres.hosts) {
-            let text = "others on the network can read the stored answers; write `tls`";
+            let text = "others on the network can read the stored responses; write `tls`";
             warnings.warn(Name::RecordsWithoutTls, &path, text);
         }
         warn_about_ssl_mode(warnings, &path, (tls, &self.records_name_check), ssl_mode);
@@ -157,7 +157,7 @@ fn warn_about(warnings: &mut Warnings<'_>, ensemble: &Ensemble) {
         warnings.warn(
             Name::ZookeeperAuth,
             &section,
-            "anyone who reaches the ensemble can read and change stored answers; write `auth`",
+            "anyone who reaches the ensemble can read and change stored responses; write `auth`",
         );
     }
     for (index, auth) in ensemble.auth.iter().enumerate() {

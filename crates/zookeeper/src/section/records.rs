@@ -29,25 +29,25 @@ section! {
             "timeout",
             "1s",
             TIMEOUT,
-            "How long one server may take to find an answer. Then the gateway asks the next one, up to `ledger.timeout`.",
+            "How long one server may take to find a response. Then the gateway asks the next one, up to `ledger.timeout`.",
         ),
         overlap: Duration = Field::default(
             "overlap",
             "60s",
             Shape::Number(Measure::Duration, 1..=HOUR),
-            "How long an answer stays in ZooKeeper after it was copied. Must be at least twice `zookeeper.session_timeout`, and longer than the replication lag. A replaced primary must stop accepting writes within this time.",
+            "How long a response stays in ZooKeeper after it was copied. Must be at least twice `zookeeper.session_timeout`, and longer than the replication lag. A replaced primary must stop accepting writes within this time.",
         ) => read_overlap(section, min_overlap),
         max_waiting: u32 = Field::default(
             "max_waiting",
             "500000",
             Shape::Number(Measure::Count, 1..=100_000_000),
-            "If more answers than this wait in ZooKeeper, for example because PostgreSQL accepts no writes, requests with new keys get 503.",
+            "If more responses than this wait in ZooKeeper, for example because PostgreSQL accepts no writes, requests with new keys get 503.",
         ),
         moves: bool = Field::default(
             "move",
             "true",
             Shape::Flag,
-            "With `false`, the gateway still finds answers in PostgreSQL, but leaves new ones in ZooKeeper.",
+            "With `false`, the gateway still finds responses in PostgreSQL, but leaves new ones in ZooKeeper.",
         ),
     }
 }
@@ -102,7 +102,7 @@ fn read_overlap(records: &Value<'_>, min_overlap: Duration) -> Option<Duration> 
     let overlap = records.duration("overlap")?;
     if overlap < min_overlap {
         records.get("overlap")?.error(
-            "is under two `zookeeper.session_timeout`, so an answer could leave ZooKeeper while its \
+            "is under two `zookeeper.session_timeout`, so a response could leave ZooKeeper while its \
              gateway still looks for it there",
             &format!("write `{}s` or more", min_overlap.as_millis().div_ceil(1000)),
         );

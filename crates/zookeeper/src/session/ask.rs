@@ -149,10 +149,10 @@ fn read_status(server: &mut Server, answer: &str) {
             "does not report its mode and version; add srvr to its 4lw.commands.whitelist"
         }
         None if answer.is_empty() => {
-            "closes connections without an answer; is it a ZooKeeper server, or is this a port for \
+            "closes connections without a response; is it a ZooKeeper server, or is this a port for \
              TLS?"
         }
-        None => "does not answer as a ZooKeeper server does; is this the right port?",
+        None => "does not respond as a ZooKeeper server does; is this the right port?",
     };
     server.trouble = Some(trouble.to_owned());
 }
@@ -161,7 +161,7 @@ fn unreachable(error: &io::Error) -> String {
     if error.kind() == io::ErrorKind::TimedOut {
         let seconds = ANSWER_TIMEOUT.as_secs();
         return format!(
-            "does not answer within {seconds} s; is it a ZooKeeper server, is this a port for \
+            "does not respond within {seconds} s; is it a ZooKeeper server, is this a port for \
              TLS, does it hang, or does a firewall block the connection?"
         );
     }
@@ -255,7 +255,7 @@ mod tests {
         let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = silent.local_addr().unwrap().to_string();
         let asked = timeout(2 * ANSWER_TIMEOUT, ask(&address, None)).await.unwrap();
-        assert!(asked.trouble.unwrap().contains("does not answer within 2 s"));
+        assert!(asked.trouble.unwrap().contains("does not respond within 2 s"));
         drop(silent);
         let asked = ask(&address, None).await;
         assert!(asked.trouble.unwrap().contains("cannot be reached"));

@@ -32,7 +32,7 @@ pub(super) enum LoginError {
     #[cfg_attr(not(feature = "kerberos"), expect(dead_code, reason = "only GSSAPI reports it"))]
     #[error(
         "there is no Kerberos ticket for zookeeper/{host}: {reason}; set KRB5_CLIENT_KTNAME to the \
-         gateway's keytab, and check that the KDC answers and knows both principals"
+         gateway's keytab, and check that the KDC responds and knows both principals"
     )]
     NoTicket { host: String, reason: String },
     #[cfg_attr(feature = "kerberos", expect(dead_code, reason = "this build has Kerberos"))]

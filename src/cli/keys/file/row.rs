@@ -76,11 +76,11 @@ impl Expected {
         match (self, code) {
             (Self::Ids, _) if status.is_empty() && body.is_empty() => {}
             (Self::Ids, _) => {
-                return Err("this key has an answer, so its payment may have run".to_owned());
+                return Err("this key has a response, so its payment may have run".to_owned());
             }
             (_, None) => return Err("there is no status from 200 to 599".to_owned()),
             (_, Some(code @ (204 | 304))) if !body.is_empty() => {
-                return Err(format!("an answer with status {code} has no body"));
+                return Err(format!("a response with status {code} has no body"));
             }
             _ if body.len() > MAX_ANSWER_BODY => {
                 return Err(format!("the body is over {MAX_ANSWER_BODY} bytes"));

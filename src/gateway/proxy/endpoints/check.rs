@@ -79,10 +79,10 @@ pub(crate) async fn once(
             Err(Failure::Final(error)) => Err(error.into()),
         }
     };
-    let late = |_| format!("no answer within {:?}", check.timeout);
+    let late = |_| format!("no response within {:?}", check.timeout);
     let status = timeout_at(deadline, checking).await.map_err(late)??;
     if check.status.contains(status) {
         return Ok(());
     }
-    Err(format!("the answer is {}, not {}", status.as_u16(), check.status).into())
+    Err(format!("the response is {}, not {}", status.as_u16(), check.status).into())
 }

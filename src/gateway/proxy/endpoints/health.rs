@@ -92,7 +92,7 @@ impl Health {
         if !self.passes_checks() {
             return Some("it fails its health checks");
         }
-        self.is_ejected(now).then_some("several calls in a row had no answer")
+        self.is_ejected(now).then_some("several calls in a row had no response")
     }
 
     pub(super) fn passes_checks(&self) -> bool {

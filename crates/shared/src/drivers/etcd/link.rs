@@ -199,7 +199,7 @@ impl Link {
             Some(status) if status == "0" => {}
             Some(_) => return Ok(Err(Refusal::of(end))),
             None => {
-                let text = format!("{host} answered with HTTP {}, and not as etcd", head.status);
+                let text = format!("{host} responded with HTTP {}, and not as etcd", head.status);
                 return Err(StoreError::Unavailable(text));
             }
         }

@@ -94,7 +94,7 @@ pub fn read_identity(value: &Value<'_>, text: &str) -> Option<HeaderName> {
 pub(super) fn read_dropped(value: &Value<'_>) -> Option<HeaderName> {
     let name = read_end_to_end(value)?;
     if matches!(name.as_str(), "content-length" | "idempotency-expires") {
-        return value.is_not("is set for each answer", "leave it out");
+        return value.is_not("is set for each response", "leave it out");
     }
     Some(name)
 }

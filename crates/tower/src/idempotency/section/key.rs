@@ -21,7 +21,7 @@ pub(super) const KEY: &[Field] = &[
     Field::optional(
         "client_key",
         Shape::OneOf(&["compare", "ignore"]),
-        "What to do if a request also has the header. `compare`, the default, answers 400 if the keys differ. `ignore` lets `from` win, so that an order is paid once whatever key its client sends.",
+        "What to do if a request also has the header. `compare`, the default, returns 400 if the keys differ. `ignore` lets `from` win, so that an order is paid once whatever key its client sends.",
     )
     .extra(),
     Field::default(

@@ -18,7 +18,7 @@ use crate::arbiter::{Disposition, Policy, Responses};
 pub(super) const IN_PROGRESS: &[Field] = &[Field::mandatory(
     "wait",
     Shape::Number(Measure::Duration, 1..=HOUR),
-    "How long a retry waits for the answer. After that it gets 409.",
+    "How long a retry waits for the response. After that it gets 409.",
 )];
 
 pub(super) const UNKNOWN_OUTCOME: &[Field] = &[Field::mandatory(
@@ -45,7 +45,7 @@ const RETRY: &[Field] = &[
     Field::optional(
         "within",
         WITHIN,
-        "You guarantee that the upstream honours the forwarded key for this long. Retries are sent only that long after a key's first attempt. After that, an operator must decide the key.",
+        "You guarantee that the API honours the forwarded key for this long. Retries are sent only that long after a key's first attempt. After that, an operator must decide the key.",
     )
     .extra(),
 ];
@@ -55,7 +55,7 @@ pub(super) const RETENTION: &[Field] = &[
         "completed",
         "24h",
         Shape::Number(Measure::Duration, SECOND..=3650 * DAY),
-        "How long an answer is replayed.",
+        "How long a response is replayed.",
     ),
     Field::default(
         "unknown",
@@ -152,7 +152,7 @@ fn read_responses(responses: &Value<'_>, is_webhook: bool) -> Option<Responses> 
         let runs_each = is_webhook && selector == StatusRange::Class(2);
         if selector.class() == 2 && disposition == Disposition::Release && !runs_each {
             word.error(
-                "a 2xx answer means that the request ran, so a retry would run it again",
+                "a 2xx response means that the request ran, so a retry would run it again",
                 if is_webhook {
                     "write `2xx: release` to run each delivery"
                 } else {

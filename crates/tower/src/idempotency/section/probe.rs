@@ -146,7 +146,7 @@ fn read_answer(answer: &Value<'_>) -> Option<Answer> {
         .and_then(|code| StatusCode::from_u16(code).ok());
     let code = code.filter(|code| !matches!(code.as_u16(), 204 | 205 | 304));
     let code = code.or_else(|| {
-        status.is_not("is the status of an answer without a body", "write one like 201")
+        status.is_not("is the status of a response without a body", "write one like 201")
     });
     Some(Answer { when, status: code? })
 }

@@ -35,7 +35,7 @@ pub(super) const PROBE: &[Field] = &[
     Field::optional(
         "list",
         PLACE,
-        "A JSON pointer to the list of operations in the API's answer. Without it, the answer is the operation.",
+        "A JSON pointer to the list of operations in the API's response. Without it, the response is the operation.",
     ),
     Field::optional(
         "more",
@@ -73,7 +73,7 @@ pub(super) const PROBE: &[Field] = &[
         "rate",
         "50",
         Shape::Number(Measure::Count, 1..=1000),
-        "The most requests per second that each gateway's probes send to the upstream. If several probes use the upstream, the lowest value counts.",
+        "The most requests per second that each gateway's probes send to the API. If several probes use the upstream, the lowest value counts.",
     )
     .extra(),
     Field::optional(
@@ -100,7 +100,7 @@ const ANSWER: &[Field] = &[
     Field::mandatory(
         "status",
         Shape::Number(Measure::Count, 200..=599),
-        "The status of the answer. Its body is the operation.",
+        "The status of the response. Its body is the operation.",
     ),
 ];
 

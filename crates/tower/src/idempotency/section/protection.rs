@@ -74,7 +74,7 @@ section! {
             "scope_missing",
             "reject",
             Shape::OneOf(&["reject", "anonymous"]),
-            "What to do if a part of `scope` is missing. `reject` answers 400. `anonymous` treats all such requests as one caller.",
+            "What to do if a part of `scope` is missing. `reject` returns 400. `anonymous` treats all such requests as one caller.",
         ) => facts.scope.cloned(),
         /// Checks each protected request before its key is looked up.
         pub verifier: Option<RouteVerifier> = Field::optional(
@@ -127,17 +127,17 @@ section! {
             "in_progress",
             "{ wait: 10s }",
             Shape::AnyOf(&[Shape::OneOf(&["reject"]), Shape::Section(IN_PROGRESS)]),
-            "What a retry gets while the first request is running. `reject` answers 409 at once. `wait` waits for the answer first.",
+            "What a retry gets while the first request is running. `reject` returns 409 at once. `wait` waits for the response first.",
         ) => policy::read_wait(rules),
         pub policy: Arc<Policy> = Field::default(
             "unknown_outcome",
             "reject",
             Shape::AnyOf(&[Shape::OneOf(&["reject", "retry"]), Shape::Section(UNKNOWN_OUTCOME)]),
-            "What a retry gets if the first request may have run, but its answer was lost. `reject` answers 409. `retry` sends the request again, up to 3 times in all.",
+            "What a retry gets if the first request may have run, but its response was lost. `reject` returns 409. `retry` sends the request again, up to 3 times in all.",
         ); Field::optional(
             "on_session_loss",
             Shape::OneOf(&["pause", "abort", "settle"]),
-            "What happens to a running request if the gateway's lease on its key lapses. `pause` lets it go on until the session is lost. `abort` aborts it. `settle` answers 503, but lets it finish and stores the answer for retries. The default is `pause` with ZooKeeper, unless the route has `retry`, `receipts` or a webhook. Otherwise it is `abort`.",
+            "What happens to a running request if the gateway's lease on its key lapses. `pause` lets it go on until the session is lost. `abort` aborts it. `settle` returns 503, but lets it finish and stores the response for retries. The default is `pause` with ZooKeeper, unless the route has `retry`, `receipts` or a webhook. Otherwise it is `abort`.",
         ); Field::default("retention", "{}", Shape::Section(RETENTION), "How long keys are remembered.") => policy::read(facts).map(Arc::new),
         /// Set with `on_session_loss: pause`: how long a call may take without a lease.
         pub pauses_within: Option<Duration> => Some(None),
@@ -153,13 +153,13 @@ section! {
             "max_stored_body",
             "64KiB",
             Shape::Number(Measure::Size, 1..=16 * MIB),
-            "The largest answer that is stored. A larger one reaches only the first client.",
+            "The largest response that is stored. A larger one reaches only the first client.",
         ),
         /// They come before the policy's `responses`. The first that fits counts.
         pub response_rules: Vec<ResponseRule> = Field::optional(
             "responses",
             Shape::Statuses(Disposition::WORDS),
-            "What an answer of the upstream means. `store` replays it to retries. `release` lets retries run. `unknown` refuses retries, because the request may have run. Use `release` for a 409 only if the API recognises the forwarded key.",
+            "What a response of the API means. `store` replays it to retries. `release` lets retries run. `unknown` refuses retries, because the request may have run. Use `release` for a 409 only if the API recognises the forwarded key.",
         ); Field::optional(
             "response_rules",
             Shape::List(&Shape::Section(RESPONSE_RULE)),
@@ -189,7 +189,7 @@ section! {
         pub probe: Option<Arc<probe::Rule>> = Field::optional(
             "probe",
             Shape::Section(PROBE),
-            "Asks the API about unknown outcomes, and gives retries the answer that it finds. It frees a key only with `release_after`. Stores the client's keys, like `store_key`.",
+            "Asks the API about unknown outcomes, and gives retries the response that it finds. It frees a key only with `release_after`. Stores the client's keys, like `store_key`.",
         ) => rules.optional("probe", |probe| read_probe(probe, facts)),
         pub probe_options: probe::Options => read_options(facts, first.references.as_ref().and_then(Option::as_deref), route.longest_lease),
         /// Whether the ledger stores the method, the path and the key of each request until it is answered.
@@ -197,7 +197,7 @@ section! {
             "store_key",
             "false",
             Shape::AnyOf(&[Shape::Flag, Shape::OneOf(&["always"])]),
-            "If true, the ledger stores the method, path and key of each request until it is answered, so that operators can look up an unknown outcome. `always` keeps them and the `references` until the key expires or is erased, so that operators can also find a completed payment. With `key_secret`, the key is encrypted.",
+            "If true, the ledger stores the method, path and key of each request until it has a response, so that operators can look up an unknown outcome. `always` keeps them and the `references` until the key expires or is erased, so that operators can also find a completed payment. With `key_secret`, the key is encrypted.",
         ) => rules.word("store_key", &[("false", false), ("true", true), ("always", true)]).map(|it| it || rules.get("probe").is_some()),
         /// Whether a completed key keeps them, and its references.
         pub keeps_name: bool => Some(rules.get("store_key").is_some_and(|it| it.text() == Some("always"))),
@@ -206,14 +206,14 @@ section! {
             "forward_key",
             "pass",
             Shape::OneOf(&["pass", "strip", "replace"]),
-            "`pass` forwards the key to the upstream, `strip` does not. `replace` sends a UUID in its header, which stays the same until the key is freed.",
+            "`pass` forwards the key to the API, `strip` does not. `replace` sends a UUID in its header, which stays the same until the key is freed.",
         ) => rules.word("forward_key", &[("pass", true), ("strip", false), ("replace", true)]),
         /// Set to `true` on replayed answers.
         pub replay_header: HeaderName = Field::default(
             "replay_header",
             "Idempotent-Replayed",
             HEADER,
-            "This header is `true` on replayed answers.",
+            "This header is `true` on replayed responses.",
         ) => read_replay_header(facts),
         /// Replaces the format's status for a key that is used for another request.
         pub reused_status: Option<StatusCode> = Field::optional(

@@ -98,7 +98,7 @@ fn read_rule(rule: &Value<'_>) -> Option<ResponseRule> {
     match status.map(StatusRange::class) {
         None if !has_details => rule.error("has no condition", "add `status`, `header` or `body`"),
         Some(2) if !has_details && then == Disposition::Release => rule.error(
-            "a 2xx answer means that the request ran, so a retry would run it again",
+            "a 2xx response means that the request ran, so a retry would run it again",
             "add the `header` or `body` by which the API says that it did nothing",
         ),
         _ => return Some(ResponseRule { status, headers, body, then }),

@@ -185,7 +185,7 @@ impl Lane {
                 Ok(Ok(connection)) => return Ok(connection),
                 Ok(Err(error)) if error.is_final() => return Err(error),
                 Ok(Err(error)) => errors.push(error.to_string()),
-                Err(_elapsed) => errors.push(format!("{host} does not answer")),
+                Err(_elapsed) => errors.push(format!("{host} does not respond")),
             }
         }
         Err(StoreError::Unavailable(errors.join("; ")))
@@ -193,7 +193,7 @@ impl Lane {
 }
 
 pub(super) fn late(lane: &Lane) -> StoreError {
-    StoreError::Unavailable(format!("{} does not answer in time", lane.name()))
+    StoreError::Unavailable(format!("{} does not respond in time", lane.name()))
 }
 
 /// Connects to `host`, and checks that it is the right store.

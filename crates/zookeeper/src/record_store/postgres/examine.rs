@@ -21,7 +21,7 @@ pub(super) async fn examine(
         let answer = Address::ask_best(ask, |server| server.takes_writes);
         let answer = timeout(WRITE_TIMEOUT, answer).await;
         let answer = answer.unwrap_or_else(|_elapsed| {
-            Err(StoreError::Unavailable(format!("{host} does not answer")))
+            Err(StoreError::Unavailable(format!("{host} does not respond")))
         });
         match answer {
             Ok(server) => {
@@ -31,7 +31,7 @@ pub(super) async fn examine(
                 }
                 let took = started.elapsed();
                 let state = if server.takes_writes { "primary" } else { "standby" };
-                let about = format!("{} ({state}), answered in {took:.0?}", server.release);
+                let about = format!("{} ({state}), responded in {took:.0?}", server.release);
                 findings.push(match server.trouble(settings, expected, question) {
                     Some(trouble) if trouble.is_fatal => {
                         Finding::fail(subject, format!("{about}: {}", trouble.text))

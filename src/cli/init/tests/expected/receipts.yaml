@@ -6,7 +6,7 @@ listen: { address: 127.0.0.1:8080 } # for clients; 0.0.0.0 lets other machines c
 admin: { address: 127.0.0.1:9090 } # metrics, health checks and `oncegate keys`
 
 ledger:
-  kind: embedded # keys and answers are in a file; several gateways need a shared store
+  kind: embedded # keys and responses are in a file; several gateways need a shared store
   embedded: { path: /srv/oncegate/oncegate.redb }
 
 # Back this secret up: without it, the stored keys are lost.
@@ -16,7 +16,7 @@ upstreams:
   api: { endpoints: ["http://127.0.0.1:9000"], health: { path: /up } }
 
 routes:
-  # Each POST and PATCH needs an Idempotency-Key. A retry gets the answer of the first request.
+  # Each POST and PATCH needs an Idempotency-Key. A retry gets the response of the first request.
   - name: protected
     match: { path_prefix: / }
     upstream: api

@@ -126,13 +126,13 @@ conflicts! {
         Stop IGNORE, [WEBHOOK] => "doesn't apply to a webhook", "leave it out";
         Stop REPLACE, [WEBHOOK] => "doesn't apply to a webhook", "leave it out";
         Next RETRY, [IGNORE, No(&REPLACE)] =>
-            "would resend an order under a new key of its client, which is a new payment for the upstream",
+            "would resend an order under a new key of its client, which is a new payment for the API",
             "add `forward_key: replace`, or write `reject`";
         Next PARTIAL_FINGERPRINT, [RETRY, Any(&[IGNORE, REPLACE])] =>
             "lets a resend differ from the first attempt, so its response may not be about that attempt",
             "leave it out, or write `unknown_outcome: reject`";
         Next UNSURE_RELEASE, [Any(&[IGNORE, REPLACE, KEYLESS_WINDOW]), No(&WEBHOOK)] =>
-            "would release a {found}, which can follow a payment, and the upstream can't recognise the \
+            "would release a {found}, which can follow a payment, and the API can't recognise the \
              next request by its key",
             "write `unknown`, or name the exact status of a decline, like `402`";
     }
@@ -189,7 +189,7 @@ conflicts! {
     }
     RESENDS {
         Next STRIP, [Has("unknown_outcome.retry.within")] =>
-            "hides the key from the upstream, so each retry that `retry.within` sends would run again",
+            "hides the key from the API, so each retry that `retry.within` sends would run again",
             "write `pass`, or `unknown_outcome: reject`";
         Next WITHIN, [EXPIRES_WITHIN] =>
             "must be shorter than `retention.unknown`, or a key expires and runs again before a person sees it",
@@ -254,7 +254,7 @@ conflicts! {
             "compares one value with `caller`, but `scope` has several",
             "send them all in `headers`, like `X-Api-Key: \"{{scope.X-Api-Key}}\"`";
         Stop Has("probe"), [No(&Has("probe.caller")), UNSENT_SCOPE_PART] =>
-            "doesn't say whose operation the answer is",
+            "doesn't say whose operation the response is",
             "write `caller`, or send the caller's own values in `headers`, like `X-Api-Key: \
              \"{{scope.X-Api-Key}}\"`";
     }

@@ -32,7 +32,7 @@ impl RouteWarnings<'_, '_> {
             && !rules.resends()
         {
             let text = format!(
-                "a request can run up to {attempts} times unless the upstream checks \
+                "a request can run up to {attempts} times unless the API checks \
                  `Idempotency-Fencing-Token`; write `reject` if it must not run twice"
             );
             self.warn(Name::RunsAgain, &["unknown_outcome"], &text);
@@ -46,14 +46,14 @@ impl RouteWarnings<'_, '_> {
                 Name::RunsAgain,
                 &["unknown_outcome"],
                 "with `key.from`, a request can lack the key's header, so each resend runs again \
-                 unless the upstream reads its key from the same place; write `reject` if it doesn't",
+                 unless the API reads its key from the same place; write `reject` if it doesn't",
             );
         }
         if *rules.recipe.mode() == BodyMode::None && !needs_no_body(rules) {
             self.warn(
                 Name::BodyNotCompared,
                 &["fingerprint", "body"],
-                "a key that is reused with another body gets the first answer instead of an error; \
+                "a key that is reused with another body gets the first response instead of an error; \
                  write `raw` or `json`",
             );
         }
@@ -97,7 +97,7 @@ impl RouteWarnings<'_, '_> {
             let is_unsure =
                 is_redirect || status == "408" || status.starts_with('5') || covers_timeout;
             if disposition == Disposition::Release && is_unsure {
-                let what = if covers_timeout { "a 408" } else { "such an answer" };
+                let what = if covers_timeout { "a 408" } else { "such a response" };
                 let right = if is_redirect { "store" } else { "unknown" };
                 let text = format!(
                     "{what} does not prove that nothing ran, so a retry may run the request twice; \

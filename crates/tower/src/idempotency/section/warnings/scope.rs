@@ -53,7 +53,7 @@ impl RouteWarnings<'_, '_> {
             self.warn(
                 Name::ScopeNone,
                 &scope,
-                "all callers share their keys and get each other's answers; name a header that \
+                "all callers share their keys and get each other's responses; name a header that \
                  identifies the caller, unless there is only one caller",
             );
         }
@@ -81,7 +81,7 @@ impl RouteWarnings<'_, '_> {
                 Name::ScopeAnonymous,
                 &["scope_missing"],
                 "callers without a header of the scope share their keys and get each other's \
-                 answers; write `reject`",
+                 responses; write `reject`",
             );
         }
     }
@@ -170,6 +170,6 @@ fn weakness(header: &HeaderName) -> Option<(Name, &'static str)> {
     (name.starts_with("x-forwarded-") || DESCRIPTIVE.contains(&name)).then_some((
         Name::ScopeForgeable,
         "does not prove who calls: any client can set it, and a retry with another value runs as a \
-         new request; name a credential that the upstream checks, like `X-Api-Key`",
+         new request; name a credential that the API checks, like `X-Api-Key`",
     ))
 }

@@ -43,7 +43,7 @@ impl RouteWarnings<'_, '_> {
             self.warn(
                 Name::RunsAgain,
                 &["unknown_outcome"],
-                "an event still runs again after its handler answers 500; add `responses: { 5xx: \
+                "an event still runs again after its handler returns 500; add `responses: { 5xx: \
                  unknown }` if it must not run twice",
             );
         }
