@@ -44,13 +44,47 @@ allow: [ledger-embedded]
 |---|---|
 ";
 
+/// The settings of `routes[].idempotency` that most users need.
+const USUAL: [&str; 15] = [
+    "mode",
+    "header",
+    "required",
+    "scope",
+    "verifier",
+    "namespace",
+    "key",
+    "fingerprint",
+    "in_progress",
+    "unknown_outcome",
+    "retention",
+    "responses",
+    "response_rules",
+    "references",
+    "store_key",
+];
+
 /// Writes a table for the section at `path`, and for each section below it.
 fn write_section(page: &mut String, path: &str, fields: &[Field]) {
     let title = if path.is_empty() { "The file" } else { &format!("`{path}`") };
-    write!(page, "\n## {title}\n\n| field | meaning | values | default |\n|---|---|---|---|\n")
-        .unwrap();
+    writeln!(page, "\n## {title}").unwrap();
     let built = || fields.iter().filter(|field| !field.is_planned());
-    for Field { key, presence, shape, about, .. } in built() {
+    if path == "routes[].idempotency" {
+        page.push_str("\nMost routes need only these settings:\n");
+        write_table(page, USUAL.map(|key| built().find(|field| field.key == key).expect(key)));
+        page.push_str("\nThe other settings are:\n");
+        write_table(page, built().filter(|field| !USUAL.contains(&field.key)));
+    } else {
+        write_table(page, built());
+    }
+    for field in built() {
+        let dot = if path.is_empty() { "" } else { "." };
+        write_below(page, &format!("{path}{dot}{}", field.key), &field.shape);
+    }
+}
+
+fn write_table<'a>(page: &mut String, fields: impl IntoIterator<Item = &'a Field>) {
+    page.push_str("\n| field | meaning | values | default |\n|---|---|---|---|\n");
+    for Field { key, presence, shape, about, .. } in fields {
         let default = match presence {
             Presence::Mandatory => "required".to_owned(),
             Presence::Optional | Presence::Default("{}") => "–".to_owned(),
@@ -58,10 +92,6 @@ fn write_section(page: &mut String, path: &str, fields: &[Field]) {
         };
         let row = format!("`{key}` ¦ {about} ¦ {} ¦ {default}", values(shape));
         writeln!(page, "| {} |", row.replace('|', r"\|").replace('¦', "|")).unwrap();
-    }
-    for field in built() {
-        let dot = if path.is_empty() { "" } else { "." };
-        write_below(page, &format!("{path}{dot}{}", field.key), &field.shape);
     }
 }
 
