@@ -3,6 +3,8 @@
 use http::Method;
 use oncegate_core::settings::{Name, Warnings};
 
+use crate::config::model::RouteModel;
+
 pub(super) fn methods(warnings: &mut Warnings<'_>, route: &str, methods: &[Method]) {
     for (index, method) in methods.iter().map(Method::as_str).enumerate() {
         let is_odd = |c: char| c.is_ascii_lowercase() || matches!(c, '*' | '|');
@@ -14,5 +16,19 @@ pub(super) fn methods(warnings: &mut Warnings<'_>, route: &str, methods: &[Metho
                      clients send it, like `[POST, PURGE]`",
             );
         }
+    }
+}
+
+/// A form names another method only in its body, which routing doesn't read.
+pub(super) fn form_without_post(warnings: &mut Warnings<'_>, index: &str, route: &RouteModel) {
+    let overrides = [Method::PUT, Method::PATCH, Method::DELETE];
+    let is_overridden = overrides.iter().any(|method| route.is_keyed(method));
+    if route.has_error_pages && is_overridden && !route.is_keyed(&Method::POST) {
+        warnings.warn(
+            Name::FormMethod,
+            &["routes", index, "match", "methods"],
+            "a browser sends such a form as a POST with the field `_method`, which this route \
+             doesn't protect; add POST",
+        );
     }
 }

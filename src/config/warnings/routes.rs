@@ -9,7 +9,7 @@ use oncegate_tower::{
     routing::pattern::PathPattern,
 };
 
-use super::methods::methods;
+use super::methods::{form_without_post, methods};
 use crate::config::{
     model::{Model, RouteModel},
     path_pattern,
@@ -46,6 +46,7 @@ fn about_route<'a>(
 ) {
     let index = &*number.to_string();
     methods(warnings, index, route.matching.methods.as_deref().unwrap_or_default());
+    form_without_post(warnings, index, route);
     unreachable(warnings, &others.matches, number);
     // Otherwise it would hide an error that is made later.
     if route.allows_unprotected && others.bypasses[number].is_empty() {

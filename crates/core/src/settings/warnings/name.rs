@@ -39,6 +39,7 @@ names! {
     CertificateCrl          "certificate-crl"         "A certificate revocation list can't be used."
     DrainTimeout            "drain-timeout"           "A shutdown can abort running requests."
     FingerprintsGuessable   "fingerprints-guessable"  "Responses are encrypted, but anyone who can read the ledger can test guesses about requests."
+    FormMethod              "form-method"             "A route for a browser's form protects PUT, PATCH or DELETE, but the form arrives as a POST."
     IgnoreUnused            "ignore-unused"           "An item of `fingerprint.ignore` has no effect."
     InvisibleCharacter      "invisible-character"     "A setting has an invisible character. In a name or a pointer, this is [usually an error](yaml.md#invisible-characters), unless you allow it."
     JwksUnusable            "jwks-unusable"           "The file of `jwks` has no key that can check a signature."
