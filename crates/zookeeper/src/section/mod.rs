@@ -70,7 +70,7 @@ impl Configured {
         if lease(session_timeout, tick_time).is_zero() {
             section.get("session_timeout")?.error(
                 "is too short: the gateway could never rely on its locks",
-                "write 6 ticks or more, like `12s`",
+                "write at least 6 ticks and at least 6 seconds, like `12s`",
             );
             return None;
         }
