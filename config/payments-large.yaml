@@ -8,7 +8,7 @@ listen:
 
 admin:
   # Prometheus reaches loopback through a sidecar. Any other address needs tokens or SSO, and should
-  # have TLS: see docs/operators.md.
+  # have TLS: see docs/console.md.
   address: 127.0.0.1:9090
 
 # Names this gateway in records and logs. In Kubernetes, HOSTNAME is the name of the pod.
@@ -33,7 +33,7 @@ ledger:
     tick_time: 2s
     sessions: 2
     # Without credentials, anybody who can reach the servers can read and change stored responses.
-    # Prefer `credentials: "${file:private/zookeeper}"`. docs/zookeeper.md also explains logins with
+    # Prefer `credentials: "${file:private/zookeeper}"`. docs/zookeeper-servers.md also explains logins with
     # SASL, Kerberos and client certificates.
     auth: [{ scheme: digest, credentials: "${ZK_AUTH:-oncegate:change-me}" }]
     # For an encrypted connection, write the servers' secureClientPort into `servers`. `certificate`
@@ -63,7 +63,7 @@ ledger:
 
 # Without these, anyone with the ledger or a backup can read stored responses and guess keys.
 # docs/security.md lists what else to set. For a ledger that has keys, follow docs/encryption.md and
-# docs/restarts.md.
+# docs/switch.md.
 # answer_secrets: ["${file:private/answers-1}"]
 # key_secret: ${file:private/key-secret}
 

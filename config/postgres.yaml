@@ -29,7 +29,7 @@ ledger:
 
 # Without these, anyone with the ledger or a backup can read stored responses and guess keys.
 # docs/security.md lists what else to set. For a ledger that has keys, follow docs/encryption.md and
-# docs/restarts.md.
+# docs/switch.md.
 # answer_secrets: ["${file:private/answers-1}"]
 # key_secret: ${file:private/key-secret}
 

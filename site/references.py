@@ -186,7 +186,7 @@ def admin_api_page() -> Iterator[str]:
     yield NOTICE.format(OPENAPI)
     yield api["info"]["description"]
     yield (
-        "Send a token as `Authorization: Bearer TOKEN`. [Operators](operators.md) shows how to set "
+        "Send a token as `Authorization: Bearer TOKEN`. [The console](console.md#roles-and-tokens) shows how to set "
         "up tokens and roles."
     )
     yield "## Requests"

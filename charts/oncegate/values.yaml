@@ -189,7 +189,7 @@ dashboard:
 
 # Don't limit the CPU: Kubernetes would pause the gateway, and it would lose its locks. The memory
 # limit is enough for the default `limits`, with 10,000 payments in flight. With less, one caller
-# can borrow less. Many slow clients need more: see docs/deploying.md.
+# can borrow less. Many slow clients need more: see docs/capacity.md.
 resources:
   requests: { cpu: 500m, memory: 512Mi }
   limits: { memory: 2Gi }

@@ -41,7 +41,7 @@ pub(super) enum Command {
     },
     /// Write a first configuration file. Asks a few questions, unless the options answer them.
     ///
-    /// With `--openapi`, protects the operations that declare a key. Never changes a file that exists.
+    /// With `--openapi`, protects the operations that declare a key.
     ///
     /// Never changes a file. For one that exists, prints the edits that add the recipe.
     ///

@@ -152,7 +152,7 @@ impl<'a> Existing<'a> {
             if at >= index && is_protected && !is_new_host {
                 return Err(format!(
                     "the route `{name}` already protects some of these requests, and their retries \
-                     would run again under a new route; change that route as docs/orders.md describes, {ELSEWHERE}"
+                     would run again under a new route; change that route as docs/order-rules.md describes, {ELSEWHERE}"
                 ));
             } else if at >= index && is_covered(&old.matching) {
                 notes.extend([
@@ -207,7 +207,7 @@ impl<'a> Existing<'a> {
             lines += "\nprevious_key_secret: none # finds the keys that are already stored\n";
             addition.secrets.push(FirstStore::KEY_SECRET);
             addition.notes += "note: keep `previous_key_secret` until `oncegate doctor` allows you \
-                               to remove it (docs/restarts.md)\n";
+                               to remove it (docs/switch.md)\n";
         }
         if site.has_answer_secret() && self.entry("answer_secrets").is_none() {
             lines += &first_site::answer_secrets();

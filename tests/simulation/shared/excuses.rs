@@ -1,4 +1,4 @@
-//! The limits that `docs/promises.md` and `docs/ledgers.md` describe, judged by what really happened.
+//! The limits that `docs/limits.md` and `docs/failover.md` describe, judged by what really happened.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The limits that `docs/promises.md` and `docs/protocol.md` describe, judged by what really happened.
+//! The limits that `docs/limits.md` and `docs/protocol.md` describe, judged by what really happened.
 //!
 //! Times count from the start of the servers.
 

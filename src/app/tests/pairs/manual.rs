@@ -57,7 +57,7 @@ pub(super) fn finds(route: &Route, payment: &Payment) -> bool {
 }
 
 /// Whether the probe can also tell that the payment is this caller's. The API names callers by the new
-/// scope, which several callers of the previous one can share (`restarts.md`).
+/// scope, which several callers of the previous one can share (`switch.md`).
 pub(super) fn resolves(route: &Route, payment: &Payment) -> bool {
     finds(route, payment) && route.has("previous_scope") == payment.first.has("previous_scope")
 }
