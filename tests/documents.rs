@@ -6,6 +6,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     path::{Path, PathBuf},
+    process::Command,
 };
 
 use oncegate::{config, telemetry::Outcome};
@@ -152,13 +153,14 @@ fn fenced<'a>(text: &'a str, language: &str) -> Vec<&'a str> {
 
 #[test]
 fn each_complete_configuration_in_the_documentation_is_valid() {
-    let mut checked = 0;
+    let folder = tempfile::tempdir().unwrap();
+    let (shown, mut checked) = (folder.path().join("shown.yaml"), 0);
     for (path, text) in documents() {
         for file in fenced(&text, "yaml").into_iter().filter(|block| block.starts_with("listen:")) {
-            let loaded = config::parse("shown.yaml", file.as_bytes(), &BTreeMap::new());
-            if let Err(errors) = loaded {
-                panic!("{}: {}", path.display(), config::render_errors(&errors));
-            }
+            fs::write(&shown, file).unwrap();
+            let mut check = Command::new(env!("CARGO_BIN_EXE_oncegate"));
+            let output = check.args(["check", "--config"]).arg(&shown).output().unwrap();
+            assert!(output.status.success(), "{}: {output:?}", path.display());
             checked += 1;
         }
     }

@@ -2,7 +2,7 @@
 
 use oncegate::IdempotencyLayer;
 use oncegate_testing::{
-    Config, Gateway, Home, Request, Step, Upstream, answer, ask, post, service::Service,
+    Config, Gateway, Home, Request, Step, Upstream, answer, ask, post, run, service::Service,
 };
 
 use crate::keys::keys;
@@ -225,4 +225,21 @@ async fn the_id_that_a_cookie_makes_never_changes() {
     gateway.ask(&post("2").header("Cookie", "sid=a")).await;
     let id = "e368013bc77c3f3defa5cc9040b5e3a03628cc071af64784d33a83d3315f5dee";
     assert!(keys(&gateway, &["show", id], "").await.text.contains("completed"));
+}
+
+#[tokio::test]
+async fn check_warns_if_a_form_can_pass_its_route_as_a_post() {
+    let (upstream, home) = (Upstream::start(), Home::new());
+    for (methods, errors, is_warned) in
+        [("PATCH", "html", true), ("POST, PATCH", "html", false), ("PATCH", "stripe", false)]
+    {
+        home.write(&config(&upstream, SCOPE).route(&format!(
+            "name: cart, match: {{ path: /cart, methods: [{methods}] }}, errors: {errors}, \
+             idempotency: {{ {SCOPE}, namespace: cart }}"
+        )));
+        let checked = run(&["check", "--config", home.file().to_str().unwrap()]).await;
+        let report = String::from_utf8(checked.stdout).unwrap();
+        assert!(checked.status.success(), "{report}");
+        assert_eq!(report.contains("[form-method]"), is_warned, "{report}");
+    }
 }
