@@ -9,6 +9,9 @@ from stores import ZooKeeper
 
 FILE = "report.json"
 
+# The file with the counts of protected routes.
+TOTALS = "totals.json"
+
 # The counts of these requests differ, so that no two can be mistaken for each other.
 EXPECTED = {"would_refuse": 1, "not_replayable": 2, "would_be_unknown": 3}
 EXPECTED |= {"equal_without_key": 4, "equal_with_other_key": 5}
@@ -31,6 +34,21 @@ def record(gateway: Gateway, folder: Path | None) -> None:
     until("the counts", lambda: EXPECTED.items() <= shown(gateway).items())
     if folder:
         (folder / FILE).write_text(json.dumps(shown(gateway), indent=1) + "\n")
+
+
+def record_totals(gateway: Gateway, folder: Path) -> None:
+    """Stops some duplicates. A request for the report makes the gateway store its counts."""
+    for _ in range(3):
+        gateway.pay("named", "paid")
+    report = gateway.operate("/api/v1/report")[1]
+    totals = {name: report[name] for name in ("duplicates_stopped", "compared_as_bytes")}
+    assert all(totals.values()), report
+    (folder / TOTALS).write_text(json.dumps(totals, indent=1) + "\n")
+
+
+def compare_totals(gateway: Gateway, folder: Path) -> None:
+    expected, seen = json.loads((folder / TOTALS).read_text()), gateway.operate("/api/v1/report")[1]
+    assert expected.items() <= seen.items(), (expected, seen)
 
 
 def move_to_today(store: ZooKeeper) -> None:

@@ -13,7 +13,7 @@ from email.utils import parsedate_to_datetime
 from pathlib import Path
 from urllib.parse import unquote
 
-from payments import AMOUNT, ending, request, scope, whole_key
+from payments import AMOUNT, KEYLESS_ROUTES, ending, request, scope, whole_key
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -128,7 +128,7 @@ class Gateway:
     def __init__(self, binary, config, variables, folder, is_open: bool = True):
         self.readiness = "/readyz" if is_open else "/readyz?exclude=ledger"
         self.has_zookeeper = "kind: zookeeper" in Path(config).read_text()
-        self.keyless_ids: dict[str, str] = {}
+        self.keyless_ids: dict[tuple[str, str], str] = {}
         self.log = folder / "gateway.log"
         with self.log.open("w") as log:
             command = [binary, "serve", "--config", config]
@@ -166,24 +166,31 @@ class Gateway:
         is_json = "json" in response.getheader("Content-Type", "")
         return response.status, json.loads(content) if is_json else content.decode()
 
-    def keyless_id(self, key: str) -> str:
+    def find(self, text: str) -> list[dict]:
+        """Searches like `oncegate keys find`. Returns the lines of the response."""
+        headers, question = {"Content-Type": "application/json"}, json.dumps({"text": text})
+        response, content = ask(self.admin, "POST", "/api/v1/keys/find", headers, question)
+        assert response.status == 200, content
+        return [json.loads(line) for line in content.splitlines()]
+
+    def keyless_id(self, route: str, key: str) -> str:
         """Only its reference names such a request. The search is slow in ZooKeeper."""
-        if key not in self.keyless_ids:
-            keys = self.operate("/api/v1/keys?route=keyless")[1]["keys"]
-            self.keyless_ids |= {it["references"].get("order"): it["id"] for it in keys}
-        return self.keyless_ids[key]
+        if (route, key) not in self.keyless_ids:
+            keys = self.operate(f"/api/v1/keys?route={route}")[1]["keys"]
+            self.keyless_ids |= {(route, it["references"].get("order")): it["id"] for it in keys}
+        return self.keyless_ids[route, key]
 
     def lookup(self, route, key):
-        if route == "keyless":
-            return self.operate(f"/api/v1/keys/{self.keyless_id(key)}")[1]
+        if route in KEYLESS_ROUTES:
+            return self.operate(f"/api/v1/keys/{self.keyless_id(route, key)}")[1]
         question = {"route": route, "key": whole_key(route, key), "scope": scope(route, key)}
         status, entry = self.operate("/api/v1/keys/lookup", question)
         assert status == 200, (route, key, entry)
         return entry
 
-    def pay(self, route, key, amount=AMOUNT, key_header: str | None = None):
+    def pay(self, route, key, amount=AMOUNT, key_header: str | None = None, is_plain: bool = False):
         """Sends a payment. Returns the parts of the response that must last."""
-        path, headers, body = request(route, key, amount)
+        path, headers, body = request(route, key, amount, is_plain)
         if key_header:
             headers["Idempotency-Key"] = key_header
         response, body = ask(self.address, "POST", path, headers, body)

@@ -108,6 +108,10 @@ def admin(gateway):
             # Samples come with time, and the description is no interface itself.
             if not path.endswith(("samples", "openapi.json")):
                 yield from members(body, f"admin {method.upper()} {path} ")
+    if "/api/v1/keys/find" in paths:
+        # Only a slow search reports its progress.
+        lines = [line for line in gateway.find("broken") if "progress" not in line]
+        yield from members(lines, "admin found ")
     decision = {"reason": "not paid", "fencing_token": entry["fencing_token"]}
     _, body = gateway.operate(f"/api/v1/keys/{entry['id']}/release", decision)
     yield from members(body, "admin released ")

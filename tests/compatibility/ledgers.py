@@ -16,7 +16,8 @@ import counts
 import exports
 import rules
 from harness import PATIENCE, Api, Gateway, run, until
-from stores import Embedded, Postgres, RecordStore, store_of, unpack
+from payments import AMOUNT, KEYLESS_ROUTES, ODD_SPELLINGS, ending
+from stores import Embedded, Postgres, RecordStore, ZooKeeper, store_of, unpack
 
 # What operators see of a key, whichever server and root it is restored to.
 LASTING = ["id", "state", "route", "gateway", "attempt", "request", "trace_id"]
@@ -44,7 +45,9 @@ class Ledger:
         # The release that added this setting also added erasures, moves and `oncegate ledger`.
         self.is_recent = "answer_secrets" in self.config.read_text()
         # The same release added `keyless`, `mode: retire` and limits for resends.
-        self.has_orders = "client_key:" in self.config.read_text()
+        self.has_orders = "previous_key:" in self.config.read_text()
+        # The same release added aliases, the search and the reserve of the embedded ledger.
+        self.keeps_names = "store_key: always" in self.config.read_text()
 
     def another(self) -> "Ledger":
         other = Ledger(self.binary, self.folder, self.work, self.api)
@@ -126,7 +129,12 @@ def observe(gateway, route, key):
         shown["mark"] = MARKS.get(condition["missing"], "not seen")
     if refusal := entry.get("not_resent"):
         shown["not_resent"] = {"reason": refusal["reason"]}
-    return {"route": route, "key": key, "retry": retry, "shown": shown}
+    if response := entry.get("response"):
+        shown["releasable"] = response.get("releasable")
+    case = {"route": route, "key": key, "retry": retry, "shown": shown}
+    if key.startswith(ODD_SPELLINGS):
+        case["plain_retry"] = gateway.pay(route, key, is_plain=True) | {"expires": None}
+    return case
 
 
 def cases_of(folder: Path) -> list[dict]:
@@ -144,8 +152,8 @@ def contains(seen, expected):
 
 
 def compare(gateway, case):
-    if case["route"] == "keyless":
-        gateway.keyless_ids[case["key"]] = case["shown"]["id"]
+    if case["route"] in KEYLESS_ROUTES:
+        gateway.keyless_ids[case["route"], case["key"]] = case["shown"]["id"]
     seen = observe(gateway, case["route"], case["key"])
     # In ZooKeeper, retention counts from the writing of a node, so from the restore. But a node with a
     # transaction id below that of the recorded import has the gateway's time, which is a moment earlier.
@@ -157,7 +165,7 @@ def compare(gateway, case):
     hidden = {"set-cookie", "oncegate-cookies-at"}
     assert hidden.isdisjoint(seen["retry"].get("headers", {})), seen
     # Without a key, another amount is another payment.
-    if case["route"] != "keyless":
+    if case["route"] not in KEYLESS_ROUTES:
         assert gateway.pay(case["route"], case["key"], amount=6)["status"] == 422, case
 
 
@@ -174,6 +182,25 @@ def take_over(ledger: Ledger, gateway: Gateway) -> None:
         assert gateway.lookup(route, key)["attempt"] == case["shown"]["attempt"] + 1, case
 
 
+def search(ledger: Ledger, gateway: Gateway) -> None:
+    """Finds the keys of the route `named` by their common reference, and two of them by their names."""
+    named = (case for case in cases_of(ledger.folder) if case["route"] == "named")
+    ids = {case["key"]: case["shown"]["id"] for case in named if ending(case["key"]) != "erased"}
+    for text, keys in ((str(AMOUNT), ids), *((key, [key]) for key in ("paid", "encrypted.paid"))):
+        matches = (line["match"] for line in gateway.find(text) if "match" in line)
+        found = {it["id"] for it in matches if it["route"] == "named"}
+        assert found == {ids[key] for key in keys}, (text, found, ids)
+
+
+def pass_marks_on(ledger: Ledger, gateway: Gateway) -> None:
+    """A decision gives the response what the release noted in the intent."""
+    for name in (("named", "broken"), ("orders", "orderless.broken"), ("spaced", "padded.broken")):
+        resolve(ledger.binary, gateway, *name)
+        assert [gateway.pay(*name, is_plain=it)["status"] for it in (True, False)] == [202, 202]
+    assert gateway.lookup("named", "broken")["request"]["key"] == "broken"
+    assert not gateway.lookup("orders", "orderless.broken")["response"]["releasable"]
+
+
 def go_on(ledger: Ledger, gateway: Gateway) -> None:
     """Changes old keys and adds a new one, which is the first request that runs."""
     resolve(ledger.binary, gateway, "raw", "broken")
@@ -183,6 +210,9 @@ def go_on(ledger: Ledger, gateway: Gateway) -> None:
         assert int(gateway.lookup("raw", "new")["fencing_token"]) > IMPORTED_TOKEN
         erase(gateway, "raw", "encrypted.paid")
         assert gateway.pay("raw", "encrypted.paid") == {"status": 409, "code": "not-replayable"}
+    if ledger.keeps_names:
+        search(ledger, gateway)
+        pass_marks_on(ledger, gateway)
     assert ledger.api.executions == {("/raw", "new"): 1}, ledger.api.executions
     take_over(ledger, gateway)
 
@@ -197,9 +227,9 @@ def replace_function(ledger: Ledger, gateway: Gateway) -> None:
         assert ledger.api.executions["/raw", key] == 1
 
 
-def refuses_unsafe_edits(ledger: Ledger) -> None:
+def refuses_unsafe_edits(ledger: Ledger, edits: list[tuple[str, str, str]]) -> None:
     """The key rules that the release stored keep out a gateway that would run its keys again."""
-    for route, pattern, text in rules.UNSAFE_EDITS:
+    for route, pattern, text in edits:
         other = ledger.with_config(rules.edited(ledger.config.read_text(), route, pattern, text))
         command = [ledger.binary, "serve", "--config", other.config]
         options = {"env": ledger.variables, "text": True, "timeout": PATIENCE}
@@ -214,12 +244,21 @@ def check(ledger):
         ledger.command("accept-loss", "--reason=restored a recording")
     # All ledgers store the same text, and this one needs no session.
     if ledger.has_orders and isinstance(ledger.store, Embedded):
-        refuses_unsafe_edits(ledger)
-    if has_counts := (ledger.folder / counts.FILE).exists():
+        refuses_unsafe_edits(ledger, rules.UNSAFE_EDITS)
+    # Only a shared ledger stores which routes were added.
+    if ledger.keeps_names and isinstance(ledger.store, ZooKeeper):
+        refuses_unsafe_edits(ledger, [rules.UNSAFE_EDIT_OF_ADDED])
+    has_counts, has_totals = ((ledger.folder / it).exists() for it in (counts.FILE, counts.TOTALS))
+    if has_counts or has_totals:
         counts.move_to_today(ledger.store)
     # The second start reads whatever the first one has migrated.
     for is_second in (False, True):
+        if is_second and ledger.keeps_names and isinstance(ledger.store, Embedded):
+            ledger.store.keep_only_content()
         with ledger.start() as gateway:
+            # The retries below add to them.
+            if has_totals and not is_second:
+                counts.compare_totals(gateway, ledger.folder)
             for case in cases:
                 compare(gateway, case)
             if has_counts:

@@ -33,6 +33,14 @@ mod v0_3_0 {
     mod program;
 }
 
+#[path = "releases/0.4.0"]
+mod v0_4_0 {
+    #[rustfmt::skip]
+    mod items;
+    mod names;
+    mod program;
+}
+
 use std::{
     path::{Path, PathBuf},
     process::Command,

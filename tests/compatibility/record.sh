@@ -4,6 +4,7 @@
 #   tests/compatibility/record.sh BINARY FOLDER
 #
 # FOLDER has a folder with an oncegate.yaml for each ledger. An earlier recording in it is replaced.
+# A failover is recorded only if the folder postgres/stopped exists.
 # The example configurations and some log targets come from this source, so BINARY must be its build.
 set -euo pipefail
 
@@ -34,12 +35,12 @@ start() {
   export "ONCEGATE_TEST_$1=$servers"
 }
 
-# record SCRIPT LEDGER...: records three ledgers at once, because each mostly waits.
+# record SCRIPT LEDGER...: records four ledgers at once, because each mostly waits.
 record() {
   echo "$1: ${*:2}"
   # Needs Debian's Python, because kazoo is a package of Debian.
   printf '%s\0' "${@:2}" |
-    xargs -0 -P 3 -I {} /usr/bin/python3 -B "tests/compatibility/$1" record "$binary" "$folder/{}"
+    xargs -0 -P 4 -I {} /usr/bin/python3 -B "tests/compatibility/$1" record "$binary" "$folder/{}"
 }
 
 reserve_ports ONCEGATE_ZK_PORT
@@ -48,12 +49,15 @@ start PG tests/servers/postgres.sh $((ONCEGATE_ZK_PORT + 40)) 2
 start REDIS tests/servers/redis.sh $((ONCEGATE_ZK_PORT + 50)) 1
 start ETCD tests/servers/etcd.sh $((ONCEGATE_ZK_PORT + 60)) 1
 
-record recording.py zookeeper-records zookeeper postgres redis etcd embedded
+ledgers=("$folder"/*/oncegate.yaml)
+ledgers=("${ledgers[@]%/*}")
+record recording.py "${ledgers[@]##*/}"
 # A move takes long to check, and the ledgers store it as they did in e9ff9d30.
 rm -r -- "$folder"/*/{sealed,importing}
-record interface.py embedded zookeeper-records postgres
+mapfile -t offering < <(printf '%s\n' "${ledgers[@]##*/}" | grep -xE 'embedded|zookeeper-records|postgres')
+record interface.py "${offering[@]}"
 # This kills servers, so it comes last. Redis stores the same rows.
-record failovers.py postgres
+if [[ -d $folder/postgres/stopped ]]; then record failovers.py postgres; fi
 
 rm -rf -- "$folder/config"
 mkdir "$folder/config"

@@ -41,6 +41,28 @@ OWN_KEYS = {
     "keyless": ["broken", "token.broken", "multipart.broken"],
     "cookies": ["broken", "tab.broken"],
     "moved": ["headless.paid", "headless.broken"],
+    "named": [
+        "paid",
+        "phrase",
+        "too-large",
+        "failed",
+        "failed-phrase",
+        "broken",
+        "resolved",
+        "erased",
+    ],
+    "orders": ["paid", "orderless.paid", "orderless.broken"],
+    "spaced": ["padded.paid", "padded.broken"],
+    "placed": ["broken", "headless.broken", "quoted.broken", "orderless.broken"],
+    "keyless-parts": ["preamble.broken"],
+    "added": ["paid"],
+}
+
+# These replace the keys above in a release that has aliases.
+NEWER_KEYS = {
+    "raw": ["broken"],
+    "searched": ["broken"],
+    "keyless": ["labelled.broken", "gzip.broken", "latin.broken", "surrogate.broken"],
 }
 
 # Without a secret for responses, a gateway refuses `replay_cookies`.
@@ -52,7 +74,7 @@ Name = tuple[str, str]
 
 def write(ledger: Ledger, gateway: Gateway, names: list[Name]) -> list[Name]:
     for route, key in names:
-        gateway.pay(route, key)
+        assert gateway.pay(route, key)["status"] != 400, (route, key)
         if ending(key) == "resolved":
             resolve(ledger.binary, gateway, route, key)
         if ending(key) == "erased":
@@ -101,6 +123,9 @@ def record_recent(ledger: Ledger) -> list[Name]:
     with ledger.start() as gateway:
         for key in IMPORTED[2:]:
             resolve(ledger.binary, gateway, "raw", key)
+        # Earlier recordings have the other routes.
+        if ledger.keeps_names:
+            return names
         names += write(ledger, gateway, [("stored-key", "rotated.paid"), ("json", "rotated.bom")])
     with ledger.start(**UNENCRYPTED) as gateway:
         names += write(ledger, gateway, [("raw", "erased"), ("json", "bom")])
@@ -121,6 +146,25 @@ def record_references(ledger: Ledger) -> list[Name]:
     ):
         with ledger.start(**variables) as gateway:
             names += write(ledger, gateway, [("references", key) for key in keys])
+    return names
+
+
+def record_names(ledger: Ledger) -> list[Name]:
+    """Writes the record versions with a name that need other settings."""
+    untraced = {"OTEL_SDK_DISABLED": "true"}
+    apart = ["apart"] * isinstance(ledger.store, RecordStore)
+    names = []
+    for variables, prefix, endings in (
+        ({}, "encrypted", ["paid", "failed", "resolved", *apart]),
+        (untraced, "encrypted.untraced", ["paid", "failed"]),
+        (
+            untraced | UNENCRYPTED,
+            "untraced",
+            ["paid", "phrase", "failed", "failed-phrase", "broken"],
+        ),
+    ):
+        with ledger.start(**variables) as gateway:
+            names += write(ledger, gateway, [("named", f"{prefix}.{it}") for it in endings])
     return names
 
 
@@ -156,10 +200,14 @@ def record(ledger: Ledger) -> None:
     first = ledger.with_config(rules.earlier(ledger.config.read_text()))
     if ledger.is_recent:
         names = record_recent(first)
-        routes.remove("watched")
     else:
         ledger.create()
         names = []
+    if is_watching := "watched" in routes:
+        routes.remove("watched")
+    if ledger.keeps_names:
+        names += record_names(first)
+    own_keys = OWN_KEYS | NEWER_KEYS if ledger.keeps_names else OWN_KEYS
     if "references" in routes:
         names += record_references(first)
     if ledger.has_orders:
@@ -167,13 +215,19 @@ def record(ledger: Ledger) -> None:
         routes.remove("retired")
     pool = concurrent.futures.ThreadPoolExecutor(len(routes))
     with pool, ledger.start(**UNENCRYPTED) as gateway:
-        if ledger.is_recent:
+        if is_watching:
             record_counts(ledger, gateway)
         if ledger.has_orders:
             # Until then, a request needs its key header.
             until("the switch", lambda: gateway.pay("moved", "headless.paid")["status"] == 201)
         for route in routes:
-            names += write(ledger, gateway, [(route, key) for key in OWN_KEYS.get(route, KEYS)])
+            names += write(ledger, gateway, [(route, key) for key in own_keys.get(route, KEYS)])
+        if ledger.keeps_names and "keyless" in routes and isinstance(ledger.store, ZooKeeper):
+            counts.record_totals(gateway, folder)
+        if ledger.keeps_names and isinstance(ledger.store, Embedded):
+            # The forecast needs 32 responses, and is written once a minute.
+            names += write(ledger, gateway, [("raw", f"{number}.paid") for number in range(8)])
+            until("the forecast", ledger.store.label)
         ledger.store.settle()
         for route in routes:
             pool.submit(gateway.pay, route, "killed")
@@ -199,6 +253,8 @@ def record(ledger: Ledger) -> None:
             [case["receipt"]] = api.receipts[name]
         elif not case["retry"]:
             [case["forwarded"]] = api.forwarded[name]
+        if case["route"] == "placed":
+            assert case["shown"]["mark"] == "not seen", case
         if ending(case["key"]) in FOUND:
             assert case["shown"].get("mark") != "not seen", case
     lines = (json.dumps(case) + "\n" for case in cases)

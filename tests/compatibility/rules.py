@@ -16,6 +16,8 @@ UNSAFE_EDITS = [
     ("retired", r"(?s) +idempotency:.*", ""),
 ]
 
+UNSAFE_EDIT_OF_ADDED = ("added", "X-Api-Key", "X-Other")
+
 
 def earlier(config: str) -> str:
     return "".join(line for line in config.splitlines(keepends=True) if not line.endswith(LATER))

@@ -1,6 +1,7 @@
 """Saves what a gateway has stored, and puts it into a new store."""
 
 import base64
+import contextlib
 import gzip
 import itertools
 import json
@@ -12,6 +13,7 @@ from pathlib import Path
 
 from harness import PATIENCE, ROOT, ask, run, until
 from kazoo.client import KazooClient
+from kazoo.exceptions import NoNodeError
 
 
 def pack(file, content):
@@ -46,15 +48,37 @@ class Store:
 
 
 class Embedded(Store):
+    # An extended attribute of the file, with the forecast for `doctor`.
+    LABEL = "user.oncegate.use"
+
     def __init__(self, work):
         self.file = work / "ledger.redb"
+        self.reserve = work / "ledger.redb.reserve"
         self.variables = {"LEDGER": str(self.file)}
 
     def save(self, folder):
         pack(folder / "ledger.redb.gz", self.file.read_bytes())
+        if self.reserve.exists():
+            pack(folder / "reserve.gz", self.reserve.read_bytes())
+        if label := self.label():
+            (folder / "label.txt").write_text(label.hex() + "\n")
 
     def restore(self, folder):
         self.file.write_bytes(unpack(folder / "ledger.redb.gz"))
+        if (folder / "reserve.gz").exists():
+            self.reserve.write_bytes(unpack(folder / "reserve.gz"))
+        if (folder / "label.txt").exists():
+            os.setxattr(self.file, self.LABEL, bytes.fromhex((folder / "label.txt").read_text()))
+
+    def label(self) -> bytes | None:
+        return os.getxattr(self.file, self.LABEL) if self.LABEL in os.listxattr(self.file) else None
+
+    def keep_only_content(self) -> None:
+        """Drops the reserve and the extended attributes, as a copy of the file does."""
+        self.reserve.unlink()
+        for name in os.listxattr(self.file):
+            if name.startswith("user."):
+                os.removexattr(self.file, name)
 
 
 class ZooKeeper(Store):
@@ -144,7 +168,11 @@ class RecordStore(ZooKeeper):
     def settle(self):
         def have_left():
             moved = json.loads(self.client.get(f"{self.root}/moved")[0])
-            return moved["mark"] and not moved["waiting"]
+            # Its count of waiting records can be older than the last response.
+            completed = b'"completed'.hex()
+            with contextlib.suppress(NoNodeError):
+                return moved["mark"] and not any(completed in data for _, data in self.nodes())
+            return False
 
         until("the move to PostgreSQL", have_left)
 

@@ -1,0 +1,87 @@
+//! Pays orders that have an alias and a name, with a ledger file that the release wrote.
+//!
+//! The file has no `key_secret`, unlike the gateway's recording of an embedded ledger.
+
+use std::{
+    convert::Infallible,
+    fs::{self, File},
+    io,
+    path::{Path, PathBuf},
+    sync::mpsc,
+};
+
+use bytes::Bytes;
+use flate2::{Compression, read::GzDecoder, write::GzEncoder};
+use http::{Request, Response};
+use http_body_util::{BodyExt, Full};
+use oncegate_tower::{Builder, IdempotencyLayer, RequestBody};
+use tower::{Layer, ServiceExt, service_fn};
+
+fn recording(file: &str) -> PathBuf {
+    Path::new(crate::HERE).join("releases/0.4.0/layer").join(file)
+}
+
+fn builder(file: &Path) -> Builder {
+    IdempotencyLayer::builder("checkout")
+        .scope(["cookie:sid"])
+        .set("idempotency.key.from", "form:order")
+        .set("idempotency.key.client_key", "ignore")
+        .set("idempotency.store_key", "always")
+        .set("idempotency.retention.completed", "3650d")
+        .set("idempotency.retention.unknown", "never")
+        .file(file)
+}
+
+/// Sends a form to a service that responds with `status`. Returns the status that the client gets, and
+/// how often the service ran.
+async fn buy(once: &IdempotencyLayer, order: &str, status: u16) -> (u16, usize) {
+    let (runs, counted) = mpsc::channel();
+    let service = once.layer(service_fn(move |_: Request<RequestBody>| {
+        runs.send(()).unwrap();
+        let response = Response::builder().status(status);
+        async move { Ok::<_, Infallible>(response.body(format!("got {status}")).unwrap()) }
+    }));
+    let request = Request::post("/checkout").header("host", "shop.example.com");
+    let body = Full::<Bytes>::from(format!("order={order}"));
+    let request = request.header("content-type", "application/x-www-form-urlencoded");
+    let request = request.header("cookie", "sid=browser-1").body(body).unwrap();
+    let (head, body) = service.oneshot(request).await.unwrap().into_parts();
+    body.collect().await.unwrap();
+    (head.status.as_u16(), counted.try_iter().count())
+}
+
+#[tokio::test]
+#[ignore = "records the file if it is missing; run it only with the source of the release"]
+async fn record() {
+    if recording("orders.id").exists() {
+        return;
+    }
+    fs::create_dir_all(recording("")).unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("ledger.redb");
+    let once = builder(&file).build().await.unwrap();
+    assert_eq!(buy(&once, "+lost%20", 502).await, (502, 1));
+    assert_eq!(buy(&once, "+paid%20", 201).await, (201, 1));
+    let id = once.ledger_id().unwrap();
+    once.shutdown().await.unwrap();
+    let packed = File::create(recording("orders.redb.gz")).unwrap();
+    let mut packed = GzEncoder::new(packed, Compression::best());
+    io::copy(&mut File::open(file).unwrap(), &mut packed).unwrap();
+    packed.finish().unwrap();
+    fs::write(recording("orders.id"), id + "\n").unwrap();
+}
+
+#[tokio::test]
+async fn an_order_that_the_release_got_with_spaces_does_not_run_again_in_any_spelling() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("ledger.redb");
+    let packed = File::open(recording("orders.redb.gz")).unwrap();
+    io::copy(&mut GzDecoder::new(packed), &mut File::create(&file).unwrap()).unwrap();
+    let id = fs::read_to_string(recording("orders.id")).unwrap();
+    let once = builder(&file).ledger_id(id.trim()).build().await.unwrap();
+    for (order, status) in [("lost", 409), ("+lost%20", 409), ("paid", 201), ("+paid%20", 201)] {
+        assert_eq!(buy(&once, order, 200).await, (status, 0), "{order}");
+    }
+    assert_eq!(buy(&once, "new", 201).await, (201, 1));
+    once.shutdown().await.unwrap();
+}
