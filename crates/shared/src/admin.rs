@@ -73,7 +73,7 @@ pub(crate) async fn accept_loss(settings: &Settings, reason: &str) -> Result<Str
     }
     let stop = |head: &Head| {
         let stopped = head.stopped.clone().unwrap_or_else(|| ACCEPTING.to_owned());
-        Ok(Head { stopped: Some(stopped), replaced_by: None, ..head.clone() })
+        Ok(Head { stopped: Some(stopped), replaced_by: None, was_idle: false, ..head.clone() })
     };
     let (mut contact, mut version) = admin.change_head(stop).await?;
     let mut roster = Roster::default();

@@ -7,39 +7,83 @@ use bytes::Bytes;
 use super::{
     choice::Primary,
     connection::{Connection, Contact, Pages},
+    history::History,
     rows::{self, Head, SESSIONS, SessionRow},
+    settings::Settings,
     trouble::Trouble,
+    witness::FORGET_AFTER,
 };
 
 const TARGET: &str = "oncegate::ledger::shared::fork";
 
-/// The places of two servers, of which the first lacks writes that the second has taken since they parted.
+/// Has each pair of servers that have parted, in both orders.
 #[derive(Debug, Default)]
-pub(super) struct Forks(Vec<(usize, usize)>);
+pub(super) struct Forks(Vec<Side>);
+
+/// One of two servers that have parted.
+#[derive(Clone, Copy, Debug)]
+struct Side {
+    at: usize,
+    other: usize,
+    lead: Lead,
+    other_lead: Lead,
+    /// Whether gateways on this server may refuse to go to the other one.
+    is_newer: bool,
+}
+
+/// What a server has that the other one lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Lead {
+    Nothing,
+    /// Gateways were ready there, and may still be.
+    Heartbeats,
+    Keys,
+}
 
 /// By the names of their rows.
 type Sessions = BTreeMap<Bytes, SessionRow>;
 
 /// The servers that have passed a roll call in `own` since the last one that both heads name.
 ///
-/// Empty if there is no such one, or if a fence or an accepted loss has already decided between the two.
+/// Empty if there is no such one, or if a fence or an accepted loss has already decided between the two. The
+/// fence of an idle server decides nothing, because a key can have come just before it.
 fn branch<'a>(own: &'a Head, other: &Head) -> Vec<&'a String> {
     let is_undecided = (own.id, own.token_base) == (other.id, other.token_base)
-        && own.replaced_by.is_none()
-        && other.replaced_by.is_none();
+        && [own, other].iter().all(|it| it.replaced_by.is_none() || it.was_idle);
     let mut servers: Vec<_> = own.earlier.iter().chain([&own.server]).collect();
     let common = servers.iter().rposition(|it| **it == other.server || other.earlier.contains(it));
     common.filter(|_| is_undecided).map_or_else(Vec::new, |at| servers.split_off(at + 1))
 }
 
-/// Whether a session has served from this branch, and has not written back to the `other` server since.
-fn has_more(contact: &Contact, branch: &[&String], own: &Sessions, other: &Sessions) -> bool {
-    own.iter().any(|(name, row)| {
+/// What the sessions that have served from this branch have not written back to the other server since.
+fn lead(
+    (contact, branch, own): (&Contact, &[&String], &Sessions),
+    (other, found): (&Primary, &Sessions),
+) -> Lead {
+    let leads = own.iter().map(|(name, row)| {
         // A session that waits for the next roll call can have stored keys before it.
         let has_served =
             branch.contains(&&row.server) || (row.server == contact.server && row.keys != Some(0));
-        has_served && other.get(name).is_none_or(|it| it.counter < row.counter)
-    })
+        let reached = found.get(name).map(|it| it.counter);
+        let may_be_swept = reached.is_none()
+            && other.status.clock.is_some_and(|now| now.since(row.clock) > FORGET_AFTER);
+        if !has_served || reached >= Some(row.counter) {
+            Lead::Nothing
+        } else if may_be_swept || reached.unwrap_or(0) >= row.changed.unwrap_or(row.counter) {
+            Lead::Heartbeats
+        } else {
+            Lead::Keys
+        }
+    });
+    leads.max().unwrap_or(Lead::Nothing)
+}
+
+/// Whether `own` looks like the later one of two primaries, or has already been chosen over the other.
+fn is_newer(own: &Primary, other: &Primary, settings: &Settings, history: &History) -> bool {
+    own.has_replaced(other, settings)
+        || (own.status.promoted_from.is_some() && !other.has_replaced(own, settings))
+        || other.contact.as_ref().is_some_and(|it| it.head.replaced_by.is_some())
+        || history.has_left(&other.status.server)
 }
 
 /// Also those that have ended.
@@ -53,6 +97,21 @@ async fn sessions(connection: &mut Connection) -> Result<Sessions, Trouble> {
     Ok(sessions)
 }
 
+// === impl Side ===
+
+impl Side {
+    /// Whether it has ready gateways that could run the other's keys again, but nothing to lose.
+    fn is_behind(self) -> bool {
+        (self.lead, self.other_lead) == (Lead::Heartbeats, Lead::Keys)
+    }
+
+    /// Whether the gateways can neither stay on it nor give it up.
+    fn is_stuck(self) -> bool {
+        (self.lead, self.other_lead) == (Lead::Keys, Lead::Keys)
+            || (self.is_behind() && self.is_newer)
+    }
+}
+
 // === impl Forks ===
 
 impl Forks {
@@ -60,31 +119,54 @@ impl Forks {
     pub(super) async fn find(
         servers: &[Primary],
         connections: &mut [Connection],
+        settings: &Settings,
+        history: &History,
     ) -> Result<Self, Trouble> {
         let contacts = servers.iter().enumerate();
         let contacts: Vec<_> =
             contacts.filter_map(|(at, it)| Some((at, it.contact.as_ref()?))).collect();
-        let mut lacks = Vec::new();
+        let side = |(at, lead), (other, other_lead)| {
+            let is_newer = is_newer(&servers[at], &servers[other], settings, history);
+            Side { at, other, lead, other_lead, is_newer }
+        };
+        let mut sides = Vec::new();
         for (count, &(a, one)) in contacts.iter().enumerate() {
             for &(b, other) in &contacts[..count] {
                 let branches = (branch(&one.head, &other.head), branch(&other.head, &one.head));
                 if branches.0.is_empty() || branches.1.is_empty() {
                     continue;
                 }
-                let at_a = sessions(&mut connections[a]).await?;
-                let at_b = sessions(&mut connections[b]).await?;
-                lacks.extend(has_more(one, &branches.0, &at_a, &at_b).then_some((b, a)));
-                lacks.extend(has_more(other, &branches.1, &at_b, &at_a).then_some((a, b)));
+                let read =
+                    (sessions(&mut connections[a]).await, sessions(&mut connections[b]).await);
+                let (at_a, at_b) = match read {
+                    (Ok(at_a), Ok(at_b)) => (at_a, at_b),
+                    // Payments must not wait while an operator stops a fenced server.
+                    _ if one.head.was_idle || other.head.was_idle => continue,
+                    (Err(trouble), _) | (_, Err(trouble)) => return Err(trouble),
+                };
+                let first = (a, lead((one, &branches.0, &at_a), (&servers[b], &at_b)));
+                let second = (b, lead((other, &branches.1, &at_b), (&servers[a], &at_a)));
+                sides.extend([side(first, second), side(second, first)]);
             }
         }
-        Ok(Self(lacks))
+        Ok(Self(sides))
     }
 
     pub(super) fn lacks_writes(&self, at: usize) -> bool {
-        self.0.iter().any(|(lacking, _)| *lacking == at)
+        self.0.iter().any(|it| it.at == at && it.lead < it.other_lead)
     }
 
-    /// Whether two servers each lack writes of the other, so that a key could run again on either.
+    /// Whether two servers have parted, and `old` has no key that `new` lacks.
+    pub(super) fn is_idle(&self, old: usize, new: usize) -> bool {
+        self.side(old, new).is_some_and(|it| it.lead < Lead::Keys)
+    }
+
+    /// Whether `old` must be fenced in favour of `new`, even if no promotion shows.
+    pub(super) fn gives_way(&self, old: usize, new: usize) -> bool {
+        self.side(old, new).is_some_and(Side::is_behind)
+    }
+
+    /// Whether neither of two servers that have both served can be given up.
     pub(super) fn is_split(&self) -> bool {
         self.split().next().is_some()
     }
@@ -113,6 +195,11 @@ impl Forks {
 
     /// Has each pair in both orders.
     fn split(&self) -> impl Iterator<Item = (usize, usize)> {
-        self.0.iter().copied().filter(|(one, other)| self.0.contains(&(*other, *one)))
+        let stuck = self.0.iter().filter(|it| it.is_stuck());
+        stuck.flat_map(|it| [(it.at, it.other), (it.other, it.at)])
+    }
+
+    fn side(&self, at: usize, other: usize) -> Option<Side> {
+        self.0.iter().copied().find(|it| (it.at, it.other) == (at, other))
     }
 }

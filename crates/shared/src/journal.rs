@@ -179,6 +179,12 @@ impl Journal {
         })
     }
 
+    /// Whether the gap has only heartbeats.
+    pub(super) fn is_idle(&self, gap: &Gap) -> bool {
+        let has_keys = self.entries.back().is_some_and(|entry| entry.counter > gap.reached);
+        !has_keys && gap.beyond.is_none() && !gap.has_erasure
+    }
+
     /// The last change of each key in the gap, newest first.
     pub(super) fn changes(&self, gap: &Gap) -> VecDeque<(KeyId, Row)> {
         let mut keys = HashSet::new();

@@ -302,6 +302,11 @@ impl Queued {
         self.change.expect == Expect::Absent
     }
 
+    /// Reads are not, and neither is the delete of an expired key.
+    pub(super) fn is_write(&self) -> bool {
+        self.change.put.is_some() || self.marker.is_some()
+    }
+
     /// The row that the change has written, or its marker. Finding what it wanted counts too, because an
     /// earlier try whose reply was lost can have written that.
     pub(super) fn written(&self, outcome: &Outcome) -> Option<Row> {

@@ -141,6 +141,9 @@ async fn renew<'a>(core: &Core, last: &'a mut Option<Survey>) -> &'a Survey {
     let mut survey =
         Survey::take(&core.settings, &core.history, core.usable().is_ok(), last.take()).await;
     survey.fence(&core.settings).await;
+    if let Some(server) = survey.idle_fork() {
+        core.seen().idle_fork = Some(server.to_owned());
+    }
     let several = survey.several();
     let undecided = several.clone().filter(|_| survey.chosen().is_none());
     if std::mem::replace(&mut core.seen().undecided, undecided.clone()) != undecided {

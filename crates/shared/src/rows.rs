@@ -34,12 +34,15 @@ pub(super) struct Head {
     pub(super) generation: u64,
     /// When and why an operator last accepted a loss.
     pub(super) accepted_loss: Option<String>,
-    /// The last servers before `server`, oldest first. Older builds drop this and the next field.
+    /// The last servers before `server`, oldest first. Older builds drop this and the next fields.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) earlier: Vec<String>,
     /// The address of the ledger, in the head of an old primary. `stopped` is set too, for older builds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) replaced_by: Option<String>,
+    /// Set with `replaced_by`, if the old primary had passed a roll call of its own, but had no key of its own.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) was_idle: bool,
 }
 
 /// Random, and never used again.
@@ -66,6 +69,9 @@ pub(super) struct SessionRow {
     /// When the lane sent its first batch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) began_at: Option<Timestamp>,
+    /// The counter of the session's last batch that may have changed a key, up to this one. 0 if none has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) changed: Option<u64>,
 }
 
 /// The first bytes of a key's value. The codec's value follows.
@@ -195,6 +201,7 @@ impl Head {
             accepted_loss: None,
             earlier: Vec::new(),
             replaced_by: None,
+            was_idle: false,
         }
     }
 

@@ -160,7 +160,7 @@ impl Survey {
                 connections.push(connection);
             }
         }
-        let forks = Forks::find(&servers, &mut connections).await;
+        let forks = Forks::find(&servers, &mut connections, settings, history).await;
         let mut choice = Choice::new(&servers, settings, history);
         match &forks {
             Ok(forks) if !forks.is_split() => choice.prefer(|at| !forks.lacks_writes(at)),
@@ -189,6 +189,13 @@ impl Survey {
         self.chosen.map(|at| &self.servers[at])
     }
 
+    /// The server in the head of an old primary that has served beside the chosen one, but has no key of its own.
+    pub(super) fn idle_fork(&self) -> Option<&str> {
+        let new = self.chosen?;
+        let old = (0..self.servers.len()).find(|old| self.forks.is_idle(*old, new))?;
+        Some(&self.servers[old].contact.as_ref()?.head.server)
+    }
+
     pub(super) fn has_seen(&self, is_meant: impl Fn(&str) -> bool) -> bool {
         self.servers.iter().any(|it| is_meant(&it.status.server))
     }
@@ -206,23 +213,22 @@ impl Survey {
     /// Stops the ledger on each server that the chosen one has replaced. Then no gateway serves from
     /// there, not even one of an older build, or one that can't reach the new primary.
     ///
-    /// If two servers each lack writes of the other, it stops both.
+    /// If it can't give up either of two servers that have both served, it stops both.
     pub(super) async fn fence(&mut self, settings: &Settings) {
         self.forks.stop(&self.servers, &mut self.connections).await;
-        let Some(new) = self.chosen.map(|at| &self.servers[at]) else { return };
+        let Some((chosen, new)) = self.chosen.map(|at| (at, &self.servers[at])) else { return };
         if new.contact.as_ref().is_none_or(|it| it.head.replaced_by.is_some()) {
             return;
         }
-        for (old, connection) in self.servers.iter().zip(&mut self.connections) {
+        for (at, (old, connection)) in self.servers.iter().zip(&mut self.connections).enumerate() {
             let contact = old.contact.as_ref().filter(|it| it.head.replaced_by.is_none());
             let is_other = old.status.server != new.status.server;
-            let Some(contact) = contact.filter(|_| is_other && new.has_replaced(old, settings))
-            else {
-                continue;
-            };
+            let is_old = new.has_replaced(old, settings) || self.forks.gives_way(at, chosen);
+            let Some(contact) = contact.filter(|_| is_other && is_old) else { continue };
             let (old, new) = (old.name(), new.name());
             let stopped = Some(format!("a failover has replaced {old} with {new}"));
-            let fenced = Head { stopped, replaced_by: Some(new.clone()), ..contact.head.clone() };
+            let (replaced_by, was_idle) = (Some(new.clone()), self.forks.is_idle(at, chosen));
+            let fenced = Head { stopped, replaced_by, was_idle, ..contact.head.clone() };
             // The next survey tries again.
             if let Ok(Some(_)) = connection.write_head(contact, &fenced).await {
                 tracing::warn!(

@@ -19,6 +19,8 @@ pub(super) struct Witness {
     acknowledged_at: Option<BootInstant>,
     /// The counter of the last batch that was sent. It goes on from one session to the next.
     sent: u64,
+    /// Whether keys were written back since the last acknowledged batch.
+    has_restored: bool,
 }
 
 #[derive(Debug)]
@@ -30,6 +32,8 @@ struct Own {
     has_sent: bool,
     /// The counter of the last batch that was acknowledged.
     acknowledged: u64,
+    /// The counter of the last batch that may have changed a key.
+    changed: u64,
 }
 
 /// What the rows have shown.
@@ -49,7 +53,7 @@ pub(super) const FORGET_AFTER: Duration = SESSION_KEPT.saturating_sub(Duration::
 impl Own {
     fn new() -> Self {
         let id = SessionId::random();
-        Self { id, name: id.name(), row: None, has_sent: false, acknowledged: 0 }
+        Self { id, name: id.name(), row: None, has_sent: false, acknowledged: 0, changed: 0 }
     }
 
     fn check(&mut self, found: Option<Bytes>, is_restored: bool) -> Result<Verdict, Trouble> {
@@ -66,12 +70,18 @@ impl Own {
 
 impl Witness {
     pub(super) fn new() -> Self {
-        Self { own: Own::new(), previous: None, acknowledged_at: None, sent: 0 }
+        Self {
+            own: Own::new(),
+            previous: None,
+            acknowledged_at: None,
+            sent: 0,
+            has_restored: false,
+        }
     }
 
     /// Starts again without a session.
     pub(super) fn forget(&mut self) {
-        *self = Self { sent: self.sent, ..Self::new() };
+        *self = Self { sent: self.sent, has_restored: self.has_restored, ..Self::new() };
     }
 
     pub(super) fn session(&self) -> SessionId {
@@ -137,8 +147,26 @@ impl Witness {
         (guards.map(|own| (own.name.clone(), own.row.clone())), self.sent)
     }
 
+    /// [`SessionRow::changed`] for the batch that [`next`](Self::next) has begun.
+    pub(super) fn changed(&self, has_writes: bool) -> u64 {
+        if has_writes || self.has_restored { self.sent } else { self.own.changed }
+    }
+
+    /// The last batch has changed a key, or may have.
+    pub(super) fn note_change(&mut self) {
+        self.own.changed = self.sent;
+    }
+
+    /// A write-back has no batch of the session, so its keys count for the next one.
+    pub(super) fn note_write_back(&mut self) {
+        self.has_restored = true;
+    }
+
     /// The last batch has written `row`.
     pub(super) fn acknowledge(&mut self, row: Bytes, at: BootInstant) {
+        if std::mem::take(&mut self.has_restored) {
+            self.note_change();
+        }
         (self.own.row, self.own.acknowledged) = (Some(row), self.sent);
         (self.previous, self.acknowledged_at) = (None, Some(at));
     }

@@ -162,6 +162,7 @@ impl Runner {
         let (guards, counter) = self.witness.next();
         batch.guards.extend(guards);
         batch.has_new_keys = queued.iter().any(Queued::is_new_key);
+        let has_writes = queued.iter().any(Queued::is_write);
         let sent = SessionRow {
             gateway: settings.gateway.to_string(),
             wants: self.wish.of(settings.key_rules.get()),
@@ -173,6 +174,7 @@ impl Runner {
             is_ended,
             keys: Some(self.journal.keys()),
             began_at: Some(self.journal.began_at().unwrap_or_else(|| settings.clock.wall())),
+            changed: Some(self.witness.changed(has_writes)),
         };
         let (rank, row) = sent.encode(core.time.latest());
         self.journal.send(self.witness.session(), sent);
@@ -222,6 +224,9 @@ impl Runner {
             Err(error) => error.into(),
         };
         count(BatchResult::Failed);
+        if has_writes {
+            self.witness.note_change();
+        }
         // Before the replies, so that no attempt plans another change with the old view.
         self.lane().withdraw(trouble.clone());
         for queued in queued {
@@ -243,7 +248,7 @@ impl Runner {
         let written = queued.iter().zip(outcomes).filter_map(|(queued, outcome)| {
             Some((&queued.change.name[..], queued.written(outcome)?, queued.is_new_key()))
         });
-        self.journal.acknowledge(version, written);
+        self.journal.acknowledge(version, written.inspect(|_| self.witness.note_change()));
         self.core.time.observe(version);
         self.restored_at.clear();
     }

@@ -76,11 +76,16 @@ impl Runner {
     pub(super) fn obstacle(&self, contact: &Contact, gap: &Gap) -> Option<&'static str> {
         let (head, trusted) = (&contact.head, &self.trusted.as_ref()?.head);
         let options = self.core.settings.options;
-        if options.write_back == 0 {
+        // Lost heartbeats are a sign that others have lost keys, unless a survey has seen that there are none.
+        let is_harmless = self.core.seen().idle_fork.as_ref() == Some(&trusted.server)
+            && self.journal.is_idle(gap);
+        let is_too_long =
+            options.after_restart == AfterRestart::Trust && gap.span > MAX_TRUSTED_LAG;
+        if options.write_back == 0 && !is_harmless {
             Some("")
         } else if gap.beyond.is_some() {
             Some(", which ledger.write_back had no room for")
-        } else if options.after_restart == AfterRestart::Trust && gap.span > MAX_TRUSTED_LAG {
+        } else if is_too_long && !is_harmless {
             Some(", which is too long a span for `after_restart: trust`")
         } else if self.has_seen_move
             || head.generation < trusted.generation
@@ -90,6 +95,7 @@ impl Runner {
         } else if self.is_late(contact)
             && !head.follows(trusted)
             && self.restored_at != contact.server
+            && !is_harmless
         {
             Some(", and no roll call has kept other gateways waiting")
         } else {
@@ -151,6 +157,9 @@ impl Runner {
             self.connection.raise(gap.version).await?;
         }
         let changes = self.journal.changes(gap);
+        if !changes.is_empty() {
+            self.witness.note_write_back();
+        }
         let keys = changes.iter().filter(|(_, row)| !value::is_marker(row)).count() as u64;
         let mut lost: VecDeque<_> = changes
             .into_iter()

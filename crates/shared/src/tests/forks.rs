@@ -1,5 +1,6 @@
 //! Two servers have each passed a roll call that the other lacks.
 
+use oncegate_ledger::suite::requests::{executing, request};
 use tokio::{join, time::sleep};
 
 use super::{
@@ -7,7 +8,10 @@ use super::{
     memory::Server,
     primaries::{add, is_stopped, stray_after_restarts},
 };
-use crate::{AfterRestart, accept_loss};
+use crate::{
+    AfterRestart, accept_loss,
+    rows::{self, HEAD, Head, SESSION_KEPT, SESSIONS, SessionRow},
+};
 
 /// A gateway that can't reach the servers in `cut`.
 async fn trusting(world: &World, cut: &[usize]) -> Gateway {
@@ -16,6 +20,123 @@ async fn trusting(world: &World, cut: &[usize]) -> Gateway {
             (settings.options.after_restart, link.plan().cut) = (AfterRestart::Trust, cut.to_vec());
         })
         .await
+}
+
+/// A gateway on each server: the second is promoted, and the first has restarted as a primary.
+async fn on_both_sides(world: &World) -> (Gateway, Gateway) {
+    let on_new = world.gateway().await;
+    add(world, Server::promote);
+    on_new.link.plan().cut = vec![0];
+    world.cluster.servers()[0].restart();
+    let on_old = trusting(world, &[1]).await;
+    sleep(2 * SESSION_TIMEOUT).await;
+    join!(on_old.ready(), on_new.ready());
+    (on_old, on_new)
+}
+
+fn head(world: &World, server: usize) -> Head {
+    Head::decode(&world.cluster.servers()[server].rows[&HEAD].value).unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_that_was_only_ready_on_an_old_primary_stops_no_payment() {
+    for (stray_runs, shows_promotion) in
+        [(true, true), (false, true), (true, false), (false, false)]
+    {
+        let world = World::new().await;
+        let (on_old, on_new) = on_both_sides(&world).await;
+        if !shows_promotion {
+            world.cluster.servers()[1].restart();
+        }
+        let paid = on_new.pay(1).await;
+        sleep(10 * SESSION_TIMEOUT).await;
+        if !stray_runs {
+            on_old.shared.stop();
+        }
+
+        on_new.heal();
+        sleep(5 * SECOND).await;
+        assert!(is_stopped(&world, 0) && !is_stopped(&world, 1));
+
+        if stray_runs {
+            on_old.heal();
+            assert_eq!(on_old.replay(1).await, paid);
+        }
+        assert_eq!(on_new.pay(2).await, world.gateway().await.replay(2).await);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_old_primary_that_has_only_replayed_stops_no_payment() {
+    let world = World::new().await;
+    let first = world.gateway().await;
+    let paid = first.pay(1).await;
+    first.ledger.close().await;
+    let (on_old, on_new) = on_both_sides(&world).await;
+    assert_eq!(on_old.replay(1).await, paid);
+    sleep(2 * SECOND).await;
+
+    on_old.heal();
+    on_new.heal();
+    sleep(SESSION_TIMEOUT).await;
+
+    assert_eq!(on_new.pay(2).await, on_old.replay(2).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_new_primary_runs_no_key_of_the_old_one() {
+    for is_last_batch in [false, true] {
+        let world = World::new().await;
+        let (on_old, on_new) = on_both_sides(&world).await;
+        if is_last_batch {
+            let _running = executing(&on_old.ledger, request(1)).await;
+            on_old.shared.stop();
+        } else {
+            on_old.pay(1).await;
+            on_old.ledger.close().await;
+        }
+
+        on_new.heal();
+        sleep(5 * SECOND).await;
+
+        on_new.never_runs(1).await;
+        assert!(is_stopped(&world, 0) && is_stopped(&world, 1));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_that_came_just_before_the_fence_of_an_idle_server_never_runs_again() {
+    let world = World::new().await;
+    let (on_old, on_new) = on_both_sides(&world).await;
+    on_old.pay(1).await;
+    on_old.shared.stop();
+    let (stopped, replaced_by) = (Some("replaced".to_owned()), Some("memory:2".to_owned()));
+    let fenced = Head { stopped, replaced_by, was_idle: true, ..head(&world, 0) };
+    world.cluster.servers()[0].rows.get_mut(&HEAD).unwrap().value = fenced.encode();
+
+    on_new.heal();
+    sleep(5 * SECOND).await;
+
+    on_new.never_runs(1).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_sessions_of_an_earlier_release_count_as_having_stored_keys() {
+    let world = World::new().await;
+    let (on_old, on_new) = on_both_sides(&world).await;
+    on_old.pay(1).await;
+    on_old.shared.stop();
+    for (name, row) in &mut world.cluster.servers()[0].rows {
+        if name[0] == SESSIONS {
+            let session = SessionRow::decode(&row.value).unwrap();
+            row.value = rows::json(&SessionRow { changed: None, ..session });
+        }
+    }
+
+    on_new.heal();
+    sleep(5 * SECOND).await;
+
+    on_new.never_runs(1).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -44,12 +165,7 @@ async fn two_primaries_that_have_both_served_run_no_key_of_the_other() {
 async fn accept_loss_opens_either_of_two_primaries_with_the_keys_of_all_running_gateways() {
     for kept in [0, 1] {
         let world = World::new().await;
-        let on_new = world.gateway().await;
-        add(&world, Server::promote);
-        on_new.link.plan().cut = vec![0];
-        world.cluster.servers()[0].restart();
-        let on_old = trusting(&world, &[1]).await;
-        sleep(2 * SESSION_TIMEOUT).await;
+        let (on_old, on_new) = on_both_sides(&world).await;
         let paid = [on_new.pay(1).await, on_old.pay(2).await];
         on_old.heal();
         on_new.heal();
@@ -70,23 +186,36 @@ async fn accept_loss_opens_either_of_two_primaries_with_the_keys_of_all_running_
 
 #[tokio::test(start_paused = true)]
 async fn an_old_primary_whose_keys_were_written_back_stops_nothing() {
-    let world = World::new().await;
-    let gateway = world.gateway().await;
-    // This replica misses the roll call after the restart, and passes one of its own.
-    let mut replica = world.cluster.backup();
-    world.cluster.servers()[0].restart();
-    let first = gateway.pay(1).await;
-    replica.promote();
-    world.cluster.servers().push(replica);
-    world.cluster.servers()[0].is_down = true;
-    let second = gateway.pay(2).await;
+    for is_swept in [false, true] {
+        let world = World::new().await;
+        let gateway = world.gateway().await;
+        // This replica misses the roll call after the restart, and passes one of its own.
+        let mut replica = world.cluster.backup();
+        world.cluster.servers()[0].restart();
+        gateway.pay(1).await;
+        replica.promote();
+        world.cluster.servers().push(replica);
+        world.cluster.servers()[0].is_down = true;
+        let (mut first, mut successor) = (Some(gateway.replay(1).await), None);
+        if is_swept {
+            gateway.ledger.close().await;
+            sleep(SESSION_KEPT + 600 * SECOND).await;
+            (first, successor) = (None, Some(world.gateway().await));
+            sleep(SESSION_TIMEOUT).await;
+        }
+        let second = successor.as_ref().unwrap_or(&gateway).pay(2).await;
 
-    world.cluster.servers()[0].restart();
-    world.cluster.servers()[0].is_down = false;
-    let newcomer = world.gateway().await;
-    sleep(SESSION_TIMEOUT).await;
+        world.cluster.servers()[0].restart();
+        world.cluster.servers()[0].is_down = false;
+        world.cluster.servers()[1].status.clock = Some(world.clock.wall());
+        let newcomer = world.gateway().await;
+        sleep(SESSION_TIMEOUT).await;
 
-    assert_eq!([newcomer.replay(1).await, newcomer.replay(2).await], [first, second]);
+        assert_eq!(newcomer.replay(2).await, second);
+        if let Some(first) = first {
+            assert_eq!(newcomer.replay(1).await, first);
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]

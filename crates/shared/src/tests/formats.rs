@@ -16,8 +16,12 @@ fn a_head_and_a_session_are_written_as_they_were() {
     let head =
         head.strip_suffix('}').unwrap().to_owned() + r#","earlier":["c"],"replaced_by":"db:1"}"#;
     assert_eq!(Head::decode(head.as_bytes()).unwrap().encode(), head);
-    let session = session.replace('}', r#","keys":9}"#);
-    assert_eq!(SessionRow::decode(session.as_bytes()).unwrap().keys, Some(9));
+    assert!(
+        Head::decode(head.replace(r#"1"}"#, r#"1","was_idle":true}"#).as_bytes()).unwrap().was_idle
+    );
+    let session = session.replace('}', r#","keys":9,"changed":2}"#);
+    let row = SessionRow::decode(session.as_bytes()).unwrap();
+    assert_eq!((row.keys, row.changed), (Some(9), Some(2)));
     assert_eq!(SessionId(0x1f).name(), "s000000000000001f");
 }
 

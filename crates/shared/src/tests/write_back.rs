@@ -226,6 +226,7 @@ fn the_journal_stays_within_its_memory_whatever_the_sizes_are() {
                 is_ended: false,
                 keys: None,
                 began_at: None,
+                changed: None,
             };
             journal.send(SessionId(1), row);
             let (name, row) = (
