@@ -8,6 +8,7 @@ use crate::support::{Kind, Plan, Relay, Store, is_error, pay, settle, token, ups
 
 on_each_store!(gateways_write_back_what_a_failover_has_lost: postgres Postgres, redis Redis);
 on_each_store!(a_new_gateway_passes_over_an_old_primary_that_returns: postgres Postgres, redis Redis);
+on_each_store!(a_gateway_that_was_only_ready_on_an_old_primary_stops_no_payment: postgres Postgres, redis Redis);
 on_each_store!(gateways_follow_a_name_to_a_promoted_replica: postgres Postgres, redis Redis);
 on_each_store!(a_gateway_that_stops_during_a_failover_blocks_nobody: postgres Postgres, redis Redis);
 on_each_store!(a_replaced_gateway_waits_for_a_standby_that_lags: postgres Postgres, redis Redis);
@@ -75,6 +76,29 @@ async fn a_new_gateway_passes_over_an_old_primary_that_returns(kind: Kind) {
 
     store.run("follow 1 2").await;
     running.metric_is("oncegate_store_several_primaries", &[("servers", &servers)], 0.0).await;
+}
+
+async fn a_gateway_that_was_only_ready_on_an_old_primary_stops_no_payment(kind: Kind) {
+    let (store, upstream) = (Store::replicated(kind).await, upstream());
+    let plan = Plan::initialized(&store, upstream.address).await.patient();
+    let [old, new] = store.servers()[..] else { unreachable!() };
+    // Both servers have this roll call, and no session that the next ones must wait for.
+    plan.start().await.stop().await;
+    store.fall_behind().await;
+    store.lose_writes().await;
+    store.run("restart 1").await;
+    let name = Relay::to(&[old]).await;
+    let stray = plan.at(&[name.servers()[0], old]);
+    let healthy = plan.at(&[new]);
+    let (stray, healthy) = join!(stray.start(), healthy.start());
+    let paid = pay(&healthy, "paid").await;
+
+    name.move_to(Some(new));
+
+    stray.logged("moving to the new primary of a failover").await;
+    assert_eq!(pay(&stray, "paid").await, paid);
+    assert_eq!(pay(&healthy, "next").await, pay(&stray, "next").await);
+    assert_eq!(upstream.count(), 2);
 }
 
 async fn gateways_follow_a_name_to_a_promoted_replica(kind: Kind) {

@@ -8,10 +8,9 @@ use super::{
     choice::Primary,
     connection::{Connection, Contact, Pages},
     history::History,
-    rows::{self, Head, SESSIONS, SessionRow},
+    rows::{self, Head, SESSION_KEPT, SESSIONS, SessionRow},
     settings::Settings,
     trouble::Trouble,
-    witness::FORGET_AFTER,
 };
 
 const TARGET: &str = "oncegate::ledger::shared::fork";
@@ -55,27 +54,29 @@ fn branch<'a>(own: &'a Head, other: &Head) -> Vec<&'a String> {
     common.filter(|_| is_undecided).map_or_else(Vec::new, |at| servers.split_off(at + 1))
 }
 
-/// What the sessions that have served from this branch have not written back to the other server since.
+/// `Nothing` unless a session has served from this branch, and has not written back to the other server since.
 fn lead(
     (contact, branch, own): (&Contact, &[&String], &Sessions),
     (other, found): (&Primary, &Sessions),
 ) -> Lead {
-    let leads = own.iter().map(|(name, row)| {
-        // A session that waits for the next roll call can have stored keys before it.
-        let has_served =
-            branch.contains(&&row.server) || (row.server == contact.server && row.keys != Some(0));
+    let (mut has_served, mut has_keys) = (false, false);
+    for (name, row) in own {
         let reached = found.get(name).map(|it| it.counter);
+        // A session that waits for the next roll call can have stored keys before it.
+        let is_from_branch =
+            branch.contains(&&row.server) || (row.server == contact.server && row.keys != Some(0));
+        has_served |= is_from_branch && reached < Some(row.counter);
         let may_be_swept = reached.is_none()
-            && other.status.clock.is_some_and(|now| now.since(row.clock) > FORGET_AFTER);
-        if !has_served || reached >= Some(row.counter) {
-            Lead::Nothing
-        } else if may_be_swept || reached.unwrap_or(0) >= row.changed.unwrap_or(row.counter) {
-            Lead::Heartbeats
-        } else {
-            Lead::Keys
-        }
-    });
-    leads.max().unwrap_or(Lead::Nothing)
+            && other.status.clock.is_some_and(|now| now.since(row.clock) > SESSION_KEPT);
+        // Keys from before the branch count too, because a fence gives them up.
+        let changed = row.changed.map_or(row.counter, |it| it.min(row.counter));
+        has_keys |= !may_be_swept && reached.unwrap_or(0) < changed;
+    }
+    match (has_served, has_keys) {
+        (false, _) => Lead::Nothing,
+        (true, false) => Lead::Heartbeats,
+        (true, true) => Lead::Keys,
+    }
 }
 
 /// Whether `own` looks like the later one of two primaries, or has already been chosen over the other.

@@ -138,11 +138,14 @@ async fn recent<'a>(core: &Core, last: &'a mut Option<Survey>, server: &str) -> 
 
 async fn renew<'a>(core: &Core, last: &'a mut Option<Survey>) -> &'a Survey {
     let before = core.seen().several.clone();
-    let mut survey =
-        Survey::take(&core.settings, &core.history, core.usable().is_ok(), last.take()).await;
-    survey.fence(&core.settings).await;
-    if let Some(server) = survey.idle_fork() {
-        core.seen().idle_fork = Some(server.to_owned());
+    let take = |before| Survey::take(&core.settings, &core.history, core.usable().is_ok(), before);
+    let mut survey = take(last.take()).await;
+    if survey.fence(&core.settings).await {
+        survey = take(Some(survey)).await;
+        survey.fence(&core.settings).await;
+    }
+    if let Some(servers) = survey.idle_fork() {
+        core.seen().idle_fork = Some(servers);
     }
     let several = survey.several();
     let undecided = several.clone().filter(|_| survey.chosen().is_none());

@@ -189,11 +189,14 @@ impl Survey {
         self.chosen.map(|at| &self.servers[at])
     }
 
-    /// The server in the head of an old primary that has served beside the chosen one, but has no key of its own.
-    pub(super) fn idle_fork(&self) -> Option<&str> {
+    /// The server in the head of a fenced primary that has no key of its own, and the chosen server.
+    pub(super) fn idle_fork(&self) -> Option<(String, String)> {
         let new = self.chosen?;
-        let old = (0..self.servers.len()).find(|old| self.forks.is_idle(*old, new))?;
-        Some(&self.servers[old].contact.as_ref()?.head.server)
+        self.servers.iter().enumerate().find_map(|(at, old)| {
+            let head = &old.contact.as_ref()?.head;
+            (head.was_idle && self.forks.is_idle(at, new))
+                .then(|| (head.server.clone(), self.servers[new].status.server.clone()))
+        })
     }
 
     pub(super) fn has_seen(&self, is_meant: impl Fn(&str) -> bool) -> bool {
@@ -214,12 +217,17 @@ impl Survey {
     /// there, not even one of an older build, or one that can't reach the new primary.
     ///
     /// If it can't give up either of two servers that have both served, it stops both.
-    pub(super) async fn fence(&mut self, settings: &Settings) {
+    ///
+    /// Returns whether it has tried to fence a server as idle, which only a later survey can confirm.
+    pub(super) async fn fence(&mut self, settings: &Settings) -> bool {
         self.forks.stop(&self.servers, &mut self.connections).await;
-        let Some((chosen, new)) = self.chosen.map(|at| (at, &self.servers[at])) else { return };
+        let Some((chosen, new)) = self.chosen.map(|at| (at, &self.servers[at])) else {
+            return false;
+        };
         if new.contact.as_ref().is_none_or(|it| it.head.replaced_by.is_some()) {
-            return;
+            return false;
         }
+        let mut needs_proof = false;
         for (at, (old, connection)) in self.servers.iter().zip(&mut self.connections).enumerate() {
             let contact = old.contact.as_ref().filter(|it| it.head.replaced_by.is_none());
             let is_other = old.status.server != new.status.server;
@@ -229,6 +237,7 @@ impl Survey {
             let stopped = Some(format!("a failover has replaced {old} with {new}"));
             let (replaced_by, was_idle) = (Some(new.clone()), self.forks.is_idle(at, chosen));
             let fenced = Head { stopped, replaced_by, was_idle, ..contact.head.clone() };
+            needs_proof |= was_idle;
             // The next survey tries again.
             if let Ok(Some(_)) = connection.write_head(contact, &fenced).await {
                 tracing::warn!(
@@ -239,5 +248,6 @@ impl Survey {
                 );
             }
         }
+        needs_proof
     }
 }

@@ -77,8 +77,8 @@ impl Runner {
         let (head, trusted) = (&contact.head, &self.trusted.as_ref()?.head);
         let options = self.core.settings.options;
         // Lost heartbeats are a sign that others have lost keys, unless a survey has seen that there are none.
-        let is_harmless = self.core.seen().idle_fork.as_ref() == Some(&trusted.server)
-            && self.journal.is_idle(gap);
+        let way = Some((trusted.server.clone(), contact.server.clone()));
+        let is_harmless = self.core.seen().idle_fork == way && self.journal.is_idle(gap);
         let is_too_long =
             options.after_restart == AfterRestart::Trust && gap.span > MAX_TRUSTED_LAG;
         if options.write_back == 0 && !is_harmless {

@@ -105,6 +105,24 @@ async fn an_idle_new_primary_runs_no_key_of_the_old_one() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_old_primary_with_keys_from_before_the_failover_is_not_given_up() {
+    let world = World::new().await;
+    let dying = trusting(&world, &[1]).await;
+    dying.ready().await;
+    add(&world, Server::promote);
+    dying.pay(1).await;
+    dying.shared.stop();
+    world.cluster.servers()[0].restart();
+    let (on_old, on_new) = join!(trusting(&world, &[1]), trusting(&world, &[0]));
+    join!(on_old.ready(), on_new.pay(2));
+
+    on_new.heal();
+    sleep(5 * SECOND).await;
+
+    on_new.never_runs(1).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_key_that_came_just_before_the_fence_of_an_idle_server_never_runs_again() {
     let world = World::new().await;
     let (on_old, on_new) = on_both_sides(&world).await;
