@@ -83,6 +83,8 @@ pub(super) struct Seen {
     pub(super) silent: Option<String>,
     /// The servers that take writes, if the gateway can't choose one.
     pub(super) undecided: Option<String>,
+    /// The last old primary on which gateways could serve until a survey found it.
+    pub(super) rival: Option<String>,
     /// The last old primary that was fenced without a key of its own, and the server that has replaced it.
     pub(super) idle_fork: Option<(String, String)>,
     /// The servers that took writes when one last answered, if there were several.

@@ -28,6 +28,8 @@ struct Patrol {
     last: Option<(String, bool)>,
     /// When that began.
     since: BootInstant,
+    /// The last old primary whose gateways have got time to come.
+    rival: Option<String>,
     /// The value of the row that announces erasures.
     erased: Option<Bytes>,
     /// Whether it has found out if other gateways were running when this one joined.
@@ -47,6 +49,7 @@ pub(super) async fn run(core: Arc<Core>) {
         roster: Roster::default(),
         last: None,
         since,
+        rival: None,
         erased: None,
         has_looked_around: false,
     };
@@ -110,6 +113,11 @@ impl Patrol {
         let (now, current) = (clock.boot(), Some((contact.server.clone(), contact.is_verified())));
         if self.last != current {
             (self.last, self.since) = (current, now);
+            self.roster.restart(now);
+        }
+        // A gateway that served on an old primary had no reason to come before that was fenced.
+        let rival = core.seen().rival.clone();
+        if std::mem::replace(&mut self.rival, rival.clone()) != rival && !contact.is_verified() {
             self.roster.restart(now);
         }
         self.look_around(now);

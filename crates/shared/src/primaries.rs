@@ -144,6 +144,9 @@ async fn renew<'a>(core: &Core, last: &'a mut Option<Survey>) -> &'a Survey {
         survey = take(Some(survey)).await;
         survey.fence(&core.settings).await;
     }
+    if let Some(server) = survey.rival() {
+        core.seen().rival = Some(server);
+    }
     if let Some(servers) = survey.idle_fork() {
         core.seen().idle_fork = Some(servers);
     }

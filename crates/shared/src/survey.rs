@@ -189,6 +189,13 @@ impl Survey {
         self.chosen.map(|at| &self.servers[at])
     }
 
+    /// A server beside the chosen one that has passed its roll call, so that gateways can have served there until now.
+    pub(super) fn rival(&self) -> Option<String> {
+        let chosen = &self.chosen()?.status.server;
+        let mut contacts = self.servers.iter().filter_map(|it| it.contact.as_ref());
+        contacts.find(|it| it.server != *chosen && it.is_verified()).map(|it| it.server.clone())
+    }
+
     /// The server in the head of a fenced primary that has no key of its own, and the chosen server.
     pub(super) fn idle_fork(&self) -> Option<(String, String)> {
         let new = self.chosen?;

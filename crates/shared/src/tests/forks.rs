@@ -6,21 +6,12 @@ use tokio::{join, time::sleep};
 use super::{
     harness::{Gateway, SECOND, SESSION_TIMEOUT, World},
     memory::Server,
-    primaries::{add, is_stopped, stray_after_restarts},
+    primaries::{add, is_stopped, stray_after_restarts, trusting},
 };
 use crate::{
     AfterRestart, accept_loss,
     rows::{self, HEAD, Head, SESSION_KEPT, SESSIONS, SessionRow},
 };
-
-/// A gateway that can't reach the servers in `cut`.
-async fn trusting(world: &World, cut: &[usize]) -> Gateway {
-    world
-        .gateway_with(|settings, link| {
-            (settings.options.after_restart, link.plan().cut) = (AfterRestart::Trust, cut.to_vec());
-        })
-        .await
-}
 
 /// A gateway on each server: the second is promoted, and the first has restarted as a primary.
 async fn on_both_sides(world: &World) -> (Gateway, Gateway) {

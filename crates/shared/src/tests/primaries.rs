@@ -22,6 +22,15 @@ pub(super) fn add(world: &World, change: fn(&mut Server)) {
     world.cluster.servers().push(copy);
 }
 
+/// A gateway that can't reach the servers in `cut`.
+pub(super) async fn trusting(world: &World, cut: &[usize]) -> Gateway {
+    world
+        .gateway_with(|settings, link| {
+            (settings.options.after_restart, link.plan().cut) = (AfterRestart::Trust, cut.to_vec());
+        })
+        .await
+}
+
 fn keys_at(world: &World, server: usize) -> usize {
     world.cluster.servers()[server].rows.keys().filter(|name| name[0] == KEYS).count()
 }
@@ -142,6 +151,25 @@ async fn gateways_join_one_that_can_only_reach_the_promoted_server() {
 
     assert_eq!(other.replay(1).await, paid);
     assert!(is_stopped(&world, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn trust_gives_a_gateway_on_the_old_primary_a_whole_timeout_after_the_fence() {
+    let world = World::new().await;
+    let on_old = trusting(&world, &[1]).await;
+    on_old.ready().await;
+    add(&world, Server::promote);
+    let paid = on_old.pay(1).await;
+    // Its start takes 8 of the 12 seconds for which the roll call waits.
+    let on_new = trusting(&world, &[0]).await;
+
+    on_new.heal();
+    let (replayed, ()) = join!(on_new.replay(1), async {
+        sleep(8 * SECOND).await;
+        on_old.heal();
+    });
+
+    assert_eq!(replayed, paid);
 }
 
 #[tokio::test(start_paused = true)]
