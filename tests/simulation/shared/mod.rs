@@ -198,6 +198,8 @@ fn seeds_that_have_found_mistakes_pass() {
     PROTOCOL.check_seeds(&[1_798_656_601_067]);
     // After accept-loss and a failover, the roll call waited for a session that a running gateway had given up.
     PROTOCOL.check_seeds(&[1_798_660_652_823]);
+    // The oracle took the stopped ledger of a crashed old primary for a stop that still lasted.
+    PROTOCOL.check_seeds(&[1_798_677_193_685]);
 }
 
 #[test]

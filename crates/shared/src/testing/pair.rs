@@ -167,7 +167,7 @@ impl Pair {
     /// Whether a server that takes writes has a stopped ledger.
     pub fn is_stopped(&self) -> bool {
         let state = self.state();
-        let primaries = state.nodes.iter().filter(|node| !node.is_standby);
+        let primaries = state.nodes.iter().filter(|node| !node.is_standby && node.crashes == 0);
         let mut heads = primaries.filter_map(|node| node.server.rows.get(&HEAD));
         heads.any(|row| Head::decode(&row.value).unwrap().stopped.is_some())
     }
