@@ -110,22 +110,19 @@ fn a_long_name_above_many_differing_values_needs_little_memory() {
 }
 
 #[tokio::test]
-async fn a_response_rule_has_at_most_1000_conditions_and_a_verifier_any_number() {
+async fn a_response_rule_and_a_verifier_take_thousands_of_conditions() {
     let home = Home::new();
     let rule = |place| file(&format!("response_rules: [{{ {place}: {{ ALL }}, then: store }}]"));
     let verifier =
         "verifiers: { users: { forward_auth: { url: 'https://id.test' }, require: { ALL } } }";
-    for (config, prefix, beyond) in
-        [(rule("body"), "/a", 2), (rule("header"), "a", 2), (file("").top(verifier), "a", 0)]
+    for (config, prefix) in
+        [(rule("body"), "/a"), (rule("header"), "a"), (file("").top(verifier), "a")]
     {
-        for (count, code) in [(1000, 0), (1001, beyond)] {
-            let conditions: Vec<_> = (0..count).map(|it| format!("{prefix}{it}: b")).collect();
-            home.write(&config);
-            home.change("ALL", &conditions.join(",\n        "));
-            let config = format!("--config={}", home.file().display());
-            let checked = Tried::from(run(&["check", &config]).await);
-            assert_eq!(checked.code, code, "{}", checked.text);
-            assert_eq!(checked.text.contains("has more than 1000 "), code == 2);
-        }
+        let conditions: Vec<_> = (0..2000).map(|it| format!("{prefix}{it}: b")).collect();
+        home.write(&config);
+        home.change("ALL", &conditions.join(",\n        "));
+        let config = format!("--config={}", home.file().display());
+        let checked = Tried::from(run(&["check", &config]).await);
+        assert_eq!(checked.code, 0, "{}", checked.text);
     }
 }

@@ -36,12 +36,12 @@ pub(super) const RESPONSE_RULE: &[Field] = &[
     Field::optional(
         "header",
         Shape::Map(&Text { pattern: HEADER_NAME, form: "the name of a header" }, &VALUE),
-        "Up to 1000 headers of the response, each with its whole value. Letter case doesn't matter.",
+        "Headers of the response, each with its whole value. Letter case doesn't matter.",
     ),
     Field::optional(
         "body",
         Shape::Map(&Text { pattern: POINTER, form: "a JSON pointer, like `/code`" }, &VALUE),
-        "Up to 1000 JSON pointers into the response, each with the value that must be there. Bodies of up to 512 KiB are read.",
+        "JSON pointers into the response, each with the value that must be there. Bodies of up to 512 KiB are read.",
     ),
     Field::mandatory(
         "then",
@@ -52,9 +52,6 @@ pub(super) const RESPONSE_RULE: &[Field] = &[
 
 /// Each response is compared with the rules one by one.
 const MAX_RULES: usize = 64;
-
-/// In the `header` or the `body` of one rule.
-const MAX_CONDITIONS: usize = 1000;
 
 pub(super) fn read_rules(idempotency: &Value<'_>) -> Option<Vec<ResponseRule>> {
     let Some(list) = idempotency.get("response_rules") else { return Some(Vec::new()) };
@@ -117,11 +114,6 @@ fn read_conditions<T>(
     let entries = section.is_section().then(|| section.entries())?;
     if entries.is_empty() {
         section.error("has no condition", "write one, or leave it out");
-        return None;
-    }
-    if entries.len() > MAX_CONDITIONS {
-        let right = "keep those that tell this response from the others";
-        section.error(&format!("has more than {MAX_CONDITIONS} conditions"), right);
         return None;
     }
     let read = |(place, value): &(&str, Value<'_>)| match read_place(place) {
