@@ -32,6 +32,8 @@ cargo install "${quickly[@]}" --root "$work/git" --git "file://$PWD" oncegate
 replays "$work/git"
 
 git clone --quiet . "$work/clone"
+# It may hold the packages of another version.
+rm -rf -- "$CARGO_TARGET_DIR/package"
 (cd "$work/clone" && cargo package --workspace --exclude oncegate-testing --exclude oncegate-simulation --locked --no-verify)
 mkdir "$work/crates"
 patches=()
