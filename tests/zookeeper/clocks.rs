@@ -148,9 +148,9 @@ async fn all_that_expired_is_swept_and_the_root_ends_empty() {
     writing.signal(Signal::TERM);
     assert_eq!(writing.exit_code().await, 0);
 
+    let stepped = Clock::system().wall().after(Duration::from_hours(3));
     clock.step("+3h");
-    // With more heartbeats, the gateway learns the servers' new time sooner.
-    let deployment = deployment.session_timeout("10s");
+    eventually("the leader's new time", async || peer.stamp().await >= stepped).await;
     let sweeping = deployment.plan().under(&clock).start().await;
     let swept = sweeping.logged("swept").await;
 

@@ -70,6 +70,9 @@ class Session:
     def set(self, path, data):
         self.client.set(path, bytes.fromhex(data))
 
+    def stamp(self):
+        return self.client.set("/", b"").mtime
+
     def create(self, path, text):
         return self.client.create(path, text.encode(), makepath=True)
 

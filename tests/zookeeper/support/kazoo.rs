@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, net::SocketAddr, process::Stdio};
 
+use oncegate::domain::Timestamp;
 use oncegate_testing::soon;
 use serde_json::{Value, json};
 use tokio::{
@@ -92,6 +93,12 @@ impl KazooClient {
     /// `data` is hexadecimal.
     pub(crate) async fn set(&mut self, path: &str, data: &str) {
         self.call(json!({ "do": "set", "path": path, "data": data })).await.unwrap();
+    }
+
+    /// The leader's time, from the stamp of a write.
+    pub(crate) async fn stamp(&mut self) -> Timestamp {
+        let stamp = self.call(json!({ "do": "stamp" })).await.unwrap();
+        Timestamp::from_millis(stamp.as_u64().unwrap())
     }
 
     pub(crate) async fn create(&mut self, path: &str) -> Result<(), String> {
