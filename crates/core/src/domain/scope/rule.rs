@@ -209,7 +209,7 @@ impl Scope {
 impl ScopePart {
     pub const OPTIONAL: &str = "optional:";
 
-    /// A part that is present begins with its name, so an empty name stands for an absent one.
+    /// Hashes the name and the value of this part. If the part is absent, it hashes an empty name.
     ///
     /// Call [`CallerRule::check`] first. This assumes that each required header is there.
     fn count(&self, caller: Caller<'_>, claims: &ClaimValues, digest: &mut Digest) {
