@@ -14,6 +14,7 @@
 # fresh                new keys, stored in memory
 # fresh-path           the same with the key in the path, and `client_key: ignore`
 # fresh-content        the same with `keyless`: no key, and a new body each time
+# fresh-logged         like fresh, with the access log in a file
 # durable, durable-1   new keys, stored on disk; the second over one connection
 # fresh-sealed, durable-sealed
 #                      the same with encrypted responses
@@ -47,7 +48,7 @@ keys=${KEYS:-1024}
 all=(direct direct-post nginx nginx-post haproxy haproxy-post floor floor-post
   plain plain-post nginx-tls haproxy-tls floor-tls plain-tls nginx-h2 haproxy-h2 floor-h2 plain-h2
   replay replays jwt-ignored jwt-seen jwt-new fresh fresh-path fresh-content fresh-sealed durable durable-sealed durable-1
-  fresh-receipts fresh-references durable-receipts durable-references reading reading-expect)
+  fresh-logged fresh-receipts fresh-references durable-receipts durable-references reading reading-expect)
 cases=("${@:-${all[@]}}")
 oncegate=18080 admin=18081 nginx=18082 haproxy=18083 floor=18084
 memory='{ kind: embedded, embedded: { durability: memory } }'
@@ -117,6 +118,7 @@ start_proxy() {
         -e 's|path_prefix: /v1/charges|path: "/v1/charges/{id}/pay"|' "$file"
       ;;
     *-content) sed -i 's|# @RULES@|keyless: { window: 1h }|' "$file" ;;
+    *-logged) sed -i '/^log:/d' "$file" ;;
     *-expect) sed -i 's|# @RULES@|expect_continue: true|' "$file" ;;
     esac
     "$binary" serve --config "$file" >"$dir/log" 2>&1 &
@@ -161,7 +163,7 @@ run() {
   replay) mode=replay load_keys=1 ;;
   replays) mode=replay load_keys=$keys ;;
   jwt-ignored | jwt-seen | jwt-new) mode=replay load_keys=$keys tokens=("$dir/tokens") ;;
-  fresh | fresh-sealed | fresh-receipts | fresh-references) mode=fresh ;;
+  fresh | fresh-logged | fresh-sealed | fresh-receipts | fresh-references) mode=fresh ;;
   fresh-path) mode=fresh path=/v1/charges/@/pay ;; # load.lua puts the key in place of the first @
   fresh-content) mode=content ;;
   reading | reading-expect) mode=fresh path=/v1/charges/read ;;

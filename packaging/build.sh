@@ -26,6 +26,8 @@ measure() {
   unset PROFILE CONNECTIONS THREADS KEYS IN_FLIGHT WARM DATA
   export ONCEGATE=$counting/release/oncegate ROUNDS=1 DURATION=4
   benches/compare.sh plain plain-post plain-tls plain-h2 replay replays fresh durable
+  # The access log is on by default, and the recipes use these settings.
+  DURATION=2 benches/compare.sh fresh-logged fresh-path fresh-content durable-sealed fresh-receipts fresh-references
   # The servers need no warm-up.
   BARE=$(type -P true) benches/ensemble.sh gateway gateway-hot gateway-records
   # The compiler optimizes code that never ran for size, so each ledger must run.
