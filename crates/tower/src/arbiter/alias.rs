@@ -1,8 +1,13 @@
 //! Takes the alias of a request before its key, and ends the alias after the key.
 //!
-//! An alias is the id of the same request in its plain spelling, as [`Link`] explains. All of this runs in
-//! the attempt's task. If that is dropped before anything can have been sent, the alias is freed. Later it
-//! becomes unknown, and takes on the state of its key when it is next looked at.
+//! Two tries of one request can be spelled differently, for example with and without white space around the order
+//! number, and so get different key ids. The *alias* of a request is the id of its plain, normalised spelling. A
+//! request that is spelled otherwise locks its alias as well as its key, so that only one spelling runs. [`Link`]
+//! records in the ledger that the two belong together.
+//!
+//! All of this runs in the attempt's task. If the task is dropped before anything can have been sent, the alias is
+//! freed. If the task is dropped later, the alias becomes unknown. Whenever `Operator::show` reads an unknown
+//! alias, the alias *follows* its key: it gets a copy of the key's response, or is freed if the key is gone.
 
 use std::sync::Arc;
 
@@ -15,7 +20,8 @@ use super::{Arbiter, KeyedCall, Verdict, begin::Answered};
 pub(super) struct Taken {
     /// The request in its plain spelling, under the id that the ledger has chosen.
     call: Arc<KeyedCall>,
-    /// `None` for a resend, because the alias of an unknown key is unknown already.
+    /// The lock of the alias. `None` if the alias is already in the ledger and so can't be locked. That is the case
+    /// for a resend, because the alias of an unknown key is unknown, too.
     hold: Option<Hold>,
 }
 
@@ -52,7 +58,7 @@ impl Arbiter {
         (answered, is_asking, None)
     }
 
-    /// `record` is that of `key`, if the attempt has stored one.
+    /// Ends the alias, if the request has one. `record` is the record of `key`, if the attempt has stored one.
     pub(super) async fn end_any_alias(
         &self,
         alias: Option<Box<Taken>>,
@@ -64,7 +70,9 @@ impl Arbiter {
         }
     }
 
-    /// If the key of the request exists, it decides. Otherwise the alias does.
+    /// Begins the alias, and then the key. If the alias is completed or unknown, or belongs to a different request,
+    /// the ledger's result for the key still applies as long as the key exists. Without the key, the request gets
+    /// the result for the alias.
     async fn begin_with_alias(&self, current: &Arc<KeyedCall>, alias: &Arc<KeyedCall>) -> Began {
         let by_alias = |answered: Answered, is_asking: bool| -> Began {
             current.select(answered.0.key);
@@ -73,7 +81,9 @@ impl Arbiter {
         for _ in 0..=MAX_RESTARTS {
             let ((call, begun), _) = self.begin_past_alias(alias).await;
             let hold = match begun {
-                // Both spellings have one id, as by their key header under `previous_key`.
+                // The alias has the same id as the key. This happens with `previous_key`, where the previous id of
+                // both spellings comes from the key header. The request would wait for its own lock, so it frees
+                // the alias and goes on without one.
                 Ok(Begun::Owner(hold)) if call.key == current.first_id() => {
                     drop(hold.release().await);
                     let (answered, is_asking) = self.begin_or_inquire(current).await;
@@ -101,15 +111,17 @@ impl Arbiter {
         ((Arc::clone(current), Ok(Begun::InProgress)), false, None)
     }
 
-    /// Returns `None` if the key has become free, and the request doesn't hold its alias.
+    /// Begins the key after the alias. Returns `None` if the key has become free while the request doesn't hold the
+    /// alias. The request must then start again, because a first attempt may only run while it holds its alias.
     async fn begin_key(&self, current: &Arc<KeyedCall>, alias: Taken) -> Option<Began> {
         let link = Some(Arc::new(Link::Alias(alias.call.key)));
         let linked = Arc::new(KeyedCall { link, ..KeyedCall::clone(current) });
         let ((call, begun), is_asking) = self.begin_or_inquire(&linked).await;
         let begun = match begun {
             Ok(Begun::Owner(key)) => {
-                // The gate of the alias opens only now that the key's intent is stored. So a request that
-                // finds the alias unknown also finds the key.
+                // Once its gate is open, the alias becomes unknown if its hold is dropped. The gate is opened only
+                // now that the key's intent is stored, so that a request that finds the alias unknown also finds
+                // the key.
                 if alias.hold.as_ref().map_or(key.attempt() > 1, |it| it.gate().open().is_ok()) {
                     return Some(((call, Ok(Begun::Owner(key))), is_asking, Some(Box::new(alias))));
                 }
@@ -158,10 +170,12 @@ impl Arbiter {
         }
     }
 
-    /// Begins an attempt, under an id that can be the alias of another request's key. If that alias is
-    /// unknown, it first follows its key.
+    /// Begins an attempt. The id of this request can be the alias of another request's key. If the ledger reports
+    /// such an alias as unknown, this lets the alias follow its key. If that key is completed or gone, it then
+    /// begins again.
     ///
-    /// Also returns the id of that key, if its outcome is still unknown.
+    /// Also returns the id of the other request's key if that key is not completed, so that the probe can ask about
+    /// it.
     pub(super) async fn begin_past_alias(
         &self,
         current: &Arc<KeyedCall>,

@@ -8,12 +8,13 @@ use tokio::time::timeout;
 
 use super::Execution;
 
-/// How long the call may still read, so that the runtime notices what the kernel has received. This is well
-/// within the second by which a lease ends before its lock.
+/// How long the call may still read, so that the runtime notices the bytes that the kernel has already received. A
+/// lease ends at least a second before its lock can expire, and this time is well within that margin.
 const LAST_READ: Duration = Duration::from_millis(50);
 
-/// Shuts the gate, so that the call can only read. A call that can't obey that, like a handler in this
-/// process, takes no further step.
+/// Shuts the gate, so that the call can't write any more, and returns the response if the call reads it within
+/// `LAST_READ`. A call that doesn't check the gate before each write, such as a handler in this process, could go
+/// on working. So such a call is not polled again, and the result is `None`.
 ///
 /// Cancel safe: the gate stays shut.
 pub(super) async fn take<L>(

@@ -20,11 +20,11 @@ pub(super) type Answered = (Arc<KeyedCall>, Result<Begun, LedgerError>);
 // === impl Arbiter ===
 
 impl Arbiter {
-    /// Begins an attempt. If the outcome of an earlier one is unknown, asks the upstream about it, and
-    /// begins again once it is settled. Waits for the answer as long as the call may wait for another
-    /// request.
+    /// Begins an attempt. If the outcome of an earlier attempt is unknown, this asks the upstream about it, and
+    /// begins again if that settles the key. It waits for the upstream's answer until the call's `wait_until`.
     ///
-    /// Also returns whether the upstream will be asked again.
+    /// Also returns whether the probe can ask the upstream about the key. If the key is still unknown, the refusal
+    /// then tells the client that the upstream will be asked again.
     pub(super) async fn begin_or_inquire(&self, current: &Arc<KeyedCall>) -> (Answered, bool) {
         let ((call, begun), behind_alias) = self.begin_past_alias(current).await;
         let unknown = match &begun {
@@ -78,8 +78,10 @@ impl Arbiter {
             Ok((_, Begun::Completed(record))) => {
                 self.0.sealing.open(&call.key, record).map(Begun::Completed)
             }
-            // This request has waited so long that the sweeper may have deleted the response of its
-            // duplicate. So it must not run. Dropping the hold frees the key.
+            // Only a request without a key reports a wait here. An equal request may have completed while it
+            // waited, and the sweep may delete that response `GRACE` after its expiry. So after such a long wait, a
+            // free key doesn't prove that the request is new, and the request must not run. Dropping the hold frees
+            // the key.
             Ok((_, Begun::Owner(_))) if queue.waited() > GRACE => Ok(Begun::InProgress),
             begun => begun.map(|(_, begun)| begun),
         };

@@ -1,12 +1,12 @@
 //! The bounds of a quota, and when a caller may borrow beyond its own.
 
-/// A *loan* is what a caller holds beyond its own bound. While something is lent, a caller may hold this many
-/// times what is still free, as in the shared buffer of a network switch. So a caller that floods the gateway
-/// leaves a fifth of the free capacity to others.
+/// A *loan* is what a caller holds beyond its own bound. While any caller has a loan, each caller may hold at most
+/// this many times the capacity that remains free. A caller that floods the gateway therefore stops at four fifths
+/// of the capacity that was available to it, and leaves one fifth to others.
 const TIMES_FREE: u64 = 4;
 
-/// This many callers' bounds are never lent, or half of the capacity if that is less. A loan lasts
-/// as long as its request, so the callers that come later need room of their own.
+/// Room for this many callers, each with `per_scope`, is never lent. At most half of the capacity is kept in this
+/// way. A loan can't be taken back before its request ends, so the callers that come later need this room.
 const KEPT_CALLERS: u64 = 5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,8 +27,8 @@ impl Bounds {
         Self { max, per_scope, lendable: 0, affordable: max }
     }
 
-    /// Lends what is spare, if only `affordable` fits into memory. `kept_in_memory` of that
-    /// is never lent.
+    /// Returns these bounds with loans allowed. `affordable` is the total that fits into memory, and
+    /// `kept_in_memory` is the part of that total that is never lent.
     pub(crate) fn lending(self, affordable: u64, kept_in_memory: u64) -> Self {
         let kept = self.per_scope.saturating_mul(KEPT_CALLERS).min(self.max / 2);
         let lendable = (self.max - kept).min(affordable.saturating_sub(kept_in_memory));

@@ -19,8 +19,7 @@ use std::{
 use oncegate_core::domain::{BootInstant, Clock, KeyId, Record};
 use quick_cache::{Weighter, sync::Cache};
 
-/// Holds completed records only, because no other state of a key is final. Its limit is the memory
-/// that it takes.
+/// Holds completed records only, because no other state of a key is final. The capacity is in bytes of memory.
 pub(super) struct ReplayCache {
     records: Cache<KeyId, Arc<Cached>, ByMemory>,
     clock: Clock,
@@ -69,8 +68,8 @@ const PAUSE_PER_RECORD: Duration = Duration::from_micros(100);
 
 impl ReplayCache {
     pub(super) fn new(capacity: u64, clock: Clock) -> Self {
-        // The number of items is only an estimate for `quick_cache`. It also remembers up to half as many
-        // evicted keys, whose memory does not count towards `capacity`.
+        // `quick_cache` needs an estimate of the number of items, which is not a limit. It remembers up to half
+        // that number of evicted keys, and their memory does not count towards `capacity`.
         let items = usize::try_from(capacity / (16 * 1024)).unwrap_or(usize::MAX).max(1);
         Self {
             records: Cache::with_weighter(items, capacity, ByMemory),
@@ -99,8 +98,8 @@ impl ReplayCache {
         None
     }
 
-    /// Returns how often the record was replayed, or `None` if it never was. This doesn't protect the record
-    /// from eviction.
+    /// Returns how often the record was replayed, or `None` if it never was. This lookup doesn't count as a use of
+    /// the record, so it doesn't delay the record's eviction.
     pub(super) fn replays(&self, key: &KeyId) -> Option<Replays> {
         let cached = self.records.peek(key)?;
         let times = cached.replays.load(Ordering::Relaxed);
@@ -109,8 +108,8 @@ impl ReplayCache {
         (times > 0).then_some(Replays { times, last })
     }
 
-    /// Keeps the record for `remaining`, until it expires. The ledger had this `generation` before it
-    /// was asked.
+    /// Keeps the record for `remaining`, which is the time until it expires. `generation` must have been read
+    /// before the ledger was asked for the record.
     pub(super) fn insert(
         &self,
         key: KeyId,

@@ -1,4 +1,7 @@
-//! A keyed request as the arbiter sees it, under each id that it has.
+//! A keyed request as the arbiter sees it.
+//!
+//! A request usually has one key id. While its key rules change, it also has a *previous* id, which the old rules
+//! give it. It can also have an *alias*, which `alias.rs` explains. Each id has its own `KeyedCall`.
 
 use std::{
     array,
@@ -24,7 +27,7 @@ use super::{Inquiry, Policy, Refusal, Share};
 pub(crate) struct KeyedCall {
     pub(crate) key: KeyId,
     pub(crate) subject: Arc<Subject>,
-    /// Computed by the route's current recipe.
+    /// Computed by the route's current `Recipe`, which says which parts of a request are compared.
     pub(crate) fingerprint: Fingerprint,
     /// The key as the client sent it. Only the log needs it.
     pub(crate) idempotency_key: IdempotencyKey,
@@ -32,9 +35,11 @@ pub(crate) struct KeyedCall {
     pub(crate) origin: Origin,
     /// The key as a header, if it is to be stored with the intent.
     pub(crate) stored_key: Option<HeaderValue>,
-    /// The extra data for the intent. Its references are not encrypted yet, because that depends on the id.
+    /// The extra data for the intent. Its references are still in clear text, because their encryption depends on
+    /// the key id. `begin.rs` encrypts them for each id.
     pub(crate) annex: Option<Arc<Annex>>,
-    /// What the intent stores about its alias, or about the key whose alias it is.
+    /// The link that is stored with the intent. It names the alias of this key or, if this call is an alias, the
+    /// key that the alias belongs to.
     pub(crate) link: Option<Arc<Link>>,
 
     pub(crate) policy: Arc<Policy>,
@@ -42,19 +47,24 @@ pub(crate) struct KeyedCall {
     pub(crate) basis: Option<Arc<Basis>>,
     /// How long to wait for another request with this key. `None` refuses this one at once.
     pub(crate) wait_until: Option<Instant>,
-    /// Only set for a request without a key, whose window is judged by this time.
+    /// When the request arrived. Only set for a request without a key. Such a request is a duplicate if the record
+    /// of an equal request had not expired at this time, even if the record expires while the request waits.
     pub(crate) arrived_at: Option<Instant>,
-    /// Set if the call goes on while its session is suspended. It takes at most this long.
+    /// Set with `on_session_loss: pause`, which lets the call go on after its lease has lapsed. The value is the
+    /// longest time that the call can take.
     pub(crate) pauses_within: Option<Duration>,
     /// When the key's outcome is unknown, this asks the upstream how the attempt has ended.
     pub(crate) inquiry: Option<Arc<dyn Inquiry>>,
-    /// Held as long as the attempt runs, even if the client leaves.
+    /// The request's share of the limit on requests in flight. It is held as long as the attempt runs, even if the
+    /// client leaves.
     pub(crate) permit: Arc<Share>,
     pub(crate) client: Client,
 
-    /// Set while the scope, `key_secret` or the place of the key changes.
+    /// The same request under the previous key rules. Set while the scope or `key_secret` changes, or while the
+    /// route moves from the key header to `key.from`.
     pub(crate) previous: Option<PreviousCall>,
-    /// The same request in its plain spelling, if that has another id.
+    /// The same request in its plain spelling, for example without white space around its order number. Only set if
+    /// that spelling has another id, which is the request's alias.
     pub(crate) alias: Option<Arc<KeyedCall>>,
 
     pub(crate) key_naming: KeyNaming,
@@ -70,7 +80,7 @@ pub(crate) struct PreviousCall {
     is_used: Arc<AtomicBool>,
 }
 
-/// Whether the client of a call has left before its verdict. A copy of the call doesn't share this.
+/// Whether the client of a call has left before its verdict. A clone doesn't share the flag, and starts as `false`.
 #[derive(Debug, Default)]
 pub(crate) struct Client(AtomicBool);
 
@@ -98,7 +108,7 @@ impl Clone for Client {
 // === impl Waiting ===
 
 impl Waiting<'_> {
-    /// The client has got its verdict.
+    /// Drops this guard without marking the client as gone, because the client has got its verdict.
     pub(crate) fn end(mut self) {
         self.0 = None;
     }
@@ -125,7 +135,9 @@ impl PreviousCall {
 impl KeyedCall {
     /// Makes `plain`, the plain spelling of this request, its alias.
     pub(crate) fn set_alias(&mut self, mut plain: Self) {
-        // Each resend makes the key last longer. So its unknown alias stays until it can follow the key.
+        // Each resend extends the life of an unknown key, but not that of its alias. If the alias expired first,
+        // another spelling of the request could run. So on a route with resends, an unknown alias never expires. It
+        // stays until the key is completed or gone, and is then completed or freed, too.
         if self.policy.takeover != Takeover::Never || self.has_resend_mark() {
             plain.change_both(|call| Arc::make_mut(&mut call.policy).retention.unknown = None);
         }
@@ -157,14 +169,16 @@ impl KeyedCall {
         is_used.load(Ordering::SeqCst).then_some(call)
     }
 
-    /// The id that takes precedence if the ledger has a key under both. Only the ledger knows whether this
-    /// one is absent, so the cache is never asked about the other one.
+    /// Returns the previous id if the request has one, and otherwise the current id. If the ledger has a key under
+    /// both ids, this id takes precedence. The cache is only asked about this id, because a record under the other
+    /// id counts only if this id has no key, and only the ledger knows that.
     pub(super) fn first_id(&self) -> KeyId {
         self.previous().map_or(self.key, |previous| previous.key)
     }
 
-    /// The id by which equal requests of this process wait for each other. Two requests that share only one
-    /// of their two ids can have different keys, so they get separate flights, and the ledger decides.
+    /// Returns the id of the flight in which equal requests of this process wait for each other. If the request has
+    /// two ids, the result mixes the bytes of both. Two requests that share only one of their two ids can have
+    /// different keys, so they get separate flights, and the ledger decides about each.
     pub(super) fn flight(&self) -> KeyId {
         let first = self.first_id();
         if first == self.key {
@@ -174,8 +188,8 @@ impl KeyedCall {
         KeyId::from_bytes(array::from_fn(|at| halves[at % 2][at]))
     }
 
-    /// Notes that the key is `stored` under this id. Returns the previous call if that is its id, and
-    /// otherwise this one.
+    /// Records that the ledger has the key under the id `stored`, so that `used_previous` can report it. Returns
+    /// the previous call if `stored` is the id of that call, and otherwise `self`.
     pub(super) fn select(&self, stored: KeyId) -> &Self {
         let Some(PreviousCall { call, is_used }) = &self.previous else { return self };
         let of_alias = self.alias.as_ref().and_then(|alias| alias.previous());

@@ -54,8 +54,8 @@ pub(super) enum Phase {
     Beginning,
     /// `Beginning -> Owned`: the leader holds the key's lock.
     Owned(Fingerprint),
-    /// `Beginning | Owned -> Ended`: the leader has its result, which is stored if it can be. Only
-    /// requests with the leader's fingerprint share it.
+    /// `Beginning | Owned -> Ended`: the leader has its result. Only requests with the leader's fingerprint share
+    /// that result.
     Ended(Fingerprint, LeaderResult),
     /// The leader's task was dropped.
     Gone,
@@ -186,9 +186,11 @@ impl Leader {
         self.flight.enter(Phase::Owned(fingerprint.clone()));
     }
 
-    /// Ends the flight. Call it when the ledger has stored the result.
+    /// Ends the flight, and gives `result` to the followers. A response may only be passed here after the ledger
+    /// has stored the end of its attempt.
     pub(super) fn end(self, fingerprint: Fingerprint, result: LeaderResult) {
-        // First of all, let no further request join: the ledger already has the result for it.
+        // The flight leaves the table first, so that a later request asks the ledger and can't get an outdated
+        // result from this flight.
         self.leave();
         self.flight.enter(Phase::Ended(fingerprint, result));
     }

@@ -8,17 +8,17 @@ use oncegate_ledger::BoxFuture;
 
 /// Finds out how unknown attempts ended, and settles their keys in the ledger.
 pub trait Inquiry: fmt::Debug + Send + Sync + 'static {
-    /// Asks once about `key`. `caller` are the headers of a request with it. The question begins at
-    /// once, and goes on if the future is dropped.
+    /// Asks the upstream once about `key`. `caller` holds the headers of a client's request with that key. The
+    /// inquiry starts when this is called, and goes on even if the future is dropped.
     fn inquire(&self, key: KeyId, caller: &HeaderMap) -> BoxFuture<'_, Inquired>;
 }
 
-/// The result of a question.
+/// The result of asking the upstream about a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Inquired {
-    /// The ledger may have an answer by now.
+    /// The key is no longer unknown, so the caller should ask the ledger again.
     Settled,
-    /// The outcome is still unknown. It will be asked again.
+    /// The outcome is still unknown. The gateway will ask the upstream again later.
     Open,
     /// The gateway has no way to ask about this key.
     Never,

@@ -33,8 +33,9 @@ enum WaitResult<L> {
 // === impl Arbiter ===
 
 impl Arbiter {
-    /// Like [`judge`](Self::judge), but hands `execute` back if the key belongs to a different request. The
-    /// caller can still use it if this request turns out to follow a redirect.
+    /// Like [`judge`](Self::judge), but hands `execute` back unused if the key belongs to a different request. A
+    /// client that follows a redirect sends a different request with the same key. The caller checks for that case,
+    /// and then still needs `execute` to run the request.
     pub(crate) async fn judge_or_return<L, E, F>(
         &self,
         call: &Arc<KeyedCall>,
@@ -77,8 +78,9 @@ impl Arbiter {
                     return response.await.unwrap_or_else(|_| Verdict::Refused(refusal).into());
                 }
                 Role::Follower(follower) => match self.follow(call, follower).await {
-                    // The other request may have read the key before this one arrived, and an operator
-                    // may have decided since. The next leader reads it later.
+                    // The leader may have read the key before this request arrived, and an operator may have
+                    // settled or freed the key since. So this request starts over once. The leader of its next
+                    // flight reads the key after this request has arrived, so that result is recent enough.
                     WaitResult::Verdict(Verdict::Refused(Refusal::OutcomeUnknown))
                         if may_be_stale =>
                     {
@@ -116,7 +118,8 @@ impl Arbiter {
         Ok(Some((record, remaining)))
     }
 
-    /// Whether the key of `call` or its alias can be completed, in progress or unknown. Cancel safe: it only reads.
+    /// Whether the ledger may have the key of `call` or its alias, in any state: completed, in progress or unknown.
+    /// `false` means that it certainly has neither. Cancel safe: it only reads.
     pub(crate) async fn may_have(&self, call: &KeyedCall) -> Result<bool, Refusal> {
         let (ledger, failed) = (&self.0.ledger, |error| call.begin_failed(&error));
         if let Some(opening) = ledger.opening(call.wait_until) {
@@ -172,8 +175,9 @@ impl Arbiter {
                         return WaitResult::Verdict(Verdict::Refused(Refusal::InProgress));
                     }
                 }
-                // Even a call that may not wait needs to know whose key it is. The ledger's own
-                // timeout bounds that.
+                // Even a request that may not wait has to wait until the ledger has answered the leader. Only that
+                // answer shows whether the key is in progress, is completed or belongs to a different request. The
+                // ledger's own timeout limits this wait.
                 None if must_wait_for_verdict => changed.await,
                 None => return WaitResult::Verdict(Verdict::Refused(Refusal::InProgress)),
             }
@@ -199,15 +203,17 @@ fn ended<L>(call: &KeyedCall, result: LeaderResult) -> WaitResult<L> {
         LeaderResult::Completed(record) => {
             WaitResult::Verdict(replay_or_refuse(call, record, true))
         }
-        // On a route that always runs retries, this request gets its own attempt. It may be a new event with
-        // the same content, like "this payment has changed".
+        // On a route that always runs retries, this request gets its own attempt instead of the leader's result. It
+        // may be a new event that only has the same content, such as a second webhook that says "this payment has
+        // changed".
         LeaderResult::Shared(_) | LeaderResult::Refused(Refusal::Unanswered { .. })
             if call.policy.takeover == Takeover::ALWAYS =>
         {
             WaitResult::StartOver
         }
         LeaderResult::Shared(response) => WaitResult::Verdict(Verdict::Shared { response }),
-        // The other request has waited long enough, but this one may have come later.
+        // The leader has given up waiting for the key's lock. This request has a later deadline, so it starts over
+        // and waits for the rest of its own time.
         LeaderResult::Refused(Refusal::InProgress)
             if call.wait_until.is_some_and(|at| at > Instant::now()) =>
         {

@@ -1,8 +1,8 @@
 //! Runs one attempt: takes the key's lock, calls the upstream, stores the outcome.
 //!
-//! If the lock is lost meanwhile, `while_locked` returns, and `execute` drops the call. Unless its response had
-//! already arrived, `abort` refuses it as `SessionLost`. `message/refusal.rs` turns that into the error
-//! `session-lost`, whose status is 503.
+//! If the lock is lost meanwhile, `while_locked` returns, and `execute` drops the call. Unless the response had
+//! already arrived, `abort` refuses the request with `SessionLost`. `message/refusal.rs` turns that refusal into
+//! the error `session-lost`, whose status is 503.
 //!
 //! The upstream is called only with a [`Hold`], so the intent is stored before anything is sent.
 //! `while_locked` checks the hold before each poll of the call, because a gateway that was frozen can wake up
@@ -164,8 +164,8 @@ impl Arbiter {
         E: FnOnce(Granted) -> F,
         F: Future<Output = Execution<L>>,
     {
-        // The gateway may have begun to stop while the intent was written. This is checked here
-        // because a single poll of the call can send the request.
+        // The gateway may have begun to stop while the intent was written. `while_locked` would notice that too
+        // late, because it polls the call first, and a single poll can send the request.
         if self.0.stopping.is_cancelled() {
             let refusal = Box::pin(release(call, hold, NotSent::SessionLost)).await;
             return CallResult::Ended(Verdict::Refused(refusal));
@@ -175,7 +175,7 @@ impl Arbiter {
         // The ledger has checked the time limit for resends against the arrival of this retry. The limit may
         // have passed while the retry waited for its key.
         if hold.attempt() > 1 && deadline.as_ref().is_some_and(|it| it.has_passed()) {
-            // The key stays unknown, also if this fails.
+            // An earlier attempt may have run, so the key stays unknown whether or not this release succeeds.
             drop(Box::pin(hold.release()).await);
             let is_asking = call.inquiry.is_some();
             let refusal = if is_asking { Refusal::AskingUpstream } else { Refusal::OutcomeUnknown };
@@ -206,7 +206,8 @@ impl Arbiter {
             let mut may_pause = pauses;
             loop {
                 match self.while_locked(call, &hold, execution.as_mut()).await {
-                    // The session may have survived its lease.
+                    // The lease has lapsed, but the session may still be alive. With `on_session_loss: pause`, a
+                    // call that was already sent goes on, so the loop waits for it once more.
                     Err(Aborted::LockLost) if may_pause && hold.gate().is_passed() => {
                         may_pause = false;
                         hold.set_pausing(true);
@@ -221,7 +222,7 @@ impl Arbiter {
             }
             // An aborted call is dropped here, which closes its connection to the upstream.
         };
-        // Boxed, so that it takes no memory while the upstream works.
+        // The future of `conclude` is boxed, so that it takes no memory while the upstream works.
         CallResult::Ended(boxed(|| self.conclude(call, hold, execution, pauses)).await)
     }
 
@@ -233,7 +234,8 @@ impl Arbiter {
         execution: Result<Execution<L>, Aborted>,
         pauses: bool,
     ) -> Verdict<L> {
-        // Only a response is worth the wait for a suspended session.
+        // With `on_session_loss: pause`, the write that ends the attempt can wait for a session whose lease has
+        // lapsed to recover. The client is only made to wait for that if there is a response to give it.
         let pauses =
             pauses && matches!(execution, Ok(Execution::Answered { .. } | Execution::InUse { .. }));
         hold.set_pausing(pauses);
@@ -254,8 +256,8 @@ impl Arbiter {
         hold: &Hold,
         mut execution: Pin<&mut impl Future<Output = Execution<L>>>,
     ) -> Result<Execution<L>, Aborted> {
-        // Asks the lease before each step of the call. After this process was paused, the lease may
-        // be over although nothing has reported that yet. Then the call must not go on.
+        // Checks the hold before each poll of the call. After this process was frozen, the lease may be over
+        // although `hold.lost()` has not resolved yet. The call must then stop, unless `pause` lets it go on.
         let mut is_sent = hold.gate().is_passed();
         let execution = poll_fn(|cx| {
             if !hold.may_go_on() {
@@ -323,8 +325,8 @@ async fn finish_until<L>(
     mut execution: Pin<Box<impl Future<Output = Execution<L>>>>,
 ) -> Execution<L> {
     let left = until.since(clock.boot());
-    // Timers don't count the time of a suspended machine. So this also asks the clock before each
-    // step of the call, which could send the rest of the request.
+    // Timers don't count the time for which the machine was suspended, but the boot clock does. So the clock is
+    // also checked before each poll of the call, because a poll could send the rest of the request.
     let in_time = poll_fn(|cx| {
         if clock.boot() < until { execution.as_mut().poll(cx).map(Some) } else { Poll::Ready(None) }
     });
@@ -334,7 +336,8 @@ async fn finish_until<L>(
     arrived::take(gate, execution.as_mut()).await.unwrap_or(Execution::TimedOut)
 }
 
-/// Reacquires the key, again after each loss, until the call has ended and can be stored.
+/// Reacquires the key's lock while `call` goes on, and does so again whenever the lock is lost. Returns the hold
+/// and the call's result once the call has ended and the lease is running.
 ///
 /// If the key can't be reacquired, the call is dropped, because the rest of its request must not be sent.
 async fn keep_during<T>(
@@ -360,8 +363,8 @@ async fn keep_during<T>(
                 () = hold.lost() => {}
             }
         }
-        // After this process was paused, the new lease may be over, too, although nothing has
-        // reported that yet. The ledger would then refuse the answer.
+        // After this process was frozen, the new lease may also be over, although `hold.lost()` has not resolved
+        // yet. Storing the response could then fail, so the loop reacquires the lock first.
         if hold.gate().is_leased()
             && let Some(ended) = ended.take()
         {

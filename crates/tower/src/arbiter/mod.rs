@@ -72,7 +72,7 @@ pub struct Limits {
     pub stored: StoredLimits,
 }
 
-/// Runs each key at most once. Clones share one state.
+/// Runs the request of each key at most once, unless its route allows another attempt. Clones share one state.
 #[derive(Clone)]
 pub struct Arbiter(Arc<Inner>);
 
@@ -80,8 +80,8 @@ struct Inner {
     ledger: Arc<dyn Ledger>,
     /// Responses are encrypted on their way to the ledger, and decrypted on their way back.
     sealing: Sealing,
-    /// Settles an unknown [`alias`] once the outcome of its key is known. Without an operator, such an alias
-    /// stays until it expires.
+    /// The ledger's interface for operators. The arbiter uses it to settle an unknown [`alias`] once the outcome of
+    /// the alias's key is known. If this is `None`, such an alias stays unknown until it expires.
     operator: Option<Arc<dyn Operator>>,
     clock: Clock,
     flights: Arc<Flights>,
@@ -128,7 +128,8 @@ impl Arbiter {
             finishing: AtomicBool::new(false),
             stopping: CancellationToken::new(),
         });
-        // A program may call `new` outside a runtime. Its records then stay until they are displaced.
+        // A program may call `new` outside a Tokio runtime. Then no task sweeps the cache, so an expired record
+        // stays in memory until it is looked up or evicted.
         if let Ok(runtime) = Handle::try_current() {
             runtime.spawn(in_process(sweep_cache(Arc::downgrade(&inner))));
         }
@@ -198,7 +199,8 @@ impl Arbiter {
         self.0.cache.weight()
     }
 
-    /// Changes when records that were read earlier must not be replayed from memory anymore.
+    /// Returns a number that changes when records that were read earlier must no longer be replayed from memory,
+    /// for example because an operator has erased a response.
     fn generation(&self) -> u64 {
         self.0.ledger.generation().wrapping_add(self.0.sealing.removals())
     }
@@ -217,15 +219,15 @@ impl Arbiter {
         self.idle().await;
     }
 
-    /// Aborts all attempts and refuses new ones. Keys that may have reached the upstream become
-    /// *unknown*, all others are freed. Returns how many attempts ran.
+    /// Aborts all attempts and refuses new ones. A key becomes *unknown* if its request may have reached the
+    /// upstream, and is freed otherwise. Returns the number of attempts that were still running.
     pub fn abort(&self) -> usize {
         self.0.stopping.cancel();
         self.in_flight()
     }
 }
 
-/// Drops expired responses from memory, also while no request comes. Ends after the arbiter.
+/// Drops expired responses from memory, even while no request arrives. Ends once the arbiter has been dropped.
 async fn sweep_cache(arbiter: Weak<Inner>) {
     while let Some(pause) = arbiter.upgrade().map(|inner| inner.cache.pause()) {
         sleep(pause).await;

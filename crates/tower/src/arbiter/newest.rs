@@ -14,14 +14,16 @@ use parking_lot::Mutex;
 /// a quiet one.
 const MAX_KEYS: usize = 100;
 
-/// Holds only ids. So what an operator erases from the ledger leaves nothing here.
+/// Holds only key ids and no data of requests, so nothing has to be removed here when an operator erases a
+/// response.
 #[derive(Default)]
 pub(super) struct Newest(Mutex<State>);
 
 #[derive(Default)]
 struct State {
     attempts: u64,
-    /// The oldest first, each with the number of its attempt in this process.
+    /// The keys of each route, the oldest first. Each has the value that `attempts` had when it was added, so that
+    /// the keys of different routes can be sorted by age.
     routes: HashMap<Arc<str>, VecDeque<(u64, KeyId)>>,
 }
 

@@ -12,9 +12,9 @@ pub struct Policy {
     pub takeover: Takeover,
     pub retention: Retention,
     pub responses: Arc<Responses>,
-    /// Lets a call finish after the session of its lock is lost, so that its answer is stored for
-    /// the retry. The whole call may take this long. `None` aborts it. Can't be combined with
-    /// takeovers.
+    /// Set with `on_session_loss: settle`, which lets a call finish after the session of its lock is lost, so that
+    /// its response is stored for the retry. The value is the longest time that the whole call may take. With
+    /// `None`, the call is aborted unless the route uses `pause`. If this is set, `takeover` must be `Never`.
     pub settles_within: Option<Duration>,
 }
 
@@ -29,7 +29,8 @@ pub enum Disposition {
     Unknown,
 }
 
-/// A route's own table, which comes before the defaults. A status comes before its class.
+/// The dispositions that a route configures. They take precedence over the defaults, and an entry for an exact
+/// status takes precedence over the entry for its class, such as 5xx.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Responses {
     pub statuses: BTreeMap<StatusCode, Disposition>,
@@ -66,9 +67,11 @@ fn by_default(status: StatusCode, retry_after: bool, attempt: u32) -> Dispositio
         _ if is_turned_away(status) => Disposition::Release,
         // An upstream that asks the client to come back later has not begun.
         503 if retry_after => Disposition::Release,
-        // An upstream that deduplicates by itself may still run the first attempt.
+        // On a resend, these statuses can mean that the upstream has recognised the key, and is still running the
+        // first attempt.
         409 | 423 if attempt >= 2 => Disposition::Unknown,
-        // Many frameworks answer 408 when their own handler takes too long.
+        // After these statuses, the request may have run or may still be running. That includes 408, which many
+        // frameworks return when their own handler takes too long.
         408 | 502..=504 | 506..=599 => Disposition::Unknown,
         // Also 500, 501 and 505: the upstream's own handler has ended, and says that it failed.
         _ => Disposition::Store,

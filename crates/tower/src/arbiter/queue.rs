@@ -29,7 +29,8 @@ impl QueueWait {
         Arc::new(Self { call: Arc::clone(call), waits: Mutex::default() })
     }
 
-    /// Ends the wait. Returns how long it took, and where; `None` if there was none.
+    /// Ends the wait. Returns its duration and the request's place in the queue, or `None` if the request never
+    /// queued.
     pub(super) fn finish(&self) -> Option<(Duration, LockPlace)> {
         self.waits.lock().take().map(|wait| (wait.since.elapsed(), wait.place))
     }

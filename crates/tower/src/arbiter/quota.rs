@@ -1,4 +1,7 @@
-//! Bounds on what requests hold at once, in total and for each caller.
+//! Limits what requests hold at once, such as bytes of bodies, in total and for each caller.
+//!
+//! A *caller* is a scope. While there is spare capacity, a caller may hold more than its own bound. The excess is
+//! called a *loan*, and `bounds.rs` has the rules for it.
 
 use std::{
     fmt,
@@ -40,7 +43,8 @@ struct Callers([Mutex<HashMap<Scope, Weak<Caller>>>; SHARDS]);
 /// Spreads the callers over several locks.
 const SHARDS: usize = 16;
 
-/// One caller. All its shares point here, so only the first and the last of them change the table.
+/// One caller. All its shares point to this value, so the table in `Callers` only changes when the caller's first
+/// share is created and when its last share is dropped.
 struct Caller {
     scope: Scope,
     account: Mutex<Account>,
@@ -50,11 +54,12 @@ struct Caller {
 #[derive(Default)]
 struct Account {
     held: u64,
-    /// What it adds to `lent`. The bounds may have changed since it was computed.
+    /// The loan that this caller has added to `Inner::lent`. It is stored because the bounds can change, and
+    /// computing it again could then give another amount.
     loan: u64,
 }
 
-/// What one request holds of a [`Quota`]. Dropping it gives it back.
+/// What one request holds of a [`Quota`]. Dropping the share returns that amount to the quota.
 pub struct Share {
     quota: Quota,
     caller: Option<Arc<Caller>>,
@@ -103,7 +108,7 @@ impl Quota {
         self.0.held.load(Relaxed)
     }
 
-    /// Whether more than half is held.
+    /// Whether more than half of the capacity is held. Loans are first subtracted from both amounts.
     pub fn is_scarce(&self) -> bool {
         let (held, max) = self.0.without_loans();
         held > max / 2
@@ -115,7 +120,8 @@ impl Quota {
         Share { quota: self.clone(), caller, amount: AtomicU64::new(0) }
     }
 
-    /// Takes `amount` for a request that may not use the last quarter. Others can then always go on.
+    /// Takes `amount` for a request of low priority. Fails if that would use the last quarter of the capacity,
+    /// which is kept for other requests. Loans are first subtracted from the capacity and from what is held.
     pub fn take_spare(&self, amount: u64) -> Result<Share, Full> {
         let (held, max) = self.0.without_loans();
         if held.saturating_add(amount) > max - max / 4 {
@@ -149,8 +155,8 @@ impl Inner {
         }
     }
 
-    /// What is held and the bound, both less the loans. Otherwise one caller that borrows would
-    /// shut out all who give way early.
+    /// Returns the amount that is held and the total bound, with the loans subtracted from both. Otherwise, a
+    /// single caller with a large loan would make `is_scarce` true and `take_spare` fail for everyone.
     fn without_loans(&self) -> (u64, u64) {
         let lent = self.lent.load(Relaxed);
         (self.held.load(Relaxed).saturating_sub(lent), self.max.load(Relaxed).saturating_sub(lent))
@@ -163,7 +169,8 @@ impl Inner {
         let Some(caller) = caller else { return Ok(()) };
         let mut account = caller.account.lock();
         let own = account.held + amount;
-        // Booked first, so that two callers can't both get the last loan.
+        // The loan is added to `lent` before it is checked, and is taken back if the check fails. Otherwise, two
+        // callers could pass the check at the same time, and together borrow more than is allowed.
         let lent = self.book(&mut account, own, bounds);
         if bounds.allows(own, before + amount, lent) {
             return Ok(());
@@ -185,7 +192,7 @@ impl Inner {
     /// Notes that a caller now holds `held`, and returns the sum of all loans.
     fn book(&self, account: &mut Account, held: u64, bounds: Bounds) -> u64 {
         let loan = bounds.loan(held);
-        // Adding the wrapped difference also subtracts.
+        // If the loan has shrunk, the difference wraps around, and adding it to `lent` subtracts the right amount.
         let change = loan.wrapping_sub(account.loan);
         *account = Account { held, loan };
         if change == 0 {
@@ -218,7 +225,7 @@ impl Callers {
 impl Drop for Caller {
     fn drop(&mut self) {
         let mut shard = self.callers.shard(&self.scope);
-        // The caller may have come back meanwhile, with a new entry.
+        // A new request with this scope may have replaced the entry meanwhile. That new entry must stay.
         if shard.get(&self.scope).is_some_and(|caller| caller.strong_count() == 0) {
             shard.remove(&self.scope);
         }

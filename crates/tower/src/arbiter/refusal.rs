@@ -6,7 +6,8 @@ use oncegate_ledger::KeyState;
 /// Why a request doesn't get an answer of the upstream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// The key belongs to a different request. The first part that differs, if it is known.
+    /// The key belongs to a different request. The fields are the state of the key, and the first part in which the
+    /// two requests differ, if that part is known.
     KeyReused(KeyState, Option<Part>),
     /// A request with this key still runs, and this one has waited long enough.
     InProgress,
@@ -20,13 +21,14 @@ pub enum Refusal {
         reason: NotSent,
         /// Whether an earlier attempt may have run.
         may_have_run: bool,
-        /// If so, whether a retry can still get an answer.
+        /// Whether a retry can still get a response although an earlier attempt may have run, because the gateway
+        /// asks the upstream or sends the request again.
         can_settle: bool,
     },
     /// The request was sent, and how it ended is unknown.
     Unanswered {
         reason: Unanswered,
-        /// Whether a retry can still get an answer.
+        /// Whether a retry can still get a response without the help of an operator.
         can_settle: bool,
     },
     /// A limit of the ledger is reached.
@@ -34,7 +36,8 @@ pub enum Refusal {
     RecordUnreadable,
     /// The session was lost while waiting for the lock.
     SessionLostWaiting,
-    /// The upstream answered, and the gateway still tries to store that.
+    /// The upstream has responded, but the ledger has not confirmed that it has stored the outcome. If the write
+    /// has failed, the ledger keeps trying.
     AnswerNotStored,
 }
 
@@ -60,7 +63,8 @@ pub enum Unanswered {
 }
 
 impl From<NotSent> for Refusal {
-    /// For a request that began no attempt, or the first one.
+    /// Builds the refusal for a request that began no attempt, or that began the first attempt of its key. It
+    /// doesn't report an earlier attempt.
     fn from(reason: NotSent) -> Self {
         Self::NotSent { reason, may_have_run: false, can_settle: false }
     }

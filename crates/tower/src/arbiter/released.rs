@@ -1,4 +1,5 @@
-//! The arbiter's interface in earlier releases, whose call can't get new fields.
+//! Keeps the arbiter's public interface from earlier releases. A new field in the public struct `Call` would break
+//! its users, so the arbiter works with the private `KeyedCall`, and converts each `Call` into one.
 
 use std::{future::Future, sync::Arc};
 
@@ -18,7 +19,7 @@ use super::{
 pub struct Call {
     pub key: KeyId,
     pub subject: Arc<Subject>,
-    /// Computed by the route's current recipe.
+    /// Computed by the route's current `Recipe`, which says which parts of a request are compared.
     pub fingerprint: Fingerprint,
     pub origin: Origin,
     /// The key as a header, if it is to be stored with the intent.
@@ -26,7 +27,8 @@ pub struct Call {
     pub policy: Arc<Policy>,
     /// How long to wait for another request with this key. `None` refuses this one at once.
     pub wait_until: Option<Instant>,
-    /// Held as long as the attempt runs, even if the client leaves.
+    /// The request's share of the limit on requests in flight. It is held as long as the attempt runs, even if the
+    /// client leaves.
     pub permit: Arc<Share>,
     /// The key as the client sent it. Only the log needs it.
     pub idempotency_key: IdempotencyKey,

@@ -36,7 +36,8 @@ impl Arbiter {
         let can_settle = call.can_settle(&hold, true);
         let refusal = match execution {
             Execution::Answered { stored, disposition: Disposition::Store, live } => {
-                // The ledger stores the answer of a paused call even if its session is lost.
+                // With `on_session_loss: pause`, the ledger goes on to store the response even if the session is
+                // lost. So if this client is refused, its retry can still get the response.
                 return self.commit(call, hold, (stored, live), can_settle || pauses).await;
             }
             Execution::Answered { stored, disposition: Disposition::Release, live } => {
@@ -73,7 +74,8 @@ impl Arbiter {
         let response = self.drop_if_full(call, response);
         let (stored, clear) = match self.0.sealing.seal(&call.key, hold.token(), &response) {
             Some(sealed) => (sealed, Some(response)),
-            // A reload can have removed `answer_secrets` while the request ran.
+            // The response is stored in clear text, so it must not contain the cookies that `replay_cookies` keeps.
+            // It can have them if a reload has removed `answer_secrets` while the request ran.
             None => (response.without_cookies(), None),
         };
         let generation = self.generation();
@@ -127,7 +129,7 @@ impl Arbiter {
     ) -> Verdict<L> {
         let disposition = match ended {
             Ok(Ended::Released | Ended::Completed(_)) => Disposition::Release,
-            // This can also follow a release, if an earlier attempt may have run.
+            // A release also leaves the key unknown if an earlier attempt may have run.
             Ok(Ended::Unknown) => Disposition::Unknown,
             Ok(Ended::Decided(record)) => return self.replay_decided(call, record),
             Err(error) => return Verdict::Refused(end_failed(call, &error, can_settle)),
@@ -157,7 +159,8 @@ fn in_clear_text(record: Arc<Record>, clear: Option<StoredResponse>) -> Arc<Reco
 /// Frees the key of an attempt that sent nothing because of `reason`. If an earlier attempt may have
 /// run, the key stays unknown, and the refusal says so.
 pub(super) async fn release(call: &KeyedCall, hold: Hold, reason: NotSent) -> Refusal {
-    // Only a key whose outcome is unknown gets another attempt.
+    // A key only gets a second attempt if the outcome of the first is unknown, so that earlier attempt may have
+    // run.
     let may_have_run = hold.attempt() > 1;
     let can_settle = may_have_run && call.can_settle(&hold, false);
     let reason = match free(call, hold).await {
@@ -181,8 +184,8 @@ async fn free(call: &KeyedCall, hold: Hold) -> Result<Ended, EndError> {
 
 /// Leaves the key unknown and returns the refusal.
 ///
-/// It does so even if this could not be stored: the intent stays in the ledger, and without a
-/// holder it means that the outcome is unknown.
+/// The key is unknown even if the write to the ledger fails, because the intent then stays in the ledger, and an
+/// intent without a holder means that the outcome is unknown.
 pub(super) async fn abandon(
     call: &KeyedCall,
     hold: Hold,

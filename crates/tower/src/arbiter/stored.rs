@@ -25,7 +25,8 @@ pub(super) struct StoredBytes {
 struct State {
     limits: StoredLimits,
     current: Counters,
-    /// The bytes to subtract from `current`, by their time of expiry after the start.
+    /// The bytes to subtract from `current` when they expire. The map's key is the time of expiry, counted from
+    /// `started`.
     expiring: BTreeMap<Duration, Counters>,
 }
 
@@ -44,8 +45,8 @@ struct Counters {
 const ROWS: usize = 4;
 const COLUMNS: usize = 1024;
 
-/// Expiry is rounded up to the next of at least this many steps per retention, so that answers that
-/// expire at about the same time are counted together.
+/// Each retention is divided into at least this many steps, and the time of expiry is rounded up to the next step.
+/// Responses that expire at about the same time then share one entry of `expiring`.
 const EXPIRY_STEPS: u32 = 16;
 
 // === impl StoredBytes ===
@@ -85,7 +86,8 @@ impl StoredBytes {
         if state.limits == StoredLimits::default() {
             return;
         }
-        // A power of two, so that similar retentions share their steps. Each redirect can have its own.
+        // The step is a power of two, so that similar retentions get the same step and share entries of `expiring`.
+        // That limits the memory, because each stored redirect can have a different retention.
         let step = 1_u128 << (retention / EXPIRY_STEPS).as_millis().max(1).ilog2();
         let expires = (self.clock.boot().since(self.started) + retention).as_millis();
         let rounded = u64::try_from(expires.next_multiple_of(step)).unwrap_or(u64::MAX);

@@ -28,7 +28,8 @@ pub(crate) struct Granted {
     pub(crate) replacement: Option<Arc<oncegate_ledger::Replacement>>,
 }
 
-/// How an execution ended. `L` is the live answer for the client whose request ran.
+/// How an execution ended. `L` is the type of the *live* response, which goes to the client whose request ran.
+/// Other clients get a copy of it, which is a `StoredResponse`.
 #[derive(Debug)]
 pub enum Execution<L> {
     Answered {
@@ -90,7 +91,8 @@ pub(crate) struct Judged<L, E> {
 // === impl Judged ===
 
 impl<L, E> Judged<L, E> {
-    /// For a call that was not executed.
+    /// Wraps the verdict of a call that was not executed. Keeps `execute` only if the key belongs to a different
+    /// request.
     pub(super) fn unexecuted(verdict: Verdict<L>, execute: E) -> Self {
         let is_reused = matches!(verdict, Verdict::Refused(Refusal::KeyReused(..)));
         Self { verdict, returned: is_reused.then(|| Box::new(execute)) }
