@@ -22,16 +22,17 @@ use super::{
     waiters::Awaited,
 };
 
-/// The result for one of the request's key ids. It has two while a scope or `key_secret` changes.
+/// The result for one of the request's key ids. A request has two ids during a switch, which follows a change
+/// of `scope` or `key_secret`.
 #[expect(clippy::large_enum_variant, reason = "the large variant is the usual one")]
 enum Step {
     Done(Begun),
-    /// The request may not create this id, and it has no key.
+    /// No key is stored under this id, and the key rules don't let the request create one there.
     Absent,
     Held(Awaited),
 }
 
-/// What became of an intent.
+/// The result of writing an intent: the hold on the key, or the row that the store has instead.
 enum Written {
     Ours(Hold),
     Found(Option<Row>),
@@ -39,7 +40,8 @@ enum Written {
 
 /// Begins an attempt, or returns why the request may not run.
 ///
-/// Cancel safe: the attempt goes on without its caller, and an unclaimed hold frees its key.
+/// Cancel safe: if the caller drops this future, the work goes on in a task. If that task still gets the key,
+/// it drops the hold, which releases the key.
 pub(super) async fn begin(core: &Arc<Core>, ids: Candidates) -> Result<(Side, Begun), LedgerError> {
     if core.closing.is_cancelled() {
         return Err(closed());
@@ -102,8 +104,9 @@ async fn visit_all<'a>(
             return Ok((visit.side, visit.request, step));
         }
     }
-    // The key rules allow the request no id. This read confirms that they are still the newest, because its
-    // batch fails otherwise.
+    // The key rules give the request no id under which it may create a key. Before the request is refused,
+    // this read confirms that those rules are still the newest. It is sent in a batch, and the store refuses
+    // a batch if the rules have changed.
     look.read(rows::key_name(&ids.current.key)).await?;
     Ok((Side::Current, &ids.current, Step::Absent))
 }
@@ -121,8 +124,9 @@ async fn look_at(
             Written::Found(row) => row,
         }
     } else {
-        // The read is part of a batch, because a plain read would miss an insert under the earlier key rules
-        // that is still under way.
+        // New keys no longer get this id, or don't get it yet, so the request reads the row first. The read
+        // is sent in a batch, because a plain read could miss a key that another request is still inserting
+        // under the earlier key rules.
         look.read(name.clone()).await?
     };
     let found = look.interpret(&request.key, row).await?;
@@ -153,7 +157,8 @@ async fn look_at(
     }
 }
 
-/// Writes an intent if the key is as expected. Never sends it twice.
+/// Writes an intent if the key's row matches `expect`. If the reply is lost, this function reads the row
+/// instead of repeating the write.
 async fn write(
     look: &Look<'_>,
     request: &Begin,
@@ -176,7 +181,8 @@ async fn write(
     let reply = look.send(Change { name: name.clone(), expect, put }).await;
     let terms = Terms::Epoch(view.epoch);
     let (owner, slot, view) = (Arc::clone(core), look.slot, Arc::clone(view));
-    // If its lease is over, the hold can only free the key.
+    // The hold uses the lease under which the intent was written. If that lease has lapsed in the meantime,
+    // the gate doesn't let the request pass, so the attempt can only release the key.
     let hold = move |version| {
         intent.token = FencingToken::new(token_base + version);
         let expect = Expect::Version { version, rank };
@@ -196,8 +202,9 @@ async fn write(
         },
         Reply::InDoubt => {
             let reader = Arc::clone(core);
-            // This task finds out whether the intent was stored. It outlasts the request, so that the key
-            // becomes free when the store is back.
+            // The reply was lost, so this task finds out whether the intent was stored. The task goes on
+            // after the request has given up. If it finds the intent then, it drops the hold, which releases
+            // the key.
             let found_out = core.spawn(async move {
                 // The read carries the intent's value, so that the journal records the intent if the store
                 // has it.

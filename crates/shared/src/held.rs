@@ -1,8 +1,8 @@
 //! Ends an attempt that holds a key: stores its response, marks its outcome as unknown, or frees the key.
 //!
-//! Each end is one change that expects the version of the attempt's intent, and it is repeated until the
-//! store replies. So an end may come late, even in another session, but never replaces a later attempt or a
-//! decision.
+//! Each of these *ends* is one change of the key's row, and is repeated until the store replies. The change
+//! applies only if the row still has the version of the attempt's intent. So an end may be stored late, even
+//! in another session, but it never replaces a later attempt or an operator's decision.
 
 use std::{
     future::ready,
@@ -35,13 +35,14 @@ use super::{
 pub(super) struct HeldKey {
     pub(super) core: Arc<Core>,
     pub(super) slot: usize,
-    /// The intent was written in this view.
+    /// The session, server and lease with which the intent was written.
     pub(super) view: Arc<View>,
     pub(super) key: KeyId,
     pub(super) intent: Intent,
     /// The version that the intent's row must still have.
     pub(super) expect: Expect,
-    /// The epoch in which the row had that version.
+    /// The lane's epoch in which the row had that version. A store that has lost writes can reuse a version,
+    /// so the lane begins a new epoch after each loss, and trusts no version from an earlier epoch.
     pub(super) epoch: u64,
     /// Why the outcome of the attempt before this one is unknown.
     pub(super) earlier_cause: Option<Cause>,
@@ -49,10 +50,12 @@ pub(super) struct HeldKey {
     pub(super) since: Instant,
 }
 
-/// How long the client of an aborted call waits for its end to be stored.
+/// How long a client still waits for the end of its attempt to be stored, after the lease is lost. This limit
+/// doesn't apply to an end that stores a response.
 const GRACE: Duration = Duration::from_millis(250);
 
-/// How long one wait for a session takes before the next begins.
+/// How long `hold_again` waits for a usable session at a time. It then checks whether the ledger is closing,
+/// and waits again.
 const SESSION_WAIT: Duration = Duration::from_mins(1);
 
 /// Describes the key and its holder for the log.
@@ -63,8 +66,8 @@ pub(super) fn place(key: &KeyId, session: SessionId) -> LockPlace {
 // === impl HeldKey ===
 
 impl HeldKey {
-    /// Makes the hold. If a running call takes its key again, `passed` is the gate that it has passed
-    /// already.
+    /// Wraps this key in a hold. If an attempt takes its key again while its call is running, `passed` is the
+    /// gate that the call has already passed.
     pub(super) fn into_hold(self, passed: Option<Gate>) -> Hold {
         self.core.lanes[self.slot].holds.fetch_add(1, Ordering::Relaxed);
         let gate = passed.unwrap_or_else(|| Gate::new(None));
@@ -77,8 +80,12 @@ impl HeldKey {
         debug_assert!(holds > 0, "a hold has ended twice");
     }
 
-    /// Stores the end. Goes on in later sessions, also after an accepted loss, until the ledger is closed.
-    /// For a response whose time stamp needs a confirmation, `caller` shows whether the caller still waits.
+    /// Stores the end of the attempt. It keeps trying until the ledger is closed, also in later sessions, and
+    /// after an operator has accepted a loss of writes.
+    ///
+    /// `caller` matters only for the response to a request without a key, whose time stamp is confirmed by a
+    /// second write. If the caller has stopped waiting by then, its client has got an error and may retry
+    /// late, so the second write keeps the response for longer.
     async fn store(
         mut self,
         mut ending: Ending,
@@ -88,7 +95,7 @@ impl HeldKey {
         let core = Arc::clone(&self.core);
         let lane = &core.lanes[self.slot];
         let ((mut change, mut marker), mut is_in_doubt) = (self.change(&ending), false);
-        // The version with which the end is stored, and its epoch.
+        // The version of the row that has the end, and the epoch in which that version is valid.
         let mut stored_as = None;
         let other = loop {
             let (terms, epoch) = (Terms::Epoch(self.epoch), lane.epoch());
@@ -143,7 +150,8 @@ impl HeldKey {
                 {
                     Ok(Ended::Decided(Arc::new(record)))
                 }
-                // Another attempt has the key, and it is a first attempt. So our release was applied before.
+                // Another attempt has the key, and its number is 1. An attempt that took over our intent
+                // would have a higher number. So our intent was already gone, and the release counts as done.
                 (Some(Stored::Intent { intent, .. }), Ending::Free)
                     if intent.attempt == 1 && intent.attempt_id != self.intent.attempt_id =>
                 {
@@ -157,8 +165,8 @@ impl HeldKey {
         }
     }
 
-    /// Returns the change that stores an end. For a release, also returns the marker that the journal
-    /// records.
+    /// Returns the change that stores an end. A release deletes the row, so this function then also returns a
+    /// *marker*: an expired record that the journal keeps, so that a write-back can repeat the release.
     fn change(&self, ending: &Ending) -> (Change, Option<(i64, Bytes)>) {
         debug_assert!(ending.fits(&self.intent));
         let (settings, key) = (&self.core.settings, &self.key);
@@ -175,8 +183,10 @@ impl HeldKey {
         (Change { name: rows::key_name(key), expect: self.expect, put }, marker)
     }
 
-    /// Takes the version of a row that has this attempt's intent, with a holder. An earlier try or a
-    /// write-back has written it. `None` for any other row.
+    /// If `row` has this attempt's intent and still names a session as its holder, expects that row's version
+    /// from now on, and returns the stored intent. The version can differ from the known one, because a
+    /// write-back or a write whose reply was lost has written the intent again. Returns `None` for any other
+    /// row.
     fn learn(&mut self, row: Option<&Row>, epoch: u64) -> Option<Intent> {
         let Value { stored: Stored::Intent { intent, .. }, holder: Some(_), .. } =
             self.decode(row)?
@@ -195,8 +205,9 @@ impl HeldKey {
         Value::decode(&self.core.settings, &self.key, row?).ok()
     }
 
-    /// Writes the lane's next usable session into the intent, as its holder. `None` once the row is no longer
-    /// this attempt's held intent, or the ledger closes.
+    /// Takes the key again: waits until the lane has a usable session, and writes that session into the
+    /// intent as its holder. Returns `None` if the ledger is closing, or if the row no longer has this
+    /// attempt's intent with a holder.
     async fn hold_again(mut self) -> Option<Self> {
         let (core, caller) = (Arc::clone(&self.core), Arc::new(()));
         while !core.closing.is_cancelled() {
@@ -244,7 +255,8 @@ impl Held for HeldKey {
         let waiting = caller.as_ref().map_or_else(Weak::new, Arc::downgrade);
         let mut stored = core.cancel_safe(|| self.store(ending, term, waiting));
         stored.start();
-        // Long enough for a restart of the store and its roll call.
+        // The caller waits for at least a session timeout, which leaves time for a restart of the store and
+        // for the roll call that follows.
         let patience = core.settings.timeout.max(core.settings.options.session_timeout);
         Box::pin(async move {
             let aborted = async {
@@ -261,8 +273,8 @@ impl Held for HeldKey {
                     Err(if is_free { EndError::LockLost } else { not_stored("the session was lost") })
                 }
             };
-            // `caller` is dropped before `stored`, which then goes on in a task and must see that nobody
-            // waits.
+            // If `stored` is unfinished when it is dropped, it goes on in a task. `caller` is dropped first,
+            // so that this task sees that the caller no longer waits.
             drop(caller);
             ended
         })
@@ -272,7 +284,8 @@ impl Held for HeldKey {
         late::note_refusal(&self.key, &mut self.intent);
         self.count_end();
         let core = Arc::clone(&self.core);
-        // An unclaimed hold leaves the key unknown.
+        // If the caller stops waiting, the task drops the new hold. The call has already passed the gate, so
+        // the key then becomes unknown.
         let hold = core.spawn(async move { Some(self.hold_again().await?.into_hold(Some(gate))) });
         Box::pin(async move { hold.await.ok().flatten().ok_or(EndError::LockLost) })
     }

@@ -1,4 +1,5 @@
-//! Remembers a lane's last acknowledged changes of keys, so that it can write them back.
+//! Remembers a lane's last acknowledged changes of keys, so that the lane can write them back after a
+//! failover.
 
 use std::{
     collections::{HashSet, LinkedList, VecDeque},
@@ -24,7 +25,8 @@ pub(super) struct Journal {
     entries: LinkedList<Entry>,
     bytes: usize,
     limit: usize,
-    /// The last row that each session has sent, oldest first.
+    /// The lane's sessions, oldest first. Each batch writes its session's own row, and this list has the last
+    /// such row that each session has sent.
     sessions: VecDeque<(SessionId, SessionRow)>,
     /// The time of the first batch.
     began_at: Option<Timestamp>,
@@ -33,10 +35,11 @@ pub(super) struct Journal {
     ticks: VecDeque<(u64, BootInstant)>,
     /// How many new keys the lane has stored.
     keys: u64,
-    /// The highest counter whose data was dropped for lack of room, and the number of new keys that were
-    /// dropped.
+    /// What the journal has dropped for lack of room: the highest counter of a dropped entry or session, and
+    /// the number of dropped entries that had created a key.
     forgotten: (u64, u64),
-    /// The counter of the last announcement of an erasure.
+    /// The counter of the last batch that has announced the erasure of a response. Such an announcement makes
+    /// all gateways empty their caches of responses.
     announced: u64,
 }
 
@@ -62,11 +65,13 @@ pub(super) struct Gap {
     pub(super) reached: u64,
     pub(super) from: Timestamp,
     pub(super) to: Timestamp,
-    /// The gap's length to a second, on a clock that never steps. It counts up to about two minutes.
+    /// The time that the missing batches cover, measured on a monotonic clock with a precision of about a
+    /// second. The journal keeps these times for about two minutes, so it reports no longer span.
     pub(super) span: Duration,
-    /// The highest version that the lane has seen.
+    /// The row version that the store gave to the lane's last acknowledged batch.
     pub(super) version: u64,
-    /// An upper bound on the new keys that the journal lacks. `None` if it has every change.
+    /// An upper bound on the number of new keys in the gap that the journal has already dropped. `None` if
+    /// the journal still has every change in the gap.
     pub(super) beyond: Option<u64>,
     pub(super) has_erasure: bool,
 }
@@ -107,7 +112,7 @@ impl Journal {
         &self.sessions
     }
 
-    /// Notes the session's row in the next batch.
+    /// Notes the row that the next batch will write for the session itself.
     pub(super) fn send(&mut self, session: SessionId, row: SessionRow) {
         self.began_at.get_or_insert(row.clock);
         self.sessions.retain(|(other, _)| *other != session);
@@ -119,7 +124,8 @@ impl Journal {
         }
     }
 
-    /// Notes when the last batch was sent, once it is acknowledged.
+    /// Notes the time at which the last acknowledged batch was sent. At most one such time is kept per
+    /// second.
     pub(super) fn tick(&mut self, at: BootInstant) {
         let is_due = self.ticks.back().is_none_or(|(_, last)| at.since(*last) >= TICK);
         if let Some(acknowledged) = self.acknowledged.filter(|_| is_due) {
@@ -130,8 +136,8 @@ impl Journal {
         }
     }
 
-    /// Notes that the last batch was applied with this version, and the names and rows that it has written.
-    /// The flag is set for a new key.
+    /// Notes that the store has applied the last batch with this version. Each item of `written` has the name
+    /// of a row that the batch has written, the row itself, and whether the write has created a key.
     pub(super) fn acknowledge<'a>(
         &mut self,
         version: u64,
@@ -164,7 +170,8 @@ impl Journal {
         }
     }
 
-    /// Compares with the rows that a server has of the [sessions](Self::sessions). `None` if it has all.
+    /// Returns the batches that a server lacks. `found` has that server's rows of the lane's
+    /// [sessions](Self::sessions). Returns `None` if the server has every acknowledged batch.
     pub(super) fn gap(&self, found: &[SessionRow]) -> Option<Gap> {
         let last = found.iter().filter(|row| row.counter > 0).max_by_key(|row| row.counter);
         let (reached, keys) = last.map_or((0, 0), |row| (row.counter, row.keys.unwrap_or(0)));
@@ -183,7 +190,7 @@ impl Journal {
         })
     }
 
-    /// Whether the gap has only heartbeats.
+    /// Whether the missing batches were only heartbeats, which have changed no key and announced no erasure.
     pub(super) fn is_idle(&self, gap: &Gap) -> bool {
         let has_keys = self.entries.back().is_some_and(|entry| entry.counter > gap.reached);
         !has_keys && gap.beyond.is_none() && !gap.has_erasure

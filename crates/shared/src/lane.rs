@@ -1,20 +1,21 @@
 //! A lane is the queue of changes for one session with the store. It stays when that session is replaced.
 //!
 //! The session sends the changes in *batches*, one at a time. A batch is one transaction. It fails unless the
-//! server, the ledger's head row and the session's own row are as expected, and it raises a counter in the
-//! session's row. So a batch that reaches the store late can't be applied after a later batch, or after the
-//! session has ended.
+//! server, the session's own row and the *head* are as expected. The head is the row with the state of the
+//! whole ledger. Each batch also raises a counter in the session's row. So a batch that reaches the store
+//! late can't be applied after a later batch, or after the session has ended.
 //!
 //! **Invariant:** a change is never sent on the basis of facts that the lane knows to be outdated. Each
 //! change carries its [`Terms`], and [`Lane::take`] checks them when it fills a batch:
 //!
 //! - An intent needs the [`View`] in which it was planned: the same session, server, head, lease and key
-//!   rules. Otherwise it is dropped, and its request starts again. Without that, it could name a holder that
-//!   has ended, or create a key under outdated rules, by which the same request has another id.
+//!   rules. Otherwise the intent is dropped, and its request starts again. Without this check, the intent
+//!   could name an ended session as its holder. It could also be stored under an id from outdated key rules,
+//!   where a retry would not look for it.
 //! - The end of an attempt must survive its session, so it only needs the row's version. But a store that has
 //!   lost writes can give that version to another value. So after such a loss the lane begins a new *epoch*,
-//!   in which older ends only read their row. Without that, an end could overwrite or free the key of another
-//!   attempt.
+//!   in which an end from an earlier epoch only reads its row. Without epochs, an end could overwrite or free
+//!   the key of another attempt.
 
 use std::{
     collections::{HashSet, VecDeque},
@@ -47,7 +48,7 @@ pub(super) struct Lane {
     queue: Mutex<Queue>,
     has_work: Notify,
     pub(super) view: watch::Sender<Result<Arc<View>, Trouble>>,
-    /// What the session's last batch has confirmed. `None` after an error.
+    /// The session's id, and the server and head that its last batch has confirmed. `None` after an error.
     pub(super) contact: watch::Sender<Option<(SessionId, Arc<Contact>)>>,
     pub(super) lease: watch::Sender<Option<Arc<SessionLease>>>,
     pub(super) holds: AtomicUsize,
@@ -67,10 +68,11 @@ pub(super) struct View {
 /// When a change may be sent.
 #[derive(Clone, Debug)]
 pub(super) enum Terms {
-    /// Only while the lane has this view, and the caller still waits.
+    /// The change is sent only while the lane has this view, and while the caller still waits. The weak
+    /// pointer shows whether the caller does.
     View(Arc<View>, Weak<()>),
-    /// In any session, and ahead of other changes. In a later [epoch](Lane::epoch), the change only reads its
-    /// row.
+    /// The change is sent in any session, and ahead of the changes that need a view. If the lane has begun a
+    /// later [epoch](Lane::epoch) than this one, the change only reads its row.
     Epoch(u64),
 }
 
@@ -79,9 +81,10 @@ pub(super) enum Terms {
 pub(super) enum Reply {
     Done(u64),
     Found(Option<Row>),
-    /// It was not sent, because its terms no longer hold.
+    /// The change was dropped without being applied, because its terms no longer hold or the lane is closed.
     Void,
-    /// It may have been applied. If so, every later batch of the lane sees it.
+    /// The batch has failed, but the change may have been applied. If it was, every later batch of the lane
+    /// sees it.
     InDoubt,
     /// The store has no room for a new key.
     Full,
@@ -97,8 +100,9 @@ pub(super) enum Woken {
 #[derive(Debug)]
 pub(super) struct Queued {
     pub(super) change: Change,
-    /// For a delete, the rank and the value that the journal records in its place, so that a write-back can
-    /// repeat it.
+    /// For the release of a key, which deletes its row, the journal records this marker instead, so that a
+    /// write-back can repeat the release. The marker is an expired record, given as its rank (the number by
+    /// which the store sorts rows) and its value.
     marker: Option<(i64, Bytes)>,
     terms: Terms,
     reply: oneshot::Sender<Reply>,
@@ -108,7 +112,8 @@ pub(super) struct Queued {
 struct Queue {
     ends: VecDeque<Queued>,
     others: VecDeque<Queued>,
-    /// When the oldest change was queued. `None` if it must not wait.
+    /// When the oldest change was queued. `None` if changes were put back, because those should not wait a
+    /// second time for a batch to fill.
     since: Option<Instant>,
     /// Whether a batch is due, even without changes.
     is_woken: bool,
@@ -130,8 +135,9 @@ impl Lane {
         }
     }
 
-    /// Grows with each write-back and each accepted loss. The store can give a lost version to another value,
-    /// so a version identifies a value only within one epoch.
+    /// Returns the current epoch, which grows with each write-back and each loss that an operator accepts.
+    /// The store can give the version of a lost write to another value, so a version identifies a value only
+    /// within one epoch.
     pub(super) fn epoch(&self) -> u64 {
         self.epoch.load(Ordering::SeqCst)
     }
@@ -140,7 +146,7 @@ impl Lane {
         self.epoch.fetch_add(1, Ordering::SeqCst);
     }
 
-    /// If this is dropped, the change may still be applied.
+    /// Queues a change, and waits for its result. If the future is dropped, the change may still be applied.
     pub(super) async fn send(&self, change: Change, terms: Terms) -> Reply {
         self.send_marked(change, None, terms).await
     }
@@ -183,26 +189,27 @@ impl Lane {
         }
     }
 
-    /// The view, while its lease runs.
+    /// Returns the view if its lease still runs, and otherwise the reason why no attempt can begin.
     pub(super) fn usable(&self) -> Result<Arc<View>, Trouble> {
         let view = self.view.borrow().clone()?;
         if view.lease.is_running() { Ok(view) } else { Err(Trouble::NoSession) }
     }
 
-    /// Aborts the calls of the lane's holds.
+    /// Revokes the lane's lease, so that the attempts that rely on it learn that their locks are lost.
     pub(super) fn revoke(&self) {
         if let Some(lease) = &*self.lease.borrow() {
             lease.revoke();
         }
     }
 
-    /// Shows why no attempt can begin, and voids those that wait.
+    /// Replaces the view with the reason why no attempt can begin. The queued changes that need a view are
+    /// dropped, and their senders get `Reply::Void`.
     pub(super) fn withdraw(&self, trouble: Trouble) {
         drop(self.view.send_replace(Err(trouble)));
         self.queue.lock().others.clear();
     }
 
-    /// Voids all changes, now and later.
+    /// Closes the lane. All queued changes, and all that are sent later, get `Reply::Void`.
     pub(super) fn close(&self) {
         *self.queue.lock() = Queue { is_closed: true, ..Queue::default() };
         self.revoke();
@@ -215,7 +222,7 @@ impl Lane {
         self.has_work.notify_one();
     }
 
-    /// Resolves after a [`wake`](Self::wake), and with `by_changes` also while any are queued.
+    /// Resolves after a [`wake`](Self::wake), or, if `by_changes` is set, as soon as a change is queued.
     pub(super) async fn woken(&self, by_changes: bool) -> Woken {
         loop {
             if std::mem::take(&mut self.queue.lock().is_woken) {
@@ -228,7 +235,9 @@ impl Lane {
         }
     }
 
-    /// Resolves once the oldest change has waited this long, or more waiting is of no use.
+    /// Lets the next batch fill, until the oldest change has been queued for `wait`. Resolves earlier if the
+    /// batch is full, if `wake` is called, or if the lane holds at most one key, so that few other changes
+    /// are to be expected.
     pub(super) async fn filled(&self, wait: Duration) {
         let Some(until) = self.queue.lock().since.map(|since| since + wait) else { return };
         while Instant::now() < until
@@ -244,7 +253,8 @@ impl Lane {
         self.queue.lock().len()
     }
 
-    /// Takes the changes of the next batch, and voids those whose terms no longer hold.
+    /// Takes the changes of the next batch, and drops those whose terms no longer hold. Their senders get
+    /// `Reply::Void`.
     pub(super) fn take(&self, limit: usize) -> Vec<Queued> {
         let view = self.usable().ok();
         let is_wanted = |queued: &Queued| match &queued.terms {
@@ -283,7 +293,7 @@ impl Lane {
         taken
     }
 
-    /// For changes that were certainly not applied.
+    /// Returns changes to the front of the queue. Call this only for changes that were certainly not applied.
     pub(super) fn put_back(&self, changes: Vec<Queued>) {
         self.queue.lock().put_back(changes);
     }
@@ -305,7 +315,7 @@ impl Queue {
 
     fn put_back(&mut self, changes: Vec<Queued>) {
         if !self.is_closed && !changes.is_empty() {
-            // They have waited already.
+            // These changes have already waited for a batch to fill, so the next batch is sent at once.
             self.since = None;
             for queued in changes.into_iter().rev() {
                 self.of(&queued.terms).push_front(queued);
@@ -317,7 +327,7 @@ impl Queue {
 // === impl Queued ===
 
 impl Queued {
-    /// Whether this session may send it under this head. For debug assertions.
+    /// Whether `session` may send this change to the server and head in `contact`. For debug assertions.
     pub(super) fn fits(&self, session: SessionId, contact: &Contact) -> bool {
         let is_planned = match &self.terms {
             Terms::View(view, _) => view.session == session && *view.contact == *contact,
@@ -336,8 +346,9 @@ impl Queued {
         self.change.put.is_some() || self.marker.is_some()
     }
 
-    /// The row for the journal: the value that the change has put, or the marker of a release. It also returns
-    /// that if the store already was as the change wanted, because an earlier try may have lost its reply.
+    /// Returns the row that the journal should record: the value that the change has put, or the marker of a
+    /// release. The row is also returned if the change was not applied, but the store already had the wanted
+    /// state. An earlier try of the change may have been applied, and its reply lost.
     pub(super) fn written(&self, outcome: &ChangeResult) -> Option<Row> {
         let (rank, value) = self.change.put.as_ref().or(self.marker.as_ref())?;
         let version = match outcome {

@@ -1,12 +1,13 @@
 //! The lease of a session: the time in which no other gateway can end that session.
 //!
-//! **Invariant:** an attempt sends its first byte only while the lease runs under which it wrote its intent,
-//! and a lease ends before another gateway can end its session.
+//! **Invariant:** an attempt writes its intent under a lease, and sends its first byte only while that same
+//! lease runs. A lease ends before another gateway can end its session.
 //!
 //! Another gateway ends a session only after it has seen the session's row unchanged for a whole session
-//! timeout. Each batch changes that row. The lease counts from when the last acknowledged batch was *sent*,
-//! which is before any gateway saw the change, and it is shorter than the timeout by [`MARGIN`]. Both sides
-//! measure durations, so their wall clocks need not agree.
+//! timeout. The session sends its writes in transactions, called *batches*, and each batch changes that row.
+//! The lease counts from when the last acknowledged batch was *sent*, which is before any gateway saw the
+//! change, and it is shorter than the timeout by [`MARGIN`]. Both sides measure durations, so their wall
+//! clocks need not agree.
 //!
 //! Each check reads a clock that also counts the time for which the machine was suspended. So a gateway that
 //! wakes from a freeze sees that its lease is over before any timer fires, and a late reply can't renew it.
@@ -28,19 +29,22 @@ use tokio_util::sync::CancellationToken;
 
 const TARGET: &str = "oncegate::ledger::shared::lease";
 
-/// One lease of a session. Once it has lapsed, it never runs again. The session then gets another.
+/// One lease of a session. A lease that has lapsed can't be renewed. If the session survives, it gets a new
+/// lease.
 #[derive(Debug)]
 pub(super) struct SessionLease {
     clock: Clock,
-    /// `None` once it is over.
+    /// When the lease ends. `None` after it was revoked, or after a renewal came too late.
     until: Mutex<Option<BootInstant>>,
     pub(super) lost: CancellationToken,
 }
 
-/// A lease ends this much before its session can, so that its calls are aborted by then.
+/// A lease ends this long before another gateway can end its session. That leaves time to abort the calls
+/// that rely on the lease.
 pub(super) const MARGIN: Duration = Duration::from_secs(1);
 
-/// Timers don't count the time of a suspended machine, so the clock is read this often.
+/// How often the clock is read to notice a lapse. One long timer could fire too late, because timers don't
+/// count the time for which the machine is suspended.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 // === impl SessionLease ===
@@ -87,9 +91,10 @@ impl SessionLease {
         self.lost.cancel();
     }
 
-    /// `None` once it is over.
+    /// Returns the time for which the lease still runs, or `None` if the lease is over.
     pub(super) fn left(&self) -> Option<Duration> {
-        // The clock is read under the lock, so no renewal follows a `None`.
+        // Both this method and `renew` read the clock under the lock. So once this method has reported that
+        // the lease is over, no renewal can succeed.
         let until = self.until.lock();
         until.map(|until| until.since(self.clock.boot())).filter(|left| !left.is_zero())
     }

@@ -10,16 +10,17 @@
 //!
 //! The exception is a *late* gateway, which writes back after others have served without its writes. Tokens
 //! then don't show the order, and the key may have run twice already. A value that has not expired wins over
-//! one that has, so a release undoes only its own attempt. Otherwise a response wins over an intent, and then
-//! the higher token wins. If neither has expired, the winner gets a higher attempt number than the loser, so
-//! that its holder never frees the key.
+//! one that has. A marker is always expired, so a release undoes only its own attempt. Otherwise a response
+//! wins over an intent, and then the higher token wins. If neither has expired, the winner gets a higher
+//! attempt number than the loser, and a winning intent whose number is raised records that an earlier attempt
+//! may have run. Its holder then never frees the key.
 
 use oncegate_core::domain::{AttemptId, FencingToken, Sighting};
 use oncegate_ledger::codec::Stored;
 
 use super::{time::Time, value::Value};
 
-/// What the key should be.
+/// The result of a merge.
 #[derive(Debug)]
 pub(super) struct Merged {
     /// The value to write. `None` if the store's value should stay.
@@ -54,16 +55,17 @@ pub(super) fn merge(own: &Value, found: Option<&Value>, is_late: bool, time: &Ti
     let Some(found) = found else { return put(!is_late || !own.is_marker()) };
     let (ours, theirs) = (Attempt::of(own), Attempt::of(found));
     if ours.id == theirs.id {
-        // Both values are from one attempt. Our value replaces a held intent, because only the holder writes
-        // that, and it may have named a later session since. In the same stage the later expiry wins, which
-        // comes from a renewed time stamp.
+        // Both values are from one attempt, so the higher stage wins. In the same stage, the later expiry
+        // wins, because it comes from a renewed time stamp. If the store has a held intent, our value always
+        // wins. Only the attempt's own gateway writes a held intent, so our value is at least as new, and it
+        // may name a later session as the holder.
         let is_own = (ours.stage, own.expires_at) > (theirs.stage, found.expires_at)
             || theirs.stage == Stage::Held;
         let winner = numbered(if is_own { own } else { found }, ours.number.max(theirs.number));
         return Merged { value: (winner != *found).then_some(winner), is_conflict: false };
     }
-    // The value of a request in shadow mode has the token 0. Such a request never ran twice because of a
-    // loss.
+    // The token 0 marks a record of shadow mode. That mode refuses no request, so losing its record can't
+    // have made a request run twice. Such a record is therefore no conflict, even for a late gateway.
     if !is_late || ours.token.get() == 0 {
         return put(ours.token > theirs.token);
     }

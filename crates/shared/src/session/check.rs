@@ -9,7 +9,8 @@
 //! fails, and [`Runner::check`] runs. Each batch has raised a counter in that row, so a counter below the
 //! acknowledged one shows a loss. The lane then writes the lost changes back from its journal. If that can't
 //! repair the loss, it marks the ledger as stopped in the *head*, the row that all batches of all gateways
-//! check.
+//! check. The head also has the *token base*, a number that is added to row versions to make fencing tokens.
+//! When an operator accepts a loss, the token base rises, which is how gateways recognise the acceptance.
 //!
 //! A gateway that has lost nothing could still run another gateway's lost key. So a new server id starts a
 //! *roll call*: no lane sends keys until the live sessions have passed this check and written the new id into
@@ -37,7 +38,9 @@ const TARGET: &str = "oncegate::ledger::shared::session::check";
 // === impl Runner ===
 
 impl Runner {
-    /// Reads the head and the lane's rows. Fails unless the next batch can rely on them.
+    /// Reads the head and the rows of the lane's sessions, and writes back what the server has lost. Returns
+    /// the *contact*: the server's id and the head that the next batch will expect. Fails if the lane may not
+    /// send a batch to this server.
     pub(super) async fn check(&mut self) -> Result<Arc<Contact>, Trouble> {
         if self.witness.age(self.core.settings.clock.boot()) > Some(FORGET_AFTER) {
             self.forget();
@@ -64,8 +67,9 @@ impl Runner {
         contact.head.ensure_not_replaced()?;
         let token_base = contact.head.token_base;
         if let Err(trouble) = self.arrive(&contact.server, Some(&contact)).await {
-            // An operator is about to open an old primary again, so the lane writes its lost keys back there
-            // first.
+            // If the gateway has left this server in a failover, and the ledger there is stopped, an operator
+            // may be about to reopen it with `accept-loss`. So the lane first writes back the keys that this
+            // old primary lacks.
             let is_own = self.trusted.as_ref().is_some_and(|it| it.head.id == contact.head.id);
             if matches!(trouble, Trouble::OldServer) && is_own && contact.head.stopped.is_some() {
                 self.salvage(&contact).await?;
@@ -108,7 +112,8 @@ impl Runner {
         trusted
     }
 
-    /// Adds the sessions that this server lacks to its roll call.
+    /// Inserts a placeholder row for each session that this gateway knows and the server lacks, so that the
+    /// roll call waits for those sessions too.
     async fn summon(&mut self, contact: &Contact) -> Result<(), Trouble> {
         let (core, is_open) =
             (&self.core, !contact.is_verified() && contact.head.stopped.is_none());
@@ -119,8 +124,9 @@ impl Runner {
         Ok(())
     }
 
-    /// Writes back what the server has lost, and checks the rows again. If that can't be enough, it stops
-    /// the ledger first.
+    /// Writes back what the server has lost, and checks the rows again. If a write-back can't repair the
+    /// loss, this method only records the loss, and `trust` then stops the ledger. Once the ledger is
+    /// stopped, a later call writes back what the journal has.
     async fn repair(&mut self, contact: &Contact) -> Result<Verdict, Trouble> {
         let gap = self.gap().await?.ok_or(Trouble::RollCall)?;
         let is_stopped = contact.head.stopped.is_some();
@@ -151,7 +157,8 @@ impl Runner {
         self.witness.check([own, previous], true)
     }
 
-    /// Fails if another lane has found out that this contact is outdated.
+    /// Fails if the gateway has moved on from the contact's server, or knows of a loss that the contact's
+    /// head has not accepted. Another lane may have found that out since this lane's last check.
     pub(super) fn ensure_current(&self, contact: &Contact) -> Result<(), Trouble> {
         if self.core.history.has_left(&contact.server) {
             return Err(Trouble::RollCall);
@@ -160,16 +167,18 @@ impl Runner {
         loss.map_or(Ok(()), |(_, reason)| Err(Trouble::Stopped(reason)))
     }
 
-    /// Leaves a ledger alone that `ledger.id` rules out.
+    /// Decodes the head. Fails if the ledger is not the one that the setting `ledger.id` names, so that the
+    /// lane writes nothing to a wrong ledger.
     fn identify(&self, server: String, head: Option<Bytes>) -> Result<Contact, Trouble> {
         let contact = Contact::new(server, head)?;
         self.core.settings.key_rules.id.check(Some(contact.head.id))?;
         Ok(contact)
     }
 
-    /// Whether an operator has accepted a loss since the lane trusted a head. That raises the token base, to
-    /// at least the time in microseconds. Another ledger can have a higher base from its own past, so there
-    /// the base must also be a later time than the lane's last batch.
+    /// Whether an operator has accepted a loss since the lane last trusted a head. Accepting a loss raises
+    /// the token base to at least the current Unix time in microseconds. If `head` belongs to another ledger,
+    /// a higher base proves nothing, because it can come from an acceptance long ago. In that case the base,
+    /// read as a time, must also be later than the lane's last acknowledged batch.
     fn is_accepted(&self, head: &Head) -> bool {
         let Some(trusted) = &self.trusted else { return false };
         let clock = &self.core.settings.clock;
@@ -192,15 +201,17 @@ impl Runner {
     async fn trust(&mut self, contact: Contact) -> Result<Arc<Contact>, Trouble> {
         let (head, id) = (&contact.head, &self.core.settings.key_rules.id);
         if let Some(reason) = &head.stopped {
-            // The gateway remembers the stop, so that it can put it back if a restore removes it.
+            // The gateway remembers the stop, so that it can stop the ledger again if a restore brings back a
+            // head without the stop.
             self.core.history.lose(head.token_base, reason.clone());
         }
         let loss = self.core.history.loss(head.token_base);
         telemetry::ledger_stopped(loss.is_some());
         if let Some((token_base, reason)) = loss {
             if head.stopped.is_none() || head.token_base < token_base {
-                // The stop carries the gateway's token base, so that accepting the loss raises the base above
-                // that.
+                // The stopped head gets the token base at which the gateway recorded the loss. Accepting the
+                // loss raises the base from the head's value, and the gateway only resumes at a base above
+                // the recorded one.
                 let stopped = Head { stopped: Some(reason.clone()), token_base, ..head.clone() };
                 self.connection.write_head(&contact, &stopped).await?;
             }
@@ -242,7 +253,9 @@ impl Runner {
         }
     }
 
-    /// Writes a stopped head if the ledger is lost, so that `--init` can't create an empty one.
+    /// Handles a server that has no head. If the lane has written to a ledger before, that ledger is lost.
+    /// The lane then writes a head that is marked as stopped, so that `serve --init` can't create an empty
+    /// ledger in its place.
     async fn without_head(&mut self, server: &str) -> Trouble {
         self.lose_all("the store is empty");
         let (Some((token_base, reason)), Some(trusted)) = (self.loss(), &self.trusted) else {
@@ -271,8 +284,8 @@ impl Runner {
         self.core.history.loss(self.trusted.as_ref()?.head.token_base)
     }
 
-    /// Records a loss because the server has no ledger. If the ledger was on another server, the reason names
-    /// both.
+    /// Records a loss because the connected server has no ledger. If the ledger was on another server,
+    /// `reason` is replaced by a text that names both servers.
     fn lose_all(&mut self, reason: &str) {
         let own = self.core.seen().status.clone();
         let own = own.map(|(own, _)| server_name(&own.address, own.shared_address));
@@ -286,9 +299,9 @@ impl Runner {
         self.lose(&reason, 0);
     }
 
-    /// Records a loss and aborts all calls of the gateway, unless this lane had nothing to lose. The gateway
-    /// stays stopped until it sees a token base above both the lane's own and `other_base`, which shows that
-    /// the loss was accepted.
+    /// Records a loss and aborts all calls of the gateway, unless the store has never acknowledged a write of
+    /// this lane. The gateway stays stopped until it sees a token base above both the lane's own and
+    /// `other_base`, which shows that the loss was accepted.
     fn lose(&mut self, reason: &str, other_base: u64) {
         let Some(trusted) = self.trusted.as_ref().filter(|_| self.witness.has_writes()) else {
             return self.forget();
@@ -303,7 +316,8 @@ impl Runner {
         }
     }
 
-    /// Starts again without a session.
+    /// Revokes the lease, and forgets the lane's session and the trusted head. The next batch opens a new
+    /// session.
     fn forget(&mut self) {
         self.lane().revoke();
         self.witness.forget();

@@ -11,19 +11,21 @@ use crate::{
     trouble::Trouble,
 };
 
-/// The pause between two questions about the standby doubles from the first to the second.
+/// The shortest and the longest pause between two checks of the standby. The pause doubles after each check.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
 
 // === impl Runner ===
 
 impl Runner {
     /// Marks the session as ended, so that it blocks no roll call, and others need not wait for its timeout.
-    /// Goes on trying while the store is away, and until the journal is no longer needed.
+    /// Keeps trying while the store is unreachable. It also waits until a standby has the lane's writes,
+    /// because the journal that could restore them is gone once the lane has stopped.
     pub(super) async fn end(&mut self) {
         let (mut has_stopped, mut ended_at) = (false, String::new());
         loop {
             let ended = match self.try_to_end(&mut ended_at).await {
-                // One more try follows the stop, so that the stopped ledger still gets what the journal has.
+                // This try may have just stopped the ledger. The lane tries once more, because the next check
+                // writes the journal back into a stopped ledger.
                 Err(trouble @ Trouble::Stopped(_)) if !has_stopped => {
                     self.core.report(Some(&trouble));
                     has_stopped = true;
@@ -59,11 +61,12 @@ impl Runner {
         self.lane().revoke();
     }
 
-    /// Returns whether nothing is left to do. If the server has lost writes, [`check`](Self::check) writes
-    /// them back first.
+    /// Tries once to end the session, and returns `false` if another try is needed. If the server has lost
+    /// writes, [`check`](Self::check) writes them back first.
     ///
-    /// `ended_at` is the server that has acknowledged an end. Reading one is not enough, because a read can
-    /// see a commit that a synchronous standby lacks.
+    /// `ended_at` is the id of the server that has acknowledged the batch that ends the session. Reading a
+    /// row that is marked as ended is not enough, because a read can see a commit that a synchronous standby
+    /// lacks.
     async fn try_to_end(&mut self, ended_at: &mut String) -> Result<bool, Trouble> {
         if self.journal.began_at().is_none() {
             return Ok(true);
@@ -78,8 +81,9 @@ impl Runner {
         self.hand_over(&contact).await
     }
 
-    /// Waits until one primary is left, and a standby has all writes so far. Returns `false` if the server
-    /// or the head changes, because the writes then need another check.
+    /// Waits until no other server takes writes, and a standby has all writes so far. Doesn't wait if there
+    /// is no standby, or if its state can't be found out. Returns `false` if the server or the head changes,
+    /// because the writes then need another check.
     async fn hand_over(&mut self, contact: &Contact) -> Result<bool, Trouble> {
         // The lease is revoked now. Otherwise it would lapse during the wait, with a warning about calls that
         // don't exist.
@@ -88,7 +92,9 @@ impl Runner {
         let mut pause = PAUSES.0;
         loop {
             match self.connection.standby(&mut mark).await? {
-                // A promotion disconnects the standby, and `hosts` need not lead to it yet.
+                // The standby was behind at the previous check, and is now gone. It may be in the middle of
+                // its promotion, which disconnects it, and the setting `hosts` may not lead to it yet. So the
+                // gateway can't confirm that the standby has the writes.
                 Standby::Absent if pause > PAUSES.0 => {
                     let reason = "the standby has disconnected, maybe for its promotion";
                     self.core.seen().unconfirmed = Some(reason.to_owned());

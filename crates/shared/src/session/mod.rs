@@ -41,17 +41,17 @@ struct Runner {
     journal: Journal,
     /// The last server at which this lane has added the missing sessions to the roll call.
     summoned_at: String,
-    /// The server to which the journal was written back. It is cleared when the next batch is acknowledged.
+    /// The server to which the journal was written back. Cleared when the next batch is acknowledged.
     restored_at: String,
     /// Whether a move had closed the ledger, in the last head that showed no loss.
     has_seen_move: bool,
     /// The server and the ledger to which the journal was written back after a stop or an accepted loss.
     salvaged: Option<(String, Uuid)>,
-    /// The last head that showed no loss.
+    /// The last server and *head* that showed no loss. The head is the row with the state of the whole ledger.
     trusted: Option<Arc<Contact>>,
-    /// Whether the next batch can expect that head. Otherwise the rows are read and checked first.
+    /// Whether the next batch can rely on `trusted`. Otherwise `check` reads the head and the session's row first.
     is_in_touch: bool,
-    /// The rules of that head.
+    /// The key rules that were stored with the head in `trusted`.
     rules: Option<Arc<StoredRules>>,
     /// The session that has compared this gateway's rules with the stored ones.
     agreed: Option<SessionId>,
@@ -66,16 +66,16 @@ struct Runner {
 /// An idle session sends a batch this often.
 const HEARTBEAT: Duration = Duration::from_secs(1);
 
-/// The same during a roll call, so that it notices the end soon.
+/// The time between heartbeats during a roll call. It is short, so that the session soon sees the roll call end.
 const HEARTBEAT_IN_ROLL_CALL: Duration = Duration::from_millis(200);
 
-/// The pause before a batch is sent again whose changes all met other transactions.
+/// The pause before a batch is sent again, if other transactions were changing all of its keys.
 const BUSY_PAUSE: Duration = Duration::from_millis(2);
 
-/// The pause after a failure doubles from the first to the second.
+/// The base and the limit of the pause after a failure. The pause doubles with each failure in a row.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(500));
 
-/// Returns once the ledger is closed, and its session is ended or can never be.
+/// Runs the lane `slot` until the ledger is closed. Then ends the lane's session, if that is possible.
 pub(super) async fn run(core: Arc<Core>, slot: usize) {
     let mut runner = Runner {
         connection: core.connect(),
@@ -120,7 +120,7 @@ impl Runner {
             let is_verified = contact.is_verified();
             let idle = if is_verified { HEARTBEAT } else { HEARTBEAT_IN_ROLL_CALL };
             timeout_at(self.sent_at + idle, self.due(is_verified)).await.ok();
-            // One reply wakes many attempts. Their next changes can travel together.
+            // The last reply has woken many attempts. Yielding lets them queue their next changes for this batch.
             yield_now().await;
             self.ensure_current(&contact)?;
             self.publish(&contact).await?;
@@ -149,7 +149,7 @@ impl Runner {
         }
     }
 
-    /// Returns whether the batch was applied.
+    /// Sends `queued` and the session's own row as one batch. Returns whether the batch was applied.
     async fn send(
         &mut self,
         contact: &Arc<Contact>,
@@ -200,7 +200,8 @@ impl Runner {
                 self.remember(&queued, &outcomes);
                 self.journal.tick(sent_at);
                 self.renew(contact, sent_at);
-                // A batch without keys says nothing about a change that keeps failing.
+                // An empty batch shows only that heartbeats work, while a queued change may be what keeps failing.
+                // So outside a roll call, such a batch resets `failures` only if no change is queued.
                 if !queued.is_empty() || !contact.is_verified() || self.lane().waiting() == 0 {
                     self.failures = 0;
                 }
@@ -261,8 +262,8 @@ impl Runner {
         let (core, lane) = (&self.core, self.lane());
         let until = sent_at.after(core.settings.options.session_timeout.saturating_sub(MARGIN));
         if !lane.lease.borrow().as_ref().is_some_and(|lease| lease.renew(until)) {
-            // A lapse updates the count of sessions at once. While the store hangs, the monitor would do so
-            // seconds later.
+            // When the lease lapses, the callback updates the count of usable sessions at once. The task in
+            // `monitor.rs` does that too, but it would be seconds late while the store hangs.
             let (clock, owner) = (core.settings.clock.clone(), Arc::clone(core));
             let lease = SessionLease::start(clock, until, move || owner.count_sessions());
             lane.lease.send_replace(Some(lease));
@@ -304,13 +305,13 @@ impl Runner {
             Err(trouble @ (Trouble::Store(_) | Trouble::NoLedger | Trouble::OldServer)) => {
                 return Err(trouble);
             }
-            // The head has changed, which the next batch finds out.
+            // The head or the server has changed. The store will refuse the next batch, which leads to a check.
             Err(Trouble::Contended) => {
                 lane.wake();
                 lane.withdraw(Trouble::NoSession);
                 return Ok(());
             }
-            // The session goes on, and stores the ends of its attempts.
+            // No new attempt may begin, but the session goes on, so that running attempts can store their results.
             Err(trouble) => {
                 core.report(Some(&trouble));
                 lane.withdraw(trouble);
@@ -347,7 +348,8 @@ impl Runner {
         if !contact.is_verified() {
             return Err(seen.silent.clone().map_or(Trouble::RollCall, Trouble::Silent));
         }
-        // Without a status, the monitor has not seen the server's settings and the other clocks yet.
+        // Without a status, the task in `monitor.rs` has not yet read this server's settings, or compared the
+        // gateway's clock with those of the store and the other gateways. Attempts must wait for both.
         status.map(drop).ok_or(Trouble::NoSession)
     }
 
@@ -377,7 +379,7 @@ impl Runner {
         Ok(Arc::clone(self.rules.insert(Arc::new(StoredRules::new(text.into(), own)))))
     }
 
-    /// Returns the pause before the next try.
+    /// Reports a failure, and keeps new attempts from beginning. Returns the pause before the next try.
     fn fail(&mut self, trouble: Trouble) -> Duration {
         (self.is_in_touch, self.failures) = (false, self.failures.saturating_add(1));
         if matches!(trouble, Trouble::OldServer | Trouble::Elsewhere(_)) {

@@ -1,4 +1,7 @@
-//! Writes back what a server lacks of a lane's writes.
+//! Writes back those of a lane's writes that a server has lost.
+//!
+//! The *head* is the row with the state of the whole ledger. A `Contact` is a server's id with the head that
+//! the server had. `check.rs` explains how a loss is noticed.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -42,14 +45,16 @@ struct Step {
 /// The name and the value of a session's row.
 type Presence = (Bytes, Bytes);
 
-/// The longest loss that `after_restart: trust` writes back. A longer one comes from a restore, and that
-/// setting would not wait for the other gateways that have served since the backup.
+/// With `after_restart: trust`, the ledger stops if the lost writes cover more than this time. Such a long
+/// loss suggests that a backup was restored. Gateways that have served since the backup may be gone, and with
+/// this setting the roll call would continue without their keys.
 const MAX_TRUSTED_LAG: Duration = Duration::from_mins(1);
 
 // === impl Runner ===
 
 impl Runner {
-    /// Finds the lane's batches that the server lacks. `None` if it has every acknowledged batch.
+    /// Finds the lane's batches that the server lacks. Returns `None` if the server has every acknowledged
+    /// batch.
     pub(super) async fn gap(&mut self) -> Result<Option<Gap>, Trouble> {
         let names: Vec<_> = self.journal.sessions().iter().map(|(id, _)| id.name()).collect();
         let rows = self.connection.read(&names).await?;
@@ -58,7 +63,8 @@ impl Runner {
             return Ok(None);
         };
         if gap.reached == 0 {
-            // The loss began before the lane did, after the last write of the sessions before it.
+            // The server has none of the lane's batches, so the loss may have begun before the lane started.
+            // Its start is estimated as the last earlier write that the server has from a live session.
             let mut live = LiveSessions::default();
             live.scan(&mut self.connection, &self.core.settings).await?;
             let rows = live.0.values().map(|member| &member.row);
@@ -67,18 +73,22 @@ impl Runner {
                 .map(|row| row.clock)
                 .max();
             let from = last.unwrap_or(gap.from);
-            // The gateway's own clock can have been ahead.
+            // `gap.from` comes from the gateway's clock, which may have been ahead. Limiting it to the
+            // store's current time keeps such a clock from making the span too long.
             let now = self.connection.status().await?.clock.unwrap_or(gap.from);
             (gap.from, gap.span) = (from, gap.span + gap.from.min(now).since(from));
         }
         Ok(Some(gap))
     }
 
-    /// Why the ledger must stop, even if the lane writes back all that it has.
+    /// Returns why the ledger must stop even if the lane writes back its whole journal, or `None` if a
+    /// write-back is enough. The text is appended to the message about the loss, and can be empty.
     pub(super) fn obstacle(&self, contact: &Contact, gap: &Gap) -> Option<&'static str> {
         let (head, trusted) = (&contact.head, &self.trusted.as_ref()?.head);
         let options = self.core.settings.options;
-        // Lost heartbeats are a sign that others have lost keys, unless a survey has seen that there are none.
+        // Even if this lane has lost only heartbeats, other gateways may have lost keys in the same time. So
+        // such a loss is harmless only if `survey.rs` has compared the old primary with the new one, and has
+        // found that the old one has no key of its own.
         let way = Some((trusted.server.clone(), contact.server.clone()));
         let is_harmless = self.core.seen().idle_fork == way && self.journal.is_idle(gap);
         let is_too_long =
@@ -105,7 +115,9 @@ impl Runner {
         }
     }
 
-    /// Whether gateways may have served since the loss.
+    /// Whether other gateways may have served requests since the loss, without this lane's lost writes. They
+    /// may have if the server has passed its roll call, or if its head names a roll call that this lane
+    /// doesn't know.
     fn is_late(&self, contact: &Contact) -> bool {
         let is_known =
             |known: &Head| known.server == contact.head.server || known.follows(&contact.head);
@@ -139,8 +151,9 @@ impl Runner {
         Ok(())
     }
 
-    /// Writes back the changes in `gap`, and returns the number of keys. It can be interrupted and repeated,
-    /// because only the session's next batch reports to the roll call.
+    /// Writes back the changes in `gap`, and returns the number of keys. A write-back can safely be
+    /// interrupted and repeated. The roll call keeps waiting meanwhile, because the session's row names the
+    /// new server only with the first regular batch after the write-back.
     pub(super) async fn write_back(
         &mut self,
         contact: &Contact,
@@ -152,13 +165,16 @@ impl Runner {
         if !contact.is_verified() && contact.head.stopped.is_none() {
             self.lane().withdraw(Trouble::RollCall);
             self.distrust_lineage(contact).await?;
-            // After an accepted loss, the lane gives up its session, so that would never report.
+            // After an accepted loss, the lane gives up its session. A row for that session would never name
+            // the new server, and would only block the roll call.
             if !is_accepted {
                 presence = self.presence(contact).await?;
             }
         }
         self.lane().begin_epoch();
-        // The token base of an accepted loss is above all lost tokens.
+        // A fencing token is a row's version plus the head's token base. The store's versions are raised, so
+        // that new tokens are higher than the lost ones. Accepting a loss raises the token base instead, and
+        // a stopped ledger gives out no tokens until then.
         if contact.head.stopped.is_none() && !is_accepted {
             self.connection.raise(gap.version).await?;
         }
@@ -197,8 +213,10 @@ impl Runner {
     }
 
     /// Removes the server's lineage from the head, because the server has lost writes. The lineage is an id
-    /// that survives a restart, but not a promotion. While the head has it, the roll call assumes that no
-    /// write is lost, and doesn't wait for a dead gateway. The changed head interrupts the write-back.
+    /// that survives a restart, but not a promotion. While the head has the server's lineage, the roll call
+    /// assumes that no write is lost, and ends the session of a dead gateway instead of waiting for it. After
+    /// changing the head, this method returns an error, so that the write-back starts again with the new
+    /// head.
     async fn distrust_lineage(&mut self, contact: &Contact) -> Result<(), Trouble> {
         let lineage = &contact.head.lineage;
         if lineage.is_none() || self.connection.status().await?.lineage != *lineage {
@@ -210,8 +228,9 @@ impl Runner {
         Err(Trouble::RollCall)
     }
 
-    /// Returns the session's row, and inserts it if it is missing. That row keeps the roll call waiting. Each
-    /// batch of the write-back writes it again, so that no other gateway ends the session as silent.
+    /// Returns the session's row, or `None` if the session has ended. If the server lacks the row, inserts a
+    /// placeholder. The row doesn't name the new server yet, so it keeps the roll call waiting. Each batch of
+    /// lost keys writes the row again, so that no other gateway ends the session for being silent.
     async fn presence(&mut self, contact: &Contact) -> Result<Option<Presence>, Trouble> {
         let Some((session, row)) = self.journal.sessions().back() else { return Ok(None) };
         let (name, (rank, value)) = (session.name(), row.missing().encode(self.core.time.latest()));
@@ -226,7 +245,8 @@ impl Runner {
         }
     }
 
-    /// Sends one batch. A key that is not as expected goes back into the queue.
+    /// Writes back one batch of the keys in `lost`. If a key's row is not as expected, the key goes back into
+    /// `lost` with the row that was found, and is merged again.
     async fn write_some(
         &mut self,
         contact: &Contact,
@@ -269,8 +289,8 @@ impl Runner {
         Ok(())
     }
 
-    /// Returns the next change for a lost key. `None` if the store's value should stay, or only a newer build
-    /// can read it.
+    /// Returns the next change for a lost key. Returns `None` if the store's value should stay, or if a value
+    /// can't be decoded, for example because a newer release wrote it.
     fn step(&self, lost: &Lost, is_late: bool) -> Option<Step> {
         let (settings, key, name) = (&self.core.settings, &lost.key, rows::key_name(&lost.key));
         let row = lost.found.as_ref();
@@ -288,10 +308,13 @@ impl Runner {
         Some(Step { change, is_conflict: merged.is_conflict })
     }
 
-    /// Whether the lane has written this intent before `own`, and no other attempt has left a mark on it.
-    /// Then both are in one history, even if others have served since.
+    /// Whether `found` is an intent that this lane wrote before `own`, and that still has the attempt number
+    /// 1. A takeover or a conflict with another attempt would have raised that number. The tokens then show
+    /// the order of the two values, even if other gateways have served since the loss.
     fn is_earlier_intent(&self, found: &Value, own: &Value) -> bool {
-        // A begin whose reply was lost can have a higher token than the lane's later attempts.
+        // An intent from one of the lane's sessions is not always the earlier value. If the reply to its
+        // write was lost, it can have a higher token than the lane's later attempts. So the tokens are
+        // compared too.
         let token = match &own.stored {
             Stored::Intent { intent, .. } => intent.token,
             Stored::Completed(record) => record.token,
@@ -302,8 +325,8 @@ impl Runner {
             && self.journal.sessions().iter().any(|(id, _)| found.holder == Some(*id))
     }
 
-    /// Marks the lane's earlier sessions as ended. The server may have lost their ends or their rows, and
-    /// either would block the roll call.
+    /// Marks the lane's earlier sessions as ended. The server may have lost the writes that ended them, or
+    /// their whole rows. In both cases the roll call would wait for sessions that no longer exist.
     async fn end_earlier_sessions(&mut self, contact: &Contact, gap: &Gap) -> Result<(), Trouble> {
         let (current, now) = (self.witness.session(), self.core.time.latest());
         let sessions = self.journal.sessions().iter();
@@ -323,7 +346,8 @@ impl Runner {
         if is_done { Ok(()) } else { Err(Trouble::RollCall) }
     }
 
-    /// Fails if the server, the head or the session's row has changed.
+    /// Sends `changes` as one batch, which also writes the session's row again if `presence` is given. Fails
+    /// if the server, the head or that row has changed.
     async fn apply(
         &mut self,
         contact: &Contact,
