@@ -43,7 +43,8 @@ struct State {
 
 /// Guarantees an attempt's lock for a limited time.
 pub trait Lease: fmt::Debug + Send + Sync {
-    /// Whether the lock is ours at this moment. Must be cheap: the first write of each request asks.
+    /// Whether the lock is ours at this moment. Must be cheap, because it is called before the first write of
+    /// each request.
     fn is_running(&self) -> bool;
 }
 
@@ -60,13 +61,15 @@ impl Gate {
         Self { state: Arc::default(), lease }
     }
 
-    /// Returns the gate for the next lock of the same attempt. Earlier clones keep their lease.
+    /// Returns this gate with another lease, for example after the attempt has taken its lock again. The gate
+    /// still shares its state with earlier clones, but those keep their old lease.
     #[must_use]
     pub fn with_lease(self, lease: Arc<dyn Lease>) -> Self {
         Self { lease: Some(lease), ..self }
     }
 
-    /// Returns a gate for another send under the same lease. This one stays as it is.
+    /// Returns a new gate for a resend, with the same lease. Whether the new gate is passed has no effect on
+    /// `self`, but `shut` on either gate shuts both.
     pub fn another(&self) -> Self {
         let state = State { first: Some(Arc::clone(self.first())), ..State::default() };
         Self { state: Arc::new(state), lease: self.lease.clone() }

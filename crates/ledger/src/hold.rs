@@ -41,7 +41,7 @@ pub struct LockPlace {
     pub queued: bool,
 }
 
-/// Notified of what happens to a request's lock before it is acquired, from any task.
+/// Notified of what happens while a request waits for its lock. Any task may call these methods.
 pub trait Observer: fmt::Debug + Send + Sync {
     /// The request has joined the queue for the key's lock.
     fn queued(&self, place: &LockPlace);
@@ -69,8 +69,8 @@ pub trait Held: Send + Sync {
     /// Resolves when another attempt may have the lock, and never while it is certainly ours.
     fn lost(&self) -> BoxFuture<'static, ()>;
 
-    /// Takes the lock again for the same attempt, after it was lost. `gate` is the one that the
-    /// attempt passed. The new hold has it with the lease of the new lock.
+    /// Takes the lock again for the same attempt, after it was lost. `gate` is the gate that the attempt has
+    /// passed. The returned hold keeps that gate, but with the lease of the new lock.
     ///
     /// Fails with [`EndError::LockLost`] if the record is not the attempt's intent anymore, and for
     /// ledgers that cannot take a lock again.
@@ -183,7 +183,8 @@ impl Hold {
 
     /// Sets whether the attempt outlives its lease, as with `on_session_loss: pause`. If so,
     /// [`lost`](Self::lost) and the end of the attempt wait for as long as the session may have survived. The
-    /// call needs a lease again after the [time that the intent names](Intent::settles_within).
+    /// call may only continue without a lease within the [time that the intent names](Intent::settles_within),
+    /// because other gateways assume that it is over after that.
     #[doc(hidden)]
     pub fn set_pausing(&mut self, pauses: bool) {
         if let Some(held) = &mut self.held {
@@ -191,7 +192,8 @@ impl Hold {
         }
     }
 
-    /// Whether the call may take another step. Its first byte always needs the lease.
+    /// Whether the call to the upstream may be polled again: either the lease runs, or the attempt may outlive
+    /// its lease. This doesn't allow the first byte of the request, for which the gate always checks the lease.
     #[doc(hidden)]
     pub fn may_go_on(&self) -> bool {
         self.gate.is_leased() || self.held.as_ref().is_some_and(|held| held.may_go_on())
@@ -202,7 +204,8 @@ impl Hold {
         self.end(End::Commit(response)).await
     }
 
-    /// Frees the key. Only for an attempt that was certainly not executed. Cancel safe.
+    /// Frees the key, unless an earlier attempt may have run. Call this only for an attempt that was certainly
+    /// not executed. Cancel safe.
     pub async fn release(mut self) -> Result<Ended, EndError> {
         if let (Some(held), Some(replacement)) = (&mut self.held, &self.replacement)
             && replacement.is_declined()

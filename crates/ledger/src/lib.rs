@@ -94,7 +94,8 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 /// - Every later `begin` of an equal request gets the committed answer, and no other, until its
 ///   retention ends or an operator erases it.
 /// - A retention counts from the write, however long the store took for it.
-/// - A response is also stored after the lock was lost, while the key has the intent of its attempt.
+/// - A response is stored even after the lock was lost, provided that the key still has the intent of the
+///   attempt that got the response.
 /// - A different request under the same key is refused, whatever state the key is in.
 /// - If a hold is dropped or its holder vanishes after the gate was opened, the key is *unknown*. It
 ///   is not granted again until `retention.unknown` ends, unless the caller asks for a takeover.
@@ -102,8 +103,9 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 ///   have run, it is unknown.
 /// - Cancelling `begin` at any await point leaves no hold and no waiter behind.
 pub trait Ledger: fmt::Debug + Send + Sync + 'static {
-    /// Returns a future that waits until the ledger has opened, at most until `wait_until` or until a hot
-    /// restart should be over. Returns `None` once it has opened. Before that, `begin` fails.
+    /// Returns a future that waits until the ledger has opened, or `None` if it is open already. Until it is
+    /// open, `begin` fails. The future gives up at `wait_until`. During a hot restart, it does not give up before
+    /// the old process should have released the ledger.
     ///
     /// Cancel safe: it changes nothing.
     fn opening(
@@ -119,7 +121,7 @@ pub trait Ledger: fmt::Debug + Send + Sync + 'static {
     /// Like `begin`, for a request that has two ids because its key rules are changing. Uses the id under
     /// which the key is stored, or else the one that new keys get. Also returns which id it has used.
     ///
-    /// By default it refuses all requests while a scope or `key_secret` changes.
+    /// The default implementation refuses all requests while a scope or `key_secret` changes.
     #[doc(hidden)]
     fn begin_either(&self, ids: Candidates) -> BoxFuture<'_, Result<(Side, Begun), LedgerError>> {
         Box::pin(async move {
@@ -133,13 +135,16 @@ pub trait Ledger: fmt::Debug + Send + Sync + 'static {
     /// Reads the record of a completed key, and begins nothing. Sees every commit that has returned.
     /// A large body may be left out.
     ///
-    /// By default it finds nothing, so a request that follows a redirect is refused.
+    /// The layer uses this to read a stored redirect, and so to recognise the request that follows it with the
+    /// same key. The default implementation finds nothing, so such a request is refused.
     fn completed(&self, _key: KeyId) -> BoxFuture<'_, Result<Option<Arc<Record>>, LedgerError>> {
         Box::pin(ready(Ok(None)))
     }
 
-    /// Whether a key can be completed, in progress or unknown. Begins nothing. `false` is certain: it
-    /// sees every intent that was durable before this call, also at a server that lags.
+    /// Whether the ledger may have this key in any state: completed, in progress or unknown. Begins no attempt.
+    ///
+    /// `true` may be wrong, but `false` must be certain. So the read must see every intent that was durable
+    /// before this call, even if it goes to a server that lags behind.
     #[doc(hidden)]
     fn may_have(&self, _key: KeyId) -> BoxFuture<'_, Result<bool, LedgerError>> {
         Box::pin(ready(Ok(true)))
@@ -151,8 +156,8 @@ pub trait Ledger: fmt::Debug + Send + Sync + 'static {
         Duration::ZERO
     }
 
-    /// Changes when an operator erases a response, or accepts that the ledger has lost records. Records
-    /// whose read began earlier must then not be replayed from memory.
+    /// A number that changes when an operator erases or releases a stored response, or accepts that the ledger
+    /// has lost records. A cached record must not be replayed if its read began before the number changed.
     fn generation(&self) -> u64 {
         0
     }
@@ -162,7 +167,8 @@ pub trait Ledger: fmt::Debug + Send + Sync + 'static {
         None
     }
 
-    /// Makes `rules` those of this gateway after a reload, unless other gateways have conflicting ones.
+    /// Switches this gateway to the key rules `rules` after a reload. Fails if they conflict with the rules of
+    /// other gateways.
     fn change_rules(&self, rules: Arc<dyn KeyRules>) -> BoxFuture<'_, Result<(), BoxError>>;
 
     /// Checks whether a gateway with `rules` could take over from this one. Changes nothing.
@@ -173,8 +179,9 @@ pub trait Ledger: fmt::Debug + Send + Sync + 'static {
         Box::pin(ready(Ok(())))
     }
 
-    /// Identifies this ledger among those with the same root in other ensembles. `None` if the
-    /// configuration identifies it, or if no server answers.
+    /// Returns an id of the stored ledger. A hot restart compares it with the id that the new configuration
+    /// leads to, because the same settings, such as a ZooKeeper root, can name another ledger on other servers.
+    /// Returns `None` if the configuration alone identifies the ledger, or if no server answers.
     fn identity(&self) -> BoxFuture<'_, Option<String>> {
         Box::pin(ready(None))
     }
@@ -187,14 +194,15 @@ pub trait Ledger: fmt::Debug + Send + Sync + 'static {
     /// Later calls of `begin` fail with [`LedgerError::Unavailable`].
     fn close(&self) -> BoxFuture<'_, ()>;
 
-    /// Like [`close`](Self::close), but gives up after `limit`. A ledger whose store is away may wait until
-    /// `deadline` instead. Returns whether it has stored every end.
+    /// Like [`close`](Self::close), but gives up after `limit`. A ledger whose store is unreachable may wait
+    /// until `deadline` instead. Returns whether the end of every attempt was stored.
     #[doc(hidden)]
     fn close_by(&self, limit: Duration, _deadline: Instant) -> BoxFuture<'_, bool> {
         Box::pin(async move { timeout(limit, self.close()).await.is_ok() })
     }
 
-    /// After a close, why a failover can still lose the last writes.
+    /// Call this after the ledger has closed. If a failover can still lose the last writes, it returns the
+    /// reason.
     #[doc(hidden)]
     fn unsafe_writes(&self) -> Option<&'static str> {
         None
@@ -205,12 +213,14 @@ pub trait Ledger: fmt::Debug + Send + Sync + 'static {
 #[derive(Clone, Debug)]
 pub struct Begin {
     pub key: KeyId,
-    /// The request itself, for comparison with a stored fingerprint and its recipe.
+    /// The request itself. If a stored fingerprint was computed with another recipe, which means with other
+    /// settings for fingerprints, the request is hashed again with that recipe for the comparison.
     pub subject: Arc<Subject>,
     /// The fingerprint for the intent, by the current recipe.
     pub fingerprint: Fingerprint,
     pub origin: Origin,
-    /// Stored with the intent, for those who look the operation up later.
+    /// Details of the request that are stored with the intent, so that an operator or the probe can find the
+    /// operation in the API later.
     pub client_request: Option<Arc<ClientRequest>>,
     pub retention: Retention,
     /// How long the call may take if it goes on after its lease has lapsed. `None` if it is aborted.
@@ -218,7 +228,7 @@ pub struct Begin {
     pub takeover: Takeover,
     /// How long to wait for another holder. With `None`, a key in progress is reported at once.
     pub wait_until: Option<Instant>,
-    /// Notified of the lock before it is acquired.
+    /// Notified of what happens while the request waits for the lock.
     pub observer: Option<Arc<dyn Observer>>,
 }
 
@@ -234,7 +244,7 @@ pub enum Takeover {
 /// The result of a `begin`.
 #[derive(Debug)]
 pub enum Begun {
-    /// The caller executes.
+    /// The caller holds the key, and may send its request.
     Owner(Hold),
     Completed(Arc<Record>),
     /// A different request used this key first. This is the state of the key, and the first part that
@@ -257,10 +267,12 @@ pub enum KeyState {
 // === impl Begin ===
 
 impl Begin {
-    /// How long ago a request without a key has arrived. Zero for a request with a key.
+    /// How long ago a request without a key arrived. Zero for a request with a key.
     ///
-    /// A value counts as expired only if it had expired by that arrival. A window can be shorter than the wait
-    /// for a lock, and a second click must not pay because it has waited.
+    /// The ledger treats a stored value as expired only if it had already expired when the request arrived.
+    /// Requests without a key are recognised as duplicates for a short window, which can be shorter than the
+    /// wait for a lock. Without this rule, the second request of a double click could wait until the first
+    /// one's response has expired, and then pay again.
     #[doc(hidden)]
     pub fn waited(&self) -> Duration {
         self.observer.as_ref().map_or(Duration::ZERO, |observer| observer.waited())

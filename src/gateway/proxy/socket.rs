@@ -37,7 +37,8 @@ const FIRST_WINDOW: u64 = 8 * 1024;
 pub(super) struct Socket {
     stream: TcpStream,
     exchange: Arc<Exchange>,
-    /// What TLS writes for itself belongs to no request.
+    /// Whether TLS runs over this socket. TLS also writes bytes of its own, such as the handshake, and those
+    /// must not count as the first byte of a request.
     is_below_tls: bool,
     /// Whether closing the socket discards the bytes that the kernel has not sent.
     has_zero_linger: bool,
@@ -55,11 +56,12 @@ impl Socket {
         &self.stream
     }
 
-    /// Lets this thread's runtime watch the socket.
+    /// Registers the socket with this thread's runtime, in place of the runtime that has polled it so far.
     pub(super) async fn move_here(&mut self) -> io::Result<()> {
         let copy = self.stream.as_fd().try_clone_to_owned()?;
         self.stream = TcpStream::from_std(copy.into())?;
-        // Otherwise the first write would have to wait, after hyper has taken the request.
+        // The runtime doesn't know yet that the newly registered socket is writable. Without this wait, the
+        // first write would be pending after hyper has already taken the request.
         self.stream.writable().await
     }
 
@@ -86,7 +88,8 @@ impl Socket {
         }
     }
 
-    /// Records when the last byte of the request has left. The layers above must have written all theirs.
+    /// Waits until the last byte of the request has left the kernel, and records that. Call this only after
+    /// hyper and TLS have written all their bytes to this socket.
     pub(super) fn poll_sent(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let mut inner = self.exchange.lock();
         if inner.stage == Stage::Sent && matches!(inner.upload, Upload::Buffered | Upload::Queued) {
@@ -115,8 +118,9 @@ impl Socket {
             && (inner.is_in_tls || !self.is_below_tls);
         if is_first {
             if inner.gate.is_some() && !self.has_zero_linger {
-                // Otherwise the kernel would still deliver a request after its call was aborted.
-                // This can't wait for `drop`, which a killed process never runs.
+                // With a linger time of zero, closing the socket discards the unsent bytes. Otherwise the
+                // kernel would still deliver a request after its call was aborted. The option is set now and
+                // not in `drop`, because a killed process never runs `drop`.
                 self.stream.set_zero_linger()?;
                 self.has_zero_linger = true;
             }
@@ -136,7 +140,8 @@ impl Socket {
         // A write that fails or is pending has sent nothing, so the stage stays the same.
         let written = write(Pin::new(&mut self.stream));
         if inner.stage == Stage::Checked {
-            // If nothing was written, the next try may come much later.
+            // `Checked` means that the connection was open and quiet a moment ago. If this write sent nothing,
+            // the next one may come much later, so the check no longer counts.
             inner.stage = Stage::Unsent;
         }
         if let Poll::Ready(Ok(count @ 1..)) = written {
@@ -189,7 +194,9 @@ impl AsyncWrite for Socket {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // `drop` does it, right before the reset. If the upstream closed in between, the port would stay.
+        // With `FreeingPort`, `drop` shuts the socket down, right before it resets the connection. If that
+        // happened here, the upstream could close its side before the reset, and the local port would stay in
+        // `TIME_WAIT`.
         if self.exchange.lock().closing == Closing::FreeingPort {
             return Poll::Ready(Ok(()));
         }
@@ -201,7 +208,8 @@ impl Drop for Socket {
     fn drop(&mut self) {
         let mut inner = self.exchange.lock();
         inner.still_sends = None;
-        // A reset discards the unsent bytes, and no server takes it for the end of a body.
+        // An aborted request ends with a TCP reset. A reset discards the unsent bytes, and unlike a normal
+        // close, no server mistakes it for the end of the body.
         let is_aborted = inner.upload == Upload::Cut
             || inner.stage.has_begun() && (inner.gate.is_some() || inner.upload != Upload::Sent);
         let resets = is_aborted || inner.closing == Closing::FreeingPort;

@@ -59,7 +59,7 @@ pub struct Stamp {
 /// Decides what `request` may do with a key in this `state`. A request with another fingerprint is refused
 /// first, so that it never gets the stored response.
 ///
-/// `age` returns how long ago an intent was written, at least.
+/// `age` returns a lower bound for the time since an intent was written.
 pub fn judge(request: &Begin, state: State, age: impl FnOnce(&Intent) -> Duration) -> KeyStatus {
     match state {
         State::Absent => KeyStatus::Open(Opening::first(request)),
@@ -73,8 +73,9 @@ pub fn judge(request: &Begin, state: State, age: impl FnOnce(&Intent) -> Duratio
             let is_call_open = !unknown.call_left(age(&unknown.intent)).is_zero();
             let status = take_over(request, unknown.intent);
             if is_call_open && matches!(status, KeyStatus::Open(_)) {
-                // The earlier call may still run: its intent was written with settings that let a call
-                // outlive its lock.
+                // The earlier call may still be running, because its intent was written with settings that let
+                // a call outlive its lock. A takeover now could overlap that call, so the key counts as in
+                // progress.
                 return KeyStatus::Closed(Begun::InProgress);
             }
             status
@@ -83,7 +84,8 @@ pub fn judge(request: &Begin, state: State, age: impl FnOnce(&Intent) -> Duratio
     }
 }
 
-/// What a request gets whose key is completed.
+/// Returns the result for a request whose key is completed: the record, or a refusal if the request differs
+/// from the one that completed the key.
 pub fn replay(request: &Begin, record: Record) -> Begun {
     mismatch(request, KeyState::Completed, &record.fingerprint)
         .unwrap_or_else(|| Begun::Completed(Arc::new(record)))
@@ -199,7 +201,10 @@ impl Opening {
             begun_at: stamp.now,
             cause: None,
         };
-        // A wrong clock may shorten the time for resends, but must not extend it.
+        // A wrong clock may shorten the time for resends, but must not extend it. So for the first attempt,
+        // that time starts by the clock that is furthest behind. A later attempt sets its length to zero if it
+        // is over by the clock that is furthest ahead, so that a gateway with a slower clock doesn't resend
+        // either.
         intent.with_limited_mark(|mark| {
             if self.attempt == 1 {
                 mark.since = mark.since.min(stamp.earliest);

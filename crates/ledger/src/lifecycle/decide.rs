@@ -29,7 +29,9 @@ pub fn erasable(state: State) -> Result<Record, EraseError> {
     }
 }
 
-/// Fails unless the key is completed by the attempt that was looked at, and may run again.
+/// Fails unless an operator may release this completed key, so that its request can run again. The attempt with
+/// the token `looked_at` must have completed it, and the response must be a 5xx, or the 4xx of a first attempt.
+/// If `is_event` says that the key belongs to a webhook or an order, any response may be released.
 pub fn ensure_repeatable(
     state: State,
     looked_at: FencingToken,
@@ -55,7 +57,9 @@ pub fn sighted(intent: Intent) -> Intent {
     intent.with_annex(&annex)
 }
 
-/// Fails unless the probe may free a key that has been unknown for at least `age`.
+/// Fails unless the probe may free this key, which has been unknown for at least `age`. The key's call must be
+/// over, its intent must record that the probe has never seen an operation for it, and `age` must have reached
+/// `release_after`.
 pub fn ensure_unseen(
     unknown: &Unknown,
     age: Duration,
@@ -80,7 +84,8 @@ pub fn ensure_releasable(unknown: &Unknown, age: Duration) -> Result<(), DecideE
     Err(DecideError::CallOpen { left: Duration::from_secs(left.as_secs() + 1) })
 }
 
-/// Fails while a holder may be working. Its lock and its intent are at least `age` old.
+/// Fails unless an operator may take the lock away from its holder by force. That is refused while the holder
+/// may still be calling the upstream. The holder's lock and intent are at least `age` old.
 pub fn ensure_forceable(
     age: Duration,
     longest_call: Duration,

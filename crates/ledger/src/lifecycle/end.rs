@@ -3,8 +3,9 @@
 //! An attempt deletes its intent only if neither it nor an earlier attempt of the key may have had an effect.
 //! Otherwise, it leaves a record or an unknown key. This holds because a takeover notes the earlier attempt
 //! in the new intent's `may_have_run`, and [`Ending::of`] turns the release of such an intent into an unknown
-//! outcome. The exceptions are a route with [`Takeover::ALWAYS`](crate::Takeover::ALWAYS), and a decline by
-//! the upstream that covers all attempts.
+//! outcome. There are two exceptions. A route with [`Takeover::ALWAYS`](crate::Takeover::ALWAYS) accepts a
+//! second run. And if the upstream declines a payment whose attempts were all sent under the same UUID of
+//! `forward_key: replace`, none of them had an effect.
 //!
 //! Without this rule, a retry that merely failed to connect would erase the evidence of the first attempt,
 //! and the next request would run as a new one.
@@ -76,9 +77,9 @@ impl Ending {
         }
     }
 
-    /// Adjusts this ending to the `stored` intent of the same attempt, which may have changed since it was
-    /// written. If that now shows that another attempt may have run, the ending keeps this fact, and does not
-    /// free the key.
+    /// Adjusts this ending to the `stored` intent of the same attempt. A write-back after a failover may have
+    /// changed that intent since the attempt wrote it. If the intent now shows that another attempt may have
+    /// run, the ending keeps this fact, and does not free the key.
     pub fn in_view_of(self, stored: Intent) -> Self {
         let Intent { attempt, may_have_run, .. } = stored;
         match self {

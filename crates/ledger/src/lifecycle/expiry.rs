@@ -10,8 +10,8 @@ use oncegate_core::domain::{Intent, Record, Timestamp};
 /// The expiry of a key that stays until an operator decides.
 pub const NEVER: Timestamp = Timestamp::from_millis(u64::MAX);
 
-/// How long the sweeper of a shared ledger leaves an expired value. Until then, a cache, a lagging server or a
-/// gateway whose clock is behind can still show it.
+/// How long after its expiry the sweeper of a shared ledger deletes a value. The delay is needed because a
+/// cache, a lagging server or a gateway whose clock is behind can still show the value during that time.
 pub const GRACE: Duration = Duration::from_mins(5);
 
 /// The `retention.unknown` of each route in the current configuration. `None` means forever.
@@ -23,7 +23,7 @@ pub struct UnknownRetention {
     pub(crate) of_responses: Vec<Duration>,
 }
 
-/// When the retention of a value begins, given two clocks of which either may be behind.
+/// Returns when the retention of a value begins. Either clock may be behind, so the later time counts.
 pub fn retention_start(ledger: Timestamp, gateway: Timestamp) -> Timestamp {
     ledger.max(gateway)
 }
@@ -35,15 +35,16 @@ pub fn restamp(record: &mut Record, written_at: Timestamp) {
     record.expires_at = record.completed_at.after(retention);
 }
 
-/// When a key expires whose outcome has been unknown `since` then.
+/// Returns when an unknown key expires. `since` is the time at which its outcome became unknown.
 pub fn of_unknown(intent: &Intent, since: Timestamp) -> Timestamp {
     intent.retention.unknown.map_or(NEVER, |retention| since.after(retention))
 }
 
 /// When an intent without a holder expires, in a ledger whose locks end with a session.
 ///
-/// No write marks the moment at which a holder vanishes. Its lock lasts for a session timeout, and
-/// its call may go on, so neither counts against the retention.
+/// If the holder has vanished, `ended_at` is `None`, because no write marks that moment. The holder's lock can
+/// last for a session timeout, and its call may go on for `settles_within`. So the retention begins only when
+/// the longer of the two has passed since the intent was written.
 pub fn of_intent(
     intent: &Intent,
     ended_at: Option<Timestamp>,
@@ -79,16 +80,16 @@ impl UnknownRetention {
         Self { by_route: by_route.collect(), longest, of_responses: Vec::new() }
     }
 
-    /// Adds the retentions of responses. A search uses them to work out the expiry times of newly stored
-    /// responses.
+    /// Adds the retentions of responses. PostgreSQL, Redis and etcd list keys in the order of their expiry, so
+    /// a search needs these retentions to find the responses that were stored while it ran.
     #[doc(hidden)]
     #[must_use]
     pub fn beside(self, of_responses: Vec<Duration>) -> Self {
         Self { of_responses, ..self }
     }
 
-    /// Raises the retention of a stored intent to that of its route. If the route is gone, any other
-    /// may be the same one under a new name.
+    /// Raises the retention of a stored intent to the current retention of its route. If no route has that name
+    /// anymore, the route may have been renamed, so the longest retention of all routes applies.
     pub fn extend(&self, intent: &mut Intent) {
         let current = self.by_route.get(&*intent.origin.route).unwrap_or(&self.longest);
         intent.retention.unknown = longer(intent.retention.unknown, *current);

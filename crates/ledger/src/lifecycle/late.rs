@@ -6,15 +6,18 @@
 //! requests without a key (`keyless`), whose retention is a short *window*. The following rules prevent that,
 //! within the limits that the constants below set.
 //!
-//! A gateway that gets a late acknowledgement [renews](renew) the stamp. Until then, and if that gateway
-//! dies first, the others rely on their [`Arrivals`].
+//! If the store acknowledges a write late, the gateway that wrote it [renews](renew) the stamp with a second
+//! write. Until then, or if that gateway dies first, other gateways count the retention from the time at which
+//! they saw the value appear. [`Arrivals`] records those times.
 //!
-//! A new gateway has seen no arrivals, and must doubt each recent stamp. That would lengthen the windows of
-//! `keyless` at each start. So except in the embedded ledger, the writer of such a response
-//! [confirms](confirm) its stamp.
+//! A gateway that has just started has not seen the existing values appear, so it must assume that each recent
+//! one was written late. That would lengthen the windows of `keyless` at each start. So except in the embedded
+//! ledger, the gateway that stores the response to a request without a key [confirms](confirm) the stamp with a
+//! second write, and a new gateway trusts a confirmed stamp.
 //!
-//! The same second write serves a client that has got an error because the first one was late. That client
-//! retries later than a window allows for, so its response is [kept longer](kept_if_refused).
+//! The second write has one more use. If the first write was so slow that the client got an error in place of
+//! the response, the client may retry after the window has ended. So the second write also makes the ledger
+//! [keep the response longer](kept_if_refused).
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -31,12 +34,13 @@ pub struct Term {
     is_confirmed: bool,
 }
 
-/// Remembers by when this gateway had seen each version of the store. All keys share one growing sequence of
-/// versions, so the version of a value shows when it appeared.
+/// Remembers when this gateway first saw each version of the store. All keys share one growing sequence of
+/// versions, so the version of a value shows the latest time at which the value can have appeared.
 #[derive(Debug, Default)]
 pub struct Arrivals {
     ticks: VecDeque<Tick>,
-    /// By when the versions before the first tick existed. `None` trusts their stamps.
+    /// When this gateway first saw a version of the store. Values that are older than the first tick existed by
+    /// then. With `None`, the stamps of those values are trusted.
     joined_at: Option<Timestamp>,
 }
 
@@ -46,8 +50,8 @@ struct Tick {
     at: Timestamp,
 }
 
-/// A write is late after its retention divided by this number, or after [`MAX_DELAY`] if that is shorter. So
-/// with a long retention, a store that is merely slow causes no second write.
+/// A write is late if its acknowledgement takes longer than its retention divided by this number, or longer
+/// than [`MAX_DELAY`]. So with a long retention, a store that is merely slow causes no second write.
 const PART: u32 = 20;
 const MAX_DELAY: Duration = Duration::from_secs(10);
 
@@ -66,13 +70,16 @@ const TICK: Duration = Duration::from_secs(1);
 const MAX_TICKS: usize = 8192;
 const REMEMBERED: Duration = Duration::from_hours(1);
 
-/// Replies can overtake each other. If versions stay lower for longer, the store was restored.
+/// Replies of the store can overtake each other, so a version that is lower than the last one is ignored at
+/// first. If the last version was seen at least this long ago, a lower one means that the store was restored to
+/// an earlier state.
 const MAX_DISORDER: Duration = Duration::from_mins(1);
 
-/// For how long a response is kept at least, if its client has got an error in its place.
+/// The minimum retention of a response whose client has got an error in place of it.
 ///
-/// The error says that the outcome is unknown. So a request without a key is held back for as long as after
-/// an unknown outcome, but not for longer than the longest window. For a request with a key, this is zero.
+/// The error says that the outcome is unknown. So duplicates of a request without a key are kept from running
+/// for as long as after an unknown outcome, but for no longer than the longest window of `keyless`. For a
+/// request with a key, the result is zero, so the normal retention applies.
 pub fn kept_if_refused(key: &KeyId, intent: &Intent) -> Duration {
     if key.is_keyless() { longest_window(intent.retention) } else { Duration::ZERO }
 }
@@ -82,13 +89,14 @@ pub fn longest_window(Retention { completed, unknown }: Retention) -> Duration {
     unknown.map_or(REMEMBERED, |unknown| unknown.min(REMEMBERED)).max(completed)
 }
 
-/// Call this when a client has got an error, and its attempt goes on to store a response.
+/// Raises the retention in `intent` to that of `kept_if_refused`. Call this when the client has got an error,
+/// but its attempt goes on and may still store a response.
 pub fn note_refusal(key: &KeyId, intent: &mut Intent) {
     intent.retention.completed = intent.retention.completed.max(kept_if_refused(key, intent));
 }
 
-/// Restarts the retention of a response or of an unknown outcome `now`. A response is kept for `at_least`
-/// this long.
+/// Restarts the retention of a response or of an unknown outcome at the time `now`. For a response, it also
+/// raises the retention to `at_least`.
 pub fn renew(stored: &mut Stored, now: Timestamp, at_least: Duration) {
     match stored {
         Stored::Completed(record) => {
@@ -107,7 +115,8 @@ pub fn needs_confirmation(key: &KeyId, ending: &Ending) -> bool {
 /// Prepares a record for the second write, which confirms its stamp. The store has acknowledged the first
 /// write by `now`. If that was late, the retention restarts.
 ///
-/// A timely stamp stays, so that the first response and its replays name the same expiry.
+/// If the first write was in time, the stamp stays, so that the first response and its replays name the same
+/// expiry.
 pub fn confirm(record: &mut Record, now: Timestamp, at_least: Duration) {
     let is_stale = |term: Term| term.is_late(now) || now.since(term.start) > MAX_UNSEEN;
     if Term::of_record(record).is_some_and(is_stale) {
@@ -131,7 +140,8 @@ impl Term {
         }
     }
 
-    /// For an attempt that has ended `now`.
+    /// Returns the term of what an attempt stores when it ends at the time `now`. `None` if it frees the key,
+    /// or if the unknown key never expires.
     pub fn of_ending(ending: &Ending, now: Timestamp) -> Option<Self> {
         match ending {
             Ending::Complete(record) => Self::of_record(record),
@@ -140,7 +150,8 @@ impl Term {
         }
     }
 
-    /// `None` after an erasure, which is a later write that keeps the expiry.
+    /// Returns the term of a record. `None` if its retention is zero, or if its response was erased. An erasure
+    /// writes the record again with its old stamp, and that must not be mistaken for a late write.
     pub fn of_record(record: &Record) -> Option<Self> {
         let (start, length) = (record.completed_at, record.expires_at.since(record.completed_at));
         (!length.is_zero() && !record.response.is_erased()).then_some(Self::new(start, length))
@@ -160,13 +171,14 @@ impl Term {
         Self { is_confirmed, ..self }
     }
 
-    /// Takes the stamp of the store, if that is later.
+    /// Starts the term at `stamp`, the store's own time of the write, if that is later than the current start.
     #[must_use]
     pub fn written_at(self, stamp: Timestamp) -> Self {
         Self { start: expiry::retention_start(stamp, self.start), ..self }
     }
 
-    /// Whether a write that is acknowledged `now` must be [renewed](renew) to last `at_least` this long.
+    /// Whether a write that is acknowledged at the time `now` must be [renewed](renew), because it is late or
+    /// because its retention is shorter than `at_least`.
     pub fn needs_renewal(self, now: Timestamp, at_least: Duration) -> bool {
         self.is_late(now) || self.length < at_least
     }
@@ -180,8 +192,8 @@ impl Term {
 // === impl Arrivals ===
 
 impl Arrivals {
-    /// Creates the arrivals of a new gateway. It doubts recent stamps, because the store may have hung until
-    /// just now.
+    /// Creates the arrivals of a new gateway. The gateway assumes that values with recent stamps were written
+    /// late, because the store may have hung until just now.
     pub fn joining() -> Self {
         Self { ticks: VecDeque::new(), joined_at: Some(expiry::NEVER) }
     }
@@ -196,7 +208,7 @@ impl Arrivals {
             }
             ticks.clear();
         }
-        // The clock was set back.
+        // If ticks lie in the future, the clock was set back. Drop them, so that the ticks stay in order.
         while ticks.back().is_some_and(|last| last.at > now) {
             ticks.pop_back();
         }
@@ -208,7 +220,9 @@ impl Arrivals {
         ticks.push_back(Tick { version, at: now });
     }
 
-    /// The expiry of a value with this version, if it may have been written long after its stamp.
+    /// Returns a later expiry for the value with this version, if the value may have been written long after
+    /// its stamp. The retention then counts from when this gateway saw it. `None` means that the stored expiry
+    /// applies.
     pub fn late_expiry(&self, term: Term, version: u64, now: Timestamp) -> Option<Timestamp> {
         if term.length > REMEMBERED {
             return None;
@@ -219,7 +233,9 @@ impl Arrivals {
         (seen_at.since(term.start) > MAX_UNSEEN).then(|| seen_at.after(term.length))
     }
 
-    /// By when this version existed. `None` if it is older than all that this gateway has seen.
+    /// Returns the time at which this gateway first knew that `version` existed, or `now` if it has not seen
+    /// the version before. Returns `None` if there are no ticks, or if the version is not newer than the first
+    /// tick.
     pub fn seen_at(&self, version: u64, now: Timestamp) -> Option<Timestamp> {
         if version <= self.ticks.front()?.version {
             return None;

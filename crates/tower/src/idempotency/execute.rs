@@ -27,7 +27,7 @@ use crate::{
     message::{BodyBuffer, Overflow, ResponseBody, counted, headers},
 };
 
-/// The most bytes of a response that wait in memory for the rest of their request.
+/// The most bytes of a response that `outwait_request` buffers while the request is still being sent.
 const MAX_BEFORE_SENT: u64 = 16 << 20;
 
 /// The response for the client whose request was executed. If it has a [`Refusal`] as an extension, the
@@ -39,7 +39,8 @@ pub(super) type Live<B> = Box<Response<ResponseBody<B>>>;
 /// A body that was read up to a bound.
 pub(super) enum Captured<B> {
     Whole(Bytes),
-    /// It is larger, or there is no memory for it. What was read so far, and the rest.
+    /// The body exceeds the bound, or there is no memory for it. The fields are the reason, the bytes that were
+    /// read so far, and the unread rest of the body.
     Cut(Overflow, [Bytes; 2], B),
 }
 
@@ -49,7 +50,7 @@ pub(super) struct Sent<'a> {
     pub(super) key: &'a KeyId,
     pub(super) subject: &'a Subject,
     pub(super) attempt: &'a Attempt,
-    /// Whether an earlier send of this attempt has broken.
+    /// Whether the connection broke during an earlier send of this attempt.
     pub(super) is_resend: bool,
     pub(super) receipt: Option<&'a HeaderValue>,
     pub(super) replacement: Option<&'a Replacement>,
@@ -82,7 +83,7 @@ where
     let bound = settings.max_stored_body.max(rules.bytes_to_read());
     let mut captured = capture(body, bound, sent.room).await;
     if matches!(captured, Ok(Captured::Cut(..))) {
-        // Boxed, because this is rare.
+        // This case is rare, so its future is boxed to keep the future of `execute` small.
         captured = Box::pin(outwait_request(captured, &mut parts.extensions, sent.room)).await;
     }
     let result = captured
@@ -90,8 +91,9 @@ where
         .map_or(SendResult::Broken(head), |body| send_result(head, &rules, body, sent));
     let mut execution =
         apply(outcome::decide(result, recovery.terms()), parts, captured, sent, route);
-    // A redirect gets a note, so that the request that follows it may use the same key. Without a key, that
-    // request has an id of its own, and the note would only extend the window.
+    // A redirect is stored with a note that identifies the request that will follow it, so that this request
+    // may use the same key. On a `keyless` route, a request without a key needs no note, because the request
+    // that follows gets an id of its own. The note would only make the ledger keep the redirect for longer.
     if let Execution::Answered { stored, live, .. } | Execution::InUse { response: stored, live } =
         &mut execution
         && let Some(location) = NextHop::location(&subject.method, live.status(), live.headers())
@@ -103,8 +105,11 @@ where
     execution
 }
 
-/// Removes from a response what is only meant for the gateway. Call it before the body is read: if that
-/// breaks, a server without the middleware for receipts must not get the request again.
+/// Removes from the head of a response what is only meant for the gateway. Suspends the route's trust in
+/// receipts if a successful response lacks the echo, because its server then has no receipt middleware.
+///
+/// Call this before the body is read. Otherwise a broken body would cause a resend, and that server would run
+/// the request again.
 fn take_head(response: &mut Parts, sent: Sent<'_>, route: &KeyedRoute) -> HeadFacts {
     let (status, is_retry, is_resend) = (response.status, sent.attempt.number > 1, sent.is_resend);
     let is_unsent = response.extensions.remove::<NotSentByBalancer>().is_some();
@@ -174,8 +179,8 @@ fn apply<B>(
     if let Some(should_retry) = should_retry {
         headers::set_should_retry(&mut parts.headers, should_retry);
     }
-    // The API has replayed its response because the gateway resent the request. The client sent it only once,
-    // so it must not see a replay.
+    // The API may have marked its response as a replay because the gateway resent the request. The client sent
+    // the request only once, so it must not see that header.
     if sent.is_resend && sent.attempt.number == 1 {
         parts.headers.remove(Receipt::REPLAYED);
     }
@@ -198,7 +203,8 @@ fn apply<B>(
     }
 }
 
-/// The body has broken. The key becomes unknown with the status as its cause, and the client gets an error.
+/// Handles a response whose head has arrived, but whose body has failed. The key becomes unknown with the
+/// status as its cause, and the client gets an error. `can_settle` says whether a retry can get a response.
 fn only_status<B>(status: StatusCode, error: &BoxError, can_settle: bool) -> Execution<Live<B>> {
     let is_late = matches!(failed::<()>(error), Execution::TimedOut);
     let mut live = Box::new(Response::new(ResponseBody::whole(Bytes::new())));
@@ -237,8 +243,11 @@ where
 }
 
 /// Keeps reading a response body that is too large to store, until no more bytes of its request can be sent.
-/// The rest of the body is streamed after the attempt has ended, when nothing may be sent anymore. If the
-/// body fails or doesn't fit into memory first, dropping it resets the connection.
+///
+/// An upstream can respond before it has received the whole request. The rest of a large body is streamed to
+/// the client after the attempt has ended, and by then no byte of the request may be sent, because it could
+/// overlap the next attempt. If the body fails or doesn't fit into memory during the wait, this function drops
+/// it, which resets the connection.
 async fn outwait_request<B>(
     captured: Result<Captured<B>, BoxError>,
     extensions: &mut Extensions,

@@ -1,4 +1,5 @@
-//! The path of a keyed request. Each step is a module, and no feature of a route is named here.
+//! The path of a keyed request. Each step has a module of its own. Optional features of a route, such as
+//! receipts, are handled inside the steps, so this file names none of them.
 
 use std::{pin::Pin, sync::Arc};
 
@@ -25,12 +26,15 @@ use crate::{
 /// How the layer has dealt with a request that it guards.
 pub enum Handled<F, B> {
     Answered((Box<Response<ResponseBody<B>>>, Outcome)),
-    /// The request goes on without protection. The share counts it as in flight.
+    /// The request was passed to the wrapped service without protection. It counts as in flight until the
+    /// `Share` is dropped.
     Passed(Pin<Box<F>>, Share),
 }
 
-/// `service` must be ready. If this is dropped before step 3, nothing has happened. After that, the
-/// attempt goes on in a task of its own.
+/// Takes a request through the seven steps. `service` must be ready.
+///
+/// If this future is dropped before step 3, the key is untouched. Once an attempt has begun, it goes on in a
+/// task of its own.
 pub(super) async fn keyed<S, ReqBody, ResBody>(
     mut service: S,
     (mut parts, body): (Box<Parts>, ReqBody),
@@ -47,7 +51,7 @@ where
     let expected = KeyKind::expected(&parts.headers, &route.settings);
     let refused = |problem: Problem| Handled::Answered(refuse(problem, expected, &id, &route));
 
-    // Boxed, so that the memory of these steps is free while the upstream works.
+    // The future of steps 1 and 2 is boxed, so that its memory is freed before the long wait for the upstream.
     let choosing = boxed(|| async {
         // 1. Identify the request: read the key's header, the caller and the body.
         let request = identify::read(&mut parts, body, &route).await?;

@@ -1,5 +1,5 @@
-//! Step 4 of a request's [path](super::path): sends an attempt to the wrapped service. With a receipt, sends it
-//! again if its connection breaks.
+//! Step 4 of a request's [path](super::path): sends an attempt to the wrapped service. If the request carries a
+//! receipt and its connection breaks, the request is sent again.
 
 use std::sync::Arc;
 
@@ -79,7 +79,11 @@ impl<S> Sender<S> {
     }
 }
 
-/// If this is dropped after a resend, the attempt's gate is still passed.
+/// Sends the request, and resends it with its receipt if the connection breaks. `next` is the head of the
+/// request, which the last allowed send takes.
+///
+/// If this future is dropped during a resend, the gate that the `Hold` keeps is still passed. So the key
+/// becomes unknown, even if the resend has written nothing.
 async fn send_until_answered<S, ReqBody, ResBody>(
     service: &mut S,
     next: &mut Option<Box<Parts>>,
@@ -93,29 +97,32 @@ where
     ReqBody: From<Bytes>,
     ResBody: Body<Data = Bytes, Error: Into<BoxError>> + Unpin,
 {
-    // While `key_secret` changes, a request has two ids. The note about a redirect must use the secret of the
-    // id under which the response is stored.
+    // While `key_secret` changes, a request has two ids, one for each secret. If the response is a redirect, it
+    // is stored with a note that identifies the next request. That note must be computed with the secret of the
+    // id under which the response is stored, so this takes the `subject` of that id.
     let subject = &*call.used_previous().unwrap_or(call).subject;
     let receipt = recovery.receipts().map(|_| Receipt::new(key, fingerprint).to_header());
-    // The route stopped trusting `receipts` while this retry waited for its key, so sending it is no longer
-    // safe.
+    // A later attempt is only safe because the API recognises its receipt. If the route stopped trusting
+    // `receipts` while this retry waited for its key, the retry must not be sent.
     if attempt.number > 1 && recovery.receipts().is_some_and(|receipts| !receipts.holds()) {
         return Execution::NotSent;
     }
-    // The ledger has stored a new key rule while this request waited for it. Other gateways may not know the
-    // rule yet, so the request must not be sent.
+    // A new key rule may have been stored while this request waited for the ledger. A gateway that doesn't know
+    // the rule yet would forward a retry without looking for its key. So the request must not be sent before
+    // the `Delay` is over, which gives all gateways time to notice the rule.
     let delay = next.as_ref().and_then(|parts| parts.extensions.get::<Delay>());
     if delay.is_some_and(|delay| !delay.is_over()) {
         return Execution::Lapsed;
     }
-    // `Delivery` is shared with the proxy. Only a route that relies on a guarantee of the API, such as
-    // receipts, needs it.
+    // `Delivery` passes `expect_continue` to the proxy, and lets all sends of the attempt share one deadline.
+    // Only a route that relies on a guarantee of the API, such as receipts, needs it.
     let delivery = recovery.guarantees().next().and(next.as_mut()).map(|parts| {
         let delivery = Arc::new(Delivery::new(recovery.expect_continue.clone()));
         parts.extensions.insert(Arc::clone(&delivery));
         delivery
     });
-    // Only the proxy knows that a connection broke, and how much time is left.
+    // Resends need the gateway's proxy as the wrapped service, which `OpensGate::Service` indicates. Only the
+    // proxy knows that a connection broke, and how much time is left.
     let resends = if receipt.is_some() && settings.opens_gate == OpensGate::Service {
         MAX_RESENDS
     } else {
@@ -139,7 +146,7 @@ where
         let Some(parts) = (if sends < resends { next.clone() } else { next.take() }) else { break };
         match execute(service, request(*parts, sent, settings), sent, route).await {
             Execution::Interrupted => {}
-            // The first send may have run.
+            // This resend sent nothing, but an earlier send may have run. So the attempt counts as interrupted.
             Execution::NotSent | Execution::Lapsed if sends > 0 => break,
             execution @ (Execution::Answered { .. }
             | Execution::InUse { .. }
@@ -163,8 +170,9 @@ where
             attempt = attempt.number,
             "the connection broke, so the request is sent again with its receipt"
         );
-        // A resend that writes nothing leaves its gate unpassed. But the earlier send may have run, so its
-        // gate stays passed, and the resend gets a new one.
+        // A send that writes nothing marks its gate as not passed. If the resend did that to the gate of the
+        // earlier send, which may have run, the key could be freed. So the earlier gate stays passed, and the
+        // resend gets a new one.
         attempt.gate.pass();
         attempt.gate = attempt.gate.another();
         sends += 1;
@@ -179,7 +187,7 @@ fn request<B: From<Bytes>>(
     settings: &Protection,
 ) -> Request<B> {
     parts.headers.clone_from(&subject.headers);
-    // So that the map grows only once, for these headers and those of the proxy.
+    // Reserves room for the headers below and for those that the proxy adds, so that the map grows only once.
     parts.headers.reserve(6);
     KeyHeader::strip(&mut parts.headers, settings);
     headers::add_attempt(&mut parts.headers, attempt.number, attempt.token);

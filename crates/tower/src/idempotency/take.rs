@@ -11,7 +11,8 @@ use crate::{
     message::problem::Problem,
 };
 
-/// The parts that are notified of the verdict: the access log and the probe.
+/// The parts that are notified of the verdict. `access` is the request's entry in the access log. `candidate`
+/// offers the request to the probe as a control, if the request succeeds.
 pub(super) struct VerdictReaders {
     access: Option<KeyedAccess>,
     candidate: Option<Box<Candidate>>,

@@ -27,10 +27,12 @@ pub(super) enum SendResult {
     Broken(HeadFacts),
     /// The client gets an error of the gateway, and its request may have run.
     Refused {
-        /// Whether its intent has a resend mark, which records that the request carried its receipt or key. A
-        /// retry is only resent with that guarantee if the mark is there.
+        /// Whether the request's intent has a resend mark, which records that the request carried its receipt
+        /// or key. Without the mark, the API might not recognise a retry, so the route can't rely on the
+        /// receipt or key.
         is_marked: bool,
-        /// Whether the arbiter sees a way to a response: another attempt, a probe, or a call that goes on.
+        /// Whether the arbiter expects that a retry can still get a response: through another attempt, through
+        /// the probe, or because the call is still running.
         can_settle: bool,
     },
 }
@@ -42,7 +44,8 @@ pub(super) struct HeadFacts {
     pub(super) source: ResponseSource,
     /// Whether an earlier attempt may have run.
     pub(super) is_retry: bool,
-    /// Whether an earlier send of this attempt has broken. The ledger doesn't know that.
+    /// Whether the connection broke during an earlier send of this attempt. The ledger doesn't record single
+    /// sends, so only this module can take that one into account.
     pub(super) is_resend: bool,
 }
 
@@ -51,7 +54,7 @@ pub(super) struct HeadFacts {
 pub(super) struct ResponseSource {
     /// A load balancer says that it has not sent the request on.
     pub(super) is_unsent: bool,
-    /// It repeats the receipt, so it comes from within the API's middleware.
+    /// The response repeats the receipt, so it comes from within the API's middleware.
     pub(super) is_echoed: bool,
 }
 
@@ -70,7 +73,8 @@ pub(super) enum Resends {
     WithKey,
     WithReceipt {
         is_limited: bool,
-        /// False once the API has contradicted the setting.
+        /// False once a successful response has lacked the echo, which shows that a server has no receipt
+        /// middleware.
         holds: bool,
     },
 }
@@ -85,12 +89,13 @@ pub(super) struct KeyDecision {
 /// What becomes of the key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
-    /// The status decides. The ledger frees a key only if no earlier attempt may have run.
+    /// The API has responded, and the `Meaning` decides about the key. Even after `Release`, the ledger frees
+    /// the key only if no earlier attempt may have run.
     Answered(Meaning),
-    /// No attempt has paid, so the key is free.
+    /// The API has declined the payment, and its decision covers all attempts of the key. So the key is freed.
     Declined,
     NotSent,
-    /// It may have run, and nothing more is known.
+    /// The request may have run, and nothing more is known.
     Lost,
 }
 
@@ -103,8 +108,9 @@ pub(super) fn decide(result: SendResult, Terms { resends, has_probe }: Terms) ->
             (fate, (is_resent && fate != Fate::Answered(Meaning::Answered(Store))).then_some(true))
         }
         SendResult::Broken(head) if head.source.is_unsent => (Fate::NotSent, None),
-        // A success without the receipt means that a server without the middleware has run the request. With
-        // that status as the cause of the unknown outcome, no gateway sends a retry.
+        // A success without the echo means that a server without the middleware has run the request, so a retry
+        // would run it again. The status is stored as the cause of the unknown outcome, and no gateway resends
+        // a key whose cause is a successful status.
         SendResult::Broken(head)
             if has_receipts && !head.source.is_echoed && head.status.is_success() =>
         {
@@ -134,23 +140,26 @@ fn of_response(head: HeadFacts, by_route: Meaning, is_decline: bool, resends: Re
         Resends::WithReceipt { is_limited, .. } => (true, is_limited),
     };
     let is_kept = Receipt::keeps(status);
-    // With receipts, a failure comes from outside the middleware, or its transaction was rolled back. So it
-    // does not show whether another send has committed.
+    // With receipts, a failure that the first arm below doesn't store either comes from outside the middleware,
+    // or its transaction was rolled back. So it does not show whether another send has committed.
     let is_failure = has_receipts && !status.is_success();
-    // A handler that fails may have called its provider before.
+    // An echoed 5xx means that the API's handler ran and was rolled back. The handler may have called its
+    // payment provider before it failed, and a rollback doesn't undo that.
     let may_have_run = is_retry || is_echoed && status.is_server_error();
     let disposition = match if is_unsent { Meaning::Answered(Release) } else { by_route } {
-        // The API would give the same response to each retry.
+        // The API has committed this response with the receipt, and would give it to each retry.
         _ if is_echoed && is_kept => Store,
         Meaning::InUse => return Fate::Answered(Meaning::InUse),
         Meaning::Answered(Store) if is_failure && (is_retry || is_resend || !is_kept) => Unknown,
         Meaning::Answered(Release) if is_failure && is_resend => Unknown,
         Meaning::Answered(Release) if is_unsent => Release,
-        // The API repeats what it has decided about the first attempt.
+        // All attempts were sent under the same key, and the API repeats its decision for that key. So this
+        // decline also shows that no earlier attempt has paid.
         Meaning::Answered(Release) if is_decline && resends == Resends::WithKey => {
             return Fate::Declined;
         }
-        // A released attempt counts as unsent, so it would not count towards the limit for resends.
+        // The ledger counts a released attempt as unsent, and unsent attempts don't count towards the limit for
+        // resends. This attempt must count, so it ends as unknown.
         Meaning::Answered(Release) if is_limited && may_have_run => Unknown,
         Meaning::Answered(disposition) => disposition,
     };
