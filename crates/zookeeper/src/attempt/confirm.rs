@@ -17,9 +17,10 @@ use crate::session::client::Op;
 // === impl HeldKey ===
 
 impl HeldKey {
-    /// Call this when the attempt has `ended` and kept its lock. Costs one transaction, which the caller
-    /// doesn't wait for. That transaction deletes the lock, so it fails once another attempt can have the
-    /// key. The response is kept for `at_least` this long.
+    /// Writes the response a second time, in the background, and releases the lock. Call this when the
+    /// attempt has `ended` and kept its lock. The same transaction deletes our lock node, so it fails if that
+    /// node is gone and another attempt may have the key. The response is kept for the duration `at_least`,
+    /// or longer.
     pub(super) fn confirm(self, ended: Option<&Ended>, term: Option<Term>, at_least: Duration) {
         let Self { core, key, paths, lock, intent, version, .. } = self;
         let ops = if let Some(Ended::Completed(record)) = ended {

@@ -23,9 +23,9 @@ use crate::{core::Core, paths::KeyPaths, records};
 // === impl HeldKey ===
 
 impl HeldKey {
-    /// Stores an answer after the session was lost. The call is over, so nothing runs twice if the
-    /// lock is taken again. Goes on until the answer is stored, the key is another's, or the ledger
-    /// closes.
+    /// Stores an answer after the session was lost. The call is over, so nothing runs twice if the lock is
+    /// taken again. Goes on until the answer is stored, the record is no longer this attempt's intent, or the
+    /// ledger closes.
     pub(super) async fn store_elsewhere(mut self, mut record: Record) -> Result<Ended, EndError> {
         loop {
             let Self { core, key, paths, lock, intent, earlier_cause, .. } = self;

@@ -1,11 +1,12 @@
 //! Ends an attempt that holds a key: stores its response, marks its outcome as unknown, or frees the key.
 //!
-//! **Invariant:** an end is stored only while the attempt has its lock, and the record is still its intent.
+//! **Invariant:** the end of an attempt is stored only while the attempt has its lock, and the record is
+//! still its intent.
 //!
 //! One transaction deletes our lock node and changes the record by version, so the servers check both
-//! conditions when they apply it. It can arrive late or be repeated: once the lock is gone, it fails, and
-//! `elsewhere.rs` reads what became of the key. After a lost session, a response is stored under a new lock,
-//! and only if the record still has the attempt's intent.
+//! conditions when they apply it. The transaction can safely arrive late or be repeated. Once the lock is
+//! gone, it fails, and `elsewhere.rs` reads what became of the key. After a lost session, a response is
+//! stored under a new lock, and only if the record still has the attempt's intent.
 //!
 //! If the lock were deleted first, a waiting retry would find an intent without a holder, and take a finished
 //! call for an unknown one. If the record were written without the lock, a gateway that wakes from a freeze
@@ -66,17 +67,17 @@ pub(super) struct HeldKey {
     pub(super) pauses_until: Option<BootInstant>,
 }
 
-/// The longest pause before an end is repeated.
+/// The longest pause before the transaction that ends an attempt is sent again.
 pub(super) const MAX_PAUSE: Duration = Duration::from_millis(100);
 
-/// The same, once the servers have refused the end for a while.
+/// The longest such pause once the servers have refused the transaction for longer than a caller waits.
 const MAX_PAUSE_REFUSED: Duration = Duration::from_secs(2);
 
-/// How long an end may still take that is under way when the lease ends.
+/// How long the caller still waits for an end without a response to be stored, once the lock may be lost.
 const GRACE: Duration = Duration::from_millis(20);
 
-/// Leaves out the body of a response that is too large for a request of `max` bytes. Returns how
-/// many bytes the request needs.
+/// Drops the body of a response that doesn't fit into a ZooKeeper request of `max` bytes. Returns how many
+/// bytes the request for `change` needs.
 fn fit(change: &mut Ending, max: usize) -> usize {
     match change {
         Ending::Complete(record) => records::body::fit(&mut record.response, max),
@@ -141,18 +142,20 @@ impl HeldKey {
                     }
                     return self.find_end(change).await;
                 }
-                // A waiter came, so the key's node must stay.
+                // Another request has joined the queue, so the key's node can't be deleted.
                 Err(RequestError::Refused { index: 2, .. }) => with_container = false,
                 Err(RequestError::InDoubt(error)) => {
                     tracing::debug!(target: TARGET, fault = %error, "end of an attempt in doubt");
                     lost_replies += 1;
-                    // After this, the servers have applied or dropped the transaction, and the next
-                    // try shows which.
+                    // After the barrier, the servers have applied or dropped the transaction, and the next
+                    // try shows which. Repeated lost replies can mean that the request is too large, so its
+                    // size is tested.
                     if self.lock.session().barrier().await && lost_replies > 1 {
                         self.core.sessions.packets.check(bytes).await;
                     }
                 }
-                // The session was lost while the transaction waited for the one before.
+                // The session was lost before the transaction was sent. The check at the top of the loop
+                // returns.
                 Err(RequestError::NotSent(_)) if self.lock.guard.is_lost() => {}
                 Err(error @ (RequestError::Refused { .. } | RequestError::NotSent(_))) => {
                     tracing::debug!(target: TARGET, fault = %error, "end of an attempt failed");
@@ -177,7 +180,7 @@ impl HeldKey {
 
     fn transaction(&self, change: &Ending, with_container: bool) -> (Operation, Vec<Op>) {
         debug_assert!(change.fits(&self.intent));
-        // Without a version: the GUID in its name makes the node ours, whatever its data.
+        // The lock is deleted in any version, because the GUID in its name shows that it is ours.
         let lock = Op::Delete { path: self.lock.path.clone(), version: None };
         let path = self.paths.record.clone();
         let version = self.version;
@@ -214,7 +217,7 @@ impl HeldKey {
         }
     }
 
-    /// Retention begins no earlier than when the servers wrote the record.
+    /// Returns `record` with a retention that begins no earlier than the servers' time stamp in `stat`.
     fn stamped(&self, record: &Record, stat: Option<Stat>) -> Record {
         let mut record = record.clone();
         if let Some(stat) = stat {
@@ -253,8 +256,8 @@ impl Held for HeldKey {
             };
             let confirms = late::needs_confirmation(&self.key, &change);
             let kept = confirms.then(|| late::kept_if_refused(&self.key, &self.intent));
-            // If the caller gets an error or has left, the response is kept for longer. No wait may come
-            // between this check and the reply, or the caller could give up unnoticed.
+            // A response to a request without a key is kept for longer if the caller gets an error or has
+            // left. No wait may come between this check and the reply, or the caller could give up unnoticed.
             let at_least = |ended: &Result<Ended, EndError>| {
                 kept.filter(|_| ended.is_err() || reply.is_closed()).unwrap_or_default()
             };
@@ -290,13 +293,13 @@ impl Held for HeldKey {
             } else if confirms {
                 self.confirm(ended.as_ref().ok(), term, at_least(&ended));
             } else {
-                // The key is free before the caller knows, because it may begin again at once.
+                // The hold is dropped before the caller is told, because the caller may begin again at once.
                 drop(self);
             }
             drop(reply.send(ended.map(|ended| records::body::restore(ended, body.as_ref()))));
         });
-        // An end without a response is rare, and can come from a destructor. Dropping `storing` moves it to a
-        // task at once.
+        // The caller's own task drives the storing of a response. Other ends are rare, and can come from a
+        // destructor, which can't wait. Dropping `storing` moves that work to a task of its own at once.
         let storing = if is_answer {
             storing.start();
             Some(storing)
@@ -372,7 +375,8 @@ impl Held for HeldKey {
     }
 
     fn set_pausing(&mut self, pauses: bool) {
-        // The intent adds a session timeout to the time of the call. Half of that allows for clocks.
+        // `settles_within` is the time of the call plus a session timeout. The pause ends half a session
+        // timeout earlier, which leaves a margin for differences between clocks.
         let margin = self.core.settings.ensemble.session_timeout / 2;
         let stored = self.intent.settles_within.filter(|_| pauses);
         self.pauses_until =

@@ -50,7 +50,8 @@ pub(crate) struct Lock {
 /// Why there is no node of ours in the queue.
 #[derive(Debug)]
 pub(crate) enum NotQueued {
-    /// The key itself has no node. Nobody uses it, or its container was reaped.
+    /// The key itself has no node. Nobody uses it, or the servers have deleted its container node because
+    /// that was empty.
     NoKey,
     /// The session is over, or the server refuses.
     Failed(RequestError),
@@ -59,9 +60,10 @@ pub(crate) enum NotQueued {
 /// Where our node is in the queue.
 #[derive(Debug)]
 pub(crate) enum Position {
-    /// It has the lock, and keeps it. These are the key's nodes.
+    /// Our node is the lowest, so it has the lock until it is deleted. The list has the children of the key's
+    /// node.
     Lowest(Vec<String>),
-    /// The node right before ours.
+    /// Our node waits behind the node with this name, which is right before it.
     Behind(String),
     /// Our node does not exist anymore.
     Vanished,
@@ -98,8 +100,8 @@ const UNWATCHED_WAIT: Duration = Duration::from_secs(1);
 // === impl Lock ===
 
 impl Lock {
-    /// The node at `path`, which the servers have created. `None` if its name has no sequence
-    /// number, which does not happen.
+    /// Wraps the lock node that the servers have created at `path`. Returns `None` if its name has no
+    /// sequence number, although the servers always append one.
     pub(crate) fn new(guard: AttemptGuard, path: String) -> Option<Self> {
         let sequence = Sequence::of(paths::name_of(&path))?;
         guard.set_lock(true);
@@ -144,12 +146,12 @@ impl Lock {
     /// Waits until our node is the lowest in the queue. From then on nobody else can change the
     /// key. Returns the key's nodes.
     ///
-    /// Calls `wait` with the node right before ours, whenever that is another one. `wait` returns
-    /// when that node has changed, or fails when the caller gives up.
+    /// As long as other nodes are ahead, calls `wait` with the name of the node right before ours. `wait`
+    /// returns when that node has changed, or fails when the caller gives up.
     ///
-    /// Failed reads are repeated, because leaving the queue would let a retry of the request pass. But
-    /// if the servers refuse them for good, our node would only keep others out. The caller deletes
-    /// the node after an error, unless the session is lost.
+    /// Failed reads are repeated, because if we left the queue, a retry of the request could get the lock
+    /// before us. But if the servers refuse the reads for good, the wait fails, because our node would only
+    /// keep others out. The caller deletes the node after an error, unless the session is lost.
     pub(crate) async fn wait_until_lowest<E, F>(
         &self,
         paths: &KeyPaths,
@@ -194,7 +196,7 @@ impl Lock {
         Ok(())
     }
 
-    /// Where our node is now. One read.
+    /// Finds out where our node is in the queue, with one read.
     pub(crate) async fn position(&self, paths: &KeyPaths) -> Result<Position, RequestError> {
         let Some(children) = self.session().client.children(&paths.node).await? else {
             return Ok(Position::Vanished);
@@ -246,9 +248,9 @@ async fn is_deleted(lock: &Lock) -> bool {
 pub(crate) async fn find(guard: &AttemptGuard, paths: &KeyPaths) -> Search {
     let session = guard.session();
     loop {
-        // Once a later write of this session is acknowledged, none of its requests is still on its
-        // way, and its server shows all of them. A `sync` proves less: a server that is cut off
-        // from its leader answers it, too.
+        // The barrier waits until a later write of this session is acknowledged. After that, no earlier
+        // request is still on its way, and the session's server shows the effects of all of them. ZooKeeper's
+        // `sync` would prove less, because a server that is cut off from its leader answers it, too.
         if !session.barrier().await {
             return Search::SessionLost;
         }

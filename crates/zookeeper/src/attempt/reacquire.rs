@@ -29,7 +29,7 @@ pub(super) struct Reacquired {
 struct Claim<'a> {
     intent: &'a Intent,
     /// The ids of all locks that this attempt has had. The record can name any of them, because a try whose
-    /// reply was lost may have written its own.
+    /// reply was lost may have written the id of its lock into the intent.
     ours: Vec<AttemptId>,
     former: Option<Lock>,
 }
@@ -82,7 +82,7 @@ async fn try_once(
         Err(NotQueued::Failed(_)) => return Err(Failed::Retry),
     };
     claim.ours.push(lock.guard.attempt());
-    // The former session may have survived, and its lock with it.
+    // If the former session has survived, its lock still exists, and the new node would wait behind it.
     if let Some(former) = claim.former.take().filter(|former| !former.guard.is_lost()) {
         former.leave(core).await;
     }
@@ -106,8 +106,8 @@ async fn try_once(
     }
 }
 
-/// Writes the new lock's name into the intent. Only for the lowest in the queue. The attempt keeps
-/// its number and its token.
+/// Writes the new lock's name into the intent. Call it only once `lock` is the lowest node in the queue. The
+/// attempt keeps its number and its token.
 async fn write(
     core: &Core,
     session: &Session,
@@ -129,7 +129,7 @@ async fn write(
         match core.codec.decode(&paths.key, &node.data.into()) {
             Ok(Stored::Intent { intent, ended_at: None }) if ours.contains(&intent.attempt_id) => {
                 // While the lock was free, the probe may have noted here that the API has an operation for
-                // the key. That must stay.
+                // the key. That note is part of `request`, and must not be overwritten.
                 renamed.request = intent.request;
                 if intent.attempt_id == renamed.attempt_id {
                     return Ok((renamed, version));

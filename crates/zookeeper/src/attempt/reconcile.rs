@@ -41,12 +41,14 @@ pub(crate) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
 
 /// Deletes nodes without an attempt, and aborts attempts without their node.
 pub(crate) async fn reconcile(core: &Core, session: &Session) -> Result<(), RequestError> {
-    // Read before the list: the node of a later attempt may be missing in it.
+    // These attempts are read before the nodes are listed. An attempt that gets its lock later may be missing
+    // from that list, and must not be aborted for that.
     let mut with_lock = session.attempts_with_lock();
-    // A simulation must repeat the order of their aborts.
+    // The attempts are sorted so that a simulation aborts them in the same order in each run.
     with_lock.sort_by_cached_key(|attempt| paths::prefix(*attempt));
     let nodes = session.client.ephemerals(core.layout.root()).await?;
-    // Read after the list: an attempt is registered before its node is created.
+    // These attempts are read after the nodes were listed. An attempt is registered before its node is
+    // created, so each listed node that is still in use has its attempt here.
     let live: HashSet<String> = session.attempts().into_iter().map(paths::prefix).collect();
     let locks = nodes.iter().filter(|path| !core.layout.is_of_gateways(path));
     let mut found = HashSet::new();

@@ -32,8 +32,8 @@ const MAX_TRIES: usize = 60;
 
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Call this when the attempt with `token` has stored its end, or may have. A response is kept for `at_least`
-/// this long.
+/// Call this when the attempt with `token` has stored its end, or may have. If the write was late, or a
+/// response would be kept for less than `at_least`, a background task writes the record again.
 pub(crate) fn if_late(
     core: &Arc<Core>,
     key: KeyId,
@@ -59,7 +59,8 @@ pub(crate) fn if_late(
     });
 }
 
-/// `None` after a failure.
+/// Writes the record again if it still belongs to the attempt with `token`, and still needs a renewal.
+/// Returns `None` if the try has failed and should be repeated.
 async fn try_once(
     core: &Core,
     session: &Arc<Session>,
@@ -91,7 +92,8 @@ async fn try_once(
     let renewed = async {
         lock.wait_until_lowest(paths, |name| lock.wait_for_change(paths, name)).await.ok()?;
         let Some(Node { data, stat }) = read().await? else { return Some(()) };
-        // The leader's new stamp alone would renew nothing while its clock is behind.
+        // The times inside the record are renewed, too. The leader stamps the node anew, but that alone would
+        // not extend the retention while the leader's clock is behind.
         let mut stored = core.codec.decode(&paths.key, &data.into()).ok()?;
         late::renew(&mut stored, core.time().retention_start(), at_least);
         let data = match &stored {

@@ -41,9 +41,10 @@ pub(crate) struct Found {
 // === impl Found ===
 
 impl Found {
-    /// Adds the servers' stamps to what a gateway wrote. The token of an intent is the number of the
-    /// transaction that wrote it, and retention begins no earlier than when that was applied. An
-    /// imported, erased or confirmed value has its own token and times.
+    /// Decodes a record, and completes it from the node's stat. The token of a new intent is made from the id
+    /// of the transaction that wrote it, and a retention begins no earlier than the time of that transaction.
+    /// An imported record keeps its own token and times. So does an erased or confirmed response, because its
+    /// last write was not the one that completed it.
     pub(crate) fn read(key: &KeyId, node: Node, core: &Core) -> Result<Self, LedgerError> {
         let time = core.time();
         let Node { data, stat } = node;
@@ -88,7 +89,8 @@ impl Found {
         Ok(Self { stored, version: stat.version, is_expired, is_late, written_at, expires_at })
     }
 
-    /// `children` are those of the key's node. The record was read after them, or is unchanged since.
+    /// Returns the state of the key. `children` are those of the key's node, and show whether an intent has a
+    /// holder. The record must have been read after them, or be unchanged since.
     pub(crate) fn into_state(self, children: &[String]) -> State {
         let is_held = match &self.stored {
             Stored::Intent { intent, .. } => paths::find_own(children, intent.attempt_id).is_some(),
@@ -97,13 +99,13 @@ impl Found {
         State::of(self.stored, Seen { is_held, is_expired: self.is_expired })
     }
 
-    /// `None` if it stays until an operator decides.
+    /// When the record expires. `None` if it stays until an operator decides.
     pub(crate) fn expires_at(&self) -> Option<Timestamp> {
         (self.expires_at != expiry::NEVER).then_some(self.expires_at)
     }
 
-    /// How long ago it was written, at least. The leader's clock may have been behind then, so the
-    /// writer's own stamp counts, too.
+    /// A lower bound for the age of the record. The leader's clock may have been behind at the write, so the
+    /// age counts from the later of the leader's time stamp and that of the writing gateway.
     pub(crate) fn min_age(&self, time: &ServerTime) -> Duration {
         let stamp = match &self.stored {
             Stored::Completed(record) => record.completed_at,
@@ -118,5 +120,6 @@ impl Found {
     }
 }
 
-/// The token in an intent that is being written. The servers' stamp replaces it.
+/// The placeholder for the token in a new intent. The real token is made from the id of the transaction that
+/// writes the intent, which is only known afterwards.
 pub(super) const UNSTAMPED: FencingToken = FencingToken::new(0);

@@ -23,13 +23,14 @@ use crate::{
 /// How often to check whether the former session has ended.
 const SESSION_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The same, once its lock is gone. Then the session ends soon.
+/// How often to check that once our node is the lowest. The former session has no lock on the key then, so it
+/// is expected to end soon.
 const LAST_SESSION_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The longest pause between two tries.
 const MAX_PAUSE: Duration = Duration::from_millis(200);
 
-/// The same, while the servers refuse to show the key.
+/// The longest pause between two tries while the servers refuse to list the key's nodes.
 const MAX_PAUSE_REFUSED: Duration = Duration::from_secs(2);
 
 /// How long one wait for a session takes before the next begins.
@@ -38,7 +39,8 @@ const SESSION_WAIT: Duration = Duration::from_mins(1);
 /// The attempt to undo.
 struct Undone {
     attempt: AttemptId,
-    /// The heartbeat node of its session, if that is lost.
+    /// The path of the heartbeat node of the attempt's session, if that session is lost. The node is
+    /// ephemeral, so its absence shows that the session has ended.
     former: Option<String>,
     /// The gateway delays closing the former session, and so deleting the lock, while an attempt is left in
     /// it. So this guard is kept until the new node is in the queue.
@@ -49,7 +51,7 @@ struct Undone {
 enum Tried {
     Done,
     Again,
-    /// The servers refuse to show the key. They may not do so for ever.
+    /// The servers refuse to list the key's nodes. That can change, so another try follows.
     Refused,
 }
 
@@ -124,7 +126,8 @@ async fn try_once(
             Ok(None) => Tried::Done,
             Err(_) => Tried::Again,
         },
-        // Leaves the queue, so that others can use the key. Until this works, its outcome is unknown.
+        // Leaves the queue, so that others can use the key. Until a later try succeeds, the outcome of the
+        // key is unknown.
         Err(NotLowest::Refused(_)) => Tried::Refused,
         Err(NotLowest::Vanished | NotLowest::SessionLost) => Tried::Again,
     };
@@ -150,7 +153,8 @@ async fn wait_until_alone(
     Ok(())
 }
 
-/// The version of the record if it is the intent of this attempt, and no attempt may have run.
+/// Returns the version of the record if it is this attempt's intent and may be deleted. It may not be deleted
+/// if it has ended, or if an earlier attempt of the key may have run.
 async fn read_intent(
     core: &Core,
     session: &Session,

@@ -134,7 +134,7 @@ pub(crate) fn value<'a>(answer: &'a str, name: &str) -> Option<&'a str> {
 }
 
 fn read_status(server: &mut Server, answer: &str) {
-    // Cuts the build off: `3.8.0-5a02a05, built on ...`.
+    // Keeps only the version number of a text like `3.8.0-5a02a05, built on ...`.
     let digits = |text: &str| {
         let is_other = |c: char| !c.is_ascii_digit() && c != '.';
         text.split(is_other).next().unwrap_or_default().to_owned()

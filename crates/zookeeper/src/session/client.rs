@@ -25,7 +25,7 @@ pub(crate) use super::{op::Op, reads::Node};
 #[derive(Debug)]
 pub(crate) struct Client {
     link: Link,
-    /// For all requests but transactions and heartbeats.
+    /// Limits the requests in flight, apart from transactions and heartbeats.
     requests: Requests,
     transactions: Transactions,
     pub(crate) rounds: Rounds,
@@ -42,7 +42,7 @@ pub(crate) struct Snapshot {
     pub(crate) record: Option<Node>,
 }
 
-/// With more unanswered requests of one session, a server may stop reading from it.
+/// The most unanswered requests of one session. With more, a server may stop reading from its connection.
 const MAX_IN_FLIGHT: usize = 256;
 
 // === impl Client ===
@@ -65,7 +65,7 @@ impl Client {
         Self { transactions: Transactions::new(proven), ..self }
     }
 
-    /// Lets each later connection read `witness` before it carries a write.
+    /// Makes each later connection read the `witness` node before it sends a write, to notice lost writes.
     pub(super) fn watch_over(&self, witness: &Arc<Witness>) {
         self.link.witness.get_or_init(|| Arc::clone(witness));
     }
@@ -139,7 +139,8 @@ impl Client {
                 results.into_iter().map(Content::of).collect::<Result<Vec<_>, _>>()
             }
         };
-        // Not timed: it would hide how long the reads of payments take.
+        // This read is left out of the latency metric, where it would hide how long the reads of payments
+        // take.
         let contents = self.requests.send(1, send).await?.0?;
         if contents.len() != reads.len() {
             return Err(Error::UnexpectedError("a read has no result".to_owned()).into());
@@ -147,7 +148,7 @@ impl Client {
         Ok(contents)
     }
 
-    /// How many deletions of this many `bytes` a transaction should have. At least one.
+    /// How many deletions a transaction should have, if each takes `bytes` bytes. The result is at least one.
     pub(crate) fn fitting(&self, bytes: usize) -> usize {
         (self.transactions.max_deletion() / bytes).max(1)
     }
@@ -184,8 +185,9 @@ impl Client {
 
     /// Reads the nodes of a key in one round trip. `None` if the record changed in between.
     ///
-    /// Reads the record, the children and the record again, in this order. Without the second
-    /// read, a commit in between would look like an unknown outcome.
+    /// Reads the record, the children and the record again, in this order. If an attempt stored its response
+    /// between the first two reads, they would show an intent without a lock, which looks like an unknown
+    /// outcome. The second read of the record reveals that change.
     pub(crate) async fn read_snapshot(
         &self,
         record: &str,
@@ -208,7 +210,7 @@ impl Client {
         Ok(Some(Snapshot { children, record }))
     }
 
-    /// Returns the path with the sequence number, if the servers gave it one.
+    /// Creates a node. Returns its path, including the sequence number if the node is sequential.
     pub(crate) async fn create(
         &self,
         path: &str,
@@ -233,8 +235,8 @@ impl Client {
         self.call(Operation::Delete, path, |wire, path| wire.delete(path)).await
     }
 
-    /// Sends a heartbeat: a write to the quorum that does not count as one in flight. Waits for its
-    /// reply as long as the session lasts.
+    /// Sends a heartbeat: a write that the quorum must acknowledge. The limit on requests in flight doesn't
+    /// apply to it. Waits for its reply as long as the session lasts.
     pub(super) async fn beat(
         &self,
         path: &str,
@@ -252,7 +254,8 @@ impl Client {
         Ok(stat)
     }
 
-    /// Applies all of `ops` or none. If they still wait when the session is lost, they are not sent.
+    /// Applies all of `ops` or none. If they are still queued in this process when the session is lost, they
+    /// are not sent.
     pub(super) async fn transact(
         &self,
         operation: Operation,
@@ -271,8 +274,8 @@ impl Client {
         reply
     }
 
-    /// Applies all of `ops` or none, without the check for lost writes. It is for a move of the ledger, which
-    /// has no witness node.
+    /// Applies all of `ops` or none, without the check for lost writes. A move of the ledger needs this,
+    /// because it has no witness node. The announcement of an erasure uses it, too.
     pub(crate) async fn apply(&self, ops: &[Op]) -> Result<(), RequestError> {
         self.ensure_open()?;
         let reply = timeout(MOVE_TIMEOUT, async {
@@ -299,7 +302,8 @@ impl Client {
         if self.link.closed.is_cancelled() { Err(RequestError::NotSent(CLOSED)) } else { Ok(()) }
     }
 
-    /// For requests that do no harm if they are sent just after their caller has left.
+    /// Sends one request, possibly from another task. So use it only for requests that do no harm if they are
+    /// sent just after their caller has left.
     async fn call<T, F>(
         &self,
         operation: Operation,

@@ -1,4 +1,5 @@
-//! Finds out which servers belong together: they show a node that one of them has written.
+//! Finds out which servers belong to one ensemble. A node is created through one server, and the servers that
+//! show it are in that server's ensemble.
 //!
 //! Lists of peers prove nothing. A server that restarts alone keeps the old list in
 //! `/zookeeper/config`, because that node is in its snapshot.
@@ -23,9 +24,9 @@ pub(crate) async fn shows(client: &Client, probe: &str) -> Result<bool, RequestE
     Ok(client.exists(probe).await?.is_some())
 }
 
-/// Sorts `servers` into ensembles, without those that give no session. `None` if a request fails.
+/// Sorts `servers` into ensembles, and leaves out those that give no session. `None` if a request fails.
 ///
-/// Cancel safe: its nodes end with its sessions.
+/// Cancel safe: the nodes that it creates are ephemeral, and end with the sessions that it has opened.
 pub(super) async fn ensembles<'a>(
     settings: &Settings,
     tls: Option<&Tls>,

@@ -38,7 +38,7 @@ pub(crate) async fn connect(
     connect_screened(settings, addresses, tls, None).await
 }
 
-/// The same for a session that uses only the servers that `screen` accepts.
+/// Opens a session as `connect` does, but the session uses only the servers that `screen` accepts.
 pub(super) async fn connect_screened(
     settings: &Settings,
     addresses: &[String],

@@ -53,7 +53,7 @@ pub enum OpenError {
 /// The `source` of [`OpenError::Connect`] after a login that no retry can help.
 const LOGIN_REFUSED: Error = Error::AuthFailed;
 
-/// The same after a login that may succeed later.
+/// The `source` of that error after a failed login that may succeed later.
 const LOGIN_PENDING: Error = Error::NoAuth;
 
 /// Whether this `source` of [`OpenError::Connect`] stands for a failed login.

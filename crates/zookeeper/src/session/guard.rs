@@ -31,7 +31,7 @@ pub(crate) struct AttemptGuard {
     lease: LockLease,
     /// When the attempt took its lease. It writes its intent after that.
     since: BootInstant,
-    /// How many locks it has besides the first.
+    /// How many locks the attempt has besides its first. Only a batch of the sweeper has more than one.
     more_locks: usize,
 }
 
@@ -57,8 +57,9 @@ impl AttemptGuard {
         Self { attempt, lease, since: session.clock.boot(), more_locks: 0 }
     }
 
-    /// Counts up to `wanted` locks for this attempt, and returns how many. Payments come first, so it
-    /// takes at most a quarter of the session's room.
+    /// Reserves room in the session for a batch of up to `wanted` locks, and returns how many locks the batch
+    /// may take. Besides its first lock, it gets at most a quarter of the free room, so that payments keep
+    /// the rest.
     pub(crate) fn count_locks(&mut self, wanted: usize) -> usize {
         let more = wanted.saturating_sub(1).min(self.session().room() / 4);
         self.session().batched.fetch_add(more, Ordering::Relaxed);
@@ -86,7 +87,8 @@ impl AttemptGuard {
         }
     }
 
-    /// Takes the session's newest lease, before a call or after it. Returns whether that lease runs.
+    /// Ties the attempt to the session's newest lease, and returns whether that lease runs. A gate that
+    /// exists already keeps its earlier lease.
     pub(crate) fn renew(&mut self) -> bool {
         self.lease.ended = self.lease.session.standing.lock().lease();
         self.since = self.session().clock.boot();
@@ -107,8 +109,8 @@ impl AttemptGuard {
         self.session().lost.is_cancelled() || self.lease.lock_gone.is_cancelled()
     }
 
-    /// Whether a call that pauses may go on. It needs no lease before `until`, as long as the gateway still
-    /// waits for the session.
+    /// Whether a call that may outlive its lease can go on. Its lock must not be lost. Before `until`, it is
+    /// enough that the gateway still waits for the session to recover. After that, the session needs a lease.
     pub(crate) fn may_go_on(&self, until: BootInstant) -> bool {
         let session = self.session();
         !self.is_lost()
@@ -119,7 +121,7 @@ impl AttemptGuard {
         self.lease.ended.cancelled().await;
     }
 
-    /// Resolves when its lease ends or its lock vanishes, so that the lock may be another's.
+    /// Resolves when its lease ends or its lock vanishes, after which another attempt may have the lock.
     pub(crate) fn lapsed(&self) -> impl Future<Output = ()> + Send + use<> {
         either(self.lease.ended.clone(), self.lease.lock_gone.clone())
     }
@@ -162,7 +164,8 @@ impl Drop for AttemptGuard {
 
 impl Lease for LockLease {
     fn is_running(&self) -> bool {
-        // In this order, because a lease is cancelled before the session gets the next.
+        // The session is asked first. A lease is cancelled before the session gets the next one, so if the
+        // session has a newer lease than ours, the second check sees that ours has ended.
         self.session.is_leased() && !self.ended.is_cancelled() && !self.lock_gone.is_cancelled()
     }
 }

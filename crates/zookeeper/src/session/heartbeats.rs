@@ -22,7 +22,7 @@ const TARGET: &str = "oncegate::ledger::zookeeper::session::heartbeats";
 /// How often to check the lease. Timers alone do not count the time of a suspended machine.
 const LEASE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Between two heartbeats if the first one failed.
+/// The pause after a failed heartbeat, before the next one is sent.
 const HEARTBEAT_RETRY: Duration = Duration::from_millis(100);
 
 /// Sends heartbeats until one shows that the session has ended.
@@ -39,7 +39,7 @@ pub(super) async fn beat(session: &Arc<Session>) {
                     () = send_wanted(session) => {}
                 }
             }
-            // Its node is gone, and so is the session.
+            // The heartbeat node is ephemeral. It is gone, so the session has ended.
             Err(RequestError::Refused { error: ServerError::NoNode, .. }) => return,
             Err(error) => {
                 tracing::debug!(
@@ -61,9 +61,9 @@ fn send(session: &Arc<Session>) -> JoinHandle<Result<(), RequestError>> {
     tokio::spawn(in_process(async move { session.beat().await }))
 }
 
-/// Sends the heartbeats that a barrier waits for, until one fails. They must not postpone the regular
-/// heartbeat. A write only renews the lease once a much later one is acknowledged (see `Beats`), and these
-/// can come too early for that.
+/// Sends the extra heartbeats that `Session::barrier` waits for, until one fails. They must not postpone the
+/// regular heartbeat. A write only renews the lease once a much later one is acknowledged (see `Beats`), and
+/// an extra heartbeat can come too early to be that later write.
 async fn send_wanted(session: &Arc<Session>) {
     loop {
         session.heartbeat_wanted().await;
@@ -73,9 +73,9 @@ async fn send_wanted(session: &Arc<Session>) {
     }
 }
 
-/// Waits after a reply until the next heartbeat is late enough to make the last one count for the lease.
-/// After a slow reply, sends another in between, so that a slow disk doesn't also spread the heartbeats
-/// apart.
+/// Waits for one heartbeat interval after a reply. The next heartbeat is then late enough to make the last
+/// one count for the lease (see `Beats`). If the reply was slow, an extra heartbeat is sent one interval
+/// after the last one was `sent`, so that a slow disk doesn't also widen the gaps between heartbeats.
 async fn rest(session: &Arc<Session>, sent: Instant) {
     let (interval, replied) = (session.terms.heartbeat(), Instant::now());
     if session.terms.is_slow(replied.duration_since(sent)) {
@@ -87,7 +87,8 @@ async fn rest(session: &Arc<Session>, sent: Instant) {
 
 /// Follows the leases of a session until the gateway gives it up. Calls `leased` when one begins.
 ///
-/// Returns `None` if the session is only replaced, and has no attempts.
+/// Returns why the session counts as lost. Returns `None` if it can get no other lease and has no attempts,
+/// so that it can be replaced without a loss.
 pub(super) async fn follow(
     session: &Session,
     metrics: &SessionMetrics,
@@ -113,9 +114,10 @@ pub(super) async fn follow(
             if is_idle && is_outdated {
                 return None;
             }
-            // There are two reasons to give up a session without a lease early. If it is idle, its server is
-            // too slow for a lease, and another may be faster. If it is outdated, and so gets no other lease,
-            // its attempts may be waiting for the session that replaces it.
+            // There are two reasons to give up a session without a lease early. If it is idle, and writes
+            // were acknowledged for a whole session timeout without a lease, its server is too slow, and
+            // another may be faster. If it is outdated, which means that it gets no other lease, its attempts
+            // may be waiting for the session that replaces it.
             let now = session.clock.boot();
             // After a reload, the session gets one timeout to reconnect, and another to check the new key
             // rules.

@@ -43,13 +43,14 @@ pub(crate) struct Head {
     version: i32,
 }
 
-/// The import that has opened a ledger.
+/// The import that filled this ledger during a move from another ledger, the `source`.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Imported {
     pub(crate) source: Uuid,
     /// Added to each token, so that it is above those of the source.
     pub(crate) token_base: u64,
-    /// The import wrote all records up to this transaction, so their stamps mean nothing.
+    /// The import wrote all its records in transactions up to this id. The servers' time stamps of those only
+    /// tell when a record was imported, so they don't count for its retention.
     pub(crate) zxid: i64,
 }
 
@@ -70,7 +71,8 @@ pub(crate) struct History {
 /// While there are more witnesses than this, a starting gateway deletes idle ones.
 const KEPT_WITNESSES: usize = 256;
 
-/// A gateway that returns after this time may find its witness deleted, and stops the ledger.
+/// How long a witness must be unchanged before it may be deleted. A gateway that returns after a longer time
+/// may find its witness gone, which it takes for a loss of data, and so it stops the ledger.
 const MAX_IDLE: Duration = Duration::from_hours(30 * 24);
 
 /// How many witnesses a starting gateway examines.
@@ -100,7 +102,7 @@ impl Head {
         }
     }
 
-    /// The same write, as a part of a transaction.
+    /// Returns the operation that does what `write` does, as a part of a transaction.
     pub(crate) fn replace(&self, layout: &Layout) -> Op {
         Op::SetData { path: layout.history(), data: self.to_json(), version: self.version }
     }
@@ -156,8 +158,8 @@ impl History {
         self.generation.load(Ordering::SeqCst)
     }
 
-    /// Admits a new session unless the ledger is stopped. Stops the ledger if it lacks a write of this
-    /// process, or a stop that this process has seen.
+    /// Admits a new session unless the ledger is stopped. Stops the ledger if an acknowledged write of this
+    /// process is missing from it, or if a stop that this process has seen has vanished from it.
     ///
     /// Cancel safe: the next call finds the same loss.
     pub(super) async fn admit(
@@ -170,7 +172,8 @@ impl History {
         loop {
             let witness = Arc::clone(&self.lock());
             let newest = witness.newest();
-            // Even a refused write passes the quorum. After it, a lagging follower has caught up.
+            // This create goes through the quorum even if it is refused because the node exists. So a
+            // follower that lagged behind has caught up before the reads below.
             create(client, &layout.history()).await.map_err(failed)?;
             let mut head = Head::read(client, layout).await?;
             let stopped = self.remember_stop(&head).filter(|it| *it >= head.generation);
@@ -215,8 +218,8 @@ impl History {
         }
     }
 
-    /// Creates the node of `witness` for its first session. This is the last step of opening one, so
-    /// that a gateway that can't start leaves no node.
+    /// Creates the node of `witness` for its first session. This is the last step of opening a session that
+    /// can fail, so that a gateway that can't start leaves no node.
     pub(super) async fn enroll(
         &self,
         client: &Client,
@@ -294,7 +297,8 @@ fn new_witness(layout: &Layout, generation: u64) -> Arc<Witness> {
     Arc::new(Witness::new(layout.witness(random_id().simple()), generation))
 }
 
-/// The error is not final: the gateway starts, reports the reason, and continues once that is gone.
+/// The error is not final: the gateway starts, reports the reason, and opens a session once the cause is
+/// fixed.
 fn unusable(layout: &Layout, reason: String) -> OpenError {
     OpenError::Root { root: layout.root().to_owned(), reason, is_final: false }
 }

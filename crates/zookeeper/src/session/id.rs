@@ -1,7 +1,8 @@
-//! Reads the id of a ledger, and refuses another one than `ledger.id`.
+//! Reads the id of a ledger, and refuses a ledger whose id differs from the setting `ledger.id`.
 //!
-//! The id comes from the creation of the first shard. So ledgers of all versions have one, a restored
-//! snapshot keeps it, and a root that somebody created or emptied by hand has none.
+//! The id is a hash of the transaction id and the time at which the first shard node was created. So ledgers
+//! of all versions have an id, a restored snapshot keeps it, and a root that somebody created or emptied by
+//! hand has none.
 
 use std::array;
 
@@ -57,7 +58,8 @@ async fn verified(
     match guard.check(found) {
         Ok(()) => Ok(found),
         Err(wrong) => {
-            // The ledger of this process is gone. The next admitted session resets the gauge.
+            // The ledger that this process had opened is gone, so the gauge reports it as stopped. The next
+            // session that is admitted resets the gauge.
             if guard.opened().is_some() {
                 telemetry::ledger_stopped(true);
             }

@@ -27,7 +27,7 @@ pub(super) fn flaw(operation: Operation, ops: &[Op]) -> Option<&'static str> {
     None
 }
 
-/// The key and the name of a record or a lock.
+/// Splits the path of a record or a lock into the key id and the node's name. `None` for other paths.
 fn child_of_key(path: &str) -> Option<(KeyId, &str)> {
     let mut names = path.rsplit('/');
     let name = names.next()?;

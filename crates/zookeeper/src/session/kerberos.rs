@@ -38,8 +38,8 @@ pub(super) async fn on_own_thread<T: Send + 'static>(
     receiver.await.map_err(io::Error::other)?
 }
 
-/// Adds the login to `connector`. Blocks until it has a ticket for `address`, because the
-/// library would not report why it has none.
+/// Adds the login to `connector`. Blocks until it has a ticket for `address`, because the client library
+/// would not report why getting a ticket has failed.
 #[cfg(feature = "kerberos")]
 pub(super) fn connector(connector: Connector, address: &str) -> Result<Connector, LoginError> {
     use libgssapi::{
@@ -58,7 +58,8 @@ pub(super) fn connector(connector: Connector, address: &str) -> Result<Connector
             host: host.to_owned(),
             reason: error.to_string(),
         })?;
-    // The library only gets the server's IP address.
+    // The client library is only given the server's IP address, so it must be told the host name for the
+    // ticket.
     Ok(connector.with_sasl(zookeeper_client::SaslOptions::gssapi().with_hostname(host.to_owned())))
 }
 

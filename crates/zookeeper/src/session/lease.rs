@@ -15,10 +15,10 @@ pub(crate) struct Terms {
 
 /// The acknowledged writes of one session that matter for its lease.
 ///
-/// A write through a follower does not renew the session at the leader. The follower's next reply
-/// to the leader's ping does, half a tick later at most. So a write counts only after a *later*
-/// write, sent at least that much after its acknowledgement, was acknowledged as well. The later
-/// write proves that the follower was still connected to the leader when the ping was due.
+/// A write through a follower does not renew the session at the leader. The follower's next reply to the
+/// leader's ping does, half a tick later at most. So a write *counts* for the lease only once a later write
+/// is acknowledged, too, which was sent at least half a tick and a margin after the acknowledgement of the
+/// first. The later write *proves* that the follower was still connected to the leader when the ping was due.
 ///
 /// An observer behind a follower (`observerMasterPort`) needs two pings, and is not supported.
 #[derive(Clone, Debug)]
@@ -78,8 +78,9 @@ impl Terms {
 
     /// Whether each lease is renewed before its end, if slow writes take up to `delay`.
     ///
-    /// After a write that counts, the next heartbeat is sent and acknowledged. Once that can be
-    /// proved, the same happens to another.
+    /// The lease from one write must last until the next write counts. That next write takes a heartbeat
+    /// interval and a `delay`. Then the time of `proof` must pass, and the heartbeat that proves it can take
+    /// another interval and another `delay`.
     fn sustains(self, delay: Duration) -> bool {
         2 * (self.heartbeat() + delay) + self.proof() < self.length()
     }
@@ -88,8 +89,8 @@ impl Terms {
 // === impl Beats ===
 
 impl Beats {
-    /// Starts at the moment when the session was requested. It did not exist then, so its timeout
-    /// began later.
+    /// Treats the request for the session as the first write that counts. That is safe, because the session
+    /// did not exist at `requested_at`, so the servers started its timeout later.
     pub(crate) fn new(terms: Terms, requested_at: BootInstant) -> Self {
         let counted = Beat { sent: requested_at, acknowledged: requested_at };
         Self { terms, counted, waiting: Vec::new() }
@@ -99,8 +100,9 @@ impl Beats {
         self.terms
     }
 
-    /// Records an acknowledged write, and lets the earlier writes count that it proves. That is safe even after
-    /// the end of the lease, because the servers acknowledge no write of a session that has expired.
+    /// Records an acknowledged write, and lets the newest of the earlier writes that it proves count for the
+    /// lease. That is safe even after the end of the lease, because the servers acknowledge no write of a
+    /// session that has expired.
     pub(crate) fn acknowledged(&mut self, sent: BootInstant, acknowledged: BootInstant) {
         let proof = self.terms.proof();
         let is_proved = |beat: &Beat| beat.acknowledged.after(proof) <= sent;
@@ -117,8 +119,8 @@ impl Beats {
         }
     }
 
-    /// The session may have moved to a server that gives it only `timeout`. Returns whether that is
-    /// shorter.
+    /// Lowers the session timeout to `timeout`, because the session may have moved to a server that gives no
+    /// more. Returns whether the timeout has become shorter.
     pub(super) fn limit_timeout(&mut self, timeout: Duration) -> bool {
         let is_shorter = timeout < self.terms.timeout;
         self.terms.timeout = self.terms.timeout.min(timeout);
@@ -143,7 +145,7 @@ impl Beats {
     /// Whether a lease that begins `now` never lapses at the measured [`delay`](Self::delay).
     pub(super) fn will_last(&self, now: BootInstant) -> bool {
         let (terms, delay) = (self.terms, self.delay());
-        // Each write must last until a heartbeat has proved the next.
+        // The lease from each write must last until a heartbeat has proved the next write.
         let is_in_time = |(counted, next): (&Beat, &Beat)| {
             let provable = next.acknowledged.after(terms.proof()).max(now);
             provable.after(terms.heartbeat() + delay) < counted.sent.after(terms.length())

@@ -22,5 +22,5 @@ pub(crate) const MAX_BYTES: usize = 1_000_000;
 /// A request without a reply after this time is in doubt.
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The same for the large transactions of a move.
+/// A large transaction of a move is in doubt after this time without a reply.
 pub(super) const MOVE_TIMEOUT: Duration = Duration::from_secs(30);

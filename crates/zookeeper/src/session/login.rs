@@ -65,7 +65,8 @@ pub(super) fn refusal(ensemble: &Ensemble) -> Option<LoginError> {
 
 /// The access list for the nodes of a new session.
 ///
-/// Fails if the session lacks an identity. A server without SASL reports success to every login.
+/// Fails if the session lacks an identity that the settings ask for. This must be checked, because a server
+/// without SASL reports success to every login.
 pub(super) async fn acls(
     list_users: impl FnOnce() -> BoxFuture<'static, Result<Vec<AuthUser>, Error>>,
     ensemble: &Ensemble,
@@ -81,7 +82,8 @@ pub(super) async fn acls(
     owners(&ensemble.auth, &users)
 }
 
-/// Names each owner, because the scheme `auth` would also add a certificate that is only for TLS.
+/// Builds an access list that names each owner. ZooKeeper's shorthand for all identities of a session, the
+/// scheme `auth`, would also make an owner of a client certificate that is only meant for TLS.
 fn owners(auth: &[Auth], users: &[AuthUser]) -> Result<Arc<[Acl]>, LoginError> {
     let mut owners = Vec::new();
     for (scheme, refusal) in auth.iter().filter_map(identity_of) {
@@ -89,12 +91,13 @@ fn owners(auth: &[Auth], users: &[AuthUser]) -> Result<Arc<[Acl]>, LoginError> {
         let user = users.iter().find(|it| it.scheme() == scheme && !it.user().is_empty());
         owners.push(Acl::new(Permission::ALL, AuthId::new(scheme, user.ok_or(refusal)?.user())));
     }
-    // The identity of `digest` contains a hash, which the servers don't report.
+    // An owner with the scheme `digest` can't be named, because its identity contains a hash that the servers
+    // don't report. In that case the shorthand is used after all.
     Ok(if owners.len() == auth.len() { owners.into() } else { Arc::from(&*Acls::creator_all()) })
 }
 
-/// The servers' scheme for an identity that a connection gets when it opens, and the error if it
-/// gets none.
+/// For a login that happens when the connection opens, returns the scheme under which the servers list its
+/// identity, and the error to report if they list none. Returns `None` for other logins, such as `digest`.
 fn identity_of(auth: &Auth) -> Option<(&'static str, LoginError)> {
     match auth.scheme.as_str() {
         Auth::SASL => Some((Auth::SASL, LoginError::PasswordRefused)),

@@ -183,14 +183,14 @@ impl Session {
         }
     }
 
-    /// Whether its locks are ours at this moment. Cheap, and right even if this process was paused
-    /// just now.
+    /// Whether the session's locks are ours at this moment. It is cheap, and right even just after a freeze.
     pub(crate) fn is_leased(&self) -> bool {
         !self.lease_left().is_zero()
     }
 
     pub(crate) fn lease_left(&self) -> Duration {
-        // Reads the clock under the lock, like `record_write`. So no renewal follows a result of zero.
+        // Reads the clock under the mutex, like `record_write`. So once this has returned zero, a write that
+        // is recorded later sees that the lease has ended, and can't extend it.
         let standing = self.standing.lock();
         standing.lease_left(self.clock.boot())
     }
@@ -200,8 +200,8 @@ impl Session {
         self.standing.lock().slow_delay()
     }
 
-    /// Whether the gateway has waited long enough for the session. Right even if this process was
-    /// paused just now.
+    /// Whether it is time to give the session up. It reads the clock, so it is right even just after a
+    /// freeze.
     fn is_overdue(&self) -> bool {
         self.standing.lock().give_up_at() <= self.clock.boot()
     }
@@ -233,7 +233,7 @@ impl Session {
         }
     }
 
-    /// The generation of the ledger in which it was opened.
+    /// The ledger's generation when the session was opened. It grows with each accepted loss of data.
     pub(crate) fn generation(&self) -> u64 {
         self.fence.witness.generation
     }
@@ -245,7 +245,7 @@ impl Session {
     fn set_connected(&self, is_connected: bool) {
         self.standing.lock().set_connected(is_connected, self.clock.boot());
         if is_connected {
-            // The next lease begins with the first write.
+            // A new lease needs an acknowledged write, so a heartbeat is sent at once.
             self.wanted.notify_one();
         }
     }
@@ -339,7 +339,8 @@ impl Session {
         self.attempts.lock().len()
     }
 
-    /// The lock node of this attempt does not exist anymore. If it must, the attempt is aborted.
+    /// Reports that the attempt's lock node is missing. That aborts the attempt, if it still expects the
+    /// node.
     pub(crate) fn lock_vanished(&self, attempt: AttemptId) {
         // An attempt that has ended by now deleted the node itself.
         if let Some(entry) = self.attempts.lock().get(&attempt)

@@ -40,7 +40,7 @@ pub(crate) enum Op {
 /// Matches every version.
 pub(super) const ANY_VERSION: i32 = -1;
 
-/// The size of their part of the packet, rounded up.
+/// An upper estimate of the bytes that `ops` take in a request.
 pub(crate) fn size(ops: &[Op]) -> usize {
     ops.iter().map(Op::size).sum()
 }

@@ -1,7 +1,7 @@
 //! Finds out how large a request the servers accept.
 //!
-//! On a larger one than their `jute.maxbuffer`, they close the connection, without a reason. That
-//! also loses the replies to all other requests on it.
+//! If a request is larger than their `jute.maxbuffer`, the servers close the connection without giving a
+//! reason. That also loses the replies to all other requests on that connection.
 
 use std::{
     slice,
@@ -29,7 +29,8 @@ use crate::{settings::Settings, tls::Tls};
 
 const TARGET: &str = "oncegate::ledger::zookeeper::session::packets";
 
-/// The sizes that a proof tries, largest first. A proof sends each server a request of that size.
+/// The sizes that `prove` tries, largest first. A size is proven once each server has replied to a request of
+/// that size.
 const PROOFS: [usize; 3] = [MAX_BYTES, 256 * 1024, 64 * 1024];
 
 /// The shortest time between two proofs.
@@ -52,7 +53,8 @@ pub(crate) async fn accepts(client: &Client, bytes: usize) -> bool {
     answers(client, bytes).await != Some(false)
 }
 
-/// `None` if that stays unknown.
+/// Whether the server replies to a request of `bytes`, or ends the connection. Returns `None` if the request
+/// was not sent, or timed out.
 async fn answers(client: &Client, bytes: usize) -> Option<bool> {
     // Asking whether a node with such a long name exists changes nothing.
     let path = format!("/{}", "x".repeat(bytes));
@@ -80,8 +82,8 @@ impl PacketLimit {
         self.max.load(Ordering::Relaxed)
     }
 
-    /// Checks whether the servers accept a request of `bytes`, and lowers
-    /// [`max`](Self::max) if not. For a request whose connection broke again and again.
+    /// Checks whether the servers accept a request of `bytes`, and lowers [`max`](Self::max) if not. Call it
+    /// when the connection has broken repeatedly during a request of that size.
     pub(crate) async fn check(&self, bytes: usize) {
         let mut accepted = self.accepted.lock().await;
         if bytes <= *accepted || bytes > self.max() {

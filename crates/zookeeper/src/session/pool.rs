@@ -54,7 +54,7 @@ pub(crate) struct SessionPool {
     changed: watch::Sender<u64>,
     /// Why the last attempt to open a session failed.
     trouble: watch::Sender<Option<Arc<OpenError>>>,
-    /// Explains an outage between two sessions: how long a slow write took since the last lease.
+    /// How long a slow write took since the last lease. It explains an outage while no session is open.
     slow_delay: Mutex<Option<Duration>>,
     pub(crate) time: Arc<ServerTime>,
     pub(crate) history: History,
@@ -68,7 +68,7 @@ pub(crate) struct SessionPool {
     metrics: OperationMetrics,
 }
 
-/// Enough for two large transactions: some begin while others end.
+/// Enough attempts to fill two large transactions: one in which attempts begin, and one in which others end.
 const MANY_ATTEMPTS: usize = 2 * MANY_STEPS;
 
 // === impl SessionPool ===
@@ -118,10 +118,11 @@ impl SessionPool {
         self.tasks.close();
     }
 
-    /// Returns a session whose lease runs. Prefers connected ones that do not retire.
+    /// Returns a session whose lease runs. Prefers connected ones that are not about to be replaced for an old
+    /// password.
     ///
-    /// Up to [`MANY_ATTEMPTS`] attempts all use the first session, so that more changes share a transaction.
-    /// Above that, each key has a session that it belongs to.
+    /// Up to [`MANY_ATTEMPTS`] attempts all use the first session, so that more changes share a transaction. With more
+    /// attempts, the key id decides which session is tried first.
     pub(crate) fn usable(&self, key: &KeyId) -> Option<Arc<Session>> {
         let has_few = self.of(0).is_some_and(|session| session.attempt_count() < MANY_ATTEMPTS);
         let first = if has_few { 0 } else { usize::from(key.as_bytes()[1]) };
@@ -240,9 +241,8 @@ impl SessionPool {
                     );
                     drop(turn.take());
                     turn = self.serve(&session, password).await;
-                    // Its locks must not vanish before the attempts of the lost session have taken
-                    // their places in the queues again, with another session. So the next one
-                    // opens first.
+                    // The locks of a lost session must not vanish before its attempts have queued again with another
+                    // session. So it ends in the background, while the next session opens.
                     let ending = end(session, self.closing.clone());
                     if self.closing.is_cancelled() {
                         ending.await;
@@ -310,7 +310,7 @@ impl SessionPool {
         let created = client.create(&path, &heartbeat, CreateMode::Ephemeral).await;
         let (_, stat) = created.map_err(|error| OpenError::root(&self.layout, &error))?;
         self.time.observe(stat.mtime);
-        // Old key rules end by the servers' time, which is certainly known only now.
+        // Old key rules expire by the servers' time, which may have been unknown before the write above.
         if let Some(rules) = rules
             && let Err(error) = agree(&client, &self.layout, &*rules, &self.time).await
         {
@@ -373,7 +373,7 @@ impl SessionPool {
             }
         };
         *self.slow_delay.lock() = session.slow_delay().filter(|_| loss == Some(SessionLoss::Lease));
-        // Before the session ends: once it has ended, others can take its locks.
+        // The attempts must learn of the loss before the session is closed, after which others can take its locks.
         session.lost.cancel();
         self.publish(session.slot, None);
         metrics.lease(Duration::ZERO);

@@ -31,7 +31,7 @@ pub(crate) async fn prepare(client: &Client, layout: &Layout) -> Result<(), Open
     let wanted = shards.chain([layout.gateways(), layout.hints()]);
     let missing: Vec<String> =
         wanted.filter(|path| !existing.contains(paths::name_of(path))).collect();
-    // In small groups, because other requests of the session need to get through.
+    // The nodes are created in small groups, so that other requests of the session still get through.
     for group in missing.chunks(64) {
         let mut creations = Vec::new();
         for path in group {

@@ -1,7 +1,8 @@
 //! Reads of many nodes in one request, and how many of them a session may ask for at once.
 //!
-//! Nothing limits the size of a reply, and heartbeats and payments wait behind it. So a session has
-//! one round of such reads in flight, whose size follows the last reply.
+//! Nothing limits the size of a reply, and heartbeats and payments wait behind it. So a session has only one
+//! batch of such reads in flight, which is called a *round*. The size and the duration of the last reply
+//! decide how many keys the next round has.
 
 use std::time::Duration;
 
@@ -48,7 +49,7 @@ pub(crate) struct Turn<'a> {
 pub(crate) const FIRST_KEYS: usize = 32;
 const MAX_KEYS: usize = 512;
 
-/// The replies of a round should have no more bytes, and take no longer.
+/// The most bytes that the replies of one round should have. The next constant limits their time.
 pub(crate) const MAX_ROUND_BYTES: usize = 2 << 20;
 const MAX_ROUND_TIME: Duration = Duration::from_millis(250);
 

@@ -12,7 +12,7 @@ use std::{
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// The time after each fault that this gateway has noticed.
+/// Tracks the recovery, which is the period after a fault in which other gateways may still come back.
 #[derive(Debug)]
 pub(crate) struct Recovery {
     length: Duration,
@@ -38,8 +38,8 @@ impl Recovery {
         self.begin();
     }
 
-    /// A new session could not be used. That alone begins no recovery, because it can go on for ever
-    /// while another session serves.
+    /// A new session could not be used. That alone begins no recovery, because such failures can go on for
+    /// ever while another session serves.
     pub(super) fn failed(&self) {
         self.is_due.store(true, Ordering::Relaxed);
     }

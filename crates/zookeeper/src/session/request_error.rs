@@ -77,7 +77,7 @@ impl RequestError {
             | Error::ReconfigDisabled
             | Error::BadArguments(_)
             | Error::UnexpectedErrorCode(_) => ServerError::Other(error),
-            // The last arm is for variants that do not exist yet.
+            // The final `_` covers the variants that a later version of the library may add.
             Error::UnmarshalError { .. }
             | Error::NoHosts
             | Error::Timeout

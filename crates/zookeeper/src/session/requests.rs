@@ -26,8 +26,9 @@ pub(super) struct Requests {
 
 pub(super) const CLOSED: &str = "the session is closed";
 
-/// This many permits are reserved for tasks on the session's runtime, and only those tasks wait for a permit.
-/// A caller's thread can stall, and would then keep permits from all others.
+/// Once no more than this many permits are free, `send` moves a request to a task on the session's runtime,
+/// and that task waits for the permit. If callers waited themselves, one whose thread stalls could be given
+/// permits, and would keep them from all others.
 const RESERVED: usize = 64;
 
 impl Requests {
@@ -50,7 +51,7 @@ impl Requests {
         reply.unwrap_or_else(|_ended| Err(RequestError::InDoubt(Arc::new(Closed))))
     }
 
-    /// The same in the caller's task, so that nothing is sent after the caller has left.
+    /// Like `send`, but always in the caller's task, so that nothing is sent after the caller has left.
     pub(super) async fn send_here<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
         &self,
         number: u32,

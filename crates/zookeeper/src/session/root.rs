@@ -1,7 +1,9 @@
-//! Remembers the key rules that a session has read. The version of the root is their generation.
+//! Caches the key rules that a session has read. They are stored in the root node, whose version changes with
+//! them.
 //!
-//! Each session reads them itself, so that its later reads show all keys of earlier generations. An outdated
-//! copy does no harm, because each transaction that writes an intent checks its version.
+//! Each session reads the rules itself, so that its later reads show all keys that were written under earlier
+//! rules. An outdated copy does no harm, because each transaction that begins an attempt checks the root's
+//! version.
 
 use std::sync::Arc;
 

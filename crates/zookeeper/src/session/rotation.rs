@@ -1,7 +1,7 @@
 //! Retires the sessions that logged in with an old SASL password, one at a time.
 //!
-//! A session presents its first password at each reconnection. Once the servers have a new one, it
-//! would be lost, and its attempts with it.
+//! At each reconnection, a session presents the password with which it first logged in. Once the servers only
+//! accept a new password, the next reconnection would lose the session, and its attempts with it.
 
 use std::{
     future::pending,
@@ -23,7 +23,7 @@ const TARGET: &str = "oncegate::ledger::zookeeper::session::rotation";
 #[derive(Debug, Default)]
 pub(super) struct Rotation {
     turn: Mutex<()>,
-    /// The id of the session that retires, or of one that has ended.
+    /// The id of the session that is retiring. It is not cleared afterwards, so that session may have ended.
     retiring: AtomicI64,
 }
 
@@ -33,7 +33,8 @@ pub(super) type Turn<'a> = MutexGuard<'a, ()>;
 /// How often a session looks for a new password, and tries it.
 const INTERVAL: Duration = Duration::from_secs(3);
 
-/// Lets requests that only read finish. They don't count as attempts.
+/// How long a retiring session waits for requests that only read. They don't count as attempts, so the wait
+/// for its attempts would miss them.
 const READ_GRACE: Duration = Duration::from_secs(1);
 
 // === impl Rotation ===

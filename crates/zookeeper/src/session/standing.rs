@@ -23,7 +23,7 @@ pub(super) struct Standing {
     disconnected: Option<BootInstant>,
     /// When the first write without a lease was acknowledged. `None` again with the next lease.
     trying_since: Option<BootInstant>,
-    /// Whether it gets no lease anymore.
+    /// Whether the session gets no lease, because the servers have not accepted the key rules of a reload.
     is_outdated: bool,
 }
 
@@ -75,8 +75,9 @@ impl Standing {
     }
 
     /// Whether a lease that begins `now` is long enough not to lapse during its first calls. At first, it
-    /// must be as long as in normal operation. Slow servers never allow that. So once a write has counted
-    /// without beginning a lease, a shorter one is enough, if it will be renewed in time.
+    /// must be as long as the shortest lease in normal operation, which slow servers never allow. So once a
+    /// write from after `trying_since` counts, and there is still no lease, a shorter lease is enough,
+    /// provided that it will be renewed in time.
     fn is_long_enough(&self, now: BootInstant) -> bool {
         let has_tried = self.trying_since.is_some_and(|since| self.beats.is_renewed_since(since));
         self.beats.lease_until().since(now) >= self.shortest_lease()
@@ -113,8 +114,9 @@ impl Standing {
 
     /// When the gateway gives the session up: a whole session timeout after the connection was lost.
     ///
-    /// A connection can stay open although no write is acknowledged, and a frozen process notices
-    /// nothing. So it also counts as lost after two thirds of the timeout, as in the Java client.
+    /// A connection can stay open although no write is acknowledged, and a frozen process notices nothing. So
+    /// the connection also counts as lost two thirds of the timeout after the newest acknowledged write was
+    /// sent. The Java client uses the same fraction.
     pub(super) fn give_up_at(&self) -> BootInstant {
         let timeout = self.beats.terms().timeout;
         let silent = self.confirmed.after(timeout * 2 / 3);
@@ -137,7 +139,8 @@ impl Standing {
         self.is_outdated = false;
     }
 
-    /// Whether it gets no other lease. A server can also have made its timeout too short for one.
+    /// Whether the session gets no other lease. That is so after `outdate`, and also if a server has made the
+    /// session timeout too short for a lease.
     pub(super) fn is_outdated(&self) -> bool {
         self.is_outdated || self.shortest_lease().is_zero()
     }

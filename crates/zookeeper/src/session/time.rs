@@ -9,8 +9,9 @@ use oncegate_ledger::lifecycle::{
 };
 use parking_lot::Mutex;
 
-/// The servers' time starts from the stamp of this gateway's newest write, and goes on by boot time.
-/// A retention begins by the later of that and the wall clock, and ends by the earlier.
+/// Estimates the servers' time: it is their time stamp on this gateway's newest write, plus the time that has
+/// passed since on this machine's boot clock. A retention begins at the later of that estimate and the wall
+/// clock, and ends only when both have passed its end.
 #[derive(Debug)]
 pub(crate) struct ServerTime {
     clock: Clock,
@@ -32,7 +33,8 @@ pub(crate) const MAX_DRIFT: Duration = Duration::from_mins(5);
 /// The servers' time lags behind by one round trip, so a smaller difference means nothing.
 const MAX_LAG: Duration = Duration::from_secs(1);
 
-/// How much older a stamp may be than one that was acknowledged before it.
+/// How much older a time stamp may be than one that was acknowledged before it, and still count as a reply
+/// out of order. A larger step back means that the leader's clock has changed.
 const MAX_DISORDER: Duration = Duration::from_secs(10);
 
 // === impl ServerTime ===
@@ -42,7 +44,7 @@ impl ServerTime {
         Self { clock, state: Mutex::default(), arrivals: Mutex::new(Arrivals::joining()) }
     }
 
-    /// Takes the stamp of a write that was acknowledged just now.
+    /// Records the servers' time stamp of a write that was acknowledged just now.
     pub(crate) fn observe(&self, mtime: i64) {
         let (mtime, now) = (stamp(mtime), self.clock.boot());
         let mut state = self.state.lock();
@@ -54,7 +56,8 @@ impl ServerTime {
         }
     }
 
-    /// Takes the number of a transaction that was acknowledged just now.
+    /// Records the id of a transaction that was acknowledged just now, to recognize records that arrived
+    /// late.
     pub(crate) fn observe_zxid(&self, zxid: i64) {
         self.arrivals.lock().observe(zxid.cast_unsigned(), self.retention_start());
     }
@@ -81,7 +84,7 @@ impl ServerTime {
         expiry::retention_start(self.now(), self.clock.wall())
     }
 
-    /// The moment of a server's stamp.
+    /// Converts a node's `mtime` into a `Timestamp`.
     pub(crate) fn at(&self, mtime: i64) -> Timestamp {
         self.state.lock().shown(stamp(mtime))
     }
@@ -95,8 +98,9 @@ impl ServerTime {
         self.earliest() >= moment && self.drift() <= MAX_DRIFT
     }
 
-    /// How long ago `moment` was, at least. Another server may have stamped it, whose clock was
-    /// behind the present leader's. So a difference to this machine's clock does not count.
+    /// A lower bound for how long ago the servers' time stamp `moment` was. An earlier leader may have
+    /// stamped it, whose clock was behind that of the present leader. To allow for that, the difference
+    /// between the servers' clock and this machine's is subtracted, as far as it exceeds `MAX_LAG`.
     pub(crate) fn min_age(&self, moment: Timestamp) -> Duration {
         self.now().since(moment).saturating_sub(self.drift().saturating_sub(MAX_LAG))
     }

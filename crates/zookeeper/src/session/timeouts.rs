@@ -24,7 +24,8 @@ pub(super) struct ShortestTimeout {
     connected: Notify,
 }
 
-/// Also finds a server whose configuration changed while no session used it.
+/// How often the servers are asked even if no session has connected. This finds a server whose configuration
+/// has changed while no session used it.
 const INTERVAL: Duration = Duration::from_mins(10);
 
 /// How long a server may take to give a session.
@@ -51,7 +52,8 @@ impl ShortestTimeout {
         sessions: impl Fn() -> Vec<Arc<Session>>,
     ) {
         let servers = &settings.ensemble.servers;
-        // What each server gave last. One that gives no session now may do so when ours move there.
+        // The timeout that each server gave last. It is kept for a server that gives no session now, because
+        // that server may be back when one of our sessions moves.
         let mut given = vec![None; servers.len()];
         loop {
             tokio::select! {
@@ -87,7 +89,7 @@ impl ShortestTimeout {
     }
 }
 
-/// The timeout of a new session, which ends at once.
+/// Opens a session with `server` only to learn its timeout, and closes it at once.
 async fn ask(settings: &Settings, tls: Option<&Tls>, server: &String) -> Option<Duration> {
     let only = slice::from_ref(server);
     let limit = PATIENCE + super::link::lookup_time(&settings.ensemble);

@@ -88,8 +88,9 @@ impl Witness {
         }
     }
 
-    /// Notes a loss if the node that `server` has `found` is missing, or lacks the write `before`. That must
-    /// be the newest acknowledged write from before the server caught up with its leader.
+    /// Notes a loss if `found`, the witness as `server` has shown it, is missing or lacks the write `before`.
+    /// That write must have been acknowledged before the server was made to catch up with its leader.
+    /// Otherwise a server that only lags behind would seem to have lost it.
     pub(super) fn compare(&self, before: Written, found: Option<Stat>, server: &str) {
         if !found.is_some_and(|node| before.is_in(&node, 0)) {
             let version = found.map(|node| node.version);
@@ -128,14 +129,16 @@ impl Fence {
         Self { witness, check, lost: CancellationToken::new() }
     }
 
-    /// The operations that end every transaction.
+    /// The operations that are appended to every transaction. The first checks that the node `history` is
+    /// unchanged, and the second raises the version of the witness.
     pub(super) fn ops(&self) -> [Op; 2] {
         let path = self.witness.path.clone();
         [self.check.clone(), Op::SetData { path, data: Vec::new(), version: ANY_VERSION }]
     }
 
     /// Checks the reply to a transaction of `count` operations and [`ops`](Self::ops). `before` was the
-    /// newest write when it was sent, and `server` returns who has replied.
+    /// newest acknowledged write of the witness when the transaction was sent, and `server` returns the
+    /// address of the server that has replied.
     pub(super) fn verify(
         &self,
         before: Option<Written>,

@@ -74,7 +74,8 @@ impl BeginRequest<'_> {
         let mut has_requeued = false;
         loop {
             let next = match self.wait_until_lowest(&lock).await {
-                // A paused session begins nothing, but keeps its places in the queues.
+                // The session has no lease at the moment, so no attempt may begin in it. The request keeps
+                // its place in the queue, and tries again.
                 Ok(_) if !lock.guard.renew() => Next::Retry,
                 Ok(children) => self.decide(&lock, &children, has_requeued).await,
                 Err(NotLowest::GivenUp(step)) => Next::Leave(step),
@@ -86,7 +87,8 @@ impl BeginRequest<'_> {
                     }));
                 }
                 Err(NotLowest::SessionLost) => {
-                    // The session may have survived its lease, and the node with it.
+                    // The wait can end with the lease, while the session and our node still exist. The node
+                    // would then block the queue, so it is deleted.
                     if !lock.guard.is_lost() {
                         let core = Arc::clone(self.core);
                         self.core.spawn_end(async move { lock.leave(&core).await });
@@ -139,8 +141,8 @@ impl BeginRequest<'_> {
         Ok(lock)
     }
 
-    /// Waits for the lock, within the limits of the request and as long as its caller waits. If the request's
-    /// call could not outlive a lease, the wait also ends with the lease.
+    /// Waits for the lock, within the limits of the request and as long as its caller waits. If the route
+    /// aborts a call when the lease ends (`settles_within` is `None`), the wait ends with the lease, too.
     async fn wait_until_lowest(&mut self, lock: &Lock) -> Result<Vec<String>, NotLowest<Step>> {
         let (core, request, paths) = (self.core, self.request, self.paths);
         let mut has_waited = false;
@@ -167,7 +169,7 @@ impl BeginRequest<'_> {
     }
 
     /// Reads the record, and decides what the request does. Call it only with the lock, so that nobody else
-    /// can change the record. `children` are the key's nodes, which were listed before.
+    /// can change the record. `children` are the key's nodes, which must have been listed before this call.
     async fn decide(&mut self, lock: &Lock, children: &[String], has_requeued: bool) -> Next {
         let found = match lock.session().client.get(&self.paths.record).await {
             Ok(Some(node)) => match Found::read(&self.paths.key, node, self.core) {

@@ -1,4 +1,4 @@
-//! Uses the key of an inactive id, and never creates it.
+//! Looks for an existing key under a request's inactive id. No new key is created under that id.
 //!
 //! While a scope or `key_secret` changes, a request has two key ids. New keys are only created under the
 //! *active* one.
@@ -53,7 +53,8 @@ impl BeginRequest<'_> {
         Step::Again
     }
 
-    /// Stores that the inactive ids are needed for longer.
+    /// Replaces the stored key rules with `text`, which keeps the inactive ids in use for longer. The request
+    /// then reads the rules again, also if another gateway has changed them first.
     pub(super) async fn prolong(&self, session: &Session, text: &[u8]) -> Step {
         match session.client.replace(self.core.layout.root(), text, self.root.version).await {
             Err(error) if !error.is_refused_with(&ServerError::BadVersion) => again(&error),

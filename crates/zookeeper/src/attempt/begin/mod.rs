@@ -36,13 +36,14 @@ use crate::{
 #[expect(clippy::large_enum_variant, reason = "the large variant is the usual one")]
 enum Step {
     Done(Result<Begun, LedgerError>),
-    /// The key changed in between, or a reply is missing: read it again.
+    /// The key has changed during this try, or a reply is missing. The request must read the key again.
     Again,
     /// The request has looked under its inactive id, where it may not create a key, and has found none.
     Absent,
-    /// The key rules have changed: read them again, too.
+    /// The key rules have changed. The request must read the rules and the key again.
     RulesChanged,
-    /// By the key rules that were read, the request may write no intent.
+    /// The request may write no intent, because it has no key id that is active under the key rules that were
+    /// read. New keys are only created under the active id.
     LacksActiveId,
 }
 
@@ -57,8 +58,8 @@ struct BeginRequest<'a> {
     visit: Visit<'a>,
     root: &'a Root,
     caller: &'a mut Caller,
-    /// How long the servers may keep the caller waiting. The wait for another holder does not
-    /// count.
+    /// The time at which the request stops waiting for the servers. It is set anew after a wait for another
+    /// holder of the key, so that such a wait doesn't count.
     patience: Instant,
     is_first_try: bool,
 }
@@ -102,7 +103,8 @@ impl BeginRequest<'_> {
         self.patience = Instant::now() + self.core.settings.timeout;
     }
 
-    /// The intent is stored as `version` of the record, and the lock is ours.
+    /// Makes the request the owner of the key. Call it once `lock` is ours and `intent` is stored. `version`
+    /// is the version of the record's node after that write.
     fn own(&self, lock: Lock, intent: Intent, version: i32, earlier_cause: Option<Cause>) -> Step {
         let held = HeldKey {
             core: Arc::clone(self.core),
@@ -141,7 +143,8 @@ impl BeginRequest<'_> {
     }
 }
 
-/// What to do after a failed request. Trying again helps unless the servers refuse it.
+/// Decides what follows a failed request to ZooKeeper. A refusal that has nothing to do with the state of a
+/// node, such as missing access rights, fails the attempt. After any other error, the key is read again.
 fn again(error: &RequestError) -> Step {
     match error {
         RequestError::Refused { error: ServerError::Other(_), .. } => {

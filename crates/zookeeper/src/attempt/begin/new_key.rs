@@ -27,7 +27,7 @@ use crate::{
 
 /// Why a new key was not begun.
 pub(super) enum NotBegun {
-    /// Another request uses it, or did.
+    /// The key's node exists, because another request uses the key or has used it.
     KeyExists,
     /// Completed records have left ZooKeeper since the record store was asked.
     RecordsMoved,
@@ -39,8 +39,9 @@ impl BeginRequest<'_> {
     /// Creates the key's container, the lock and the intent in one transaction. It succeeds only if
     /// no other request uses the key.
     ///
-    /// If a record store is in use, it must have lacked the key when the node `moved` had the given version.
-    /// That node changes whenever a completed record leaves ZooKeeper.
+    /// With a record store, `moved` is the version that the node `moved` had when the store was found to lack
+    /// the key. That node changes whenever a completed record leaves ZooKeeper. The transaction checks the
+    /// version, because the key's record could otherwise have moved to the store since then.
     pub(super) async fn begin_new(
         &self,
         session: &Arc<Session>,
@@ -83,7 +84,8 @@ impl BeginRequest<'_> {
                 Err(NotBegun::RecordsMoved)
             }
             Err(RequestError::Refused { index: 0, error: ServerError::NoNode }) => {
-                // The shard is missing, so somebody deleted it by hand.
+                // The shard, which is the parent of the key's node, is missing. So somebody deleted it by
+                // hand.
                 let shard = prepare::create(&session.client, &self.paths.shard).await;
                 Ok(shard.map_or_else(|error| again(&error), |()| Step::Again))
             }
@@ -98,7 +100,8 @@ impl BeginRequest<'_> {
         intent: Intent,
         results: &[MultiWriteResult],
     ) -> Step {
-        // Servers before 3.8.2 return the transaction's number only with the container.
+        // The fencing token is made from the transaction's id (zxid). Servers before 3.8.2 return that id
+        // only in the result for the container, so the first valid stat is used.
         let mut zxid = None;
         let mut lock = None;
         for result in results {

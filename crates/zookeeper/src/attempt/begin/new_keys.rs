@@ -7,8 +7,9 @@ use crate::session::MANY_STEPS;
 /// How many new keys came in a row.
 ///
 /// A key that exists must be read, to replay its response. A new key need not be, because the transaction
-/// that begins it is refused if the key exists. But after a refusal, the other keys in that transaction must
-/// be sent again. So reads are left out only after [`MANY_STEPS`] new keys in a row.
+/// that begins it is refused if the key exists. But the changes of many keys share a transaction, and after a
+/// refusal all the others must be sent again. So reads are left out only after [`MANY_STEPS`] new keys in a
+/// row.
 #[derive(Debug, Default)]
 pub(crate) struct NewKeys(AtomicUsize);
 

@@ -26,7 +26,8 @@ impl BeginRequest<'_> {
     /// a read, unless that is [unlikely to find anything](Self::is_probably_new).
     pub(super) async fn look_and_begin(&mut self, session: &Arc<Session>) -> Step {
         let mut look = self.look_up(session);
-        // ZooKeeper can have an answer that the record store lacks.
+        // The read is skipped only if the record store is known to lack the key and to have room. If the
+        // store is slow, down or full, ZooKeeper may still have a response to replay.
         let may_exist = !self.is_probably_new(session) || !look.finds_nothing().await;
         if may_exist && let Some(step) = self.read_record(session).await {
             return step;
@@ -46,7 +47,8 @@ impl BeginRequest<'_> {
             && session.check_room().is_ok()
     }
 
-    /// `None` if the key has no record.
+    /// Reads the key's record, and continues the request according to it. Returns `None` if there is no
+    /// record.
     pub(super) async fn read_record(&mut self, session: &Arc<Session>) -> Option<Step> {
         let found = match session.client.get(&self.paths.record).await {
             Ok(node) => Found::read(&self.paths.key, node?, self.core),
@@ -92,7 +94,8 @@ impl BeginRequest<'_> {
                 continue;
             }
             let is_taken = match status {
-                // Somebody in the queue may know more about this attempt.
+                // A node in the queue may belong to the gateway of the earlier attempt, which may still store
+                // a response or free the key. So the outcome is not reported as unknown yet.
                 KeyStatus::Closed(Begun::Unknown(_))
                     if may_return(found.as_ref()) && contenders > 0 =>
                 {
@@ -110,7 +113,8 @@ impl BeginRequest<'_> {
         }
     }
 
-    /// Treats the key as in progress. Stays out of its queue, which the returning gateway needs.
+    /// Treats the key as in progress while the gateway of its attempt may still come back with a new session.
+    /// The request waits outside the queue, so that it doesn't get the lock before that gateway.
     async fn await_return(&mut self) -> Step {
         let now = Instant::now();
         let Some(until) = self.request.wait_until.filter(|until| now < *until) else {
@@ -121,7 +125,8 @@ impl BeginRequest<'_> {
         Step::Again
     }
 
-    /// Reads the children and the record. `None` if they are changing.
+    /// Reads the children of the key's node and its record. Returns `None` if the record has changed during
+    /// the read, or if the key's node is gone.
     async fn snapshot(
         &self,
         session: &Session,

@@ -18,7 +18,7 @@ type Looked = Result<Found, LedgerError>;
 
 /// A look at the record store that runs while ZooKeeper is asked, too.
 pub(super) struct Look {
-    /// `None` without a store, or once it has answered.
+    /// The running lookup. It is `None` without a record store, and once its result is in `looked`.
     task: Option<AbortOnDropHandle<Looked>>,
     looked: Option<Looked>,
 }
@@ -27,8 +27,8 @@ pub(super) struct Look {
 /// that ZooKeeper has must not wait.
 const SOON: Duration = Duration::from_millis(50);
 
-/// The error for a new key while the record store takes no records, because ZooKeeper must not run out of
-/// memory.
+/// The error for a new key while too many completed records wait for the record store to take them. New keys
+/// are refused then, because ZooKeeper must not run out of memory.
 const FULL: LedgerError =
     LedgerError::Overloaded { what: "completed records that the record store has not taken" };
 
@@ -45,7 +45,7 @@ impl Look {
         matches!(looked, Ok(Found::Absent { is_full: false, .. }))
     }
 
-    /// `None` without a store.
+    /// Waits for the reply of the record store. Returns `None` if there is no record store.
     async fn finish(self) -> Option<Looked> {
         match self.task {
             Some(task) => Some(task.await.unwrap_or_else(|_ended| Err(closed()))),

@@ -23,7 +23,7 @@ struct Tries<'a> {
     caller: &'a mut Caller,
     patience: Instant,
     is_first_try: bool,
-    /// The id that was visited last.
+    /// Which of the request's two key ids was looked up last.
     side: Side,
 }
 
@@ -119,7 +119,8 @@ impl Tries<'_> {
         }
     }
 
-    /// The record store answers retries while the ensemble is down.
+    /// Replays a response from the record store if no session is usable. So a retry can get its response even
+    /// while ZooKeeper is down.
     async fn replay_without_session(&mut self) -> Option<Begun> {
         let records = self.core.records.as_ref()?;
         if self.core.sessions.usable(&self.ids.current.key).is_some() {

@@ -34,7 +34,8 @@ use self::{
 use super::{op::Op, witness::Witness};
 use crate::{settings::Ensemble, tls::Tls};
 
-/// The way to one session. Dropping the last clone closes the session.
+/// A handle to one session, which gives access to its current wire. Dropping the last clone closes the
+/// session.
 ///
 /// It tries to resume the session until it is closed, or a server says that the session is over.
 #[derive(Clone, Debug)]
@@ -88,7 +89,7 @@ pub(super) async fn catch_up(wire: &dyn Wire, path: &str) -> Result<(), Error> {
     let check = Op::Check { path: path.to_owned() };
     let reply = wire.multi(&mut std::iter::once(&check), &[]);
     match reply.await {
-        // These failures of the check have passed the quorum, too.
+        // A check that fails in these ways has still gone through the quorum, so the server has caught up.
         Ok(_)
         | Err(MultiWriteError::OperationFailed { source: Error::NoNode | Error::NoAuth, .. }) => {
             Ok(())
@@ -171,7 +172,8 @@ async fn keep(
             break state;
         }
         status.send_modify(|status| (status.state, status.wire) = (state, None));
-        // A closed session is resumed, too, and closed again. Otherwise its locks would stay.
+        // A session that is to be closed is resumed, too, because only a connected session can be closed on
+        // the servers. Otherwise its locks would stay until it expires.
         let witness = witness.get().map(Arc::as_ref);
         let resuming = resume(&*dialer, &mut servers, screen.as_deref(), witness, session_timeout);
         tokio::select! {
@@ -221,7 +223,8 @@ impl Status {
         Self { state: SessionState::SyncConnected, wire: Some(Arc::clone(wire)), server }
     }
 
-    /// A wire ends a moment before the status shows it.
+    /// Returns the wire if it is open. The wire itself is asked, because it ends a moment before the status
+    /// changes.
     fn open_wire(&self) -> Option<&Arc<dyn Wire>> {
         self.wire.as_ref().filter(|wire| wire.is_open())
     }

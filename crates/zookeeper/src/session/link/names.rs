@@ -13,8 +13,8 @@ use crate::{
 
 const TARGET: &str = "oncegate::ledger::zookeeper::session::link";
 
-/// Waits for the first lookup of each server, also of the record store. Call it before a time limit
-/// begins.
+/// Waits for the first name lookup of each ZooKeeper server, and of the record store's hosts. Call it before
+/// a time limit begins, so that a slow lookup doesn't count against that limit.
 pub(crate) async fn learn_names(settings: &Settings) {
     let servers = &settings.ensemble.servers;
     #[cfg(any(test, feature = "testing"))]
@@ -26,7 +26,7 @@ pub(crate) async fn learn_names(settings: &Settings) {
     names::learn(&all).await;
 }
 
-/// What to add to the time limit of a connection.
+/// How much time to add to the time limit of a connection, for a name lookup by the client library.
 ///
 /// The library checks a certificate for the host that it connects to. So with TLS it must get the
 /// name, and looks it up itself.
@@ -35,7 +35,8 @@ pub(crate) fn lookup_time(ensemble: &Ensemble) -> Duration {
     servers.map(|server| names::delay(server)).max().unwrap_or_default()
 }
 
-/// Resolves when the name of `server` has none of the `used` addresses anymore, and a new one serves.
+/// Resolves when the name of `server` has none of the `used` addresses anymore, and a server at its new
+/// address serves clients.
 pub(super) async fn moved(
     ensemble: Arc<Ensemble>,
     server: String,
@@ -44,7 +45,8 @@ pub(super) async fn moved(
 ) {
     loop {
         sleep(FOLLOW_INTERVAL).await;
-        // The session can need any of them at a moment's notice.
+        // The names of all servers are kept fresh, because the session may have to move to any of them at
+        // once.
         for server in &ensemble.servers {
             names::refresh(server);
         }

@@ -26,14 +26,14 @@ pub(crate) fn silence(session_timeout: Duration) -> Duration {
     (session_timeout / 4).max(Duration::from_secs(3)).min(session_timeout * 2 / 5)
 }
 
-/// How long a server has to take a session over. While a leader hangs, all servers are silent, and
-/// this much is lost if the leader is tried just before the others have replaced it.
+/// How long to wait for one server to take a session over. While a leader hangs, all servers are silent. If
+/// the session tries that leader just before the others have replaced it, the session loses this much time.
 fn patience(session_timeout: Duration) -> Duration {
     (session_timeout / 6).max(Duration::from_secs(2))
 }
 
-/// Tries the servers in turn, until one takes the session or says that it is over. The first of
-/// `servers` has failed, and afterwards the first is the one in use.
+/// Tries the servers in turn, until one takes the session or says that it is over. On entry, the first of
+/// `servers` is the one that has failed. On success, the list is rotated so that the new server is first.
 pub(super) async fn resume(
     dialer: &dyn Dialer,
     servers: &mut VecDeque<String>,
@@ -60,7 +60,8 @@ pub(super) async fn resume(
             }
             match reply {
                 Ok(wire) => {
-                    // Only now, because a server that has left the ensemble proves no loss.
+                    // The witness is compared only after the screen has accepted the server. A server that
+                    // has left the ensemble lacks newer writes, but that proves no loss.
                     if let Some((witness, (before, found))) = witness.zip(seen) {
                         witness.compare(before, found, server);
                     }
@@ -81,8 +82,9 @@ pub(super) async fn resume(
     }
 }
 
-/// Whether the `reply` of a server counts. One that has left takes the session over if it has old
-/// data, and otherwise says that the session is over.
+/// Whether the `reply` of a server can be trusted, which it can't if the server has left the ensemble. Such a
+/// server would take the session over if it still has its old data, and would otherwise say that the session
+/// is over.
 async fn counts(
     screen: &dyn Screen,
     server: &str,
@@ -95,7 +97,8 @@ async fn counts(
     };
     loop {
         match screen.check(server, false).await {
-            // Dropping the wire would close the session, and this may be a leader that was just elected.
+            // The check is repeated, because dropping the wire would close the session, and the server may
+            // only be doubtful because it was just elected as the leader.
             Membership::Doubtful if wire.is_some_and(|wire| wire.is_open()) => sleep(PAUSE).await,
             Membership::Doubtful | Membership::Left => return false,
             Membership::Member => return true,
@@ -103,7 +106,8 @@ async fn counts(
     }
 }
 
-/// `seen` gets the newest acknowledged write of `witness`, and the node that the server has shown after it.
+/// Moves the session to `server`, and waits until that server has caught up with its leader. `seen` is set to
+/// the newest acknowledged write of `witness`, and to the stat that the server then shows for that node.
 async fn take_over(
     dialer: &dyn Dialer,
     server: &str,
@@ -114,11 +118,13 @@ async fn take_over(
     let limit = patience(session_timeout) + dialer.lookup_time();
     let dialing = timeout(limit, dialer.dial(server, silence(session_timeout)));
     let wire = dialing.await.map_err(|_elapsed| DialError::Server(Error::Timeout))??;
-    // The library doesn't tell the new server what the session has seen, so it may lag behind that.
-    // An open wire must not be dropped, because that closes the session. It ends if it stays silent.
+    // The library doesn't tell the new server what the session has seen, so the server may lag behind that,
+    // and must catch up first. This is repeated while the wire is open, because dropping an open wire would
+    // close the session. The wire ends by itself if the server stays silent.
     loop {
         let newest = witness.and_then(|it| Some((it.newest()?, &it.path)));
-        // The server handles it after the write. Both are sent at once, because the lease is running out.
+        // The server handles this read after the transaction of `catch_up`. Both are sent at once, because
+        // the lease is running out.
         let read = async {
             let (before, path) = newest?;
             Some((before, wire.check_stat(path).await.ok()?))

@@ -7,8 +7,9 @@ pub(crate) trait Screen: Send + Sync + 'static {
     /// Whether `server` is already known to have left the ensemble. Asks no server.
     fn has_left(&self, server: &str) -> bool;
 
-    /// Finds out whether `server` is a member. Call it after the server has replied to a session, because
-    /// before that it could still restart without its peers.
+    /// Finds out whether `server` is a member. Call it after the server has replied to a session, because a
+    /// server that is checked earlier could restart without its peers in between. `is_new` is true for a new
+    /// session, and false for one that moves to `server`.
     ///
     /// Cancel safe: it only updates what is known about the servers.
     fn check<'a>(&'a self, server: &'a str, is_new: bool) -> BoxFuture<'a, Membership>;
@@ -30,7 +31,7 @@ pub(crate) const ADVICE: &str = "see OncegateServerLeftCluster in the runbook";
 // === impl Membership ===
 
 impl Membership {
-    /// Why no session may use the server. It follows the server's address.
+    /// Why no session may use the server. In a message, this text follows the server's address.
     pub(crate) fn trouble(self) -> Option<&'static str> {
         match self {
             Self::Member => None,

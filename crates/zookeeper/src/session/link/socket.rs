@@ -57,18 +57,19 @@ struct Socket {
     dialer: Sockets,
 }
 
-/// Whoever waits for the library's task holds this. The library panics if its task is dropped first.
+/// Keeps the library's task from being dropped. Each future that waits for that task holds this, because the
+/// library would panic if the task were dropped first.
 #[derive(Debug)]
 struct Life {
     ended: CancellationToken,
     _waiters: DropGuard,
 }
 
-/// Takes the task that the library spawns.
+/// Catches the task that the library spawns, so that this file can run and stop it.
 #[derive(Default)]
 struct Catcher(Mutex<Option<Task>>);
 
-/// The least time for a connection after a slow lookup.
+/// The least time that is left for connecting after a slow name lookup.
 const AFTER_LOOKUP: Duration = Duration::from_secs(1);
 
 // === impl Sockets ===
@@ -84,7 +85,8 @@ impl Sockets {
         }
     }
 
-    /// Gives the library `address`, which leads to one of the `used` addresses of `server`.
+    /// Connects to `server` at `address`, which is its name with TLS, and otherwise one IP address. `used`
+    /// has the addresses to which that can lead.
     async fn dial_at(
         &self,
         server: &str,
@@ -92,7 +94,8 @@ impl Sockets {
         used: Vec<SocketAddr>,
         silence: Duration,
     ) -> Result<Arc<dyn Wire>, DialError> {
-        // The library has one limit for a lookup and for silence, and ignores one that is too long.
+        // The library uses one time limit both for a name lookup and for a silent server, and ignores a limit
+        // that is too long for the session timeout.
         let with_lookup = (self.lookup_time() + AFTER_LOOKUP).min(self.session_timeout * 3 / 5);
         let limit = if self.lookup_time().is_zero() { silence } else { silence.max(with_lookup) };
         let mut connector = login::connector(&self.ensemble, self.password.as_ref())
@@ -103,7 +106,7 @@ impl Sockets {
             connector = connector.with_session(session.clone());
         }
         let (sockets, server) = (self.clone(), server.to_owned());
-        // It is spawned here, because the thread for Kerberos can't open sockets.
+        // This task is spawned here, because the runtime of the Kerberos thread can't open sockets.
         let moved = moved(Arc::clone(&self.ensemble), server.clone(), used, self.tls.clone());
         let moved = AbortOnDropHandle::new(tokio::spawn(moved));
         if !self.ensemble.has(Auth::KERBEROS) {
@@ -167,7 +170,8 @@ impl Dialer for Sockets {
         silence: Duration,
     ) -> BoxFuture<'a, Result<Arc<dyn Wire>, DialError>> {
         Box::pin(async move {
-            // The diagnosis of a failed start reports the lookup.
+            // The lookup's error is dropped here. If no session opens, `diagnose` looks the name up and
+            // reports it.
             let addresses =
                 addresses(server).await.map_err(|_| DialError::Server(Error::NoHosts))?;
             if self.tls.is_some() {
@@ -236,7 +240,7 @@ impl Socket {
         })
     }
 
-    /// For the requests whose replies borrow the client.
+    /// Copies the client and `path`, for requests whose futures would otherwise borrow them.
     fn owned(&self, path: &str) -> (Client, String) {
         (self.client.clone(), path.to_owned())
     }
@@ -267,7 +271,7 @@ impl Wire for Socket {
             if has_moved.load(Ordering::SeqCst) {
                 return SessionState::Disconnected;
             }
-            // The task is only dropped with a connection if its runtime stops.
+            // If the state is still `SyncConnected`, the task was dropped because its runtime is stopping.
             let state = state.peek_state();
             if state == SessionState::SyncConnected { SessionState::Closed } else { state }
         })
@@ -309,7 +313,8 @@ impl Wire for Socket {
             }
             reader.commit().await
         });
-        // The reader borrows the client, so only the first poll queues the request.
+        // `Wire` promises that this request is queued at once. But the reader borrows the client, so it lives
+        // inside the future, and only the first poll queues the request.
         match reply.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(results) => Box::pin(ready(results)),
             Poll::Pending => reply,

@@ -1,4 +1,5 @@
-//! One connection of a session to one server. The simulation replaces everything below it.
+//! One connection of a session to one server. The simulation implements these traits in memory, instead of
+//! using the client library.
 
 use std::{fmt, sync::Arc, time::Duration};
 
@@ -59,7 +60,7 @@ pub(crate) trait Wire: fmt::Debug + Send + Sync + 'static {
 
     fn list_ephemerals(&self, path: &str) -> Reply<Vec<String>>;
 
-    /// Returns the path with the sequence number, if the server gave it one.
+    /// Creates a node. Returns its path, including the sequence number if the node is sequential.
     fn create(
         &self,
         path: &str,
