@@ -13,6 +13,7 @@ mod finding;
 mod following;
 pub mod forecast;
 mod forward;
+mod freeze;
 mod gate;
 mod hold;
 mod id;
@@ -60,6 +61,7 @@ pub use self::{
     error::{Effect, EndError, LedgerError},
     finding::{Finding, Severity},
     following::Following,
+    freeze::frozen,
     gate::{Gate, Lapsed, Lease},
     hold::{End, Ended, Held, Hold, LockPlace, Observer},
     id::{IdGuard, WrongLedger},

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use oncegate_ledger::frozen;
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep, timeout, timeout_at},
@@ -54,8 +55,24 @@ async fn visit(
     Some((ask(&mut link, target.to_string()).await.ok()?, (target, link)))
 }
 
-/// Asks each address of each host at once. Dropping the future only closes the links.
+/// Returns the members that respond. Dropping the future only closes the links.
 async fn survey(
+    settings: &Settings,
+    links: &mut Vec<(Target, Link)>,
+    patience: Duration,
+) -> Vec<Member> {
+    loop {
+        tokio::select! {
+            biased;
+            // The cluster would seem to be gone, and a member that has left it would be used.
+            () = frozen() => {}
+            all = visit_all(settings, links, patience) => return all,
+        }
+    }
+}
+
+/// Asks each address of each host at once.
+async fn visit_all(
     settings: &Settings,
     links: &mut Vec<(Target, Link)>,
     patience: Duration,

@@ -1,6 +1,6 @@
 //! The driver with real members. `ONCEGATE_TEST_ETCD` lists the shared ones.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use oncegate_core::domain::Secret;
@@ -10,6 +10,7 @@ use tokio::{
     io::{self, AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
     sync::{mpsc, oneshot},
+    time,
 };
 use uuid::Uuid;
 
@@ -362,4 +363,26 @@ async fn a_link_in_use_shows_that_the_only_member_in_a_survey_is_a_stray() {
         () = watch(&stray) => unreachable!(),
         () = eventually("a known stray", is_known) => {}
     }
+}
+
+#[tokio::test]
+#[ignore = "needs etcd: run tests/run.sh"]
+async fn a_freeze_during_the_first_survey_does_not_admit_a_stray() {
+    let (_server, stray) = own(1, "").await;
+    let cluster = shared(String::new());
+    // A connection to this host shows that the survey has begun.
+    let bell = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let hosts = [stray.hosts, vec![bell.local_addr().unwrap().to_string()], cluster.hosts];
+    let settings = at(hosts.concat());
+    let host = &settings.hosts[0];
+    let (link, _) = Link::open(&settings, host.clone()).await.unwrap();
+    let target = resolve(host).await.unwrap().remove(0);
+    let freeze = async move {
+        bell.accept().await.unwrap();
+        time::pause();
+        time::advance(Duration::from_secs(10)).await;
+        time::resume();
+    };
+    let (admitted, ()) = tokio::join!(admit(&settings, &target, link), freeze);
+    assert!(admitted.is_err(), "the stray is used");
 }

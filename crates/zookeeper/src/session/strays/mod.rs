@@ -7,11 +7,11 @@ mod choice;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use oncegate_core::telemetry::{ensemble::OperationMetrics, stray::server_has_left};
-use oncegate_ledger::{BoxFuture, Server};
+use oncegate_ledger::{BoxFuture, Server, frozen};
 use parking_lot::Mutex;
 use tokio::{
     task::JoinSet,
-    time::{Instant, sleep, timeout, timeout_at},
+    time::{Instant, timeout, timeout_at},
 };
 
 use self::choice::{are_enough, assume_mode, choose, follows, is_conclusive, is_standalone};
@@ -48,9 +48,6 @@ const MODES_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long it waits for a silent minority.
 const MINORITY_TIMEOUT: Duration = Duration::from_millis(300);
-
-/// How late a timer is if the process was frozen.
-const MIN_FREEZE: Duration = Duration::from_secs(1);
 
 /// How long a session at a follower compares servers whose modes fit one ensemble.
 const ROUTINE_TIMEOUT: Duration = Duration::from_millis(600);
@@ -248,17 +245,6 @@ impl Known {
             }
         }
         self.settled = is_settled.then(|| modes(servers));
-    }
-}
-
-/// Returns once the process has been frozen.
-async fn frozen() {
-    loop {
-        let started = Instant::now();
-        sleep(MIN_FREEZE / 10).await;
-        if started.elapsed() > MIN_FREEZE {
-            return;
-        }
     }
 }
 
