@@ -49,6 +49,14 @@ mod v0_5_0 {
     mod program;
 }
 
+#[path = "releases/0.6.0"]
+mod v0_6_0 {
+    #[rustfmt::skip]
+    mod items;
+    mod names;
+    mod program;
+}
+
 use std::{
     path::{Path, PathBuf},
     process::Command,
@@ -139,6 +147,16 @@ fn ledgers_of_releases_in_postgresql_redis_and_etcd_open_whole_and_no_key_runs_a
 #[test]
 fn counts_keyless_responses_and_key_rules_of_releases_are_read_back() {
     check_with("short_lived.py", "check", "short-lived");
+}
+
+#[test]
+fn keyless_requests_of_releases_are_still_told_apart_by_their_other_headers() {
+    check_with("other_headers.py", "check", "other-headers");
+}
+
+#[test]
+fn successes_and_failures_that_releases_counted_are_read_back() {
+    check_with("successes.py", "check", "successes");
 }
 
 #[test]

@@ -5,7 +5,8 @@
 #
 # FOLDER has a folder with an oncegate.yaml for each ledger. An earlier recording in it is replaced.
 # A failover is recorded only if the folder postgres/stopped exists, and an idle old primary only if
-# postgres/idle does. A ledger with the folder short-lived gets only that recording.
+# postgres/idle does. A ledger with the folders short-lived, other-headers or successes gets only those
+# recordings.
 # The example configurations and some log targets come from this source, so BINARY must be its build.
 set -euo pipefail
 
@@ -52,11 +53,18 @@ start ETCD tests/servers/etcd.sh $((ONCEGATE_ZK_PORT + 60)) 1
 
 ledgers=("$folder"/*/oncegate.yaml)
 ledgers=("${ledgers[@]%/*}")
-lasting=() short_lived=()
-for ledger in "${ledgers[@]##*/}"; do
-  if [[ -d $folder/$ledger/short-lived ]]; then short_lived+=("$ledger"); else lasting+=("$ledger"); fi
+declare -A is_recorded=()
+for kind in short-lived other-headers successes; do
+  chosen=()
+  for ledger in "${ledgers[@]##*/}"; do
+    if [[ -d $folder/$ledger/$kind ]]; then chosen+=("$ledger") is_recorded[$ledger]=yes; fi
+  done
+  ((${#chosen[@]} == 0)) || record "${kind//-/_}.py" "${chosen[@]}"
 done
-((${#short_lived[@]} == 0)) || record short_lived.py "${short_lived[@]}"
+lasting=()
+for ledger in "${ledgers[@]##*/}"; do
+  [[ -v is_recorded[$ledger] ]] || lasting+=("$ledger")
+done
 ((${#lasting[@]} == 0)) || record recording.py "${lasting[@]}"
 # A move takes long to check, and the ledgers store it as they did in e9ff9d30.
 rm -rf -- "$folder"/*/{sealed,importing}
