@@ -255,8 +255,9 @@ impl Held for HeldKey {
         let waiting = caller.as_ref().map_or_else(Weak::new, Arc::downgrade);
         let mut stored = core.cancel_safe(|| self.store(ending, term, waiting));
         stored.start();
-        // The caller waits for at least a session timeout, which leaves time for a restart of the store and
-        // for the roll call that follows.
+        // The caller's time limit is at least a session timeout, which leaves time for a restart of the store
+        // and for the roll call that follows. If the lease is lost and the end stores no response, the caller
+        // gives up after `GRACE` instead.
         let patience = core.settings.timeout.max(core.settings.options.session_timeout);
         Box::pin(async move {
             let aborted = async {

@@ -340,8 +340,8 @@ impl Queued {
         self.change.expect == Expect::Absent
     }
 
-    /// Whether the change counts as a write of a key. A read doesn't, and neither does the delete of an
-    /// expired key.
+    /// Whether the change counts as a write of a key, which it does if it carries a value or a marker for the
+    /// journal. A plain read carries neither, and nor does the delete of an expired key.
     pub(super) fn is_write(&self) -> bool {
         self.change.put.is_some() || self.marker.is_some()
     }

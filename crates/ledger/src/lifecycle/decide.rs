@@ -31,7 +31,8 @@ pub fn erasable(state: State) -> Result<Record, EraseError> {
 
 /// Fails unless an operator may release this completed key, so that its request can run again. The attempt with
 /// the token `looked_at` must have completed it, and the response must be a 5xx, or the 4xx of a first attempt.
-/// If `is_event` says that the key belongs to a webhook or an order, any response may be released.
+/// The 4xx of a later attempt is not enough, because an earlier attempt may have run. If `is_event` says that
+/// the key belongs to a webhook or an order, any response may be released.
 pub fn ensure_repeatable(
     state: State,
     looked_at: FencingToken,

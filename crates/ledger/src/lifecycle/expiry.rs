@@ -10,8 +10,9 @@ use oncegate_core::domain::{Intent, Record, Timestamp};
 /// The expiry of a key that stays until an operator decides.
 pub const NEVER: Timestamp = Timestamp::from_millis(u64::MAX);
 
-/// How long after its expiry the sweeper of a shared ledger deletes a value. The delay is needed because a
-/// cache, a lagging server or a gateway whose clock is behind can still show the value during that time.
+/// How long after its expiry the sweeper of a shared ledger deletes a value. A gateway whose clock is behind
+/// still counts the value as valid, and would run a retry if the value were already gone. The delay also gives
+/// caches and lagging servers time to stop showing the value.
 pub const GRACE: Duration = Duration::from_mins(5);
 
 /// The `retention.unknown` of each route in the current configuration. `None` means forever.

@@ -66,7 +66,8 @@ const MAX_DOUBT: Duration = Duration::from_mins(5);
 /// [`Arrivals`] keeps at most two samples, called ticks, for each period of this length.
 const TICK: Duration = Duration::from_secs(1);
 
-/// The ticks cover at least [`REMEMBERED`], which is the longest window of `keyless`.
+/// The ticks must cover [`REMEMBERED`], which is the longest window of `keyless`. At two ticks per second, that
+/// takes 7,200 of them.
 const MAX_TICKS: usize = 8192;
 const REMEMBERED: Duration = Duration::from_hours(1);
 
@@ -113,7 +114,7 @@ pub fn needs_confirmation(key: &KeyId, ending: &Ending) -> bool {
 }
 
 /// Prepares a record for the second write, which confirms its stamp. The store has acknowledged the first
-/// write by `now`. If that was late, the retention restarts.
+/// write by `now`. If that was late, or more than `MAX_UNSEEN` after the stamp, the retention restarts.
 ///
 /// If the first write was in time, the stamp stays, so that the first response and its replays name the same
 /// expiry.
@@ -132,7 +133,8 @@ fn prolong(record: &mut Record, at_least: Duration) {
 // === impl Term ===
 
 impl Term {
-    /// `None` for an intent that has not ended.
+    /// `None` for an intent that has not ended or never expires, and for a record for which `of_record` returns
+    /// `None`.
     pub fn of(stored: &Stored) -> Option<Self> {
         match stored {
             Stored::Completed(record) => Self::of_record(record),
@@ -150,8 +152,10 @@ impl Term {
         }
     }
 
-    /// Returns the term of a record. `None` if its retention is zero, or if its response was erased. An erasure
-    /// writes the record again with its old stamp, and that must not be mistaken for a late write.
+    /// Returns the term of a record, or `None` if a late write must not move its expiry. That applies to two
+    /// kinds of record. One with a retention of zero, such as the marker of a released key, must stay expired.
+    /// One whose response was erased has been written again with its old stamp, so it would look like a late
+    /// write, and the erasure would restart its retention.
     pub fn of_record(record: &Record) -> Option<Self> {
         let (start, length) = (record.completed_at, record.expires_at.since(record.completed_at));
         (!length.is_zero() && !record.response.is_erased()).then_some(Self::new(start, length))

@@ -112,8 +112,9 @@ impl Runner {
         trusted
     }
 
-    /// Inserts a placeholder row for each session that this gateway knows and the server lacks, so that the
-    /// roll call waits for those sessions too.
+    /// During a roll call, inserts placeholder rows for the recent sessions that this gateway knows and the
+    /// server lacks, so that the roll call waits for those sessions too. Does nothing if the ledger is
+    /// stopped, or if this gateway has no write-back, as with `write_back: off` or etcd.
     async fn summon(&mut self, contact: &Contact) -> Result<(), Trouble> {
         let (core, is_open) =
             (&self.core, !contact.is_verified() && contact.head.stopped.is_none());
