@@ -56,12 +56,14 @@ impl Socket {
         &self.stream
     }
 
-    /// Registers the socket with this thread's runtime, in place of the runtime that has polled it so far.
+    /// Registers the socket with this thread's runtime, in place of the runtime that has polled it so far. It
+    /// registers a copy of the file descriptor, so that the old registration still works if that fails.
     pub(super) async fn move_here(&mut self) -> io::Result<()> {
         let copy = self.stream.as_fd().try_clone_to_owned()?;
         self.stream = TcpStream::from_std(copy.into())?;
-        // The runtime doesn't know yet that the newly registered socket is writable. Without this wait, the
-        // first write would be pending after hyper has already taken the request.
+        // The runtime doesn't know yet that the newly registered socket is writable. Without this wait, the first
+        // write would be pending after hyper has already taken the request. If the upstream then closed the
+        // connection, hyper would not hand the request back, so it could not be sent on another connection.
         self.stream.writable().await
     }
 
@@ -137,7 +139,8 @@ impl Socket {
             inner.stage = Stage::Lapsed;
             return Poll::Ready(Err(io::Error::other(lapsed)));
         }
-        // A write that fails or is pending has sent nothing, so the stage stays the same.
+        // A write that fails or is pending has sent nothing, so only a write of at least one byte moves the stage
+        // on to `Held` or `Sent`.
         let written = write(Pin::new(&mut self.stream));
         if inner.stage == Stage::Checked {
             // `Checked` means that the connection was open and quiet a moment ago. If this write sent nothing,
@@ -194,9 +197,10 @@ impl AsyncWrite for Socket {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // With `FreeingPort`, `drop` shuts the socket down, right before it resets the connection. If that
-        // happened here, the upstream could close its side before the reset, and the local port would stay in
-        // `TIME_WAIT`.
+        // The proxy sets `FreeingPort` on each connection that it opens to forward requests, and clears it only if
+        // the connection switches protocols. With it, `drop` shuts the socket down and resets the connection at
+        // once, so that the local port doesn't stay in `TIME_WAIT`. If the shutdown happened here, the upstream
+        // could close its side before the reset, and the port would enter `TIME_WAIT` after all.
         if self.exchange.lock().closing == Closing::FreeingPort {
             return Poll::Ready(Ok(()));
         }
@@ -219,6 +223,8 @@ impl Drop for Socket {
             drop(socket.set_linger(resets.then_some(Duration::ZERO)));
         }
         if resets && !is_aborted {
+            // This reset only frees the port. The shutdown comes first, so that the upstream reads a normal end
+            // and logs no error.
             drop(socket.shutdown(Shutdown::Write));
         }
         let Some(gate) = &inner.gate else { return };

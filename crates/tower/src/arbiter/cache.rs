@@ -35,8 +35,8 @@ struct Cached {
     /// it.
     until: BootInstant,
     replays: AtomicU32,
-    /// The milliseconds that were left until `until` at the last replay. This shows how long ago that replay
-    /// was.
+    /// The milliseconds that were left until `until` at the last replay. Subtracting the time that is left now
+    /// gives how long ago that replay was. Unlike an instant, this number fits into an atomic, so it needs no lock.
     left: AtomicU64,
 }
 
@@ -69,7 +69,8 @@ const PAUSE_PER_RECORD: Duration = Duration::from_micros(100);
 impl ReplayCache {
     pub(super) fn new(capacity: u64, clock: Clock) -> Self {
         // `quick_cache` needs an estimate of the number of items, which is not a limit. It remembers up to half
-        // that number of evicted keys, and their memory does not count towards `capacity`.
+        // that number of evicted keys, and their memory does not count towards `capacity`. To keep that memory
+        // small, the estimate is low: one item for each 16 KiB, although a record can be much smaller.
         let items = usize::try_from(capacity / (16 * 1024)).unwrap_or(usize::MAX).max(1);
         Self {
             records: Cache::with_weighter(items, capacity, ByMemory),

@@ -29,7 +29,7 @@ pub(crate) struct KeyedCall {
     pub(crate) subject: Arc<Subject>,
     /// Computed by the route's current `Recipe`, which says which parts of a request are compared.
     pub(crate) fingerprint: Fingerprint,
-    /// The key as the client sent it. Only the log needs it.
+    /// The key as the client sent it. The arbiter needs it only for the log.
     pub(crate) idempotency_key: IdempotencyKey,
 
     pub(crate) origin: Origin,

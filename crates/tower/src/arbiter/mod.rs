@@ -192,8 +192,8 @@ impl Arbiter {
         self.0.cache.replays(key)
     }
 
-    /// The bytes of memory that the replay cache takes. This first empties the cache if a response was
-    /// erased, so that erased data also leaves the memory of an idle gateway.
+    /// The bytes of memory that the replay cache takes. This first empties the cache if a response was erased. The
+    /// gateway calls this regularly for its metrics, so erased data leaves its memory even if no request arrives.
     pub fn cached_bytes(&self) -> u64 {
         self.0.cache.follow(self.generation());
         self.0.cache.weight()

@@ -14,7 +14,8 @@ pub struct Policy {
     pub responses: Arc<Responses>,
     /// Set with `on_session_loss: settle`, which lets a call finish after the session of its lock is lost, so that
     /// its response is stored for the retry. The value is the longest time that the whole call may take. With
-    /// `None`, the call is aborted unless the route uses `pause`. If this is set, `takeover` must be `Never`.
+    /// `None`, the call is aborted unless the route uses `pause`. If this is set, `takeover` must be `Never`,
+    /// because the call could still be running when a retry takes the key over.
     pub settles_within: Option<Duration>,
 }
 
@@ -65,7 +66,7 @@ impl Responses {
 fn by_default(status: StatusCode, retry_after: bool, attempt: u32) -> Disposition {
     match status.as_u16() {
         _ if is_turned_away(status) => Disposition::Release,
-        // An upstream that asks the client to come back later has not begun.
+        // `Retry-After` asks the client to come back later, so the gateway assumes that the upstream has not begun.
         503 if retry_after => Disposition::Release,
         // On a resend, these statuses can mean that the upstream has recognised the key, and is still running the
         // first attempt.

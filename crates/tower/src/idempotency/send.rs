@@ -114,8 +114,9 @@ where
     if delay.is_some_and(|delay| !delay.is_over()) {
         return Execution::Lapsed;
     }
-    // `Delivery` passes `expect_continue` to the proxy, and lets all sends of the attempt share one deadline.
-    // Only a route that relies on a guarantee of the API, such as receipts, needs it.
+    // `Delivery` passes `expect_continue` to the proxy, and lets all sends of the attempt share one deadline. Only
+    // an attempt with a receipt has several sends. So a route needs a `Delivery` only if it has `expect_continue`
+    // or `receipts`, which are the two settings that `guarantees` lists.
     let delivery = recovery.guarantees().next().and(next.as_mut()).map(|parts| {
         let delivery = Arc::new(Delivery::new(recovery.expect_continue.clone()));
         parts.extensions.insert(Arc::clone(&delivery));

@@ -27,7 +27,8 @@ impl VerdictReaders {
     }
 }
 
-/// Runs `send` at most once, and only while this request holds its key.
+/// Starts `send` at most once, and only after this request has got its key. If the lock is lost later, the route's
+/// `on_session_loss` decides whether the call goes on.
 ///
 /// Cancel safe: an attempt that has begun goes on, and its response is stored for the retry.
 pub(super) async fn key<L, E, F>(

@@ -140,8 +140,9 @@ fn of_response(head: HeadFacts, by_route: Meaning, is_decline: bool, resends: Re
         Resends::WithReceipt { is_limited, .. } => (true, is_limited),
     };
     let is_kept = Receipt::keeps(status);
-    // With receipts, a failure that the first arm below doesn't store either comes from outside the middleware,
-    // or its transaction was rolled back. So it does not show whether another send has committed.
+    // With receipts, the first arm below handles the responses that the API has committed. Any other failure comes
+    // from outside the middleware, or its transaction was rolled back. In both cases, it does not show whether
+    // another send has committed.
     let is_failure = has_receipts && !status.is_success();
     // An echoed 5xx means that the API's handler ran and was rolled back. The handler may have called its
     // payment provider before it failed, and a rollback doesn't undo that.
