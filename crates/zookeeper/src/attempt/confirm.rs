@@ -17,10 +17,13 @@ use crate::session::client::Op;
 // === impl HeldKey ===
 
 impl HeldKey {
-    /// Writes the response a second time, in the background, and releases the lock. Call this when the
-    /// attempt has `ended` and kept its lock. The same transaction deletes our lock node, so it fails if that
-    /// node is gone and another attempt may have the key. The response is kept for the duration `at_least`,
-    /// or longer.
+    /// Releases the lock in the background, and confirms the response if it is known to be stored. Call this
+    /// after `store` has run with `keeps_lock`, also if it has failed. `ended` is `None` after such an error.
+    ///
+    /// Only `Ended::Completed` is confirmed. The transaction that writes the response a second time also
+    /// deletes our lock node, so it fails if that node is gone and another attempt may have the key. If it
+    /// fails, or after any other end, the first write may still have been applied, so `renew::if_late` renews
+    /// it if necessary. Both ways extend the response's retention to `at_least` if it is shorter.
     pub(super) fn confirm(self, ended: Option<&Ended>, term: Option<Term>, at_least: Duration) {
         let Self { core, key, paths, lock, intent, version, .. } = self;
         let ops = if let Some(Ended::Completed(record)) = ended {

@@ -32,7 +32,8 @@ pub(crate) struct Found {
     /// The version of the node's data.
     pub(crate) version: i32,
     pub(crate) is_expired: bool,
-    /// Whether the record became visible long after its time stamp, and so expires later than it says.
+    /// Whether the record may have become visible long after its time stamp. Its retention then counts from
+    /// that later time.
     pub(crate) is_late: bool,
     pub(crate) written_at: Timestamp,
     expires_at: Timestamp,
@@ -43,8 +44,10 @@ pub(crate) struct Found {
 impl Found {
     /// Decodes a record, and completes it from the node's stat. The token of a new intent is made from the id
     /// of the transaction that wrote it, and a retention begins no earlier than the time of that transaction.
-    /// An imported record keeps its own token and times. So does an erased or confirmed response, because its
-    /// last write was not the one that completed it.
+    ///
+    /// A record that a move has imported from another ledger keeps its own token and times, because its stat
+    /// only shows when it was copied. So does an erased or confirmed response, because its last write was not
+    /// the one that completed it.
     pub(crate) fn read(key: &KeyId, node: Node, core: &Core) -> Result<Self, LedgerError> {
         let time = core.time();
         let Node { data, stat } = node;
@@ -90,7 +93,11 @@ impl Found {
     }
 
     /// Returns the state of the key. `children` are those of the key's node, and show whether an intent has a
-    /// holder. The record must have been read after them, or be unchanged since.
+    /// holder.
+    ///
+    /// The record must not have changed between the two reads. If an attempt began or ended in between, its
+    /// intent could appear without its lock, which looks like an unknown outcome. So either list the children
+    /// and then read the record while you have the lock, or get both from `Client::read_snapshot`.
     pub(crate) fn into_state(self, children: &[String]) -> State {
         let is_held = match &self.stored {
             Stored::Intent { intent, .. } => paths::find_own(children, intent.attempt_id).is_some(),

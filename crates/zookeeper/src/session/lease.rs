@@ -44,7 +44,8 @@ const PING_MARGIN: Duration = Duration::from_millis(500);
 
 const MIN_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(1500);
 
-/// Of writes closer together than this, only the first is remembered.
+/// Of writes closer together than this, only the first is remembered, so that the list of a busy session
+/// stays short. That is safe, because leaving out a write can only make the lease end earlier.
 const MIN_DISTANCE: Duration = Duration::from_millis(100);
 
 // === impl Terms ===

@@ -76,7 +76,8 @@ impl Witness {
         Self { path, generation, newest: Mutex::default(), went_back: OnceLock::new() }
     }
 
-    /// The newest acknowledged write. Compare it only with requests that are sent after this call.
+    /// The newest acknowledged write. Compare it only with requests that are sent after this call. An earlier
+    /// request may have been answered before that write, and its reply would look like a loss.
     pub(super) fn newest(&self) -> Option<Written> {
         *self.newest.lock()
     }

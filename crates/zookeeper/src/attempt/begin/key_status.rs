@@ -11,8 +11,8 @@ use oncegate_ledger::{
 
 use crate::{attempt::stored::Found, core::Core, session::time::ServerTime};
 
-/// Returns what `request` may do with the key. `children` are those of the key's node. `found` is its record,
-/// which must have been read after them, or be unchanged since.
+/// Returns what `request` may do with the key. `children` are those of the key's node, and `found` is its
+/// record. `Found::into_state` says how the two must be read.
 pub(super) fn key_status(
     request: &Begin,
     children: &[String],
