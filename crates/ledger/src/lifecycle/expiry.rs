@@ -45,7 +45,8 @@ pub fn of_unknown(intent: &Intent, since: Timestamp) -> Timestamp {
 ///
 /// If the holder has vanished, `ended_at` is `None`, because no write marks that moment. The holder's lock can
 /// last for a session timeout, and its call may go on for `settles_within`. So the retention begins only when
-/// the longer of the two has passed since the intent was written.
+/// the longer of the two has passed since the intent was written. That is an approximation: if the holder
+/// worked for longer before it died, that time counts against the retention.
 pub fn of_intent(
     intent: &Intent,
     ended_at: Option<Timestamp>,

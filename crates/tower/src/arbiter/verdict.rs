@@ -82,7 +82,7 @@ pub enum Verdict<L> {
 }
 
 /// A verdict. If the key belongs to a different request, `returned` hands back the unused function that
-/// executes this one.
+/// executes this one, so that the caller can still use it to follow a redirect.
 pub(crate) struct Judged<L, E> {
     pub(crate) verdict: Verdict<L>,
     pub(crate) returned: Option<Box<E>>,

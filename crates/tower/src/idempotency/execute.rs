@@ -54,12 +54,12 @@ pub(super) struct Sent<'a> {
     pub(super) is_resend: bool,
     pub(super) receipt: Option<&'a HeaderValue>,
     pub(super) replacement: Option<&'a Replacement>,
-    /// Memory for the answer, up to `max_stored_body`.
+    /// The memory that is reserved for the answer.
     pub(super) room: &'a Arc<Share>,
     pub(super) in_flight: &'a Arc<Share>,
 }
 
-/// Calls `service`, which must be ready, and captures its answer up to `max_stored_body`.
+/// Calls `service`, which must be ready, and captures its answer. A body over `max_stored_body` is not stored.
 pub(super) async fn execute<S, ReqBody, ResBody>(
     service: &mut S,
     request: Request<ReqBody>,

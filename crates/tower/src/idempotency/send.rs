@@ -82,7 +82,7 @@ impl<S> Sender<S> {
 /// Sends the request, and resends it with its receipt if the connection breaks. `next` is the head of the
 /// request, which the last allowed send takes.
 ///
-/// If this future is dropped during a resend, the gate that the `Hold` keeps is still passed. So the key
+/// If this future is dropped during a resend, the `Hold`'s gate stays marked as passed. So the key
 /// becomes unknown, even if the resend has written nothing.
 async fn send_until_answered<S, ReqBody, ResBody>(
     service: &mut S,

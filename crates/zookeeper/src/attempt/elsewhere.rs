@@ -78,11 +78,11 @@ impl HeldKey {
             {
                 Ok(Ended::Unknown)
             }
-            // Our session was still alive when the servers refused the transaction. So unless somebody
-            // changed a node by hand, an earlier try has released the key, and another attempt has begun
-            // since. After a change by hand, this can also be a takeover. Reporting a release is harmless
-            // then, because an attempt only frees its key if it had no effect, and its intent is gone either
-            // way.
+            // Our session was still alive when the servers refused the transaction in `store`. So unless
+            // somebody changed a node by hand, an earlier try whose reply was lost has released the key, and
+            // another attempt has begun since. After a change by hand, this can also be a takeover. Reporting
+            // a release is harmless then, because an attempt only frees its key if it had no effect, and its
+            // intent is gone either way.
             (Some(Stored::Intent { intent, .. }), Ending::Free) if intent.attempt_id != ours => {
                 Ok(Ended::Released)
             }

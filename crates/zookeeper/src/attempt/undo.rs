@@ -23,8 +23,8 @@ use crate::{
 /// How often to check whether the former session has ended.
 const SESSION_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// How often to check that once our node is the lowest. The former session's lock is gone then, which usually
-/// means that the session has ended. The interval is short, because retries wait behind our node.
+/// The interval of that check after our node has become the lowest. The former session's lock is gone then,
+/// which usually means that the session has ended. It is short, because retries wait behind our node.
 const LAST_SESSION_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The longest pause between two tries.

@@ -139,10 +139,6 @@ const MAX_LOCKS: usize = 8_000;
 
 /// The total length of the paths that one session may watch, which is enough for about 780 keys. This limits
 /// its waiting requests, which all read their keys again after a reconnection.
-///
-/// The unit and the number were chosen to stay below the 128 KiB of paths that the client library puts into
-/// one packet when it restores watches. That reason no longer applies, because a watch now ends with its
-/// connection (see `link/wire.rs`).
 const MAX_WATCHED_BYTES: usize = 100 * 1024;
 
 // === impl Session ===
