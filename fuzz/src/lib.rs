@@ -18,7 +18,10 @@ pub fn with_insertion(input: &[u8]) -> Option<(&[u8], Vec<u8>)> {
 
 /// Whether two requests that differ only in their body are the same request.
 pub fn is_same(mode: BodyMode, content_type: &'static str, one: &[u8], other: &[u8]) -> bool {
-    let recipe = Arc::new(Recipe::new(mode, Vec::new(), true));
+    let has_fields = matches!(mode, BodyMode::Form | BodyMode::Multipart);
+    let recipe = Recipe::new(mode, Vec::new(), true);
+    // Version 5 reads these bodies as version 2 does, apart from two faults that stored digests depend on.
+    let recipe = Arc::new(if has_fields { recipe.with_other_headers() } else { recipe });
     let [one, other] = [one, other].map(|body| Subject {
         method: Method::POST,
         authority: "api.example.com".into(),

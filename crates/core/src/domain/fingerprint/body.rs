@@ -31,7 +31,7 @@ pub(super) fn count(
 ) -> bool {
     // A compressed body is not unpacked, because a few bytes can become gigabytes.
     let readable = !headers.contains_key(CONTENT_ENCODING);
-    let is_strict = recipe.version >= 2;
+    let (is_strict, is_stricter) = (recipe.version >= 2, recipe.version >= Recipe::STRICTER);
     let kept = form::without(body, &recipe.ignored_in(Recipe::FORM));
     let body = kept.as_deref().filter(|_| readable && form::is_declared(headers)).unwrap_or(body);
     match recipe.mode() {
@@ -51,6 +51,7 @@ pub(super) fn count(
         BodyMode::Form if readable => {
             if let Some(form) = Form::read(headers, body)
                 && !(is_strict && form.is_ambiguous())
+                && !(is_stricter && form.has_blank_index())
             {
                 digest.tag(Counted::Form.tag());
                 form.count(digest);
@@ -60,6 +61,7 @@ pub(super) fn count(
         BodyMode::Multipart if readable => {
             if let Some(multipart) = Multipart::read(headers, body)
                 && !(is_strict && multipart.has_text_around)
+                && !(is_stricter && multipart.has_bare_part())
             {
                 digest.tag(Counted::Multipart.tag());
                 multipart.count(digest);

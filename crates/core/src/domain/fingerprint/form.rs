@@ -48,6 +48,12 @@ impl<'a> Form<'a> {
         groups.windows(2).any(|two| two[0] != two[1] && holds(two[0], two[1]))
     }
 
+    /// Whether a name has an index of one white space. PHP reads `to[ ]` as `to[]`, so the order matters.
+    pub(super) fn has_blank_index(&self) -> bool {
+        let is_blank = |three: &[u8]| matches!(three, [b'[', b' ' | b'\t'..=b'\r', b']']);
+        self.0.iter().any(|pair| pair.name.windows(3).any(is_blank))
+    }
+
     pub(super) fn count(&self, digest: &mut Digest) {
         digest.number(self.0.len());
         for pair in &self.0 {

@@ -40,6 +40,12 @@ impl<'a> Multipart<'a> {
         Some(Self { media_type, parts, has_text_around })
     }
 
+    /// Whether a part has no headers. Some parsers then take its body for headers, up to an empty line, and
+    /// so can miss a delimiter.
+    pub(super) fn has_bare_part(&self) -> bool {
+        self.parts.iter().any(|part| part.headers.is_empty())
+    }
+
     pub(super) fn count(&self, digest: &mut Digest) {
         digest.bytes(self.media_type.as_bytes());
         digest.number(self.parts.len());

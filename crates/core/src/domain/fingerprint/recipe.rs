@@ -68,6 +68,10 @@ impl Recipe {
     /// The version that also compares headers which it doesn't list.
     const OTHER_HEADERS: u8 = 5;
 
+    /// The first version that compares a body byte for byte if it has a name like `to[ ]`, or a part without
+    /// headers. Earlier versions can't do that, or the retries of their stored requests would no longer match.
+    pub(super) const STRICTER: u8 = 5;
+
     /// The first version that ignores parameters of the query and fields of a form.
     const IGNORES_FIELDS: u8 = 4;
 

@@ -121,6 +121,34 @@ fn a_form_whose_order_could_matter_is_compared_raw() {
 }
 
 #[test]
+fn a_blank_index_keeps_its_place_since_version_5() {
+    let newest = Arc::new(Recipe::new(BodyMode::Form, Vec::new(), true).with_other_headers());
+    let form = |body: &str| with(subject(body.to_owned()), "content-type", FORM);
+    for blank in ["+", "%09", "%0A", "%0B", "%0C", "%0D"] {
+        let (one, other) = (format!("to[0]=a&to[{blank}]=b"), format!("to[{blank}]=b&to[0]=a"));
+        assert!(!same(&newest, &form(&one), &form(&other)), "{one}");
+        assert!(same(&newest, &form(&one), &form(&one)), "{one}");
+        assert!(same_form(&one, &other), "the stored digests of version 2 have changed: {one}");
+    }
+    assert!(same(&newest, &form("to[0]=a&to[++]=b"), &form("to[++]=b&to[0]=a")));
+}
+
+#[test]
+fn a_part_without_headers_is_compared_raw_since_version_5() {
+    let newest = Arc::new(Recipe::new(BodyMode::Multipart, Vec::new(), true).with_other_headers());
+    let padded = |head: &str| {
+        let body =
+            |pad: &str| format!("--B\r\n{head}\r\na\r\n\r\n--B{pad}\r\nx: 1\r\n\r\nb\r\n--B--");
+        ["", " "].map(|pad| multipart("B", body(pad)))
+    };
+    let [one, other] = padded("");
+    assert!(!same(&newest, &one, &other) && same(&newest, &one, &one));
+    assert!(same_multipart(&one, &other), "the stored digests of version 2 have changed");
+    let [one, other] = padded("x: 1\r\n");
+    assert!(same(&newest, &one, &other));
+}
+
+#[test]
 fn forms_are_compared_after_decoding() {
     assert!(same_form("a%5b%5D=x+y", "a[]=x%20y"));
     assert!(same_form("a=1&&b=2&", "a=1&b=2"));
