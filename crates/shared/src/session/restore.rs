@@ -308,8 +308,8 @@ impl Runner {
         Some(Step { change, is_conflict: merged.is_conflict })
     }
 
-    /// Whether `found` is an intent that this lane wrote before `own`, and that still has the attempt number
-    /// 1. A takeover or a conflict with another attempt would have raised that number. The tokens then show
+    /// Whether `found` is an intent that this lane wrote before `own`, and whose attempt number is still 1.
+    /// A takeover or a conflict with another attempt would have raised that number. The tokens then show
     /// the order of the two values, even if other gateways have served since the loss.
     fn is_earlier_intent(&self, found: &Value, own: &Value) -> bool {
         // An intent from one of the lane's sessions is not always the earlier value. If the reply to its
