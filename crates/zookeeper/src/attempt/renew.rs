@@ -92,7 +92,7 @@ async fn try_once(
     let renewed = async {
         lock.wait_until_lowest(paths, |name| lock.wait_for_change(paths, name)).await.ok()?;
         let Some(Node { data, stat }) = read().await? else { return Some(()) };
-        // The times inside the record are renewed, too. The leader stamps the node anew, but that alone would
+        // The times inside the record are renewed, too. The leader gives the node a new time, but that would
         // not extend the retention while the leader's clock is behind.
         let mut stored = core.codec.decode(&paths.key, &data.into()).ok()?;
         late::renew(&mut stored, core.time().retention_start(), at_least);

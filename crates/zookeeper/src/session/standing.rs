@@ -139,7 +139,7 @@ impl Standing {
         self.is_outdated = false;
     }
 
-    /// Whether the session gets no other lease. That is so after `outdate`, and also if a server has made the
+    /// Whether the session gets no other lease: either `outdate` was called, or a server has made the
     /// session timeout too short for a lease.
     pub(super) fn is_outdated(&self) -> bool {
         self.is_outdated || self.shortest_lease().is_zero()

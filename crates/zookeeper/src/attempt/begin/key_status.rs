@@ -27,9 +27,9 @@ pub(super) fn key_status(
     judge(request, state, |_| found.map(|it| it.min_age(time)).unwrap_or_default())
 }
 
-/// Whether the gateway that wrote the record may still come back to it, which is so for an intent that has
-/// not ended. If that gateway has lost its session, and has sent nothing or still waits for the response, it
-/// queues for the lock again with another session.
+/// Whether the gateway that wrote the record may still come back to it. It may if the record is an intent
+/// that has not ended. If that gateway has lost its session, and has sent nothing or still waits for the
+/// response, it queues for the lock again with another session.
 pub(super) fn may_return(found: Option<&Found>) -> bool {
     matches!(found, Some(Found { stored: Stored::Intent { ended_at: None, .. }, .. }))
 }

@@ -58,7 +58,7 @@ struct BeginRequest<'a> {
     visit: Visit<'a>,
     root: &'a Root,
     caller: &'a mut Caller,
-    /// The time at which the request stops waiting for the servers. It is set anew after a wait for another
+    /// The time at which the request stops waiting for the servers. It is reset after a wait for another
     /// holder of the key, so that such a wait doesn't count.
     patience: Instant,
     is_first_try: bool,
