@@ -29,7 +29,7 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 use tokio_util::task::AbortOnDropHandle;
-use zookeeper_client::Stat;
+use zookeeper_client::{Error, Stat};
 
 use self::{
     cluster::Cluster,
@@ -57,6 +57,8 @@ struct Shared {
     sooner: Notify,
     grace: Mutex<Option<Duration>>,
     records_read: Mutex<usize>,
+    /// The next reads of a node's stat fail with these errors, one each.
+    stat_errors: Mutex<Vec<Error>>,
 }
 
 thread_local! {
@@ -85,8 +87,8 @@ impl Servers {
     pub fn start(seed: u64, clock: Clock, tick: Duration, latency: Duration) -> Self {
         let cluster = Cluster::new(Network::new(seed, millis(latency)), millis(tick), clock);
         let (cluster, start) = (Mutex::new(cluster), Instant::now());
-        let (sooner, grace, records_read) = Default::default();
-        let shared = Arc::new(Shared { cluster, start, sooner, grace, records_read });
+        let (sooner, grace, records_read, stat_errors) = Default::default();
+        let shared = Arc::new(Shared { cluster, start, sooner, grace, records_read, stat_errors });
         CURRENT.set(Arc::downgrade(&shared));
         Self { _running: AbortOnDropHandle::new(tokio::spawn(Arc::clone(&shared).run())), shared }
     }
@@ -125,6 +127,12 @@ impl Servers {
             cluster.supervise();
             cluster.network.release();
         });
+    }
+
+    /// Refuses the next `count` reads of a node's stat. Their connections stay open.
+    #[cfg(test)]
+    pub(crate) fn refuse_stats(&self, count: usize, error: Error) {
+        *self.shared.stat_errors.lock() = vec![error; count];
     }
 
     /// Resets all connections of `host`. Its sessions stay until they expire.

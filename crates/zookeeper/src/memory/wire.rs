@@ -174,6 +174,9 @@ impl Wire for Connection {
     }
 
     fn check_stat(&self, path: &str) -> Reply<Option<Stat>> {
+        if let Some(error) = self.shared.stat_errors.lock().pop() {
+            return Box::pin(ready(Err(error)));
+        }
         let node = self.get_data(path);
         Box::pin(async {
             match node.await {

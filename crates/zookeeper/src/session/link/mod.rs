@@ -174,8 +174,7 @@ async fn keep(
         status.send_modify(|status| (status.state, status.wire) = (state, None));
         // A session that is to be closed is resumed, too, because only a connected session can be closed on
         // the servers. Otherwise its locks would stay until it expires.
-        let witness = witness.get().map(Arc::as_ref);
-        let resuming = resume(&*dialer, &mut servers, screen.as_deref(), witness, session_timeout);
+        let resuming = resume(&*dialer, &mut servers, screen.as_deref(), &witness, session_timeout);
         tokio::select! {
             resumed = resuming => match resumed {
                 Ok(resumed) => wire = resumed,

@@ -1,7 +1,11 @@
 //! Finds another server for a session, as the Java client does: the failed server last, and with
 //! short pauses.
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{
+    collections::VecDeque,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use oncegate_core::domain::jitter;
 use tokio::time::{sleep, timeout};
@@ -38,7 +42,7 @@ pub(super) async fn resume(
     dialer: &dyn Dialer,
     servers: &mut VecDeque<String>,
     screen: Option<&dyn Screen>,
-    witness: Option<&Witness>,
+    witness: &OnceLock<Arc<Witness>>,
     session_timeout: Duration,
 ) -> Result<Arc<dyn Wire>, SessionState> {
     let mut log = Dispatch::default();
@@ -62,7 +66,7 @@ pub(super) async fn resume(
                 Ok(wire) => {
                     // The witness is compared only after the screen has accepted the server. A server that
                     // has left the ensemble lacks newer writes, but that proves no loss.
-                    if let Some((witness, (before, found))) = witness.zip(seen) {
+                    if let Some((witness, (before, found))) = witness.get().zip(seen) {
                         witness.compare(before, found, server);
                     }
                     tracing::info!(target: TARGET, server, "session resumed");
@@ -112,31 +116,40 @@ async fn take_over(
     dialer: &dyn Dialer,
     server: &str,
     session_timeout: Duration,
-    witness: Option<&Witness>,
+    witness: &OnceLock<Arc<Witness>>,
     seen: &mut Option<(Written, Option<Stat>)>,
 ) -> Result<Arc<dyn Wire>, DialError> {
     let limit = patience(session_timeout) + dialer.lookup_time();
     let dialing = timeout(limit, dialer.dial(server, silence(session_timeout)));
     let wire = dialing.await.map_err(|_elapsed| DialError::Server(Error::Timeout))??;
+    let mut is_logged = false;
     // The library doesn't tell the new server what the session has seen, so the server may lag behind that,
     // and must catch up first. This is repeated while the wire is open, because dropping an open wire would
     // close the session. The wire ends by itself if the server stays silent.
     loop {
-        let newest = witness.and_then(|it| Some((it.newest()?, &it.path)));
+        // A session that is still opening can get its witness while it has no connection.
+        let newest = witness.get().and_then(|it| Some((it.newest()?, &it.path)));
         // The server handles this read after the transaction of `catch_up`. Both are sent at once, because
         // the lease is running out.
         let read = async {
-            let (before, path) = newest?;
-            Some((before, wire.check_stat(path).await.ok()?))
+            let Some((before, path)) = newest else { return Ok(None) };
+            wire.check_stat(path).await.map(|stat| Some((before, stat)))
         };
         let (caught_up, found) = tokio::join!(biased; catch_up(&*wire, "/"), read);
-        match caught_up {
-            Ok(()) => {
+        // A refused read is repeated, too, because a write without it could hide a loss. If the refusal lasts,
+        // the pool gives the session up, because it seems to have no connection.
+        match caught_up.and(found) {
+            Ok(found) => {
                 *seen = found;
                 return Ok(wire);
             }
             Err(error) if !wire.is_open() => return Err(DialError::Server(error)),
-            Err(_) => sleep(PAUSE).await,
+            Err(error) => {
+                if !std::mem::replace(&mut is_logged, true) {
+                    tracing::warn!(target: TARGET, server, fault = %error, "session is not resumed yet");
+                }
+                sleep(PAUSE).await;
+            }
         }
     }
 }

@@ -1,19 +1,26 @@
 //! How a session finds another server, in paused time.
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{
+    collections::VecDeque,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use oncegate_ledger::BoxFuture;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
-use zookeeper_client::{CreateMode, SessionState};
+use zookeeper_client::{CreateMode, Error, SessionState};
 
 use super::{
     Link, resume, silence,
     wire::{DialError, Dialer, Wire},
 };
-use crate::memory::{
-    Fault, Servers, parse,
-    tests::{TIMEOUT, create, dial, roles, start},
+use crate::{
+    memory::{
+        Fault, Servers, parse,
+        tests::{TIMEOUT, create, dial, roles, start},
+    },
+    session::witness::Witness,
 };
 
 /// Notes which server is tried, and when.
@@ -46,6 +53,15 @@ async fn link(order: [usize; 3]) -> Link {
     Link::new(wire, servers, None)
 }
 
+/// Creates a witness, which the session doesn't know yet.
+async fn witness(link: &Link) -> Arc<Witness> {
+    let wire = link.wire().await.unwrap();
+    let (path, stat) = create(&*wire, "/witness", CreateMode::Persistent).await.unwrap();
+    let witness = Arc::new(Witness::new(path, 0));
+    witness.record(&stat);
+    witness
+}
+
 /// Waits for the next wire, if there is none.
 async fn has_lock(link: &Link) -> bool {
     link.wire().await.unwrap().check_stat("/lock").await.unwrap().is_some()
@@ -58,9 +74,9 @@ async fn the_failed_server_is_tried_last_and_no_pause_is_longer_than_a_second() 
     let recorder = Recorder { dialer: wire.dialer(), tries: Mutex::default() };
     (0..3).for_each(|server| servers.cause(Fault::Killed { server }));
     let mut order = addresses([1, 0, 2]);
-    assert!(
-        timeout(5 * TIMEOUT, resume(&recorder, &mut order, None, None, TIMEOUT)).await.is_err()
-    );
+    let no_witness = OnceLock::new();
+    let resuming = resume(&recorder, &mut order, None, &no_witness, TIMEOUT);
+    assert!(timeout(5 * TIMEOUT, resuming).await.is_err());
 
     let mut tries = recorder.tries.into_inner();
     assert!(tries.iter().zip([0, 2, 1].iter().cycle()).all(|((tried, _), next)| tried == next));
@@ -137,5 +153,59 @@ async fn a_session_that_is_closed_without_a_connection_still_gives_up_its_locks(
     servers.disconnect(0);
     drop(link);
     sleep(Duration::from_secs(1)).await;
+    assert_eq!(servers.node("/lock"), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_is_noticed_although_the_server_refuses_the_first_reads_of_the_witness() {
+    for error in [Error::Throttled, Error::NoAuth, Error::UnexpectedErrorCode(-1)] {
+        let servers = start();
+        let link = link([0, 1, 2]).await;
+        let witness = witness(&link).await;
+        link.witness.set(Arc::clone(&witness)).unwrap();
+        let backup = servers.backup();
+        let wire = link.wire().await.unwrap();
+        witness.record(&wire.set_data(&witness.path, b"", 0).await.unwrap());
+
+        servers.refuse_stats(3, error.clone());
+        servers.restore(backup);
+        wire.ended().await;
+        assert!(link.wire().await.is_some());
+        let sighting = witness.went_back().map(|it| (it.acknowledged, it.found));
+        assert_eq!(sighting, Some((Some(1), Some(0))), "{error}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_is_noticed_by_a_session_that_gets_its_witness_without_a_connection() {
+    let servers = start();
+    let link = link([0, 1, 2]).await;
+    let witness = witness(&link).await;
+    let backup = servers.backup();
+    let wire = link.wire().await.unwrap();
+    witness.record(&wire.set_data(&witness.path, b"", 0).await.unwrap());
+
+    let mut states = link.state_watcher();
+    servers.restore(backup);
+    assert_eq!(states.changed().await, SessionState::Disconnected);
+    link.witness.set(Arc::clone(&witness)).unwrap();
+    assert!(link.wire().await.is_some());
+    assert_eq!(witness.went_back().map(|it| it.found), Some(Some(0)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_session_that_can_never_read_its_witness_gets_no_wire_and_still_gives_up_its_locks() {
+    let servers = start();
+    let link = link([0, 1, 2]).await;
+    let witness = witness(&link).await;
+    link.witness.set(Arc::clone(&witness)).unwrap();
+    servers.refuse_stats(10_000, Error::NoAuth);
+    servers.disconnect(0);
+    assert!(timeout(TIMEOUT, link.wire()).await.is_err());
+    assert_eq!(witness.went_back(), None);
+    assert!(servers.node("/lock").is_some());
+
+    drop(link);
+    sleep(TIMEOUT + Duration::from_secs(1)).await;
     assert_eq!(servers.node("/lock"), None);
 }
