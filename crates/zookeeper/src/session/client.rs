@@ -67,7 +67,7 @@ impl Client {
 
     /// Makes each later connection read the `witness` node before it sends a write, to notice lost writes.
     pub(super) fn watch_over(&self, witness: &Arc<Witness>) {
-        self.link.witness.get_or_init(|| Arc::clone(witness));
+        *self.link.witness.lock() = Some(Arc::clone(witness));
     }
 
     /// Closes the session. Requests in flight are in doubt. `None` if it was closed before.

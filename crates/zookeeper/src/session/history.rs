@@ -171,6 +171,9 @@ impl History {
         let failed = |error| OpenError::root(layout, &error);
         loop {
             let witness = Arc::clone(&self.lock());
+            // The requests below can outlast their connection, and other sessions may write meanwhile. So
+            // from here on, each new connection is compared with the newest write, too.
+            client.watch_over(&witness);
             let newest = witness.newest();
             // This create goes through the quorum even if it is refused because the node exists. So a
             // follower that lagged behind has caught up before the reads below.
@@ -305,7 +308,49 @@ fn unusable(layout: &Layout, reason: String) -> OpenError {
 
 #[cfg(test)]
 mod tests {
+    use oncegate_core::{
+        domain::{Clock, Timestamp},
+        telemetry::ensemble::OperationMetrics,
+    };
+    use zookeeper_client::SessionState;
+
     use super::*;
+    use crate::{
+        ZooKeeper,
+        memory::Servers,
+        session::connect::Connected,
+        tests::harness::{TICK, settings_with},
+    };
+
+    #[tokio::test(start_paused = true)]
+    async fn a_session_is_not_admitted_if_a_restore_takes_a_write_during_its_admission() {
+        let clock = Clock::following_tokio(Timestamp::from_millis(1_800_000_000_000));
+        let servers = Servers::start(1, clock.clone(), TICK, Duration::ZERO);
+        let settings = settings_with("/dedup", Servers::addresses(0), clock);
+        let ledger = ZooKeeper::open(settings.clone()).await.unwrap();
+        let pool = &ledger.core.sessions;
+        let Connected { link, acls, .. } = pool.strays.connect().await.unwrap();
+        let client = Client::new(link, acls, OperationMetrics::new());
+        // A root of its own, which the sessions of `ledger` can't stop.
+        let history = History::new(Layout::new("/other"));
+        create(&client, "/other").await.unwrap();
+        create(&client, &history.layout.history()).await.unwrap();
+        let witness = Arc::clone(&history.lock());
+        history.enroll(&client, &witness, &pool.time).await.unwrap();
+        let backup = servers.backup();
+        client.replace(&witness.path, b"", 0).await.unwrap();
+        let written = client.exists(&witness.path).await.unwrap().unwrap();
+
+        let mut states = client.watcher().unwrap();
+        servers.restore(backup);
+        assert_eq!(states.changed().await, SessionState::Disconnected);
+        // As if another session had made that write, and got its reply after the admission has begun.
+        let (admitted, ()) = tokio::join!(biased; history.admit(&client, &settings), async {
+            witness.record(&written);
+        });
+        let error = admitted.unwrap_err();
+        assert!(error.to_string().contains("lost data"), "{error}");
+    }
 
     #[test]
     fn a_head_from_before_the_import_keeps_the_token_base() {

@@ -290,7 +290,6 @@ impl SessionPool {
         prepare_guarded(&client, &self.layout, &settings.key_rules.id).await?;
         let started = Instant::now();
         let fence = self.history.admit(&client, settings).await?;
-        client.watch_over(&fence.witness);
         *self.slow_delay.lock() = Some(started.elapsed()).filter(|it| terms.is_slow(*it));
         let rules = settings.key_rules.get();
         if let Some(rules) = &rules {

@@ -34,7 +34,7 @@ pub(super) fn settings(root: &str) -> Settings {
     settings_with(root, servers(), Clock::system())
 }
 
-pub(super) fn settings_with(root: &str, servers: Vec<String>, clock: Clock) -> Settings {
+pub(crate) fn settings_with(root: &str, servers: Vec<String>, clock: Clock) -> Settings {
     Settings {
         ensemble: Ensemble {
             servers,
@@ -80,7 +80,7 @@ pub(super) struct EnsembleHarness<const MOVES: bool, const IN_MEMORY: bool = fal
     servers: Option<Servers>,
 }
 
-pub(super) const TICK: Duration = Duration::from_millis(500);
+pub(crate) const TICK: Duration = Duration::from_millis(500);
 
 pub(super) const AT_ONCE: Pace = Pace {
     interval: Duration::from_millis(200),

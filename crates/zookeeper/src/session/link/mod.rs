@@ -9,14 +9,10 @@ mod socket;
 mod tests;
 pub(crate) mod wire;
 
-use std::{
-    collections::VecDeque,
-    future::pending,
-    sync::{Arc, OnceLock},
-    time::Duration,
-};
+use std::{collections::VecDeque, future::pending, sync::Arc, time::Duration};
 
 use oncegate_core::{domain::Secret, in_process};
+use parking_lot::Mutex;
 use tokio::{sync::watch, time::sleep};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use zookeeper_client::{Error, MultiWriteError, SessionState};
@@ -46,9 +42,11 @@ pub(crate) struct Link {
     pub(super) closed: CancellationToken,
     /// Once the witness is set, each new wire reads that node before it carries a write, to notice lost
     /// writes.
-    pub(super) witness: Arc<OnceLock<Arc<Witness>>>,
+    pub(super) witness: Arc<WitnessSlot>,
     _last_clone: Arc<DropGuard>,
 }
+
+type WitnessSlot = Mutex<Option<Arc<Witness>>>;
 
 #[derive(Debug)]
 struct Status {
@@ -112,7 +110,7 @@ impl Link {
     ) -> Self {
         let (session_id, closed) = (wire.session_id(), CancellationToken::new());
         let (sender, status) = watch::channel(Status::connected(&wire, &servers));
-        let witness = Arc::new(OnceLock::new());
+        let witness = Arc::default();
         let keeping = keep(wire, servers, screen, Arc::clone(&witness), sender, closed.clone());
         tokio::spawn(in_process(keeping));
         let last_clone = Arc::new(closed.clone().drop_guard());
@@ -161,7 +159,7 @@ async fn keep(
     mut wire: Arc<dyn Wire>,
     mut servers: VecDeque<String>,
     screen: Option<Arc<dyn Screen>>,
-    witness: Arc<OnceLock<Arc<Witness>>>,
+    witness: Arc<WitnessSlot>,
     status: watch::Sender<Status>,
     closed: CancellationToken,
 ) {

@@ -1,11 +1,7 @@
 //! Finds another server for a session, as the Java client does: the failed server last, and with
 //! short pauses.
 
-use std::{
-    collections::VecDeque,
-    sync::{Arc, OnceLock},
-    time::Duration,
-};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use oncegate_core::domain::jitter;
 use tokio::time::{sleep, timeout};
@@ -13,7 +9,7 @@ use tracing::{Dispatch, instrument::WithSubscriber};
 use zookeeper_client::{Error, SessionState, Stat};
 
 use super::{
-    catch_up,
+    WitnessSlot, catch_up,
     screen::{Membership, Screen},
     wire::{DialError, Dialer, Wire},
 };
@@ -42,7 +38,7 @@ pub(super) async fn resume(
     dialer: &dyn Dialer,
     servers: &mut VecDeque<String>,
     screen: Option<&dyn Screen>,
-    witness: &OnceLock<Arc<Witness>>,
+    witness: &WitnessSlot,
     session_timeout: Duration,
 ) -> Result<Arc<dyn Wire>, SessionState> {
     let mut log = Dispatch::default();
@@ -55,8 +51,7 @@ pub(super) async fn resume(
                 continue;
             }
             let mut seen = None;
-            let taking = take_over(dialer, server, session_timeout, witness, &mut seen);
-            let reply = taking.with_subscriber(log.clone()).await;
+            let reply = take_over(dialer, server, session_timeout, &log, witness, &mut seen).await;
             if let Some(screen) = screen
                 && !counts(screen, server, &reply).await
             {
@@ -66,7 +61,7 @@ pub(super) async fn resume(
                 Ok(wire) => {
                     // The witness is compared only after the screen has accepted the server. A server that
                     // has left the ensemble lacks newer writes, but that proves no loss.
-                    if let Some((witness, (before, found))) = witness.get().zip(seen) {
+                    if let Some((witness, before, found)) = seen {
                         witness.compare(before, found, server);
                     }
                     tracing::info!(target: TARGET, server, "session resumed");
@@ -111,16 +106,18 @@ async fn counts(
 }
 
 /// Moves the session to `server`, and waits until that server has caught up with its leader. `seen` is set to
-/// the newest acknowledged write of `witness`, and to the stat that the server then shows for that node.
+/// the witness, its newest acknowledged write, and the stat that the server then shows for that node.
 async fn take_over(
     dialer: &dyn Dialer,
     server: &str,
     session_timeout: Duration,
-    witness: &OnceLock<Arc<Witness>>,
-    seen: &mut Option<(Written, Option<Stat>)>,
+    library_log: &Dispatch,
+    witness: &WitnessSlot,
+    seen: &mut Option<(Arc<Witness>, Written, Option<Stat>)>,
 ) -> Result<Arc<dyn Wire>, DialError> {
     let limit = patience(session_timeout) + dialer.lookup_time();
     let dialing = timeout(limit, dialer.dial(server, silence(session_timeout)));
+    let dialing = dialing.with_subscriber(library_log.clone());
     let wire = dialing.await.map_err(|_elapsed| DialError::Server(Error::Timeout))??;
     let mut is_logged = false;
     // The library doesn't tell the new server what the session has seen, so the server may lag behind that,
@@ -128,12 +125,13 @@ async fn take_over(
     // close the session. The wire ends by itself if the server stays silent.
     loop {
         // A session that is still opening can get its witness while it has no connection.
-        let newest = witness.get().and_then(|it| Some((it.newest()?, &it.path)));
+        let newest = witness.lock().clone().and_then(|it| Some((it.newest()?, it)));
         // The server handles this read after the transaction of `catch_up`. Both are sent at once, because
         // the lease is running out.
         let read = async {
-            let Some((before, path)) = newest else { return Ok(None) };
-            wire.check_stat(path).await.map(|stat| Some((before, stat)))
+            let Some((before, witness)) = newest else { return Ok(None) };
+            let found = wire.check_stat(&witness.path).await?;
+            Ok(Some((witness, before, found)))
         };
         let (caught_up, found) = tokio::join!(biased; catch_up(&*wire, "/"), read);
         // A refused read is repeated, too, because a write without it could hide a loss. If the refusal lasts,

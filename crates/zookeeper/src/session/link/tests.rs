@@ -1,10 +1,6 @@
 //! How a session finds another server, in paused time.
 
-use std::{
-    collections::VecDeque,
-    sync::{Arc, OnceLock},
-    time::Duration,
-};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use oncegate_ledger::BoxFuture;
 use parking_lot::Mutex;
@@ -74,7 +70,7 @@ async fn the_failed_server_is_tried_last_and_no_pause_is_longer_than_a_second() 
     let recorder = Recorder { dialer: wire.dialer(), tries: Mutex::default() };
     (0..3).for_each(|server| servers.cause(Fault::Killed { server }));
     let mut order = addresses([1, 0, 2]);
-    let no_witness = OnceLock::new();
+    let no_witness = Mutex::default();
     let resuming = resume(&recorder, &mut order, None, &no_witness, TIMEOUT);
     assert!(timeout(5 * TIMEOUT, resuming).await.is_err());
 
@@ -162,7 +158,7 @@ async fn a_restore_is_noticed_although_the_server_refuses_the_first_reads_of_the
         let servers = start();
         let link = link([0, 1, 2]).await;
         let witness = witness(&link).await;
-        link.witness.set(Arc::clone(&witness)).unwrap();
+        *link.witness.lock() = Some(Arc::clone(&witness));
         let backup = servers.backup();
         let wire = link.wire().await.unwrap();
         witness.record(&wire.set_data(&witness.path, b"", 0).await.unwrap());
@@ -188,7 +184,7 @@ async fn a_restore_is_noticed_by_a_session_that_gets_its_witness_without_a_conne
     let mut states = link.state_watcher();
     servers.restore(backup);
     assert_eq!(states.changed().await, SessionState::Disconnected);
-    link.witness.set(Arc::clone(&witness)).unwrap();
+    *link.witness.lock() = Some(Arc::clone(&witness));
     assert!(link.wire().await.is_some());
     assert_eq!(witness.went_back().map(|it| it.found), Some(Some(0)));
 }
@@ -198,7 +194,7 @@ async fn a_session_that_can_never_read_its_witness_gets_no_wire_and_still_gives_
     let servers = start();
     let link = link([0, 1, 2]).await;
     let witness = witness(&link).await;
-    link.witness.set(Arc::clone(&witness)).unwrap();
+    *link.witness.lock() = Some(Arc::clone(&witness));
     servers.refuse_stats(10_000, Error::NoAuth);
     servers.disconnect(0);
     assert!(timeout(TIMEOUT, link.wire()).await.is_err());
