@@ -8,6 +8,9 @@ from processes import STACKS, WORK, Server
 from wire import send
 
 REQUEST_TIMEOUT_SECONDS = 3
+# With `expect_continue`, a held body is sent after half of the timeout. A graceful restart must
+# close the server's queue before that, even on a busy machine.
+HELD_BODY_TIMEOUT_SECONDS = 12
 
 PROBE = {
     "request": "GET /v1/payments?reference={ref.order}",
@@ -49,11 +52,13 @@ class Gateway(Server):
             "session_timeout": "8s",
             "tick_time": "500ms",
         }
+        holds_bodies = "expect_continue" in ROWS[row]
+        timeout_seconds = HELD_BODY_TIMEOUT_SECONDS if holds_bodies else REQUEST_TIMEOUT_SECONDS
         upstream = {
             "endpoints": [f"http://127.0.0.1:{it.port}" for it in applications],
             # `least_requests` would spare a server whose queue grows.
             "balance": "round_robin",
-            "request_timeout": f"{REQUEST_TIMEOUT_SECONDS}s",
+            "request_timeout": f"{timeout_seconds}s",
         }
         route = {
             "name": "payments",
