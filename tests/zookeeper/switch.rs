@@ -8,6 +8,7 @@ use tokio::join;
 
 use crate::support::{Database, Deployment, KazooClient};
 
+const RELOADED: &str = "configuration reloaded";
 const SWITCHED: &str = "key ids switched";
 const WAITS: &str = "switch of key ids waits for gateways to be reloaded or upgraded";
 
@@ -28,7 +29,12 @@ fn changed(old: &str) -> String {
 async fn reload(home: &Home, gateway: &Gateway, text: &str) {
     std::fs::write(home.file(), text).unwrap();
     gateway.signal(Signal::HUP);
-    gateway.logged("configuration reloaded").await;
+    let verdict = gateway.logged_where("the end of the reload", |event| {
+        let message = event["message"].as_str().unwrap_or_default();
+        message == RELOADED || message.starts_with("reload refused")
+    });
+    let verdict = verdict.await;
+    assert_eq!(verdict["message"], RELOADED, "{verdict}");
 }
 
 #[tokio::test]
