@@ -55,8 +55,8 @@ impl Recipe {
     /// Changes the time that the load balancer waits for a response, so that a test can outwait it.
     fn short_timeout(&self) -> (&'static str, &'static str) {
         match self {
-            Self::Haproxy => ("server 60s", "server 200ms"),
-            Self::Nginx | Self::Caddy | Self::Traefik => ("60s", "200ms"),
+            Self::Haproxy => ("server 90s", "server 200ms"),
+            Self::Nginx | Self::Caddy | Self::Traefik => ("90s", "200ms"),
         }
     }
 }
