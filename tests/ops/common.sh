@@ -54,9 +54,9 @@ post() {
     -d '{"amount": 5, "currency": "eur"}'
 }
 
-# hasten FACTOR FILE: prints the alert rules with all their minutes divided by the factor.
+# hasten FACTOR FILE: prints the alert rules with all their minutes and seconds divided by the factor.
 hasten() {
-  FACTOR=$1 perl -pe 's{(\[|offset |for: )(\d+)m\b}{$1 . int($2 * 60 / $ENV{FACTOR}) . "s"}ge' "$2"
+  FACTOR=$1 perl -pe 's{(\[|offset |for: )(\d+)([ms])\b}{$1 . int($2 * ($3 eq "m" ? 60 : 1) / $ENV{FACTOR}) . "s"}ge' "$2"
 }
 
 # Chooses all ports, starts the servers, and writes gateway.yaml.

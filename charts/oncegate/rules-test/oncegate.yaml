@@ -88,7 +88,7 @@ tests:
       - { series: 'oncegate_requests_total{job="gw", route="refunds", outcome="executed"}', values: "0+90x120" }
       - { series: 'oncegate_requests_total{job="gw", route="refunds", outcome="upstream_timeout"}', values: "0+2x120" }
     promql_expr_test:
-      - { expr: *firing, eval_time: 4m, exp_samples: [] }
+      - { expr: *firing, eval_time: 1m, exp_samples: [] }
       - { expr: 'count by (alertname, route) (ALERTS{alertstate="firing"})', eval_time: 12m, exp_samples: [{ labels: '{alertname="OncegateUpstreamFails", route="charges"}', value: 1 }] }
 
   - name: a twentieth of the commits takes longer than a quarter of a second

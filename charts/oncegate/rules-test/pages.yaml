@@ -441,7 +441,7 @@ tests:
       - { series: 'oncegate_keys_unknown{job="gw", instance="a"}', values: "0x1 1+1x20" }
     promql_expr_test:
       - expr: *pages
-        eval_time: 6m
+        eval_time: 3m
         exp_samples: []
       - expr: *pages
         eval_time: 9m

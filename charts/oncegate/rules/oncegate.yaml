@@ -14,10 +14,11 @@
 # Only the rules of one group run in order. A rule reads the results of other groups up to one
 # evaluation late. That is fine in three cases:
 # - A record reads an alert. Within a group, it also gets the alert's previous evaluation.
-# - The alert at the end waits five minutes anyway, like OncegateUpstreamFails and OncegateServerDown.
-# - OncegateNothingSucceeds needs minutes of failures, so the alerts that it waits for are active before it.
+# - The alert at the end waits a minute or more anyway, like OncegateKeysUnknown and OncegateServerDown.
+# - The pages of `oncegate-success` need a minute or more of failures, so the alerts that they wait for are
+#   active before them.
 groups:
-  # An outage of the ledger, and its symptoms. These rules must run in this order. The group is full.
+  # An outage of the ledger, and its symptoms. These rules must run in this order.
   - name: oncegate
     rules:
       # The ledger is full, and the warning about that has paged.
@@ -32,23 +33,7 @@ groups:
             and on (namespace, job) oncegate_records_waiting >= oncegate_records_max_waiting
           )
 
-      # The routes whose API fails, unless another alert has the reason.
-      - record: oncegate:route_failing
-        expr: >-
-          sum by (namespace, job, route) (rate(oncegate_requests_total{outcome=~"upstream_unreachable|upstream_interrupted|upstream_timeout|upstream_unknown"}[5m]))
-          / sum by (namespace, job, route) (rate(oncegate_requests_total[5m])) > 0.05
-          unless on (namespace, job) last_over_time(oncegate:api_explained[2m])
-
-      # The routes that have failed for five minutes, and the gateways that can't use their ledger. Those
-      # for which another alert has the reason are left out. A route counts only so late, because one
-      # failure on a quiet route would otherwise be named in place of a lasting one.
-      - record: oncegate:fault
-        labels: { cause: api }
-        expr: >-
-          oncegate:route_failing and oncegate:route_failing offset 1m and oncegate:route_failing offset 2m
-          and oncegate:route_failing offset 3m and oncegate:route_failing offset 4m
-          and oncegate:route_failing offset 5m
-
+      # The gateways that can't use their ledger, unless another alert has the reason.
       - record: oncegate:fault
         labels: { cause: quorum }
         expr: zk_quorum_size < floor(zk_ensemble_size / 2) + 1
@@ -69,23 +54,18 @@ groups:
             or oncegate_store_several_primaries > 0 or oncegate:full
           )
 
-      # Of the gateways or routes that fail together, the one that the alert names. It keeps that role
-      # until it recovers. The four `unless` keep another one from being chosen:
+      # Of the gateways that fail together, the one that the alert names. It keeps that role
+      # until it recovers. The three `unless` keep another one from being chosen:
       # - while one is named that was chosen in the last five minutes,
       # - while any is named, if the other's failure is not new,
-      # - for five minutes after a page for the API has ended, because the routes recover one by one,
       # - right after a page for the ledger has ended, because the gateways recover one by one.
       - record: oncegate:fault:named
         expr: >-
-          oncegate:fault and oncegate:fault:named
+          oncegate:fault{cause!="api"} and oncegate:fault:named
           or topk by (namespace, job, cause) (1,
-            oncegate:fault
+            oncegate:fault{cause!="api"}
             unless on (namespace, job, cause) (oncegate:fault:named unless oncegate:fault:named offset 5m)
             unless (oncegate:fault offset 2m and on (namespace, job, cause) oncegate:fault:named)
-            unless on (namespace, job, cause) (
-              last_over_time(oncegate:fault:named{cause="api"}[5m])
-              unless on (namespace, job, cause) (oncegate:fault and oncegate:fault:named)
-            )
             unless on (namespace, job) (
               last_over_time(oncegate:fault:paged[2m])
               unless on (namespace, job) (oncegate:fault{cause!="api"} and oncegate:fault:named)
@@ -141,14 +121,19 @@ groups:
             or ALERTS{alertname=~"Oncegate(SessionsLost|LeasesLapse)", alertstate="firing"}
           )
 
-      # An outage that can leave unknown keys is going on. Its alert fires, or is about to.
+      # An outage that can leave unknown keys is going on. Its alert fires, or is about to. Without a page, a
+      # failing API counts only while the unknown keys are new, because its outage may end before it pages.
       - record: oncegate:outage
         expr: >-
           group by (namespace, job) (
             oncegate:fault{cause!="api"} or oncegate:explained
             or ALERTS{alertname=~"Oncegate(RollCallStuck|UpstreamUnhealthy)"}
-            or oncegate:route_failing and on (namespace, job, route)
-            rate(oncegate_requests_total{outcome=~"upstream_.*"}[2m]) > 0
+            or rate(oncegate_requests_total{outcome=~"upstream_.*"}[2m]) > 0
+            and on (namespace, job, route) oncegate:route_failing
+            and on (namespace, job) ALERTS{alertname=~"Oncegate(UpstreamFails|NothingSucceeds)", alertstate="firing"}
+            or oncegate_requests_total{outcome=~"upstream_.*"} > oncegate_requests_total{outcome=~"upstream_.*"} offset 30s
+            and on (namespace, job, route) oncegate:route_failing:now
+            unless on (namespace, job) oncegate_keys_unknown offset 75s > 0
           )
 
       - alert: OncegateKeysUnknown
@@ -265,7 +250,7 @@ groups:
             paused, by a CPU limit or a suspended machine. 3. Decide about the unknown keys.
           runbook_url: docs/runbook.md#oncegateleaseslapse
 
-  # Whether payments succeed, whatever the cause of their failures. These rules must run in this order.
+  # Whether payments succeed, and whether the API is why they don't. These rules must run in this order.
   - name: oncegate-success
     rules:
       - record: oncegate:attempts
@@ -291,12 +276,120 @@ groups:
           or quantile_over_time(0.5, oncegate:attempts{result="succeeded"}[2h]) > oncegate:bar
           and ignoring (result) oncegate:attempts{result="failed"} > ignoring (result) oncegate:bar
 
+      # The circuit breakers that have been open for all callers for a minute, and still refuse requests.
+      - record: oncegate:circuit_refuses
+        expr: >-
+          min_over_time(oncegate_circuit_open[1m]) == 1 and oncegate_circuit_open offset 1m == 1
+          and ignoring (outcome) oncegate_requests_total{outcome="upstream_unreachable"}
+          > oncegate_requests_total{outcome="upstream_unreachable"} offset 1m
+
+      # A breaker that refuses only one caller also counts `upstream_unreachable`. These series have only such
+      # refusals, because their breaker was not open for all, and no connection has failed.
+      - record: oncegate:caller_refused
+        expr: >-
+          oncegate_requests_total{outcome="upstream_unreachable"}
+          and ignoring (outcome) max_over_time(oncegate_circuit_open[5m]) == 0
+          unless on (namespace, job, instance)
+          rate(oncegate_upstream_connections_total{event=~"failed|tls_failed|refused"}[5m]) > 0
+
+      # The share of a route's requests that have failed at the API in five minutes.
+      - record: oncegate:failed_share
+        expr: >-
+          sum by (namespace, job, route) (
+            rate(oncegate_requests_total{outcome=~"upstream_.*"}[5m]) unless oncegate:caller_refused
+          ) / sum by (namespace, job, route) (rate(oncegate_requests_total[5m])) > 0
+
+      # The routes whose API fails, unless another alert has the reason.
+      - record: oncegate:route_failing
+        expr: >-
+          (
+            oncegate:failed_share > 0.05
+            or oncegate:failed_share and on (namespace, job, route) last_over_time(oncegate:circuit_refuses[5m])
+          ) unless on (namespace, job) last_over_time(oncegate:api_explained[2m])
+
+      # The routes whose API has failed in the last minute. A rate would need two scrapes in that minute.
+      - record: oncegate:route_failing:now
+        expr: >-
+          sum by (namespace, job, route) (
+            oncegate_requests_total{outcome=~"upstream_.*"} - oncegate_requests_total{outcome=~"upstream_.*"} offset 1m > 0
+            unless oncegate:caller_refused
+          ) / sum by (namespace, job, route) (oncegate_requests_total - oncegate_requests_total offset 1m > 0) > 0.05
+
+      # The routes that are down while their API fails or returns 5xx. Both pages below could report them, and the
+      # one that comes first keeps the other back.
+      - record: oncegate:route_down:api
+        expr: >-
+          group by (namespace, job, route) (oncegate:route_down) and on (namespace, job, route) (
+            last_over_time(oncegate:route_failing[5m]) or rate(oncegate_stored_failures_total[10m]) > 0
+          )
+
+      - record: oncegate:route_down:paged
+        expr: >-
+          oncegate:route_down:api
+          and on (namespace, job) ALERTS{alertname="OncegateNothingSucceeds", alertstate="firing"}
+
+      # The failing routes that need a page, which one burst of failures doesn't. A route stays here until it
+      # recovers. It gets here in two ways:
+      # - Its breaker refuses requests, or it fails now as it did 90 seconds ago. This waits while
+      #   OncegateUpstreamUnhealthy is too new to be in `oncegate:api_explained`.
+      # - It has failed for five minutes, which also covers a route with few requests.
+      - record: oncegate:fault
+        labels: { cause: api }
+        expr: >-
+          oncegate:route_failing and ignoring (cause) oncegate:fault{cause="api"}
+          or (
+            oncegate:route_failing and on (namespace, job, route) (
+              oncegate:circuit_refuses or oncegate:route_failing:now and oncegate:route_failing:now offset 90s
+            ) unless on (namespace, job) (
+              ALERTS{alertname="OncegateUpstreamUnhealthy"}
+              unless ALERTS{alertname="OncegateUpstreamUnhealthy", alertstate="firing"} offset 2m
+            )
+            or oncegate:route_failing and oncegate:route_failing offset 1m and oncegate:route_failing offset 2m
+            and oncegate:route_failing offset 3m and oncegate:route_failing offset 4m
+            and oncegate:route_failing offset 5m
+          ) unless on (namespace, job) last_over_time(oncegate:route_down:paged[6m])
+
+      # The route that the alert names, chosen like the gateway above. None is chosen for five minutes after a page
+      # has ended, because the routes recover one by one.
+      - record: oncegate:fault:named
+        expr: >-
+          oncegate:fault{cause="api"} and oncegate:fault:named
+          or topk by (namespace, job) (1,
+            oncegate:fault{cause="api"}
+            unless on (namespace, job, cause) (oncegate:fault:named unless oncegate:fault:named offset 5m)
+            unless (oncegate:fault offset 2m and on (namespace, job, cause) oncegate:fault:named)
+            unless on (namespace, job, cause) (
+              last_over_time(oncegate:fault:named[5m])
+              unless on (namespace, job, cause) (oncegate:fault and oncegate:fault:named)
+            )
+          )
+
+      - alert: OncegateUpstreamFails
+        # If only one API fails, its routes share a page.
+        expr: >-
+          max without (cause) (
+            oncegate:fault:named{cause="api"}
+            or oncegate:fault{cause="api"} and on (namespace, job) count by (namespace, job) (oncegate:api_failing) > 1
+          )
+        labels: { severity: page }
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the requests to {{ $labels.route }} fail at the API'
+          description: >-
+            The API can't be reached, breaks off, is too slow, or responds with an error. Requests that an
+            open circuit breaker refuses count, too, but their keys stay free. Other routes of this API can
+            also fail.
+          steps: >-
+            1. Find the most frequent outcome: `sum by (route, outcome)
+            (rate(oncegate_requests_total[5m]))`. 2. Fix the API. A circuit breaker then closes by itself.
+            3. Settle the unknown keys and the stored 5xx.
+          runbook_url: docs/runbook.md#oncegateupstreamfails
+
       - alert: OncegateNothingSucceeds
         # Waits while another alert has the reason, and for five minutes after that.
         expr: >-
           count by (namespace, job) (
             group by (namespace, job, route) (oncegate:route_down)
-            unless on (namespace, job, route) max_over_time(oncegate:route_failing[5m]) > 0.25
+            unless (oncegate:route_down:api and on (namespace, job) last_over_time(oncegate:fault{cause="api"}[5m]))
           )
           unless on (namespace, job) last_over_time(oncegate:explained[5m])
           unless on (namespace, job) last_over_time(
@@ -607,25 +700,6 @@ groups:
             1. Read the `detail` of a refusal. 2. Check the verifier's issuer, audience or secrets, and
             the gateways' clocks.
           runbook_url: docs/runbook.md#oncegateverifierrefuses
-
-      - alert: OncegateUpstreamFails
-        # If only one API fails, its routes share a page.
-        expr: >-
-          max without (cause) (
-            oncegate:fault:named{cause="api"}
-            or oncegate:fault{cause="api"} and on (namespace, job) count by (namespace, job) (oncegate:api_failing) > 1
-          )
-        labels: { severity: page }
-        annotations:
-          summary: '{{ $value | humanizePercentage }} of the requests to {{ $labels.route }} fail at the API'
-          description: >-
-            The API can't be reached, breaks off, is too slow, or responds with an error. Most of
-            these failures leave unknown keys. With `receipts`, retries settle them. Other routes of this
-            API can fail, too.
-          steps: >-
-            1. Find the most frequent outcome: `sum by (route, outcome)
-            (rate(oncegate_requests_total[5m]))`. 2. Fix the API. 3. Decide about the unknown keys.
-          runbook_url: docs/runbook.md#oncegateupstreamfails
 
       - alert: OncegateUpstreamUnhealthy
         expr: >-
