@@ -1,7 +1,7 @@
 """The API and the visitors of the shops in successes.sh.
 
 Usage: shops.py FILE API_PORT SHOP=PORT... Each shop gets two payments and four page views a second
-at its port. Once FILE exists, the shops `refused`, `declines` and `bot` get their trouble.
+at its port. Once FILE exists, the shops get their trouble.
 """
 
 import http.client
@@ -16,6 +16,8 @@ from pathlib import Path
 
 TROUBLE = Path(sys.argv[1])
 PAYMENTS = itertools.count()
+OUTAGE_SECONDS = 120
+PATIENCE_SECONDS = 100
 
 
 class Api(BaseHTTPRequestHandler):
@@ -26,11 +28,18 @@ class Api(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["Content-Length"]))
-        shop = self.headers["X-Api-Key"] if TROUBLE.exists() else None
+        shop = self.headers["X-Api-Key"].split("-")[0] if TROUBLE.exists() else None
         if shop == "refused":
             self.respond(400)
         elif shop == "declines" and next(PAYMENTS) % 10 < 3:
             self.respond(402)
+        elif shop in ("lost", "errors") and time.time() < TROUBLE.stat().st_mtime + OUTAGE_SECONDS:
+            self.respond(502 if shop == "lost" else 500)
+        elif shop in ("hangs", "stuck"):
+            time.sleep(PATIENCE_SECONDS)
+            self.close_connection = True
+        elif self.headers["X-Api-Key"] == "batch-bad":
+            self.respond(500)
         else:
             self.respond(201)
 
@@ -41,7 +50,7 @@ class Api(BaseHTTPRequestHandler):
 
 
 def send(port: int, method: str, path: str, headers: dict[str, str]) -> None:
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=20)
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE_SECONDS)
     try:
         body = f"order={uuid.uuid4()}" if method == "POST" else None
         connection.request(method, path, body, headers)
@@ -53,7 +62,9 @@ def send(port: int, method: str, path: str, headers: dict[str, str]) -> None:
 
 
 def pay(shop: str, port: int) -> None:
-    send(port, "POST", "/pay", {"X-Api-Key": shop, "Idempotency-Key": str(uuid.uuid4())})
+    """Pays as a new caller, who doesn't wait for the earlier ones."""
+    headers = {"X-Api-Key": f"{shop}-{uuid.uuid4()}", "Idempotency-Key": str(uuid.uuid4())}
+    threading.Thread(target=send, args=(port, "POST", "/pay", headers), daemon=True).start()
 
 
 def view(_shop: str, port: int) -> None:
@@ -64,6 +75,8 @@ def view(_shop: str, port: int) -> None:
 def scan(shop: str, port: int) -> None:
     if shop == "bot" and TROUBLE.exists():
         send(port, "POST", "/pay", {})
+    elif shop == "batch" and TROUBLE.exists():
+        send(port, "POST", "/pay", {"X-Api-Key": "batch-bad", "Idempotency-Key": str(uuid.uuid4())})
 
 
 def repeat(visit: Callable[[str, int], None], per_second: int, shop: str, port: int) -> None:
@@ -74,6 +87,7 @@ def repeat(visit: Callable[[str, int], None], per_second: int, shop: str, port: 
         visit(shop, port)
 
 
+ThreadingHTTPServer.request_queue_size = 128
 api = ThreadingHTTPServer(("127.0.0.1", int(sys.argv[2])), Api)
 for name, front in (argument.split("=") for argument in sys.argv[3:]):
     for visitor in ((pay, 2), (view, 4), (scan, 25)):

@@ -1,51 +1,66 @@
 #!/usr/bin/env bash
 # Checks who is paged when payments stop succeeding. It uses the alert rules at their real speed, and takes 15 minutes.
 #
-# Four shops run side by side, as four jobs of one Prometheus. Each has nginx, two gateways, page views and two payments
+# Nine shops run side by side, as nine jobs of one Prometheus. Each has nginx, two gateways, page views and two payments
 # a second. Their trouble begins after ten minutes:
 #
 #   refused    The API refuses each payment with 400.    One page must come within four minutes.
 #   stripped   nginx drops the key's header.             One page must come within four minutes.
 #   declines   The API declines 30 % of the payments.    No page may come.
 #   bot        A bot sends 25 bad requests a second.     No page may come.
+#   lost       The API returns 502 for two minutes.      One page must come within four minutes.
+#   hangs      Calls time out after 80 seconds.          One page must come within four minutes.
+#
+# These shops have a circuit breaker:
+#
+#   errors     The API returns 500 for two minutes.      One page must come within four minutes.
+#   stuck      Calls time out after 80 seconds.          One page must come within four minutes.
+#   batch      One caller's payments all get 500.        No page may come.
+#
+# Unknown keys get a page of their own, which may follow the first.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 # shellcheck source=tests/ops/common.sh
 . tests/ops/common.sh
 
-shops=(refused stripped declines bot)
+shops=(refused stripped declines bot lost hangs errors stuck batch)
 calm=600 deadline=240 trouble=300 # seconds
 step=15                           # seconds between scrapes, and between evaluations
 
-# The port of each shop's nginx. Its gateways have the next two ports, and their admin ports are 5 higher.
+# The port of each shop's nginx. Its gateways have the next two ports, and their admin ports are 2 higher.
 declare -A front
 
 start_shop() {
-  local shop=$1 port
+  local shop=$1 port breaker=false
+  [[ $shop != @(errors|stuck|batch) ]] || breaker=true
   cat >"$work/$shop.yaml" <<CONFIG
 listen: { address: "\${LISTEN}" }
+drain_timeout: 90s
 admin: { address: "\${ADMIN}" }
 ledger:
   kind: zookeeper
   zookeeper: { servers: [$(tests/servers/ensemble.sh servers)], root: /$shop }
 upstreams:
-  shop: { endpoints: ["http://127.0.0.1:$api"] }
+  shop: { endpoints: ["http://127.0.0.1:$api"], request_timeout: 80s }
 routes:
-  - { name: pay, match: { path_prefix: /pay }, upstream: shop, idempotency: { scope: [X-Api-Key], namespace: pay } }
+  - name: pay
+    match: { path_prefix: /pay }
+    upstream: shop
+    idempotency: { scope: [X-Api-Key], namespace: pay, circuit_breaker: $breaker }
 CONFIG
   for port in $((front[$shop] + 1)) $((front[$shop] + 2)); do
-    LISTEN=127.0.0.1:$port ADMIN=127.0.0.1:$((port + 5)) \
+    LISTEN=127.0.0.1:$port ADMIN=127.0.0.1:$((port + 2)) \
       background "gateway-$port" "$program" serve --config "$work/$shop.yaml"
-    until_true "a gateway of $shop" answers "http://127.0.0.1:$((port + 5))/readyz"
+    until_true "a gateway of $shop" answers "http://127.0.0.1:$((port + 2))/readyz"
   done
 }
 
 start_nginx() {
   local shop port
   {
-    echo "daemon off; master_process off; pid $work/nginx.pid; events {}"
-    echo "http { access_log off;"
+    echo "daemon off; master_process off; pid $work/nginx.pid; events { worker_connections 1000; }"
+    echo "http { access_log off; proxy_read_timeout 100s;"
     printf "%s_temp_path $work/nginx;\n" client_body proxy fastcgi uwsgi scgi
     for shop in "${shops[@]}"; do
       port=${front[$shop]}
@@ -72,7 +87,7 @@ start_prometheus() {
     echo "scrape_configs:"
     for shop in "${shops[@]}"; do
       echo "  - job_name: $shop"
-      echo "    static_configs: [{ targets: ['127.0.0.1:$((front[$shop] + 6))', '127.0.0.1:$((front[$shop] + 7))'] }]"
+      echo "    static_configs: [{ targets: ['127.0.0.1:$((front[$shop] + 3))', '127.0.0.1:$((front[$shop] + 4))'] }]"
     done
   } >"$work/prometheus.yaml"
   background prometheus prometheus --config.file "$work/prometheus.yaml" \
@@ -95,7 +110,7 @@ pages() {
 # reports SHOP CONDITION: checks the route's attempts in the report of both gateways, which covers midnight, too.
 reports() {
   local port report
-  for port in $((front[$1] + 6)) $((front[$1] + 7)); do
+  for port in $((front[$1] + 3)) $((front[$1] + 4)); do
     report=$("$program" report --admin "http://127.0.0.1:$port" --days 2 --json)
     jq -e ".attempts.pay | $2" <<<"$report" >/dev/null || fail "$1: the report contradicts $2: $report"
   done
@@ -109,8 +124,17 @@ has_paged() {
   ((BASH_REMATCH[1] <= deadline)) || fail "$1: the page came only after ${BASH_REMATCH[1]} s"
   echo "successes: $1 sent one page, after ${BASH_REMATCH[1]} s"
   reports "$1" ".nothing_succeeds and .last_cause == \"$2\""
-  text=$("$program" report --admin "http://127.0.0.1:$((front[$1] + 6))" --days 2)
+  text=$("$program" report --admin "http://127.0.0.1:$((front[$1] + 3))" --days 2)
   [[ ${text//$'\n'/ } == *"Nothing has succeeded on "?(\`)pay*"$2"* ]] || fail "$1: the report lacks the route or the cause: $text"
+}
+
+# has_paged_for_api SHOP ALERT: ALERT is a regular expression without groups.
+has_paged_for_api() {
+  local sent expected="^($2) ([0-9]+)( OncegateKeysUnknown [0-9]+)?$"
+  sent=$(pages "$1" | sort -nk2 | xargs)
+  [[ $sent =~ $expected ]] || fail "$1: expected one page, and got: ${sent:-none}"
+  ((BASH_REMATCH[2] <= deadline)) || fail "$1: the page came only after ${BASH_REMATCH[2]} s"
+  echo "successes: $1 sent these pages, after these seconds: $sent"
 }
 
 # is_quiet SHOP LOW HIGH: the share of failures must be between these two, which shows that the trouble was real.
@@ -130,7 +154,7 @@ export ONCEGATE_ZK_SERVERS=1 ONCEGATE_ZK_TICK=2000
 start_zookeeper
 fronts=()
 for shop in "${shops[@]}"; do
-  front[$shop]=$((base + 30 + 10 * ${#fronts[@]}))
+  front[$shop]=$((base + 30 + 5 * ${#fronts[@]}))
   fronts+=("$shop=${front[$shop]}")
   start_shop "$shop"
 done
@@ -149,3 +173,10 @@ has_paged refused 400
 has_paged stripped key-missing
 is_quiet declines 0.25 0.35
 is_quiet bot 0.9 1
+has_paged_for_api lost OncegateUpstreamFails
+has_paged_for_api hangs 'OncegateUpstreamFails|OncegateNothingSucceeds'
+has_paged_for_api errors OncegateUpstreamFails
+has_paged_for_api stuck OncegateUpstreamFails
+is_quiet batch 0.9 1
+holds "sum(rate(oncegate_requests_total{job='batch', outcome='upstream_unreachable'}[5m]))
+  / sum(rate(oncegate_requests_total{job='batch'}[5m])) > 0.05" || fail "batch: the breaker has refused too few requests for a page"
