@@ -1,19 +1,18 @@
-"""Collects the rows of each key, and uses the controls to test the exports."""
+"""Collects the rows of each key, and uses the controls to test the columns."""
 
 from collections import Counter, defaultdict
 from dataclasses import dataclass
-from datetime import UTC, datetime
 from itertools import groupby
 
 from clock import Clock, Span, calibrate, zone_name
 from errors import Refused
 from export import Export, Layout, Row
-from keys import MARGIN_SECONDS, MIN_CONTROLS, Incident, Key, simplified
+from keys import MIN_CONTROLS, PUNCTUATION, Incident, Key, simplified
 
 # How far the clocks of the gateway and the API may differ.
 SKEW_SECONDS = 5
-# A run of keys without a row looks like a missing page if it is less likely than this.
-MIN_CHANCE = 0.001
+
+Payment = list[tuple[Span, Row]]
 
 
 @dataclass(frozen=True)
@@ -33,12 +32,15 @@ class Evidence:
         self.statuses: Counter[str] = Counter()
         self.unpaid_without_reference = 0
         # For each export, the times of the controls that are paid in it at the time of their key.
-        self._matched: list[list[float]] = []
-        self._sorted_by_status: list[Export] = []
+        self.matched: list[list[float]] = []
+        self.sorted_by_status: list[Export] = []
+        # A row that two pages repeat must not make up for one that both lack.
+        self.distinct_rows: set[int] = set()
+        # The place and the possible times of each row that may have taken money, but has no key.
+        self.strays: list[tuple[str, set[Span]]] = []
         self._events: defaultdict[str, list[Event]] = defaultdict(list)
-        self._stray_count, self._first_stray = 0, ""
 
-        keys = incident.unknown + incident.controls + incident.declined
+        keys = incident.spoiled + incident.controls + incident.declined
         wanted = {simplified(key.reference) for key in keys if key.reference}
         owners: defaultdict[str, set[str]] = defaultdict(set)
         clocks = []
@@ -58,90 +60,29 @@ class Evidence:
         statuses = Counter(
             status for key in incident.controls for status in {e.row.status for e in self.of(key)}
         )
+        self.missing_controls = [key for key in incident.controls if not self._has_payment(key)]
+        self.found_controls = len(incident.controls) - len(self.missing_controls)
         # Steps that most successful payments go through, such as "received".
-        self.usual_statuses = {s for s, n in statuses.items() if 2 * n > len(incident.controls)}
+        self.usual_statuses = {s for s, n in statuses.items() if 2 * n > self.found_controls}
 
     def of(self, key: Key) -> list[Event]:
         """The rows with this or a similar reference, and the other rows of their payments."""
         return self._events.get(simplified(key.reference), []) if key.reference else []
 
-    def missing_controls(self) -> list[Key]:
-        """The controls without a row that can be their payment."""
+    def has_failed(self, payment: Payment) -> bool:
+        """Whether the payment was never paid, and its last row is a failure."""
+        last = max(time.start for time, _ in payment)
+        return all(row.status not in self.layout.paid for _, row in payment) and any(
+            row.status in self.layout.failed and time.start == last for time, row in payment
+        )
 
-        def fits(key: Key, event: Event) -> bool:
-            return (
-                event.row.reference == key.reference
-                and event.row.status not in self.layout.failed
-                and (not event.time or event.time.start <= key.since + SKEW_SECONDS)
-            )
-
-        controls = self.incident.controls
-        return [key for key in controls if not any(fits(key, event) for event in self.of(key))]
-
-    def doubts(self) -> list[str]:
-        """The reasons to think that the exports lack payments."""
-        incident, doubts = self.incident, []
-        if missing := self.missing_controls():
-            times = [key.since for key in incident.controls]
-            doubts.append(
-                f"{len(missing)} of {len(times)} controls are missing, such as "
-                f"{missing[0].reference!r}; export all payments from {_utc(min(times) - 60)} "
-                f"to {_utc(max(times) + 60)}"
-            )
-        sides = [
-            (sum(t < incident.start for t in times), sum(t > incident.end for t in times))
-            for times in self._matched
-        ]
-        before, after = max(sides, key=min)
-        for count, side in (
-            (before, f"before {_utc(incident.start)}"),
-            (after, f"after {_utc(incident.end)}"),
-        ):
-            if count < MIN_CONTROLS:
-                doubts.append(
-                    f"only {count} controls are from {side}; one export must span the incident, "
-                    f"with {MIN_CONTROLS} on each side"
-                )
-        if self._stray_count:
-            doubts.append(
-                f"{self._stray_count} rows belong to no key, and are from the incident or the "
-                f"{MARGIN_SECONDS // 60} minutes after it, or have no readable time; the first is "
-                f"{self._first_stray}"
-            )
-        first, last = min(map(min, self._matched)), max(map(max, self._matched))
-        if lacking := [k for k in incident.declined if first <= k.since <= last and not self.of(k)]:
-            doubts.append(
-                f"{len(lacking)} keys that got a 402 are missing, such as "
-                f"{lacking[0].reference!r}; export all statuses"
-            )
-        for export in self._sorted_by_status:
-            doubts.append(
-                f"{export.path} is sorted by status, so a row limit would hide whole statuses; "
-                "export it in the order of time"
-            )
-        return doubts + self._gaps()
-
-    def _gaps(self) -> list[str]:
-        """Finds runs of keys without a row that are too long for chance, given the other keys."""
-        incident, gaps = self.incident, []
-        keys = sorted(filter(incident.is_sole_owner, incident.unknown), key=lambda key: key.begun)
-        rowless = {
-            key
-            for key in keys
-            if not any(e.time and overlaps(e.time, key.begun, incident.end) for e in self.of(key))
-        }
-        if len(rowless) == len(keys):
-            return ["no unknown key has a row from the time of the incident"]
-        for is_rowless, group in groupby(keys, key=rowless.__contains__):
-            run = list(group)
-            # Adding one key of each kind keeps the share above 0 and below 1.
-            share = (len(rowless) - len(run) + 1) / (len(keys) - len(run) + 2)
-            if is_rowless and len(keys) * share ** len(run) < MIN_CHANCE:
-                gaps.append(
-                    f"{len(run)} consecutive keys have no row, from {_utc(run[0].begun)} to "
-                    f"{_utc(run[-1].begun)}; a page may be missing"
-                )
-        return gaps
+    def _has_payment(self, control: Key) -> bool:
+        return any(
+            event.row.reference == control.reference
+            and event.row.status not in self.layout.failed
+            and (not event.time or event.time.start <= control.since + SKEW_SECONDS)
+            for event in self.of(control)
+        )
 
     def _test_columns(self, export: Export, rows: list[Row]) -> Clock:
         """Requires that successful keys are paid in the export, and that declined ones are not."""
@@ -168,12 +109,13 @@ class Evidence:
                 raise Refused(
                     f"only {count} of {len(controls)} controls are {what} {export.path}, and "
                     f"{MIN_CONTROLS} are needed; check {option} and the export's range"
+                    + (_mismatch(export, controls) if what == "in" else "")
                 )
         declined = [key for key in self.incident.declined if key.reference in present]
         if 2 * sum(map(is_paid_in_time, declined)) > len(declined):
             raise Refused(f"payments that got a 402 are paid in {export.path}; check --paid")
         assert clock, "controls match only if there is a clock"
-        self._matched.append([key.since for key in controls if key.reference in matched])
+        self.matched.append(sorted(key.since for key in controls if key.reference in matched))
         self.zones.append(zone_name(clock.offset_seconds))
         return clock
 
@@ -182,7 +124,9 @@ class Evidence:
     ) -> None:
         incident = self.incident
         statuses, starts = [], []
+        keyless: list[tuple[Row, set[Span]]] = []
         for row in export:
+            self.distinct_rows.add(row.digest)
             spans = clock.read(row.time)
             statuses.append(row.status)
             if spans:
@@ -194,21 +138,47 @@ class Evidence:
             if row.reference and (reference := simplified(row.reference)) in wanted:
                 references = {reference}
             if row.may_be_cut and row.reference:
-                longer = (k for k in incident.unknown if k.reference.startswith(row.reference))
+                longer = (k for k in incident.spoiled if k.reference.startswith(row.reference))
                 references = references | {simplified(key.reference) for key in longer}
             for reference in references:
                 time = next(iter(spans)) if len(spans) == 1 else None
                 self._events[reference].append(Event(row, time))
             if row.reference in incident.references or (references and not row.reference):
                 continue
-            # A stalled API can run a request long after its timeout.
-            end = incident.end + MARGIN_SECONDS
-            if not spans or any(overlaps(span, incident.start, end) for span in spans):
-                self._stray_count += 1
-                self._first_stray = self._first_stray or f"line {row.line} of {export.path}"
+            if not (row.reference and row.shows_refund):
+                keyless.append((row, spans))
+        self._add_strays(export, keyless)
         self.statuses.update(statuses)
         if _is_grouped(statuses) and sorted(starts) not in (starts, starts[::-1]):
-            self._sorted_by_status.append(export)
+            self.sorted_by_status.append(export)
+
+    def _add_strays(self, export: Export, rows: list[tuple[Row, set[Span]]]) -> None:
+        """Leaves out failed payments, with their earlier steps."""
+        payments: defaultdict[tuple[str, str], Payment] = defaultdict(list)
+        for row, spans in rows:
+            if row.id and len(spans) == 1:
+                payments[row.id, row.reference] += [(span, row) for span in spans]
+        failed = {row.line for it in payments.values() if self.has_failed(it) for _, row in it}
+        for row, spans in rows:
+            if row.status not in self.layout.failed and row.line not in failed:
+                self.strays.append((f"line {row.line} of {export.path}", spans))
+
+
+def _mismatch(export: Export, controls: list[Key]) -> str:
+    """Shows a cell beside a key's reference, if possible of the same order."""
+    references = {simplified(key.reference): key.reference for key in controls}
+    example = ""
+    for row in export:
+        cell = row.reference_cell
+        words = map(simplified, [cell, *PUNCTUATION.split(cell)])
+        own = next((references[word] for word in words if word in references), None)
+        if own and own != row.reference:
+            return f"\nLine {row.line} has {cell!r:.100}, and its key has {own!r}."
+        if controls and not (own or example):
+            example = (
+                f"\nLine {row.line} has {cell!r:.100}, and a key has {controls[0].reference!r}."
+            )
+    return example
 
 
 def _is_grouped(statuses: list[str]) -> bool:
@@ -219,7 +189,3 @@ def _is_grouped(statuses: list[str]) -> bool:
 
 def overlaps(span: Span, start: float, end: float) -> bool:
     return span.end > start - SKEW_SECONDS and span.start <= end + SKEW_SECONDS
-
-
-def _utc(seconds: float) -> str:
-    return f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%d %H:%M:%S} UTC"

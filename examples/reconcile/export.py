@@ -16,6 +16,11 @@ from errors import Refused
 DELIMITERS = ",;\t|"
 MAX_TITLE_LINES = 50
 MAX_CELL_CHARACTERS = 1 << 24
+# These patterns apply to folded text.
+REFUND = re.compile("refund(?!able)|chargeback|revers(al|ed)|erstatt|rembours|reembols")
+REFUND_TERMS = re.compile("deadline|until|policy|eligible|url")
+NOTHING = re.compile(r"\W*|[^1-9]*0[^1-9]*|false|f|no?|none|null|nil|n/a|\\n|not?[ _-].*")
+TOTALS = re.compile(r"((grand |sub)?totals?|sum|summe|gesamt)([: ].*)?|\(\d+ rows\)")
 
 
 @dataclass(frozen=True)
@@ -40,8 +45,14 @@ class Row(NamedTuple):
     time: str
     # The cells of `Layout.response`.
     response: tuple[str, ...]
-    # Whether the file ends in one of these cells, without a newline.
+    # Whether the file ends in or before a cell that is read, without a newline.
     may_be_cut: bool
+    # The reference before `Layout.pattern` is applied.
+    reference_cell: str
+    # Whether its status, its type or a column like `refunded_amount` shows a refund.
+    shows_refund: bool
+    # A hash of all cells.
+    digest: int
 
 
 class Export:
@@ -58,6 +69,11 @@ class Export:
     def __iter__(self) -> Iterator[Row]:
         places = [self._header.index(folded(name)) for name in self._names]
         first_response_cell = len(places) - len(self._layout.response)
+        columns = list(enumerate(self._header))
+        refunds = [
+            n for n, name in columns if REFUND.search(name) and not REFUND_TERMS.search(name)
+        ]
+        kinds = [places[2], *(n for n, name in columns if name.endswith(("type", "category")))]
         for line, record, cut_place in self._records():
             cells = [record[place].strip() for place in places]
             reference, payment, status = normalize("NFC", cells[0]), cells[1], cells[2]
@@ -65,8 +81,21 @@ class Export:
                 found = set(self._layout.pattern.findall(reference))
                 reference = found.pop() if len(found) == 1 else ""
             time, response = " ".join(cells[3:first_response_cell]), cells[first_response_cell:]
-            may_be_cut = cut_place in places
-            yield Row(line, reference, payment, folded(status), time, tuple(response), may_be_cut)
+            row = Row(
+                line,
+                reference,
+                payment,
+                folded(status),
+                time,
+                tuple(response),
+                may_be_cut=cut_place is not None and cut_place <= max(places + refunds),
+                reference_cell=cells[0],
+                shows_refund=any(REFUND.search(record[n].casefold()) for n in kinds)
+                or not all(NOTHING.fullmatch(folded(record[n])) for n in refunds),
+                digest=hash(tuple(record)),
+            )
+            if not _is_totals(row, record):
+                yield row
 
     def _lines(self) -> Iterator[str]:
         is_utf16 = self._bytes.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
@@ -121,6 +150,14 @@ class Export:
     def _is_header(self, cells: list[str]) -> bool:
         """Files that were joined repeat their header."""
         return all(folded(cell) == name for cell, name in zip(cells, self._header, strict=False))
+
+
+def _is_totals(row: Row, record: list[str]) -> bool:
+    """Whether the line has no time and no status, and either a label like "Total" or no ids."""
+    if re.search(r"\d:\d|\d{10}", row.time) or (row.status and not TOTALS.fullmatch(row.status)):
+        return False
+    has_label = any(TOTALS.fullmatch(folded(cell)) for cell in record)
+    return has_label or not (record[0] or row.id or row.reference_cell)
 
 
 def folded(text: str) -> str:

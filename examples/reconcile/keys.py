@@ -2,9 +2,12 @@
 
 import json
 import re
+from bisect import bisect_left, bisect_right
 from collections import Counter
+from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime
+from itertools import accumulate
 from pathlib import Path
 from typing import Any
 from unicodedata import normalize
@@ -12,7 +15,7 @@ from unicodedata import normalize
 from errors import Refused
 
 MIN_CONTROLS = 5
-# Successful keys within this time of the incident are controls.
+# Successful keys within this time of a spoiled key are controls.
 MARGIN_SECONDS = 600
 # With these results, the route's probe has seen an operation at the API.
 SIGHTINGS = ("several", "other-caller", "too-old", "no-answer-fits")
@@ -26,6 +29,7 @@ class Key:
     route: str
     state: str
     reference: str
+    # A completed key has forgotten when it began, so this equals `since`.
     begun: float
     since: float
     # The status of the API's own response. It is 0 if there is none, or an operator stored it.
@@ -34,41 +38,67 @@ class Key:
     # Whether the gateway has its own reason to think that the payment ran, or still runs.
     may_have_run: bool
 
+    @property
+    def has_5xx(self) -> bool:
+        return self.status >= 500
+
+
+class Periods:
+    """Periods of time, which may overlap."""
+
+    def __init__(self, periods: Iterable[tuple[float, float]]) -> None:
+        ordered = sorted(periods)
+        self._starts = [start for start, _ in ordered]
+        self._latest_ends = list(accumulate((end for _, end in ordered), max))
+
+    def touch(self, start: float, end: float) -> bool:
+        begun = bisect_right(self._starts, end)
+        return begun > 0 and self._latest_ends[begun - 1] >= start
+
 
 class Incident:
-    """The unknown keys of a route, and the keys around them."""
+    """A route's spoiled keys, which are unknown or have a stored 5xx, and the keys around them."""
 
     def __init__(self, keys: list[Key], route: str, timeout_seconds: float) -> None:
         own = [key for key in keys if key.route == route]
-        self.unknown = [key for key in own if key.state == "unknown"]
-        if not self.unknown:
-            raise Refused(f"the list has no unknown key of the route {route!r}")
-        if not any(key.reference for key in self.unknown):
-            raise Refused("no unknown key has the reference that --match names")
+        self.spoiled = [key for key in own if key.state == "unknown" or key.has_5xx]
+        if not self.spoiled:
+            raise Refused(f"the list has no unknown key or stored 5xx of the route {route!r}")
+        if not any(key.reference for key in self.spoiled):
+            raise Refused("no unknown key or stored 5xx has the reference that --match names")
         self.timeout_seconds = timeout_seconds
-        self.start = min(key.begun for key in self.unknown)
-        self.end = max(key.since for key in self.unknown) + timeout_seconds
         self.references = {key.reference for key in keys if key.reference}
         self.owners = Counter(simplified(key.reference) for key in keys if key.reference)
         self.declined = [key for key in own if key.status == 402 and self.is_sole_owner(key)]
-        self.controls = self._around([k for k in own if k.reference and 200 <= k.status < 300])
+        successes = [key for key in own if key.reference and 200 <= key.status < 300]
+        self._success_times = sorted(key.since for key in successes)
+        around = Periods(map(self.surroundings, self.spoiled))
+        self.controls = [key for key in successes if around.touch(key.since, key.since)]
         if len(self.controls) < MIN_CONTROLS:
             raise Refused(
                 f"the list has {len(self.controls)} successful keys with this reference, and "
-                f"{MIN_CONTROLS} are needed as controls; list the keys of all states, and check "
-                "that the route has `store_key: always`"
+                f"{MIN_CONTROLS} are needed as controls; list the keys of all states. If the "
+                "route had no `store_key: always` before the incident, follow "
+                "docs/runbook.md#many-unknown-keys-in-a-spreadsheet"
             )
 
     def is_sole_owner(self, key: Key) -> bool:
         return bool(key.reference) and self.owners[simplified(key.reference)] == 1
 
-    def _around(self, keys: list[Key]) -> list[Key]:
-        """Selects the keys near the incident. On a quiet route, it looks further."""
-        before = sorted(key.since for key in keys if key.since < self.start)[-MIN_CONTROLS:]
-        after = sorted(key.since for key in keys if key.since > self.end)[:MIN_CONTROLS]
-        first = min([self.start - MARGIN_SECONDS, *before])
-        last = max([self.end + MARGIN_SECONDS, *after])
-        return [key for key in keys if first <= key.since <= last]
+    def attempt(self, key: Key) -> tuple[float, float]:
+        """The time in which the API can have begun the payment of a spoiled key."""
+        start = key.since - self.timeout_seconds if key.has_5xx else key.begun
+        return start, key.since + self.timeout_seconds
+
+    def surroundings(self, key: Key) -> tuple[float, float]:
+        """The time of a key's controls. On a quiet route, it is longer."""
+        (start, end), times = self.attempt(key), self._success_times
+        left, right = bisect_left(times, start), bisect_right(times, end)
+        before, after = (
+            times[max(left - MIN_CONTROLS, 0) : left],
+            times[right : right + MIN_CONTROLS],
+        )
+        return min([start - MARGIN_SECONDS, *before]), max([end + MARGIN_SECONDS, *after])
 
 
 def simplified(reference: str) -> str:

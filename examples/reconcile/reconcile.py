@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Compares unknown keys with an export of payments, and writes files for `oncegate keys resolve`
-and `oncegate keys release`. It changes no key. README.md has an example."""
+"""Compares unknown keys and stored 5xx with an export of payments, and writes files for
+`oncegate keys resolve` and `oncegate keys release`. It changes no key. README.md has an example."""
 
 import argparse
 import re
@@ -9,6 +9,7 @@ from collections import Counter
 from pathlib import Path
 
 import results
+from completeness import Completeness
 from errors import Refused
 from evidence import Evidence
 from export import Export, Layout, folded
@@ -20,12 +21,14 @@ MAX_TIMEOUT_SECONDS = 3600
 MAX_STATUSES_SHOWN = 20
 UNPAID_WORDS = re.compile("pending|refund|declin|fail|cancel|refus|reject|revers|unpaid|chargeback")
 
+DO_NOT_FILTER = "Don't filter the export or delete rows: a hidden payment would run twice."
+OUTSIDE = Check("outside the export's time, or too near its start or end")
 BLIND_SPOTS = """\
-A missing row proves nothing. Before you release absent.csv, rule out what no control can show:
+A missing row proves nothing. Before you release these keys, rule out what no control can show:
   - an export without pending payments
   - an export that is filtered to "paid"
   - a shop with a second provider
-  - a missing page or a row limit; compare the number of rows with that at the source
+  - a missing page or a row limit; --rows finds that only if you counted at the source
   - a shop that records a payment only after the provider has charged it; check the provider, too"""
 
 
@@ -35,7 +38,7 @@ def parse_arguments() -> argparse.Namespace:
     add("exports", nargs="+", type=Path, metavar="EXPORT", help="a CSV file of payments")
     for option, value, meaning in (
         ("--keys", "FILE", "the output of `oncegate keys list --json`, with all states"),
-        ("--route", "NAME", "the route whose keys are unknown"),
+        ("--route", "NAME", "the route whose keys you want to settle"),
         ("--match", "REFERENCE=COLUMN", "the route's reference, and the column that has it"),
         ("--id", "COLUMN", "the column that identifies a payment"),
         ("--paid", "COLUMN=VALUES", "the status column, and its values for a paid payment"),
@@ -47,6 +50,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--request-timeout", required=True, type=float, metavar="SECONDS", help="that of the API")
     add("--failed", default="", metavar="VALUES", help="the statuses for which no money moved")
     add("--pattern", metavar="REGEX", help="finds the reference in its cell, with one group")
+    add("--rows", type=int, metavar="N", help="the source's count, with only a filter by time")
     add("--write-absent", action="store_true", help="also list the keys that have no row")
     return parser.parse_args()
 
@@ -84,15 +88,15 @@ def layout_of(arguments: argparse.Namespace, response: results.Response) -> Layo
 
 
 def report(verdicts: dict[Key, Verdict], evidence: Evidence) -> None:
-    def place(verdict: Verdict) -> str:
+    def place(key: Key, verdict: Verdict) -> str:
         if isinstance(verdict, Check):
             return f"check.csv: {verdict.why}"
-        return "ran.csv" if isinstance(verdict, Ran) else "absent.csv"
+        return "ran.csv" if isinstance(verdict, Ran) else results.absent_file(key)
 
     controls, zones = len(evidence.incident.controls), " and ".join(evidence.zones)
-    found = controls - len(evidence.missing_controls())
+    found = evidence.found_controls
     print(f"The export has {found} of {controls} controls. Its times are in {zones}.")
-    for name, count in Counter(map(place, verdicts.values())).most_common():
+    for name, count in Counter(map(place, verdicts, verdicts.values())).most_common():
         print(f"{count:7} {name}")
 
 
@@ -123,34 +127,57 @@ def report_limits(ran: list[Key], evidence: Evidence) -> None:
         )
 
 
+def doubts_by_file(incident: Incident, completeness: Completeness) -> dict[str, list[str]]:
+    """A doubt that concerns only stored 5xx doesn't hold up the unknown keys."""
+    unknown = {key for key in completeness.covered if not key.has_5xx}
+    doubts = {"absent.csv": completeness.doubts(unknown or completeness.covered)}
+    if any(key.has_5xx for key in incident.spoiled):
+        doubts["absent-5xx.csv"] = doubts["absent.csv"] or completeness.doubts(completeness.covered)
+    return doubts
+
+
 def run(arguments: argparse.Namespace) -> int:
     if not 0 < arguments.request_timeout <= MAX_TIMEOUT_SECONDS:
         raise Refused(f"--request-timeout must be above 0, and at most {MAX_TIMEOUT_SECONDS}")
+    if arguments.rows is not None and arguments.rows <= 0:
+        raise Refused("--rows must be above 0; count all rows of the export's time at the source")
     response = results.Response(arguments.answer)
     layout = layout_of(arguments, response)
     keys = read_keys(Path(arguments.keys), arguments.match.partition("=")[0])
     incident = Incident(keys, arguments.route, arguments.request_timeout)
     evidence = Evidence(incident, layout, [Export(path, layout) for path in arguments.exports])
 
-    doubts = evidence.doubts()
-    with_absent = arguments.write_absent and not doubts
-    verdicts = {key: judge(key, evidence) for key in incident.unknown}
-    if not with_absent:
-        no_row = Check("no row, but the export may be incomplete")
-        verdicts = {key: no_row if it == Absent() else it for key, it in verdicts.items()}
-    results.write(Path(arguments.out), verdicts, evidence, response, with_absent)
+    completeness = Completeness(evidence, arguments.rows)
+    doubts = doubts_by_file(incident, completeness)
+    absent_files = [name for name in doubts if arguments.write_absent and not doubts[name]]
+
+    def decide(key: Key) -> Verdict:
+        match verdict := judge(key, evidence):
+            case Absent() if key not in completeness.covered:
+                return OUTSIDE
+            case Absent() if results.absent_file(key) not in absent_files:
+                return Check("no row, but the export may be incomplete")
+            case Ran(row) if not response.fits(row):
+                return Check("a cell for the response is not a JSON number")
+        return verdict
+
+    verdicts = {key: decide(key) for key in incident.spoiled}
+    results.write(Path(arguments.out), verdicts, evidence, response, absent_files)
 
     report(verdicts, evidence)
     report_statuses(evidence)
     report_limits([key for key, it in verdicts.items() if isinstance(it, Ran)], evidence)
-    if doubts:
-        print("There is no absent.csv, because the export may be incomplete:")
-        print("\n".join(f"  - {doubt}" for doubt in doubts))
+    if outside := [key for key in incident.spoiled if key not in completeness.covered]:
+        print(f"{len(outside)} keys need a longer export: {completeness.needed_time(outside)}.")
+    if withheld := [name for name in doubts if doubts[name]]:
+        print(f"There is no {' or '.join(withheld)}, because the export may be incomplete:")
+        print("\n".join(f"  - {doubt}" for doubt in doubts[withheld[0]]))
+        print(DO_NOT_FILTER)
         print("A refund can be missing, too. Prefer a complete export to this ran.csv.")
-    elif with_absent:
+    if absent_files:
         print(BLIND_SPOTS)
     print("No key was changed.")
-    return EXIT_ABSENT_WITHHELD if arguments.write_absent and doubts else 0
+    return EXIT_ABSENT_WITHHELD if arguments.write_absent and not absent_files else 0
 
 
 def main() -> int:
@@ -158,7 +185,7 @@ def main() -> int:
         remove_earlier_results()
         return run(parse_arguments())
     except Refused as reason:
-        print(f"error: {reason}\nNothing was written.", file=sys.stderr)
+        print(f"error: {reason}\nNothing was written. {DO_NOT_FILTER}", file=sys.stderr)
     except OSError as error:
         print(f"error: {error}", file=sys.stderr)
     return EXIT_REFUSED

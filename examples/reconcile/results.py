@@ -11,8 +11,10 @@ from export import Row
 from keys import Key
 from verdicts import Absent, Check, Ran, Verdict
 
-FILES = ("absent.csv", "ran.csv", "check.csv")
+FILES = ("absent.csv", "absent-5xx.csv", "ran.csv", "check.csv")
 PLACEHOLDER = re.compile(r"\$\{(.+?)\}")
+STRING_OR_PLACEHOLDER = re.compile(r'"(?:\\.|[^"\\])*"|' + PLACEHOLDER.pattern)
+JSON_NUMBER = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?")
 
 
 class Response:
@@ -23,16 +25,23 @@ class Response:
         self.columns: list[str] = PLACEHOLDER.findall(self._template)
         if not re.fullmatch("2[0-9][0-9]", self.status):
             raise Refused("--answer must begin with a status from 200 to 299")
+        self._numbers = set(STRING_OR_PLACEHOLDER.findall(self._template)) - {""}
+        # Unlike a digit, `null` is valid only as a whole value.
+        sample = STRING_OR_PLACEHOLDER.sub(lambda it: "null" if it[1] else it[0], self._template)
         try:
-            # This fails for a placeholder outside a string, where a cell could add members.
-            is_valid = isinstance(json.loads(self._template or "{}"), dict | list)
+            is_valid = isinstance(json.loads(sample or "{}"), dict | list)
         except ValueError:
             is_valid = False
         if not is_valid:
             raise Refused(
                 "the body of --answer must be a JSON object or array, with each ${Column} "
-                "inside a string"
+                "inside a string or in place of a number"
             )
+
+    def fits(self, row: Row) -> bool:
+        """Whether each cell outside a string is a number. Other text could add members."""
+        cells = dict(zip(self.columns, row.response, strict=True))
+        return all(JSON_NUMBER.fullmatch(cells[column]) for column in self._numbers)
 
     def body(self, row: Row) -> str:
         cells = dict(zip(self.columns, row.response, strict=True))
@@ -42,6 +51,10 @@ class Response:
             return json.dumps(cells[placeholder[1]])[1:-1].replace(";", r"\u003b")
 
         return PLACEHOLDER.sub(escaped, self._template)
+
+
+def absent_file(key: Key) -> str:
+    return "absent-5xx.csv" if key.has_5xx else "absent.csv"
 
 
 def remove(folder: Path) -> None:
@@ -54,28 +67,28 @@ def write(
     verdicts: dict[Key, Verdict],
     evidence: Evidence,
     response: Response,
-    with_absent: bool,
+    absent_files: list[str],
 ) -> None:
     ran = [["id", "fencing_token", "status", "body"]]
-    absent = [["id", "fencing_token"]]
-    check = [["id", "fencing_token", "status", "body", "why", "reference", "payments"]]
+    absent = {name: [["id", "fencing_token"]] for name in absent_files}
+    check = [["id", "fencing_token", "status", "body", "why", "reference", "payments", "stored"]]
     for key, verdict in verdicts.items():
         attempt = [key.id, f"t{key.fencing_token}"]
         match verdict:
             case Ran(row):
                 ran.append([*attempt, response.status, response.body(row)])
             case Absent():
-                absent.append(attempt)
+                absent[absent_file(key)].append(attempt)
             case Check(why):
                 rows = dict.fromkeys(f"{e.row.id} ({e.row.status})" for e in evidence.of(key))
                 facts = [_as_text(key.reference), _as_text(" ".join(list(rows)[:10]))]
                 # `resolve` refuses this status, and `release` refuses a row with any status.
-                check.append([*attempt, "?", "", why, *facts])
+                check.append([*attempt, "?", "", why, *facts, str(key.status or "")])
     folder.mkdir(parents=True, exist_ok=True)
     _write_table(folder / "check.csv", check)
     _write_table(folder / "ran.csv", ran)
-    if with_absent:
-        _write_table(folder / "absent.csv", absent)
+    for name, table in absent.items():
+        _write_table(folder / name, table)
 
 
 def _write_table(path: Path, rows: list[list[str]]) -> None:

@@ -1,18 +1,15 @@
-"""Sorts each unknown key into one of three kinds: it ran, it has no row, or it needs a person."""
+"""Sorts each spoiled key into one of three kinds: it ran, it has no row, or it needs a person."""
 
 import re
 from collections import defaultdict
 from dataclasses import dataclass
 
-from clock import Span
-from evidence import Evidence, overlaps
+from evidence import Evidence, Payment, overlaps
 from export import Row
 from keys import Key
 
 # An empty cell, a number that a spreadsheet has rounded, or text in another encoding.
 DAMAGED_CELL = re.compile(r"^$|^\d([.,]\d+)?E\+\d+$|\ufffd")
-
-Payment = list[tuple[Span, Row]]
 
 
 @dataclass(frozen=True)
@@ -57,7 +54,7 @@ def judge(key: Key, evidence: Evidence) -> Verdict:
         if not event.time:
             return Check("a row's time is unreadable or ambiguous")
         payments[event.row.id].append((event.time, event.row))
-    live = [payment for payment in payments.values() if not _has_failed(payment, evidence)]
+    live = [payment for payment in payments.values() if not evidence.has_failed(payment)]
     if not live:
         return Check("only failed payments")
     if len(live) > 1:
@@ -65,18 +62,10 @@ def judge(key: Key, evidence: Evidence) -> Verdict:
     return _judge_payment(key, sorted(live[0], key=lambda event: event[0].start), evidence)
 
 
-def _has_failed(payment: Payment, evidence: Evidence) -> bool:
-    """Whether the payment was never paid, and its last row is a failure."""
-    layout, last = evidence.layout, max(time.start for time, _ in payment)
-    return all(row.status not in layout.paid for _, row in payment) and any(
-        row.status in layout.failed and time.start == last for time, row in payment
-    )
-
-
 def _judge_payment(key: Key, payment: Payment, evidence: Evidence) -> Verdict:
     """Judges the only payment of a key that didn't fail. Its rows are sorted by time."""
     began, _ = payment[0]
-    if not overlaps(began, key.begun, key.since + evidence.incident.timeout_seconds):
+    if not overlaps(began, *evidence.incident.attempt(key)):
         side = "before" if began.start < key.begun else "after"
         return Check(f"the payment began {side} this attempt")
     paid = [(time, row) for time, row in payment if row.status in evidence.layout.paid]
@@ -92,6 +81,10 @@ def _judge_payment(key: Key, payment: Payment, evidence: Evidence) -> Verdict:
         )
         if row.status not in evidence.layout.paid and not is_earlier_step:
             return Check("paid, but also refunded, failed or in another status")
+    if any(row.shows_refund for _, row in payment):
+        return Check("paid, but another column shows a refund")
+    if key.has_5xx:
+        return Check("paid, but its client gets a stored 5xx, so never release it")
     if any(DAMAGED_CELL.search(cell) for cell in paid_row.response):
         return Check("a cell for the response is empty, rounded or not UTF-8")
     return Ran(paid_row)

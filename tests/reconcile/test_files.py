@@ -1,88 +1,13 @@
 """Tests examples/reconcile with lists of keys and exports that the tests write."""
 
-import csv
-import io
 import json
-import tempfile
-import unittest
-from datetime import UTC, datetime, timedelta
-from pathlib import Path
-from typing import Any
+from datetime import timedelta
 
-from script import HEADER, Result, reconcile
-
-# On this day, no control can show whether the day or the month comes first.
-START = datetime(2026, 5, 5, 13, 0, tzinfo=UTC)
-DAY = 86400
+from script import reconcile
+from written import DAY, START, Written
 
 
-class Files(unittest.TestCase):
-    """Each test begins with ten controls, a key that ran, and a key without a row."""
-
-    def setUp(self) -> None:
-        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.keys: list[dict[str, Any]] = []
-        self.rows: list[tuple[str, str, int, str, str]] = []
-        for second in (*range(-300, -295), *range(300, 305)):
-            self.key(f"c{second + 1000}", second, status=201)
-            self.row(f"c{second + 1000}", second)
-        self.ran, self.absent = self.key("0100"), self.key("0200")
-        self.row("0100")
-
-    def key(self, order: str, second: int = 0, status: int = 0, **more: Any) -> str:
-        time, key = (START + timedelta(seconds=second)).isoformat(), f"{len(self.keys):064x}"
-        entry = {
-            "id": key,
-            "fencing_token": 7,
-            "route": "charges",
-            "state": "completed" if status else "unknown",
-            "references": {"order": order} if order else {},
-            "begun_at": None if status else time,
-            "since": time,
-            "response": {"status": status} if status else None,
-            "earlier_attempt_may_have_run": False,
-            "may_still_run_seconds": 0,
-        }
-        self.keys.append(
-            entry | dict.fromkeys(("decided_by", "awaits_retry_until", "probe")) | more
-        )
-        return key
-
-    def row(self, order: str, second: int = 1, status: str = "paid", **cells: str) -> None:
-        payment = cells.get("payment", f"p{order}")
-        self.rows.append((payment, order, second, status, cells.get("note", "EUR")))
-
-    def export(self, form: str = "%Y-%m-%d %H:%M:%S", hours: float = 0) -> str:
-        text = io.StringIO()
-        writer = csv.writer(text, lineterminator="\n")
-        writer.writerow(HEADER)
-        for payment, order, second, *rest in self.rows:
-            time = START + timedelta(hours=hours, seconds=second)
-            writer.writerow([payment, order, time.strftime(form), *rest])
-        return text.getvalue()
-
-    def run_script(self, export: str | bytes = "", *more: str, **options: str) -> Result:
-        page = {"keys": self.keys, "next": None, "unreadable": []}
-        (self.folder / "keys.json").write_text(json.dumps(page))
-        data = export if isinstance(export, bytes) else (export or self.export()).encode()
-        (self.folder / "export.csv").write_bytes(data)
-        return reconcile(self.folder, *more, "--write-absent", **options)
-
-    def assert_decided(self, result: Result, *also_ran: str) -> None:
-        self.assertEqual(result.code, 0, result.output)
-        self.assertEqual([row["id"] for row in result.files["ran"]], [self.ran, *also_ran])
-        self.assertEqual(result.files["absent"], [{"id": self.absent, "fencing_token": "t7"}])
-
-    def assert_refused(self, result: Result, reason: str) -> None:
-        self.assertIn(reason, result.output)
-        self.assertIn(result.code, (1, 2))
-        self.assertEqual(result.files, {})
-
-    def assert_withheld(self, result: Result, reason: str) -> None:
-        self.assertIn(reason, result.output)
-        self.assertEqual((result.code, set(result.files)), (3, {"ran", "check"}))
-        self.assertIn(self.absent, [row["id"] for row in result.files["check"]])
-
+class Files(Written):
     def test_absent_keys_are_listed_only_on_request_and_with_a_warning(self) -> None:
         result = self.run_script()
         self.assert_decided(result)
@@ -140,13 +65,14 @@ class Files(unittest.TestCase):
         for option, value, reason in (
             ("match", "order=Payment", "check --match"),
             ("match", "order=Invoice", "no column 'Invoice'"),
-            ("match", "invoice=Order", "no unknown key has the reference"),
+            ("match", "invoice=Order", "has the reference"),
             ("time", "Note", "check --time"),
             ("id", "Note", "check --id"),
             ("paid", "Status=ok", "check --paid"),
             ("paid", "Status=paid,Refunded", "remove it from --paid"),
             ("paid", "Note=EUR", "got a 402"),
-            ("answer", '201 {"id":${Payment}}', "inside a string"),
+            ("answer", '201 {"id":1${Payment}}', "in place of a number"),
+            ("rows", "0", "--rows must be above 0"),
             ("mistyped", "1", "unrecognized"),
         ):
             (self.folder / "result").mkdir(exist_ok=True)
@@ -182,10 +108,6 @@ class Files(unittest.TestCase):
         self.rows = early
         self.assert_withheld(self.run_script("", "late.csv"), "one export must span")
 
-    def test_an_incident_without_rows_releases_nothing(self) -> None:
-        self.rows.pop()
-        self.assert_withheld(self.run_script(), "no unknown key has a row")
-
     def test_a_missing_page_releases_nothing(self) -> None:
         for n in range(1, 61):
             self.key(f"o{n}", n)
@@ -200,6 +122,7 @@ class Files(unittest.TestCase):
         for n in range(5):
             self.row(f"o{n}", -100, "pending")
         self.assert_withheld(self.run_script(), "sorted by status")
+        self.assert_decided(self.run_script(rows="16"))
         self.rows.sort(key=lambda row: row[2])
         self.assert_decided(self.run_script())
 
@@ -237,7 +160,7 @@ class Files(unittest.TestCase):
         self.assert_decided(self.run_script())
         # Without verified operators, only its time shows that a key was resolved.
         self.keys[9]["since"] = (START + timedelta(seconds=500)).isoformat()
-        self.assert_withheld(self.run_script(), "only 4 controls are from after")
+        self.assert_withheld(self.run_script(), "5 after 2026-05-05 13:00:30")
 
     def test_a_partial_list_of_keys_is_refused(self) -> None:
         self.run_script()

@@ -1,9 +1,8 @@
-"""Reconciles 300 unknown keys of a real gateway, and counts the charges of its API."""
+"""Reconciles the unknown keys and stored 500s of a real gateway, and counts the charges of its API."""
 
 import csv
 import json
 import os
-import random
 import subprocess
 import tempfile
 import threading
@@ -34,7 +33,7 @@ routes:
     upstream: api
     idempotency: { scope: none, store_key: always, references: { order: /order } }
 """
-# What the API does with each order during the incident. It sends no response for any of them.
+# What the API does with each order during the incident.
 FATES = {"paid": 210, "unsent": 30, "declined": 15, "refunded": 15, "pending": 15, "earlier": 15}
 
 
@@ -45,6 +44,8 @@ class Api(ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.lock = threading.Lock()
         self.fates: dict[str, str] = {}
+        # The error that an order gets in place of no response.
+        self.errors: dict[str, int] = {}
         self.charges: Counter[str] = Counter()
         self.rows: list[list[str]] = []
 
@@ -69,8 +70,8 @@ class Handler(BaseHTTPRequestHandler):
         order = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["order"]
         with self.server.lock:
             self.server.pay(order)
-        if order not in self.server.fates:
-            self.send_response(201)
+        if order not in self.server.fates or order in self.server.errors:
+            self.send_response(self.server.errors.get(order, 201))
             self.send_header("Content-Length", "0")
             self.end_headers()
 
@@ -110,9 +111,11 @@ class Incident(unittest.TestCase):
             command, cwd=self.folder, env=self.environment, capture_output=True, text=True
         )
 
-    def decide(self, action: str, name: str) -> subprocess.CompletedProcess[str]:
+    def decide(self, action: str, name: str, *more: str) -> subprocess.CompletedProcess[str]:
         option = "--answers" if action == "resolve" else "--ids"
-        return self.keys(action, option, f"result/{name}.csv", "--reason=reconciled", "--yes")
+        return self.keys(
+            action, option, f"result/{name}.csv", "--reason=reconciled", "--yes", *more
+        )
 
     def list_keys(self, *filters: str) -> str:
         return self.keys("list", "--limit=1000", "--json", *filters).stdout
@@ -130,31 +133,41 @@ class Incident(unittest.TestCase):
         with ThreadPoolExecutor(4) as pool:
             return dict(zip(orders, pool.map(post, orders), strict=True))
 
+    def wait_for_timeouts(self) -> None:
+        while any(key["may_still_run_seconds"] for key in json.loads(self.list_keys())["keys"]):
+            time.sleep(0.5)
+
     def test_no_order_is_charged_twice_and_no_failed_payment_succeeds(self) -> None:
-        # Thirty consecutive keys without a row would look like a missing page.
-        mixed = random.Random(1).sample(list(FATES), counts=list(FATES.values()), k=300)
-        fates = {f"{n:06}": fate for n, fate in enumerate(mixed, 1)}
+        lost = [fate for fate, count in FATES.items() for _ in range(count)]
+        fates = {f"{n:06}": fate for n, fate in enumerate(lost, 1)}
         for order in (order for order, fate in fates.items() if fate == "earlier"):
             self.api.charges[order] += 1
             self.api.record(order, "paid", hours_ago=1)
         self.pay([f"before-{n}" for n in range(6)])
         self.api.fates = fates
         self.pay(list(fates))
-        self.api.fates = {}
-        unknown = json.loads(self.list_keys("--state=unknown"))["keys"]
-        self.assertEqual(len(unknown), 300)
-        while any(key["may_still_run_seconds"] for key in unknown):
-            time.sleep(0.5)
-            unknown = json.loads(self.list_keys("--state=unknown"))["keys"]
+        # A stored 500 can have begun a whole timeout earlier, and needs controls before that.
+        self.wait_for_timeouts()
+        failed = {f"{fate}-{n}": fate for fate in ("unsent", "paid", "pending") for n in range(10)}
+        fates["proxy"] = "unsent"
+        self.api.fates = fates | failed
+        self.api.errors = dict.fromkeys(failed, 500) | {"proxy": 502}
+        self.pay(list(failed))
+        self.pay(["proxy"])
+        self.api.fates, self.api.errors = {}, {}
+        self.wait_for_timeouts()
         self.pay([f"after-{n}" for n in range(6)])
 
         (self.folder / "keys.json").write_text(self.list_keys())
         with (self.folder / "export.csv").open("w", newline="") as file:
             csv.writer(file, delimiter=";").writerows([HEADER, *self.api.rows])
         timeout = {"request-timeout": str(TIMEOUT_SECONDS)}
-        result = reconcile(self.folder, "--write-absent", **timeout)
+        self.assertEqual(reconcile(self.folder, "--write-absent", **timeout).code, 3)
+        result = reconcile(self.folder, "--write-absent", f"--rows={len(self.api.rows)}", **timeout)
         counts = {name: len(rows) for name, rows in result.files.items()}
-        self.assertEqual(counts, {"ran": 210, "absent": 30, "check": 60}, result.output)
+        self.assertEqual(
+            counts, {"ran": 210, "absent": 31, "absent-5xx": 10, "check": 80}, result.output
+        )
 
         for action, name in (
             ("resolve", "check"),
@@ -164,7 +177,14 @@ class Incident(unittest.TestCase):
         ):
             self.assertIn("nothing was changed", self.decide(action, name).stderr)
         self.assertIn("resolved 210 of 210", self.decide("resolve", "ran").stdout)
-        self.assertIn("released 30 of 30", self.decide("release", "absent").stdout)
+        self.assertIn("released 31 of 31", self.decide("release", "absent").stdout)
+        self.assertIn("nothing was changed", self.decide("release", "check", "--completed").stderr)
+        # The second round finds the keys paid, and must leave them so.
+        for _round in range(2):
+            self.decide("release", "absent-5xx", "--completed")
+            for order, (status, _) in self.pay(list(failed)).items():
+                self.assertEqual(status, 201 if failed[order] == "unsent" else 500, order)
+                self.assertEqual(self.api.charges[order], 1, order)
 
         for order, (status, body) in self.pay(list(fates)).items():
             self.assertEqual(status < 300, fates[order] in ("paid", "unsent"), order)
