@@ -29,7 +29,7 @@ queries() {
 }
 
 check_files() {
-  promtool check rules "$rules"
+  promtool check rules --lint-fatal "$rules"
   check_groups
   # Most of its time would go into garbage collection.
   (cd charts/oncegate/rules-test && GOGC=800 promtool test rules ./*.yaml)

@@ -352,6 +352,7 @@ groups:
       # The route that the alert names, chosen like the gateway above. None is chosen for five minutes after a page
       # has ended, because the routes recover one by one.
       - record: oncegate:fault:named
+        labels: { cause: api }
         expr: >-
           oncegate:fault{cause="api"} and oncegate:fault:named
           or topk by (namespace, job) (1,
