@@ -47,7 +47,7 @@ impl Counters {
         let Some(report) = &self.report else { return };
         let Execution::Answered { stored, disposition, .. } = execution else { return };
         match disposition {
-            Disposition::Store => report.stored(),
+            Disposition::Store => report.stored(stored.status),
             Disposition::Release => {
                 if report.released(stored.status) == SUSPICIOUS_RELEASES && self.has_orders {
                     tracing::warn!(

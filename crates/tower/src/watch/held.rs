@@ -42,6 +42,7 @@ struct Others {
 
 #[derive(Debug, Default)]
 struct Pending {
+    stored_5xx: u64,
     released: u64,
     reused: u64,
     replays: Vec<Replays>,
@@ -67,8 +68,11 @@ impl HeldBack {
         Self { stored: AtomicU64::new(0), successes, others: Mutex::default() }
     }
 
-    pub(crate) fn stored(&self) {
+    pub(crate) fn stored(&self, status: StatusCode) {
         self.stored.fetch_add(1, Relaxed);
+        if status.is_server_error() {
+            self.others.lock().pending.stored_5xx += 1;
+        }
     }
 
     /// Returns how many responses were released since the last stored one. Those that only ask the
@@ -133,6 +137,7 @@ impl HeldBack {
             }
         };
         add(Table::Responses, &Row::STORED, stored);
+        add(Table::Responses, &Row::STORED_5XX, pending.stored_5xx);
         add(Table::Responses, &Row::RELEASED, pending.released);
         add(Table::HeldBack, &Row::KEY_REUSED, pending.reused);
         for (counter, status) in self.successes.iter().zip(200_u16..) {

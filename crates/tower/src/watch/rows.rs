@@ -73,6 +73,8 @@ impl Table {
 
 impl Row {
     pub const STORED: &str = "stored";
+    /// A part of [`Row::STORED`]. Releases up to 0.6.0 neither count nor read it.
+    pub const STORED_5XX: &str = "stored 5xx";
     pub const RELEASED: &str = "released";
     pub const SUCCEEDED: &str = "succeeded";
     pub const FAILED: &str = "failed";
