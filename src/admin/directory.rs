@@ -100,6 +100,18 @@ pub trait Directory: fmt::Debug + Send + Sync + 'static {
         Vec::new()
     }
 
+    /// The routes whose clients choose all keys, and so can take a new one after a decline.
+    #[doc(hidden)]
+    fn client_key_routes(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Whether the route's circuit breaker is open for all callers.
+    #[doc(hidden)]
+    fn is_circuit_open(&self, _route: &str) -> bool {
+        false
+    }
+
     /// The settings of a route that the API has contradicted.
     #[doc(hidden)]
     fn suspended(&self, _route: &str) -> Vec<&'static str> {

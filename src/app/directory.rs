@@ -145,6 +145,15 @@ impl admin::Directory for Directory {
         config.routes.iter().filter(is_keyless).map(|route| route.name.clone()).collect()
     }
 
+    fn client_key_routes(&self) -> Vec<String> {
+        let config = self.config.borrow();
+        let has_client_keys = |route: &&RouteModel| {
+            let rules = route.idempotency.as_ref();
+            rules.is_some_and(|it| it.keyless.is_none() && KeyKind::of_route(it) == KeyKind::Client)
+        };
+        config.routes.iter().filter(has_client_keys).map(|route| route.name.clone()).collect()
+    }
+
     fn unsearchable_routes(&self) -> Vec<(String, &'static str)> {
         let reason = |route: &RouteModel| {
             let Some(rules) = &route.idempotency else {
@@ -195,6 +204,12 @@ impl admin::Directory for Directory {
 
     fn switched_off(&self) -> HashMap<String, &'static str> {
         modes::switched_off(&self.config.borrow())
+    }
+
+    fn is_circuit_open(&self, route: &str) -> bool {
+        let config = self.config.borrow();
+        let route = config.routes.iter().find(|known| known.name == route);
+        route.and_then(|route| route.idempotency.as_ref()).is_some_and(Protection::is_circuit_open)
     }
 
     fn suspended(&self, route: &str) -> Vec<&'static str> {

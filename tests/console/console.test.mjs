@@ -290,10 +290,10 @@ test("ten thousand unknown keys are a short list", async () => {
   await page.getByRole("heading", { name: "10,000 payments may have run" }).waitFor();
 
   const rows = page.locator("#unknown li");
-  assert.equal(await rows.count(), 10);
+  assert.equal(await rows.count(), 5);
   await page.getByRole("button", { name: "Show more" }).first().click();
-  assert.equal(await rows.count(), 40);
-  assert.match(await rows.first().textContent(), /order-\d\d?POST/);
+  assert.equal(await rows.count(), 20);
+  assert.match(await rows.first().textContent(), /order-99\d\dPOST/);
 });
 
 for (const colorScheme of ["light", "dark"]) {
@@ -356,7 +356,7 @@ test("the demo with traffic fills the page", async () => {
   const demo = await Gateway.demo();
   const page = await open(demo);
   await page.getByText(/payments? may have run/).waitFor();
-  await page.locator("#rows tr", { hasText: /order-\d+.*amount \d+.*completed/ }).first().waitFor();
+  await page.locator("#rows tr", { hasText: /order-\d+.*amount \d+.*no error/ }).first().waitFor();
   await page.getByText("executed").first().waitFor();
   await page.getByText("replayed").first().waitFor();
 });

@@ -167,6 +167,26 @@ async fn another_spelling_or_an_id_is_a_near_match_and_never_a_match() {
 }
 
 #[tokio::test]
+async fn a_success_beside_a_key_that_may_have_run_gets_a_warning() {
+    let upstream = crate::held_back::shop();
+    let (gateway, _home) = Gateway::start(&Config::to(upstream.address).rules(ALWAYS)).await;
+    for (order, warns) in [
+        ("500-201", true),
+        ("502-201", true),
+        ("500-502", true),
+        ("402-201", false),
+        ("402-500", false),
+    ] {
+        for status in order.split('-') {
+            let request = post(&format!("{order}.{status}")).header("X-Status", status);
+            gateway.ask(&request.body(json!({ "order": order }).to_string())).await;
+        }
+        let told = keys(&gateway, &["find", order], "").await;
+        assert_eq!((told.code, told.error.contains("may be paid twice")), (0, warns), "{told:?}");
+    }
+}
+
+#[tokio::test]
 async fn the_text_calls_no_order_paid_after_a_redirect_and_the_json_still_counts_it() {
     let upstream = Upstream::always(answer("303 See Other", "Location: /address\r\n", ""));
     let (gateway, _home) = Gateway::start(&Config::to(upstream.address).rules(ALWAYS)).await;

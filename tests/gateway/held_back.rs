@@ -89,6 +89,46 @@ async fn stored_errors_and_reused_orders_are_blocked_and_other_replays_are_not()
 }
 
 #[tokio::test]
+async fn the_report_begins_with_the_stored_5xx_and_calls_only_successes_duplicates() {
+    let upstream = shop();
+    let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
+    for status in ["201", "402", "500", "501", "502"].repeat(2) {
+        gateway.ask(&post(status).header("X-Status", status)).await;
+    }
+    assert_eq!(upstream.count(), 5);
+
+    let (text, report) = (printed(&gateway).await, report(&gateway).await);
+
+    let starts = [
+        "1 payment may have run",
+        "2 payments got a 5xx that was stored today",
+        "1 duplicate stopped",
+        "2 retries refused",
+        "2 blocked requests",
+    ];
+    let mut lines = text.lines();
+    assert!(starts.iter().all(|start| lines.next().unwrap().starts_with(start)), "{text}");
+    let declined = gateway.look_up("402").await["id"].take();
+    assert!(text.contains("no       402") && !text.contains(declined.as_str().unwrap()), "{text}");
+    let counts = ["stored_5xx", "duplicates_stopped", "blocked"].map(|it| &report[it]["charges"]);
+    assert_eq!(json!(counts), json!([2, 5, 3]));
+}
+
+#[tokio::test]
+async fn a_stored_5xx_counts_once_although_its_client_has_left() {
+    let upstream = Upstream::always([vec![Step::Wait], answer("500 Any", "", "")].concat());
+    let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
+    let client = gateway.send(&post("k")).await;
+    upstream.received(1).await;
+    drop(client);
+    upstream.go();
+
+    assert!(gateway.ask(&post("k")).await.is_replay());
+
+    assert_eq!(report(&gateway).await["stored_5xx"], json!({ "charges": 1 }));
+}
+
+#[tokio::test]
 async fn a_released_order_leaves_the_list_and_its_count_stays() {
     let upstream = shop();
     let (gateway, _home) = Gateway::start(&carts(&upstream, ORDER)).await;

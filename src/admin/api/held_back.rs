@@ -45,7 +45,9 @@ impl Tables {
         for Row { route, table, label, number } in rows {
             if let Table::BlockedKey | Table::BlockedOrder = table {
                 self.add_key(&label, table == Table::BlockedOrder, Timestamp::from_millis(number));
-            } else if table != Table::Responses || [Row::STORED, Row::RELEASED].contains(&&*label) {
+            } else if table != Table::Responses
+                || [Row::STORED, Row::STORED_5XX, Row::RELEASED].contains(&&*label)
+            {
                 *self.counts.entry((table, route)).or_default().entry(label).or_default() += number;
             }
         }
@@ -61,7 +63,7 @@ impl Tables {
     }
 
     pub(super) async fn add_to(self, report: &mut Value, api: &Api) {
-        for member in ["responses", "blocked", "held_back", "would_hold_back"] {
+        for member in ["responses", "stored_5xx", "blocked", "held_back", "would_hold_back"] {
             report[member] = json!({});
         }
         for ((table, route), rows) in self.counts {
@@ -69,6 +71,9 @@ impl Tables {
                 Table::Responses => {
                     let count = |label| rows.get(label).copied().unwrap_or_default();
                     let (stored, released) = (count(Row::STORED), count(Row::RELEASED));
+                    if let failures @ 1.. = count(Row::STORED_5XX) {
+                        report["stored_5xx"][&route] = failures.into();
+                    }
                     report["responses"][route] = json!({ "stored": stored, "released": released });
                 }
                 Table::HeldBack => {

@@ -59,6 +59,7 @@ pub(super) async fn show(State(api): State<Api>, RawQuery(query): RawQuery) -> A
     let since = Timestamp::from_millis(first_day * MILLIS_PER_DAY);
     report["since"] = since.to_rfc3339().into();
     report["keyless_routes"] = api.directory.keyless_routes().into();
+    report["client_key_routes"] = api.directory.client_key_routes().into();
     attempts.add_to(&mut report, since, now);
     tables.add_to(&mut report, &api).await;
     Ok(answer(report.to_string()))

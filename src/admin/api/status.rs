@@ -22,6 +22,9 @@ pub(super) async fn show(
             if let Some(mode) = mode {
                 route["mode"] = json!(mode);
             }
+            if api.directory.is_circuit_open(&name) {
+                route["circuit_open"] = true.into();
+            }
             let suspended = api.directory.suspended(&name);
             if !suspended.is_empty() {
                 route["suspended"] = json!(suspended);

@@ -23,7 +23,7 @@ import { cause, nameOf, requestOf, several } from "./words.js";
 const MAX_SHOWN = 10;
 
 /**
- * @param {Key[]} keys oldest first
+ * @param {Key[]} keys newest first
  * @param {number} count how many there are, including those that were not read
  * @param {(id: string) => void} open shows a key
  */
@@ -54,7 +54,7 @@ function row(key, open) {
     "li",
     {},
     element("div", {}, age(key.since)),
-    element("div", {}, name, element("small", {}, requestOf(key)), referencesInLine(key)),
+    element("div", {}, referencesInLine(key), name, element("small", {}, requestOf(key))),
     element("div", {}, cause(key.cause), element("small", {}, `attempt ${key.attempt}`)),
     element("div.note", {}, `Retries are sent until ${day(key.awaits_retry_until)}`),
   );

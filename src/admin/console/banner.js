@@ -5,7 +5,7 @@ import { element, find, list, withCode, write } from "./dom.js";
 import { admin, capital, several } from "./words.js";
 
 /**
- * @typedef {{ name: string, protected: boolean, mode?: string, suspended?: string[] }} Route
+ * @typedef {{ name: string, protected: boolean, mode?: string, suspended?: string[], circuit_open?: boolean }} Route
  * @typedef {{ routes: Route[], ledger_trouble: string | null, keys_ignored: Record<string, number> }} Status
  * @typedef {{ seconds: number, requests: Record<string, number> }} Sample
  * @typedef {{ id: string, isBad?: boolean, title: string, text: string, steps?: string[] }} Notice
@@ -39,8 +39,8 @@ const REFUSALS = {
     "Run `oncegate doctor --config FILE`, and repair the service that `verifiers` names.",
   ],
   upstream_unreachable: [
-    "The gateway can’t connect to the API.",
-    "Look at the addresses under Upstreams on this page, and repair the API or the network.",
+    "The gateway can’t connect to the API, or a circuit breaker was open for their callers.",
+    "Look at the addresses under Upstreams on this page, and search the log for `circuit breaker`. Repair the API or the network.",
   ],
 };
 
@@ -83,7 +83,7 @@ export function setSamples(samples) {
 
 function render() {
   if (!status) return;
-  const notices = [...refused(status), ...weakened(status)];
+  const notices = [...openCircuits(status), ...refused(status), ...weakened(status)];
   const banner = /** @type {HTMLElement} */ (find("banner"));
   banner.dataset.mood = notices.some(({ isBad }) => isBad) ? "bad" : "warn";
   // Only the texts change, so that steps stay open while somebody follows them.
@@ -100,6 +100,21 @@ function create({ steps }) {
   const summary = element("summary", {}, "What to do");
   const wayOut = items && element("details", {}, summary, element("ol", {}, items));
   return element("div", {}, element("h2"), element("p"), wayOut);
+}
+
+/**
+ * @param {Status} status
+ * @returns {Notice[]}
+ */
+function openCircuits({ routes }) {
+  const names = namesOf(routes, (route) => route.circuit_open);
+  const title = `The circuit breaker is open on ${names}`;
+  const text = "The API keeps failing, so new payments get 502, except for a few trials. Their keys stay free for a retry.";
+  const steps = [
+    "Repair the API. The first trial that succeeds closes the breaker.",
+    "Then decide about the unknown keys and the stored 5xx on this page.",
+  ];
+  return names ? [{ id: "circuit", isBad: true, title, text, steps }] : [];
 }
 
 /**

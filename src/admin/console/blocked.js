@@ -23,7 +23,7 @@ import { nameOf, requestOf, several } from "./words.js";
  * @property {boolean} [blocked_keys_complete]
  * @property {string | null} [last_blocked_at]
  * @property {boolean} [orders_were_reused]
- * @property {Record<string, number>} blocked
+ * @property {Record<string, number>} [stored_5xx]
  * @property {Blocked[]} blocked_keys
  * @property {Record<string, { stored: number, released: number }>} responses
  * @property {Record<string, Row[]>} held_back
@@ -93,7 +93,7 @@ function row({ id, at, cause, key }) {
     "li",
     {},
     element("div", {}, age(at)),
-    element("div", {}, name, key && [element("small", {}, requestOf(key)), referencesInLine(key)]),
+    element("div", {}, key && referencesInLine(key), name, key && element("small", {}, requestOf(key))),
     element(
       "div",
       {},

@@ -64,6 +64,12 @@ export function only(wanted) {
   return chosen();
 }
 
+/** Shows the stored 5xx of all routes. */
+export function showFailed() {
+  route = "";
+  return only(FAILED);
+}
+
 function chosen() {
   longPages = 0;
   return refresh();

@@ -6,11 +6,18 @@ import { copied, element } from "./dom.js";
 /** @typedef {{ references: Record<string, string> }} Key */
 
 /**
+ * The order comes first, and then the amount.
+ * @param {string} name
+ */
+const rank = (name) => [/^order$/, /amount|total|price/i, /currency/i, /^/].findIndex((it) => it.test(name));
+
+/**
  * The references in one line, for a row of a list.
  * @param {Key} key
  */
 export function referencesInLine({ references }) {
-  const items = Object.entries(references).map(([name, value]) => [
+  const sorted = Object.entries(references).sort(([a], [b]) => rank(a) - rank(b));
+  const items = sorted.map(([name, value]) => [
     element("span", {}, `${name} `, element("bdi", {}, value)),
     " ",
   ]);

@@ -17,6 +17,7 @@ import { setReports } from "./verdict.js";
  * @property {ByRoute} equal_with_other_key
  * @property {ByRoute} possible_duplicates
  * @property {string[]} [keyless_routes]
+ * @property {string[]} client_key_routes
  *
  * @typedef {import("./blocked.js").Report & Counts} Report
  */
@@ -32,6 +33,7 @@ export async function refresh() {
   try {
     const days = await get("report");
     const today = await get("report?days=1");
+    unblockDeclines(days);
     show(days);
     setReports({ days, today });
     return days;
@@ -53,7 +55,8 @@ function show(report) {
   shown = JSON.stringify(report);
   blocked.show(report);
   const watched = Object.entries(report.routes).map(([name, it]) => [name, it.duplicates]);
-  const held = Object.entries(unblocked(report.duplicates_stopped, report.held_back));
+  const ends = endsOf(report);
+  const held = Object.entries(ends.succeeded);
   const isKeyless = (/** @type {string} */ route) => report.keyless_routes?.includes(route);
   const stopped = Object.fromEntries(held.filter(([route]) => !isKeyless(route)));
   const equal = Object.fromEntries(held.filter(([route]) => isKeyless(route)));
@@ -62,7 +65,7 @@ function show(report) {
     count(
       stopped,
       ["duplicate stopped", "duplicates stopped"],
-      "Such a request comes again with its key, and does not run again.",
+      "Such a request repeats a success, and gets its response without running again.",
     ),
     sum(equal) > 0 &&
       count(
@@ -71,9 +74,16 @@ function show(report) {
         "Such a request had no key, and equalled an earlier one.",
         "Some may have been meant as a second purchase.",
       ),
-    sum(report.blocked) > 0 &&
+    sum(ends.refused) > 0 &&
       count(
-        report.blocked,
+        ends.refused,
+        ["retry refused", "retries refused"],
+        "Such a request did not run, because its key had an error or an unknown outcome.",
+        "Its payment may never have run.",
+      ),
+    sum(ends.blocked) > 0 &&
+      count(
+        ends.blocked,
         ["request blocked", "requests blocked"],
         "Such a request got a stored 4xx or 5xx, or its order had a different request.",
         "It may have been a good payment.",
@@ -102,18 +112,37 @@ function show(report) {
 }
 
 /**
- * The API counts each replay as a stopped duplicate. The page shows the blocked ones apart.
- * @param {ByRoute} stopped
- * @param {Record<string, import("./blocked.js").Row[]>} heldBack
+ * A client that gets its own 4xx again can take a new key, so the page doesn't call it blocked. The API does.
+ * @param {Report} report
  */
-function unblocked(stopped, heldBack) {
-  const rest = new Map(Object.entries(stopped));
-  for (const [route, rows] of Object.entries(heldBack)) {
-    for (const row of rows.filter((it) => it.blocked && it.cause !== "key-reused")) {
-      rest.set(route, Math.max(0, (rest.get(route) ?? 0) - row.count));
-    }
+function unblockDeclines(report) {
+  const isDecline = (/** @type {string} */ cause, route = "") =>
+    cause.startsWith("4") && report.client_key_routes?.includes(route);
+  for (const [route, rows] of Object.entries(report.held_back)) {
+    for (const row of rows) if (isDecline(row.cause, route)) row.blocked = false;
   }
-  return Object.fromEntries(rest);
+  report.blocked_keys = report.blocked_keys.filter((it) => it.order || !isDecline(it.cause, it.key?.route));
+}
+
+/**
+ * Divides the requests that did not run by what they got. The API counts most as stopped duplicates.
+ * @param {Report} report
+ */
+function endsOf(report) {
+  const stopped = new Map(Object.entries(report.duplicates_stopped));
+  /** @type {Record<"succeeded" | "refused" | "blocked", ByRoute>} */
+  const ends = { succeeded: {}, refused: { ...report.duplicates_stopped }, blocked: {} };
+  for (const [route, rows] of Object.entries(report.held_back)) {
+    const held = (/** @type {(row: import("./blocked.js").Row) => unknown} */ fits) =>
+      rows.filter(fits).reduce((total, row) => total + row.count, 0);
+    const errors = held((row) => row.blocked && row.cause !== "key-reused");
+    const rest = Math.max(0, (stopped.get(route) ?? 0) - errors);
+    // A retry that follows a redirect is in two rows, but was stopped once.
+    ends.succeeded[route] = Math.min(rest, held((row) => /^(?!30[78])[23]/.test(row.cause)));
+    ends.refused[route] = rest - ends.succeeded[route];
+    ends.blocked[route] = held((row) => row.blocked);
+  }
+  return ends;
 }
 
 /** @param {ByRoute} counts */

@@ -4,7 +4,7 @@
 import { element, list } from "./dom.js";
 import { referencesInLine } from "./references.js";
 import { age, moment } from "./time.js";
-import { badgeOf, cause, nameOf, requestOf } from "./words.js";
+import { awaitsRetry, badgeOf, cause, nameOf, requestOf } from "./words.js";
 
 /**
  * @typedef {object} Key
@@ -18,13 +18,13 @@ import { badgeOf, cause, nameOf, requestOf } from "./words.js";
  * @property {number} waiters
  * @property {{ key: string | null, path: string | null, keyless?: boolean }} request
  * @property {Record<string, string>} references
- * @property {{ status: number, erased: boolean } | null} response
+ * @property {{ status: number, erased: boolean, replayable: boolean } | null} response
  */
 
-const TITLES = ["Time (UTC)", "Key", "References", "Route", "State", "Result"];
+const TITLES = ["Time (UTC)", "References", "Key", "Route", "The client gets"];
 
 /** By the first digit of a status. Some APIs decline a payment with a 200, so that isn't a success. */
-const CLASSES = ["", "", "no error", "redirect", "refused by the API", "failure"];
+const CLASSES = ["", "", "no error", "redirect", "refused by the API", "failure, but it may have run"];
 
 /**
  * When the payment began. A completed key only knows when it ended.
@@ -73,22 +73,25 @@ function row(key, open) {
     "tr",
     {},
     element("td.when", {}, element("time", { datetime: time }, moment(time).replace(" UTC", ""))),
-    element("td.name", {}, name, key.request.keyless && element("small", {}, "without a key")),
     element("td.about", {}, referencesInLine(key)),
+    element("td.name", {}, name, key.request.keyless && element("small", {}, "without a key")),
     element("td.route", { title: requestOf(key) }, key.route),
-    element("td.state", {}, element("span.badge", ...badgeOf(key))),
     element("td.result", {}, result(key)),
   );
 }
 
 /** @param {Key} key */
-function result({ state, since, waiters, response, cause: code }) {
-  if (state === "unknown") return cause(code);
-  if (state === "absent") return "freed, or expired";
-  if (!response) return ["running for ", age(since), waiters > 0 && `, ${waiters} waiting`];
-  const kind = Math.floor(response.status / 100);
-  return [
-    element(kind >= 4 ? "b.problem" : "b", {}, response.status),
-    element("span.note", {}, ` ${CLASSES[kind] ?? ""}${response.erased ? ", erased" : ""}`),
+function result(key) {
+  const { state, since, waiters, response } = key;
+  const [look, name] = badgeOf(key);
+  const cell = (/** @type {unknown} */ badge, /** @type {unknown[]} */ ...note) => [
+    element("span.badge", look, badge),
+    element("span.note", {}, " ", note),
   ];
+  if (state === "unknown") return cell(awaitsRetry(key) ? name : "outcome-unknown", cause(key.cause));
+  if (state === "absent") return cell("a new run", "freed, or expired");
+  if (!response) return cell(name, "for ", age(since), waiters > 0 && `, ${waiters} waiting`);
+  const { status, erased, replayable } = response;
+  if (erased || !replayable) return cell("not-replayable", `its ${status} was ${erased ? "erased" : "too large"}`);
+  return cell(status, CLASSES[Math.floor(status / 100)]);
 }

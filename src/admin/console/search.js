@@ -208,8 +208,9 @@ function twice({ text, keys, end }) {
     const start = `${several(paid, "payment")} with ${name} ${text} got ${got}`;
     const times = paid === 2 ? "twice" : `${paid} times`;
     if (paid > 1) return `${start}. If this is one order, it may be paid ${times}. Check at the API before a refund.`;
-    const isOpen = paid === 1 && group.some(isPending);
-    return isOpen && `${start}, and another has no result yet. The order may be paid twice.`;
+    const open = group.filter((key) => isPending(key) || Number(key.response?.status) >= 500).length;
+    const which = paid ? `${start}, and ${open} more` : `${open} payments with ${name} ${text}`;
+    return paid + open > 1 && `${which} got a 5xx or no result. The order may be paid twice.`;
   });
   return warnings.filter(Boolean).join(" ");
 }

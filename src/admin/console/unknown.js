@@ -1,8 +1,8 @@
-// What needs a decision: the keys whose outcome is unknown, oldest first.
+// What needs a decision: the keys whose outcome is unknown, newest first.
 
 import { Refused, getKeys } from "./api.js";
 import { showAwaiting } from "./awaiting.js";
-import { element, fill, find, list } from "./dom.js";
+import { copied, element, fill, find, list, write } from "./dom.js";
 import { countsOfUnknown, hasProbe, reasonOf } from "./gateway.js";
 import { referencesInLine } from "./references.js";
 import { age, clock, day } from "./time.js";
@@ -11,6 +11,7 @@ import {
   awaitsRetry,
   capital,
   cause,
+  csvCommand,
   nameOf,
   releaseCondition,
   requestOf,
@@ -22,13 +23,15 @@ const FEW = 100;
 const MANY = 1000;
 
 /** Rows at the beginning. Each step shows four times as many. */
-const SHOWN = 10;
+const SHOWN = 5;
 
 const chosen = new Set();
 /** Attempts that somebody has decided about on this page. */
 const gone = new Set();
 const attemptOf = ({ id, fencing_token: token }) => `${id} ${token}`;
 let keys = [];
+/** The keys that expire first, the oldest first. Empty if `keys` has them all. */
+let oldest = [];
 /** Unknown keys that need no decision. They are never among `keys`. */
 let awaiting = [];
 let isAll = true;
@@ -45,6 +48,7 @@ let decideAll = () => {};
 
 export function start(actions) {
   ({ open, decideAll } = actions);
+  fill(find("unknown-csv"), "All as CSV: ", copied(`${csvCommand("--state unknown")} > unknown.csv`));
   find("more-unknown").addEventListener("click", () => {
     shown *= 4;
     limit = shown > FEW ? MANY : FEW;
@@ -66,16 +70,20 @@ export async function refresh() {
 }
 
 async function read() {
-  const query = { state: "unknown", order: "oldest" };
+  const query = { state: "unknown" };
   const wanted = only;
   if (wanted) query.cause = wanted;
   const page = await getKeys(query, limit, { isApart: awaitsRetry });
+  const isWhole = !page.next && page.keys.length <= limit;
+  const end = isWhole ? null : await getKeys({ ...query, order: "oldest" }, FEW, { isApart: awaitsRetry });
   if (only !== wanted) return;
   // The answer can be older than a decision.
   const isOpen = (key) => !gone.has(attemptOf(key));
-  keys = page.keys.slice(0, limit).filter(isOpen);
+  oldest = end?.keys.filter(isOpen) ?? [];
+  // Thousands of newer keys that await a retry must not hide those that need a decision.
+  keys = (page.keys.length ? page.keys : oldest.toReversed()).slice(0, limit).filter(isOpen);
   awaiting = page.apart.filter(isOpen);
-  isAll = !page.next && page.keys.length <= limit;
+  isAll = isWhole;
   unreadable = page.unreadable;
   // The last key with this cause was decided.
   if (only && !keys.length) return choose(null);
@@ -85,14 +93,15 @@ async function read() {
 /** Removes a key at once after a decision. With `seen`, a later attempt of the key stays. */
 export function decided(id, seen) {
   const isDecided = (key) => key.id === id && (!seen || attemptOf(key) === attemptOf(seen));
-  for (const key of [...keys, ...awaiting].filter(isDecided)) gone.add(attemptOf(key));
+  for (const key of [...keys, ...oldest, ...awaiting].filter(isDecided)) gone.add(attemptOf(key));
   awaiting = awaiting.filter((key) => !isDecided(key));
+  oldest = oldest.filter((key) => !isDecided(key));
   keys = keys.filter((key) => !isDecided(key));
   render();
 }
 
 /** The key that waits longest, apart from `id`. */
-export const next = (id) => keys.find((key) => key.id !== id);
+export const next = (id) => [...oldest, ...keys.toReversed()].find((key) => key.id !== id);
 
 function choose(code) {
   only = code;
@@ -124,12 +133,15 @@ function render() {
   });
   for (const box of find("unknown").querySelectorAll("input")) box.checked = chosen.has(box.value);
   find("more-unknown").hidden = keys.length <= shown;
+  find("unknown-rest").hidden = count <= SHOWN;
+  const rows = Math.min(shown, keys.length);
+  write(find("unknown-shown"), only || rows === count ? "" : `The newest ${rows} of ${several(count, "key")}.`);
 }
 
 function adviceFor(count) {
   const [their, them] =
     count === 1 ? ["Its caller doesn’t", "it"] : ["Their callers don’t", "them"];
-  const end = keys
+  const end = [...keys, ...oldest]
     .map((key) => key.expires_at)
     .filter(Boolean)
     .sort()[0];
@@ -251,13 +263,13 @@ function row(key) {
     element(
       "div.what",
       {},
+      referencesInLine(key),
       element(
         "button.link",
         { type: "button", "data-action": "show", click: () => open(id) },
         element("code", {}, name),
       ),
       element("small", {}, requestOf(key)),
-      referencesInLine(key),
     ),
     element(
       "div.why",

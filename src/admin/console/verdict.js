@@ -4,8 +4,9 @@
 import { listed } from "./blocked.js";
 import { element, find, list, withCode, write } from "./dom.js";
 import * as errors from "./errors.js";
+import { showFailed } from "./keys.js";
 import { firstDay, minute } from "./time.js";
-import { several } from "./words.js";
+import { csvCommand, several } from "./words.js";
 
 /**
  * @typedef {object} Attempts
@@ -54,8 +55,10 @@ export function setAway(next) {
 }
 
 export function render() {
-  const { days } = reports;
-  const news = [...atRisk(), ...(days ? [...failing(days), ...blockedOrders(days)] : []), ...unseen()];
+  const { days, today } = reports;
+  const reported = days ? [...failing(days), ...blockedOrders(days)] : [];
+  // The unknown keys follow these lines, and must not look like the list of the stored 5xx.
+  const news = [...(today ? storedFailures(today) : []), ...atRisk(), ...reported, ...unseen()];
   const lines = news.length ? news : [otherwise()];
   const parent = /** @type {HTMLElement} */ (find("verdicts"));
   // Only the texts change, so that the button keeps the focus, and a selection stays.
@@ -75,8 +78,31 @@ export function render() {
 
 /** @param {Line} line */
 function create({ id }) {
-  const button = element("button", { type: "button", click: errors.count }, "Count the orders’ stored errors");
-  return element("div.verdict", {}, element("h2"), element("p"), id === "blocked" && button);
+  const button = (/** @type {Function} */ click, /** @type {string} */ text) =>
+    element("button", { type: "button", click }, text);
+  const actions = [
+    id === "blocked" && button(errors.count, "Count the orders’ stored errors"),
+    id === "5xx" && button(showFailed, "List those that are still stored"),
+  ];
+  return element("div.verdict", {}, element("h2"), element("p"), actions);
+}
+
+/** @param {Report} report */
+const count5xx = ({ stored_5xx: counts = {} }) => Object.values(counts).reduce((sum, it) => sum + it, 0);
+
+/**
+ * @param {Report} today
+ * @returns {Line[]}
+ */
+function storedFailures(today) {
+  if (!count5xx(today)) return [];
+  const title = `${several(count5xx(today), "payment")} got a 5xx that was stored today`;
+  const text = sentences(
+    "Such a payment may have run, so look it up at the API before you release its key.",
+    "The number includes released keys, and starts again at midnight UTC.",
+    `For a file, run \`${csvCommand("--status 5xx")}\`.`,
+  );
+  return [{ id: "5xx", mood: "warn", title, text: withCode(text) }];
 }
 
 /** @returns {Line[]} */
@@ -171,6 +197,7 @@ function otherwise() {
     all ? `${share}${last ? `, the last at ${minute(last)}` : ""}.` : "No request has succeeded or failed today.",
     without.length > 0 && `None has succeeded on ${without.join(", ")}.`,
     Boolean(unknown.awaiting) && `${several(unknown.awaiting, "key is", "keys are")} unknown until a retry comes.`,
+    count5xx(days) > 0 && `Before today, ${several(count5xx(days), "payment")} got a 5xx that was stored.`,
     listed().others > 0 && "Requests were blocked. See below.",
     errors.result(days),
   );

@@ -14,10 +14,12 @@ export const STATES = {
 export const awaitsRetry = (key) => Boolean(key.awaits_retry_until);
 
 /** The attributes and the text of a key's badge. */
-export const badgeOf = (key) =>
-  awaitsRetry(key)
-    ? [{ "data-state": "awaiting" }, "awaits a retry"]
-    : [{ "data-state": key.state }, STATES[key.state]];
+export function badgeOf(key) {
+  if (awaitsRetry(key)) return [{ "data-state": "awaiting" }, "awaits a retry"];
+  const status = key.response?.status;
+  if (status >= 400) return [{ "data-state": status >= 500 ? "failed" : "declined" }, `stored ${status}`];
+  return [{ "data-state": key.state }, STATES[key.state]];
+}
 
 const CAUSES = {
   interrupted: [
@@ -92,3 +94,7 @@ export const quoted = (text) =>
   /^[\w./:@%+=-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 
 export const admin = () => new URL(".", document.baseURI).href.replace(/\/$/, "");
+
+/** @param {string} filter the flags that choose the keys */
+export const csvCommand = (filter) =>
+  `oncegate keys list --admin ${quoted(admin())} ${filter} --limit 100000 --csv`;

@@ -114,7 +114,24 @@ fn warnings(end: &Value) -> Vec<String> {
             ));
         }
     }
+    lines.extend(doubt(end));
     lines
+}
+
+/// Warns if a match that may have run is not the only one that can have paid.
+fn doubt(end: &Value) -> Option<String> {
+    let keys = end["keys"].as_array()?;
+    let statuses = || keys.iter().map(|key| key["response"]["status"].as_u64());
+    let open = statuses().filter(|status| matches!(status, None | Some(500..))).count();
+    // Only the gateway knows which responses are payments, but a search that was cut off lacks its count.
+    let is_paid =
+        end["paid"] != 0 && statuses().any(|status| matches!(status, Some(200..300 | 302 | 303)));
+    (open + usize::from(is_paid) > 1).then(|| {
+        format!(
+            "warning: {open} of them got a 5xx or no result, and may have run. If the matches are one \
+             order, it may be paid twice."
+        )
+    })
 }
 
 /// Lists the keys that the person may have meant. Empty without any.

@@ -13,25 +13,71 @@ const LOOK_UP: &str = "A blocked buyer may have been charged. Look the payment u
 const ONLY_THE_SHOP: &str = "A failure and then a success can be a buyer whom protection would \
     block, or a double charge. Only the shop's code can tell.";
 
-/// `None` if no request was blocked.
-pub(super) fn headline(report: &Value) -> Option<String> {
-    let sum = sum(members(&report["blocked"]).map(|(_, count)| count));
-    (sum > 0).then(|| format!("{} on protected routes; see below", several(sum, "blocked request")))
+/// A client that gets its own 4xx again can take a new key, so the text doesn't call it blocked. The JSON does.
+pub(super) fn unblock_declines(report: &mut Value) {
+    let routes: Vec<Value> = items(&report["client_key_routes"]).cloned().collect();
+    let is_decline = |it: &Value| word(&it["cause"]).starts_with('4');
+    for route in routes.iter().filter_map(Value::as_str) {
+        let rows = report["held_back"].get_mut(route).and_then(Value::as_array_mut);
+        for row in rows.into_iter().flatten().filter(|row| is_decline(row)) {
+            row["blocked"] = false.into();
+        }
+    }
+    if let Some(keys) = report.get_mut("blocked_keys").and_then(Value::as_array_mut) {
+        keys.retain(|it| {
+            it["order"] == true || !is_decline(it) || !routes.contains(&it["key"]["route"])
+        });
+    }
 }
 
-/// The requests of a route that were stopped, without those that a stored error has blocked.
+/// A line for the refused retries, and one for the blocked requests, if there are any.
+pub(super) fn headlines(report: &Value, days: &str) -> impl Iterator<Item = String> {
+    let refused: u64 = members(&report["duplicates_stopped"])
+        .map(|(route, _)| unblocked(report, route) - stopped(report, route))
+        .sum();
+    let retries = if refused == 1 { "retry" } else { "retries" };
+    let refused = (refused > 0).then(|| {
+        format!("{refused} {retries} refused in {days}, after an error or an unknown outcome")
+    });
+    let blocked: u64 = members(&report["held_back"])
+        .map(|(route, _)| held(report, route, |row| row["blocked"] == true))
+        .sum();
+    let blocked = (blocked > 0)
+        .then(|| format!("{} on protected routes; see below", several(blocked, "blocked request")));
+    refused.into_iter().chain(blocked)
+}
+
+/// The requests of a route that got a stored success.
 pub(super) fn stopped(report: &Value, route: &str) -> u64 {
-    // `key-reused` blocks a request, but never counts as a stopped duplicate.
-    let rows = items(&report["held_back"][route]);
-    let errors = rows.filter(|row| row["blocked"] == true && row["cause"] != "key-reused");
-    let stopped = report["duplicates_stopped"][route].as_u64().unwrap_or_default();
-    stopped.saturating_sub(sum(errors.map(|row| &row["count"])))
+    let is_success = |row: &Value| {
+        let cause = word(&row["cause"]);
+        cause.starts_with(['2', '3']) && !matches!(cause.get(..3), Some("307" | "308"))
+    };
+    // A retry that follows a redirect is in two rows, but was stopped once.
+    held(report, route, is_success).min(unblocked(report, route))
+}
+
+/// The requests of a route that did not run again, without those that a stored error has blocked.
+fn unblocked(report: &Value, route: &str) -> u64 {
+    // `key-reused` blocks a request, but is no part of `duplicates_stopped`.
+    let errors = held(report, route, |row| row["blocked"] == true && row["cause"] != "key-reused");
+    report["duplicates_stopped"][route].as_u64().unwrap_or_default().saturating_sub(errors)
+}
+
+fn held(report: &Value, route: &str, fits: impl Fn(&Value) -> bool) -> u64 {
+    sum(items(&report["held_back"][route]).filter(|row| fits(row)).map(|row| &row["count"]))
 }
 
 /// Leaves out the tables that have no rows.
 pub(super) fn tables(report: &Value) -> String {
-    let responses = members(&report["responses"])
-        .map(|(route, it)| [route.clone(), word(&it["stored"]), word(&it["released"])]);
+    let responses = members(&report["responses"]).map(|(route, it)| {
+        [
+            route.clone(),
+            word(&it["stored"]),
+            word(&it["released"]),
+            word(&report["stored_5xx"][route]),
+        ]
+    });
     let keys = items(&report["blocked_keys"]).map(|it| {
         let key = &it["key"];
         [&key["route"], &it["at"], &it["cause"], &key["response"]["status"], &it["id"]].map(word)
@@ -54,7 +100,7 @@ pub(super) fn tables(report: &Value) -> String {
         section("The gateway's own errors:", ["ROUTE", "REFUSED", "WITH"], refusals),
         section(
             "What the API's responses did to their keys:",
-            ["ROUTE", "STORED", "RELEASED"],
+            ["ROUTE", "STORED", "RELEASED", "STORED 5XX"],
             responses,
         ),
         section(

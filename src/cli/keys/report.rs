@@ -67,19 +67,23 @@ const FINDINGS: [(Observed, &str, &str); 6] = [
 
 pub(in crate::cli) async fn report(Report { api, days }: &Report) -> Result<Output, Failed> {
     let client = client(api)?;
-    let report = client.get(&format!("/report?days={days}")).await?;
+    let mut report = client.get(&format!("/report?days={days}")).await?;
     if api.json {
         return Ok(Output::json(&report));
     }
+    held_back::unblock_declines(&mut report);
+    let has_5xx = members(&report["stored_5xx"]).next().is_some();
+    let today = if has_5xx { client.get("/report?days=1").await? } else { Value::Null };
     // Without the status, the text says that the unknown keys were not counted.
     let status = client.get("/status").await.unwrap_or_default();
-    let summary = summary(&report, &status, &several(u64::from(*days), "day"));
+    let summary = summary(&report, &today, &status, &several(u64::from(*days), "day"));
     Ok(Output::text(summary + &watched(&report) + &held_back::tables(&report) + &findings(&report)))
 }
 
 /// Begins with what needs a person. Then comes what was held back, and then what has succeeded.
-fn summary(report: &Value, status: &Value, days: &str) -> String {
+fn summary(report: &Value, today: &Value, status: &Value, days: &str) -> String {
     let mut lines = verdict::troubles(report, status, days);
+    lines.extend(verdict::stored_failures(today));
     let is_calm = lines.is_empty();
     let stopped = members(&report["duplicates_stopped"])
         .map(|(route, _)| (route, held_back::stopped(report, route)))
@@ -88,7 +92,7 @@ fn summary(report: &Value, status: &Value, days: &str) -> String {
     let would = members(&report["routes"])
         .map(|(route, counts)| (route, counts["duplicates"].as_u64().unwrap_or_default()));
     lines.extend(duplicates(report, would, "would have been ", days));
-    lines.extend(unstopped(report).into_iter().chain(held_back::headline(report)));
+    lines.extend(unstopped(report).into_iter().chain(held_back::headlines(report, days)));
     lines.extend(verdict::evidence(report, status, days, is_calm));
     lines.join("\n") + "\n"
 }
@@ -186,7 +190,8 @@ mod tests {
     fn text(report: &Value, days: u64) -> String {
         let mut report = report.clone();
         report["attempts_complete"] = true.into();
-        summary(&report, &json!({ "unknown_keys": 0 }), &several(days, "day")) + &watched(&report)
+        summary(&report, &Value::Null, &json!({ "unknown_keys": 0 }), &several(days, "day"))
+            + &watched(&report)
     }
 
     #[test]

@@ -33,6 +33,18 @@ pub(super) fn troubles(report: &Value, status: &Value, days: &str) -> Vec<String
     unknown.into_iter().chain(failing).chain(blocked_orders(report, days)).collect()
 }
 
+/// The count stays after a release, so the line doesn't say that the keys still wait.
+pub(super) fn stored_failures(today: &Value) -> Option<String> {
+    let count = sum(members(&today["stored_5xx"]).map(|(_, count)| count));
+    (count > 0).then(|| {
+        format!(
+            "{} got a 5xx that was stored today (UTC), and may have run. To see which are still \
+             stored, run `oncegate keys list --status 5xx`.",
+            several(count, "payment"),
+        )
+    })
+}
+
 fn blocked_orders(report: &Value, days: &str) -> Option<String> {
     let keys = report["blocked_keys"].as_array().into_iter().flatten();
     let count = keys.filter(|key| key["order"] == true).count() as u64;

@@ -1,0 +1,83 @@
+// The console during and after an outage of the API. Run it with tests/console/run.sh.
+// @ts-check
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { findings, open } from "./browser.mjs";
+import { Gateway } from "./gateway.mjs";
+import { startUpstream } from "./upstream.mjs";
+
+const ROUTES = `
+  - name: charges
+    match: { path_prefix: / }
+    upstream: payments
+    idempotency:
+      scope: [X-Api-Key]
+      store_key: always
+      references: { amount: "header:X-Amount", order: "header:X-Order" }`;
+
+async function start(routes = ROUTES) {
+  const upstream = await startUpstream();
+  const gateway = await Gateway.start({ upstream: upstream.address, routes, durability: "memory" });
+  const pay = (/** @type {string} */ order, /** @type {string} */ status, caller = "shop-1") =>
+    gateway.pay(`${order}.${status}`, { "X-Order": order, "X-Amount": "4900", "X-Test": status, "X-Api-Key": caller });
+  return { upstream, gateway, pay };
+}
+
+test("stored 5xx are in the headline, and only a replayed success is a stopped duplicate", async () => {
+  const { upstream, gateway, pay } = await start();
+  for (const status of ["201", "201", "402", "402", "500", "500"]) await pay("A-1", status);
+  const page = await open(gateway);
+
+  await page.getByRole("heading", { name: "1 payment got a 5xx that was stored today" }).waitFor();
+  assert.equal(await page.locator(".verdict").count(), 1);
+  assert.match((await page.locator("#blocked li").allInnerTexts()).join(), /^(?!.*402).*Stored 500/s);
+  await page.locator("#rows").getByText("402 refused by the API").waitFor();
+  await page.getByRole("button", { name: "List those that are still stored" }).click();
+  await page.getByRole("heading", { name: "Stored payments" }).waitFor();
+  assert.deepEqual(await page.locator("#rows .result").allTextContents(), ["500 failure, but it may have run"]);
+  await page.getByRole("searchbox").fill("A-1");
+  await page.getByRole("searchbox").press("Enter");
+  await page.getByText("and 1 more got a 5xx or no result. The order may be paid twice.").waitFor();
+  assert.deepEqual(await findings(page), []);
+
+  for (const status of [502, 409]) assert.equal((await pay("A-2", "502")).status, status);
+  await page.reload();
+  await page.getByText("retries refused").waitFor();
+  const counts = await page.locator("#counts p:first-child").allTextContents();
+  assert.deepEqual(counts.slice(0, 3), ["1 duplicate stopped", "2 retries refused", "1 request blocked"]);
+  assert.equal(upstream.count(), 4);
+});
+
+test("many unknown keys are five rows and a command, and the oldest sets the deadline", async () => {
+  const { gateway, pay } = await start();
+  for (let number = 1; number <= 120; number += 1) await pay(`A-${number}`, "502");
+  const json = await gateway.ask("keys?state=unknown&order=oldest");
+  json.keys[0].expires_at = "2020-03-04T05:06:00.000Z";
+  const respond = (/** @type {{ fulfill: Function }} */ route) => route.fulfill({ json });
+  const prepare = (/** @type {{ route: Function }} */ blank) => blank.route(/order=oldest/, respond);
+  const page = await open(gateway, { prepare, viewport: { width: 360, height: 740 } });
+
+  await page.getByText("The newest 5 of 120 keys.").waitFor();
+  await page.getByText("decide before Mar 4, 05:06 UTC").waitFor();
+  assert.match(await page.locator("#unknown .what").first().textContent(), /^order A-1[12]\d amount 4900/);
+  assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth), 0);
+  const command = await page.locator("#unknown-csv code").textContent();
+  const { stdout } = await gateway.keys(command.replaceAll(/^oncegate keys | --admin \S+| >.*/g, ""));
+  assert.equal(stdout.trim().split("\n").length, 1 + 120);
+});
+
+test("the banner shows an open circuit breaker until a payment succeeds", async () => {
+  const { gateway, pay } = await start(`${ROUTES}\n      circuit_breaker: true`);
+  let number = 0;
+  const next = (/** @type {string} */ status) => pay(`A-${(number += 1)}`, status, `shop-${number}`);
+  while ((await next("500")).status === 500);
+
+  const page = await open(gateway);
+
+  const banner = page.getByRole("heading", { name: "The circuit breaker is open on route charges" });
+  await banner.waitFor();
+  while ((await next("201")).status !== 201);
+  await banner.waitFor({ state: "detached" });
+});
