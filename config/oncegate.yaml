@@ -31,6 +31,9 @@ upstreams:
   api:
     endpoints: [http://127.0.0.1:9000]
     forwarded_headers: keep # the API gets these headers as the proxy sent them
+    request_timeout: 80s # a slower call leaves its key unknown
+
+drain_timeout: 90s # lets the slowest call finish; keep it 10s below the unit's TimeoutStopSec
 
 routes:
   # POST and PATCH requests to this path need an Idempotency-Key. Each key runs at most once.
@@ -41,6 +44,8 @@ routes:
       # The header that identifies the caller. Two callers can use the same key.
       scope: [X-Api-Key]
       namespace: payments
+      # While the API fails, new keys are refused and stay free. With only one caller, a bad batch can block everybody.
+      circuit_breaker: true
       store_key: true # shows operators the key of a payment that needs a decision
 
   # All other requests are only forwarded.

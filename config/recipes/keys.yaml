@@ -1,6 +1,7 @@
 # Calls to your API, from clients that repeat an Idempotency-Key in each retry.
 upstreams:
-  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep }
+  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, request_timeout: 80s }
+drain_timeout: 90s # lets the slowest call finish; docs/restarts.md has the stop timeout for it
 
 routes:
   # Each POST and PATCH needs an Idempotency-Key. A retry gets the response of the first request.
@@ -10,6 +11,8 @@ routes:
     idempotency:
       scope: [X-Api-Key] # each caller has keys of its own
       namespace: charges # stays the same if you rename the route
+      # While the API fails, new keys are refused and stay free. With only one caller, a bad batch can block everybody.
+      circuit_breaker: true
       references: { order: /order_id, amount: /amount } # shows operators which payment a key is
       store_key: true # shows operators the key of a payment that needs a decision
   # All other requests are only forwarded.

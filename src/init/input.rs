@@ -18,6 +18,7 @@ pub(super) struct Input<'a> {
     ahead: RefCell<Vec<Option<String>>>,
     has_asked: Cell<bool>,
     was_piped: Cell<bool>,
+    has_ended: Cell<bool>,
     warnings: RefCell<String>,
 }
 
@@ -31,6 +32,7 @@ impl<'a> Input<'a> {
             ahead: RefCell::default(),
             has_asked: Cell::new(false),
             was_piped: Cell::new(false),
+            has_ended: Cell::new(false),
             warnings: RefCell::default(),
         }
     }
@@ -45,12 +47,19 @@ impl<'a> Input<'a> {
         self.was_piped.get()
     }
 
+    /// Whether a person has answered the last question, and so can answer another.
+    pub(super) fn has_person(&self) -> bool {
+        self.has_asked() && !self.was_piped() && !self.has_ended.get() && !self.is_ahead()
+    }
+
     pub(super) fn line(&self, text: &str) -> Option<String> {
         if let Some(line) = self.ahead.borrow_mut().pop() {
             return line;
         }
         let was_waiting = (self.has_line)();
-        let line = (self.terminal)(text)?;
+        let line = (self.terminal)(text);
+        self.has_ended.set(line.is_none());
+        let line = line?;
         self.has_asked.set(true);
         // A script's lines can arrive just after the first question.
         self.was_piped.set(was_waiting || (self.has_line)());

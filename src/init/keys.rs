@@ -4,8 +4,8 @@ use super::{
     draft::Draft,
     error::InitError,
     grammar, login, path,
-    question::{Ask, Question},
-    recipe::{FirstConfig, FirstSite, FirstVerifier},
+    question::{Ask, NONE, Question},
+    recipe::{FirstConfig, FirstSite, FirstVerifier, outage},
     target,
 };
 use crate::{
@@ -52,6 +52,16 @@ A `key_secret` encrypts all but the method and the path. You get one if you have
 Write no if a key may be a secret, or if you must not store it. Keep them?",
     example: "yes",
     ..KEEP_NAMES
+};
+
+const HEALTH: Question<'_> = Question {
+    text: "\
+While a server's health check fails, it gets no payments, and their keys stay free. The check should fail
+when the database does. A wrong path refuses all payments, so test it with `oncegate doctor`.
+Which path has your API's health check? Write one like /healthz, or none.",
+    flag: "--health",
+    grammar: grammar::any,
+    example: NONE,
 };
 
 /// Only the user knows what the clients put into their keys. Returns whether the file needs a `key_secret`.
@@ -109,9 +119,26 @@ pub(super) fn check_health(draft: &Draft<'_>, url: &str) -> Result<(), InitError
     if site.health.is_none() || upstream_mistake(draft, url).is_some() {
         return Ok(());
     }
-    let example = first([url, Question::PATH.example, CALLER.example]).keys(site, None);
-    let mistake = example.mistake(draft.environment);
+    let mistake = health_mistake(draft, url, site);
     mistake.map_or(Ok(()), |mistake| Err(InitError::Mistake { flag: "--health", mistake }))
+}
+
+fn health_mistake(draft: &Draft<'_>, url: &str, site: FirstSite<'_>) -> Option<String> {
+    first([url, Question::PATH.example, CALLER.example]).keys(site, None).mistake(draft.environment)
+}
+
+/// Adds a health check to the `text` of a new file. Scripts aren't asked, because older ones have no answer.
+pub(super) fn offer_health(draft: &Draft<'_>, text: String) -> Result<String, InitError> {
+    let site = FirstSite { more_upstreams: &[], ..draft.arguments.site() };
+    if site.health.is_some() || !outage::has_timeouts(&text) || !draft.ask.has_person() {
+        return Ok(text);
+    }
+    let path = HEALTH.answer_or(NONE, None, draft.ask, |path| {
+        let health = Some(path).filter(|it| *it != NONE);
+        health_mistake(draft, Question::UPSTREAM.example, FirstSite { health, ..site })
+    })?;
+    let health = Some(&*path).filter(|it| *it != NONE);
+    Ok(outage::with_health(&text, FirstSite { health, ..site }))
 }
 
 /// The caller of the result is the sender.

@@ -113,7 +113,7 @@ impl Kind {
         let Init { flags, outcome, .. } = arguments;
         let providers: Vec<_> =
             Self::value_variants().iter().copied().filter(|it| it.is_provider()).collect();
-        let table: [(&str, bool, &[Self]); 13] = [
+        let table: [(&str, bool, &[Self]); 14] = [
             ("--path", arguments.path.is_some(), &[Keys, Order, Form, StripeOrder, Webhook, Watch]),
             ("--caller", arguments.caller.is_some(), &[Keys, Order, Form, Watch]),
             ("a verifier", arguments.login.is_given(), &[Keys, Order, Watch]),
@@ -121,6 +121,7 @@ impl Kind {
             ("--key-from", !arguments.key_from.is_empty(), &[Order, StripeOrder]),
             ("--openapi", has_api, &[Keys]),
             ("--receipts", outcome.receipts, &[Keys]),
+            ("--api-keeps-keys", outcome.api_keeps_keys.is_some(), &[Keys]),
             ("--expect-continue", outcome.expect_continue, &[Keys, Order, Form]),
             ("--method", flags.method.is_some(), &[Order, Form, Watch]),
             ("--decline", flags.decline.is_some(), &[Order]),

@@ -190,10 +190,11 @@ pub(crate) fn run(
     let mut text = text_in(site)?;
     if is_own_api || arguments.behind.is_some() {
         let remote = target.filter(|it| !it.is_on_loopback(&text, site.store));
-        // This question comes last, so that the answers of earlier releases keep their order.
+        // This question and the next come last, so that the answers of earlier releases keep their order.
         let proxies = &proxy::trusted(&mut draft, remote, ask.has_asked())?;
         text = text_in(FirstSite { proxies, ..site })?;
     }
+    let text = keys::offer_health(&draft, text)?;
     if let Some(note) = site.store.and_then(|store| ledger::login_note(store, target, file)) {
         draft.note(&note);
     }

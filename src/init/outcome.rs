@@ -1,11 +1,13 @@
 //! Asks how the API can help with a lost response, and writes the setting for it.
 
 use clap::Args;
+use oncegate_core::settings::Measure;
 
 use super::{
     error::InitError,
     grammar,
-    question::{Ask, Question},
+    question::{Ask, NONE, Question},
+    recipe::outage,
 };
 
 #[derive(Args, Clone, Copy, Debug)]
@@ -15,6 +17,11 @@ pub(super) struct Outcome {
     /// Also writes a `key_secret`, in `private` next to the new file.
     #[arg(long)]
     pub(super) receipts: bool,
+    /// You guarantee that your API itself runs each key only once for this long, like `24h`, on every
+    /// protected path. After a lost response, the gateway then sends the client's retry.
+    #[arg(long, value_name = "DURATION", value_parser = kept_millis)]
+    #[arg(conflicts_with_all = ["receipts", "key_from"])]
+    pub(super) api_keeps_keys: Option<u64>,
     /// Your handlers fail if the body is missing or cut off. Then graceful restarts block no payment.
     #[arg(long)]
     pub(super) expect_continue: bool,
@@ -26,6 +33,7 @@ const QUESTION: Question<'_> = Question {
     text: "\
 If a response is lost, how can your API help? (docs/unknown.md)
   receipts  it has the receipt middleware, so the gateway can send the request again
+  keys      it runs each idempotency key only once itself, so the gateway can send a retry
   search    it can be searched for a payment
   body      it fails if a request's body is missing or cut off
   none      a person decides
@@ -35,6 +43,23 @@ Which applies?",
     example: "none",
 };
 
+/// It has no example, because a guess could run a payment twice.
+const KEPT: Question<'_> = Question {
+    text: "\
+You guarantee that your API runs a key only once, on every protected path, even if the first call is
+still running or has failed. For how long does it keep a key? Write a duration like 24h, or none.",
+    flag: "--api-keeps-keys",
+    ..Question::EXTRA
+};
+
+const MINUTE_MILLIS: u64 = 60_000;
+
+/// Longer than `request_timeout`, so that the last resend ends before the API forgets its key.
+const MIN_MARGIN_MINUTES: u64 = 2;
+
+/// `within` must be shorter than `retention.unknown`, which is seven days.
+const MAX_WITHIN_MINUTES: u64 = 6 * 24 * 60;
+
 /// Each protected route of a new file has a line that begins like this.
 const LAST_LINE: &str = "      store_key:";
 
@@ -43,19 +68,25 @@ const LAST_LINE: &str = "      store_key:";
 impl Outcome {
     /// Asks unless a flag has answered.
     pub(super) fn asked(self, ask: Ask<'_>) -> Result<Self, InitError> {
-        if self.receipts || self.expect_continue {
+        if self.has_setting() {
             return Ok(self);
         }
         let mistake = |word: &str| {
-            let is_known = ["receipts", "search", "body", "none"].contains(&word);
-            (!is_known).then(|| "write `receipts`, `search`, `body` or `none`".to_owned())
+            let is_known = ["receipts", "keys", "search", "body", "none"].contains(&word);
+            (!is_known).then(|| "write `receipts`, `keys`, `search`, `body` or `none`".to_owned())
         };
         let word = QUESTION.answer_or("", None, ask, mistake)?;
+        let kept = |answer: &str| (answer != NONE).then(|| kept_millis(answer)).transpose();
         Ok(Self {
+            api_keeps_keys: if word == "keys" { KEPT.read(None, ask, kept)? } else { None },
             receipts: word == "receipts",
             expect_continue: word == "body",
             wants_probe: word == "search",
         })
+    }
+
+    fn has_setting(self) -> bool {
+        self.receipts || self.expect_continue || self.api_keeps_keys.is_some()
     }
 
     /// Why the file needs a `key_secret`, as the end of its comment.
@@ -65,7 +96,11 @@ impl Outcome {
 
     /// Adds the settings to each protected route of a new file.
     pub(super) fn add_to(self, file: &str) -> Result<String, InitError> {
+        // With receipts, a retry finishes a failed payment, so a refusal would save no key.
+        let file = if self.receipts { &outage::without_breaker(file) } else { file };
+        let resends = self.api_keeps_keys.map(resends).unwrap_or_default();
         let settings = [
+            (self.api_keeps_keys.is_some(), &*resends),
             (
                 self.receipts,
                 "      # Each server of the API must have the middleware. If your handlers call a provider, keep
@@ -84,13 +119,19 @@ impl Outcome {
             let added = settings.iter().filter(|(is_set, _)| *is_set && is_last);
             text.extend(added.map(|(_, line)| *line));
         }
-        let is_lost = (self.receipts || self.expect_continue) && text == file;
+        let is_lost = self.has_setting() && text == file;
         if is_lost { Err(InitError::RecipeLacks(LAST_LINE.trim().to_owned())) } else { Ok(text) }
     }
 
     pub(super) fn notes(self, program: &str) -> String {
         if self.receipts {
             format!("note: `{program} receipts verify` tests the middleware; do that first\n")
+        } else if let Some(millis) = self.api_keeps_keys {
+            format!(
+                "note: you guarantee that the API runs each key only once for {}; remove \
+                 `unknown_outcome` from a route with a path that ignores keys, or a retry can pay twice\n",
+                Measure::Duration.show(millis)
+            )
         } else if self.wants_probe {
             "note: add a `probe` with your API's search to each route; docs/unknown.md shows one\n"
                 .to_owned()
@@ -98,4 +139,22 @@ impl Outcome {
             String::new()
         }
     }
+}
+
+fn kept_millis(answer: &str) -> Result<u64, String> {
+    let read =
+        Measure::Duration.read(answer, &(5 * MINUTE_MILLIS..=3650 * 24 * 60 * MINUTE_MILLIS));
+    read.map_err(|(wrong, right)| format!("{wrong}; {right}"))
+}
+
+/// The lines for an API that keeps keys this long. The margin is an hour for each day.
+fn resends(kept_millis: u64) -> String {
+    let minutes = kept_millis / MINUTE_MILLIS;
+    let margin = minutes.div_ceil(24).max(MIN_MARGIN_MINUTES);
+    let within = minutes.saturating_sub(margin).min(MAX_WITHIN_MINUTES) * MINUTE_MILLIS;
+    let [kept, within] = [kept_millis, within].map(|it| Measure::Duration.show(it));
+    format!(
+        "      # You guarantee that the API runs each key only once for {kept}, on every path of this route.
+      unknown_outcome: {{ retry: {{ within: {within} }} }}\n"
+    )
 }

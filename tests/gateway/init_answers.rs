@@ -113,8 +113,10 @@ fn a_person_gets_the_new_questions_and_a_script_of_release_0_4_0_does_not() {
             ("their {shop} differs", "yes\n"),
             ("nothing was paid?", "\n"),
             ("Where is the amount", "/sum\n"),
+            ("health check?", "/up\n"),
         ],
     );
+    assert!(text.contains("health: { path: /up }"), "{text}");
     assert!(
         text.contains(r#"["path:order", "path:shop"]"#) && text.contains("amount: /sum"),
         "{text}"

@@ -13,6 +13,7 @@ use oncegate_tower::routing::Matcher;
 
 use super::{
     edit::Edit,
+    outage,
     site::{self, FirstSite, FirstStore, KEEP},
     text::{Recipe, STAND_IN_SECRET, indented},
     value::{literal, quoted},
@@ -100,6 +101,8 @@ impl<'a> Existing<'a> {
     ) -> Result<Addition, String> {
         let mut addition = Addition::default();
         recipe.remove_others();
+        // The load balancer and the stop timeout around the file were set for its own timeouts.
+        recipe.text = outage::without_timeouts(&recipe.text);
         // The new upstream can be the same API, which may count the gateway as a hop.
         let appends = |it: &UpstreamModel| it.rewrite.forwarding == Forwarding::Append;
         if self.has_proxies() && self.setup.upstreams.iter().any(appends) {

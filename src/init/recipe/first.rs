@@ -5,6 +5,7 @@ use std::path::Path;
 use oncegate_core::settings::Environment;
 
 use super::{
+    outage,
     site::{FirstSite, TITLE},
     text::Recipe,
     value::{quoted, scope},
@@ -27,11 +28,11 @@ pub struct FirstConfig {
 
 impl FirstConfig {
     /// The text of the file, with a ledger in the folder from which the gateway starts. Unlike
-    /// the file of `oncegate init`, it trusts no proxy and has no `forwarded_headers`, so that
-    /// [`parse`](crate::config::parse) can read it.
+    /// the file of `oncegate init`, it trusts no proxy and has no `forwarded_headers` or `circuit_breaker`,
+    /// so that [`parse`](crate::config::parse) can read it. It also has the default timeouts.
     pub fn text(&self) -> String {
         let site = FirstSite { keeps_forwarded: false, ..FirstSite::embedded(Path::new(".")) };
-        self.keys(site, None).text_in(site)
+        outage::without_timeouts(&outage::without_breaker(&self.keys(site, None).text_in(site)))
     }
 
     /// The recipe for clients that repeat a key.

@@ -3,6 +3,7 @@
 mod edit;
 mod existing;
 mod first;
+pub(super) mod outage;
 pub(super) mod routes;
 mod site;
 mod text;

@@ -4,7 +4,10 @@ use std::{net::SocketAddr, path::Path};
 
 use oncegate_core::settings::is_local;
 
-use super::value::{literal, quoted};
+use super::{
+    outage,
+    value::{literal, quoted},
+};
 
 /// What a first configuration needs beside its routes.
 #[derive(Clone, Copy, Debug)]
@@ -79,8 +82,8 @@ impl<'a> FirstSite<'a> {
 
     /// The file up to its routes, with more `settings` for the upstream.
     pub(super) fn head(&self, upstream: &str, settings: &str) -> String {
-        let upstream = self.upstream(upstream, settings);
-        format!("{}upstreams:\n  api: {upstream}\n\nroutes:\n", self.top(TITLE, &[], &upstream))
+        let upstream = outage::with_timeouts(&self.upstream(upstream, settings));
+        format!("{}upstreams:\n  api: {upstream}\nroutes:\n", self.top(TITLE, &[], &upstream))
     }
 
     /// The file before its `upstreams`. The routes need the `allowed` warnings.

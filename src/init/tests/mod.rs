@@ -4,6 +4,7 @@ mod adding;
 mod answers;
 mod grammar;
 mod openapi;
+mod outage;
 mod proxies;
 mod recipes;
 mod targets;

@@ -35,7 +35,7 @@ fn init(flags: &str, typed: &[&str]) -> String {
 }
 
 #[test]
-fn each_stop_timeout_outlasts_the_slowest_call_to_a_provider() {
+fn each_stop_timeout_outlasts_the_slowest_call() {
     let after = |text: &str, name: &str| -> u32 {
         let rest = text.split_once(name).unwrap_or_else(|| panic!("{name}: {text}")).1;
         rest.split(|it: char| !it.is_ascii_digit()).next().unwrap().parse().unwrap()
@@ -46,6 +46,8 @@ fn each_stop_timeout_outlasts_the_slowest_call_to_a_provider() {
         after(include_str!("../../../examples/compose/compose.yaml"), "stop_grace_period: "),
     ];
     for (recipe, seconds) in [
+        ("keys --upstream http://api.test --path /pay --caller X-Id", 80),
+        ("order --upstream http://api.test --path /pay --caller X-Id --order /id", 80),
         ("stripe", 80),
         ("stripe-order", 80),
         ("stripe-order --path /v1/refunds", 80),
@@ -78,7 +80,7 @@ fn a_container_shares_the_network_only_for_a_server_on_loopback() {
         (format!("--path /pay {api} {jwt} http://localhost:1 --jwks http://id.test/a"), false),
     ] {
         let text = init(&format!("--for docker {flags}"), &[]);
-        assert!(text.contains("--stop-timeout 50"), "{flags}: {text}");
+        assert!(text.contains("--stop-timeout 100"), "{flags}: {text}");
         assert_eq!(text.contains("--network host"), is_local, "{flags}: {text}");
         assert_eq!(text.contains("--publish 127.0.0.1:8080:8080"), !is_local, "{flags}: {text}");
         // On the host's network, this address would be open to other machines.

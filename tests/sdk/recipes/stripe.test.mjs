@@ -1,4 +1,4 @@
-// The recipes `stripe` and `stripe-order`, with Stripe's SDK for Node.js.
+// The recipes `stripe` and `stripe-order`, and `--api-keeps-keys`, with Stripe's SDK for Node.js.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -111,6 +111,25 @@ compare({
   },
   repeats: {
     "a repeated call is replayed": async ({ pay }, _, id) => [await pay(id, {}, id), await pay(id, {}, id)],
+  },
+});
+
+// An API of the user's own that honours keys. Its load balancer's 503 has none of Stripe's headers.
+const UNAVAILABLE = error(503, "api_error", "unavailable");
+
+compare({
+  init: ["--recipe keys --path /v1 --caller Authorization --api-keeps-keys 24h"],
+  Mock,
+  connect,
+  good: {
+    "the SDK's retry pays after a 503": ({ pay }, mock, id) => {
+      mock.faults = [{ before: UNAVAILABLE }];
+      return pay(id);
+    },
+    "the SDK's retry gets the payment that a 503 has hidden": ({ pay }, mock, id) => {
+      mock.faults = [{ after: UNAVAILABLE }];
+      return pay(id);
+    },
   },
 });
 

@@ -26,7 +26,8 @@ key_secret: "${file:private/key-secret}" # keeps others from guessing keys
 answer_secrets: ["${file:private/answers-1}"] # encrypts stored responses
 
 upstreams:
-  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep }
+  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, request_timeout: 80s }
+drain_timeout: 90s # lets the slowest call finish; docs/restarts.md has the stop timeout for it
 
 routes:
   # Pays each order once for each caller, so the scope must be an account. See docs/orders.md.
@@ -36,6 +37,8 @@ routes:
     idempotency:
       scope: [X-Id] # each caller has keys of its own
       namespace: pay # stays the same if you rename the route
+      # While the API fails, new keys are refused and stay free. With only one caller, a bad batch can block everybody.
+      circuit_breaker: true
       key: { from: "path:cart", client_key: ignore }
       # Another card may follow a decline. Any other response is final for its order.
       responses: { "402": release }

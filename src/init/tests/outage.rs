@@ -1,0 +1,149 @@
+//! What `init` writes for an API that can be slow, or fail.
+
+use std::fs;
+
+use super::{
+    answers::{self, ORDER, assert_has, typed},
+    init,
+    recipes::talk,
+};
+
+const KEYS: &str = "--path /pay --caller X-Id";
+const BANK: &str = "--openapi tests/openapi/bank.json";
+const HEALTH: &str = "Which path has your API's health check?";
+
+#[test]
+fn an_own_api_gets_long_timeouts_and_a_breaker_if_it_has_callers_and_no_receipts() {
+    for (flags, has_breaker, waits) in [
+        (KEYS, true, true),
+        (&format!("--recipe keys {KEYS}"), true, true),
+        (&format!("{KEYS} --key-from /id"), true, true),
+        (&format!("{KEYS} --api-keeps-keys 1d"), true, true),
+        (ORDER, true, true),
+        (&format!("{BANK} --caller X-Id"), true, true),
+        ("--path /pay --caller none", false, true),
+        (&ORDER.replace("X-Id", "None"), false, true),
+        (&format!("{BANK} --caller none"), false, true),
+        (&format!("{KEYS} --receipts"), false, true),
+        (&format!("{BANK} --caller X-Id --receipts"), false, true),
+        (&format!("--recipe form {KEYS}"), false, false),
+        (&format!("--recipe watch {KEYS}"), false, false),
+        ("--path /events --webhook stripe", false, false),
+    ] {
+        let text = init(flags, &[]);
+        let count = |part| text.matches(part).count();
+        assert!(count("idempotency:") > 0, "{text}");
+        let breakers = if has_breaker { count("idempotency:") } else { 0 };
+        assert_eq!([count("circuit_breaker: true"), count("a bad batch")], [breakers; 2], "{text}");
+        let timeouts = [count("request_timeout: 80s"), count("\ndrain_timeout: 90s")];
+        assert_eq!(timeouts, [usize::from(waits); 2], "{text}");
+    }
+}
+
+#[test]
+fn a_file_that_exists_keeps_its_timeouts() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("old.yaml");
+    fs::write(&file, init("--recipe watch --path /old --caller X-Id", &[])).unwrap();
+    for recipe in [ORDER, &format!("--recipe keys {KEYS}")] {
+        for upstream in ["api", "http://127.0.0.1:9001"] {
+            let printed = talk(&file, &format!("{recipe} --upstream {upstream}"), &[]).1.unwrap();
+            assert!(printed.contains("circuit_breaker: true"), "{printed}");
+            assert!(!printed.contains("_timeout"), "{printed}");
+        }
+    }
+}
+
+#[test]
+fn resends_end_before_the_api_forgets_a_key() {
+    for (kept, within) in [("24h", "23h"), ("1h", "57m"), ("5m", "3m"), ("7d", "6d"), ("52w", "6d")]
+    {
+        for flags in [KEYS, &format!("{BANK} --caller X-Id --expect-continue")] {
+            let text = typed(&format!("{flags} --api-keeps-keys {kept}"), &[]);
+            assert!(text.contains("note: you guarantee") && !text.contains("warning:"), "{text}");
+            for part in ["# You guarantee", &format!("{{ retry: {{ within: {within} }} }}")] {
+                assert_eq!(text.matches(part).count(), text.matches("idempotency:").count());
+            }
+        }
+    }
+}
+
+#[test]
+fn the_guarantee_is_refused_if_it_is_unclear_or_cannot_hold() {
+    for (flags, wanted) in [
+        ("24", "has no unit"),
+        ("forever", "like `250ms`"),
+        ("4m", "at least 5m"),
+        ("1d --receipts", "cannot be used with"),
+        ("1d --key-from /id", "cannot be used with"),
+        ("1d --webhook stripe", "cannot be used with"),
+        ("1d --recipe order", "`order` can't use --api-keeps-keys"),
+        ("1d --recipe form", "`form` can't use --api-keeps-keys"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let flags = format!("--api-keeps-keys {flags}");
+        let error = talk(&folder.path().join("new.yaml"), &flags, &[]).1.unwrap_err();
+        assert_has(&error, &[wanted]);
+    }
+}
+
+#[test]
+fn the_guarantee_and_its_duration_are_never_a_default_answer() {
+    let answered = |lines: &[&str]| init("--path /pay", &[&["", "X-Id"], lines].concat());
+    let wanted = init(&format!("{KEYS} --api-keeps-keys 2h"), &[]);
+    assert_eq!(answered(&["keys", "", "2", "2h"]), wanted);
+    assert_has(&answered(&["keys", ""]), &["--api-keeps-keys is missing"]);
+    for lines in [&[][..], &[""], &["keys", "none"]] {
+        assert_eq!(answered(lines), init(KEYS, &[]));
+    }
+}
+
+#[test]
+fn only_a_person_is_asked_for_the_health_check() {
+    for (flags, lines) in [
+        ("--path /pay", &["", "", ""][..]),
+        (&format!("--recipe keys {KEYS}"), &["", "", "", ""]),
+        (ORDER, &["", ""]),
+        (BANK, &["header", "X-Id", ""]),
+    ] {
+        let with_flag = &format!("{flags} --health /up");
+        let text = init(flags, &[lines, &["up", "'/up'"]].concat());
+        assert_has(&text, &["health: { path: /up }"]);
+        assert_eq!(text, init(with_flag, lines));
+        let text = typed(flags, &[lines, &[""]].concat());
+        assert!(text.contains(HEALTH) && !text.contains("health: "), "{text}");
+        for text in [
+            answers::talk(flags, lines, true),
+            typed(with_flag, lines),
+            typed(flags, &lines[..lines.len() - 1]),
+        ] {
+            assert!(text.contains("\nroutes:") && !text.contains(HEALTH), "{text}");
+        }
+    }
+    assert!(!typed(KEYS, &[]).contains(HEALTH));
+}
+
+#[test]
+fn each_load_balancer_that_we_show_outwaits_the_file() {
+    let seconds = |text: &str, name: &str| -> u32 {
+        let rest = text.split_once(name).unwrap_or_else(|| panic!("{name}")).1;
+        rest.split(|it: char| !it.is_ascii_digit()).next().unwrap().parse().unwrap()
+    };
+    let text = init("--recipe order --path /pay --order form:id --caller cookie:sid", &[]);
+    let call = seconds(&text, "request_timeout: ");
+    // The ledger can take five seconds before the call, and five after it.
+    let whole = seconds(&text, "wait: ") + call + 10;
+    for (file, name, needed) in [
+        ("config/haproxy.cfg", "timeout server ", whole),
+        ("config/nginx.conf", "proxy_read_timeout ", whole),
+        ("docs/load-balancer.md", "proxy_read_timeout ", whole),
+        ("docs/kubernetes.md", "proxy-read-timeout: \"", whole),
+        ("docs/kubernetes.md", "timeouts: { request: ", whole),
+        ("docs/upstreams.md", "timeout server ", call),
+        ("docs/upstreams.md", "proxy_read_timeout ", call),
+        ("docs/upstreams.md", "response_header_timeout ", call),
+        ("docs/upstreams.md", "responseHeaderTimeout: ", call),
+    ] {
+        assert!(seconds(&fs::read_to_string(file).unwrap(), name) > needed, "{file}: {name}");
+    }
+}
