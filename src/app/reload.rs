@@ -169,8 +169,12 @@ impl Running {
         self.shared.secret = config.key_secret.clone().map(Arc::new);
         self.prober.set_secret(self.shared.secret.clone());
         self.prober.set_matched_routes(keyed_routes(&config, &self.upstreams));
-        let replaced = self.config.routes.iter().filter_map(|route| route.idempotency.as_ref());
-        replaced.for_each(|rules| Recovery::of(rules).reset_metrics());
+        for replaced in self.config.routes.iter().filter_map(|route| route.idempotency.as_ref()) {
+            Recovery::of(replaced).reset_metrics();
+            if let Some(breaker) = &replaced.circuit_breaker {
+                breaker.end();
+            }
+        }
         self.services.send_replace(build::gateway(
             &config,
             &self.shared,

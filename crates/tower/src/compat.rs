@@ -111,6 +111,7 @@ impl From<Settings> for Protection {
             keyless: None,
             ends_keyless: false,
             replay_cookies: false,
+            circuit_breaker: None,
             response_rules: Vec::new(),
             previous: None,
             basis: None,

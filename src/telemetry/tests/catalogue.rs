@@ -77,6 +77,7 @@ fn rendered() -> String {
         record_census(Some(Census::default()));
         record_census(None);
         keys_unknown(3);
+        metrics::circuit_open("charges", false);
         metrics::route_mode("charges", "bypass", false);
         setting_suspended("charges", "receipts", false);
         route.resent(0);

@@ -143,6 +143,11 @@ pub fn route_mode(route: &str, mode: &'static str, is_set: bool) {
     gauge!(names::ROUTE_MODE, "route" => route.to_owned(), "mode" => mode).set(f64::from(is_set));
 }
 
+/// Shows whether a route's circuit breaker is open for all callers.
+pub fn circuit_open(route: &str, is_open: bool) {
+    gauge!(names::CIRCUIT_OPEN, "route" => route.to_owned()).set(f64::from(is_open));
+}
+
 /// Counts a failure to accept a connection.
 pub fn accept_failed() {
     counter!(names::ACCEPT_ERRORS).increment(1);

@@ -49,9 +49,9 @@ pub use self::{
     metrics::{
         AnswerDropped, BytesGauge, GaugeGuard, Phase, ReloadResult, RouteMetrics, SpansDropped,
         Stored, accept_failed, buffered_bytes, certificate_expires, certificates_reloaded,
-        compared_as_bytes, config_reloaded, connection_opened, connection_waited, key_only_in_path,
-        possible_duplicates, record_stored, record_unreadable, replay_cache_bytes, route_mode,
-        setting_suspended, spans_dropped, sweep_stopped,
+        circuit_open, compared_as_bytes, config_reloaded, connection_opened, connection_waited,
+        key_only_in_path, possible_duplicates, record_stored, record_unreadable,
+        replay_cache_bytes, route_mode, setting_suspended, spans_dropped, sweep_stopped,
     },
     outcome::Outcome,
     probe::Probe,

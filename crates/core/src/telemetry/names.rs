@@ -91,6 +91,9 @@ table! {
         /// 1 while the route has this mode: `retire` or `bypass`.
         pub(crate) ROUTE_MODE = "oncegate_route_mode", Gauge of Count,
             "mode" => "switching-off.md";
+        /// 1 while the route's circuit breaker is open for all callers.
+        pub(crate) CIRCUIT_OPEN = "oncegate_circuit_open", Gauge of Count,
+            "circuit breaker" => "upstreams.md#circuit-breaker";
     }
 
     "Keys and stored responses" {

@@ -27,6 +27,9 @@ impl IdempotencyLayer {
         }
         let recovery = Recovery::of(&settings);
         recovery.reset_metrics();
+        if let Some(breaker) = &settings.circuit_breaker {
+            breaker.show();
+        }
         let metrics = RouteMetrics::new(&settings.route);
         metrics.stored_failures(0);
         if recovery.receipts().is_some() {

@@ -28,6 +28,7 @@
 mod admit;
 mod annex;
 mod attempts;
+mod breaker;
 mod by_mode;
 mod claims;
 mod control;
@@ -63,6 +64,7 @@ mod verifier;
 
 pub use self::{
     attempts::Attempts,
+    breaker::CircuitBreaker,
     claims::Claims,
     fair_semaphore::FairSemaphore,
     fingerprint::fingerprint,

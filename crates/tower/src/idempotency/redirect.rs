@@ -98,6 +98,9 @@ where
         }
     });
     let hop = Arc::new(hop);
+    if let Some(breaker) = route.settings.breaker().filter(|it| it.is_open_for(&hop)) {
+        breaker.admit(&hop, &route.shared.arbiter).await?;
+    }
     let execute = move |attempt| async move {
         if is_too_late {
             return Execution::NotSent;

@@ -1,7 +1,7 @@
 //! Step 4 of a request's [path](super::path): sends an attempt to the wrapped service. If the request carries a
 //! receipt and its connection breaks, the request is sent again.
 
-use std::sync::Arc;
+use std::{future::poll_fn, pin::pin, sync::Arc};
 
 use bytes::Bytes;
 use http::{Request, Response, request::Parts};
@@ -68,8 +68,22 @@ impl<S> Sender<S> {
         let Self { service, parts, call, room, route } = &mut self;
         let _permit = parts.as_ref().and_then(|it| it.extensions.get::<RequestPermit>()).cloned();
         let running = Running::new(call, &granted.attempt, route);
-        let mut execution =
-            send_until_answered(service, parts, &mut granted, call, room, route).await;
+        let mut watched = route.settings.breaker().map(|breaker| breaker.watch(call));
+        let mut execution = {
+            let mut sending =
+                pin!(send_until_answered(service, parts, &mut granted, call, room, route));
+            poll_fn(|cx| {
+                let polled = sending.as_mut().poll(cx);
+                if let Some(watched) = watched.as_mut().filter(|_| polled.is_pending()) {
+                    watched.poll_silence(cx);
+                }
+                polled
+            })
+            .await
+        };
+        if let Some(watched) = watched {
+            watched.end(&execution, &granted.attempt.gate);
+        }
         cookies::keep(&mut execution, call, route);
         route.held_back.count_response(&execution);
         if let Some(attempts) = route.attempts.as_ref().filter(|_| call.client.has_left()) {

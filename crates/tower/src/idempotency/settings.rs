@@ -14,7 +14,7 @@ use oncegate_ledger::{Ledger, Takeover};
 use uuid::Uuid;
 
 use super::{
-    FairSemaphore, OrderRules,
+    CircuitBreaker, FairSemaphore, OrderRules,
     response_rules::ResponseHead,
     section::protection::{OpensGate, Protection, USUAL_METHODS},
 };
@@ -127,6 +127,7 @@ impl Protection {
             drop_headers: Vec::new(),
             echo_headers: Vec::new(),
             replay_cookies: false,
+            circuit_breaker: None,
             response_rules: Vec::new(),
             errors: ErrorFormat::default(),
             reused_status: None,
@@ -152,6 +153,16 @@ impl Protection {
         let is_recognised = self.webhook().is_some() || !has_other_key;
         let rules = &self.response_rules;
         ResponseHead { status, headers, rules, by_status, may_be_stored, is_recognised }
+    }
+
+    /// The route's circuit breaker, unless its mode makes that inactive.
+    pub(super) fn breaker(&self) -> Option<&CircuitBreaker> {
+        self.circuit_breaker.as_ref().filter(|_| self.mode == super::Mode::Protect)
+    }
+
+    /// Whether the route's circuit breaker is open for all callers.
+    pub fn is_circuit_open(&self) -> bool {
+        self.breaker().is_some_and(CircuitBreaker::is_open_for_all)
     }
 
     /// The route's verifier, if its requests are a sender's deliveries of events.

@@ -38,6 +38,8 @@ pub struct Problem {
     challenge: Option<Box<HeaderValue>>,
     /// Replaces that of the code, for clients whose protocol asks for another.
     status: Option<StatusCode>,
+    /// Replaces the code's `Retry-After`, in seconds.
+    retry_after: Option<u16>,
     topic: Topic,
     /// Set if the words of `detail` are those of a refusal, which depend on the topic.
     refusal: Option<Refusal>,
@@ -82,6 +84,7 @@ impl Problem {
             extra_code: (exact != code.into()).then_some(exact),
             challenge: None,
             status: None,
+            retry_after: None,
             topic: Topic::Key,
             refusal: None,
             known: Some(known),
@@ -109,6 +112,11 @@ impl Problem {
     #[must_use]
     pub(crate) fn with_status(self, status: Option<StatusCode>) -> Self {
         Self { status, ..self }
+    }
+
+    #[must_use]
+    pub(crate) fn with_retry_after(self, seconds: u16) -> Self {
+        Self { retry_after: Some(seconds), ..self }
     }
 
     #[must_use]
@@ -158,7 +166,7 @@ impl Problem {
         if self.code == Code::OutcomeUnknown {
             Some(NEXT_QUESTION)
         } else {
-            self.exact_code().retry_after()
+            self.retry_after.or_else(|| self.exact_code().retry_after())
         }
     }
 

@@ -33,7 +33,7 @@ use super::{
 use crate::{
     arbiter::{Disposition, Policy},
     call::Guarantee,
-    idempotency::{Keyless, Mode, OrderRules, ResponseRule, RouteVerifier},
+    idempotency::{CircuitBreaker, Keyless, Mode, OrderRules, ResponseRule, RouteVerifier},
     message::ErrorFormat,
     probe,
 };
@@ -165,6 +165,11 @@ section! {
             Shape::List(&Shape::Section(RESPONSE_RULE)),
             "Up to 64 rules that also look at the headers and the body of a response. They come before `responses`. The first rule whose conditions all hold decides.",
         ).extra() => read_rules(rules),
+        pub circuit_breaker: Option<CircuitBreaker> = Field::optional(
+            "circuit_breaker",
+            Shape::Flag,
+            "If true, new keys get 502 while the API fails, so that they stay free for their retries. The breaker opens after ten failed calls since the last success, and the next success closes it.",
+        ).extra() => Some((rules.flag("circuit_breaker") == Some(true)).then(|| CircuitBreaker::new(route.name))),
         /// Set if the API records each request under its receipt, so that retries can be sent.
         pub receipts: Option<Guarantee> = Field::optional(
             "receipts",

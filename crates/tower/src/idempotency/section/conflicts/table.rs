@@ -87,6 +87,8 @@ conflicts! {
             "is ignored, because the event's id is at `key.from`", "leave it out";
         Next RENEWED_HEADER, [WEBHOOK] =>
             "can change when an event is redelivered", "name a header that stays the same";
+        Next Is("circuit_breaker", "true"), [WEBHOOK] =>
+            "doesn't apply to a webhook, whose failed events run again anyway", "leave it out";
         Next STORED_FAILURE, [WEBHOOK] =>
             "a webhook stores only 2xx, because a replayed failure loses the event",
             "write `release` or `unknown`";
