@@ -60,7 +60,11 @@ fn resends_end_before_the_api_forgets_a_key() {
     {
         for flags in [KEYS, &format!("{BANK} --caller X-Id --expect-continue")] {
             let text = typed(&format!("{flags} --api-keeps-keys {kept}"), &[]);
-            assert!(text.contains("note: you guarantee") && !text.contains("warning:"), "{text}");
+            assert_has(&text, &["note: you guarantee"]);
+            // One of the bank's keys is in the body, and the API must read it from there.
+            for part in ["warning:", "[runs-again]"] {
+                assert_eq!(text.matches(part).count(), usize::from(flags != KEYS), "{text}");
+            }
             for part in ["# You guarantee", &format!("{{ retry: {{ within: {within} }} }}")] {
                 assert_eq!(text.matches(part).count(), text.matches("idempotency:").count());
             }
