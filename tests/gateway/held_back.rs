@@ -93,7 +93,7 @@ async fn the_report_begins_with_the_stored_5xx_and_calls_only_successes_duplicat
     let upstream = shop();
     let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
     for status in ["201", "402", "500", "501", "502"].repeat(2) {
-        gateway.ask(&post(status).header("X-Status", status)).await;
+        gateway.ask(&post(status).header("X-Status", status).body(status)).await;
     }
     assert_eq!(upstream.count(), 5);
 
