@@ -92,6 +92,7 @@ impl Simulation {
             Phase::Storm | Phase::Calm => random.millis(1..=60),
         };
         let reply = match random.within(0..100) {
+            _ if self.is_api_broken() => Reply::Broken,
             0..4 if phase == Phase::Storm => Reply::Broken,
             4..10 if phase == Phase::Storm => Reply::Declined,
             _ => Reply::Paid,

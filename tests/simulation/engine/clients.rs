@@ -101,6 +101,7 @@ impl Simulation {
                 book.refused(number);
                 return Outcome::Refused;
             }
+            (502, "upstream-unreachable") if self.plan.has_outage => book.kept_out(number),
             (409, "in-progress")
             | (429, _)
             | (502, "upstream-interrupted")

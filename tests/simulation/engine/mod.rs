@@ -9,6 +9,7 @@ mod gateways;
 mod limits;
 mod log;
 mod operator;
+mod outage;
 mod panics;
 mod plan;
 mod runtime;
@@ -16,7 +17,12 @@ mod seeds;
 mod store;
 mod world;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    ops::Range,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use http::HeaderValue;
 use oncegate_core::simulation::Random;
@@ -56,6 +62,8 @@ struct Simulation {
     /// Also those that have ended, because a killed process runs no destructors.
     all: Mutex<Vec<Gateway>>,
     phase: Mutex<Phase>,
+    /// When each call to the API breaks.
+    outage: OnceLock<Range<Instant>>,
     /// Cancelled before the runtime drops its tasks.
     is_over: CancellationToken,
 }
@@ -77,7 +85,7 @@ const MAX_RECOVERIES: u32 = 4;
 async fn simulate(world: Arc<World>, new_store: NewStore, mut random: Random) {
     let store = new_store(&world, random.fork());
     let (timeout, can_pause) = (store.session_timeout(), store.can_pause());
-    let plan = Arc::new(Plan::draw(&mut random.fork(), timeout, can_pause, world.is_lossy));
+    let plan = Arc::new(Plan::draw(&mut random.fork(), timeout, can_pause, &world));
     world.trace(format_args!("{plan:?}"));
     for feature in plan.features().chain(world.is_lossy.then_some("lossy")) {
         world.count(Count::Setting, feature);
@@ -95,6 +103,7 @@ async fn simulate(world: Arc<World>, new_store: NewStore, mut random: Random) {
         serving,
         all,
         phase,
+        outage: OnceLock::new(),
         is_over,
     });
     let _over = simulation.is_over.clone().drop_guard();
@@ -124,12 +133,23 @@ impl Simulation {
     /// Returns when all faults have healed, and all clients have left.
     async fn storm(self: &Arc<Self>, mut random: Random) {
         let until = Instant::now() + self.plan.storm();
-        let ((), clients, (), ()) = tokio::join!(
-            self.cause_faults(until, random.fork()),
-            self.start_clients(until, random.fork()),
-            self.operate(until, random.fork()),
-            self.edit_file(until, random.fork()),
-        );
+        let outage = self.plan.has_outage.then(|| self.break_api(random.fork()));
+        let storm = async {
+            tokio::join!(
+                self.cause_faults(until, random.fork()),
+                self.start_clients(until, random.fork()),
+                self.operate(until, random.fork()),
+                self.edit_file(until, random.fork()),
+            )
+            .1
+        };
+        let clients = if let Some(outage) = outage {
+            let (mut clients, others) = tokio::join!(storm, outage);
+            clients.spawn(async { drop(others.join_all().await) });
+            clients
+        } else {
+            storm.await
+        };
         self.world.trace("all faults have healed");
         *self.phase.lock() = Phase::Calm;
         let recovered = async {

@@ -8,6 +8,8 @@ use oncegate_tower::{
     idempotency::{Mode, OpensGate, Protection},
 };
 
+use super::World;
+
 /// The headers of the first scope, and of the one that replaces it.
 pub(super) const CALLER: [&str; 2] = ["x-api-key", "x-account"];
 
@@ -32,6 +34,8 @@ pub(super) struct Plan {
     pub(super) longest_call: Duration,
     /// Whether several hundred keys arrive at once.
     pub(super) has_burst: bool,
+    /// Whether the API fails for some seconds, and the route has a circuit breaker.
+    pub(super) has_outage: bool,
     /// Whether a fault stays at the end.
     pub(super) has_lasting_fault: bool,
     /// The longest time between the starts of two faults.
@@ -95,7 +99,7 @@ impl Plan {
         random: &mut Random,
         session_timeout: Duration,
         can_pause: bool,
-        is_lossy: bool,
+        world: &World,
     ) -> Self {
         use Recovery::{Abort, Pause, Receipts, Retry, Settle};
         let keys = random.pick(&[Keys::Header, Keys::Header, Keys::Order, Keys::Keyless]);
@@ -123,12 +127,14 @@ impl Plan {
             slow_calls: random.pick(&[0, 10, 40]),
             longest_call,
             has_burst: random.percent(2),
+            // Not drawn, so that the seeds that tests name keep their course.
+            has_outage: world.seed % 15 == 11,
             has_lasting_fault: random.percent(15),
             fault_interval: Duration::from_secs(random.pick(&[3, 6, 12])),
             faults: Vec::new(),
             skews_servers: false,
         };
-        plan.faults = plan.draw_faults(random, is_lossy);
+        plan.faults = plan.draw_faults(random, world.is_lossy);
         plan.skews_servers = random.percent(50);
         plan
     }
@@ -204,6 +210,7 @@ impl Plan {
             (self.change == Some(Change::Scope), "previous_scope"),
             (self.expires(), "short retention"),
             (self.has_burst, "burst"),
+            (self.has_outage, "circuit_breaker"),
         ];
         features.into_iter().filter_map(|(is_drawn, name)| is_drawn.then_some(name))
     }
@@ -218,6 +225,9 @@ impl Plan {
             .set("idempotency.on_session_loss", if pauses { "pause" } else { "abort" });
         if file.has_new_scope {
             builder = builder.set("idempotency.previous_scope", vec![CALLER[0]]);
+        }
+        if self.has_outage {
+            builder = builder.set("idempotency.circuit_breaker", true);
         }
         if !self.waits {
             builder = builder.set("idempotency.in_progress", "reject");

@@ -16,7 +16,6 @@ use super::{
 /// No simulation takes that long, unless something waits for ever.
 const MAX_TIME: Duration = Duration::from_mins(20);
 
-/// Only an odd seed has faults that lose data.
 pub(super) fn run(protocol: &Protocol, seed: u64, is_traced: bool) -> Report {
     let panics = Panics::default();
     let simulation = || {
@@ -27,7 +26,7 @@ pub(super) fn run(protocol: &Protocol, seed: u64, is_traced: bool) -> Report {
         make_repeatable(builder.enable_time().start_paused(true), random.number());
         let helpers = panics.clone();
         let runtime = builder.on_thread_start(move || helpers.watch_thread()).build().unwrap();
-        let world = Arc::new(runtime.block_on(async { World::new(seed % 2 == 1, is_traced) }));
+        let world = Arc::new(runtime.block_on(async { World::new(seed, is_traced) }));
         let log = tracing::subscriber::set_default(Log {
             world: Arc::clone(&world),
             rare: protocol.rare,

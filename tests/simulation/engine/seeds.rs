@@ -30,6 +30,7 @@ const LONG_RUN: u64 = 10_000;
 const RARE: &[&str] = &[
     "keys that expired and began again",
     "resends",
+    "refusals by the circuit breaker",
     "refusals of another body",
     "calls that `bypass` forwards",
     "calls that `retire` forwards",

@@ -12,6 +12,7 @@ pub(crate) struct World {
     started: Instant,
     /// Whether its faults can lose data. Otherwise nothing is excused.
     pub(crate) is_lossy: bool,
+    pub(super) seed: u64,
     pub(super) is_traced: bool,
     lives: Mutex<Vec<Life>>,
     disturbances: Mutex<Vec<Disturbance>>,
@@ -75,10 +76,12 @@ const START: Timestamp = Timestamp::from_millis(1_800_000_000_000);
 // === impl World ===
 
 impl World {
-    pub(super) fn new(is_lossy: bool, is_traced: bool) -> Self {
+    /// Only an odd seed has faults that lose data.
+    pub(super) fn new(seed: u64, is_traced: bool) -> Self {
+        let is_lossy = seed % 2 == 1;
         let (lives, disturbances, acceptances, report) = Default::default();
         let started = Instant::now();
-        Self { started, is_lossy, is_traced, lives, disturbances, acceptances, report }
+        Self { started, is_lossy, seed, is_traced, lives, disturbances, acceptances, report }
     }
 
     pub(crate) fn elapsed(&self) -> Duration {

@@ -185,6 +185,11 @@ fn a_seed_gives_the_same_trace_in_two_processes() {
 }
 
 #[test]
+fn a_seed_with_an_outage_of_the_api_opens_the_circuit_breaker() {
+    PROTOCOL.check_reached(&[26], &["refusals by the circuit breaker"]);
+}
+
+#[test]
 fn seeds_that_have_found_mistakes_pass() {
     // Gateways chose an old primary, because the new one had restarted since its roll call.
     PROTOCOL.check_seeds(&[5105]);

@@ -249,6 +249,11 @@ fn a_seed_gives_the_same_trace_in_two_processes() {
 }
 
 #[test]
+fn a_seed_with_an_outage_of_the_api_opens_the_circuit_breaker() {
+    PROTOCOL.check_reached(&[26], &["refusals by the circuit breaker"]);
+}
+
+#[test]
 fn seeds_that_have_found_mistakes_pass() {
     // After a restore, a write without a reply hid the loss of another.
     PROTOCOL.check_seeds(&[1_798_718_741_551]);

@@ -223,6 +223,7 @@ pub(super) const FEATURES: &[Feature] = &[
         api: &[ReportsInBody],
         ..PLAIN
     },
+    Feature { name: "circuit_breaker", settings: &[("circuit_breaker", "true")], ..PLAIN },
     Feature { name: "mode: protect", settings: &[("mode", "protect")], ..PLAIN },
     Feature { name: "mode: watch", settings: &[("mode", "watch")], ..PLAIN },
     Feature { name: "mode: retire", settings: &[("mode", "retire")], ..PLAIN },

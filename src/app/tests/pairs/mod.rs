@@ -1,4 +1,4 @@
-//! Takes each pair of route features through nine situations, and counts the effects at the API.
+//! Takes each pair of route features through ten situations, and counts the effects at the API.
 //!
 //! [`features`] has one row for each feature. The expectations come from the manual, not from the code.
 
@@ -6,6 +6,7 @@ mod api;
 mod faults;
 mod features;
 mod manual;
+mod outage;
 mod payment;
 mod releases;
 mod requests;
@@ -35,7 +36,7 @@ use self::{
 };
 use crate::config::schema;
 
-/// The pairs that release 0.3.0 refuses. Never add one, because its file would no longer start.
+/// The pairs that a gateway refuses. Never add one that a release accepts, because its file would no longer start.
 const REFUSED: &str = include_str!("refused.txt");
 
 /// With it, a failure also shows the gateway's log.

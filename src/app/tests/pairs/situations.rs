@@ -1,4 +1,4 @@
-//! Takes one pair through the nine situations, on one gateway.
+//! Takes one pair through the ten situations, on one gateway.
 
 use std::{sync::Arc, time::Duration};
 
@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     faults::{self, STALL},
-    releases,
+    outage, releases,
     requests::{self, SWITCH},
     route::{Kind, Route},
     scene::{Check, Scene},
@@ -39,6 +39,7 @@ macro_rules! scripts {
 /// It has no scripts of its own: the gateway reloads at the cue of the others, except in a stall.
 pub(super) const RELOAD: &str = "reload";
 const STALLED: &str = "stall";
+const OUTAGE: &str = "outage";
 
 /// A reload that leaves the file as it is needs only a completed, a running and an unknown key.
 const IN_EACH_RELOAD: [&str; 3] =
@@ -65,7 +66,7 @@ struct Act {
 }
 
 pub(super) fn is_situation(name: &str) -> bool {
-    name == RELOAD || SCRIPTS.iter().any(|script| script.situation == name)
+    name == RELOAD || name == OUTAGE || SCRIPTS.iter().any(|script| script.situation == name)
 }
 
 /// Plays all situations, or `only` one.
@@ -110,6 +111,18 @@ pub(super) async fn play(route: Route, only: Option<&str>) -> Vec<Failure> {
         controls.set_stalled(false);
     };
     failures.extend(tokio::join!(act.finish(), stall).0);
+
+    if route.has("circuit_breaker") && is_chosen(OUTAGE) {
+        // One client at a time, because another's success would close the breaker.
+        for naming in route.clients() {
+            let (busy, cue) = (mpsc::channel(1).0, CancellationToken::new());
+            let scene = Scene::new(Arc::clone(&world), naming, Arc::clone(&route), busy, cue);
+            if let Err(reason) = Box::pin(outage::play(&scene, &controls)).await {
+                let text = format!("the client {naming:?}\n{}\n{reason}", scene.steps());
+                failures.push(Failure { situation: OUTAGE, text });
+            }
+        }
+    }
     failures
 }
 

@@ -166,6 +166,19 @@ impl Book {
         self.requests[request].finished_at = Some(Instant::now());
     }
 
+    /// The circuit breaker has refused a request. That request must be unsent, and its key new.
+    pub(super) fn kept_out(&self, request: usize) {
+        self.world.event("refusals by the circuit breaker");
+        let Request { key, mode, since, .. } = self.requests[request];
+        let Key { calls, answers, .. } = &self.keys[key];
+        let is_sent = calls.iter().any(|call| self.calls[*call].request == request);
+        let may_be_gone = self.world.is_lossy || self.plan.expires();
+        let is_paid = !may_be_gone && answers.iter().any(|(_, at)| *at < since);
+        if is_sent || is_paid || mode != Mode::Protect {
+            self.world.violation(format_args!("the circuit breaker refuses r{request} of k{key}"));
+        }
+    }
+
     /// The API or an operator has made this response to a request.
     pub(super) fn made(&mut self, request: usize, body: &str) {
         let Request { key, amount, .. } = self.requests[request];
