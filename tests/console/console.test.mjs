@@ -356,7 +356,7 @@ test("the demo with traffic fills the page", async () => {
   const demo = await Gateway.demo();
   const page = await open(demo);
   await page.getByText(/payments? may have run/).waitFor();
-  await page.locator("#rows tr", { hasText: /order-\d+.*amount \d+.*no error/ }).first().waitFor();
+  await page.locator("#rows tr", { hasText: /amount \d+.*order-\d+.*no error/ }).first().waitFor();
   await page.getByText("executed").first().waitFor();
   await page.getByText("replayed").first().waitFor();
 });
