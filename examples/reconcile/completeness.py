@@ -8,8 +8,7 @@ from keys import MARGIN_SECONDS, MIN_CONTROLS, Key, Periods
 
 # A run of keys without a row looks like a missing page if it is less likely than this.
 MIN_CHANCE = 0.001
-MAX_LINES_SHOWN = 20
-ASK_FOR_ROWS = "if the API was down, give the source's number of rows with --rows"
+ASK_FOR_ROWS = "if the API was down, give a separate count, like COUNT(*), with --rows"
 
 
 class Completeness:
@@ -29,7 +28,7 @@ class Completeness:
         }
 
     def _is_spanned(self, key: Key) -> bool:
-        start, end = self._incident.attempt(key)
+        start, end = self._incident.reach(key)
         return any(
             times[MIN_CONTROLS - 1] < start and end < times[-MIN_CONTROLS]
             for times in self._evidence.matched
@@ -37,7 +36,7 @@ class Completeness:
 
     def needed_time(self, keys: list[Key]) -> str:
         """Says which export would cover these keys."""
-        starts, ends = zip(*map(self._incident.attempt, keys), strict=True)
+        starts, ends = zip(*map(self._incident.reach, keys), strict=True)
         firsts, lasts = zip(*map(self._incident.surroundings, keys), strict=True)
         return (
             f"one export must span {_utc(min(firsts) - self._incident.timeout_seconds)} to "
@@ -69,14 +68,14 @@ class Completeness:
         if lines := self._stray_lines(keys):
             doubts.append(
                 f"{len(lines)} rows belong to no key, but each can be a key's payment; find out "
-                f"whose they are: {', '.join(lines[:MAX_LINES_SHOWN])}"
+                f"whose they are: {', '.join(lines)}"
             )
+        doubts += [
+            f"{export.path} is sorted by status, so a row limit would hide whole statuses; "
+            "export it in the order of time"
+            for export in evidence.sorted_by_status
+        ]
         if self._source_rows is None:
-            doubts += [
-                f"{export.path} is sorted by status, so a row limit would hide whole statuses; "
-                "export it in the order of time"
-                for export in evidence.sorted_by_status
-            ]
             doubts += self._gaps(keys)
         elif self._source_rows != len(evidence.distinct_rows):
             doubts.append(
@@ -90,7 +89,7 @@ class Completeness:
         # A stalled API can run a request long after its timeout.
         incident = Periods(
             (start - SKEW_SECONDS, end + MARGIN_SECONDS + SKEW_SECONDS)
-            for start, end in map(self._incident.attempt, keys)
+            for start, end in map(self._incident.reach, keys)
         )
         return [
             line

@@ -64,6 +64,13 @@ class Evidence:
         self.found_controls = len(incident.controls) - len(self.missing_controls)
         # Steps that most successful payments go through, such as "received".
         self.usual_statuses = {s for s, n in statuses.items() if 2 * n > self.found_controls}
+        signs = Counter(
+            sign
+            for key in incident.controls
+            for sign in {sign for event in self.of(key) for sign in event.row.refund_signs}
+        )
+        # What most successful payments have, such as "available" in `refund_status`.
+        self.harmless_signs = {s for s, n in signs.items() if 2 * n > self.found_controls}
 
     def of(self, key: Key) -> list[Event]:
         """The rows with this or a similar reference, and the other rows of their payments."""
@@ -145,7 +152,7 @@ class Evidence:
                 self._events[reference].append(Event(row, time))
             if row.reference in incident.references or (references and not row.reference):
                 continue
-            if not (row.reference and row.shows_refund):
+            if not (row.reference and row.is_refund):
                 keyless.append((row, spans))
         self._add_strays(export, keyless)
         self.statuses.update(statuses)

@@ -18,6 +18,12 @@ MAX_TITLE_LINES = 50
 MAX_CELL_CHARACTERS = 1 << 24
 # These patterns apply to folded text.
 REFUND = re.compile("refund(?!able)|chargeback|revers(al|ed)|erstatt|rembours|reembols")
+# A payment that is "partially_refunded" or has "refund_failed" still holds money.
+ONLY_A_REFUND = re.compile(
+    "((payment|fully)[ _-])?"
+    "(refund(ed)?|chargeback|revers(al|ed)|(rück)?erstatt(et|ung)|rembours(é|ement)|reembols(ad)?o)"
+    "([ _-](succeeded|completed))?"
+)
 REFUND_TERMS = re.compile("deadline|until|policy|eligible|url")
 NOTHING = re.compile(r"\W*|[^1-9]*0[^1-9]*|false|f|no?|none|null|nil|n/a|\\n|not?[ _-].*")
 TOTALS = re.compile(r"((grand |sub)?totals?|sum|summe|gesamt)([: ].*)?|\(\d+ rows\)")
@@ -49,8 +55,10 @@ class Row(NamedTuple):
     may_be_cut: bool
     # The reference before `Layout.pattern` is applied.
     reference_cell: str
-    # Whether its status, its type or a column like `refunded_amount` shows a refund.
-    shows_refund: bool
+    # Whether its status or its type says that it is a refund.
+    is_refund: bool
+    # The column and the text of each cell that may show a refund. All numbers count as one text.
+    refund_signs: frozenset[tuple[str, str]]
     # A hash of all cells.
     digest: int
 
@@ -74,7 +82,10 @@ class Export:
             n for n, name in columns if REFUND.search(name) and not REFUND_TERMS.search(name)
         ]
         kinds = [places[2], *(n for n, name in columns if name.endswith(("type", "category")))]
+        kinds = [n for n in kinds if n not in refunds]
         for line, record, cut_place in self._records():
+            signs = [n for n in kinds if REFUND.search(record[n].casefold())]
+            signs += [n for n in refunds if not NOTHING.fullmatch(folded(record[n]))]
             cells = [record[place].strip() for place in places]
             reference, payment, status = normalize("NFC", cells[0]), cells[1], cells[2]
             if self._layout.pattern:
@@ -90,8 +101,11 @@ class Export:
                 tuple(response),
                 may_be_cut=cut_place is not None and cut_place <= max(places + refunds),
                 reference_cell=cells[0],
-                shows_refund=any(REFUND.search(record[n].casefold()) for n in kinds)
-                or not all(NOTHING.fullmatch(folded(record[n])) for n in refunds),
+                is_refund=any(ONLY_A_REFUND.fullmatch(folded(record[n])) for n in kinds),
+                refund_signs=frozenset(
+                    (self._header[n], "1" if re.search(r"\d", record[n]) else folded(record[n]))
+                    for n in signs
+                ),
                 digest=hash(tuple(record)),
             )
             if not _is_totals(row, record):

@@ -19,6 +19,11 @@ MIN_CONTROLS = 5
 MARGIN_SECONDS = 600
 # With these results, the route's probe has seen an operation at the API.
 SIGHTINGS = ("several", "other-caller", "too-old", "no-answer-fits")
+LOST_REFERENCES = (
+    "The route needs `references` and `store_key: always` before the incident. With "
+    "`store_key: true`, successful keys forget their references, so there are no controls. "
+    "In that case, follow docs/runbook.md#many-unknown-keys-in-a-spreadsheet"
+)
 PUNCTUATION = re.compile(r"[\W_]+")
 
 
@@ -65,8 +70,12 @@ class Incident:
         if not self.spoiled:
             raise Refused(f"the list has no unknown key or stored 5xx of the route {route!r}")
         if not any(key.reference for key in self.spoiled):
-            raise Refused("no unknown key or stored 5xx has the reference that --match names")
+            raise Refused(
+                "no unknown key or stored 5xx has the reference that --match names. "
+                + LOST_REFERENCES
+            )
         self.timeout_seconds = timeout_seconds
+        self._chain_ends = self._find_chain_ends()
         self.references = {key.reference for key in keys if key.reference}
         self.owners = Counter(simplified(key.reference) for key in keys if key.reference)
         self.declined = [key for key in own if key.status == 402 and self.is_sole_owner(key)]
@@ -77,9 +86,8 @@ class Incident:
         if len(self.controls) < MIN_CONTROLS:
             raise Refused(
                 f"the list has {len(self.controls)} successful keys with this reference, and "
-                f"{MIN_CONTROLS} are needed as controls; list the keys of all states. If the "
-                "route had no `store_key: always` before the incident, follow "
-                "docs/runbook.md#many-unknown-keys-in-a-spreadsheet"
+                f"{MIN_CONTROLS} are needed as controls; list the keys of all states. "
+                + LOST_REFERENCES
             )
 
     def is_sole_owner(self, key: Key) -> bool:
@@ -90,9 +98,23 @@ class Incident:
         start = key.since - self.timeout_seconds if key.has_5xx else key.begun
         return start, key.since + self.timeout_seconds
 
+    def reach(self, key: Key) -> tuple[float, float]:
+        """From a key's attempt to the end of its outage, when a stalled server can still run it."""
+        return self.attempt(key)[0], self._chain_ends[key]
+
+    def _find_chain_ends(self) -> dict[Key, float]:
+        """Attempts that follow each other within the margin belong to one outage."""
+        ends, chain_start, chain_end = {}, float("inf"), 0.0
+        for key in sorted(self.spoiled, key=lambda key: key.since, reverse=True):
+            start, end = self.attempt(key)
+            if end + MARGIN_SECONDS < chain_start:
+                chain_end = end
+            chain_start, ends[key] = min(chain_start, start), chain_end
+        return ends
+
     def surroundings(self, key: Key) -> tuple[float, float]:
         """The time of a key's controls. On a quiet route, it is longer."""
-        (start, end), times = self.attempt(key), self._success_times
+        (start, end), times = self.reach(key), self._success_times
         left, right = bisect_left(times, start), bisect_right(times, end)
         before, after = (
             times[max(left - MIN_CONTROLS, 0) : left],

@@ -50,7 +50,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--request-timeout", required=True, type=float, metavar="SECONDS", help="that of the API")
     add("--failed", default="", metavar="VALUES", help="the statuses for which no money moved")
     add("--pattern", metavar="REGEX", help="finds the reference in its cell, with one group")
-    add("--rows", type=int, metavar="N", help="the source's count, with only a filter by time")
+    add("--rows", type=int, metavar="N", help="a separate COUNT(*), with only a filter by time")
     add("--write-absent", action="store_true", help="also list the keys that have no row")
     return parser.parse_args()
 
@@ -117,6 +117,8 @@ def report_limits(ran: list[Key], evidence: Evidence) -> None:
             "A refund is seen only if its row has the payment's reference or id. "
             f"{evidence.unpaid_without_reference} rows aren't paid and have no reference."
         )
+    for column in sorted({column for column, _ in evidence.harmless_signs}):
+        print(f"warning: what most controls have in {column!r} doesn't count as a refund")
     coarse = sum(
         any(e.time and e.time.end - e.time.start > 1 for e in evidence.of(key)) for key in ran
     )
@@ -129,10 +131,11 @@ def report_limits(ran: list[Key], evidence: Evidence) -> None:
 
 def doubts_by_file(incident: Incident, completeness: Completeness) -> dict[str, list[str]]:
     """A doubt that concerns only stored 5xx doesn't hold up the unknown keys."""
-    unknown = {key for key in completeness.covered if not key.has_5xx}
-    doubts = {"absent.csv": completeness.doubts(unknown or completeness.covered)}
+    covered, unknown = completeness.covered, {key for key in incident.spoiled if not key.has_5xx}
+    doubts = {"absent.csv": completeness.doubts(covered & unknown if unknown else covered)}
     if any(key.has_5xx for key in incident.spoiled):
-        doubts["absent-5xx.csv"] = doubts["absent.csv"] or completeness.doubts(completeness.covered)
+        shared = doubts["absent.csv"] if covered & unknown else []
+        doubts["absent-5xx.csv"] = list(dict.fromkeys(shared + completeness.doubts(covered)))
     return doubts
 
 
@@ -169,15 +172,17 @@ def run(arguments: argparse.Namespace) -> int:
     report_limits([key for key, it in verdicts.items() if isinstance(it, Ran)], evidence)
     if outside := [key for key in incident.spoiled if key not in completeness.covered]:
         print(f"{len(outside)} keys need a longer export: {completeness.needed_time(outside)}.")
+        print("If a key is so old that its controls have expired, look it up by hand.")
     if withheld := [name for name in doubts if doubts[name]]:
-        print(f"There is no {' or '.join(withheld)}, because the export may be incomplete:")
-        print("\n".join(f"  - {doubt}" for doubt in doubts[withheld[0]]))
+        for name in withheld:
+            print(f"There is no {name}, because the export may be incomplete:")
+            print("\n".join(f"  - {doubt}" for doubt in doubts[name]))
         print(DO_NOT_FILTER)
         print("A refund can be missing, too. Prefer a complete export to this ran.csv.")
     if absent_files:
         print(BLIND_SPOTS)
     print("No key was changed.")
-    return EXIT_ABSENT_WITHHELD if arguments.write_absent and not absent_files else 0
+    return EXIT_ABSENT_WITHHELD if arguments.write_absent and doubts["absent.csv"] else 0
 
 
 def main() -> int:

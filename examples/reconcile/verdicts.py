@@ -81,7 +81,7 @@ def _judge_payment(key: Key, payment: Payment, evidence: Evidence) -> Verdict:
         )
         if row.status not in evidence.layout.paid and not is_earlier_step:
             return Check("paid, but also refunded, failed or in another status")
-    if any(row.shows_refund for _, row in payment):
+    if any(row.is_refund or row.refund_signs - evidence.harmless_signs for _, row in payment):
         return Check("paid, but another column shows a refund")
     if key.has_5xx:
         return Check("paid, but its client gets a stored 5xx, so never release it")

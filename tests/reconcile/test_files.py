@@ -122,7 +122,7 @@ class Files(Written):
         for n in range(5):
             self.row(f"o{n}", -100, "pending")
         self.assert_withheld(self.run_script(), "sorted by status")
-        self.assert_decided(self.run_script(rows="16"))
+        self.assert_withheld(self.run_script(rows="16"), "sorted by status")
         self.rows.sort(key=lambda row: row[2])
         self.assert_decided(self.run_script())
 

@@ -80,7 +80,7 @@ class Handler(BaseHTTPRequestHandler):
 
 
 class Incident(unittest.TestCase):
-    def setUp(self) -> None:
+    def start(self, template: str) -> None:
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.api = self.enterContext(Api())
         threading.Thread(target=self.api.serve_forever).start()
@@ -89,7 +89,7 @@ class Incident(unittest.TestCase):
         self.port = int(os.environ["ONCEGATE_WEEK_PORT"])
         self.environment = os.environ | {"ONCEGATE_ADMIN_TOKEN": TOKEN}
         (self.folder / "token").write_text(TOKEN)
-        config = CONFIG % (self.port, self.port + 1, self.api.server_port, TIMEOUT_SECONDS)
+        config = template % (self.port, self.port + 1, self.api.server_port, TIMEOUT_SECONDS)
         (self.folder / "oncegate.yaml").write_text(config)
         log = self.folder / "gateway.log"
         gateway = subprocess.Popen(
@@ -138,6 +138,7 @@ class Incident(unittest.TestCase):
             time.sleep(0.5)
 
     def test_no_order_is_charged_twice_and_no_failed_payment_succeeds(self) -> None:
+        self.start(CONFIG)
         lost = [fate for fate, count in FATES.items() for _ in range(count)]
         fates = {f"{n:06}": fate for n, fate in enumerate(lost, 1)}
         for order in (order for order, fate in fates.items() if fate == "earlier"):
@@ -191,3 +192,20 @@ class Incident(unittest.TestCase):
             self.assertEqual(self.api.charges[order], int(fates[order] != "declined"), order)
             if fates[order] == "paid":
                 self.assertEqual(json.loads(body), {"id": f'pay "{order}"'})
+
+    def test_without_controls_the_spreadsheet_still_settles_the_keys(self) -> None:
+        self.start(CONFIG.replace("store_key: always", "store_key: true"))
+        self.api.fates = {"lost": "paid", "free": "unsent", "charged": "paid"}
+        self.api.errors = {"free": 500, "charged": 500}
+        self.pay([*self.api.fates, *"123456"])
+        self.api.fates, self.api.errors = {}, {}
+        (self.folder / "keys.json").write_text(self.list_keys())
+        self.assertIn("`store_key: true`", reconcile(self.folder).output)
+        self.assertIn(",lost", self.keys("list", "--state=unknown", "--csv").stdout)
+        header, *rows = self.keys("list", "--status=5xx", "--csv").stdout.splitlines()
+        (free,) = (row for row in rows if row.endswith(",free"))
+        (self.folder / "result").mkdir()
+        (self.folder / "result/free.csv").write_text(f"{header}\n{free}\n")
+        self.assertIn("released 1 of 1", self.decide("release", "free", "--completed").stdout)
+        self.pay(["lost", "free", "charged"])
+        self.assertEqual([self.api.charges[it] for it in ("lost", "free", "charged")], [1, 1, 1])

@@ -40,12 +40,13 @@ class Outage(Written):
 
     def test_keys_outside_the_time_of_the_export_hold_up_no_others(self) -> None:
         # The second key's call can have begun before the export's first row.
-        outside = [self.key("old", -3 * DAY), self.key("slow", -280, 500), self.key("new", 290)]
+        outside = [self.key("old", -3 * DAY), self.key("slow", -280, 500), self.key("new", 990)]
         for n in range(20):
             self.key(f"then{n}", -3 * DAY + n, status=201)
         self.row("0100", 1, "received")
         for _, order, second, _, _ in self.rows[:10]:
             self.row(order, second, "received")
+        self.rows.sort(key=lambda row: row[2])
         result = self.run_script(rows="22")
         self.assert_decided(result)
         self.assertEqual([row["id"] for row in result.files["check"]], outside)
@@ -104,3 +105,67 @@ class Outage(Written):
             result = self.run_script(self.export().replace(",c", f",{prefix}c"))
             self.assert_refused(result, f"'{prefix}c700', and {whose} key has 'c700'")
             self.assertIn("Don't filter", result.output)
+
+    def test_a_payment_without_a_key_does_not_pass_for_a_refund(self) -> None:
+        for status, column, cell in (
+            ("paid", "refunded_amount", "1.00"),
+            ("pending", "refund_type", "refund"),
+            ("partially_refunded", "Note", ""),
+            ("refund_failed", "Note", ""),
+            ("paid", "Type", "no refund"),
+        ):
+            self.row("shop-0200", 1, status, note=cell)
+            text = self.export().replace("EUR", "").replace("Note", column)
+            self.assert_withheld(self.run_script(text, rows="12"), "line 13 of")
+            self.rows.pop()
+
+    def test_what_most_controls_have_is_no_refund(self) -> None:
+        self.key("back")
+        self.row("back", note="Ja")
+        for cell in ("available", "Nein", "NA", "1{}.99"):
+            text = self.export().replace("Note", "Erstattet").replace("EUR", cell)
+            result = self.run_script(text.format(*range(11)))
+            self.assert_decided(result)
+            self.assertIn("'erstattet'", result.output)
+
+    def test_the_export_must_pass_the_end_of_the_whole_incident(self) -> None:
+        for second in (500, 1000, 1500):
+            self.key(f"o{second}", second)
+        self.assert_withheld(self.run_script(rows="11"), "5 after 2026-05-05 13:25:30")
+        for second in range(1600, 1605):
+            self.key(f"late{second}", second, status=201)
+            self.row(f"late{second}", second)
+        self.assertEqual(len(self.run_script(rows="16").files["absent"]), 4)
+
+    def test_a_stray_at_the_last_5xx_can_be_the_payment_of_an_early_key(self) -> None:
+        for second in (500, 1000):
+            self.key(f"o{second}", second, status=500)
+        for second in range(1100, 1105):
+            self.key(f"late{second}", second, status=201)
+            self.row(f"late{second}", second)
+        self.row("", 1000)
+        self.assert_withheld(self.run_script(rows="17"), "line 18 of")
+
+    def test_all_strays_and_the_doubts_of_both_files_are_shown(self) -> None:
+        for n in range(30):
+            self.key(f"error{n}", 100 + n, status=500)
+            self.row(f"stray{n}")
+        result = self.run_script()
+        self.assert_withheld(result, "line 42 of")
+        self.assertIn("consecutive keys", result.output.partition("no absent-5xx.csv")[2])
+
+    def test_a_covered_5xx_does_not_hide_that_no_unknown_key_is_covered(self) -> None:
+        del self.keys[10:], self.rows[10:]
+        self.key("old", -3 * DAY)
+        self.key("error", status=500)
+        result = self.run_script(rows="10")
+        self.assertEqual((result.code, set(result.files)), (3, {"ran", "check", "absent-5xx"}))
+        self.assertIn("by hand", result.output)
+
+    def test_completed_keys_without_references_are_explained(self) -> None:
+        self.key("", status=500)
+        for key in self.keys[:10]:
+            key["references"] = {}
+        self.assert_refused(self.run_script(), "`store_key: true`")
+        del self.keys[10:12]
+        self.assert_refused(self.run_script(), "`store_key: true`")
