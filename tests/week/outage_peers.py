@@ -1,0 +1,135 @@
+"""The failing API and its clients. They use asyncio, because thousands of payments wait at once."""
+
+import asyncio
+import json
+import random
+from collections import Counter
+from contextlib import closing, suppress
+from dataclasses import dataclass, field
+
+CALL_SECONDS = 0.1
+BAD_CALLER = "merchant-with-a-bad-batch"
+# As in the loop of docs/guide.md.
+DEADLINE_SECONDS, TIMEOUT_SECONDS, MAX_PAUSE_SECONDS = 600, 60, 30
+# The gateway's errors about a payment that it has sent. Its other errors are refusals.
+LOST = {"outcome-unknown", "upstream-timeout", "upstream-interrupted", "session-lost"}
+SENT = LOST | {"in-progress"}
+
+
+async def read(reader: asyncio.StreamReader) -> tuple[str, dict[str, str], bytes]:
+    """Returns the path of a request or the status of a response, the headers and the body."""
+    first, *lines = (await reader.readuntil(b"\r\n\r\n")).decode().strip().split("\r\n")
+    parts = (line.partition(":") for line in lines)
+    headers = {name.lower(): value.strip() for name, _, value in parts}
+    body = await reader.readexactly(int(headers.get("content-length", 0)))
+    return first.split()[1], headers, body
+
+
+def message(first: str, headers: dict[str, str], body: object) -> bytes:
+    text = json.dumps(body)
+    headers = headers | {"Content-Type": "application/json", "Content-Length": str(len(text))}
+    lines = [f"{name}: {value}" for name, value in headers.items()]
+    return "\r\n".join([first, *lines, "", text]).encode()
+
+
+class Api:
+    """Counts the calls and the charges of each order."""
+
+    def __init__(self, port: int, keeps_keys: bool) -> None:
+        self.port, self.keeps_keys = port, keeps_keys
+        self.incident: str | None = None
+        self.calls, self.charges = Counter[str](), Counter[str]()
+        self.kept: set[str | None] = set()
+        self.random = random.Random(1)
+
+    async def listen(self) -> None:
+        self.server = await asyncio.start_server(self.serve, "127.0.0.1", self.port, backlog=1024)
+
+    def fail(self, incident: str) -> None:
+        self.incident = incident
+        if incident == "502":
+            self.server.close()
+
+    async def repair(self) -> None:
+        self.incident = None
+        if not self.server.is_serving():
+            await self.listen()
+
+    async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        # The end of the benchmark cancels idle connections, which Python 3.11 would log.
+        with closing(writer), suppress(OSError, EOFError, asyncio.CancelledError):
+            while True:
+                path, headers, body = await read(reader)
+                order = None if path == "/healthz" else json.loads(body)["order_id"]
+                status = await self.charge(order, headers) if order else 200
+                # A call that runs when an outage begins has charged, but fails.
+                if self.incident == "502":
+                    return
+                if self.incident == "500":
+                    status = 500
+                echo = {name: it for name, it in headers.items() if name == "idempotency-receipt"}
+                writer.write(message(f"HTTP/1.1 {status} Done", echo, {"order_id": order}))
+
+    async def charge(self, order: str, headers: dict[str, str]) -> int:
+        self.calls[order] += 1
+        if self.incident == "503":
+            self.incident = None
+            return 503
+        is_unlucky = self.incident == "random" and self.random.random() < 0.1
+        if self.incident == "500" or is_unlucky or headers["x-api-key"] == BAD_CALLER:
+            return 500
+        key = headers.get("idempotency-key" if self.keeps_keys else "idempotency-receipt")
+        if key is None or key not in self.kept:
+            self.kept.add(key)
+            self.charges[order] += 1
+        is_slow = self.incident == "slow"
+        await asyncio.sleep(self.random.uniform(35, 55) if is_slow else CALL_SECONDS)
+        return 201
+
+
+@dataclass
+class Payment:
+    order: str
+    caller: str
+    # Counts from the start of the incident.
+    start_seconds: float = 0
+    # What each try got: the API's status, or the code of the gateway's error.
+    tries: list[str] = field(default_factory=list)
+    is_confirmed: bool = False
+    is_spoiled: bool = False
+    was_refused: bool = False
+
+    async def pay(self, ports: list[int]) -> None:
+        """Retries like the loop in docs/guide.md. Each try goes to a random port."""
+        pause = 1
+        with suppress(TimeoutError):
+            async with asyncio.timeout(DEADLINE_SECONDS):
+                while (retry_after := await self.attempt(random.choice(ports))) is not None:
+                    seconds = int(retry_after) if retry_after.isdigit() else pause
+                    await asyncio.sleep(seconds + random.random())
+                    pause = min(pause * 2, MAX_PAUSE_SECONDS)
+
+    async def attempt(self, port: int) -> str | None:
+        """Returns `Retry-After`, which can be empty, or None if the client should stop."""
+        own = {"Host": "api.example.com", "X-Api-Key": self.caller, "Idempotency-Key": self.order}
+        request = message("POST /v1/charges HTTP/1.1", own, {"order_id": self.order, "amount": 500})
+        try:
+            async with asyncio.timeout(TIMEOUT_SECONDS):
+                reader, writer = await asyncio.open_connection("127.0.0.1", port)
+                with closing(writer):
+                    writer.write(request)
+                    result, headers, body = await read(reader)
+        except (OSError, EOFError):
+            self.tries.append("no response")
+            return ""
+        status = int(result)
+        if headers.get("idempotency-error-source") == "gateway":
+            result = json.loads(body)["code"]
+            self.was_refused |= result not in SENT
+        self.tries.append(result)
+        usual_advice = "true" if status in (408, 429) or status >= 500 else "false"
+        if headers.get("x-should-retry", usual_advice) == "true":
+            return headers.get("retry-after", "")
+        self.is_confirmed = status == 201 and json.loads(body)["order_id"] == self.order
+        self.is_spoiled = status >= 500 or result in LOST
+        return None
