@@ -103,13 +103,14 @@ class Incident:
         return self.attempt(key)[0], self._chain_ends[key]
 
     def _find_chain_ends(self) -> dict[Key, float]:
-        """Attempts that follow each other within the margin belong to one outage."""
+        """Unknown keys that follow each other within the margin belong to one outage."""
         ends, chain_start, chain_end = {}, float("inf"), 0.0
         for key in sorted(self.spoiled, key=lambda key: key.since, reverse=True):
             start, end = self.attempt(key)
-            if end + MARGIN_SECONDS < chain_start:
-                chain_end = end
-            chain_start, ends[key] = min(chain_start, start), chain_end
+            ends[key] = end if end + MARGIN_SECONDS < chain_start else chain_end
+            # A stored 5xx shows no stalled server, and a busy API has one every few minutes.
+            if not key.has_5xx:
+                chain_start, chain_end = min(chain_start, start), ends[key]
         return ends
 
     def surroundings(self, key: Key) -> tuple[float, float]:

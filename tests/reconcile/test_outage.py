@@ -137,9 +137,14 @@ class Outage(Written):
             self.row(f"late{second}", second)
         self.assertEqual(len(self.run_script(rows="16").files["absent"]), 4)
 
-    def test_a_stray_at_the_last_5xx_can_be_the_payment_of_an_early_key(self) -> None:
-        for second in (500, 1000):
+    def test_an_occasional_500_does_not_make_an_outage_endless(self) -> None:
+        for second in range(500, 5000, 500):
             self.key(f"o{second}", second, status=500)
+        self.assertEqual(len(self.run_script(rows="11").files["absent"]), 1)
+
+    def test_a_stray_at_the_last_key_can_be_the_payment_of_an_early_key(self) -> None:
+        for second in (500, 1000):
+            self.key(f"o{second}", second)
         for second in range(1100, 1105):
             self.key(f"late{second}", second, status=201)
             self.row(f"late{second}", second)
