@@ -138,7 +138,7 @@ pub(super) fn offer_health(draft: &Draft<'_>, text: String) -> Result<String, In
         health_mistake(draft, Question::UPSTREAM.example, FirstSite { health, ..site })
     })?;
     let health = Some(&*path).filter(|it| *it != NONE);
-    Ok(outage::with_health(&text, FirstSite { health, ..site }))
+    Ok(FirstSite { health, ..site }.with_health_in(&text))
 }
 
 /// The caller of the result is the sender.

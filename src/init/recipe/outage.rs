@@ -1,7 +1,5 @@
 //! The settings for a slow or failing API, as the recipes `keys` and `order` spell them.
 
-use super::site::FirstSite;
-
 /// The end of the upstream's line, and the next line.
 const TIMEOUTS: &str = ", request_timeout: 80s }
 drain_timeout: 90s # lets the slowest call finish; docs/restarts.md has the stop timeout for it
@@ -29,8 +27,8 @@ pub(crate) fn without_breaker(text: &str) -> String {
     text.replace(BREAKER, "")
 }
 
-/// Adds the health check of the `site` to a file that [`has_timeouts`].
-pub(crate) fn with_health(text: &str, site: FirstSite<'_>) -> String {
-    let health = site.health().map(|it| format!(", {it}")).unwrap_or_default();
+/// Adds the setting of a `health` check to a file that [`has_timeouts`].
+pub(super) fn with_health(text: &str, health: Option<String>) -> String {
+    let health = health.map(|it| format!(", {it}")).unwrap_or_default();
     text.replace(TIMEOUTS, &format!("{health}{TIMEOUTS}"))
 }

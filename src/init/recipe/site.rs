@@ -80,6 +80,10 @@ impl<'a> FirstSite<'a> {
         self.store.is_some() || self.has_cookies
     }
 
+    pub(crate) fn with_health_in(&self, text: &str) -> String {
+        outage::with_health(text, self.health())
+    }
+
     /// The file up to its routes, with more `settings` for the upstream.
     pub(super) fn head(&self, upstream: &str, settings: &str) -> String {
         let upstream = outage::with_timeouts(&self.upstream(upstream, settings));

@@ -65,8 +65,12 @@ fn resends_end_before_the_api_forgets_a_key() {
             for part in ["warning:", "[runs-again]"] {
                 assert_eq!(text.matches(part).count(), usize::from(flags != KEYS), "{text}");
             }
-            for part in ["# You guarantee", &format!("{{ retry: {{ within: {within} }} }}")] {
-                assert_eq!(text.matches(part).count(), text.matches("idempotency:").count());
+            // That warning quotes a line behind its number.
+            let lines =
+                |start| text.lines().filter(|it| it.trim_start().starts_with(start)).count();
+            let setting = format!("unknown_outcome: {{ retry: {{ within: {within} }} }}");
+            for start in ["# You guarantee", &setting] {
+                assert_eq!(lines(start), lines("idempotency:"), "{text}");
             }
         }
     }
