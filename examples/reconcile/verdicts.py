@@ -84,7 +84,7 @@ def _judge_payment(key: Key, payment: Payment, evidence: Evidence) -> Verdict:
     if any(row.is_refund or row.refund_signs - evidence.harmless_signs for _, row in payment):
         return Check("paid, but another column shows a refund")
     if key.has_5xx:
-        return Check("paid, but its client gets a stored 5xx, so never release it")
+        return Check("paid, but its client gets a stored 5xx, so never release it; tell the caller")
     if any(DAMAGED_CELL.search(cell) for cell in paid_row.response):
         return Check("a cell for the response is empty, rounded or not UTF-8")
     return Ran(paid_row)

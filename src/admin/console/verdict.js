@@ -99,6 +99,8 @@ function storedFailures(today) {
   const title = `${several(count5xx(today), "payment")} got a 5xx that was stored today`;
   const text = sentences(
     "Such a payment may have run, so look it up at the API before you release its key.",
+    "By default, the key expires after 24 hours, and a retry then runs.",
+    "The runbook has the steps, under “Settle the keys of an outage”.",
     "The number includes released keys, and starts again at midnight UTC.",
     `For a file, run \`${csvCommand("--status 5xx")}\`.`,
   );
