@@ -163,6 +163,7 @@ impl Running {
         self.shared.arbiter.resize(config.limits.of_arbiter());
         self.drain.send_replace(build::drain(&config));
         self.rules.set_retention(config.plan().unknown_retention());
+        self.rules.set_heap(backend.rules().heap());
         config.config.ledger.hand_passwords_to(&self.config.ledger);
         self.rules.sealing.set(&config.answer_secrets);
         self.upstreams = upstreams;

@@ -38,7 +38,7 @@ impl Model {
     /// Advises a restart only if the keys survive it.
     fn ledger_conflict(&self, new: &Self) -> Option<String> {
         const LOST: &str = "the stored keys stay behind, and their retries run again";
-        if self.ledger.differs_only_in_passwords(&new.ledger) {
+        if self.ledger.can_reload_into(&new.ledger) {
             return None;
         }
         let other_servers = match (&self.ledger.kind, &new.ledger.kind) {

@@ -234,11 +234,12 @@ impl Setup {
     }
 
     fn fixed_changes(&self, new: &Self) -> BTreeSet<String> {
-        let is_same_ledger = self.ledger.differs_only_in_passwords(&new.ledger);
+        let is_same_ledger = self.ledger.can_reload_into(&new.ledger);
         self.values
             .iter()
             .chain(&new.values)
             .filter(|value| FIXED.iter().any(|section| value.name.starts_with(section)))
+            .filter(|value| value.name != "ledger.zookeeper.heap")
             // The model's own sentence about the ledger says whether a restart is safe.
             .filter(|value| is_same_ledger || !value.name.starts_with("ledger."))
             .filter(|value| self.has(value) != new.has(value))

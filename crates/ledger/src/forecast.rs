@@ -44,7 +44,7 @@ pub struct Capacity<'a> {
 }
 
 /// A store is nearly full above this share of its capacity.
-const NEARLY_FULL: f64 = 0.8;
+pub const NEARLY_FULL: f64 = 0.8;
 
 /// Fewer keys say too little about a rate.
 const MIN_KEYS: usize = 32;
@@ -104,11 +104,15 @@ impl Sample {
 // === impl Forecast ===
 
 impl Forecast {
-    /// Takes the bytes that the store adds to each value. Never a failure, because it is an estimate.
+    /// Takes the bytes that the store adds to each value.
+    pub fn bytes(&self, overhead: u32) -> f64 {
+        self.keys * (self.bytes_per_key + f64::from(overhead))
+    }
+
+    /// Never a failure, because it is an estimate.
     pub fn finding(&self, overhead: u32, capacity: Capacity<'_>) -> Finding {
         const SUBJECT: &str = "forecast";
-        let Self { keys_per_second, keys, bytes_per_key } = *self;
-        let bytes = keys * (bytes_per_key + f64::from(overhead));
+        let (keys_per_second, bytes) = (self.keys_per_second, self.bytes(overhead));
         let (name, digits) = (capacity.name, if keys_per_second < 10.0 { 2 } else { 0 });
         let found = format!(
             "at {keys_per_second:.digits$} new keys a second and their retention, the ledger levels \

@@ -131,6 +131,7 @@ pub fn rule_findings(rules: &dyn KeyRules, text: &[u8], past: Timestamp) -> Vec<
 pub struct CurrentRules {
     keys: Arc<Mutex<Option<Arc<dyn KeyRules>>>>,
     retention: Arc<Mutex<UnknownRetention>>,
+    heap: Arc<Mutex<Option<u64>>>,
     codec: Codec,
     pub id: IdGuard,
     pub sealing: Sealing,
@@ -164,6 +165,17 @@ impl CurrentRules {
     /// Applies to stored keys at once, in every ledger that has a clone of these rules.
     pub fn set_retention(&self, retention: UnknownRetention) {
         *self.retention.lock() = retention;
+    }
+
+    /// The setting `ledger.zookeeper.heap` in effect, in bytes.
+    #[doc(hidden)]
+    pub fn heap(&self) -> Option<u64> {
+        *self.heap.lock()
+    }
+
+    #[doc(hidden)]
+    pub fn set_heap(&self, bytes: Option<u64>) {
+        *self.heap.lock() = bytes;
     }
 
     /// For how long the routes in effect keep responses.

@@ -11,6 +11,7 @@ use super::{
     attempt::begin::new_keys::NewKeys,
     contention::Contention,
     erasures::known::Erasures,
+    heap::Heap,
     hints::order::UnknownSince,
     paths::Layout,
     records::Records,
@@ -41,6 +42,7 @@ pub(super) struct Core {
     /// Follows the election among the gateways with a record store.
     pub(super) moving: Reporting,
     pub(super) erasures: Erasures,
+    pub(super) heap: Heap,
     pub(super) new_keys: NewKeys,
     pub(super) records: Option<Arc<Records>>,
     pub(super) unknown_since: UnknownSince,
@@ -76,6 +78,7 @@ impl Core {
             runtime,
             contention: Contention::default(),
             erasures: Erasures::default(),
+            heap: Heap::default(),
             new_keys: NewKeys::default(),
             unknown_since: UnknownSince::default(),
         })
@@ -99,6 +102,12 @@ impl Core {
     /// The key rules as this session knows them. Usually asks no server.
     pub(super) async fn root(&self, session: &Session) -> Result<Arc<Root>, RequestError> {
         session.root.get(&session.client, &self.layout, &self.settings.key_rules).await
+    }
+
+    /// Fails if the session or the servers' heap has no room for a new key.
+    pub(super) fn check_room(&self, session: &Session) -> Result<(), LedgerError> {
+        session.check_room()?;
+        self.heap.check_room(self.settings.key_rules.heap())
     }
 
     /// Work that runs to its end, even if its caller leaves.

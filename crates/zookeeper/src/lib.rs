@@ -17,6 +17,7 @@ mod entry;
 mod erasures;
 mod examine;
 mod follow_rules;
+mod heap;
 mod hints;
 mod loss;
 #[cfg(any(test, feature = "testing"))]
@@ -53,6 +54,7 @@ pub use self::{
     agreement::{RebindError, identity, rebind},
     backend::{accept_record_loss, leave_records},
     examine::examine,
+    heap::keys_that_fit,
     records::admin::{RecordsError, accept_loss, leave_store},
     section::{Configured, records::RECORDS},
     session::error::OpenError,
@@ -149,6 +151,7 @@ impl ZooKeeper {
         records::follow::start(&core, runtime);
         records::mover::start(&core, runtime);
         server_status::start(&core, runtime);
+        heap::follow::start(&core, runtime);
         let ledger = Self { core, _runtime: own };
         match timeout(patience, ledger.core.sessions.first()).await {
             Ok(Err(error)) => return Err(error),

@@ -1,6 +1,7 @@
 //! Keys move between ledgers of all kinds. None runs twice, and each response stays the same.
 
 mod failures;
+mod heap;
 mod site;
 
 use std::{cell::RefCell, collections::BTreeMap, net::SocketAddr, time::Duration};

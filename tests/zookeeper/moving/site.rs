@@ -38,7 +38,7 @@ pub(super) struct Site {
 #[derive(Debug)]
 pub(super) struct Ended(Output);
 
-fn servers(variable: &str) -> String {
+pub(super) fn servers(variable: &str) -> String {
     let servers = std::env::var(variable);
     servers.unwrap_or_else(|_| panic!("{variable} is not set: run these tests with tests/run.sh"))
 }

@@ -227,10 +227,10 @@ table! {
         pub(crate) STORE_PRIMARIES = "oncegate_store_several_primaries", Gauge of Count,
             "these servers all take writes" => "failover.md#two-primaries";
         /// Size of the store, as its server reports it. For an embedded ledger, about the part of
-        /// its file that is in use.
-        pub(crate) STORE_SIZE = "oncegate_store_size_bytes", Gauge of Bytes;
+        /// its file that is in use. For ZooKeeper, an estimate of the heap that the ledger takes.
+        pub STORE_SIZE = "oncegate_store_size_bytes", Gauge of Bytes;
         /// The size at which new keys get 503. Infinite if unknown, as with PostgreSQL.
-        pub(crate) STORE_CAPACITY = "oncegate_store_capacity_bytes", Gauge of Bytes;
+        pub STORE_CAPACITY = "oncegate_store_capacity_bytes", Gauge of Bytes;
         /// Size of the etcd member's file, with its free pages. For other stores, their size.
         pub(crate) STORE_FILE_SIZE = "oncegate_store_file_size_bytes", Gauge of Bytes;
         /// The size of the etcd member's file at which etcd raises `NOSPACE` and refuses all

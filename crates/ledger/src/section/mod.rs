@@ -34,8 +34,8 @@ pub trait Section {
     /// The passwords that a reload can replace.
     fn passwords_mut(&mut self) -> Vec<&mut Password>;
 
-    /// Removes other copies of those passwords, before a comparison.
-    fn forget_copied_passwords(&mut self) {}
+    /// Removes other copies of those passwords, and whatever else a reload can change, before a comparison.
+    fn forget_reloadable(&mut self) {}
 }
 
 /// The settings that don't depend on the kind of ledger.

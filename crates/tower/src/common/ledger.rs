@@ -163,14 +163,14 @@ impl LedgerModel {
     }
 
     /// Whether a reload can change this section into `new`.
-    pub fn differs_only_in_passwords(&self, new: &Self) -> bool {
+    pub fn can_reload_into(&self, new: &Self) -> bool {
         let (mut old, mut new) = (self.clone(), new.clone());
         let passwords = old.section_mut().passwords_mut();
         for (old, new) in passwords.into_iter().zip(new.section_mut().passwords_mut()) {
             *new = old.clone();
         }
-        old.section_mut().forget_copied_passwords();
-        new.section_mut().forget_copied_passwords();
+        old.section_mut().forget_reloadable();
+        new.section_mut().forget_reloadable();
         old == new
     }
 

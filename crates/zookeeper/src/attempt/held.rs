@@ -187,6 +187,7 @@ impl HeldKey {
         match change {
             Ending::Complete(record) => {
                 let data = self.core.codec.encode_record(&self.key, record);
+                self.core.heap.storing(data.len());
                 (Operation::MultiCommit, vec![lock, Op::SetData { path, data, version }])
             }
             Ending::Abandon(intent) => {

@@ -9,11 +9,13 @@ use oncegate_ledger::{
 };
 use tokio::time::{Instant, timeout};
 
-use super::{Client, Examination, Layout, Tls};
-use crate::session::ask::{value, word};
+use super::{Client, Examination, Layout, Tls, heap::Heaps};
+use crate::{
+    heap::measure,
+    session::ask::{value, word},
+};
 
-/// What a key takes besides its value, in a server's heap and in the record store.
-const HEAP_OVERHEAD: u32 = 850;
+/// What a key takes besides its value, in the record store.
 const STORE_OVERHEAD: u32 = 250;
 
 /// The record store deletes a day's responses together, so it has up to a day more.
@@ -26,8 +28,12 @@ const MAX_EMPTY_SHARDS: usize = 16;
 // === impl Examination ===
 
 impl Examination<'_> {
-    /// Adds nothing if the ledger has too few keys, or they can't be read.
+    /// Compares the size with the heap. Adds no forecast if the ledger has too few keys, or they can't be read.
     pub(super) async fn forecast(&mut self, client: &Client) {
+        let heaps =
+            Heaps { setting: self.settings.key_rules.heap(), reported: self.smallest_heap().await };
+        let size = timeout(READ_TIME + self.settings.timeout, measure(client, &self.layout)).await;
+        self.findings.extend(heaps.of_size(size.ok().and_then(Result::ok)));
         let sampled = timeout(READ_TIME + self.settings.timeout, self.first_keys(client)).await;
         let Ok(Some((sample, share))) = sampled else { return };
         let finding = match &self.settings.records {
@@ -41,10 +47,7 @@ impl Examination<'_> {
             }
             Some(_) | None => {
                 let Some(found) = sample.forecast(share, Sample::SHORTEST_SPAN) else { return };
-                // The garbage collector needs the last third.
-                let bytes = self.smallest_heap().await.map(|heap| heap / 3 * 2);
-                let name = if bytes.is_some() { "the heap" } else { "two thirds of the heap" };
-                found.finding(HEAP_OVERHEAD, Capacity { name, bytes })
+                heaps.of_forecast(found)
             }
         };
         self.findings.push(finding);

@@ -7,6 +7,7 @@
 mod access;
 mod certificates;
 mod forecast;
+mod heap;
 mod history;
 mod pace;
 mod quota;

@@ -18,6 +18,7 @@ use uuid::Uuid;
 
 use super::site::Site;
 use crate::{
+    heap,
     paths::Layout,
     record_store::Copied,
     records::{
@@ -34,6 +35,8 @@ pub(super) struct Import {
     /// The next transaction, and its size in bytes.
     ops: Vec<Op>,
     bytes: usize,
+    /// What the keys so far take in the servers' heap.
+    heap_bytes: u64,
     /// Whether completed records go straight into a record store.
     has_store: bool,
     /// Stands for all records that were written there.
@@ -64,7 +67,8 @@ impl Import {
             moved::bind(client, layout, &*records.store).await?;
         }
         let has_store = records.is_some();
-        let mut import = Self { site, version, ops: Vec::new(), bytes: 0, has_store, mark: None };
+        let mut import =
+            Self { site, version, ops: Vec::new(), bytes: 0, heap_bytes: 0, has_store, mark: None };
         import.clear().await?;
         Ok(import)
     }
@@ -97,7 +101,7 @@ impl Import {
                         records.push((id, record));
                         continue;
                     }
-                    key => self.nodes(key),
+                    key => self.nodes(key)?,
                 },
                 Item::Counts { day, gateway, counts } => {
                     let path = format!("{}/{day}-{gateway}", self.site.core.layout.watched());
@@ -110,7 +114,7 @@ impl Import {
         self.copy(records).await
     }
 
-    fn nodes(&self, Key { id, stored, note }: Key) -> Vec<Op> {
+    fn nodes(&mut self, Key { id, stored, note }: Key) -> Result<Vec<Op>, BoxError> {
         let core = &self.site.core;
         let (data, hint) = match stored {
             Stored::Completed(record) => (core.codec.encode_record(&id, &record), None),
@@ -119,11 +123,17 @@ impl Import {
                 (core.codec.encode_intent(&id, &intent, ended_at), Some(note.unwrap_or_default()))
             }
         };
+        self.heap_bytes += heap::cost(data.len() as u64);
+        if core.settings.key_rules.heap().is_some_and(|it| self.heap_bytes > heap::capacity(it)) {
+            return Err("the keys need more than two thirds of `ledger.zookeeper.heap`; give the \
+                        servers a larger heap, or add a record store, and import again"
+                .into());
+        }
         let paths = core.layout.key(&id);
         let mut ops =
             vec![Op::CreateContainer { path: paths.node }, Op::Create { path: paths.record, data }];
         ops.extend(hint.map(|data| Op::Create { path: core.layout.hint(&id), data }));
-        ops
+        Ok(ops)
     }
 
     /// Writes records into the record store, and fails if that has lost earlier ones.

@@ -8,7 +8,7 @@ use oncegate_core::{
     settings::{
         Field, Measure, Shape, Text, Value,
         certificates::{self, GATEWAY_CERTIFICATE, PRIVATE_KEY},
-        forms::{PATH, TIMEOUT},
+        forms::{GIB, MIB, PATH, TIMEOUT},
     },
     tls::{Files, Side, can_be_certified},
 };
@@ -65,7 +65,16 @@ section! {
             "Encrypts the connection. Write the servers' `secureClientPort` into `servers`.",
         ) => section.optional("tls", |tls| certificates::read(tls, Side::Client, usable)),
     }
+    also [HEAP]
 }
+
+/// Below the minimum, the last third is too small for the server itself.
+const HEAP: Field = Field::optional(
+    "heap",
+    Shape::Number(Measure::Size, 64 * MIB..=1024 * GIB),
+    "The smallest server's heap, less what its other users need. For `-Xmx512m`, that is at most `512MiB`. New keys get 503 once the ledger takes two thirds of it. Without it, the servers can run out of memory.",
+)
+.extra();
 
 /// Credentials of this gateway.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -26,6 +26,8 @@ use crate::record_store::{Pace, RecordStore, Settings as RecordSettings};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Configured {
     pub ensemble: Ensemble,
+    /// In bytes. The public [`Ensemble`] can't get a field for it.
+    pub heap: Option<u64>,
     /// Without its password.
     pub records: Option<Box<RecordSettings>>,
     /// Taken out of the record store's settings, because those are public and can't share it.
@@ -51,6 +53,7 @@ impl Configured {
         Self {
             sasl_password: ensemble.sasl_credentials().cloned().map(Password::new),
             ensemble,
+            heap: None,
             records,
             records_password: password.map(Password::new),
             records_name_check: NameCheck::Host,
@@ -78,7 +81,8 @@ impl Configured {
         let records = ledger.optional("records", |it| records::read(it, session_timeout))?;
         let (records, name_check) = records.unzip();
         let records_name_check = name_check.unwrap_or_default();
-        Some(Self { records_name_check, ..Self::new(ensemble, records.map(Box::new)) })
+        let heap = section.size("heap");
+        Some(Self { heap, records_name_check, ..Self::new(ensemble, records.map(Box::new)) })
     }
 
     /// Reading has refused its settings.
@@ -104,6 +108,7 @@ impl Section for Configured {
     fn backend(&self, common: Common) -> Box<dyn Backend> {
         let Common { timeout, gateway, clock, mut key_rules, .. } = common;
         key_rules.password.clone_from(&self.sasl_password);
+        key_rules.set_heap(self.heap);
         let (ensemble, sweep, records) =
             (self.ensemble.clone(), Sweep::default(), self.record_store());
         Box::new(Settings { ensemble, timeout, gateway, clock, sweep, key_rules, records })
@@ -146,7 +151,8 @@ impl Section for Configured {
         self.records_password.iter_mut().chain(&mut self.sasl_password).collect()
     }
 
-    fn forget_copied_passwords(&mut self) {
+    fn forget_reloadable(&mut self) {
+        self.heap = None;
         self.ensemble.forget_sasl_password();
     }
 }

@@ -8,6 +8,7 @@ mod contract;
 mod faults;
 mod gauges;
 pub(crate) mod harness;
+mod heap;
 mod history;
 mod moved;
 mod outages;

@@ -47,7 +47,7 @@ impl BeginRequest<'_> {
         session: &Arc<Session>,
         moved: Option<i32>,
     ) -> Result<Step, NotBegun> {
-        if let Err(overloaded) = session.check_room() {
+        if let Err(overloaded) = self.core.check_room(session) {
             return Ok(Step::Done(Err(overloaded)));
         }
         let guard = session.register(AttemptId::random());

@@ -1,0 +1,152 @@
+//! Keeps the estimate current. Each gateway does that by itself, so it needs no write.
+//!
+//! One loop counts the keys, with 28 reads a second. Another measures them, with at most 20 reads a second and
+//! one listing a minute. Both only read, so they can be dropped anywhere.
+
+use std::{sync::Arc, time::Duration};
+
+use oncegate_core::{in_process, telemetry};
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep};
+
+use super::{
+    MARGIN, capacity,
+    read::Reader,
+    sample::{Measured, Sample, Totals},
+};
+use crate::{core::Core, paths::Layout};
+
+const TICK: Duration = Duration::from_secs(1);
+
+/// Without `heap`, only a gauge waits for the estimate, so a process that ends soon reads nothing for it.
+const START_WITHOUT_LIMIT: Duration = Duration::from_mins(1);
+
+/// All shards are counted this often. In between, the first few show how the number changes.
+const FULL_COUNT_INTERVAL: Duration = Duration::from_secs(20);
+const WATCHED_SHARDS: usize = 16;
+
+const LISTING_INTERVAL: Duration = Duration::from_mins(1);
+const SIZES_PER_TICK: usize = 20;
+const SIZES_PER_LISTING: usize = 500;
+
+struct Estimate<'a> {
+    core: &'a Core,
+    keys: Mutex<Option<f64>>,
+    full: Mutex<Option<FullCount>>,
+    sample: Mutex<Sample>,
+}
+
+#[derive(Clone, Copy)]
+struct FullCount {
+    at: Instant,
+    keys: f64,
+    in_watched: f64,
+}
+
+pub(crate) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
+    let core = Arc::clone(core);
+    drop(runtime.spawn(in_process(async move {
+        core.closing.run_until_cancelled(run(&core)).await;
+    })));
+}
+
+async fn run(core: &Core) {
+    let started = Instant::now();
+    while core.settings.key_rules.heap().is_none() && started.elapsed() < START_WITHOUT_LIMIT {
+        sleep(TICK).await;
+    }
+    let (keys, full, sample) = Default::default();
+    let estimate = Estimate { core, keys, full, sample };
+    // The ledger may be full, so the first estimate doesn't wait for a tick.
+    drop(core.sessions.first().await);
+    estimate.count(FULL_COUNT_INTERVAL).await;
+    let counting = async {
+        loop {
+            estimate.publish();
+            sleep(TICK).await;
+            estimate.count(FULL_COUNT_INTERVAL).await;
+        }
+    };
+    tokio::join!(counting, estimate.keep_measuring());
+}
+
+// === impl Estimate ===
+
+impl Estimate<'_> {
+    fn totals(&self) -> Totals {
+        self.core.heap.totals(self.keys.lock().unwrap_or_default())
+    }
+
+    /// After a failed read, this repeats the last value.
+    fn publish(&self) {
+        let Some(keys) = *self.keys.lock() else { return };
+        let totals = self.core.heap.totals(keys);
+        let mean = if keys > 0.0 { self.sample.lock().mean(totals) } else { Some(0.0) };
+        let Some(bytes) = mean.map(|mean| (keys * mean * MARGIN) as u64) else { return };
+        self.core.heap.set(bytes);
+        telemetry::shared::size(bytes, self.core.settings.key_rules.heap().map(capacity));
+    }
+
+    /// Counts all shards if their last count has reached `max_age`, and otherwise the watched ones.
+    async fn count(&self, max_age: Duration) -> Option<()> {
+        let session = self.core.sessions.any()?;
+        let reader = Reader { client: &session.client, layout: &self.core.layout };
+        let recent = self.full.lock().filter(|it| it.at.elapsed() < max_age);
+        let counts = reader.counts(recent.map_or(Layout::SHARDS, |_| WATCHED_SHARDS)).await.ok()?;
+        let (keys, in_watched) = (counts.iter().sum(), counts[..WATCHED_SHARDS].iter().sum());
+        let new = FullCount { at: Instant::now(), keys, in_watched };
+        let full = recent.unwrap_or_else(|| *self.full.lock().insert(new));
+        let change = (in_watched - full.in_watched) * (Layout::SHARDS / WATCHED_SHARDS) as f64;
+        *self.keys.lock() = Some((full.keys + change).max(0.0));
+        Some(())
+    }
+
+    async fn keep_measuring(&self) {
+        let (mut listed_at, mut surveyed_keys, mut is_stale) = (Instant::now(), 0.0, false);
+        loop {
+            let (now, is_due) = (self.totals(), listed_at.elapsed() >= LISTING_INTERVAL);
+            // A count can be too high, and then no survey finds that many keys.
+            let may_survey = is_due || now.keys > 2.0 * surveyed_keys;
+            if is_stale || (may_survey && self.sample.lock().is_outgrown(now)) {
+                (listed_at, is_stale) = (Instant::now(), false);
+                if self.survey().await.is_some() {
+                    surveyed_keys = now.keys;
+                }
+            } else if is_due {
+                listed_at = Instant::now();
+                if let Some(measured) = self.measure_next().await {
+                    let mut sample = self.sample.lock();
+                    is_stale = sample.is_contradicted_by(&measured);
+                    sample.add(measured);
+                }
+            }
+            sleep(TICK).await;
+        }
+    }
+
+    /// Replaces the whole sample, once the new one is complete.
+    async fn survey(&self) -> Option<()> {
+        // Later growth is measured from this count, so it must be exact.
+        self.count(TICK / 2).await?;
+        let session = self.core.sessions.any()?;
+        let reader = Reader { client: &session.client, layout: &self.core.layout };
+        let sample = reader.survey(|| self.totals()).await.ok()?;
+        *self.sample.lock() = sample;
+        self.publish();
+        Some(())
+    }
+
+    async fn measure_next(&self) -> Option<Measured> {
+        let session = self.core.sessions.any()?;
+        let reader = Reader { client: &session.client, layout: &self.core.layout };
+        let shard = (self.sample.lock().last_shard() + 1) % Layout::SHARDS;
+        let mut keys = reader.keys_of(shard).await.ok()?;
+        keys.truncate(SIZES_PER_LISTING);
+        let (at, mut sizes) = (self.totals(), Vec::new());
+        for keys in keys.chunks(SIZES_PER_TICK) {
+            sizes.extend(reader.sizes(keys).await.ok()?);
+            sleep(TICK).await;
+        }
+        Some(Measured { shard, sizes, at })
+    }
+}

@@ -1,0 +1,81 @@
+//! Counts and measures keys by the `Stat`s of their nodes, so that no response is transferred.
+
+use oncegate_core::domain::KeyId;
+use zookeeper_client::Stat;
+
+use super::{
+    KEY_OVERHEAD,
+    sample::{Measured, Sample, Totals, WANTED},
+};
+use crate::{
+    bulk::Shards,
+    paths::Layout,
+    session::{client::Client, join::join_all, request_error::RequestError},
+};
+
+/// Leaves most of a session's requests in flight to payments.
+const READS_AT_ONCE: usize = 64;
+
+#[derive(Clone, Copy)]
+pub(super) struct Reader<'a> {
+    pub(super) client: &'a Client,
+    pub(super) layout: &'a Layout,
+}
+
+// === impl Reader ===
+
+impl Reader<'_> {
+    /// The number of keys in each of the first `shards`.
+    pub(super) async fn counts(self, shards: usize) -> Result<Vec<f64>, RequestError> {
+        let paths = (0..shards).map(|shard| self.layout.shard(shard)).collect();
+        self.stats(paths, |stat| stat.map_or(0.0, |it| it.num_children.into())).await
+    }
+
+    pub(super) async fn keys_of(self, shard: usize) -> Result<Vec<KeyId>, RequestError> {
+        let names = self.client.children(&self.layout.shard(shard)).await?.unwrap_or_default();
+        Ok(names.iter().filter_map(|name| name.parse().ok()).collect())
+    }
+
+    /// The heap that each key takes. One without a record has only one of its two nodes.
+    pub(super) async fn sizes(self, keys: &[KeyId]) -> Result<Vec<f64>, RequestError> {
+        let paths = keys.iter().map(|key| self.layout.key(key).record).collect();
+        let overhead = f64::from(KEY_OVERHEAD);
+        let size = |record: Stat| overhead + f64::from(record.data_length);
+        self.stats(paths, |record| record.map_or(overhead / 2.0, size)).await
+    }
+
+    /// Takes a whole sample at once.
+    pub(super) async fn survey(self, totals: impl Fn() -> Totals) -> Result<Sample, RequestError> {
+        let (mut sample, mut shards) = (Sample::default(), Shards::new(self.client, self.layout));
+        while sample.len() < WANTED
+            && let Some(listed) = shards.next().await?
+        {
+            let (at, keys) = (totals(), listed.iter().flat_map(|(_, keys)| keys).copied());
+            let keys: Vec<_> = keys.take(WANTED - sample.len()).collect();
+            let mut sizes = self.sizes(&keys).await?.into_iter();
+            for (shard, keys) in listed {
+                sample.add(Measured {
+                    shard,
+                    sizes: sizes.by_ref().take(keys.len()).collect(),
+                    at,
+                });
+            }
+        }
+        Ok(sample)
+    }
+
+    async fn stats(
+        self,
+        paths: Vec<String>,
+        value: impl Fn(Option<Stat>) -> f64,
+    ) -> Result<Vec<f64>, RequestError> {
+        let mut values = Vec::with_capacity(paths.len());
+        for paths in paths.chunks(READS_AT_ONCE) {
+            let reads = paths.iter().map(|path| Box::pin(self.client.exists(path))).collect();
+            for stat in join_all(reads).await {
+                values.push(value(stat?));
+            }
+        }
+        Ok(values)
+    }
+}

@@ -1,0 +1,168 @@
+//! The estimate of the heap, and what a full ledger still does.
+
+use std::{sync::Arc, time::Duration};
+
+use metrics_exporter_prometheus::PrometheusBuilder;
+use oncegate_core::{
+    domain::{Cause, Clock, KeyId, StoredBody, StoredResponse, Timestamp},
+    simulation::Random,
+};
+use oncegate_ledger::{
+    Begin, Begun, Ledger, LedgerError,
+    suite::requests::{answer, executing, request, takeover},
+};
+use tokio::time::sleep;
+
+use super::harness::{TICK, settings_with};
+use crate::{
+    Settings, Sweep, ZooKeeper,
+    heap::KEY_OVERHEAD,
+    memory::{Fault, Servers},
+    session::client::Op,
+};
+
+const SECOND: Duration = Duration::from_secs(1);
+const MIB: u64 = 1 << 20;
+
+struct Site {
+    servers: Servers,
+    clock: Clock,
+    random: Random,
+    /// What the keys really take.
+    bytes: u64,
+}
+
+impl Site {
+    fn new() -> Self {
+        let clock = Clock::following_tokio(Timestamp::from_millis(1_800_000_000_000));
+        let servers = Servers::start(1, clock.clone(), TICK, Duration::ZERO);
+        Self { servers, clock, random: Random::new(1), bytes: 0 }
+    }
+
+    /// It sweeps at most this many keys a second.
+    async fn open(&self, host: usize, heap: Option<u64>, rate: u32) -> Arc<ZooKeeper> {
+        let settings = settings_with("/dedup", Servers::addresses(host), self.clock.clone());
+        settings.key_rules.set_heap(heap);
+        let sweep = Sweep { rate, interval: 10 * SECOND };
+        Arc::new(ZooKeeper::open(Settings { sweep, ..settings }).await.unwrap())
+    }
+
+    fn new_key(&mut self) -> KeyId {
+        KeyId::from_bytes(std::array::from_fn(|_| self.random.number().to_le_bytes()[0]))
+    }
+
+    /// Writes keys that no gateway knows as its own.
+    async fn plant(&mut self, by: &ZooKeeper, keys: usize, length: impl Fn(usize) -> usize) {
+        let (session, mut ops) = (by.core.sessions.any().unwrap(), Vec::new());
+        for number in 1..=keys {
+            let (paths, data) = (by.core.layout.key(&self.new_key()), vec![0; length(number)]);
+            self.bytes += data.len() as u64 + u64::from(KEY_OVERHEAD);
+            ops.push(Op::CreateContainer { path: paths.node });
+            ops.push(Op::Create { path: paths.record, data });
+            if number % 20 == 0 || number == keys {
+                session.client.apply(&std::mem::take(&mut ops)).await.unwrap();
+            }
+        }
+    }
+
+    /// Stores a response of 16 KiB for a minute. False if the ledger is full.
+    async fn pay(&mut self, ledger: &ZooKeeper) -> bool {
+        let mut begin = Begin { key: self.new_key(), ..request(0) };
+        begin.retention.completed = 60 * SECOND;
+        let hold = match ledger.begin(begin).await {
+            Ok(Begun::Owner(hold)) => hold,
+            Err(LedgerError::Overloaded { what }) if what.contains("heap") => return false,
+            other => panic!("{other:?}"),
+        };
+        let body = StoredBody::Kept(vec![0; 16 << 10].into());
+        hold.commit(StoredResponse { body, ..answer("") }).await.unwrap();
+        self.bytes += (16 << 10) + u64::from(KEY_OVERHEAD);
+        true
+    }
+
+    #[track_caller]
+    fn assert_estimated_by(&self, ledger: &ZooKeeper) {
+        let percent = ledger.core.heap.bytes().unwrap() * 100 / self.bytes;
+        assert!((90..=133).contains(&percent), "{percent} %");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn gateways_stop_at_two_thirds_of_the_heap_and_go_on_when_keys_expire() {
+    let mut site = Site::new();
+    let heap = Some(15 * MIB);
+    let gateways = [site.open(0, heap, 1000).await, site.open(1, heap, 1000).await];
+    let ledger: Arc<dyn Ledger> = Arc::clone(&gateways[0]) as _;
+    executing(&ledger, request(1)).await.commit(answer("paid")).await.unwrap();
+    executing(&ledger, request(2)).await.abandon(Cause::TimedOut).await.unwrap();
+    let running = executing(&ledger, request(3)).await;
+    for gateway in gateways.iter().cycle().take(900) {
+        site.pay(gateway).await;
+        sleep(SECOND / 30).await;
+    }
+    assert!((8 * MIB..12 * MIB).contains(&site.bytes), "{}", site.bytes);
+
+    // Well below the size, so that no error of the estimate matters.
+    gateways[0].core.settings.key_rules.set_heap(Some(6 * MIB));
+    assert!(matches!(ledger.begin(request(4)).await, Err(LedgerError::Overloaded { .. })));
+    assert!(!ledger.may_have(request(4).key).await.unwrap());
+    assert!(matches!(ledger.begin(request(1)).await, Ok(Begun::Completed(_))));
+    running.commit(answer("paid")).await.unwrap();
+    executing(&ledger, takeover(2, 3)).await.commit(answer("paid")).await.unwrap();
+
+    gateways[0].core.time().pass(3600 * SECOND);
+    sleep(45 * SECOND).await;
+    assert!(site.pay(&gateways[0]).await && site.pay(&gateways[1]).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_estimate_of_mixed_responses_is_close_and_costs_few_reads() {
+    let recorder = PrometheusBuilder::new().build_recorder();
+    let _local = metrics::set_default_local_recorder(&recorder);
+    let reads = || -> u64 {
+        let text = recorder.handle().render();
+        let lines = text.lines().filter(|it| it.contains("_count{") && it.contains("\"exists\""));
+        lines.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
+    };
+    let mut site = Site::new();
+    let ledger = site.open(0, None, 1).await;
+    site.plant(&ledger, 6000, |number| if number % 100 == 0 { 64 << 10 } else { 300 }).await;
+    sleep(70 * SECOND).await;
+    site.assert_estimated_by(&ledger);
+    let before = reads();
+    sleep(80 * SECOND).await;
+    site.assert_estimated_by(&ledger);
+    assert!((1..=50).contains(&((reads() - before) / 80)), "{}", reads() - before);
+    assert!(site.pay(&ledger).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_estimate_follows_responses_that_become_larger() {
+    let mut site = Site::new();
+    let payer = site.open(0, Some(1024 * MIB), 1).await;
+    site.plant(&payer, 4000, |_| 300).await;
+    let idle = site.open(1, Some(1024 * MIB), 1).await;
+    sleep(2 * SECOND).await;
+    site.assert_estimated_by(&idle);
+    sleep(20 * SECOND).await;
+    for _ in 0..1000 {
+        assert!(site.pay(&payer).await);
+    }
+    sleep(21 * SECOND).await;
+    site.assert_estimated_by(&payer);
+    sleep(30 * SECOND).await;
+    site.assert_estimated_by(&idle);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_ledger_stays_full_through_a_start_and_an_outage() {
+    let mut site = Site::new();
+    let unlimited = site.open(0, None, 1).await;
+    site.plant(&unlimited, 100, |_| 16 << 10).await;
+    let ledger = site.open(1, Some(MIB), 1).await;
+    sleep(SECOND / 2).await;
+    assert!(!site.pay(&ledger).await && site.pay(&unlimited).await);
+    site.servers.cause(Fault::CutOff { host: 1 });
+    sleep(90 * SECOND).await;
+    site.assert_estimated_by(&ledger);
+}
