@@ -1002,6 +1002,27 @@ groups:
             write a snapshot or collect garbage at these times.
           runbook_url: docs/runbook.md#oncegateensembleslow
 
+      - alert: OncegateHeapUnknown
+        # The size falls with each sweep, which must not close the ticket.
+        expr: >-
+          max by (namespace, job) (
+            max_over_time(oncegate_store_size_bytes[1h]) > 256 * 1024 * 1024
+            and oncegate_store_capacity_bytes == Inf
+            and on (namespace, job, instance) zk_session_state
+          )
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: 'the keys of {{ $labels.job }} take {{ $value | humanize1024 }}B of the heap of ZooKeeper, without a limit'
+          description: >-
+            If they fill the heap, all servers run out of memory together. That stops payments and the
+            ensemble's other users.
+          steps: >-
+            1. Find the smallest `-Xmx` of the servers, and subtract what their other users need. 2. If that is
+            less than twice the size of the keys, first enlarge the heap. 3. Write it into
+            `ledger.zookeeper.heap`, and reload each gateway.
+          runbook_url: docs/runbook.md#oncegateheapunknown
+
   - name: oncegate-stores
     rules:
       - alert: OncegateRollCallStuck
@@ -1096,8 +1117,9 @@ groups:
             replayed. Below 80 %, another program is about to fill the ledger's disk.
           steps: >-
             1. Embedded: free space on the ledger's disk, or enlarge it. 2. Redis: raise `maxmemory`.
-            3. etcd: compact and defragment, or raise its quota and `ledger.etcd.quota`. 4. Shorten
-            `retention.completed`. Never delete keys by hand.
+            3. etcd: compact and defragment, or raise its quota and `ledger.etcd.quota`. 4. ZooKeeper: raise
+            each server's heap, and then `ledger.zookeeper.heap`. 5. Shorten `retention.completed`, which
+            frees nothing at once. Never delete keys by hand.
           runbook_url: docs/runbook.md#oncegatestorenearlyfull
 
       - alert: OncegateEtcdFileNearlyFull
