@@ -14,6 +14,8 @@ ledger:
     session_timeout: 10s
     # These servers use a short tickTime, so that they recover from failures sooner.
     tick_time: 500ms
+    # The smallest server's heap, less what its other users need. Without it, the keys can fill the heap.
+    # heap: 128MiB
 
 upstreams:
   payments:

@@ -10,6 +10,7 @@ x-ensemble: &ensemble
   ZOO_TICK_TIME: 2000
   ZOO_SYNC_LIMIT: 5
   ZOO_AUTOPURGE_PURGEINTERVAL: 1
+  ZK_SERVER_HEAP: 1000
 
 x-oncegate: &oncegate
   build: ../..

@@ -10,6 +10,7 @@ ledger:
     servers: [zk1:2181, zk2:2181, zk3:2181]
     root: /payments
     tick_time: 2s
+    heap: 1000MiB # the same as ZK_SERVER_HEAP in compose.yaml
 upstreams:
   api:
     endpoints: [http://api:9000]
