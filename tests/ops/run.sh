@@ -93,6 +93,8 @@ REQUEST
 
 start() {
   start_zookeeper
+  # Without a capacity, the dashboard shows no share of the store.
+  sed -i 's/# heap:/heap:/' "$work/gateway.yaml"
   cat >>"$work/gateway.yaml" <<ROUTE
   - name: transfers
     match: { path_prefix: /v1/transfers }
