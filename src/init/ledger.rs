@@ -27,6 +27,10 @@ pub(super) struct Ledger {
     /// or `REDIS_URL`.
     #[arg(long, value_name = "ADDRESS")]
     store: Option<String>,
+    /// The heap of the smallest ZooKeeper server, less what its other users need, like `512MiB`. New keys
+    /// get 503 before it is full.
+    #[arg(long, value_name = "SIZE")]
+    heap: Option<String>,
     /// A failover of PostgreSQL can promote only a synchronous standby. Then a gateway that dies in a
     /// failover doesn't block the others.
     #[arg(long)]
@@ -67,6 +71,14 @@ impl Ledger {
         self.kind != "embedded" || self.store.is_some() || self.synchronous_standby
     }
 
+    pub(super) fn heap(&self) -> Result<Option<&str>, InitError> {
+        if self.heap.is_some() && self.kind != "zookeeper" {
+            let mistake = "needs `--ledger zookeeper`".to_owned();
+            return Err(InitError::Mistake { flag: "--heap", mistake });
+        }
+        Ok(self.heap.as_deref())
+    }
+
     /// `None` for an embedded ledger.
     pub(super) fn store(
         &self,
@@ -96,14 +108,16 @@ impl Ledger {
         };
         let question = Question { text: "Where is the store?", flag, example, ..Question::EXTRA };
         let address = question.answer(given.map(String::as_str), ask, |address| {
-            let file = store(address).trial() + TRIAL;
-            match Setup::parse("", file.as_bytes(), &BTreeMap::new()) {
-                Ok(_) => target::mistake(target, address),
-                Err(errors) => errors.first().map(|error| error.text().to_owned()),
-            }
+            mistake(&store(address).trial()).or_else(|| target::mistake(target, address))
         })?;
         Ok(Some(store(&address)))
     }
+}
+
+/// The first error in a section `ledger`.
+pub(super) fn mistake(section: &str) -> Option<String> {
+    let errors = Setup::parse("", [section, TRIAL].concat().as_bytes(), &BTreeMap::new()).err()?;
+    errors.first().map(|error| error.text().to_owned())
 }
 
 /// Asks about the standbys of PostgreSQL, unless the flag has answered.

@@ -8,6 +8,7 @@ mod error;
 mod files;
 mod form;
 mod grammar;
+mod heap;
 mod input;
 mod keys;
 mod ledger;
@@ -123,6 +124,8 @@ pub(crate) fn run(
     proxy::check(arguments.behind.as_deref())?;
     arguments.addresses.check(target, file.symlink_metadata().is_ok())?;
     let ask = &Input::new(terminal, has_line);
+    let given_heap = arguments.ledger.heap()?;
+    heap::check(given_heap, ask)?;
     let mut api = arguments.api.load()?;
     let kind = match menu::choose(arguments, api.is_some(), ask)? {
         Choice::Recipe(kind) => Some(kind).filter(|_| api.is_none()),
@@ -190,15 +193,18 @@ pub(crate) fn run(
     let mut text = text_in(site)?;
     if is_own_api || arguments.behind.is_some() {
         let remote = target.filter(|it| !it.is_on_loopback(&text, site.store));
-        // This question and the next come last, so that the answers of earlier releases keep their order.
+        // This question and the next two come last, so that the answers of earlier releases keep their order.
         let proxies = &proxy::trusted(&mut draft, remote, ask.has_asked())?;
         text = text_in(FirstSite { proxies, ..site })?;
     }
-    let text = keys::offer_health(&draft, text)?;
+    let text = heap::offer(given_heap, ask, keys::offer_health(&draft, text)?)?;
     if let Some(note) = site.store.and_then(|store| ledger::login_note(store, target, file)) {
         draft.note(&note);
     }
     let (loaded, steps) = write(arguments, &text, site, environment, &next)?;
+    if let Some(note) = heap::note(&loaded) {
+        draft.note(&note);
+    }
     let mut report = config::render_warnings(&loaded.warnings);
     if let Some((api, answers)) = &described {
         report

@@ -14,7 +14,7 @@ use std::{collections::HashSet, time::Duration};
 use oncegate_core::settings::{
     Invisible, Name, Shape, Warning, Warnings, is_local, source::Source, tree::Node,
 };
-use oncegate_tower::message::headers::TrustedProxies;
+use oncegate_tower::{common::LedgerKindModel, message::headers::TrustedProxies};
 
 use super::{fields, model::Model, otel::GRPC_PORT};
 use crate::gateway::proxy::KeyedConnections;
@@ -24,6 +24,9 @@ const LONG_REQUEST: Duration = Duration::from_mins(10);
 
 /// The default of many servers is a second more.
 const LONG_IDLE: Duration = Duration::from_secs(4);
+
+const NO_HEAP: &str = "the keys can fill ZooKeeper's heap, which also stops its other users; write \
+    the smallest server's heap, less what they need, into `ledger.zookeeper.heap` (docs/zookeeper.md)";
 
 /// The warnings about `config`, in the order of the file. `ssl_mode` is the variable `PGSSLMODE`.
 pub(super) fn of(
@@ -52,6 +55,9 @@ pub(super) fn suggestions(config: &Model, tree: &Node, source: &Source) -> Vec<S
     let mut all = forms::suggestions(config, &file);
     all.extend(providers::suggestions(config, &file));
     all.extend(keep::suggestion(config, tree, source));
+    if matches!(&config.ledger.kind, LedgerKindModel::ZooKeeper(it) if it.heap.is_none()) {
+        all.push(NO_HEAP.to_owned());
+    }
     all
 }
 

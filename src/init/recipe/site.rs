@@ -230,6 +230,9 @@ impl FirstStore {
     pub(crate) const LOGIN: &str = "zookeeper-login";
     pub(crate) const PASSWORD: &str = "ledger-password";
 
+    /// The line for ZooKeeper's heap, until an answer replaces it.
+    pub(crate) const NO_HEAP: &str = "    # heap: 512MiB\n";
+
     /// Whether the address can't have a login, and `init` creates none.
     pub(crate) fn lacks_login(&self) -> bool {
         self.kind != "zookeeper" && !self.has_url()
@@ -275,7 +278,13 @@ impl FirstStore {
         let (kind, access) = (self.kind, self.access(&private(Self::URL)));
         let login = self.login();
         let more = if kind == "zookeeper" {
-            format!("    auth: [{{ scheme: digest, credentials: {} }}]\n", private(Self::LOGIN))
+            format!(
+                "    auth: [{{ scheme: digest, credentials: {} }}]
+    # The smallest server's heap, less what its other users need. Without it, the keys can fill the heap.
+{}",
+                private(Self::LOGIN),
+                Self::NO_HEAP
+            )
         } else if kind == "postgres" {
             format!(
                 "    # If a gateway dies around a failover, `verify` refuses payments until an operator decides.

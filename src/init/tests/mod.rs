@@ -3,6 +3,7 @@
 mod adding;
 mod answers;
 mod grammar;
+mod heap;
 mod openapi;
 mod outage;
 mod proxies;
