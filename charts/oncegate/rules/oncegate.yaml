@@ -935,7 +935,7 @@ groups:
             The others still have a majority. The next failure can stop all protected requests.
           steps: >-
             1. Ask each server: `echo srvr | nc SERVER 2181`. 2. Start the one that does not
-            respond. 3. If it is running, add `srvr` to its `4lw.commands.whitelist`.
+            respond. 3. If it is running, check that the gateway can reach it.
           runbook_url: docs/runbook.md#oncegateserverdown
 
       - alert: OncegateWatchFanOut

@@ -115,6 +115,9 @@ impl Runner {
     /// During a roll call, inserts placeholder rows for the recent sessions that this gateway knows and the
     /// server lacks, so that the roll call waits for those sessions too. Does nothing if the ledger is
     /// stopped, or if this gateway has no write-back, as with `write_back: off` or etcd.
+    ///
+    /// Write-back needs this, or a gateway would repair its own loss and go on without another's keys.
+    /// Without write-back, the gateway's own lost heartbeats stop the ledger.
     async fn summon(&mut self, contact: &Contact) -> Result<(), Trouble> {
         let (core, is_open) =
             (&self.core, !contact.is_verified() && contact.head.stopped.is_none());

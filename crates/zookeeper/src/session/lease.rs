@@ -16,9 +16,10 @@ pub(crate) struct Terms {
 /// The acknowledged writes of one session that matter for its lease.
 ///
 /// A write through a follower does not renew the session at the leader. The follower's next reply to the
-/// leader's ping does, half a tick later at most. So a write *counts* for the lease only once a later write
-/// is acknowledged, too, which was sent at least half a tick and a margin after the acknowledgement of the
-/// first. The later write *proves* that the follower was still connected to the leader when the ping was due.
+/// leader's ping does, and the leader waits at least half a tick between pings. So a write *counts* for the
+/// lease only once a later write is acknowledged, too, which was sent at least half a tick and a margin after
+/// the acknowledgement of the first. The later write *proves* that the follower was still connected to the
+/// leader when the ping was due.
 ///
 /// An observer behind a follower (`observerMasterPort`) needs two pings, and is not supported.
 #[derive(Clone, Debug)]
@@ -61,7 +62,8 @@ impl Terms {
         self.proof().max(MIN_HEARTBEAT_INTERVAL)
     }
 
-    /// How long a write that counts renews the lease for, from the moment it was sent.
+    /// How long a write that counts renews the lease for, from the moment it was sent. The half tick is slack
+    /// for a ping that the leader sends late.
     pub(crate) fn length(self) -> Duration {
         self.timeout.saturating_sub(self.tick / 2 + MARGIN)
     }
