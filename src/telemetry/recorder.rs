@@ -107,6 +107,11 @@ impl Metrics {
         self.samples.keys_ignored()
     }
 
+    /// How full the store was at the last sample. `None` if it has no known capacity.
+    pub(crate) fn store_used_percent(&self) -> Option<u64> {
+        self.samples.store_used_percent()
+    }
+
     /// The calls of the last minute, by the name of their upstream.
     pub fn recent_calls(&self) -> BTreeMap<String, RecentCalls> {
         self.samples.recent_calls()

@@ -40,6 +40,7 @@ pub(super) async fn show(
         "ready": trouble.is_none(),
         "trouble": trouble,
         "ledger_trouble": readiness.ledger_trouble(),
+        "store_used_percent": metrics.store_used_percent(),
         "unknown_keys": census.map(|it| it.unknown),
         "keys_awaiting_retry": census.map(|it| it.awaiting_retry),
         "keys_ignored": metrics.keys_ignored(),

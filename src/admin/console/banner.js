@@ -32,7 +32,7 @@ const REFUSALS = {
   ],
   overloaded: [
     "The gateway or its ledger has reached a limit.",
-    "Search the log for the limit. Raise it and reload, or add a gateway.",
+    "Search the log for the limit. Raise it and reload, or add a gateway. If the store is full, give it more room first.",
   ],
   verifier_unavailable: [
     "The service that verifies callers does not respond.",

@@ -64,6 +64,7 @@ function lease({ lease_seconds: left, timeout_seconds: timeout }) {
 function showLine() {
   if (!status) return;
   const { gateway, ready, trouble, operator, role, uptime_seconds: uptime } = status;
+  const used = status.store_used_percent;
   const fact = (name, ...value) =>
     element("div", {}, element("dt", {}, name), element("dd", {}, value));
   const reason = trouble === status.ledger_trouble ? "" : `: ${trouble}`;
@@ -72,10 +73,21 @@ function showLine() {
     find("facts"),
     fact("Gateway", dot(ready ? "good" : "bad"), element("b", {}, gateway), state),
     ledger && fact("Ledger", ledger.ledger === "zookeeper" ? quorum(ledger) : store(ledger)),
+    Number.isInteger(used) && fact("Store", fullness(used)),
     fact("Running for", span(uptime)),
     operator &&
       fact("Signed in as", element("b", {}, operator), element("span.note", {}, ` (${role})`)),
   );
+}
+
+/** The threshold of the alert `OncegateStoreNearlyFull`. */
+const NEARLY_FULL_PERCENT = 80;
+
+/** @param {number} percent of the size at which the store refuses new keys */
+function fullness(percent) {
+  const text = `${percent} % full`;
+  if (percent >= 100) return [dot("bad"), element("b.problem", {}, `${text}, refuses new keys`)];
+  return [dot(percent < NEARLY_FULL_PERCENT ? "good" : "warn"), text];
 }
 
 /** The kind of the ledger, and the one server that the gateway uses, if it has any. */

@@ -123,6 +123,12 @@ impl Samples {
         sums
     }
 
+    pub(super) fn store_used_percent(&self) -> Option<u64> {
+        self.state().last.as_ref().and_then(|(_, totals)| {
+            totals.store_bytes.saturating_mul(100).checked_div(totals.store_capacity_bytes)
+        })
+    }
+
     /// By the name of the upstream.
     pub(super) fn recent_calls(&self) -> BTreeMap<String, RecentCalls> {
         let mut sums: BTreeMap<String, Calls> = BTreeMap::new();

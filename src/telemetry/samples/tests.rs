@@ -99,3 +99,17 @@ async fn a_key_that_was_ignored_before_the_first_sample_is_shown() {
     sampled.sample_after(INTERVAL).await;
     assert_eq!(sampled.samples.keys_ignored(), BTreeMap::from([("rest".to_owned(), 1)]));
 }
+
+#[tokio::test(start_paused = true)]
+async fn only_a_store_with_a_capacity_has_a_used_share() {
+    let sampled = Sampled::new();
+    assert_eq!(sampled.samples.store_used_percent(), None);
+    for (capacity, percent) in [(Some(4 << 40), Some(75)), (Some(2 << 40), Some(150)), (None, None)]
+    {
+        metrics::with_local_recorder(&sampled.recorder, || {
+            oncegate_core::telemetry::shared::size(3 << 40, capacity);
+        });
+        sampled.sample();
+        assert_eq!(sampled.samples.store_used_percent(), percent);
+    }
+}

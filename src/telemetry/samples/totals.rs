@@ -6,7 +6,7 @@ use oncegate_core::telemetry::names;
 
 use super::histogram::Histogram;
 
-/// Sums over all routes since the start of the process, except for the two gauges.
+/// Sums over all routes since the start of the process, except for the gauges.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Totals {
     /// By outcome.
@@ -19,6 +19,9 @@ pub(super) struct Totals {
     pub(super) upstreams: BTreeMap<String, Calls>,
     pub(super) keys_in_flight: u64,
     pub(super) waiters: u64,
+    pub(super) store_bytes: u64,
+    /// 0 if it is unknown or infinite.
+    pub(super) store_capacity_bytes: u64,
 }
 
 /// Calls of one upstream.
@@ -56,6 +59,8 @@ impl Totals {
                 self.keys_ignored.insert(label("route"), line.value);
             }
             names::WAITERS => self.waiters += line.value,
+            names::STORE_SIZE => self.store_bytes = line.value,
+            names::STORE_CAPACITY => self.store_capacity_bytes = line.value,
             name => match name.strip_suffix("_bucket") {
                 Some(names::LEDGER_DURATION) => {
                     let phase = self.ledger.entry(label("phase")).or_default();
