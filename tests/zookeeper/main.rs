@@ -1,6 +1,7 @@
 //! Tests real gateways with a real ensemble of three servers. The upstream counts executions.
 #![expect(clippy::panic, clippy::unwrap_used, reason = "a test may panic")]
 
+mod one_name;
 mod support;
 
 mod agreement;
@@ -8,6 +9,7 @@ mod balancer;
 mod clocks;
 mod costs;
 mod crash;
+mod deployed;
 mod doctor;
 mod duplicates;
 mod elections;

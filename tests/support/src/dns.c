@@ -1,7 +1,7 @@
 // Answers the lookups of all names that end in ".test", as a library for LD_PRELOAD.
 //
-// The file in TEST_DNS has a delay in milliseconds, and an address or the word "none". Each lookup
-// first creates the file in TEST_DNS_ASKED.
+// The file in TEST_DNS has a delay in milliseconds, and addresses with commas or the word "none". Each
+// lookup first creates the file in TEST_DNS_ASKED.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <netdb.h>
@@ -30,5 +30,11 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *hi
 
   struct timespec left = {milliseconds / 1000, milliseconds % 1000 * 1000000};
   while (nanosleep(&left, &left) != 0) {}
-  return strcmp(address, "none") == 0 ? EAI_AGAIN : real(address, service, hints, found);
+  if (strcmp(address, "none") == 0) return EAI_AGAIN;
+  for (char *rest = address; rest;) {
+    int error = real(strsep(&rest, ","), service, hints, found);
+    if (error) return error;
+    while (*found) found = &(*found)->ai_next;
+  }
+  return 0;
 }

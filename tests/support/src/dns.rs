@@ -82,7 +82,12 @@ impl Dns {
 
 impl Alias {
     pub async fn of(server: SocketAddr, address: &str) -> Self {
-        let listener = TcpListener::bind((address, server.port())).await.unwrap();
+        Self::with_port(server, address, server.port()).await
+    }
+
+    /// The same with another port, so that several servers can share a name.
+    pub async fn with_port(server: SocketAddr, address: &str, port: u16) -> Self {
+        let listener = TcpListener::bind((address, port)).await.unwrap();
         let (sent, mut accepting) = (Arc::<AtomicUsize>::default(), JoinSet::new());
         let (counted, (cuts, mut cut)) = (Arc::clone(&sent), watch::channel(()));
         accepting.spawn(async move {

@@ -3,6 +3,7 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use oncegate_ledger::names::{self, FOLLOW_INTERVAL};
+use parking_lot::Mutex;
 use tokio::time::sleep;
 
 use crate::{
@@ -12,6 +13,15 @@ use crate::{
 };
 
 const TARGET: &str = "oncegate::ledger::zookeeper::session::link";
+
+/// The addresses that one session has tried, with the latest last. Its clones share them.
+///
+/// A silent address uses up the time of its name. So the next try must begin with another address.
+#[derive(Clone, Default)]
+pub(super) struct Tried(Arc<Mutex<Vec<SocketAddr>>>);
+
+/// Far more addresses than an ensemble has at one time.
+const MAX_TRIED: usize = 64;
 
 /// Waits for the first name lookup of each ZooKeeper server, and of the record store's hosts. Call it before
 /// a time limit begins, so that a slow lookup doesn't count against that limit.
@@ -59,5 +69,25 @@ pub(super) async fn moved(
             tracing::info!(target: TARGET, server, "leaving an address that the name no longer has");
             return;
         }
+    }
+}
+
+// === impl Tried ===
+
+impl Tried {
+    /// Yields the address first whose last try is the oldest. Each one counts as tried once it is yielded.
+    pub(super) fn in_turn(
+        &self,
+        mut addresses: Vec<SocketAddr>,
+    ) -> impl Iterator<Item = SocketAddr> + Send {
+        addresses.sort_by_cached_key(|address| self.0.lock().iter().position(|it| it == address));
+        addresses.into_iter().inspect(|address| {
+            let mut tried = self.0.lock();
+            tried.retain(|it| it != address);
+            if tried.len() == MAX_TRIED {
+                tried.remove(0);
+            }
+            tried.push(*address);
+        })
     }
 }

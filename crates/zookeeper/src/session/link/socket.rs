@@ -30,7 +30,7 @@ use zookeeper_client::{
 };
 
 use super::{
-    names::{lookup_time, moved},
+    names::{Tried, lookup_time, moved},
     wire::{DialError, Dialer, Reply, Watch, Wire},
 };
 use crate::{
@@ -47,6 +47,7 @@ pub(crate) struct Sockets {
     tls: Option<Tls>,
     session_timeout: Duration,
     session: Option<SessionInfo>,
+    tried: Tried,
 }
 
 struct Socket {
@@ -82,6 +83,7 @@ impl Sockets {
             tls: tls.cloned(),
             session_timeout: ensemble.session_timeout,
             session: None,
+            tried: Tried::default(),
         }
     }
 
@@ -177,7 +179,7 @@ impl Dialer for Sockets {
             if self.tls.is_some() {
                 return self.dial_at(server, server.to_owned(), addresses, silence).await;
             }
-            for address in addresses {
+            for address in self.tried.in_turn(addresses) {
                 match self.dial_at(server, address.to_string(), vec![address], silence).await {
                     Err(DialError::Server(Error::NoHosts | Error::Timeout)) => {}
                     dialed => return dialed,
