@@ -136,6 +136,34 @@ async fn gateways_follow_a_forced_member_of_etcd_if_the_others_are_gone() {
     assert_eq!(upstream.count(), 2);
 }
 
+#[tokio::test]
+async fn empty_members_of_etcd_never_win_against_one_with_the_ledger() {
+    let (store, upstream) = (Store::replicated(Kind::Etcd).await, upstream());
+    store.run("kill 2").await;
+    store.run("kill 3").await;
+    store.run("stray 1 empty").await;
+    let plan = Plan::new(&store, upstream.address).at(&store.servers()[..1]);
+    assert!(plan.command(&["ledger", "init"]).await.0);
+    let plan = plan.at(&store.servers());
+    let running = plan.start().await;
+    let paid = pay(&running, "paid").await;
+    let (own, empty) = (store.servers()[0], store.servers()[1].to_string());
+
+    store.run("heal").await;
+    running.metric_is(LEFT, &[("server", &empty)], 1.0).await;
+    assert_eq!(running.ask(&post("during")).await.status, 201);
+    let plan = plan.short_timeout();
+    let starting = plan.start_with("--init").await;
+    is_error(&starting.ask(&post("paid")).await, 503, "ledger-unavailable");
+    plan.doctor_finds(&[&format!("{own} alone (with a ledger)"), "of 3 (without a ledger)"]).await;
+
+    store.run("kill 2").await;
+    store.run("kill 3").await;
+    assert_eq!(pay(&starting, "paid").await, paid);
+    running.metric_is(LEFT, &[("server", &empty)], 0.0).await;
+    assert_eq!((running.ask(&post("after")).await.status, upstream.count()), (201, 3));
+}
+
 async fn the_stop_names_a_standby_that_is_an_empty_primary(kind: Kind) {
     let (store, other, upstream) =
         (Store::single(kind).await, Store::single(kind).await, upstream());

@@ -97,7 +97,10 @@ async fn quorum(link: &mut Link, is_split: bool) -> Result<Finding, StoreError> 
     let found =
         format!("cluster {} has a leader, and needs {} of {voters}", link.server(), voters / 2 + 1);
     Ok(if is_split && voters == 1 {
-        let cause = format!("that is {} alone, which has probably left its cluster", link.host);
+        let cause = format!(
+            "that is {} alone, which has probably left its cluster, unless only it has a ledger",
+            link.host
+        );
         Finding::warn("quorum", format!("{found}; {cause}; {ADVICE}"))
     } else if voters < 3 {
         Finding::warn("quorum", format!("{found}; it stops if one member fails, so run three"))

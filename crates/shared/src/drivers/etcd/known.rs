@@ -43,6 +43,10 @@ impl Known {
         self.state.lock().clusters.is_new(member)
     }
 
+    pub(super) fn is_empty(&self, member: &Member) -> bool {
+        self.state.lock().clusters.is_empty(member)
+    }
+
     /// Judges a member. If it is usable, `link` is closed once it turns out to be a stray.
     pub(super) fn admit(&self, member: Member, all: &[Member], link: &Link) -> Standing {
         let mut state = self.state.lock();
@@ -56,9 +60,9 @@ impl Known {
     }
 
     /// One open link to each member in use, if the survey `all` has missed their cluster.
-    pub(super) fn missed(&self, all: &[Member]) -> Vec<(String, Link)> {
+    pub(super) fn missed(&self, all: &[(Member, Link)]) -> Vec<(String, Link)> {
         let State { clusters, admitted, .. } = &*self.state.lock();
-        let is_missed = !all.iter().any(|it| clusters.is_own(it));
+        let is_missed = !all.iter().any(|it| clusters.is_own(&it.0));
         let open = admitted.iter().filter(|(_, link)| is_missed && !link.is_closed());
         let by_id: BTreeMap<_, _> =
             open.map(|(member, link)| (member.id, (member.name.clone(), link.twin()))).collect();
@@ -69,16 +73,20 @@ impl Known {
     pub(super) fn learn(&self, all: &[Member]) {
         let State { clusters, admitted, reported } = &mut *self.state.lock();
         clusters.learn(all, Instant::now());
-        for (_, link) in admitted.iter().filter(|it| clusters.is_stray(&it.0)) {
+        for (_, link) in admitted.iter().filter(|it| clusters.is_refused(&it.0)) {
             link.abort();
         }
-        let strays = all.iter().filter(|it| clusters.is_stray(it));
+        let strays = all.iter().filter(|it| clusters.is_refused(it));
         let strays: BTreeSet<_> = strays.map(|it| it.name.clone()).collect();
         for server in all.iter().map(|it| &it.name).chain(&*reported) {
             server_has_left(server, strays.contains(server));
         }
         for server in strays.difference(reported) {
-            tracing::error!(target: TARGET, server, "server has left its cluster, passing over it; {ADVICE}");
+            if all.iter().any(|it| it.name == *server && clusters.is_stray(it)) {
+                tracing::error!(target: TARGET, server, "server has left its cluster, passing over it; {ADVICE}");
+            } else {
+                tracing::error!(target: TARGET, server, "server lacks the ledger that another one has, passing over it; {ADVICE}");
+            }
         }
         for server in reported.difference(&strays) {
             tracing::info!(target: TARGET, server, "server no longer responds as another cluster");

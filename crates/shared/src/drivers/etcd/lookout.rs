@@ -11,14 +11,16 @@ use tokio::{
 use super::{
     Settings,
     clusters::{Member, Standing, disagreement},
+    layout::Layout,
     link::Link,
-    messages::{ListMembers, MemberStatus},
+    messages::{Get, ListMembers, MemberStatus},
 };
 use crate::{
     drivers::{
         dial::CONNECT_TIMEOUT,
         targets::{Target, resolve},
     },
+    rows::HEAD,
     store::StoreError,
 };
 
@@ -37,7 +39,14 @@ async fn ask(link: &mut Link, name: String) -> Result<Option<Member>, StoreError
     members.sort_unstable();
     let (cluster, id) = (status.header.cluster_id, status.header.member_id);
     let leader = Some(status.leader).filter(|it| members.contains(it));
-    Ok(members.contains(&id).then_some(Member { name, cluster, id, leader, members }))
+    Ok(members.contains(&id).then_some(Member {
+        name,
+        cluster,
+        id,
+        leader,
+        members,
+        has_ledger: None,
+    }))
 }
 
 /// Connects again if the kept link fails, because the member may have restarted.
@@ -55,12 +64,12 @@ async fn visit(
     Some((ask(&mut link, target.to_string()).await.ok()?, (target, link)))
 }
 
-/// Returns the members that respond. Dropping the future only closes the links.
+/// Returns the members that respond, with twins of their `links`. Dropping the future only closes the links.
 async fn survey(
     settings: &Settings,
     links: &mut Vec<(Target, Link)>,
     patience: Duration,
-) -> Vec<Member> {
+) -> Vec<(Member, Link)> {
     loop {
         tokio::select! {
             biased;
@@ -76,7 +85,7 @@ async fn visit_all(
     settings: &Settings,
     links: &mut Vec<(Target, Link)>,
     patience: Duration,
-) -> Vec<Member> {
+) -> Vec<(Member, Link)> {
     let (mut kept, mut visits) = (std::mem::take(links), JoinSet::new());
     let lookup = |host: String| async move { timeout(patience, resolve(&host)).await };
     let mut lookups: JoinSet<_> = settings.hosts.iter().cloned().map(lookup).collect();
@@ -89,16 +98,34 @@ async fn visit_all(
     }
     let mut all = Vec::new();
     for (member, link) in visits.join_all().await.into_iter().flatten().flatten() {
-        all.extend(member);
+        all.extend(member.map(|it| (it, link.1.twin())));
         links.push(link);
     }
-    all.sort_by(|a, b| a.name.cmp(&b.name));
+    all.sort_by(|a, b| a.0.name.cmp(&b.0.name));
+    all
+}
+
+/// Finds out which members have the ledger. That needs a login, so it asks only if the choice depends on it.
+async fn look_for_ledger(settings: &Settings, found: Vec<(Member, Link)>) -> Vec<Member> {
+    let (mut all, links): (Vec<_>, Vec<_>) = found.into_iter().unzip();
+    if disagreement(&all).is_none() && !all.iter().any(|it| settings.known.is_empty(it)) {
+        return all;
+    }
+    let mut reads = JoinSet::new();
+    for (at, mut link) in links.into_iter().enumerate().filter(|it| all[it.0].leader.is_some()) {
+        let head = Get { key: Layout::new(&settings.prefix).row_key(&HEAD), ..Get::default() };
+        reads.spawn(timeout(CONNECT_TIMEOUT, async move { (at, link.call(&head).await) }));
+    }
+    for (at, reply) in reads.join_all().await.into_iter().flatten() {
+        all[at].has_ledger = reply.ok().map(|it| !it.found.is_empty());
+    }
     all
 }
 
 /// Fails if the members that respond belong to different clusters.
 pub(super) async fn ensure_one_cluster(settings: &Settings) -> Result<(), StoreError> {
-    let all = survey(settings, &mut Vec::new(), CONNECT_TIMEOUT).await;
+    let mut links = Vec::new();
+    let all = look_for_ledger(settings, survey(settings, &mut links, CONNECT_TIMEOUT).await).await;
     disagreement(&all).map_or(Ok(()), |text| Err(StoreError::Unusable(text)))
 }
 
@@ -107,7 +134,7 @@ pub(super) async fn ensure_no_hidden_cluster(settings: &Settings) -> Result<(), 
     let mut links = Vec::new();
     let all = survey(settings, &mut links, CONNECT_TIMEOUT).await;
     let silent = settings.hosts.iter().find(|host| links.iter().all(|it| it.0.host != **host));
-    match (all.iter().find(|it| it.is_alone()), silent) {
+    match (all.iter().map(|it| &it.0).find(|it| it.is_alone()), silent) {
         (Some(Member { name, .. }), Some(host)) => Err(StoreError::Unavailable(format!(
             "{name} is a cluster of its own, and {host} may have the ledger, but does not respond; \
              start it, or remove it from ledger.etcd.hosts if it never had one"
@@ -122,19 +149,25 @@ pub(super) async fn admit(
     target: &Target,
     mut link: Link,
 ) -> Result<Link, StoreError> {
-    let Some(member) = ask(&mut link, target.to_string()).await? else { return Ok(link) };
+    let Some(mut member) = ask(&mut link, target.to_string()).await? else { return Ok(link) };
     let (known, mut all) = (&settings.known, Vec::new());
     // Until the end, so that the next connection finds the result.
     let turn = if known.is_new(&member) { Some(known.turn.lock().await) } else { None };
     if turn.is_some() && known.is_new(&member) {
         let patience = if member.is_alone() { CONNECT_TIMEOUT } else { START_PATIENCE };
-        all = survey(settings, &mut Vec::new(), patience).await;
-        all.push(member.clone());
+        let mut links = Vec::new();
+        let mut found = survey(settings, &mut links, patience).await;
+        found.push((member.clone(), link.twin()));
+        all = look_for_ledger(settings, found).await;
+        member.has_ledger = all.last().and_then(|it| it.has_ledger);
         known.learn(&all);
     }
     let reason = match known.admit(member, &all, &link) {
         Standing::Usable => return Ok(link),
         Standing::Stray => "has left its cluster; run `oncegate doctor`".to_owned(),
+        Standing::Empty => {
+            "lacks the ledger that another host has; run `oncegate doctor`".to_owned()
+        }
         Standing::Early => "is alone, and the other members may come back".to_owned(),
         Standing::Disputed => {
             format!("is not used, because {}", disagreement(&all).unwrap_or_default())
@@ -153,10 +186,11 @@ pub(super) async fn watch(settings: &Settings) {
         let mut all = survey(settings, &mut links, CONNECT_TIMEOUT).await;
         // Behind a balancer, a survey may reach only a stray, while the links in use still work.
         let again = |(name, mut link): (String, Link)| async move {
-            timeout(CONNECT_TIMEOUT, ask(&mut link, name)).await.ok()?.ok()?
+            let member = timeout(CONNECT_TIMEOUT, ask(&mut link, name)).await.ok()?.ok()??;
+            Some((member, link))
         };
         let asking: JoinSet<_> = settings.known.missed(&all).into_iter().map(again).collect();
         all.extend(asking.join_all().await.into_iter().flatten());
-        settings.known.learn(&all);
+        settings.known.learn(&look_for_ledger(settings, all).await);
     }
 }

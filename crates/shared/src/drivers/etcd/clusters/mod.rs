@@ -18,6 +18,8 @@ pub(super) struct Member {
     pub(super) leader: Option<u64>,
     /// The sorted ids, with its own.
     pub(super) members: Vec<u64>,
+    /// `None` if it was not asked, or gave no reply.
+    pub(super) has_ledger: Option<bool>,
 }
 
 /// What a process remembers about the clusters.
@@ -31,6 +33,8 @@ pub(super) struct Clusters {
     missing_since: Option<Instant>,
     /// They stay refused while the right cluster is away.
     strays: VecDeque<Member>,
+    /// They had no ledger beside a cluster with one, and stay refused while that restarts.
+    empty: VecDeque<Member>,
 }
 
 /// Whether a member can be used.
@@ -39,6 +43,8 @@ pub(super) enum Standing {
     Usable,
     /// It has left a cluster that works without it.
     Stray,
+    /// It has no ledger, and another cluster has one.
+    Empty,
     /// Another cluster responds, and either can be the right one.
     Disputed,
     /// It is alone, and a cluster of several may only be away for a moment.
@@ -66,9 +72,14 @@ pub(super) fn disagreement(all: &[Member]) -> Option<String> {
         let mut names: Vec<_> = cluster.iter().map(|it| it.name.as_str()).collect();
         names.sort_unstable();
         names.dedup();
+        let ledger = match cluster.iter().filter_map(|it| it.has_ledger).max() {
+            Some(true) => " (with a ledger)",
+            Some(false) => " (without a ledger)",
+            None => "",
+        };
         match cluster[0].members.len() {
-            1 => format!("{} alone", names.join(" and ")),
-            size => format!("{} in a cluster of {size}", names.join(" and ")),
+            1 => format!("{} alone{ledger}", names.join(" and ")),
+            size => format!("{} in a cluster of {size}{ledger}", names.join(" and ")),
         }
     };
     let clusters: Vec<_> = clusters.iter().map(describe).collect();
@@ -87,6 +98,10 @@ pub(super) fn disagreement(all: &[Member]) -> Option<String> {
 impl Member {
     pub(super) fn is_alone(&self) -> bool {
         self.members.len() == 1
+    }
+
+    fn has_same_cluster(&self, other: &Self) -> bool {
+        self.cluster == other.cluster && self.members == other.members
     }
 
     fn is_apart(&self, other: &Self) -> bool {
@@ -119,12 +134,45 @@ impl Clusters {
     }
 
     pub(super) fn is_stray(&self, member: &Member) -> bool {
-        self.strays.iter().any(|it| it.cluster == member.cluster && it.members == member.members)
+        self.strays.iter().any(|it| it.has_same_cluster(member))
+    }
+
+    pub(super) fn is_empty(&self, member: &Member) -> bool {
+        self.empty.iter().any(|it| it.has_same_cluster(member))
+    }
+
+    /// Whether even its open links must be closed.
+    pub(super) fn is_refused(&self, member: &Member) -> bool {
+        self.is_stray(member) || self.is_empty(member)
+    }
+
+    /// A cluster must show the ledger to win against one that may have it.
+    fn may_win(&self, member: &Member, rival: &Member) -> bool {
+        member.has_ledger.unwrap_or_else(|| self.is_own(member)) || rival.has_ledger == Some(false)
+    }
+
+    fn note_empty(&mut self, all: &[Member]) {
+        for member in all {
+            // If the cluster in use has lost its data, the gateway must get there to stop the ledger.
+            if member.has_ledger == Some(true) || self.is_own(member) {
+                self.empty.retain(|it| !it.has_same_cluster(member));
+            }
+        }
+        for member in all {
+            let kin = all.iter().filter(|it| !it.is_apart(member));
+            if kin.filter_map(|it| it.has_ledger).max() == Some(false)
+                && !self.is_refused(member)
+                && self.rivals(member, all).any(|it| it.has_ledger == Some(true))
+            {
+                self.empty.truncate(MAX_STRAYS - 1);
+                self.empty.push_front(member.clone());
+            }
+        }
     }
 
     /// Whether its standing depends on the other hosts.
     pub(super) fn is_new(&self, member: &Member) -> bool {
-        !self.is_stray(member) && !self.is_own(member)
+        !self.is_refused(member) && !self.is_own(member)
     }
 
     /// Several members count more than one. Among equals, the cluster in use counts more.
@@ -139,13 +187,17 @@ impl Clusters {
     /// Takes note of all members that respond at one time.
     pub(super) fn learn(&mut self, all: &[Member], now: Instant) {
         for member in all.iter().filter(|it| it.leader.is_some()) {
-            let wins =
-                |it: &Member| it.works_without(member) && self.weight(it) > self.weight(member);
+            let wins = |it: &Member| {
+                it.works_without(member)
+                    && self.weight(it) > self.weight(member)
+                    && self.may_win(it, member)
+            };
             if !self.is_stray(member) && self.rivals(member, all).any(wins) {
                 self.strays.truncate(MAX_STRAYS - 1);
                 self.strays.push_front(member.clone());
             }
         }
+        self.note_empty(all);
         let is_expected = |it: &Member| self.is_own(it) || (self.own.is_none() && !it.is_alone());
         let is_missing = !all.iter().any(is_expected);
         self.expects_several |= self.own.is_none() && !is_missing;
@@ -162,7 +214,7 @@ impl Clusters {
     pub(super) fn judge(&self, member: &Member, all: &[Member], now: Instant) -> Standing {
         let counts = |rival: &Member| {
             if rival.works_without(member) {
-                self.weight(rival) >= self.weight(member)
+                self.weight(rival) >= self.weight(member) || !self.may_win(member, rival)
             } else {
                 // It may be in an election, or it may never have joined a cluster.
                 self.weight(rival) > self.weight(member) && !self.is_own(member)
@@ -171,6 +223,8 @@ impl Clusters {
         let is_remnant = member.is_alone() && self.expects_several;
         if self.is_stray(member) {
             Standing::Stray
+        } else if self.is_empty(member) {
+            Standing::Empty
         } else if self.rivals(member, all).any(counts) {
             Standing::Disputed
         } else if is_remnant && self.missing_since.is_none_or(|at| now < at + MAX_ABSENCE) {

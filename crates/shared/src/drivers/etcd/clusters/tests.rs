@@ -1,14 +1,14 @@
 //! The choice between clusters, for states that real members pass through too quickly.
 
 use super::{
-    Standing::{Disputed, Early, Stray, Usable},
+    Standing::{Disputed, Early, Empty, Stray, Usable},
     *,
 };
 
 /// The leader 0 stands for none.
 fn member(cluster: u64, id: u64, leader: u64, members: &[u64]) -> Member {
     let (name, leader) = (format!("etcd-{id}"), Some(leader).filter(|it| *it > 0));
-    Member { name, cluster, id, leader, members: members.to_vec() }
+    Member { name, cluster, id, leader, members: members.to_vec(), has_ledger: Some(true) }
 }
 
 fn of_three(id: u64, leader: u64) -> Member {
@@ -88,4 +88,17 @@ fn a_running_gateway_keeps_its_cluster_unless_that_is_alone_beside_one_of_severa
         assert_eq!(first(&mut using(&of_three(1, 1)), &all, now), standing);
     }
     assert_eq!(first(&mut using(&forced()), &[forced(), of_three(2, 2)], now), Stray);
+}
+
+#[test]
+fn a_cluster_without_the_ledger_never_wins_against_a_member_with_it() {
+    let other = |has_ledger| Member { has_ledger, ..member(8, 2, 2, &[1, 2, 3]) };
+    let now = Instant::now();
+    for mut clusters in [using(&forced()), Clusters::default()] {
+        assert_eq!(first(&mut clusters, &[other(None), forced()], now), Disputed);
+        assert_eq!(first(&mut clusters, &[other(Some(false)), forced()], now), Empty);
+        assert_eq!(first(&mut clusters, &[other(Some(false))], now), Empty);
+        assert!(!clusters.is_refused(&forced()));
+        assert_eq!(first(&mut clusters, &[other(Some(true))], now), Usable);
+    }
 }
