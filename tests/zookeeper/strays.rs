@@ -2,16 +2,17 @@
 
 use std::net::SocketAddr;
 
-use oncegate_testing::{Gateway, Home, Upstream, eventually, post};
-use tokio::join;
+use oncegate_testing::{Gateway, Home, Upstream, eventually, poll_interval, post};
+use tokio::{join, select};
 
 use crate::{
     doctor::examine,
     loss::{ACCEPT, command, pay},
-    support::{Deployment, Ensemble, Which, lost_sessions, word},
+    support::{Deployment, Ensemble, KazooClient, Which, lost_sessions, word},
 };
 
 const LEFT: &str = "server has left the ensemble, so no session uses it; see OncegateServerLeftCluster in the runbook";
+const EMPTY: &str = "server lacks the ledger that another one has";
 const GAUGE: &str = "oncegate_ledger_server_left";
 
 /// It is the first in the list, which `doctor` would examine.
@@ -158,4 +159,107 @@ async fn one_server_can_have_two_names_but_two_servers_are_refused() {
     other.kill(Which::All).await;
     eventually("a replay", async || gateway.ask(&post("paid")).await.is_replay()).await;
     assert_eq!(upstream.count(), 1);
+}
+
+/// Three servers are listed, and only the first one runs.
+async fn before_growth(upstream: &Upstream, line: &str) -> (Deployment, String) {
+    let deployment = Deployment::alone(upstream.address).await.session_timeout("60s");
+    deployment.ensemble.kill(Which::All).await;
+    let peers = forget_peers(&deployment.ensemble, line);
+    deployment.ensemble.restart(Which::Number(STRAY)).await;
+    (deployment, peers)
+}
+
+async fn names_the_empty_servers(gateway: &Gateway, servers: &[SocketAddr], value: f64) {
+    gateway.says(EMPTY).await;
+    for server in &servers[1..] {
+        gateway.metric_is(GAUGE, &[("server", &server.to_string())], value).await;
+    }
+}
+
+async fn has_no_ledger(deployment: &Deployment) {
+    let root = KazooClient::at(&deployment.ensemble.servers()[1..]).get(&deployment.root).await;
+    assert!(root.is_err_and(|error| error.contains("NoNode")), "a second ledger");
+}
+
+async fn empty_servers_come_and_go(line: &str) {
+    let upstream = Upstream::start();
+    let (deployment, _) = before_growth(&upstream, line).await;
+    let (ensemble, servers) = (&deployment.ensemble, deployment.ensemble.servers());
+    let running = deployment.gateway().await;
+    let paid = pay(&running, "paid").await;
+    let payments = async {
+        for number in 0..u32::MAX {
+            let key = format!("k-{number}");
+            assert_eq!(
+                (running.ask(&post(&key)).await.status, upstream.executions(&key)),
+                (201, 1)
+            );
+            poll_interval().await;
+        }
+    };
+    let events = async {
+        ensemble.heal().await;
+        names_the_empty_servers(&running, servers, 1.0).await;
+        let starting = deployment.plan().timeout("1s").start_without_session().await;
+        starting.says("has a ledger, so keep its data").await;
+        assert_eq!(starting.ask(&post("paid")).await.status, 503);
+        let report = examine(&deployment.plan().text()).await;
+        report.says(&format!("server {}", servers[0]), "FAIL", &["keep its data"]);
+        report.says(&format!("server {}", servers[1]), "FAIL", &["lacks the ledger"]);
+        command(&deployment, ACCEPT, 1, "lacks the ledger").await;
+        has_no_ledger(&deployment).await;
+
+        ensemble.kill(Which::Number(2)).await;
+        ensemble.kill(Which::Number(3)).await;
+        assert_eq!(pay(&starting, "paid").await, paid);
+        names_the_empty_servers(&running, servers, 0.0).await;
+    };
+    select! {
+        () = payments => unreachable!(),
+        () = Box::pin(events) => {}
+    }
+    assert_eq!(upstream.executions("paid"), 1);
+}
+
+#[tokio::test]
+async fn empty_servers_never_win_against_a_standalone_one() {
+    empty_servers_come_and_go("").await;
+}
+
+#[tokio::test]
+async fn empty_servers_never_win_against_one_that_leads_only_itself() {
+    empty_servers_come_and_go("standaloneEnabled=false").await;
+}
+
+/// It ends with the steps of the runbook.
+#[tokio::test]
+async fn empty_servers_are_refused_while_the_ledger_is_down_and_used_once_they_have_it() {
+    let upstream = Upstream::start();
+    let (deployment, peers) = before_growth(&upstream, "").await;
+    let (ensemble, servers) = (&deployment.ensemble, deployment.ensemble.servers());
+    let running = deployment.gateway().await;
+    let paid = pay(&running, "paid").await;
+    ensemble.heal().await;
+    let starting = deployment.plan().timeout("1s").start_without_session().await;
+    names_the_empty_servers(&running, servers, 1.0).await;
+    names_the_empty_servers(&starting, servers, 1.0).await;
+
+    ensemble.kill(Which::Number(STRAY)).await;
+    let tries = || starting.log_text().matches(r#""no session""#).count();
+    let before = tries();
+    eventually("more tries", async || tries() > before + 2).await;
+    has_no_ledger(&deployment).await;
+
+    ensemble.kill(Which::All).await;
+    ensemble.edit(STRAY, |_| peers);
+    // Each of the two serves only once the other one runs.
+    join!(ensemble.restart(Which::Number(STRAY)), ensemble.wipe_one(2));
+    ensemble.wipe_one(3).await;
+    for gateway in [&running, &starting] {
+        names_the_empty_servers(gateway, servers, 0.0).await;
+        assert_eq!(pay(gateway, "paid").await, paid);
+        pay(gateway, "next").await;
+    }
+    assert_eq!(upstream.count(), 2);
 }

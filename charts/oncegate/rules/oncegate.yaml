@@ -815,11 +815,11 @@ groups:
         annotations:
           summary: '{{ $labels.server }} has left the cluster of {{ $labels.job }}'
           description: >-
-            It runs as a cluster of its own, without the newer keys. The gateways pass over it, but
-            one that starts and reaches only this server could run a key again.
+            The servers form two clusters. The gateways pass over this server, or return 503. One that
+            starts and reaches only the wrong side could run a key again.
           steps: >-
-            1. `oncegate doctor` shows the clusters. 2. Stop this server. 3. Let it join the others as
-            an empty member. Don't run `accept-loss`.
+            1. Find out which side has the keys, with `oncegate doctor`. 2. Stop the other side. 3. Let
+            its servers join as empty members, one at a time. Don't run `accept-loss`.
           runbook_url: docs/runbook.md#oncegateserverleftcluster
 
       - alert: OncegateLedgerReplaced

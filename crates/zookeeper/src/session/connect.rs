@@ -12,12 +12,12 @@ use super::{
     lease::Terms,
     link::{
         self, Link,
-        screen::{ADVICE, Screen},
-        wire::DialError,
+        screen::{ADVICE, Arrival, Screen},
+        wire::{DialError, Wire},
     },
     login,
 };
-use crate::{settings::Settings, tls::Tls};
+use crate::{paths::Layout, settings::Settings, tls::Tls};
 
 /// A session that has logged in.
 pub(crate) struct Connected {
@@ -88,7 +88,8 @@ async fn log_in(
             }
         };
         if let Some(screen) = &screen
-            && let Some(trouble) = screen.check(&servers[0], true).await.trouble()
+            && let Some(trouble) =
+                screen.check(&servers[0], arrival(&*wire, &ensemble.root).await).await.trouble()
         {
             passed_over.push((servers[0].clone(), trouble));
             continue;
@@ -108,6 +109,12 @@ async fn log_in(
         Some(error) => Err(error),
         None => Err(diagnose(addresses, &passed_over, tls, source).await),
     }
+}
+
+/// A server that lags or fails only makes the check more thorough.
+async fn arrival(wire: &dyn Wire, root: &str) -> Arrival {
+    let shard = wire.check_stat(&Layout::new(root).shard(0)).await;
+    if matches!(shard, Ok(Some(_))) { Arrival::New } else { Arrival::First }
 }
 
 /// Finds out why there is no session, because the client library does not report which server failed, or why.

@@ -10,7 +10,7 @@ use zookeeper_client::{Error, SessionState, Stat};
 
 use super::{
     WitnessSlot, catch_up,
-    screen::{Membership, Screen},
+    screen::{Arrival, Membership, Screen},
     wire::{DialError, Dialer, Wire},
 };
 use crate::session::witness::{Witness, Written};
@@ -95,11 +95,17 @@ async fn counts(
         Err(_) => return true,
     };
     loop {
-        match screen.check(server, false).await {
+        match screen.check(server, Arrival::Moved).await {
             // The check is repeated, because dropping the wire would close the session, and the server may
             // only be doubtful because it was just elected as the leader.
-            Membership::Doubtful if wire.is_some_and(|wire| wire.is_open()) => sleep(PAUSE).await,
-            Membership::Doubtful | Membership::Left => return false,
+            Membership::Doubtful | Membership::Keeper
+                if wire.is_some_and(|wire| wire.is_open()) =>
+            {
+                sleep(PAUSE).await;
+            }
+            Membership::Doubtful | Membership::Keeper | Membership::Left | Membership::Empty => {
+                return false;
+            }
             Membership::Member => return true,
         }
     }

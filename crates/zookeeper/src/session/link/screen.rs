@@ -8,11 +8,19 @@ pub(crate) trait Screen: Send + Sync + 'static {
     fn has_left(&self, server: &str) -> bool;
 
     /// Finds out whether `server` is a member. Call it after the server has replied to a session, because a
-    /// server that is checked earlier could restart without its peers in between. `is_new` is true for a new
-    /// session, and false for one that moves to `server`.
+    /// server that is checked earlier could restart without its peers in between.
     ///
     /// Cancel safe: it only updates what is known about the servers.
-    fn check<'a>(&'a self, server: &'a str, is_new: bool) -> BoxFuture<'a, Membership>;
+    fn check<'a>(&'a self, server: &'a str, arrival: Arrival) -> BoxFuture<'a, Membership>;
+}
+
+/// How a session comes to a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Arrival {
+    Moved,
+    New,
+    /// It is new and has found no ledger, so it may create one.
+    First,
 }
 
 /// Whether a server belongs to the ledger's ensemble.
@@ -23,6 +31,10 @@ pub(crate) enum Membership {
     Left,
     /// The servers disagree, and it is unclear which are right.
     Doubtful,
+    /// It has no ledger, while a server outside its ensemble has one.
+    Empty,
+    /// It is doubtful, and known to have a ledger.
+    Keeper,
 }
 
 /// The advice about a server that has left. It only points to the runbook, because a wrong step loses keys.
@@ -31,12 +43,21 @@ pub(crate) const ADVICE: &str = "see OncegateServerLeftCluster in the runbook";
 // === impl Membership ===
 
 impl Membership {
+    /// Whether even the sessions that are connected to the server must leave it.
+    pub(crate) fn is_stray(self) -> bool {
+        matches!(self, Self::Left | Self::Empty)
+    }
+
     /// Why no session may use the server. In a message, this text follows the server's address.
     pub(crate) fn trouble(self) -> Option<&'static str> {
         match self {
             Self::Member => None,
             Self::Left => Some("has left the ensemble, and lacks its newer keys"),
             Self::Doubtful => Some("serves apart from the others, so it may lack their keys"),
+            Self::Empty => Some("serves apart from the others, and lacks the ledger"),
+            Self::Keeper => {
+                Some("serves apart from the others, and has a ledger, so keep its data")
+            }
         }
     }
 }

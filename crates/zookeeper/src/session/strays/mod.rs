@@ -3,10 +3,13 @@
 //! A server that restarts without its peers serves its old data, and even takes old sessions over.
 
 mod choice;
+mod known;
+#[cfg(test)]
+mod tests;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{slice, sync::Arc, time::Duration};
 
-use oncegate_core::telemetry::{ensemble::OperationMetrics, stray::server_has_left};
+use oncegate_core::telemetry::ensemble::OperationMetrics;
 use oncegate_ledger::{BoxFuture, Server, frozen};
 use parking_lot::Mutex;
 use tokio::{
@@ -14,33 +17,30 @@ use tokio::{
     time::{Instant, timeout, timeout_at},
 };
 
-use self::choice::{are_enough, assume_mode, choose, follows, is_conclusive, is_standalone};
+use self::{
+    choice::{are_enough, assume_mode, follows, is_conclusive, is_standalone},
+    known::{Known, Ledgers},
+};
 use super::{
     ask::ask_all,
     client::Client,
     compare::ensembles,
-    connect::{Connected, connect_screened},
+    connect::{Connected, connect, connect_screened},
     error::OpenError,
     id,
-    link::screen::{ADVICE, Membership, Screen},
+    join::join_all,
+    link::{
+        lookup_time,
+        screen::{Arrival, Membership, Screen},
+    },
 };
 use crate::{paths::Layout, settings::Settings, tls::Tls};
-
-const TARGET: &str = "oncegate::ledger::zookeeper::session::strays";
 
 /// What this process knows about the listed servers.
 pub(crate) struct Strays {
     settings: Settings,
     tls: Option<Tls>,
     known: Mutex<Known>,
-}
-
-#[derive(Default)]
-struct Known {
-    /// The servers that are not members. One that has left stays here until it is seen to be back.
-    others: BTreeMap<String, Membership>,
-    /// The modes of the servers when they last left no doubt.
-    settled: Option<BTreeMap<String, Option<String>>>,
 }
 
 /// How long a session waits for the modes of the servers at most.
@@ -107,9 +107,10 @@ impl Strays {
             }
         }
         servers.extend(ask_all(missing, self.tls.as_ref()).await);
-        if self.known.lock().settled != Some(modes(&servers)) {
-            let ensembles = self.sort(&servers, None).await;
-            self.known.lock().learn(&servers, &ensembles, used);
+        if !self.known.lock().is_settled(&servers) {
+            let ensembles = self.sort(&servers, None, false).await;
+            let ledgers = self.ledgers(&servers, ensembles.len() > 1, used).await;
+            self.known.lock().learn(&servers, &ensembles, ledgers.as_ref(), used);
         }
     }
 
@@ -126,7 +127,7 @@ impl Strays {
     }
 
     /// Asks all servers for their modes. Those that are late get none.
-    async fn ask(&self, needed: &str) -> Vec<Server> {
+    async fn ask(&self, needed: &str, is_patient: bool) -> Vec<Server> {
         let mut asking = JoinSet::new();
         for address in self.listed() {
             let (address, tls) = (address.clone(), self.tls.clone());
@@ -136,7 +137,7 @@ impl Strays {
         let (mut servers, mut until) = (Vec::<Server>::new(), deadline);
         while let Ok(Some(asked)) = timeout_at(until, asking.join_next()).await {
             servers.extend(asked.into_iter().flatten());
-            let can_hurry = are_enough(&servers, self.listed().len(), needed);
+            let can_hurry = !is_patient && are_enough(&servers, self.listed().len(), needed);
             until = if can_hurry { until.min(Instant::now() + MINORITY_TIMEOUT) } else { deadline };
         }
         for address in self.listed() {
@@ -151,7 +152,12 @@ impl Strays {
 
     /// Sorts the servers that serve into ensembles. Unless a server is `needed` for a session, it
     /// believes modes that fit one ensemble.
-    async fn sort<'a>(&self, servers: &'a [Server], needed: Option<&str>) -> Vec<Vec<&'a Server>> {
+    async fn sort<'a>(
+        &self,
+        servers: &'a [Server],
+        needed: Option<&str>,
+        is_patient: bool,
+    ) -> Vec<Vec<&'a Server>> {
         let serving = servers.iter().filter(|server| server.serves());
         let (standalone, voting): (Vec<_>, Vec<_>) = serving.partition(|it| is_standalone(it));
         let mut sorted = Vec::new();
@@ -162,7 +168,8 @@ impl Strays {
             let followers = kind.iter().filter(|server| follows(server)).count();
             let is_suspect = kind.len() > followers + 1 || kind.iter().any(|it| needs_proof(it));
             if kind.len() > 1 && (is_suspect || needed.is_some()) {
-                let limit = if is_suspect { SUSPECT_TIMEOUT } else { ROUTINE_TIMEOUT };
+                let limit =
+                    if is_suspect || is_patient { SUSPECT_TIMEOUT } else { ROUTINE_TIMEOUT };
                 let compared = ensembles(&self.settings, self.tls.as_ref(), &kind);
                 if let Ok(Some(found)) = timeout(limit, Box::pin(compared)).await
                     && (is_suspect || found.len() > 1)
@@ -180,91 +187,91 @@ impl Strays {
         }
         sorted
     }
+
+    /// Finds out which servers have the ledger. `None` if nothing depends on that.
+    async fn ledgers(
+        &self,
+        servers: &[Server],
+        is_split: bool,
+        used: &[String],
+    ) -> Option<Ledgers> {
+        if !is_split && !self.known.lock().has_keepers() {
+            return None;
+        }
+        let mut ledgers: Ledgers = used.iter().map(|it| (it.clone(), true)).collect();
+        let unused = servers.iter().filter(|it| it.serves() && !used.contains(&it.address));
+        let unused = unused.map(|it| it.address.clone()).collect();
+        let found = self.look_for_ledger(unused).await;
+        let has_one = found.values().any(|has| *has);
+        ledgers.extend(found);
+        if has_one {
+            // Another session may have created the ledger between the reads at two servers.
+            let empty = ledgers.iter().filter(|it| !it.1).map(|it| it.0.clone()).collect();
+            ledgers.retain(|_, has| *has);
+            ledgers.extend(self.look_for_ledger(empty).await);
+        }
+        Some(ledgers)
+    }
+
+    /// With `ledger.id`, only that ledger counts. Cancel safe: it changes no node.
+    async fn look_for_ledger(&self, addresses: Vec<String>) -> Ledgers {
+        let Self { settings, tls, .. } = self;
+        let limit = SUSPECT_TIMEOUT + lookup_time(&settings.ensemble);
+        let mut reads = Vec::new();
+        for address in addresses {
+            reads.push(Box::pin(timeout(limit, async move {
+                let session =
+                    connect(settings, slice::from_ref(&address), tls.as_ref()).await.ok()?;
+                let client = Client::new(session.link, session.acls, OperationMetrics::new());
+                let found = id::read(&client, &Layout::new(&settings.ensemble.root)).await.ok()?;
+                Some((address, found.is_some() && settings.key_rules.id.check(found).is_ok()))
+            })));
+        }
+        join_all(reads).await.into_iter().flatten().flatten().collect()
+    }
 }
 
 impl Screen for Strays {
     fn has_left(&self, server: &str) -> bool {
-        self.membership(server) == Membership::Left
+        self.membership(server).is_stray()
     }
 
-    fn check<'a>(&'a self, server: &'a str, is_new: bool) -> BoxFuture<'a, Membership> {
+    fn check<'a>(&'a self, server: &'a str, arrival: Arrival) -> BoxFuture<'a, Membership> {
         Box::pin(async move {
             // A session usually moves because a server hangs, and must not wait for that one.
-            if !is_new && ask_all([server.to_owned()], self.tls.as_ref()).await.iter().any(follows)
+            if arrival == Arrival::Moved
+                && ask_all([server.to_owned()], self.tls.as_ref()).await.iter().any(follows)
             {
                 return Membership::Member;
             }
+            // A slow server may be the only one with the ledger.
+            let is_first = arrival == Arrival::First;
             let mut servers = loop {
                 tokio::select! {
                     biased;
                     // The servers only seem to be late, so they are asked again.
                     () = frozen() => {}
-                    servers = self.ask(server) => break servers,
+                    servers = self.ask(server, is_first) => break servers,
                 }
             };
             assume_mode(&mut servers, server);
-            let ensembles = self.sort(&servers, Some(server)).await;
+            let ensembles = self.sort(&servers, Some(server), is_first).await;
+            let is_left_out =
+                |it: &Server| is_first && !ensembles.iter().any(|all| all.contains(&it));
+            let is_split =
+                ensembles.len() > 1 || servers.iter().any(|it| it.serves() && is_left_out(it));
+            let is_unproven = !ensembles.is_empty()
+                && servers.iter().any(|it| it.address == server && is_left_out(it));
+            let ledgers = self.ledgers(&servers, is_split, &[]).await;
             // Under one lock, so that no older result of another check replaces this one.
             let mut known = self.known.lock();
-            known.learn(&servers, &ensembles, &[]);
-            known.membership(server)
-        })
-    }
-}
-
-// === impl Known ===
-
-impl Known {
-    fn membership(&self, server: &str) -> Membership {
-        self.others.get(server).copied().unwrap_or(Membership::Member)
-    }
-
-    /// Updates the membership of all `servers`, and reports those that have left or returned.
-    fn learn(&mut self, servers: &[Server], ensembles: &[Vec<&Server>], used: &[String]) {
-        let has_left = |it: &Server| self.membership(&it.address) == Membership::Left;
-        let chosen = choose(ensembles, servers, has_left, used);
-        let has_follower = chosen.is_some_and(|it| ensembles[it].iter().any(|it| follows(it)));
-        let mut is_settled = true;
-        for server in servers {
-            let address = &server.address;
-            let was_known = self.others.remove(address) == Some(Membership::Left);
-            let ensemble = ensembles.iter().position(|ensemble| ensemble.contains(&server));
-            let membership = match chosen.zip(ensemble) {
-                Some((chosen, own)) if chosen == own => Membership::Member,
-                Some(_) => Membership::Left,
-                None if was_known => Membership::Left,
-                None if server.serves() && (chosen.is_none() || has_follower) => {
-                    Membership::Doubtful
-                }
-                None => Membership::Member,
-            };
-            is_settled &= !server.serves() || chosen.zip(ensemble).is_some();
-            report(server, was_known, membership == Membership::Left);
-            if membership != Membership::Member {
-                self.others.insert(address.clone(), membership);
+            known.learn(&servers, &ensembles, ledgers.as_ref(), &[]);
+            let membership = known.membership(server);
+            if is_unproven && membership == Membership::Member {
+                Membership::Doubtful
+            } else {
+                membership
             }
-        }
-        self.settled = is_settled.then(|| modes(servers));
-    }
-}
-
-fn modes(servers: &[Server]) -> BTreeMap<String, Option<String>> {
-    servers.iter().map(|server| (server.address.clone(), server.mode.clone())).collect()
-}
-
-fn report(server: &Server, was_known: bool, has_left: bool) {
-    let address = server.address.as_str();
-    if has_left && !was_known {
-        tracing::error!(
-            target: TARGET,
-            server = address,
-            "server has left the ensemble, so no session uses it; {ADVICE}"
-        );
-    } else if was_known && !has_left {
-        tracing::info!(target: TARGET, server = address, "server is back in the ensemble");
-    }
-    // One that was stopped does no harm anymore.
-    if was_known || has_left {
-        server_has_left(address, has_left && server.serves());
+        })
     }
 }
