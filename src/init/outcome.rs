@@ -7,7 +7,6 @@ use super::{
     error::InitError,
     grammar,
     question::{Ask, NONE, Question},
-    recipe::outage,
 };
 
 #[derive(Args, Clone, Copy, Debug)]
@@ -96,8 +95,6 @@ impl Outcome {
 
     /// Adds the settings to each protected route of a new file.
     pub(super) fn add_to(self, file: &str) -> Result<String, InitError> {
-        // With receipts, a retry finishes a failed payment, so a refusal would save no key.
-        let file = if self.receipts { &outage::without_breaker(file) } else { file };
         let resends = self.api_keeps_keys.map(resends).unwrap_or_default();
         let settings = [
             (self.api_keeps_keys.is_some(), &*resends),

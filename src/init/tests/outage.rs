@@ -13,7 +13,7 @@ const BANK: &str = "--openapi tests/openapi/bank.json";
 const HEALTH: &str = "Which path has your API's health check?";
 
 #[test]
-fn an_own_api_gets_long_timeouts_and_a_breaker_if_it_has_callers_and_no_receipts() {
+fn an_own_api_gets_long_timeouts_and_a_breaker_if_it_has_callers() {
     for (flags, has_breaker, waits) in [
         (KEYS, true, true),
         (&format!("--recipe keys {KEYS}"), true, true),
@@ -24,8 +24,8 @@ fn an_own_api_gets_long_timeouts_and_a_breaker_if_it_has_callers_and_no_receipts
         ("--path /pay --caller none", false, true),
         (&ORDER.replace("X-Id", "None"), false, true),
         (&format!("{BANK} --caller none"), false, true),
-        (&format!("{KEYS} --receipts"), false, true),
-        (&format!("{BANK} --caller X-Id --receipts"), false, true),
+        (&format!("{KEYS} --receipts"), true, true),
+        (&format!("{BANK} --caller X-Id --receipts"), true, true),
         (&format!("--recipe form {KEYS}"), false, false),
         (&format!("--recipe watch {KEYS}"), false, false),
         ("--path /events --webhook stripe", false, false),
