@@ -187,7 +187,7 @@ impl HeldKey {
         match change {
             Ending::Complete(record) => {
                 let data = self.core.codec.encode_record(&self.key, record);
-                self.core.heap.storing(data.len());
+                self.core.heap.storing(data.len(), self.core.settings.key_rules.heap());
                 (Operation::MultiCommit, vec![lock, Op::SetData { path, data, version }])
             }
             Ending::Abandon(intent) => {

@@ -10,8 +10,9 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    MARGIN, capacity,
+    KEY_OVERHEAD, MARGIN, capacity,
     read::Reader,
+    recent::Recent,
     sample::{Measured, Sample, Totals},
 };
 use crate::{core::Core, paths::Layout};
@@ -34,6 +35,7 @@ struct Estimate<'a> {
     keys: Mutex<Option<f64>>,
     full: Mutex<Option<FullCount>>,
     sample: Mutex<Sample>,
+    recent: Mutex<Recent>,
 }
 
 #[derive(Clone, Copy)]
@@ -55,16 +57,19 @@ async fn run(core: &Core) {
     while core.settings.key_rules.heap().is_none() && started.elapsed() < START_WITHOUT_LIMIT {
         sleep(TICK).await;
     }
-    let (keys, full, sample) = Default::default();
-    let estimate = Estimate { core, keys, full, sample };
+    let (keys, full, sample, recent) = Default::default();
+    let estimate = Estimate { core, keys, full, sample, recent };
     // The ledger may be full, so the first estimate doesn't wait for a tick.
     drop(core.sessions.first().await);
     estimate.count(FULL_COUNT_INTERVAL).await;
     let counting = async {
         loop {
             estimate.publish();
+            let before = estimate.keys.lock().map(|keys| core.heap.totals(keys));
             sleep(TICK).await;
-            estimate.count(FULL_COUNT_INTERVAL).await;
+            if let (Some(()), Some(before)) = (estimate.count(FULL_COUNT_INTERVAL).await, before) {
+                estimate.note_transactions(before);
+            }
         }
     };
     tokio::join!(counting, estimate.keep_measuring());
@@ -83,19 +88,33 @@ impl Estimate<'_> {
         let totals = self.core.heap.totals(keys);
         let mean = if keys > 0.0 { self.sample.lock().mean(totals) } else { Some(0.0) };
         let Some(bytes) = mean.map(|mean| (keys * mean * MARGIN) as u64) else { return };
+        let bytes = bytes + self.recent.lock().bytes();
         self.core.heap.set(bytes);
         telemetry::shared::size(bytes, self.core.settings.key_rules.heap().map(capacity));
+    }
+
+    /// Notes the transactions of all gateways in the tick since `before`.
+    fn note_transactions(&self, before: Totals) {
+        let (now, heap) = (self.totals(), self.core.settings.key_rules.heap());
+        let own_keys = now.own_keys - before.own_keys;
+        let own = (own_keys > 0.0).then(|| (now.own_bytes - before.own_bytes) / own_keys);
+        let size = own.or_else(|| self.sample.lock().mean(now)).unwrap_or_default();
+        let (keys, bytes) = (own_keys.max(now.keys - before.keys), size - f64::from(KEY_OVERHEAD));
+        let mut recent = self.recent.lock();
+        recent.add_keys(keys as usize, bytes as usize, heap);
+        // Even an idle ledger gets about one heartbeat.
+        recent.add(0, heap);
     }
 
     /// Counts all shards if their last count has reached `max_age`, and otherwise the watched ones.
     async fn count(&self, max_age: Duration) -> Option<()> {
         let session = self.core.sessions.any()?;
         let reader = Reader { client: &session.client, layout: &self.core.layout };
-        let recent = self.full.lock().filter(|it| it.at.elapsed() < max_age);
-        let counts = reader.counts(recent.map_or(Layout::SHARDS, |_| WATCHED_SHARDS)).await.ok()?;
+        let last = self.full.lock().filter(|it| it.at.elapsed() < max_age);
+        let counts = reader.counts(last.map_or(Layout::SHARDS, |_| WATCHED_SHARDS)).await.ok()?;
         let (keys, in_watched) = (counts.iter().sum(), counts[..WATCHED_SHARDS].iter().sum());
         let new = FullCount { at: Instant::now(), keys, in_watched };
-        let full = recent.unwrap_or_else(|| *self.full.lock().insert(new));
+        let full = last.unwrap_or_else(|| *self.full.lock().insert(new));
         let change = (in_watched - full.in_watched) * (Layout::SHARDS / WATCHED_SHARDS) as f64;
         *self.keys.lock() = Some((full.keys + change).max(0.0));
         Some(())

@@ -12,6 +12,7 @@
 
 pub(crate) mod follow;
 mod read;
+pub(crate) mod recent;
 mod sample;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -42,7 +43,7 @@ pub(crate) struct Heap {
     own_bytes: AtomicU64,
 }
 
-/// The size at which new keys are refused. The garbage collector and a server that catches up need the rest.
+/// The size at which new keys are refused. The garbage collector and the [`recent`] transactions need the rest.
 pub(crate) fn capacity(heap: u64) -> u64 {
     heap / 3 * 2
 }
@@ -79,9 +80,9 @@ impl Heap {
     }
 
     /// Notes that this gateway stores a record of this length.
-    pub(crate) fn storing(&self, value_bytes: usize) {
+    pub(crate) fn storing(&self, value_bytes: usize, heap: Option<u64>) {
         let bytes = value_bytes as u64 + u64::from(KEY_OVERHEAD);
-        self.bytes.fetch_add(bytes, Relaxed);
+        self.bytes.fetch_add(bytes + recent::excess(value_bytes, heap), Relaxed);
         self.own_keys.fetch_add(1, Relaxed);
         self.own_bytes.fetch_add(bytes, Relaxed);
     }

@@ -18,7 +18,10 @@ use uuid::Uuid;
 
 use super::site::Site;
 use crate::{
-    heap,
+    heap::{
+        self,
+        recent::{Recent, max_transaction},
+    },
     paths::Layout,
     record_store::Copied,
     records::{
@@ -37,6 +40,7 @@ pub(super) struct Import {
     bytes: usize,
     /// What the keys so far take in the servers' heap.
     heap_bytes: u64,
+    recent: Recent,
     /// Whether completed records go straight into a record store.
     has_store: bool,
     /// Stands for all records that were written there.
@@ -67,8 +71,16 @@ impl Import {
             moved::bind(client, layout, &*records.store).await?;
         }
         let has_store = records.is_some();
-        let mut import =
-            Self { site, version, ops: Vec::new(), bytes: 0, heap_bytes: 0, has_store, mark: None };
+        let mut import = Self {
+            site,
+            version,
+            ops: Vec::new(),
+            bytes: 0,
+            heap_bytes: 0,
+            recent: Recent::default(),
+            has_store,
+            mark: None,
+        };
         import.clear().await?;
         Ok(import)
     }
@@ -124,7 +136,8 @@ impl Import {
             }
         };
         self.heap_bytes += heap::cost(data.len() as u64);
-        if core.settings.key_rules.heap().is_some_and(|it| self.heap_bytes > heap::capacity(it)) {
+        let needed = self.heap_bytes + self.recent.bytes();
+        if self.heap().is_some_and(|it| needed > heap::capacity(it)) {
             return Err("the keys need more than two thirds of `ledger.zookeeper.heap`; give the \
                         servers a larger heap, or add a record store, and import again"
                 .into());
@@ -156,9 +169,13 @@ impl Import {
         Ok(())
     }
 
+    fn heap(&self) -> Option<u64> {
+        self.site.core.settings.key_rules.heap()
+    }
+
     async fn add(&mut self, ops: Vec<Op>) -> Result<(), BoxError> {
         let bytes = op::size(&ops);
-        if self.bytes + bytes > MAX_TRANSACTION_BYTES {
+        if self.bytes + bytes > MAX_TRANSACTION_BYTES.min(max_transaction(self.heap())) {
             self.flush().await?;
         }
         self.bytes += bytes;
@@ -173,6 +190,7 @@ impl Import {
     async fn commit(&mut self, phase: Phase, rules: &[u8]) -> Result<(), BoxError> {
         let mut ops = mem::take(&mut self.ops);
         ops.insert(0, self.site.set_root(phase, rules, self.version));
+        self.recent.add(self.bytes, self.heap());
         (self.bytes, self.version) = (0, self.version.wrapping_add(1));
         self.site.client.apply(&ops).await.map_err(|error| match error {
             RequestError::Refused { index: 0, .. } => Refusal::Superseded.into(),

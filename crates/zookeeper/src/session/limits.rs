@@ -2,6 +2,7 @@
 
 use std::{sync::atomic::AtomicUsize, time::Duration};
 
+use oncegate_ledger::CurrentRules;
 use tokio::sync::Notify;
 
 /// The largest request that all servers have answered. It is tested on separate connections, so that a
@@ -11,6 +12,8 @@ pub(crate) struct Proven {
     pub(super) bytes: AtomicUsize,
     /// Notified when transactions could use a larger size.
     pub(super) wanted: Notify,
+    /// Has the servers' heap, which limits transactions, too.
+    pub(super) rules: CurrentRules,
 }
 
 /// Every ensemble accepts requests of this size.

@@ -73,8 +73,9 @@ impl PacketLimit {
         tls: Option<Arc<Tls>>,
         metrics: OperationMetrics,
     ) -> Self {
+        let proven = Arc::new(Proven { rules: settings.key_rules.clone(), ..Proven::default() });
         let (max, accepted) = (AtomicUsize::new(MAX_BYTES), Mutex::new(MIN_BYTES));
-        Self { max, accepted, proven: Arc::default(), settings, tls, metrics }
+        Self { max, accepted, proven, settings, tls, metrics }
     }
 
     /// The most bytes that a request can have.

@@ -30,13 +30,15 @@ struct Site {
     random: Random,
     /// What the keys really take.
     bytes: u64,
+    /// The length of each response.
+    body: usize,
 }
 
 impl Site {
     fn new() -> Self {
         let clock = Clock::following_tokio(Timestamp::from_millis(1_800_000_000_000));
         let servers = Servers::start(1, clock.clone(), TICK, Duration::ZERO);
-        Self { servers, clock, random: Random::new(1), bytes: 0 }
+        Self { servers, clock, random: Random::new(1), bytes: 0, body: 16 << 10 }
     }
 
     /// It sweeps at most this many keys a second.
@@ -65,7 +67,7 @@ impl Site {
         }
     }
 
-    /// Stores a response of 16 KiB for a minute. False if the ledger is full.
+    /// Stores a response for a minute. False if the ledger is full.
     async fn pay(&mut self, ledger: &ZooKeeper) -> bool {
         let mut begin = Begin { key: self.new_key(), ..request(0) };
         begin.retention.completed = 60 * SECOND;
@@ -74,9 +76,9 @@ impl Site {
             Err(LedgerError::Overloaded { what }) if what.contains("heap") => return false,
             other => panic!("{other:?}"),
         };
-        let body = StoredBody::Kept(vec![0; 16 << 10].into());
+        let body = StoredBody::Kept(vec![0; self.body].into());
         hold.commit(StoredResponse { body, ..answer("") }).await.unwrap();
-        self.bytes += (16 << 10) + u64::from(KEY_OVERHEAD);
+        self.bytes += self.body as u64 + u64::from(KEY_OVERHEAD);
         true
     }
 
@@ -89,21 +91,23 @@ impl Site {
 
 #[tokio::test(start_paused = true)]
 async fn gateways_stop_at_two_thirds_of_the_heap_and_go_on_when_keys_expire() {
-    let mut site = Site::new();
-    let heap = Some(15 * MIB);
+    let mut site = Site { body: 1400, ..Site::new() };
+    let (heap, earlier) = (Some(15 * MIB), site.open(2, None, 1).await);
+    site.plant(&earlier, 450, |_| 16 << 10).await;
+    earlier.close().await;
     let gateways = [site.open(0, heap, 1000).await, site.open(1, heap, 1000).await];
     let ledger: Arc<dyn Ledger> = Arc::clone(&gateways[0]) as _;
     executing(&ledger, request(1)).await.commit(answer("paid")).await.unwrap();
     executing(&ledger, request(2)).await.abandon(Cause::TimedOut).await.unwrap();
     let running = executing(&ledger, request(3)).await;
-    for gateway in gateways.iter().cycle().take(900) {
+    for gateway in gateways.iter().cycle().take(1500) {
         site.pay(gateway).await;
         sleep(SECOND / 30).await;
     }
-    assert!((8 * MIB..12 * MIB).contains(&site.bytes), "{}", site.bytes);
+    assert!((8 * MIB..10 * MIB).contains(&site.bytes), "{}", site.bytes);
 
     // Well below the size, so that no error of the estimate matters.
-    gateways[0].core.settings.key_rules.set_heap(Some(6 * MIB));
+    gateways[0].core.settings.key_rules.set_heap(Some(14 * MIB));
     assert!(matches!(ledger.begin(request(4)).await, Err(LedgerError::Overloaded { .. })));
     assert!(!ledger.may_have(request(4).key).await.unwrap());
     assert!(matches!(ledger.begin(request(1)).await, Ok(Begun::Completed(_))));
@@ -113,6 +117,19 @@ async fn gateways_stop_at_two_thirds_of_the_heap_and_go_on_when_keys_expire() {
     gateways[0].core.time().pass(3600 * SECOND);
     sleep(45 * SECOND).await;
     assert!(site.pay(&gateways[0]).await && site.pay(&gateways[1]).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_responses_wait_until_the_servers_have_dropped_their_copies() {
+    let mut site = Site { body: 64 << 10, ..Site::new() };
+    let ledger = site.open(0, Some(64 * MIB), 1).await;
+    while site.pay(&ledger).await {
+        assert!(4 * site.bytes < 56 * MIB);
+        sleep(SECOND / 50).await;
+    }
+    sleep(520 * SECOND).await;
+    assert!(ledger.core.heap.bytes().unwrap() < site.bytes * 4 / 3);
+    assert!(site.pay(&ledger).await);
 }
 
 #[tokio::test(start_paused = true)]

@@ -15,7 +15,10 @@ use std::{
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::session::limits::{MIN_BYTES, Proven};
+use crate::{
+    heap::recent::max_transaction,
+    session::limits::{MIN_BYTES, Proven},
+};
 
 #[derive(Debug)]
 pub(super) struct GroupSize {
@@ -48,6 +51,7 @@ impl GroupSize {
     pub(super) fn next(&self) -> usize {
         let halved = self.halved.lock().filter(|(_, until)| Instant::now() < *until);
         let max = self.max.load(Ordering::Relaxed).min(self.allowed());
+        let max = max.min(max_transaction(self.proven.rules.heap()));
         halved.map_or(max, |(bytes, _)| bytes.min(max))
     }
 
@@ -78,6 +82,13 @@ impl GroupSize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn three_copies_of_500_transactions_fit_into_a_sixth_of_the_heap() {
+        let size = GroupSize::new(FIRST_BYTES, Arc::default());
+        size.proven.rules.set_heap(Some(600_000_000));
+        assert!((99_000_000..=100_000_000).contains(&(3 * 500 * size.next())));
+    }
 
     #[tokio::test(start_paused = true)]
     async fn a_loss_lowers_the_size_even_if_as_much_was_accepted() {
