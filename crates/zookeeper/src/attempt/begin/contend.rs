@@ -278,7 +278,7 @@ impl BeginRequest<'_> {
                     return if is_ours { Next::Own(opening, node.stat) } else { Next::Retry };
                 }
                 Ok(None) | Err(RequestError::Refused { .. }) => return Next::Retry,
-                Err(_) => {}
+                Err(_) => sleep(jitter(MAX_PAUSE)).await,
             }
         }
         Next::Undo
