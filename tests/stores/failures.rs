@@ -1,6 +1,7 @@
 //! Failures that lose no writes: of the network, of the store and of gateways.
 
 use oncegate_testing::{Config, Upstream, answer, eventually, post};
+use rustix::process::Signal;
 use tokio::join;
 
 use crate::support::{
@@ -14,7 +15,38 @@ on_each_store!(
     a_restart_or_a_failover_that_loses_nothing_only_delays_the_answer,
     gateways_with_init_serve_again_unaided_after_everything_was_killed,
     a_full_store_refuses_new_keys_and_replays_the_others,
+    a_forced_stop_ends_waits_at_once_and_frees_a_key_that_was_being_taken,
 );
+
+async fn a_forced_stop_ends_waits_at_once_and_frees_a_key_that_was_being_taken(kind: Kind) {
+    let (store, upstream) = (Store::single(kind).await, upstream());
+    let plan = Plan::initialized(&store, upstream.address).await;
+    let relay = Relay::to(&store.servers()).await;
+    let waiting = plan
+        .via(&relay)
+        .with(|config| Config { rules: config.rules.replace("wait: 20s", "wait: 5m"), ..config });
+    let (holder, other) = join!(plan.start(), waiting.start());
+    let mut first = holder.send(&post("held")).await;
+    upstream.received(1).await;
+    let _duplicate = other.send(&post("held")).await;
+    other.metric_is("oncegate_waiters", &[], 1.0).await;
+    relay.stall();
+    // One of these two asks the store, and the other waits for it.
+    let _unsent = (other.send(&post("unsent")).await, other.send(&post("unsent")).await);
+    other.metric_is("oncegate_waiters", &[], 2.0).await;
+
+    other.signal(Signal::TERM);
+    other.logged("shutting down, draining requests in flight").await;
+    other.signal(Signal::TERM);
+    other.metric_is("oncegate_waiters", &[], 0.0).await;
+    relay.flow();
+    assert_eq!(other.process_ended().await, 0);
+
+    upstream.go();
+    assert_eq!(first.answer().await.status, 201);
+    assert_eq!(holder.ask(&post("unsent")).await.status, 201);
+    assert_eq!(upstream.count(), 2);
+}
 
 async fn a_lost_reply_or_a_late_batch_changes_no_answer(kind: Kind) {
     let (store, upstream) = (Store::single(kind).await, upstream());

@@ -135,3 +135,32 @@ async fn a_gateway_that_stops_while_an_answer_cannot_be_stored_leaves_no_node() 
     assert!(lost.contains("the ledger could not store the last outcomes"), "{lost}");
     leaves_none(&deployment, &mut peer, "a commit that is refused").await;
 }
+
+#[tokio::test]
+async fn a_forced_stop_ends_waits_at_once_and_frees_a_key_that_was_being_taken() {
+    let upstream = Upstream::holding();
+    let deployment = Deployment::to(upstream.address).await.rules("in_progress: { wait: 5m }");
+    let link = Link::to(&deployment.ensemble).await;
+    let (holder, other) = (deployment.gateway().await, deployment.gateway_via(&link).await);
+    let mut first = holder.send(&post("k")).await;
+    upstream.received(1).await;
+    let _duplicate = other.send(&post("k")).await;
+    other.metric_is("oncegate_waiters", &[], 1.0).await;
+    link.next(Kind::Begin, Fate::ReplyHeld);
+    let _unsent = other.send(&post("unsent")).await;
+    link.holds().await;
+
+    other.signal(Signal::TERM);
+    other.logged("shutting down, draining requests in flight").await;
+    other.signal(Signal::TERM);
+    other.logged("drain timed out, aborting remaining requests").await;
+    other.metric_is("oncegate_waiters", &[], 0.0).await;
+    link.let_go();
+    assert_eq!(other.exit_code().await, 0);
+
+    upstream.go();
+    assert_eq!(first.answer().await.status, 201);
+    upstream.now(|_| answer("201 Created", "", ""));
+    assert_eq!(holder.ask(&post("unsent")).await.status, 201);
+    assert_eq!(upstream.count(), 2);
+}

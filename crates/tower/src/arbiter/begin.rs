@@ -50,13 +50,7 @@ impl Arbiter {
 
     pub(super) async fn begin(&self, call: &Arc<KeyedCall>) -> Answered {
         if self.0.finishing.load(Ordering::SeqCst) || self.0.stopping.is_cancelled() {
-            return (
-                Arc::clone(call),
-                Err(LedgerError::Unavailable {
-                    reason: "the gateway is shutting down".to_owned(),
-                    source: None,
-                }),
-            );
+            return (Arc::clone(call), Err(shutting_down()));
         }
         let queue = QueueWait::new(call);
         let previous = call.previous().map(|previous| (previous, QueueWait::new(previous)));
@@ -67,7 +61,17 @@ impl Arbiter {
         };
         let started = Instant::now();
         let span = call.trace.begin(Step::Begin);
-        let begun = self.0.ledger.begin_either(candidates).await;
+        let begun = tokio::select! {
+            biased;
+            begun = self.0.ledger.begin_either(candidates) => begun,
+            // Another gateway may hold the key for long. If the ledger still gets the key after this, it
+            // releases the key before it closes.
+            () = self.0.stopping.cancelled() => match &previous {
+                _ if queue.has_queued() => Ok((Side::Current, Begun::InProgress)),
+                Some((_, queue)) if queue.has_queued() => Ok((Side::Previous, Begun::InProgress)),
+                Some(_) | None => Err(shutting_down()),
+            },
+        };
         let current = call;
         let (call, queue) = match (&begun, previous) {
             (Ok((Side::Previous, _)), Some(previous)) => previous,
@@ -104,6 +108,10 @@ impl Arbiter {
         call.metrics.ledger_phase(Phase::Begin, took);
         (Arc::clone(call), begun)
     }
+}
+
+fn shutting_down() -> LedgerError {
+    LedgerError::Unavailable { reason: "the gateway is shutting down".to_owned(), source: None }
 }
 
 /// Builds the request to the ledger. `call` is `current`, or the same request under its id by the previous

@@ -29,6 +29,10 @@ impl QueueWait {
         Arc::new(Self { call: Arc::clone(call), waits: Mutex::default() })
     }
 
+    pub(super) fn has_queued(&self) -> bool {
+        self.waits.lock().is_some()
+    }
+
     /// Ends the wait. Returns its duration and the request's place in the queue, or `None` if the request never
     /// queued.
     pub(super) fn finish(&self) -> Option<(Duration, LockPlace)> {
