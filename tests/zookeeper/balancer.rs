@@ -2,11 +2,11 @@
 
 use std::net::SocketAddr;
 
-use oncegate_testing::{Balancer, Gateway, Upstream, ask, post};
+use oncegate_testing::{Balancer, Gateway, Upstream, ask, eventually, post};
 use rustix::process::Signal;
 use tokio::task::JoinSet;
 
-use crate::support::Deployment;
+use crate::support::{Deployment, Link};
 
 const SHOWN: [&str; 2] = ["10.0.0.11:8080", "10.0.0.12:8080"];
 
@@ -103,4 +103,26 @@ async fn nginx_does_not_repeat_a_payment_whose_gateway_dies() {
 #[tokio::test]
 async fn haproxy_does_not_repeat_a_payment_whose_gateway_dies() {
     a_payment_is_sent_once(haproxy).await;
+}
+
+#[tokio::test]
+async fn haproxy_avoids_a_gateway_without_the_ledger_unless_none_has_it() {
+    let upstream = Upstream::start();
+    let deployment = Deployment::to(upstream.address).await;
+    let link = Link::to(&deployment.ensemble).await;
+    link.stall();
+    let cut_off = deployment.plan().via(&link).timeout("1s").start_without_session().await;
+    let working = deployment.gateway().await;
+    let balancer = haproxy([&cut_off, &working]);
+    let works = async || ask(balancer.address, &post("first")).await.status == 201;
+    eventually("the health checks", async || works().await && works().await && works().await).await;
+
+    pay(balancer.address, 0..20).await;
+    assert_eq!(upstream.count(), 21);
+
+    working.kill();
+    let plain = post("plain").to("/unprotected");
+    eventually("the fallback", async || ask(balancer.address, &plain).await.status == 201).await;
+    assert_eq!(ask(balancer.address, &post("k")).await.code(), "ledger-unavailable");
+    assert_eq!(upstream.executions("k"), 0);
 }
