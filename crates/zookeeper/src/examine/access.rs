@@ -118,9 +118,7 @@ impl Examination<'_> {
                 self.push(Severity::Fail, root, error.explained());
                 return Ok(false);
             }
-            Ok(acl) if !is_open(&acl) => {
-                (Severity::Ok, format!("the root is closed to others: {}", described(&acl)))
-            }
+            Ok(acl) if !is_open(&acl) => self.enforcement(&acl, &described(&acl)).await,
             Ok(_) if self.settings.ensemble.auth.is_empty() => (
                 Severity::Warn,
                 "anyone who can reach the servers can read and change stored responses; set \

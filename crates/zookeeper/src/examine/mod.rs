@@ -6,6 +6,7 @@
 
 mod access;
 mod certificates;
+mod enforcement;
 mod forecast;
 mod heap;
 mod history;
