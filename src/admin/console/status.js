@@ -112,7 +112,6 @@ function quorum({ servers, usable }) {
   return [
     dots,
     `${working.length} of ${several(voting.length, "server")}`,
-    working.length <= voting.length / 2 && element("b.problem", {}, " no quorum"),
     leader &&
       element("span.note", {}, ` leader ${leader.address}, ${short(leader.round_trip_seconds)}`),
   ];

@@ -6,7 +6,7 @@ use oncegate_core::{in_process, telemetry::ensemble};
 use oncegate_ledger::{Server, SessionView};
 use tokio::time::sleep;
 
-use super::servers::risk_of_loss;
+use super::servers::{UNLISTED, are_standalone, is_observer, risk_of_loss};
 use crate::{
     core::Core,
     session::{Session, ask, link::screen::Screen},
@@ -16,15 +16,33 @@ const TARGET: &str = "oncegate::ledger::zookeeper::server_status";
 
 const INTERVAL: Duration = Duration::from_secs(5);
 
+/// What the servers report at one time.
+struct Survey {
+    servers: Vec<Server>,
+    /// How many servers the settings list, without observers.
+    listed: usize,
+    /// How many servers vote, or 0 if that is unknown.
+    voters: usize,
+}
+
 pub(crate) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
     let core = Arc::clone(core);
     drop(runtime.spawn(in_process(async move {
-        let mut has_warned = false;
+        let (mut has_warned, mut most_voters) = (false, 0);
         loop {
-            let servers = servers(&core).await;
+            let Survey { servers, listed, voters } = survey(&core).await;
             has_warned = has_warned || warn_of_old_version(&servers);
-            let serving = servers.iter().filter(|server| server.serves()).count();
-            ensemble::ensemble(number(serving), number(servers.len()));
+            if voters > listed.max(most_voters) {
+                most_voters = voters;
+                tracing::warn!(
+                    target: TARGET,
+                    listed,
+                    voters,
+                    risk = UNLISTED,
+                    "fewer ZooKeeper servers are listed than vote"
+                );
+            }
+            report(&core, &servers, voters);
             core.contention.expire();
             leave_strays(&core, &servers).await;
             tokio::select! {
@@ -33,6 +51,17 @@ pub(crate) fn start(core: &Arc<Core>, runtime: &tokio::runtime::Handle) {
             }
         }
     })));
+}
+
+/// Sets the gauges. Acknowledged writes prove a quorum, even if this gateway reaches only one server.
+fn report(core: &Core, servers: &[Server], voters: usize) {
+    let voting = || servers.iter().filter(|server| !is_observer(server));
+    let all = voting().count().max(1).min(if voters == 0 { servers.len() } else { voters });
+    let writes =
+        |it: &Arc<Session>| it.is_connected() && (it.is_leased() || it.slow_delay().is_some());
+    let proven = if core.sessions.all().iter().any(writes) { all / 2 + 1 } else { 0 };
+    let serving = voting().filter(|server| server.serves()).count();
+    ensemble::ensemble(number(serving.max(proven).min(all)), number(all));
 }
 
 /// Ends the sessions at servers that have left. They began while no other server could be reached.
@@ -60,22 +89,37 @@ fn warn_of_old_version(servers: &[Server]) -> bool {
     true
 }
 
-/// Asks all servers that vote, or those of the configuration if not all addresses are known.
 pub(crate) async fn servers(core: &Core) -> Vec<Server> {
-    let mut addresses = core.settings.ensemble.servers.clone();
+    survey(core).await.servers
+}
+
+/// Asks the listed servers. The addresses that the servers have for each other may not work from here, as
+/// behind Docker's published ports. So those are only tried if the list is incomplete.
+async fn survey(core: &Core) -> Survey {
+    let ask_each = |mut addresses: Vec<String>| {
+        addresses.sort();
+        addresses.dedup();
+        ask::ask_all(addresses, core.sessions.tls.as_deref())
+    };
+    // This read can take long, so it comes first. The check for strays needs fresh modes.
+    let config = match core.sessions.any() {
+        Some(session) => session.client.ensemble().await.unwrap_or_default(),
+        None => String::new(),
+    };
+    let mut servers = ask_each(core.settings.ensemble.servers.clone()).await;
+    let addresses = if are_standalone(&servers) { Vec::new() } else { ask::voters(&config) };
+    let (listed, voters) = (servers.iter().filter(|it| !is_observer(it)).count(), addresses.len());
     // The ensemble's configuration lists only plaintext ports.
-    if core.sessions.tls.is_none()
-        && let Some(session) = core.sessions.any()
-        && let Ok(config) = session.client.ensemble().await
-        && let Some(voters) = ask::voters(&config).into_iter().collect::<Option<Vec<_>>>()
-        // A standalone server has no such configuration.
-        && !voters.is_empty()
+    if listed < voters
+        && core.sessions.tls.is_none()
+        && let Some(addresses) = addresses.into_iter().collect()
     {
-        addresses = voters;
+        let asked = ask_each(addresses).await;
+        if asked.iter().any(|server| server.round_trip.is_some()) {
+            servers = asked;
+        }
     }
-    addresses.sort();
-    addresses.dedup();
-    ask::ask_all(addresses, core.sessions.tls.as_deref()).await
+    Survey { servers, listed, voters }
 }
 
 /// The sessions of this gateway.

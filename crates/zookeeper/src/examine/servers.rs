@@ -18,6 +18,11 @@ const MIN_VERSION: (u32, u32, u32) = (3, 6, 0);
 
 const UPGRADE: &str = "upgrade it to 3.9.4 or later";
 
+pub(super) const UNLISTED: &str = "a server that has left the ensemble can go unnoticed and run a \
+                                   paid key again, and the metrics can miss a server that is down; \
+                                   list each server or pod in ledger.zookeeper.servers, not one \
+                                   address for all";
+
 // === impl Examination ===
 
 impl Examination<'_> {
@@ -74,7 +79,8 @@ impl Examination<'_> {
             return Ok(());
         };
         let configured = self.settings.ensemble.servers.len();
-        let (severity, detail) = judge_quorum(voters(&config).len(), configured, &self.serving);
+        let all = if are_standalone(&self.serving) { 1 } else { voters(&config).len() };
+        let (severity, detail) = judge_quorum(all, configured, &self.serving);
         self.push(severity, "ensemble", detail);
         Ok(())
     }
@@ -94,14 +100,24 @@ fn judge_quorum(all: usize, configured: usize, serving: &[Server]) -> (Severity,
         "{all} servers vote, a quorum is {quorum}; {serving} of {configured} configured serve{others}"
     );
     // Voters that the configuration leaves out may serve, too.
-    if serving + all.saturating_sub(configured) <= quorum {
-        (Severity::Warn, format!("{counts}: if one more fails, every keyed request fails"))
-    } else {
-        (Severity::Ok, counts)
+    let is_at_risk = serving + all.saturating_sub(configured) <= quorum;
+    let risk = if is_at_risk { ": if one more fails, every keyed request fails" } else { "" };
+    if configured < all {
+        return (
+            Severity::Warn,
+            format!("{counts}{risk}; fewer are listed than vote, so {UNLISTED}"),
+        );
     }
+    (if is_at_risk { Severity::Warn } else { Severity::Ok }, format!("{counts}{risk}"))
 }
 
-fn is_observer(server: &Server) -> bool {
+/// Whether all that report a mode are standalone. Such a server can still have its former list of voters.
+pub(super) fn are_standalone(servers: &[Server]) -> bool {
+    let mut modes = servers.iter().filter_map(|server| server.mode.as_deref()).peekable();
+    modes.peek().is_some() && modes.all(|mode| mode == "standalone")
+}
+
+pub(super) fn is_observer(server: &Server) -> bool {
     server.mode.as_deref() == Some("observer")
 }
 
@@ -183,7 +199,8 @@ mod tests {
         assert_eq!(judge_quorum(3, 3, &serving("follower")).0, Severity::Ok);
         assert_eq!(judge_quorum(2, 3, &serving("observer")).0, Severity::Warn);
         assert_eq!(judge_quorum(3, 4, &serving("observer")).0, Severity::Warn);
-        assert_eq!(judge_quorum(3, 3, &serving("observer")).0, Severity::Ok);
+        let (_, unlisted) = judge_quorum(3, 3, &serving("observer"));
+        assert!(unlisted.contains(UNLISTED) && !unlisted.contains("one more"), "{unlisted}");
         assert!(judge(&server("observer", "3.9.3")).1.contains("observerMasterPort"));
     }
 

@@ -19,6 +19,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Answers have a few dozen lines.
 const MAX_ANSWER: u64 = 16 * 1024;
 
+const WILDCARDS: [&str; 3] = ["0.0.0.0", "[::]", "[0:0:0:0:0:0:0:0]"];
+
 pub(super) const NO_QUORUM: &str = "does not serve: it has no quorum; start the other servers, and \
                                     look into its log for why they do not reach each other";
 
@@ -146,7 +148,7 @@ fn read_status(server: &mut Server, answer: &str) {
         Some(_) => return,
         None if answer.contains("not currently serving") => NO_QUORUM,
         None if answer.contains("whitelist") => {
-            "does not report its mode and version; add srvr to its 4lw.commands.whitelist"
+            "refuses srvr, which ZooKeeper always has in its whitelist; is a proxy in between?"
         }
         None if answer.is_empty() => {
             "closes connections without a response; is it a ZooKeeper server, or is this a port for \
@@ -174,21 +176,18 @@ fn unreachable(error: &io::Error) -> String {
 }
 
 /// The client addresses of the servers that vote, from lines like
-/// `server.1=10.0.0.1:2888:3888:participant;10.0.0.1:2181`. `None` for one without an address.
+/// `server.1=10.0.0.1:2888:3888:participant;10.0.0.1:2181`. `None` for one without an address,
+/// or with only a wildcard, which would lead to the gateway's own machine.
 pub(crate) fn voters(config: &str) -> Vec<Option<String>> {
     let servers = config.lines().filter(|line| line.starts_with("server."));
     let voting = servers.filter(|line| !line.contains(":observer"));
     let address = |line: &str| {
         let (peer, client) = line.rsplit_once(';')?;
-        let host = peer.split_once('=')?.1.split(':').next()?;
-        match client.rsplit_once(':') {
-            Some(("0.0.0.0" | "[::]" | "[0:0:0:0:0:0:0:0]", port)) => {
-                Some(format!("{host}:{port}"))
-            }
-            Some(_) => Some(client.to_owned()),
-            None if client.is_empty() => None,
-            None => Some(format!("{host}:{client}")),
-        }
+        let peer = peer.split_once('=')?.1.split('|').next()?;
+        let peer_host = &peer[..peer.find(']').map(|end| end + 1).or_else(|| peer.find(':'))?];
+        let (host, port) = client.rsplit_once(':').unwrap_or((peer_host, client));
+        let host = [host, peer_host].into_iter().find(|host| !WILDCARDS.contains(host))?;
+        (!port.is_empty()).then(|| format!("{host}:{port}"))
     };
     voting.map(address).collect()
 }
@@ -274,5 +273,8 @@ mod tests {
                       server.4=10.0.0.4:2888:3888:participant\nversion=0";
         let expected = ["10.0.0.1:2181", "127.0.0.1:2182"].map(|address| Some(address.to_owned()));
         assert_eq!(voters(config), [&expected[..], &[None]].concat());
+        let config = "server.1=0.0.0.0:2888:3888:participant;0.0.0.0:2181\n\
+                      server.2=[fd00::2]:2888:3888:participant;[::]:2181";
+        assert_eq!(voters(config), [None, Some("[fd00::2]:2181".to_owned())]);
     }
 }
