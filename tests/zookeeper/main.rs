@@ -1,7 +1,6 @@
 //! Tests real gateways with a real ensemble of three servers. The upstream counts executions.
 #![expect(clippy::panic, clippy::unwrap_used, reason = "a test may panic")]
 
-mod one_name;
 mod support;
 
 mod agreement;
@@ -24,6 +23,7 @@ mod modes;
 mod moving;
 mod oauth;
 mod observed;
+mod one_name;
 mod orders;
 mod outage;
 mod partition;
