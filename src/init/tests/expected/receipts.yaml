@@ -28,6 +28,8 @@ routes:
       verifier: callers # checks each request, even before a replay
       scope: ["claim:sub"] # each caller has keys of its own
       namespace: protected # stays the same if you rename the route
+      # While the API fails, new keys are refused and stay free. With only one caller, a bad batch can block everybody.
+      circuit_breaker: true
       store_key: true # shows operators the key of a payment that needs a decision
       # Each server of the API must have the middleware. If your handlers call a provider, keep
       # `within` below the time for which it remembers a key. Stripe does for a day.
