@@ -17,8 +17,9 @@ async fn a_full_ledger_replays_but_takes_no_key_or_import_until_its_heap_is_larg
     book.pay(&gateway, "large", 58).await;
     stop(gateway).await;
 
-    // The servers that all tests share have no room for this.
-    let (server, site) = (Ensemble::single("").await, Site::new(Kind::ZooKeeper, &config).await);
+    // The servers that all tests share have no room for the copies of two imports.
+    let (server, site) =
+        (Ensemble::with_heap("256m").await, Site::new(Kind::ZooKeeper, &config).await);
     site.home.change(&servers("ONCEGATE_TEST_ZK"), &server.servers()[0].to_string());
     let id = site.run(&["ledger", "init", "--importing"]).await.succeeded();
     let export = source.export(id.trim()).await;

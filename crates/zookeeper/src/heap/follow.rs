@@ -1,6 +1,6 @@
 //! Keeps the estimate current. Each gateway does that by itself, so it needs no write.
 //!
-//! One loop counts the keys, with 28 reads a second. Another measures them, with at most 20 reads a second and
+//! One loop counts the keys, with 29 reads a second. Another measures them, with at most 20 reads a second and
 //! one listing a minute. Both only read, so they can be dropped anywhere.
 
 use std::{sync::Arc, time::Duration};
@@ -68,7 +68,8 @@ async fn run(core: &Core) {
             let before = estimate.keys.lock().map(|keys| core.heap.totals(keys));
             sleep(TICK).await;
             if let (Some(()), Some(before)) = (estimate.count(FULL_COUNT_INTERVAL).await, before) {
-                estimate.note_transactions(before);
+                estimate.note_new_keys(before);
+                estimate.note_progress().await;
             }
         }
     };
@@ -93,17 +94,22 @@ impl Estimate<'_> {
         telemetry::shared::size(bytes, self.core.settings.key_rules.heap().map(capacity));
     }
 
-    /// Notes the transactions of all gateways in the tick since `before`.
-    fn note_transactions(&self, before: Totals) {
+    /// Notes the new keys of all gateways in the tick since `before`.
+    fn note_new_keys(&self, before: Totals) {
         let (now, heap) = (self.totals(), self.core.settings.key_rules.heap());
         let own_keys = now.own_keys - before.own_keys;
         let own = (own_keys > 0.0).then(|| (now.own_bytes - before.own_bytes) / own_keys);
         let size = own.or_else(|| self.sample.lock().mean(now)).unwrap_or_default();
         let (keys, bytes) = (own_keys.max(now.keys - before.keys), size - f64::from(KEY_OVERHEAD));
-        let mut recent = self.recent.lock();
-        recent.add_keys(keys as usize, bytes as usize, heap);
-        // Even an idle ledger gets about one heartbeat.
-        recent.add(0, heap);
+        self.recent.lock().add_keys(keys as usize, bytes as usize, heap);
+    }
+
+    /// Learns from this gateway's last heartbeat how far the ensemble's transactions have come.
+    async fn note_progress(&self) -> Option<()> {
+        let session = self.core.sessions.any()?;
+        let heartbeat = session.client.exists(&session.heartbeat_path).await.ok()??;
+        self.recent.lock().advance(heartbeat.mzxid);
+        Some(())
     }
 
     /// Counts all shards if their last count has reached `max_age`, and otherwise the watched ones.

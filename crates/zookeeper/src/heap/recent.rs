@@ -12,11 +12,16 @@ const KEPT: usize = 500;
 /// Measured at the leaders of 3.8 and 3.9.
 const COPIES: u64 = 3;
 
+/// At most this many transactions of a second count as heartbeats. Any others may be those of the new keys.
+const MAX_HEARTBEATS: i64 = 16;
+
 /// The [`excess`] of the last transactions, the oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct Recent {
     each: VecDeque<u64>,
     sum: u64,
+    /// The id of the newest transaction that was seen.
+    zxid: i64,
 }
 
 /// The most bytes of a transaction with several keys. `heap` is the setting.
@@ -36,6 +41,12 @@ impl Recent {
     pub(super) fn add_keys(&mut self, keys: usize, bytes: usize, heap: Option<u64>) {
         let together = (max_transaction(heap) / bytes.max(1)).max(1);
         (0..KEPT.min(keys / together)).for_each(|_| self.add(bytes, heap));
+    }
+
+    /// Adds the heartbeats up to the transaction `zxid`, which replace the copies while no key is stored.
+    pub(super) fn advance(&mut self, zxid: i64) {
+        (0..MAX_HEARTBEATS.min(zxid - self.zxid)).for_each(|_| self.add(0, None));
+        self.zxid = zxid;
     }
 
     pub(crate) fn add(&mut self, bytes: usize, heap: Option<u64>) {

@@ -127,7 +127,7 @@ async fn large_responses_wait_until_the_servers_have_dropped_their_copies() {
         assert!(4 * site.bytes < 56 * MIB);
         sleep(SECOND / 50).await;
     }
-    sleep(520 * SECOND).await;
+    sleep(300 * SECOND).await;
     assert!(ledger.core.heap.bytes().unwrap() < site.bytes * 4 / 3);
     assert!(site.pay(&ledger).await);
 }
