@@ -1,15 +1,16 @@
 // A slow payment API that counts how often it runs each payment.
 //
-//   api PORT BYTES
+//   api PORT BYTES [RARE_BYTES]
 //
 // A payment has the header `x-payment: CLIENT NUMBER DELAY`. Its response comes after DELAY microseconds,
 // repeats CLIENT and NUMBER, and has a body of BYTES. With a negative DELAY, it waits for `GET /release`.
+// Each 100th payment gets a body of RARE_BYTES instead.
 // Other requests get three counts: all executions, the repeated ones, and those that are still running.
 #include <stdio.h>
 
 #include "http.h"
 
-enum { MAX_CLIENTS = 1 << 14, MAX_BYTES = 1 << 16, ID_LENGTH = 16 };
+enum { MAX_CLIENTS = 1 << 14, MAX_BYTES = 1 << 16, ID_LENGTH = 16, RARE_EVERY = 100 };
 
 typedef struct {
   long client, number;
@@ -26,7 +27,7 @@ static int held_count;
 static long newest_client, released_client = -1;
 
 static char body[MAX_BYTES + 100];
-static int body_length;
+static int body_length, rare_length;
 // The places in `body` that differ in each response.
 static char *ids[MAX_BYTES / ID_LENGTH];
 static int id_count;
@@ -56,6 +57,7 @@ static void respond(Connection connection) {
   Payment payment = payments[connection.fd];
   running--;
   renew_ids();
+  int length = payment.number % RARE_EVERY ? body_length : rare_length;
   int head = sprintf(response,
                      "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: %d\r\n"
                      "x-payment: %ld %ld\r\nrequest-id: req_%08lx\r\ncache-control: no-cache, no-store\r\n"
@@ -63,9 +65,9 @@ static void respond(Connection connection) {
                      "access-control-expose-headers: Request-Id, Api-Version, Api-Should-Retry\r\n"
                      "api-version: 2024-06-20\r\nvary: Origin\r\n"
                      "strict-transport-security: max-age=63072000; includeSubDomains; preload\r\n\r\n",
-                     body_length, payment.client, payment.number, lrand48());
-  memcpy(response + head, body, body_length);
-  send_to(connection, response, head + body_length);
+                     length, payment.client, payment.number, lrand48());
+  memcpy(response + head, body, length);
+  send_to(connection, response, head + length);
 }
 
 static void count_execution(Payment payment) {
@@ -122,9 +124,11 @@ void on_accept(Connection) {}
 void on_close(Connection) {}
 
 int main(int count, char **arguments) {
-  if (count != 3) die("usage: api PORT BYTES");
+  if (count != 3 && count != 4) die("usage: api PORT BYTES [RARE_BYTES]");
   body_length = atoi(arguments[2]);
   if (body_length < 0 || body_length > MAX_BYTES) die("BYTES must be at most 65536");
+  rare_length = atoi(arguments[count - 1]);
+  if (rare_length < 0 || rare_length > MAX_BYTES) die("RARE_BYTES must be at most 65536");
   prepare_body();
   start_events();
   listen_at(atoi(arguments[1]));
