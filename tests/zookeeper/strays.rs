@@ -263,3 +263,21 @@ async fn empty_servers_are_refused_while_the_ledger_is_down_and_used_once_they_h
     }
     assert_eq!(upstream.count(), 2);
 }
+
+#[tokio::test]
+async fn servers_with_another_ledger_never_win_at_a_running_gateway() {
+    let upstream = Upstream::start();
+    let (deployment, _) = before_growth(&upstream, "").await;
+    let (ensemble, servers) = (&deployment.ensemble, deployment.ensemble.servers());
+    ensemble.heal().await;
+    pay(&deployment.plan().at(&servers[1..]).start().await, "elsewhere").await;
+    ensemble.kill(Which::Number(2)).await;
+    ensemble.kill(Which::Number(3)).await;
+    let running = deployment.gateway().await;
+    let paid = pay(&running, "paid").await;
+
+    ensemble.heal().await;
+    names_the_empty_servers(&running, servers, 1.0).await;
+    assert_eq!(running.ask(&post("during")).await.status, 201);
+    assert_eq!((pay(&running, "paid").await, upstream.count()), (paid, 3));
+}

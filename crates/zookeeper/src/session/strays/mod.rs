@@ -213,7 +213,9 @@ impl Strays {
         Some(ledgers)
     }
 
-    /// With `ledger.id`, only that ledger counts. Cancel safe: it changes no node.
+    /// Only the ledger that `ledger.id` names or this process has opened counts, if there is one.
+    ///
+    /// Cancel safe: it changes no node.
     async fn look_for_ledger(&self, addresses: Vec<String>) -> Ledgers {
         let Self { settings, tls, .. } = self;
         let limit = SUSPECT_TIMEOUT + lookup_time(&settings.ensemble);
@@ -224,7 +226,8 @@ impl Strays {
                     connect(settings, slice::from_ref(&address), tls.as_ref()).await.ok()?;
                 let client = Client::new(session.link, session.acls, OperationMetrics::new());
                 let found = id::read(&client, &Layout::new(&settings.ensemble.root)).await.ok()?;
-                Some((address, found.is_some() && settings.key_rules.id.check(found).is_ok()))
+                let own = settings.key_rules.id.required.or(settings.key_rules.id.opened());
+                Some((address, found.is_some() && (own.is_none() || found == own)))
             })));
         }
         join_all(reads).await.into_iter().flatten().flatten().collect()
