@@ -155,13 +155,34 @@ async fn empty_members_of_etcd_never_win_against_one_with_the_ledger() {
     let plan = plan.short_timeout();
     let starting = plan.start_with("--init").await;
     is_error(&starting.ask(&post("paid")).await, 503, "ledger-unavailable");
-    plan.doctor_finds(&[&format!("{own} alone (with a ledger)"), "of 3 (without a ledger)"]).await;
+    plan.doctor_finds(&[&format!("{own} alone (with a ledger)"), "of 3 (without the ledger)"])
+        .await;
 
     store.run("kill 2").await;
     store.run("kill 3").await;
     assert_eq!(pay(&starting, "paid").await, paid);
     running.metric_is(LEFT, &[("server", &empty)], 0.0).await;
     assert_eq!((running.ask(&post("after")).await.status, upstream.count()), (201, 3));
+}
+
+#[tokio::test]
+async fn members_of_etcd_with_another_ledger_never_win_at_a_running_gateway() {
+    let (store, upstream) = (Store::replicated(Kind::Etcd).await, upstream());
+    let plan = Plan::new(&store, upstream.address);
+    assert!(plan.command(&["ledger", "init"]).await.0);
+    store.run("kill 2").await;
+    store.run("kill 3").await;
+    store.run("stray 1 empty").await;
+    let plan = plan.at(&store.servers()[..1]);
+    assert!(plan.command(&["ledger", "init"]).await.0);
+    let plan = plan.at(&store.servers());
+    let running = plan.start().await;
+    let paid = pay(&running, "paid").await;
+
+    store.run("heal").await;
+    running.metric_is(LEFT, &[("server", &store.servers()[1].to_string())], 1.0).await;
+    assert_eq!(running.ask(&post("during")).await.status, 201);
+    assert_eq!((pay(&running, "paid").await, upstream.count()), (paid, 2));
 }
 
 async fn the_stop_names_a_standby_that_is_an_empty_primary(kind: Kind) {

@@ -24,7 +24,7 @@ const MAX_LAG: Duration = Duration::from_secs(5);
 
 /// Leaves a server that another has replaced, or that has left its cluster.
 pub(super) async fn run(core: Arc<Core>) {
-    core.settings.driver.watch().await;
+    core.settings.driver.watch(&core.settings.key_rules.id).await;
     while !core.settings.driver.connect_each().is_empty() {
         sleep(INTERVAL).await;
         let mut last = core.survey.lock().await;

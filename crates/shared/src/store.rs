@@ -4,7 +4,7 @@ use std::{fmt, net::SocketAddr, time::Duration};
 
 use bytes::Bytes;
 use oncegate_core::domain::Timestamp;
-use oncegate_ledger::{BoxFuture, Finding};
+use oncegate_ledger::{BoxFuture, Finding, IdGuard};
 
 /// A configured database. Connects to nothing by itself.
 pub trait Driver: fmt::Debug + Send + Sync + 'static {
@@ -42,7 +42,7 @@ pub trait Driver: fmt::Debug + Send + Sync + 'static {
     }
 
     /// Keeps its connections away from servers that leave their cluster, for as long as it runs.
-    fn watch(&self) -> BoxFuture<'_, ()> {
+    fn watch(&self, _id: &IdGuard) -> BoxFuture<'_, ()> {
         Box::pin(std::future::ready(()))
     }
 

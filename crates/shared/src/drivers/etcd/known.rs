@@ -7,8 +7,10 @@ use std::{
 };
 
 use oncegate_core::telemetry::stray::server_has_left;
+use oncegate_ledger::IdGuard;
 use parking_lot::Mutex;
 use tokio::{sync, time::Instant};
+use uuid::Uuid;
 
 use super::{
     clusters::{ADVICE, Clusters, Member, Standing},
@@ -28,6 +30,7 @@ pub struct Known {
 
 #[derive(Default)]
 struct State {
+    id: IdGuard,
     clusters: Clusters,
     /// Twins of the links in use.
     admitted: Vec<(Member, Link)>,
@@ -38,6 +41,16 @@ struct State {
 // === impl Known ===
 
 impl Known {
+    pub(super) fn set_id(&self, id: &IdGuard) {
+        self.state.lock().id = id.clone();
+    }
+
+    /// The ledger that `ledger.id` names or this gateway has opened. With `None`, any ledger counts.
+    pub(super) fn own_ledger(&self) -> Option<Uuid> {
+        let State { id, .. } = &*self.state.lock();
+        id.required.or(id.opened())
+    }
+
     /// Whether only a survey can tell if the member is usable.
     pub(super) fn is_new(&self, member: &Member) -> bool {
         self.state.lock().clusters.is_new(member)
@@ -71,7 +84,7 @@ impl Known {
 
     /// Leaves the strays of a survey, and reports them.
     pub(super) fn learn(&self, all: &[Member]) {
-        let State { clusters, admitted, reported } = &mut *self.state.lock();
+        let State { clusters, admitted, reported, .. } = &mut *self.state.lock();
         clusters.learn(all, Instant::now());
         for (_, link) in admitted.iter().filter(|it| clusters.is_refused(&it.0)) {
             link.abort();

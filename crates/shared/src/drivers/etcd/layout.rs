@@ -34,7 +34,7 @@ fn has_value(key: &[u8], value: &[u8]) -> [Compare; 2] {
     Compare::value_between(key, digest.to_vec(), [&digest[..], &[1]].concat())
 }
 
-fn row(found: &KeyValue) -> Option<Row> {
+pub(super) fn row(found: &KeyValue) -> Option<Row> {
     let (rank, value) = index::split(found.value.get(STAMP_BYTES..)?)?;
     Some(Row { version: found.mod_revision, rank, value: Bytes::copy_from_slice(value) })
 }

@@ -11,7 +11,7 @@ use tokio::{
 use super::{
     Settings,
     clusters::{Member, Standing, disagreement},
-    layout::Layout,
+    layout::{Layout, row},
     link::Link,
     messages::{Get, ListMembers, MemberStatus},
 };
@@ -20,7 +20,7 @@ use crate::{
         dial::CONNECT_TIMEOUT,
         targets::{Target, resolve},
     },
-    rows::HEAD,
+    rows::{HEAD, Head},
     store::StoreError,
 };
 
@@ -117,7 +117,11 @@ async fn look_for_ledger(settings: &Settings, found: Vec<(Member, Link)>) -> Vec
         reads.spawn(timeout(CONNECT_TIMEOUT, async move { (at, link.call(&head).await) }));
     }
     for (at, reply) in reads.join_all().await.into_iter().flatten() {
-        all[at].has_ledger = reply.ok().map(|it| !it.found.is_empty());
+        all[at].has_ledger =
+            reply.ok().and_then(|it| match (it.found.first(), settings.known.own_ledger()) {
+                (Some(head), Some(own)) => Some(Head::decode(&row(head)?.value).ok()?.id == own),
+                (head, _) => Some(head.is_some()),
+            });
     }
     all
 }

@@ -14,7 +14,7 @@ mod section;
 #[cfg(test)]
 mod tests;
 
-use oncegate_ledger::{BoxFuture, Finding};
+use oncegate_ledger::{BoxFuture, Finding, IdGuard};
 
 pub(crate) use self::section::read;
 use self::{connection::Connection, link::Access};
@@ -76,7 +76,8 @@ impl Driver for Settings {
         Box::new(Connection::new(self))
     }
 
-    fn watch(&self) -> BoxFuture<'_, ()> {
+    fn watch(&self, id: &IdGuard) -> BoxFuture<'_, ()> {
+        self.known.set_id(id);
         Box::pin(lookout::watch(self))
     }
 

@@ -74,7 +74,7 @@ pub(super) fn disagreement(all: &[Member]) -> Option<String> {
         names.dedup();
         let ledger = match cluster.iter().filter_map(|it| it.has_ledger).max() {
             Some(true) => " (with a ledger)",
-            Some(false) => " (without a ledger)",
+            Some(false) => " (without the ledger)",
             None => "",
         };
         match cluster[0].members.len() {
