@@ -14,7 +14,7 @@ use crate::{
 
 const TARGET: &str = "oncegate::ledger::zookeeper::session::link";
 
-/// The addresses that one session has tried, with the latest last. Its clones share them.
+/// The addresses that one session has tried in vain, with the latest last. Its clones share them.
 ///
 /// A silent address uses up the time of its name. So the next try must begin with another address.
 #[derive(Clone, Default)]
@@ -75,7 +75,8 @@ pub(super) async fn moved(
 // === impl Tried ===
 
 impl Tried {
-    /// Yields the address first whose last try is the oldest. Each one counts as tried once it is yielded.
+    /// Yields the addresses that have failed last, with the latest failure at the end. A try can be
+    /// cancelled, so each one counts as failed until [`reached`](Self::reached) is called.
     pub(super) fn in_turn(
         &self,
         mut addresses: Vec<SocketAddr>,
@@ -89,5 +90,9 @@ impl Tried {
             }
             tried.push(*address);
         })
+    }
+
+    pub(super) fn reached(&self, address: SocketAddr) {
+        self.0.lock().retain(|it| *it != address);
     }
 }

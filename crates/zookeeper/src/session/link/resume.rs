@@ -94,8 +94,10 @@ async fn counts(
         Err(DialError::Server(Error::SessionExpired | Error::AuthFailed)) => None,
         Err(_) => return true,
     };
+    // A follower of an empty ensemble refuses every session that it doesn't know.
+    let arrival = if wire.is_some() { Arrival::Moved } else { Arrival::First };
     loop {
-        match screen.check(server, Arrival::Moved).await {
+        match screen.check(server, arrival).await {
             // The check is repeated, because dropping the wire would close the session, and the server may
             // only be doubtful because it was just elected as the leader.
             Membership::Doubtful | Membership::Keeper

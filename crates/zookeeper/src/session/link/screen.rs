@@ -19,7 +19,7 @@ pub(crate) trait Screen: Send + Sync + 'static {
 pub(crate) enum Arrival {
     Moved,
     New,
-    /// It is new and has found no ledger, so it may create one.
+    /// The server may be empty: a new session has found no ledger there, or an old one was refused.
     First,
 }
 
@@ -31,7 +31,7 @@ pub(crate) enum Membership {
     Left,
     /// The servers disagree, and it is unclear which are right.
     Doubtful,
-    /// It has no ledger, while a server outside its ensemble has one.
+    /// It has no ledger or another one, while a server outside its ensemble has the right one.
     Empty,
     /// It is doubtful, and known to have a ledger.
     Keeper,

@@ -182,7 +182,7 @@ impl Dialer for Sockets {
             for address in self.tried.in_turn(addresses) {
                 match self.dial_at(server, address.to_string(), vec![address], silence).await {
                     Err(DialError::Server(Error::NoHosts | Error::Timeout)) => {}
-                    dialed => return dialed,
+                    dialed => return dialed.inspect(|_| self.tried.reached(address)),
                 }
             }
             Err(DialError::Server(Error::NoHosts))

@@ -8,7 +8,11 @@ use tokio::time::{Instant, sleep, timeout};
 use zookeeper_client::{CreateMode, Error, SessionState};
 
 use super::{
-    Link, resume, silence,
+    Link,
+    names::Tried,
+    resume,
+    screen::{Arrival, Membership, Screen},
+    silence,
     wire::{DialError, Dialer, Wire},
 };
 use crate::{
@@ -204,4 +208,54 @@ async fn a_session_that_can_never_read_its_witness_gets_no_wire_and_still_gives_
     drop(link);
     sleep(TIMEOUT + Duration::from_secs(1)).await;
     assert_eq!(servers.node("/lock"), None);
+}
+
+#[test]
+fn an_address_that_was_reached_comes_before_a_silent_one() {
+    let [good, silent] = ["127.0.0.1:1", "[::1]:1"].map(|it| it.parse().unwrap());
+    let tried = Tried::default();
+    let first = |all: [_; 2]| tried.in_turn(all.to_vec()).next().unwrap();
+    assert_eq!(first([good, silent]), good);
+    tried.reached(good);
+    // These tries are cancelled, except for the last one.
+    assert_eq!([[good, silent]; 3].map(first), [good, silent, good]);
+    tried.reached(good);
+    assert_eq!(first([silent, good]), good);
+}
+
+/// Server 1 follows in an empty ensemble, which only a thorough check finds out.
+struct Split(Box<dyn Dialer>);
+
+impl Dialer for Split {
+    fn dial<'a>(
+        &'a self,
+        address: &'a str,
+        silence: Duration,
+    ) -> BoxFuture<'a, Result<Arc<dyn Wire>, DialError>> {
+        if parse(address).unwrap().1 == 1 {
+            return Box::pin(async { Err(DialError::Server(Error::SessionExpired)) });
+        }
+        self.0.dial(address, silence)
+    }
+}
+
+impl Screen for Split {
+    fn has_left(&self, _server: &str) -> bool {
+        false
+    }
+
+    fn check<'a>(&'a self, server: &'a str, arrival: Arrival) -> BoxFuture<'a, Membership> {
+        let is_found = parse(server).unwrap().1 == 1 && arrival == Arrival::First;
+        Box::pin(async move { if is_found { Membership::Empty } else { Membership::Member } })
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_of_an_empty_ensemble_cannot_end_a_session() {
+    let _servers = start();
+    let mut order = addresses([0, 1, 2]);
+    let wire = dial(&order[0]).await;
+    let (split, no_witness) = (Split(wire.dialer()), Mutex::default());
+    let resumed = resume(&split, &mut order, Some(&split), &no_witness, TIMEOUT).await;
+    assert_eq!(resumed.unwrap().session_id(), wire.session_id());
 }
