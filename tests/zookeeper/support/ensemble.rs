@@ -104,11 +104,6 @@ impl Ensemble {
         Self::start(Ports::reserve().await, 1, lines, Vec::new()).await
     }
 
-    /// The same, with this `-Xmx`.
-    pub(crate) async fn with_heap(heap: &str) -> Self {
-        Self::start(Ports::reserve().await, 1, "", vec![("ONCEGATE_ZK_HEAP", heap.into())]).await
-    }
-
     /// Starts more servers that read their SASL users from the file `jaas` at each start.
     pub(crate) async fn with_users(size: u16, lines: &str, jaas: &Path) -> Self {
         Self::start(Ports::reserve().await, size, lines, vec![users(jaas)]).await

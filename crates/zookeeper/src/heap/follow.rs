@@ -13,7 +13,7 @@ use super::{
     KEY_OVERHEAD, MARGIN, capacity,
     read::Reader,
     recent::Recent,
-    sample::{Measured, Sample, Totals},
+    sample::{KEYS_PER_OWN, Measured, Sample, Totals},
 };
 use crate::{core::Core, paths::Layout};
 
@@ -98,10 +98,18 @@ impl Estimate<'_> {
     fn note_new_keys(&self, before: Totals) {
         let (now, heap) = (self.totals(), self.core.settings.key_rules.heap());
         let own_keys = now.own_keys - before.own_keys;
-        let own = (own_keys > 0.0).then(|| (now.own_bytes - before.own_bytes) / own_keys);
-        let size = own.or_else(|| self.sample.lock().mean(now)).unwrap_or_default();
-        let (keys, bytes) = (own_keys.max(now.keys - before.keys), size - f64::from(KEY_OVERHEAD));
-        self.recent.lock().add_keys(keys as usize, bytes as usize, heap);
+        let keys = own_keys.max(now.keys - before.keys);
+        // The other gateways' keys are taken to be like its own, as far as those can stand for them.
+        let alike = keys.min(own_keys * KEYS_PER_OWN);
+        let (large, large_bytes) = std::mem::take(&mut *self.core.heap.large.lock());
+        let mean = self.sample.lock().mean(now).unwrap_or_default() - f64::from(KEY_OVERHEAD);
+        let small = now.own_bytes - before.own_bytes - own_keys * f64::from(KEY_OVERHEAD);
+        let small = (small - large_bytes as f64) / own_keys.max(1.0);
+        let mut recent = self.recent.lock();
+        recent.add_keys(alike as usize, small as usize, heap);
+        recent.add_keys((keys - alike) as usize, mean as usize, heap);
+        let all_large = (large as f64 * alike / own_keys.max(1.0)).round();
+        recent.add_keys(all_large as usize, large_bytes / large.max(1), heap);
     }
 
     /// Learns from this gateway's last heartbeat how far the ensemble's transactions have come.
@@ -133,9 +141,9 @@ impl Estimate<'_> {
             // A count can be too high, and then no survey finds that many keys.
             let may_survey = is_due || now.keys > 2.0 * surveyed_keys;
             if is_stale || (may_survey && self.sample.lock().is_outgrown(now)) {
-                (listed_at, is_stale) = (Instant::now(), false);
+                listed_at = Instant::now();
                 if self.survey().await.is_some() {
-                    surveyed_keys = now.keys;
+                    (surveyed_keys, is_stale) = (now.keys, false);
                 }
             } else if is_due {
                 listed_at = Instant::now();

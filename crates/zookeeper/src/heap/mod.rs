@@ -18,6 +18,7 @@ mod sample;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use oncegate_ledger::LedgerError;
+use parking_lot::Mutex;
 
 use self::{read::Reader, sample::Totals};
 use crate::{
@@ -41,6 +42,8 @@ pub(crate) struct Heap {
     bytes: AtomicU64,
     own_keys: AtomicU64,
     own_bytes: AtomicU64,
+    /// The number and the total length of this tick's own records that are too large to share a transaction.
+    large: Mutex<(usize, usize)>,
 }
 
 /// The size at which new keys are refused. The garbage collector and the [`recent`] transactions need the rest.
@@ -82,7 +85,12 @@ impl Heap {
     /// Notes that this gateway stores a record of this length.
     pub(crate) fn storing(&self, value_bytes: usize, heap: Option<u64>) {
         let bytes = value_bytes as u64 + u64::from(KEY_OVERHEAD);
-        self.bytes.fetch_add(bytes + recent::excess(value_bytes, heap), Relaxed);
+        let excess = recent::excess(value_bytes, heap);
+        if excess > 0 {
+            let mut large = self.large.lock();
+            *large = (large.0 + 1, large.1 + value_bytes);
+        }
+        self.bytes.fetch_add(bytes + excess, Relaxed);
         self.own_keys.fetch_add(1, Relaxed);
         self.own_bytes.fetch_add(bytes, Relaxed);
     }

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 pub(super) const WANTED: usize = 4000;
 
 /// A response of this gateway stands for at most this many new keys of all gateways.
-const KEYS_PER_OWN: f64 = 16.0;
+pub(super) const KEYS_PER_OWN: f64 = 16.0;
 
 /// A new shard contradicts the sample if its mean is off by this many standard errors plus this share, and
 /// the whole ledger by this many bytes.

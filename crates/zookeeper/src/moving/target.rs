@@ -121,6 +121,10 @@ impl Import {
                 }
             };
             self.add(ops).await?;
+            if let Some(heap) = self.heap() {
+                // Without the twelfth, each of the last keys would need hundreds of transactions.
+                self.push_out_copies(heap::capacity(heap) - self.heap_bytes + heap / 12).await?;
+            }
         }
         self.flush().await?;
         self.copy(records).await
@@ -136,8 +140,7 @@ impl Import {
             }
         };
         self.heap_bytes += heap::cost(data.len() as u64);
-        let needed = self.heap_bytes + self.recent.bytes();
-        if self.heap().is_some_and(|it| needed > heap::capacity(it)) {
+        if self.heap().is_some_and(|it| self.heap_bytes > heap::capacity(it)) {
             return Err("the keys need more than two thirds of `ledger.zookeeper.heap`; give the \
                         servers a larger heap, or add a record store, and import again"
                 .into());
@@ -166,6 +169,14 @@ impl Import {
             return Err("the record store has lost records during the import".into());
         }
         self.mark = Some(mark);
+        Ok(())
+    }
+
+    /// Writes empty transactions until the servers' copies of large ones take at most `bytes`.
+    async fn push_out_copies(&mut self, bytes: u64) -> Result<(), BoxError> {
+        while self.recent.bytes() > bytes {
+            self.commit(Phase::Importing, b"").await?;
+        }
         Ok(())
     }
 
@@ -201,6 +212,8 @@ impl Import {
     }
 
     async fn end(&mut self, Opening { source, rules, token }: Opening) -> Result<(), BoxError> {
+        // No gateway would know of them.
+        self.push_out_copies(0).await?;
         let mut head = self.site.read().await?.head;
         // The oldest builds ignore the root.
         if let Some(name) = self.site.children(&self.site.core.layout.gateways()).await?.first() {

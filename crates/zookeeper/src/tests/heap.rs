@@ -133,6 +133,25 @@ async fn large_responses_wait_until_the_servers_have_dropped_their_copies() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_large_response_is_neither_hidden_by_small_ones_nor_taken_for_all() {
+    let mut site = Site::new();
+    let ledger = site.open(0, Some(512 * MIB), 1).await;
+    sleep(SECOND / 2).await;
+    for number in 0..100 {
+        site.body = if number % 20 == 0 { 500 << 10 } else { 100 };
+        assert!(site.pay(&ledger).await);
+    }
+    sleep(3 * SECOND).await;
+    assert!(ledger.core.heap.bytes().unwrap() > 3 * site.bytes);
+
+    site.body = 500 << 10;
+    assert!(site.pay(&ledger).await);
+    site.plant(&ledger, 600, |_| 100).await;
+    sleep(3 * SECOND).await;
+    assert!(site.pay(&ledger).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_estimate_of_mixed_responses_is_close_and_costs_few_reads() {
     let recorder = PrometheusBuilder::new().build_recorder();
     let _local = metrics::set_default_local_recorder(&recorder);
