@@ -37,8 +37,8 @@ async fn servers_are_counted_although_their_own_addresses_do_not_work_from_outsi
             assert_eq!(gateway.ask(&post(&format!("{first}-{count}"))).await.status, 201);
             let status = ask(gateway.admin, &request).await.json();
             let servers = status["servers"].as_array().unwrap();
-            let serves: Vec<_> = servers.iter().map(|server| server["serves"] == true).collect();
-            assert_eq!(serves, vec![true; count], "{status}");
+            let working: Vec<_> = servers.iter().map(|server| server["serves"] == true).collect();
+            assert_eq!(working, vec![true; count], "{status}");
         }
     }
     counts(&all, 3.0, 3.0).await;

@@ -30,8 +30,8 @@ async fn a_full_ledger_replays_but_takes_no_key_or_import_until_its_heap_is_larg
 
     site.home.change("heap: 96MiB", "heap: 64MiB");
     let gateway = site.start().await;
-    let size = async || gateway.metric("oncegate_store_size_bytes", &[]).await;
-    eventually("the estimate", async || size().await > 45e6).await;
+    let bytes = async || gateway.metric("oncegate_store_size_bytes", &[]).await;
+    eventually("the estimate", async || bytes().await > 45e6).await;
     let refusal = gateway.ask(&post("new-0")).await;
     assert_eq!((refusal.status, refusal.code()), (503, "overloaded".into()));
     gateway.says("ledger.zookeeper.heap").await;

@@ -127,7 +127,13 @@ async fn large_responses_wait_until_the_servers_have_dropped_their_copies() {
         assert!(4 * site.bytes < 56 * MIB);
         sleep(SECOND / 50).await;
     }
-    sleep(300 * SECOND).await;
+    sleep(2 * SECOND).await;
+    let session = ledger.core.sessions.any().unwrap();
+    let zxid = || site.servers.node(&session.heartbeat_path).unwrap().1.mzxid;
+    let last = zxid() + 500;
+    while zxid() < last {
+        sleep(SECOND).await;
+    }
     assert!(ledger.core.heap.bytes().unwrap() < site.bytes * 4 / 3);
     assert!(site.pay(&ledger).await);
 }
