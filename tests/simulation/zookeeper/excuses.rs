@@ -104,7 +104,8 @@ impl Ensemble {
     pub(super) fn lost_session(&self, process: usize, since: Duration) -> Option<Cause> {
         let timeout = self.options.session_timeout;
         self.sessions(process, since).iter().find_map(|story| {
-            let expired_at = story.ended_at.filter(|_| story.closed_at.is_none());
+            let expired_at =
+                story.ended_at.or(story.refused_at).filter(|_| story.closed_at.is_none());
             if expired_at.is_some_and(|at| self.is_explained(story, timeout, at)) {
                 Some("lost session: the servers have expired it")
             } else if self.is_given_up(story, since) {

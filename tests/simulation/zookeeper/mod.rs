@@ -255,6 +255,8 @@ fn a_seed_with_an_outage_of_the_api_opens_the_circuit_breaker() {
 
 #[test]
 fn seeds_that_have_found_mistakes_pass() {
+    // The oracle missed an expiry that a leader had reported, but could not commit yet.
+    PROTOCOL.check_seeds(&[1_798_772_715_196]);
     // After a restore, a write without a reply hid the loss of another.
     PROTOCOL.check_seeds(&[1_798_718_741_551]);
     // A new gateway trusted the stamp of a late response, before its writer could renew it.

@@ -126,6 +126,12 @@ impl Cluster {
                 }
             }
             Event::ToLeader { socket, session, request, .. } => {
+                if matches!(request, Request::Connect { resume: Some(_), .. })
+                    && quorum.has_expired(session)
+                    && let Some(story) = self.sessions.get_mut(&session)
+                {
+                    story.refused_at.get_or_insert(Duration::from_millis(network.now));
+                }
                 quorum.lead(network, socket, session, request);
             }
             Event::Acknowledged { length, outcome, .. } => {

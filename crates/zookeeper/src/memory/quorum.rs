@@ -191,6 +191,10 @@ impl Quorum {
         }
     }
 
+    pub(super) fn has_expired(&self, session: i64) -> bool {
+        self.leader.as_ref().is_some_and(|leader| !leader.sessions.contains_key(&session))
+    }
+
     /// Does nothing without a leader that knows the session.
     pub(super) fn expire(&mut self, network: &mut Network, session: i64) {
         if self.leader.as_mut().and_then(|it| it.sessions.remove(&session)).is_none() {

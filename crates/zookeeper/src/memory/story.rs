@@ -23,6 +23,8 @@ pub struct Story {
     /// When the client asked for its end. `None` if it had expired before.
     pub closed_at: Option<Duration>,
     pub ended_at: Option<Duration>,
+    /// When a leader first refused to resume it. One without a quorum does that before the end is committed.
+    pub refused_at: Option<Duration>,
     /// An end that a restore has taken back.
     pub undone_end: Option<Duration>,
 }
