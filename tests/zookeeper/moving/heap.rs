@@ -37,7 +37,7 @@ async fn a_full_ledger_replays_but_takes_no_key_or_import_until_its_heap_is_larg
     gateway.says("ledger.zookeeper.heap").await;
     book.check(&gateway, &upstream).await;
     let findings = site.run(&["doctor"]).await.text();
-    assert!(findings.contains("at that size, new keys get 503"), "{findings}");
+    assert!(findings.contains("new keys get 503"), "{findings}");
 
     site.home.change("heap: 64MiB", "heap: 96MiB");
     assert_eq!(gateway.reload().await["message"], "configuration reloaded");

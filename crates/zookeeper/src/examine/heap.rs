@@ -54,11 +54,13 @@ impl Heaps {
             return warn(format!("{takes} of an unknown heap; {WRITE_IT}"))
                 .filter(|_| size > LARGE);
         };
-        let found = format!("{takes}, and the heap has room for {} MiB", room >> 20);
+        let found =
+            format!("{takes}, and two thirds of the heap are {} MiB", room.div_ceil(1 << 20));
         match (size as f64 > room as f64 * NEARLY_FULL, self.setting) {
             (true, Some(_)) => warn(format!(
-                "{found}; at that size, new keys get 503, so give the servers a larger heap, or \
-                 add a record store"
+                "{found}; new keys {} 503, so give the servers a larger heap and then raise \
+                 `ledger.zookeeper.heap`, or add a record store",
+                if size >= room { "get" } else { "may soon get" }
             )),
             (true, None) => warn(format!("{found}; {WRITE_IT}")),
             (false, setting) => setting.map(|_| Finding::ok(SUBJECT, found)),
