@@ -40,7 +40,8 @@ config:
       servers: [zk-0.zk-hs:2181, zk-1.zk-hs:2181, zk-2.zk-hs:2181]
       # Gateways with the same root share their keys.
       root: /dedup
-      # The smallest server's heap, less what its other users need. Without it, the keys can fill the heap.
+      # The smallest server's heap, less what its other users need.
+      # Without it, the keys can fill the heap.
       # heap: 512MiB
       session_timeout: 12s
       # Must be the same as tickTime in the servers' zoo.cfg.
