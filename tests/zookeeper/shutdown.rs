@@ -155,6 +155,7 @@ async fn a_forced_stop_ends_waits_at_once_and_frees_a_key_that_was_being_taken()
     other.signal(Signal::TERM);
     other.logged("drain timed out, aborting remaining requests").await;
     other.metric_is("oncegate_waiters", &[], 0.0).await;
+    other.says("session was lost while the attempt began").await;
     link.let_go();
     assert_eq!(other.exit_code().await, 0);
 

@@ -69,7 +69,8 @@ impl Arbiter {
             () = self.0.stopping.cancelled() => match &previous {
                 _ if queue.has_queued() => Ok((Side::Current, Begun::InProgress)),
                 Some((_, queue)) if queue.has_queued() => Ok((Side::Previous, Begun::InProgress)),
-                Some(_) | None => Err(shutting_down()),
+                // The client gets `session-lost`, as for each attempt that a stop aborts.
+                Some(_) | None => Err(LedgerError::SessionLostBeginning),
             },
         };
         let current = call;
