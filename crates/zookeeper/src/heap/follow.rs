@@ -99,7 +99,7 @@ impl Estimate<'_> {
         let (now, heap) = (self.totals(), self.core.settings.key_rules.heap());
         let own_keys = now.own_keys - before.own_keys;
         let keys = own_keys.max(now.keys - before.keys);
-        // The other gateways' keys are taken to be like its own, as far as those can stand for them.
+        // Assumes that the other gateways store responses of the same sizes, up to a limit.
         let alike = keys.min(own_keys * KEYS_PER_OWN);
         let (large, large_bytes) = std::mem::take(&mut *self.core.heap.large.lock());
         let mean = self.sample.lock().mean(now).unwrap_or_default() - f64::from(KEY_OVERHEAD);

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 /// If 1 % of the responses have 64 KiB and the others are small, the mean of this many keys has an error of 5 %.
 pub(super) const WANTED: usize = 4000;
 
-/// A response of this gateway stands for at most this many new keys of all gateways.
+/// The size of one response of this gateway is extrapolated to at most this many new keys.
 pub(super) const KEYS_PER_OWN: f64 = 16.0;
 
 /// A new shard contradicts the sample if its mean is off by this many standard errors plus this share, and

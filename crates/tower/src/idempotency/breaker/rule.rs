@@ -26,7 +26,7 @@ const MAX_HOLD_SECONDS: u16 = 30;
 pub(super) struct Failures {
     count: u32,
     first_at: Instant,
-    /// The caller of all of them. `None` if there are several, or if the route doesn't tell callers apart.
+    /// Set if one caller made all the failed calls. Always `None` with `scope: none`.
     only_caller: Option<Scope>,
     opened_at: Option<Instant>,
     trials: [Option<Trial>; PLACES],
