@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use clap::Args;
 
-use super::{error::InitError, target::Target};
+use super::{error::InitError, platform::Target};
 
 #[derive(Args, Clone, Copy, Debug, Default)]
 pub(super) struct Addresses {

@@ -7,10 +7,10 @@ use super::{
     error::InitError,
     form, grammar, keys,
     menu::Kind,
-    order,
+    order, platform,
     question::{NONE, Question},
     recipe::{Existing, Recipe},
-    release, stripe, target,
+    release, stripe,
 };
 
 const PROVIDER: Question<'_> = Question {
@@ -160,7 +160,7 @@ impl Draft<'_> {
         keys::check_health(self, given.unwrap_or(&usual))?;
         self.put_or_example(&Question { example: &usual, ..PROVIDER }, given, |recipe, url| {
             recipe.set_upstream(url, arguments.site());
-            target::mistake(arguments.target, url).map_or(Ok(()), Err)
+            platform::mistake(arguments.target, url).map_or(Ok(()), Err)
         })?;
         if kind == Kind::StripeOrder {
             stripe::key(self)?;

@@ -3,10 +3,9 @@
 use super::{
     draft::Draft,
     error::InitError,
-    grammar, login, path,
+    grammar, login, path, platform,
     question::{Ask, NONE, Question},
     recipe::{FirstConfig, FirstSite, FirstVerifier, outage},
-    target,
 };
 use crate::{
     config,
@@ -110,7 +109,7 @@ pub(super) fn upstream(draft: &Draft<'_>, api: Option<&Api>) -> Result<String, I
 
 pub(super) fn upstream_mistake(draft: &Draft<'_>, url: &str) -> Option<String> {
     mistake(draft, [url, Question::PATH.example, CALLER.example], None)
-        .or_else(|| target::mistake(draft.arguments.target, url))
+        .or_else(|| platform::mistake(draft.arguments.target, url))
 }
 
 /// A mistake in the `url` is left to its own question.

@@ -9,10 +9,10 @@ use super::{
     error::InitError,
     files::{NewFiles, random},
     grammar,
+    platform::{self, Target},
     question::{Ask, Question},
     recipe::{FirstSite, FirstStore},
     shell::shell_word,
-    target::{self, Target},
 };
 use crate::config::Setup;
 
@@ -108,7 +108,7 @@ impl Ledger {
         };
         let question = Question { text: "Where is the store?", flag, example, ..Question::EXTRA };
         let address = question.answer(given.map(String::as_str), ask, |address| {
-            mistake(&store(address).trial()).or_else(|| target::mistake(target, address))
+            mistake(&store(address).trial()).or_else(|| platform::mistake(target, address))
         })?;
         Ok(Some(store(&address)))
     }

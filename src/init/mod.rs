@@ -18,6 +18,7 @@ mod next;
 mod order;
 mod outcome;
 mod path;
+mod platform;
 mod proxy;
 mod question;
 mod recipe;
@@ -25,7 +26,6 @@ mod release;
 mod shell;
 mod stripe;
 mod success;
-mod target;
 #[cfg(test)]
 mod tests;
 mod typed;
@@ -48,8 +48,8 @@ use self::{
     menu::{Choice, Flags, Kind},
     next::Next,
     outcome::Outcome,
+    platform::Target,
     recipe::{Existing, FirstSite, Recipe, WithClientSecret, routes},
-    target::Target,
 };
 use crate::{
     config::{self, Setup},

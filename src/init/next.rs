@@ -10,9 +10,9 @@ use super::{
     draft::Draft,
     login,
     outcome::Outcome,
+    platform::Target,
     recipe::{Addition, FirstSite, FirstStore, FirstVerifier},
     shell::shell_word,
-    target::Target,
 };
 
 pub(super) struct Next {

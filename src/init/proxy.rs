@@ -11,9 +11,9 @@ use super::{
     error::InitError,
     grammar,
     menu::Kind,
+    platform::Target,
     question::{NONE, Question},
     recipe::FirstSite,
-    target::Target,
 };
 use crate::config::Setup;
 
