@@ -24,7 +24,7 @@ jobs:
     outputs:
       jobs: ${{ steps.list.outputs.jobs }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
           # .ci/run compares the models with those of the last release.
@@ -54,11 +54,11 @@ jobs:
       RUSTUP_TOOLCHAIN: 1.95.0
       STEPS: ${{ matrix.steps }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       # For the programs that Debian 12 lacks, such as Node.js 20.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - name: Prepare the toolchain and git
