@@ -39,8 +39,8 @@ impl Pool {
     /// Without `tls`, it trusts no `https` server.
     pub(crate) fn new(tls: Option<Arc<ClientConfig>>, name: Option<ServerName<'static>>) -> Self {
         let tls = tls.unwrap_or_else(|| {
-            let config = ClientConfig::builder().with_root_certificates(RootCertStore::empty());
-            Arc::new(config.with_no_client_auth())
+            let nobody = Arc::new(RootCertStore::empty());
+            super::trusting(nobody).expect("a provider supports a version of TLS")
         });
         let connector = match name.map(FixedServerNameResolver::new) {
             Some(name) => HttpsConnector::new(tcp(), tls, false, Arc::new(name)),

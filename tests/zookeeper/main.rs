@@ -29,6 +29,7 @@ mod outage;
 mod partition;
 mod peers;
 mod probe;
+mod providers;
 mod queried;
 mod queue;
 mod record_store;

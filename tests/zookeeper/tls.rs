@@ -26,7 +26,7 @@ pub(crate) fn in_one_file(signed: &Signed) -> PathBuf {
     path
 }
 
-async fn server(ca: &Authority) -> Ensemble {
+pub(crate) async fn server(ca: &Authority) -> Ensemble {
     let shown = ca.sign("server", "IP:127.0.0.1,DNS:zk.test");
     Ensemble::secure(&in_one_file(&shown), &ca.certificate()).await
 }

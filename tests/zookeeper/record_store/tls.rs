@@ -12,7 +12,7 @@ use crate::{
 async fn postgresql_is_trusted_only_with_a_certificate_of_the_authority() {
     let (ca, database, upstream) = (Authority::new(), Database::new().await, Upstream::start());
     let server = ca.sign("postgres", "IP:127.0.0.1");
-    database.tls(&server.certificate, &server.private_key).await;
+    let _certificate = database.tls(&server.certificate, &server.private_key).await;
     let deployment = Deployment::to(upstream.address).await.short_session();
     let trusting = |ca: &Authority| database.records(&[1, 2], &tls(&ca.certificate(), None));
 

@@ -4,12 +4,13 @@ use std::{path::Path, time::Duration};
 
 use oncegate_testing::{run, soon};
 use tempfile::TempDir;
+use tokio::sync::{Mutex, MutexGuard};
 use tokio_postgres::{Client, NoTls};
 
 /// A database with the schema of the record store.
 #[derive(Debug)]
 pub(crate) struct Database {
-    name: String,
+    pub(crate) name: String,
     servers: Servers,
 }
 
@@ -105,10 +106,13 @@ impl Database {
         self.control(&[command, &self.name]).await;
     }
 
-    /// Lets the servers accept TLS.
-    pub(crate) async fn tls(&self, certificate: &Path, private_key: &Path) {
+    /// Lets the servers accept TLS. They keep this certificate until the result is dropped.
+    pub(crate) async fn tls(&self, certificate: &Path, private_key: &Path) -> MutexGuard<'_, ()> {
+        static TURNS: Mutex<()> = Mutex::const_new(());
+        let turn = TURNS.lock().await;
         let (certificate, key) = (certificate.to_str().unwrap(), private_key.to_str().unwrap());
         self.control(&["tls", certificate, key]).await;
+        turn
     }
 
     /// Runs SQL on the primary as the owner.

@@ -7,7 +7,7 @@ use rustls::{
     pki_types::CertificateRevocationListDer, version,
 };
 
-use super::{files::Contents, mistake::Mistake};
+use super::{files::Contents, mistake::Mistake, provider};
 
 const TARGET: &str = "oncegate::tls::client";
 
@@ -35,7 +35,9 @@ pub fn client_config(contents: &Contents, min_version: Version) -> Result<Client
     if let Some(error) = ignored {
         tracing::warn!(target: TARGET, %error, "ignoring a certificate revocation list");
     }
-    let config = ClientConfig::builder_with_protocol_versions(min_version.supported())
+    let config = ClientConfig::builder_with_provider(provider())
+        .with_protocol_versions(min_version.supported())
+        .map_err(|error| contents.unusable_provider(&error))?
         .with_webpki_verifier(verifier);
     let mut config = match contents.identity()? {
         None => config.with_no_client_auth(),
@@ -57,8 +59,9 @@ pub(crate) fn ignored_revocations(contents: &Contents) -> Option<Mistake> {
 /// is no error, because earlier releases start with such a file.
 pub(super) fn verifier(contents: &Contents) -> Result<Checks, Mistake> {
     // CAs without a revocation list revoke nothing.
-    let builder = WebPkiServerVerifier::builder(Arc::new(contents.roots()?))
-        .allow_unknown_revocation_status();
+    let builder =
+        WebPkiServerVerifier::builder_with_provider(Arc::new(contents.roots()?), provider())
+            .allow_unknown_revocation_status();
     let (mut lists, mut ignored) = (Vec::new(), None);
     for list in contents.revocations()? {
         match builder.clone().with_crls([list.clone()]).build() {

@@ -288,6 +288,12 @@ impl Contents {
         self.files.unusable(self.files.ca_field(), error)
     }
 
+    /// Explains why the provider that a program has installed can't speak these versions of TLS.
+    pub(super) fn unusable_provider(&self, error: &rustls::Error) -> Mistake {
+        let wrong = format!("cannot be used with the installed provider of rustls ({error})");
+        self.files.mistake(self.files.ca_field(), wrong, "install one that supports TLS 1.3")
+    }
+
     /// Explains why rustls refuses a revocation list.
     pub(super) fn unusable_revocations(&self, error: &dyn std::error::Error) -> Mistake {
         let wrong = format!("has a revocation list that cannot be used ({error})");

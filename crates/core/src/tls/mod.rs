@@ -9,6 +9,7 @@ mod host;
 mod mistake;
 mod names;
 mod pem;
+mod provider;
 mod reload;
 mod server;
 mod store;
@@ -26,6 +27,7 @@ pub use self::{
     host::{can_be_certified, server_name},
     mistake::Mistake,
     names::client_certificate,
+    provider::provider,
     reload::Reloaded,
     server::{Acceptance, ClientCertificates, HTTP2, ServerRules, server_config},
     store::{NameCheck, store_config},

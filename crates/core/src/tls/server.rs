@@ -10,7 +10,7 @@ use rustls::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{Reloaded, Version, files::Contents, mistake::Mistake};
+use super::{Reloaded, Version, files::Contents, mistake::Mistake, provider};
 
 /// How to speak TLS with clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +48,9 @@ const HTTP1: &[u8] = b"http/1.1";
 /// If clients have certificates, no session is resumed. Otherwise a client could go on after its
 /// certificate has expired.
 pub fn server_config(contents: &Contents, rules: ServerRules) -> Result<ServerConfig, Mistake> {
-    let config = ServerConfig::builder_with_protocol_versions(rules.min_version.supported());
+    let config = ServerConfig::builder_with_provider(provider())
+        .with_protocol_versions(rules.min_version.supported())
+        .map_err(|error| contents.unusable_provider(&error))?;
     let config = match contents.ca_pem() {
         None => config.with_no_client_auth(),
         Some(_) => config.with_client_cert_verifier(verifier(contents, rules)?),
@@ -76,9 +78,10 @@ fn verifier(
     rules: ServerRules,
 ) -> Result<Arc<dyn ClientCertVerifier>, Mistake> {
     // Authorities without a revocation list revoke nothing.
-    let verifier = WebPkiClientVerifier::builder(Arc::new(contents.roots()?))
-        .with_crls(contents.revocations()?)
-        .allow_unknown_revocation_status();
+    let verifier =
+        WebPkiClientVerifier::builder_with_provider(Arc::new(contents.roots()?), provider())
+            .with_crls(contents.revocations()?)
+            .allow_unknown_revocation_status();
     let verifier = match rules.client_certificate {
         ClientCertificates::Required => verifier,
         ClientCertificates::Optional => verifier.allow_unauthenticated(),

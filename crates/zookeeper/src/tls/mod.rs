@@ -6,7 +6,7 @@ use std::{fmt, sync::Arc};
 
 use oncegate_core::{
     domain::Timestamp,
-    tls::{Contents, Files, Mistake, Reloaded, Version, client_config},
+    tls::{Contents, Files, Mistake, Reloaded, Version, client_config, provider},
 };
 use rustls::ClientConfig;
 use tokio_util::sync::CancellationToken;
@@ -38,7 +38,10 @@ impl Tls {
         Ok(Self { certs, config: Arc::new(config) })
     }
 
+    /// For a connection that is opened now. The library takes only the program's global provider.
     pub(super) fn options(&self) -> TlsOptions {
+        // It fails if one is installed already.
+        Arc::unwrap_or_clone(provider()).install_default().ok();
         TlsOptions::new().with_certs(self.certs.clone())
     }
 
