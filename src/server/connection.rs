@@ -16,7 +16,6 @@ use oncegate_core::{
     telemetry::RouteMetrics,
 };
 use rustix::{
-    event::{PollFd, PollFlags, Timespec, poll},
     io::Errno,
     net::{RecvFlags, recv},
 };
@@ -171,7 +170,20 @@ impl Transport for TcpStream {
         matches!(peek_now(self), Poll::Ready(Some(_)))
     }
 
+    /// Only Linux can look past unread bytes.
+    #[cfg(not(target_os = "linux"))]
     fn hang_up(&self) -> Option<HangUp> {
+        match recv(self, &mut [0], RecvFlags::PEEK | RecvFlags::DONTWAIT) {
+            Ok((0, _)) => Some(HangUp::Closed),
+            Ok(_) | Err(Errno::AGAIN | Errno::INTR) => None,
+            Err(_) => Some(HangUp::Reset),
+        }
+    }
+
+    #[cfg(target_os = "linux")]
+    fn hang_up(&self) -> Option<HangUp> {
+        use rustix::event::{PollFd, PollFlags, Timespec, poll};
+
         let mut socket = [PollFd::new(self, PollFlags::RDHUP)];
         poll(&mut socket, Some(&Timespec::default())).ok()?;
         match socket[0].revents() {

@@ -134,8 +134,11 @@ impl Bound {
         if self.is_listening {
             return Ok(self.servers);
         }
-        // Another process may have bound it and listened first.
-        ensure_free(self.local_address)?;
+        // Another process may have bound it and listened first. Only Linux lets us ask: macOS
+        // refuses because of our own sockets.
+        if cfg!(target_os = "linux") {
+            ensure_free(self.local_address)?;
+        }
         for server in &self.servers {
             SockRef::from(&server.listener).listen(BACKLOG)?;
         }

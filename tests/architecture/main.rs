@@ -220,6 +220,12 @@ fn the_program_only_starts_the_command_line() {
     assert!(used.iter().all(|used| used.starts_with("oncegate::cli::")), "{main}");
 }
 
+/// Copies of a Rust project usually leave out each such folder.
+#[test]
+fn no_folder_is_named_target() {
+    assert!(all_sources().iter().all(|file| !file.path.split('/').any(|part| part == "target")));
+}
+
 #[test]
 fn files_are_short() {
     let files = all_sources();
