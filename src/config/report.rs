@@ -2,7 +2,9 @@
 
 use std::{fmt::Display, path::Path};
 
-use oncegate_core::settings::{ConfigError, Environment, MAX_DIAGNOSTICS, Warning, visible};
+use oncegate_core::settings::{
+    ConfigError, Environment, MAX_DIAGNOSTICS, Warning, is_unknown_at_top, visible,
+};
 
 use super::setup::Setup;
 
@@ -15,6 +17,9 @@ pub struct Report {
 }
 
 const ACCEPT: &str = "; to accept one, write its name into `allow`";
+
+/// A file with unknown settings at its top level was probably written by guessing.
+const INIT: &str = "note: to start from a valid file, run `oncegate init` in an empty folder\n";
 
 /// Reads the file at `path` like a start of the gateway, and explains what is wrong.
 pub fn check(path: &Path, environment: &dyn Environment) -> Report {
@@ -51,7 +56,7 @@ pub fn render_warnings(warnings: &[Warning]) -> String {
 
 /// Formats errors, each with its place in the file.
 pub fn render_errors(errors: &[ConfigError]) -> String {
-    lines(errors)
+    lines(errors) + if errors.iter().any(is_unknown_at_top) { INIT } else { "" }
 }
 
 fn lines(diagnostics: &[impl Display]) -> String {

@@ -287,3 +287,15 @@ fn a_keyed_route_without_a_scope_does_not_start() {
     let fields: Vec<&str> = errors.iter().map(config::ConfigError::field).collect();
     assert_eq!(fields, ["routes[0].idempotency.scope"]);
 }
+
+#[test]
+fn errors_about_unknown_settings_at_the_top_end_with_one_line_about_init() {
+    for (added, count) in [("port: 1\nbackend: a", 1), ("log.level: info", 1), ("log: { a: 1 }", 0)]
+    {
+        let file = format!("{}{added}\n", support::MINIMAL);
+        let text = messages_about("x.yaml", file.as_bytes(), &environment());
+        for part in [&*text, text.lines().last().unwrap()] {
+            assert_eq!(part.matches("`oncegate init`").count(), count, "{text}");
+        }
+    }
+}

@@ -235,7 +235,7 @@ impl Checker<'_> {
                     } else {
                         (&*path, "is not a known field")
                     };
-                    self.diagnostics.error(entry.key_span, path, wrong, &right);
+                    self.diagnostics.add(entry.key_span, path, wrong, &right, section.is_empty());
                 }
             }
         }

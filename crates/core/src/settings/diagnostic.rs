@@ -30,6 +30,7 @@ struct Diagnostic {
     field: String,
     text: String,
     excerpt: String,
+    is_unknown_at_top: bool,
 }
 
 /// Collects the errors of a file while it is read.
@@ -47,6 +48,11 @@ pub const MAX_DIAGNOSTICS: usize = 200;
 
 /// Replaces the name of the field in a diagnostic about the whole file.
 pub(crate) const WHOLE_FILE: &str = "file";
+
+/// Whether `error` is about an unknown setting at the top level of the file.
+pub fn is_unknown_at_top(error: &ConfigError) -> bool {
+    error.0.is_unknown_at_top
+}
 
 // === impl ConfigError ===
 
@@ -84,6 +90,7 @@ impl ConfigError {
             field: WHOLE_FILE.to_owned(),
             text: visible(&format!("{wrong}; {right}")),
             excerpt: String::new(),
+            is_unknown_at_top: false,
         })
     }
 }
@@ -142,11 +149,12 @@ impl Diagnostic {
             field: visible(field),
             text: visible(text),
             excerpt: source.excerpt(span),
+            is_unknown_at_top: false,
         }
     }
 
     fn write(&self, f: &mut fmt::Formatter<'_>, kind: &str) -> fmt::Result {
-        let Self { file, place, field, text, excerpt } = self;
+        let Self { file, place, field, text, excerpt, .. } = self;
         match place {
             Some(Place { line, column }) => {
                 write!(f, "{file}:{line}:{column}: {kind}{field}: {text}\n{excerpt}")
@@ -164,13 +172,25 @@ impl<'a> Diagnostics<'a> {
     }
 
     pub fn error(&self, span: Span, field: &str, wrong: &str, right: &str) {
+        self.add(span, field, wrong, right, false);
+    }
+
+    pub(super) fn add(
+        &self,
+        span: Span,
+        field: &str,
+        wrong: &str,
+        right: &str,
+        is_unknown_at_top: bool,
+    ) {
         let field = if field.is_empty() { WHOLE_FILE } else { field };
         let mut errors = self.errors.borrow_mut();
         if errors.len() >= MAX_DIAGNOSTICS {
             self.more.set(self.more.get().or(Some(span)));
             return;
         }
-        let error = ConfigError::new(self.source, span, field, &format!("{wrong}; {right}"));
+        let mut error = ConfigError::new(self.source, span, field, &format!("{wrong}; {right}"));
+        error.0.is_unknown_at_top = is_unknown_at_top;
         // Several rules can find the same error.
         if !errors.contains(&error) {
             errors.push(error);

@@ -21,7 +21,7 @@ mod words;
 pub(crate) use self::words::quote;
 pub use self::{
     check::Checker,
-    diagnostic::{ConfigError, Diagnostics, MAX_DIAGNOSTICS, Warning},
+    diagnostic::{ConfigError, Diagnostics, MAX_DIAGNOSTICS, Warning, is_unknown_at_top},
     environment::{Environment, ProcessEnvironment, References},
     meant::meant,
     section::{Plain, PlainKind, Words},
