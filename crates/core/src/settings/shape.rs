@@ -185,7 +185,7 @@ impl Shape {
     /// The values of this shape, as they follow "write".
     pub fn wanted(&self) -> String {
         match self {
-            Self::Number(measure, _) => measure.form().to_owned(),
+            Self::Number(measure, bounds) => measure.form(bounds),
             Self::Flag => "`true` or `false`".to_owned(),
             Self::Text(text) => text.form.to_owned(),
             Self::Password => "one line of text, preferably from `${file:PATH}`".to_owned(),

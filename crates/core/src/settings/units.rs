@@ -29,6 +29,9 @@ const OTHER_SIZES: [Unit; 10] = [
 /// Read, but never written.
 const OTHER_DURATIONS: [Unit; 1] = [("w", 604_800_000)];
 
+/// The size that messages show, if the setting accepts it.
+const EXAMPLE_BYTES: u64 = 64 << 10;
+
 /// Digits after the point.
 const MAX_DECIMALS: usize = 9;
 
@@ -65,11 +68,16 @@ impl Measure {
     }
 
     /// What follows "write" in messages.
-    pub const fn form(self) -> &'static str {
+    pub fn form(self, bounds: &RangeInclusive<u64>) -> String {
         match self {
-            Self::Duration => "a whole number with ms, s, m, h or d, like `250ms`, `12s` or `24h`",
-            Self::Size => "a whole number with B, KiB, MiB or GiB, like `64KiB`",
-            Self::Count => "a whole number",
+            Self::Duration => {
+                "a whole number with ms, s, m, h or d, like `250ms`, `12s` or `24h`".to_owned()
+            }
+            Self::Size => {
+                let example = self.show(EXAMPLE_BYTES.clamp(*bounds.start(), *bounds.end()));
+                format!("a whole number with B, KiB, MiB or GiB, like `{example}`")
+            }
+            Self::Count => "a whole number".to_owned(),
         }
     }
 
@@ -87,7 +95,8 @@ impl Measure {
     /// The error has two parts: what is wrong, and what to write. It doesn't contain the value, which may
     /// come from the environment.
     pub fn read(self, value: &str, bounds: &RangeInclusive<u64>) -> Result<u64, (String, String)> {
-        let read = self.amount(value).map_err(|wrong| (wrong, format!("write {}", self.form())))?;
+        let read =
+            self.amount(value).map_err(|wrong| (wrong, format!("write {}", self.form(bounds))))?;
         match read {
             Some(0) if !bounds.contains(&0) => {
                 Err(("is zero".to_owned(), format!("at least {}", self.show(*bounds.start()))))
