@@ -23,6 +23,7 @@ pub(super) fn is_pattern(prefix: &str) -> bool {
     let path = percent_decode_str(prefix).decode_utf8_lossy();
     path.contains(['*', '{', '}', '<', '>', '[', ']', '|', '^', '\\', '…'])
         || [",/", ";/", "...", ".+", ".:", "-:", "_:", "=:"].iter().any(|sign| path.contains(sign))
+        || path.ends_with([',', ';'])
         || path.split('/').any(is_placeholder)
 }
 
@@ -51,7 +52,8 @@ mod tests {
     fn the_notations_of_frameworks_are_patterns() {
         let patterns = r"/p/:id/refund /p/<id> /p/<int:id> /p/[id] /p/[...all] /p/$id /p/@id /p/\d+
             /p/[0-9]+ /p/.+ /p$ /(a|b) /p(.:format) /p/(:num) /p.:format /p/pay_:id /v:version/p
-            /p/%7Bid%7D /p/%3Aid /p/... /p/PAYMENT_ID/refund /p/_id /p/+ /a,/b /a|/b /Orders(id)";
+            /p/%7Bid%7D /p/%3Aid /p/... /p/PAYMENT_ID/refund /p/_id /p/+ /a,/b /a|/b /Orders(id)
+            /pay, /pay; /pay/,";
         for prefix in patterns.split_whitespace() {
             assert!(is_pattern(prefix), "{prefix}");
         }
@@ -60,7 +62,7 @@ mod tests {
     #[test]
     fn the_paths_of_real_apis_are_not() {
         let paths = "/ /v1/payment_intents /v1/payments:capture /odata/$batch /Orders(7)/Pay() \
-            /users/@me /2010-04-01/Messages.json /caf%C3%A9 /_bulk /API/V1 /a/urn:shop:1";
+            /users/@me /2010-04-01/Messages.json /caf%C3%A9 /_bulk /API/V1 /a/urn:shop:1 /a;v=1";
         for prefix in paths.split_whitespace() {
             assert!(!is_pattern(prefix), "{prefix}");
         }
