@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum, builder::NonEmptyStringValueParser};
 use http::{HeaderName, HeaderValue};
-use oncegate_core::domain::{KeyId, NotKeyId};
+use oncegate_core::domain::KeyId;
 
 use super::filter::Filter;
 use crate::{admin::check_id_to_decide, cli::address::AdminAddress};
@@ -245,12 +245,16 @@ pub(crate) enum State {
     Completed,
 }
 
-fn key_id(text: &str) -> Result<String, NotKeyId> {
-    KeyId::range(text).map(|_| text.to_owned())
+/// For somebody who has written a client's key instead of its id.
+pub(super) const FIND_THE_ID: &str =
+    "to get the id of a client's key, use `oncegate keys find` or `oncegate keys lookup`";
+
+fn key_id(text: &str) -> Result<String, String> {
+    KeyId::range(text).map(|_| text.to_owned()).map_err(|error| format!("{error}; {FIND_THE_ID}"))
 }
 
 fn id_to_decide(text: &str) -> Result<String, String> {
-    let id = key_id(text).map_err(|error| error.to_string())?;
+    let id = key_id(text)?;
     check_id_to_decide(&id).map(|()| id)
 }
 
@@ -284,6 +288,21 @@ impl State {
             Self::InProgress => "in_progress",
             Self::Unknown => "unknown",
             Self::Completed => "completed",
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_instead_of_an_id_leads_to_the_commands_that_find_it() {
+        for command in ["show", "resolve", "release", "erase"] {
+            let keys = Keys::augment_subcommands(clap::Command::new("keys"));
+            let text =
+                keys.try_get_matches_from(["keys", command, "order-1"]).unwrap_err().to_string();
+            assert!(text.contains("keys find") && text.contains("keys lookup"), "{text}");
         }
     }
 }

@@ -6,7 +6,7 @@ use serde::de::IgnoredAny;
 
 use oncegate_tower::message::decided::MAX_ANSWER_BODY;
 
-use crate::admin::check_id_to_decide;
+use crate::{admin::check_id_to_decide, cli::keys::arguments::FIND_THE_ID};
 
 /// What a file must have for each key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,7 +68,7 @@ impl Expected {
     ) -> Result<Line, String> {
         let id = plain(id).to_owned();
         if !is_id(&id) {
-            return Err("there is no key id, which has 4 to 64 hex digits".to_owned());
+            return Err(format!("there is no key id, which has 4 to 64 hex digits; {FIND_THE_ID}"));
         }
         check_id_to_decide(&id)?;
         let token = token.map(self::token).transpose()?;

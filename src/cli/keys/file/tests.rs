@@ -71,6 +71,7 @@ fn a_mistake_names_its_line() {
         (b"abcd 7\nThese ran\nbeef 8", Expected::Ids, 2, "no key id"),
         (b"x0123456789abcdef 7\nbeef 8", Expected::Ids, 1, "no key id"),
         (b"hello", Expected::Ids, 1, "no key id"),
+        (b"order-1", Expected::Ids, 1, "`oncegate keys find`"),
     ] {
         let mistakes = parse(text, expected).unwrap_err().first;
         let is_named = mistakes[0].0 == line && mistakes[0].1.contains(reason);
