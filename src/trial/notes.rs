@@ -2,7 +2,7 @@
 
 use oncegate_core::{
     domain::{KeyCarrier, KeySource, ReferenceSource},
-    settings::Name,
+    settings::{Name, Warning},
 };
 use oncegate_tower::routing::{
     Target,
@@ -51,14 +51,27 @@ fn cross_site(sent: &Routed<'_>) -> Option<String> {
 /// The file's warnings about an id in the path of the request's route. If nothing protects the request,
 /// the id in another route may be the reason.
 pub(super) fn ids_in_paths(file: &Setup, sent: &Routed<'_>) -> Vec<String> {
+    warnings(file, sent, Name::PathId)
+        .take(MAX_LISTED)
+        .map(|it| format!("`oncegate check` warns about `{}`: {}", it.field(), it.text()))
+        .collect()
+}
+
+pub(super) fn has_token_in_scope(file: &Setup, sent: &Routed<'_>) -> bool {
+    sent.protected().is_some() && warnings(file, sent, Name::ScopeAuthorization).next().is_some()
+}
+
+/// The warnings with this name about the route that protects the request, or else about all routes.
+fn warnings<'a>(
+    file: &'a Setup,
+    sent: &Routed<'_>,
+    name: Name,
+) -> impl Iterator<Item = &'a Warning> {
     let own = sent.enforced().and(sent.route);
     let index = own.and_then(|own| file.routes.iter().position(|it| it.name == own.name));
     let start = index.map_or_else(String::new, |index| format!("routes[{index}]."));
-    let warnings = file.warnings.iter().filter(|it| it.name() == Some(Name::PathId.as_str()));
-    let warnings = warnings.filter(|it| it.field().starts_with(&start)).take(MAX_LISTED);
-    warnings
-        .map(|it| format!("`oncegate check` warns about `{}`: {}", it.field(), it.text()))
-        .collect()
+    let name = Some(name.as_str());
+    file.warnings.iter().filter(move |it| it.name() == name && it.field().starts_with(&start))
 }
 
 /// Finds the request's order among the fixed segments of its route's path. A short code doesn't look

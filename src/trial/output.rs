@@ -9,6 +9,9 @@ use super::{Answer, Case, Mark, Row, Trial};
 /// In characters.
 const WIDTH: usize = 100;
 
+const RENEWED_TOKEN: &str =
+    "A retry with a renewed token, signature or session runs again [scope-authorization].";
+
 pub(super) fn passes(trial: &Trial) -> bool {
     trial.rows.iter().all(|row| row.runs == 1 || !row.case.must_run_once())
 }
@@ -31,7 +34,7 @@ pub(super) fn json(trial: &Trial) -> String {
         "response": trial.effect.map(Disposition::word),
         "notes": trial.notes,
         "stand_ins": trial.stand_ins,
-        "verdict": verdict(trial),
+        "verdict": verdict(trial).join(" "),
     });
     format!("{document:#}\n")
 }
@@ -66,10 +69,13 @@ pub(super) fn table(trial: &Trial) -> String {
     text.extend(trial.notes.iter().map(|note| wrap(note, "Note: ", "  ") + "\n"));
     text += "Nothing was sent anywhere. Stand-ins and assumptions:\n";
     text.extend(trial.stand_ins.iter().map(|note| wrap(note, "- ", "  ")));
-    text + "\n" + &wrap(&verdict(trial), "", "")
+    text += "\n";
+    text.extend(verdict(trial).iter().map(|part| wrap(part, "", "")));
+    text
 }
 
-fn verdict(trial: &Trial) -> String {
+/// In the table, each part begins a line.
+fn verdict(trial: &Trial) -> Vec<String> {
     let is_reused = |row: &Row| {
         let problem = row.answers.last().and_then(|answer| answer.problem.as_ref());
         row.case == Case::Retry && problem.is_some_and(|it| it.code == Code::KeyReused)
@@ -86,7 +92,9 @@ fn verdict(trial: &Trial) -> String {
         None => "",
     };
     let equal = trial.equal_purchase.as_ref().map_or_else(String::new, |it| format!(" {it}"));
-    format!("{}{equal}{reused}{effect}", about_duplicates(trial))
+    let mut parts = vec![format!("{}{equal}{reused}{effect}", about_duplicates(trial))];
+    parts.extend(trial.has_token_in_scope.then(|| RENEWED_TOKEN.to_owned()));
+    parts
 }
 
 fn about_duplicates(trial: &Trial) -> String {

@@ -27,8 +27,8 @@ async fn a_form_gets_no_advice_about_keys_but_what_is_compared_and_found() {
     let request = [form(&format!("csrfmiddlewaretoken={TOKEN}&order=Secret&time=1"))];
     let table = try_in(&home, &request, &[]).await.text;
     assert!(!table.contains("_key") && !table.contains("Secret"), "{table}");
-    let last =
-        "Protected: no duplicate runs. For 30s, an equal purchase that was meant is not paid.\n";
+    let last = "Protected: no duplicate runs. For 30s, an equal purchase that was meant is not paid.\n\
+         A retry with a renewed token, signature or session runs again [scope-authorization].\n";
     assert!(table.ends_with(last), "{table}");
     let tried = try_in(&home, &request, &["--json"]).await;
     tried.assert(0, "new_key", 1, &[]);

@@ -190,3 +190,20 @@ async fn an_order_in_the_path_is_found_whatever_it_looks_like() {
         assert_eq!(tried.text.contains("Segment 2 of"), verdict != "Protected", "{}", tried.text);
     }
 }
+
+#[tokio::test]
+async fn the_verdict_names_a_renewed_token_while_the_route_has_that_warning() {
+    let route = "name: pay, match: { path: /pay }, idempotency: { scope: [Authorization] }";
+    let warned = file("").route(route);
+    let allowed = file("").route(route).top("allow: [scope-authorization]");
+    for (config, path, is_said) in [
+        (&warned, "/pay", true),
+        (&warned, "/v1/charges", false),
+        (&warned, "/other", false),
+        (&allowed, "/pay", false),
+    ] {
+        let tried = try_with(config, &[post("k").to(path).header("Authorization", "a")]).await;
+        let verdict = tried.json()["verdict"].to_string();
+        assert_eq!(verdict.contains("renewed token"), is_said, "{path}: {verdict}");
+    }
+}
