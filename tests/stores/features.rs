@@ -23,6 +23,20 @@ on_one_store!(
     redis Redis, postgres Postgres, etcd Etcd
 );
 on_each_store!(the_store_is_trusted_only_with_a_certificate_of_the_authority);
+on_one_store!(
+    a_refused_start_says_whether_the_ledger_has_no_key:
+    redis Redis, postgres Postgres, etcd Etcd
+);
+
+async fn a_refused_start_says_whether_the_ledger_has_no_key(kind: Kind) {
+    let (store, upstream) = (Store::single(kind).await, upstream());
+    let old = Plan::initialized(&store, upstream.address).await;
+    let new = old.with(|config| Config { rules: "scope: [X-Account]".into(), ..config });
+    let gateway = old.start().await;
+    new.is_refused("", &["has no key,", "if no other gateway runs", "loses nothing"]).await;
+    pay(&gateway, "k").await;
+    new.is_refused("", &["retries then run again"]).await;
+}
 
 async fn a_watched_route_counts_a_duplicate_at_another_gateway(kind: Kind) {
     let (store, upstream) = (Store::single(kind).await, upstream());

@@ -24,6 +24,7 @@ async fn a_gateway_with_other_keys_does_not_start_until_an_operator_says_so() {
         let (code, log) = Home::new().fail_with(&text.replace(from, to)).await;
         assert_eq!(code, 1, "{log}");
         assert!(log.contains(conflict) && log.contains("oncegate keys rebind"), "{log}");
+        assert!(log.contains("retries then run again"), "{log}");
     }
     // What a reload can change, a rolling restart can change, too.
     let home = Home::new();
@@ -45,6 +46,23 @@ async fn a_gateway_with_other_keys_does_not_start_until_an_operator_says_so() {
     let gateway = home.start_with(&changed).await;
     assert_eq!(gateway.ask(&post("k")).await.status, 201);
     assert_eq!(upstream.count(), 2);
+}
+
+#[tokio::test]
+async fn a_corrected_path_is_told_that_the_ledger_has_no_key_unless_it_has_a_record_store() {
+    let upstream = Upstream::start();
+    let deployment = Deployment::to(upstream.address).await;
+    let gateway = deployment.gateway().await;
+    gateway.signal(Signal::TERM);
+    assert_eq!(gateway.exit_code().await, 0);
+    let corrected = deployment.plan().text().replace("/v1/charges", "/pay");
+    let (code, log) = Home::new().fail_with(&corrected).await;
+    assert!(code == 1 && log.contains("has no key,") && log.contains("loses nothing"), "{log}");
+
+    let moved = format!("{}/moved", deployment.root);
+    KazooClient::of(&deployment.ensemble).create_with(&moved, r#"{"moving":true}"#).await.unwrap();
+    let (code, log) = Home::new().fail_with(&corrected).await;
+    assert!(code == 1 && log.contains("retries then run again"), "{log}");
 }
 
 #[tokio::test]

@@ -58,6 +58,12 @@ pub trait Backend: Any + Transfer {
     /// Whether it has more keys than its inventory counts.
     fn has_record_store(&self) -> bool;
 
+    /// Whether a read has shown that it has no key and no record store. Changes nothing, and gateways may
+    /// be running.
+    fn is_known_empty(&self) -> BoxFuture<'_, bool> {
+        Box::pin(ready(false))
+    }
+
     /// Whether other gateways use the ledger at the same time.
     fn is_shared(&self) -> bool {
         !self.servers().is_empty()

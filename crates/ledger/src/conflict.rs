@@ -54,3 +54,21 @@ pub fn disagreement(file: Option<&Path>, conflicts: &str, rebind: &str) -> Strin
         ),
     }
 }
+
+/// The conflicts with the rules of a shared ledger that has no key.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", self.text(REBIND_COMMAND))]
+pub struct UnusedRules(pub String);
+
+// === impl UnusedRules ===
+
+impl UnusedRules {
+    pub fn text(&self, rebind: &str) -> String {
+        format!(
+            "the ledger has no key, but it has the key rules of an earlier start: {}; if no other \
+             gateway runs, `{rebind}` replaces them and loses nothing; otherwise use that gateway's \
+             settings or your own ledger",
+            self.0
+        )
+    }
+}

@@ -123,6 +123,21 @@ pub(crate) async fn inventory(settings: &Settings) -> Result<Inventory, Trouble>
     Ok(Inventory { rules: rules.into(), keys, unknown: admin.count(rows::intents(false)).await? })
 }
 
+/// Whether the ledger has no key. Fails if it is known to have lost some.
+pub(crate) async fn is_empty(settings: &Settings) -> Result<bool, Trouble> {
+    let mut admin = Admin::new(settings);
+    let contact = admin.contact().await?;
+    contact.head.ensure_open()?;
+    contact.head.ensure_whole()?;
+    let mut pages = Pages::of_names(rows::all(KEYS));
+    while let Some(page) = pages.next(&mut admin.connection).await? {
+        if !page.is_empty() {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
 /// Replaces the stored rules, whatever they are. Refused while a gateway is running.
 pub(crate) async fn rebind(settings: &Settings, rules: &dyn KeyRules) -> Result<(), Trouble> {
     let mut admin = Admin::new(settings);

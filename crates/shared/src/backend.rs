@@ -89,6 +89,10 @@ impl Backend for shared::Settings {
         Box::pin(async move { Ok(shared::amend_rules(self, amend).await.map_err(BoxError::from)?) })
     }
 
+    fn is_known_empty(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async { crate::admin::is_empty(self).await.unwrap_or(false) })
+    }
+
     fn has_record_store(&self) -> bool {
         false
     }

@@ -142,6 +142,16 @@ pub(crate) async fn inventory(settings: &Settings) -> Result<Inventory, RebindEr
     Ok(Inventory { rules: root.map(|it| it.data).unwrap_or_default(), keys, unknown })
 }
 
+/// Whether the ledger has no key and no record store.
+pub(crate) async fn is_empty(settings: &Settings) -> Result<bool, RebindError> {
+    let (client, layout) = visit(settings).await?;
+    let keys = count_keys(&client, &layout).await.map_err(refused)?;
+    // Other gateways can have a record store that these settings lack.
+    let moved = client.exists(&layout.moved()).await.map_err(refused)?;
+    client.close();
+    Ok(keys == 0 && moved.is_none() && settings.records.is_none())
+}
+
 async fn visit_stopped(settings: &Settings) -> Result<(Client, Layout), RebindError> {
     let (client, layout) = visit(settings).await?;
     let gateways = client.children(&layout.gateways()).await.map_err(refused)?;

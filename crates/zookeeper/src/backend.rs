@@ -93,6 +93,10 @@ impl Backend for zookeeper::Settings {
         Box::pin(async move { Ok(zookeeper::amend_rules(self, amend).await?) })
     }
 
+    fn is_known_empty(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async { crate::agreement::is_empty(self).await.unwrap_or(false) })
+    }
+
     fn has_record_store(&self) -> bool {
         self.records.is_some()
     }

@@ -12,6 +12,7 @@ use oncegate_ledger::{
     Aliases, CurrentRules, Entry, KeyRules, KeyState, Ledger, Operator, Query, UnknownRetention,
     backend::{Backend, IfInUse, Local, OpenError, Opened},
     codec::AnswerSecrets,
+    conflict::UnusedRules,
     lifecycle::late,
     section::Common,
 };
@@ -185,7 +186,18 @@ impl Plan<'_> {
         around: &Surroundings<'_>,
     ) -> Result<(Opened, Disputes), OpenError> {
         let (backend, disputes) = self.construct(Arc::clone(gateway), around);
-        let mut opened = backend.open(if_in_use).await?;
+        let mut opened = match backend.open(if_in_use).await {
+            Err(OpenError::Keys { file: None, conflicts }) => {
+                // This only reads, so it can be dropped at any point.
+                let is_empty = timeout(self.ledger.timeout, backend.is_known_empty());
+                return Err(if is_empty.await == Ok(true) {
+                    OpenError::Other(UnusedRules(conflicts).into())
+                } else {
+                    OpenError::Keys { file: None, conflicts }
+                });
+            }
+            opened => opened?,
+        };
         let (ledger, sealing) = (Arc::clone(&opened.ledger), opened.rules.sealing.clone());
         opened.operator = Arc::new(Aliases::new(sealing.around(opened.operator), ledger, sealing));
         let (operator, local, usual) =

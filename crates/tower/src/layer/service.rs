@@ -13,6 +13,7 @@ use oncegate_core::BoxError;
 use oncegate_ledger::{
     CurrentRules, Ledger,
     backend::{IfInUse, OpenError, Opened},
+    conflict::UnusedRules,
     disagreement,
 };
 use tokio::time::{Instant, timeout_at};
@@ -70,7 +71,10 @@ impl IdempotencyLayer {
                 OpenError::Keys { file, conflicts } => {
                     Error(disagreement(file.as_deref(), &conflicts, "Builder::rebind"))
                 }
-                OpenError::Other(_) => Error::of(&error),
+                OpenError::Other(ref other) => match other.downcast_ref::<UnusedRules>() {
+                    Some(rules) => Error(rules.text("Builder::rebind")),
+                    None => Error::of(&error),
+                },
             })?;
         let arbiter = plan.arbiter((&ledger, &operator), &rules, around.clock.clone());
         let shared = plan.shared(arbiter.clone(), id);
