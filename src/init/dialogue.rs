@@ -105,9 +105,10 @@ impl Draft<'_> {
             self.recipe = answers.webhook(site);
             return Ok(());
         }
+        let methods = self.given_methods()?;
         let answers = keys::answers(self, upstream, None)?;
         self.recipe = if arguments.key_from.is_empty() {
-            answers.keys(site, self.verifier.as_ref())
+            answers.keys_for(&methods, site, self.verifier.as_ref())
         } else {
             self.note(release::WITHOUT_RECIPE);
             if let Err(doubt) = grammar::source(&arguments.key_from.join(",")) {
@@ -119,7 +120,7 @@ impl Draft<'_> {
             order::note_payer(self, &arguments.key_from);
             answers.order(site, self.verifier.as_ref(), &arguments.key_from)
         };
-        Ok(())
+        keys::set_header(self)
     }
 
     /// Returns the URL of the first server. In a file that exists, an upstream can also be named.

@@ -3,9 +3,11 @@
 use super::{
     draft::Draft,
     error::InitError,
-    grammar, login, path, platform,
+    grammar, login,
+    menu::Kind,
+    path, platform,
     question::{Ask, NONE, Question},
-    recipe::{FirstConfig, FirstSite, FirstVerifier, outage},
+    recipe::{FirstConfig, FirstSite, FirstVerifier, literal, outage},
 };
 use crate::{
     config,
@@ -83,6 +85,18 @@ pub(super) fn offer_to_keep_names(draft: &mut Draft<'_>, is_used: bool) -> Resul
     Ok(keeps_names && adds_secret)
 }
 
+/// Writes the header that `--key` names.
+pub(super) fn set_header(draft: &mut Draft<'_>) -> Result<(), InitError> {
+    let Some(name) = draft.arguments.key_header(Kind::Keys) else { return Ok(()) };
+    let question = Question { flag: "--key", ..Question::EXTRA };
+    let answer = draft.put(&question, Some(name), |recipe, name| {
+        recipe.replace("needs an Idempotency-Key", "needs a key");
+        recipe.add_after("namespace", &format!("header: {} # has the key", literal(name)));
+        Ok(())
+    });
+    answer.map(drop)
+}
+
 /// Refuses to go on with a file that would protect nothing.
 pub(super) fn offer_all_writes(api: &mut Api, ask: Ask<'_>) -> Result<(), InitError> {
     if !api.has_keys() {
@@ -126,18 +140,20 @@ fn health_mistake(draft: &Draft<'_>, url: &str, site: FirstSite<'_>) -> Option<S
     first([url, Question::PATH.example, CALLER.example]).keys(site, None).mistake(draft.environment)
 }
 
-/// Adds a health check to the `text` of a new file. Scripts aren't asked, because older ones have no answer.
-pub(super) fn offer_health(draft: &Draft<'_>, text: String) -> Result<String, InitError> {
+/// Asks for the path of a new file's health check. Scripts aren't asked, because older ones have no answer.
+pub(super) fn offer_health(draft: &Draft<'_>) -> Result<Option<String>, InitError> {
     let site = FirstSite { more_upstreams: &[], ..draft.arguments.site() };
-    if site.health.is_some() || !outage::has_timeouts(&text) || !draft.ask.has_person() {
-        return Ok(text);
+    if site.health.is_some()
+        || !outage::has_timeouts(draft.recipe.finished()?)
+        || !draft.ask.has_person()
+    {
+        return Ok(None);
     }
     let path = HEALTH.answer_or(NONE, None, draft.ask, |path| {
         let health = Some(path).filter(|it| *it != NONE);
         health_mistake(draft, Question::UPSTREAM.example, FirstSite { health, ..site })
     })?;
-    let health = Some(&*path).filter(|it| *it != NONE);
-    Ok(FirstSite { health, ..site }.with_health_in(&text))
+    Ok(Some(path).filter(|it| it != NONE))
 }
 
 /// The caller of the result is the sender.

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::Path};
 
 use clap::Args;
-use oncegate_core::settings::Environment;
+use oncegate_core::settings::{Environment, one_of};
 
 use super::{
     error::InitError,
@@ -16,13 +16,12 @@ use super::{
 };
 use crate::config::Setup;
 
-#[derive(Args, Debug)]
+#[derive(Args, Debug, Default)]
 #[command(next_help_heading = "Several gateways")]
 pub(super) struct Ledger {
-    /// Where keys are stored. Any kind but `embedded` also gets secret files, in `private` next to the new file.
-    #[arg(long = "ledger", value_name = "KIND", default_value = "embedded")]
-    #[arg(value_parser = ["embedded", "zookeeper", "postgres", "redis", "etcd"])]
-    kind: String,
+    /// Where keys are stored, by default `embedded`. Any other kind also gets secret files, in `private` next to the new file.
+    #[arg(long = "ledger", value_name = "KIND", value_parser = KINDS)]
+    kind: Option<String>,
     /// Its servers, like `zk1:2181,zk2:2181`, or a URL of PostgreSQL or Redis. By default `DATABASE_URL`
     /// or `REDIS_URL`.
     #[arg(long, value_name = "ADDRESS")]
@@ -36,6 +35,24 @@ pub(super) struct Ledger {
     #[arg(long)]
     synchronous_standby: bool,
 }
+
+const KINDS: [&str; 5] = [EMBEDDED, "zookeeper", "postgres", "redis", "etcd"];
+
+const EMBEDDED: &str = "embedded";
+
+const KIND: Question<'_> = Question {
+    text: "\
+Which store keeps the keys? (docs/ledgers.md)
+  zookeeper  your ZooKeeper, which several gateways can share, like the next three
+  postgres   PostgreSQL, at DATABASE_URL if that is set
+  redis      Redis, at REDIS_URL if that is set
+  etcd       etcd
+  embedded   a local file, for only one gateway
+Choose one:",
+    flag: "--ledger",
+    grammar: grammar::any,
+    example: EMBEDDED,
+};
 
 const STANDBY: Question<'_> = Question {
     text: "\
@@ -67,12 +84,16 @@ routes: [{ name: all, match: { path_prefix: / }, upstream: api }]
 // === impl Ledger ===
 
 impl Ledger {
+    fn kind(&self) -> &str {
+        self.kind.as_deref().unwrap_or(EMBEDDED)
+    }
+
     pub(super) fn is_given(&self) -> bool {
-        self.kind != "embedded" || self.store.is_some() || self.synchronous_standby
+        self.kind() != EMBEDDED || self.store.is_some() || self.synchronous_standby
     }
 
     pub(super) fn heap(&self) -> Result<Option<&str>, InitError> {
-        if self.heap.is_some() && self.kind != "zookeeper" {
+        if self.heap.is_some() && self.kind() != "zookeeper" {
             let mistake = "needs `--ledger zookeeper`".to_owned();
             return Err(InitError::Mistake { flag: "--heap", mistake });
         }
@@ -86,11 +107,11 @@ impl Ledger {
         environment: &dyn Environment,
         ask: Ask<'_>,
     ) -> Result<Option<FirstStore>, InitError> {
-        if self.synchronous_standby && self.kind != "postgres" {
+        if self.synchronous_standby && self.kind() != "postgres" {
             let mistake = "needs `--ledger postgres`".to_owned();
             return Err(InitError::Mistake { flag: STANDBY.flag, mistake });
         }
-        let Some((kind, variable, example)) = STORES.into_iter().find(|it| it.0 == self.kind)
+        let Some((kind, variable, example)) = STORES.into_iter().find(|it| it.0 == self.kind())
         else {
             let mistake = "needs a `--ledger` like `postgres`".to_owned();
             let error = InitError::Mistake { flag: "--store", mistake };
@@ -106,11 +127,30 @@ impl Ledger {
             address: address.trim().to_owned(),
             is_synchronous: self.synchronous_standby,
         };
-        let question = Question { text: "Where is the store?", flag, example, ..Question::EXTRA };
+        let hint = if variable.is_none() { " Commas separate several servers." } else { "" };
+        let text = &format!("Where is the store?{hint}");
+        let question = Question { text, flag, example, ..Question::EXTRA };
         let address = question.answer(given.map(String::as_str), ask, |address| {
             mistake(&store(address).trial()).or_else(|| platform::mistake(target, address))
         })?;
-        Ok(Some(store(&address)))
+        asked(store(&address), ask).map(Some)
+    }
+
+    /// Asks a person who gave no `--ledger`. Scripts aren't asked, because older ones have no answer.
+    pub(super) fn offer(
+        &self,
+        target: Option<Target>,
+        environment: &dyn Environment,
+        ask: Ask<'_>,
+    ) -> Result<Option<FirstStore>, InitError> {
+        if self.kind.is_some() || !ask.has_person() {
+            return Ok(None);
+        }
+        let kind = KIND.answer_or(EMBEDDED, None, ask, |kind| {
+            let is_known = KINDS.contains(&&*kind.to_lowercase());
+            (!is_known).then(|| format!("write {}", one_of(&KINDS, "or")))
+        })?;
+        Self { kind: Some(kind.to_lowercase()), ..Self::default() }.store(target, environment, ask)
     }
 }
 
@@ -120,9 +160,9 @@ pub(super) fn mistake(section: &str) -> Option<String> {
     errors.first().map(|error| error.text().to_owned())
 }
 
-/// Asks about the standbys of PostgreSQL, unless the flag has answered.
-pub(super) fn asked(store: FirstStore, ask: Ask<'_>) -> Result<FirstStore, InitError> {
-    if store.kind != "postgres" || store.is_synchronous {
+/// Asks about the standbys of PostgreSQL, unless the flag has answered or the command line has all other answers.
+fn asked(store: FirstStore, ask: Ask<'_>) -> Result<FirstStore, InitError> {
+    if store.kind != "postgres" || store.is_synchronous || !ask.has_asked() {
         return Ok(store);
     }
     let is_synchronous = STANDBY.is_yes(None, ask)?;

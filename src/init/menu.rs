@@ -46,7 +46,7 @@ pub(super) struct Flags {
     /// Where a request has its amount, in the same form. Operators see it.
     #[arg(long, value_name = "SOURCE")]
     pub(super) amount: Option<String>,
-    /// The methods that pay, like `POST` or `PUT,PATCH`. For `order`, `form` and `watch`.
+    /// The methods that pay, like `POST` or `PUT,PATCH`. For `keys`, `order`, `form` and `watch`.
     #[arg(long, value_name = "METHODS")]
     pub(super) method: Option<String>,
     /// What proves that nothing was paid: a status like `402`, a field of a 2xx like `/status=declined`, or
@@ -123,7 +123,7 @@ impl Kind {
             ("--receipts", outcome.receipts, &[Keys]),
             ("--api-keeps-keys", outcome.api_keeps_keys.is_some(), &[Keys]),
             ("--expect-continue", outcome.expect_continue, &[Keys, Order, Form]),
-            ("--method", flags.method.is_some(), &[Order, Form, Watch]),
+            ("--method", flags.method.is_some(), &[Keys, Order, Form, Watch]),
             ("--decline", flags.decline.is_some(), &[Order]),
             ("--invalid", flags.invalid.is_some(), &[Order]),
             ("--release-html", flags.release_html.is_some(), &[Order]),

@@ -9,6 +9,7 @@ mod files;
 mod form;
 mod grammar;
 mod heap;
+mod ignored;
 mod input;
 mod keys;
 mod ledger;
@@ -31,9 +32,12 @@ mod tests;
 mod typed;
 mod unpaid;
 
-use std::path::{Path, PathBuf};
+use std::{
+    io::{self, Write},
+    path::{Path, PathBuf},
+};
 
-use clap::Args;
+use clap::{Args, builder::Resettable};
 use oncegate_core::settings::Environment;
 
 pub use self::recipe::FirstConfig;
@@ -56,7 +60,11 @@ use crate::{
     openapi::OpenApi,
 };
 
+const KEY_HELP: &str = "The header that has the key, like `X-Bank-Key`, for the recipe `keys`. With \
+                        `--openapi`, another name that the key has in the file, and can be repeated";
+
 #[derive(Args, Debug)]
+#[command(mut_arg("key", |key| key.requires(Resettable::Reset).help(KEY_HELP)))]
 pub(crate) struct Init {
     /// What gets paid twice. If the file exists, prints how to add the recipe to it.
     #[arg(long, value_name = "NAME")]
@@ -135,6 +143,8 @@ pub(crate) fn run(
             None
         }
     };
+    let ignored = ignored::notes(arguments, kind.unwrap_or(Kind::Keys))?;
+    drop(io::stderr().write_all(ignored.as_bytes()));
     let environment = &WithClientSecret(environment);
     // Checked before the other questions, so that no answer is lost.
     let existing = arguments.existing(kind, environment)?;
@@ -150,9 +160,6 @@ pub(crate) fn run(
         draft.plain(keys::upstream(&draft, None)?, arguments.webhook.is_some())?;
     }
     let store = arguments.ledger.store(target, environment, ask)?;
-    // A command line that has all other answers must not wait for the next ones.
-    let store = store.map(|it| if ask.has_asked() { ledger::asked(it, ask) } else { Ok(it) });
-    let store = store.transpose()?;
     let is_plain = arguments.webhook.is_none() && arguments.key_from.is_empty();
     let is_dialogue = ask.has_asked() && kind.map_or(is_plain, |kind| kind == Kind::Keys);
     let outcome = if is_dialogue { arguments.outcome.asked(ask)? } else { arguments.outcome };
@@ -183,6 +190,10 @@ pub(crate) fn run(
         let addition = addition.map_err(|reason| arguments.not_added(reason))?;
         return Ok(next.after_edits(&addition, next.notes(&draft, outcome)));
     }
+    // The remaining questions come last, so that piped answers keep their order.
+    let health = keys::offer_health(&draft)?;
+    let chosen = arguments.ledger.offer(target, environment, ask)?;
+    let site = FirstSite { store: site.store.or(chosen.as_ref()), ..site };
     let verifier = draft.verifier.clone();
     let text_in = |site: FirstSite<'_>| match &described {
         Some((api, answers)) => {
@@ -193,11 +204,11 @@ pub(crate) fn run(
     let mut text = text_in(site)?;
     if is_own_api || arguments.behind.is_some() {
         let remote = target.filter(|it| !it.is_on_loopback(&text, site.store));
-        // This question and the next two come last, so that the answers of earlier releases keep their order.
         let proxies = &proxy::trusted(&mut draft, remote, ask.has_asked())?;
         text = text_in(FirstSite { proxies, ..site })?;
     }
-    let text = heap::offer(given_heap, ask, keys::offer_health(&draft, text)?)?;
+    let text = FirstSite { health: health.as_deref(), ..site }.with_health_in(&text);
+    let text = heap::offer(given_heap, ask, text)?;
     if let Some(note) = site.store.and_then(|store| ledger::login_note(store, target, file)) {
         draft.note(&note);
     }
@@ -255,6 +266,13 @@ impl Init {
             health: self.health.as_deref(),
             ..FirstSite::embedded(Path::new("."))
         }
+    }
+
+    /// The header that a single `--key` names, if the clients send keys.
+    fn key_header(&self, kind: Kind) -> Option<&str> {
+        let [name] = &self.api.key[..] else { return None };
+        (kind == Kind::Keys && self.webhook.is_none() && self.key_from.is_empty())
+            .then_some(name.as_str())
     }
 
     /// The file, if it exists. Only a recipe can be added to it.

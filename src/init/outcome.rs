@@ -7,6 +7,7 @@ use super::{
     error::InitError,
     grammar,
     question::{Ask, NONE, Question},
+    recipe::retries,
 };
 
 #[derive(Args, Clone, Copy, Debug)]
@@ -93,7 +94,7 @@ impl Outcome {
         self.receipts.then_some(" and receipts")
     }
 
-    /// Adds the settings to each protected route of a new file.
+    /// Adds the settings to each protected route of a new file, and removes those that don't fit them.
     pub(super) fn add_to(self, file: &str) -> Result<String, InitError> {
         let resends = self.api_keeps_keys.map(resends).unwrap_or_default();
         let settings = [
@@ -110,13 +111,18 @@ impl Outcome {
             ),
         ];
         let mut text = String::new();
-        for line in file.split_inclusive('\n') {
+        let fits = |line: &&str| match line.trim() {
+            retries::ANY_ORDER => self.api_keeps_keys.is_none(),
+            retries::APPROVAL => !self.receipts,
+            _ => true,
+        };
+        for line in file.split_inclusive('\n').filter(fits) {
             text += line;
             let is_last = line.starts_with(LAST_LINE);
             let added = settings.iter().filter(|(is_set, _)| *is_set && is_last);
             text.extend(added.map(|(_, line)| *line));
         }
-        let is_lost = self.has_setting() && text == file;
+        let is_lost = self.has_setting() && !file.contains(LAST_LINE);
         if is_lost { Err(InitError::RecipeLacks(LAST_LINE.trim().to_owned())) } else { Ok(text) }
     }
 

@@ -1,6 +1,6 @@
 //! Asks which responses let an order be paid again, and adds them to those of the recipe.
 
-use oncegate_core::settings::Name;
+use oncegate_core::settings::{Name, visible};
 
 use super::{
     draft::Draft,
@@ -101,7 +101,7 @@ fn waiting_decline(
 fn note(draft: &mut Draft<'_>, unpaid: &Unpaid) {
     if !unpaid.fields.is_empty() {
         let fields: Vec<_> =
-            unpaid.fields.iter().map(|(at, it)| format!("`{at}` is `{it}`")).collect();
+            unpaid.fields.iter().map(|(at, it)| visible(&format!("`{at}` is `{it}`"))).collect();
         draft.note(&format!("a 2xx frees its order if {}; `init` has seen no response, so give a real decline and a \
              real success to `try --response`", fields.join(", or if ")));
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use oncegate_core::domain::ScopePart;
+use oncegate_core::{domain::ScopePart, settings::visible};
 
 /// The answer that skips a question.
 pub(super) const NONE: &str = "none";
@@ -109,7 +109,7 @@ pub(super) fn source(text: &str, is_flag: bool) -> Result<String, String> {
 fn places(field: &str) -> String {
     let field = field.trim_matches(['$', '.', '/', '?', '{', '}']);
     let is_name = field.starts_with(char::is_alphabetic) && !field.contains([' ', '=', ':']);
-    let name = if is_name { field } else { "NAME" };
+    let name = &visible(if is_name { field } else { "NAME" });
     format!(
         "write the field with its place: `{}` for JSON, `form:{name}` for a form, `query:{name}` \
          for the query, or `path:{name}` for a placeholder of the path",
@@ -124,6 +124,7 @@ fn is_dotted(pointer: &str) -> bool {
 
 /// Says how to write such a pointer.
 fn nested(pointer: &str) -> String {
+    let pointer = &visible(pointer);
     format!(
         "`{pointer}` is compared literally, and finds no nested field; for that, write `{}`",
         with_slashes(pointer)

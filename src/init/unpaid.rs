@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use http::StatusCode;
+use oncegate_core::settings::visible;
 
 use super::{
     recipe::literal,
@@ -45,7 +46,9 @@ impl Unpaid {
         }
         for item in split(answer, &[","]).into_iter().filter(|_| answer != NONE) {
             match condition(item) {
-                Some((field, values)) => self.add_field(field, values)?,
+                Some((field, values)) => {
+                    self.add_field(field, values).map_err(|it| visible(&it))?
+                }
                 None => self.add_statuses(item)?,
             }
         }
@@ -54,9 +57,7 @@ impl Unpaid {
 
     /// The conditions of `response_rules`.
     pub(super) fn rules(&self) -> impl Iterator<Item = String> {
-        self.fields.iter().map(|(field, value)| {
-            format!("status: 2xx, body: {{ {}: {} }}", literal(field), literal(value))
-        })
+        self.fields.iter().map(|(field, value)| rule(field, value))
     }
 
     /// Takes `400 or 402`, `400/402` and `HTTP 402 Payment Required`.
@@ -189,6 +190,10 @@ fn spellings(text: &str) -> Result<Vec<String>, String> {
     Ok([value.to_owned()].into_iter().chain(json).collect())
 }
 
+fn rule(pointer: &str, value: &str) -> String {
+    format!("status: 2xx, body: {{ {}: {} }}", literal(pointer), literal(value))
+}
+
 fn check_state(pointer: &str, value: &str) -> Result<(), String> {
     let lower = value.to_lowercase();
     if OPEN.iter().any(|word| lower.contains(word)) {
@@ -198,11 +203,12 @@ fn check_state(pointer: &str, value: &str) -> Result<(), String> {
         ));
     }
     if success::is_described(pointer, value) {
-        return Err(
-            "that describes a success, so it would free each paid order; name what only a \
-                    decline has, like `/status=declined` or `/paid=false`"
-                .to_owned(),
-        );
+        return Err(format!(
+            "that describes a success, so it would free each paid order; name what only a decline \
+             has, like `/status=declined` or `/paid=false`; if your API really declines that way, \
+             leave it out here, and add `- {{ {}, then: release }}` to the route's `response_rules`",
+            rule(pointer, value)
+        ));
     }
     Ok(())
 }

@@ -15,7 +15,7 @@ pub(crate) struct OpenApi {
     /// Another name that the key has in the OpenAPI file, like `Request-Id`. Can be repeated.
     #[arg(long, value_name = "NAME", requires = "openapi")]
     #[arg(value_parser = NonEmptyStringValueParser::new())]
-    key: Vec<String>,
+    pub(crate) key: Vec<String>,
     /// Each POST and PATCH that declares no key needs an `Idempotency-Key`, or may have one.
     #[arg(long, value_name = "KEY", requires = "openapi", require_equals = true)]
     #[arg(num_args = 0..=1, default_missing_value = "required")]
@@ -39,6 +39,19 @@ fn base_path(text: &str) -> Result<String, String> {
 // === impl OpenApi ===
 
 impl OpenApi {
+    /// The flags that were given without a file to apply them to.
+    pub(crate) fn unused_flags(&self) -> impl Iterator<Item = &'static str> {
+        let Self { openapi, key, all_writes, base_path } = self;
+        let flags = [
+            ("--key", !key.is_empty()),
+            ("--all-writes", all_writes.is_some()),
+            ("--base-path", base_path.is_some()),
+        ];
+        flags
+            .into_iter()
+            .filter_map(move |(flag, is_given)| (is_given && openapi.is_empty()).then_some(flag))
+    }
+
     /// `None` without `--openapi`.
     pub(crate) fn load(&self) -> Result<Option<Api>, OpenApiError> {
         if self.openapi.is_empty() {

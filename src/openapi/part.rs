@@ -17,6 +17,8 @@ const YAML_LIMITS: tree::Limits = tree::Limits { depth: 128, copied: 64 << 20, i
 /// The YAML parser needs up to 600 bytes for each.
 const MAX_YAML_VALUES: usize = 2_000_000;
 
+const LENIENT: &str = "; if a more lenient tool reads the file, let it convert the file to JSON";
+
 /// If a program switches on `arbitrary_precision`, a fraction arrives as an object with this member.
 const FRACTION: &str = "$serde_json::private::Number";
 
@@ -116,7 +118,9 @@ impl Part {
             // Its advice is about configuration files.
             Err(Broken { cause: Cause::Empty, .. }) => Ok(Self::Missing),
             Err(Broken { span, wrong, right, .. }) => {
-                Err(format!("{}:{}: {wrong}; {right}", span.start.line, span.start.column))
+                // The reader names YAML in each error about its syntax.
+                let advice = if wrong.contains("YAML") { LENIENT } else { "" };
+                Err(format!("{}:{}: {wrong}; {right}{advice}", span.start.line, span.start.column))
             }
         }
     }

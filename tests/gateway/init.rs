@@ -125,3 +125,77 @@ async fn a_double_click_on_a_form_pays_once_and_shows_the_confirmation() {
     assert!(gateway.ask(&guest).await.header("content-type").unwrap().starts_with("text/html"));
     assert_eq!(upstream.count(), 1);
 }
+
+const KEYS: &str = "keys --path /pay --caller none";
+
+fn keyed(key: &str, body: &str) -> Request {
+    let media = if body.starts_with('{') { "json" } else { "x-www-form-urlencoded" };
+    Request::new("POST", "/pay")
+        .header("Content-Type", format!("application/{media}"))
+        .header("Idempotency-Key", key)
+        .body(body)
+}
+
+#[tokio::test]
+async fn a_retry_may_reorder_its_json_but_another_payment_is_refused() {
+    let upstream = Upstream::start();
+    let (gateway, _home) = start(KEYS, &upstream).await;
+    let pairs = [
+        (r#"{"amount":5,"to":"b"}"#, r#"{"to":"b", "amount":5}"#, 201),
+        (r#"{"to":9007199254740992}"#, r#"{"to":9007199254740993}"#, 422),
+        (r#"{"to":100000000000000000000001}"#, r#"{"to":100000000000000000000002}"#, 422),
+        (r#"{"a":0.1}"#, r#"{"a":0.10000000000000000001}"#, 422),
+        (r#"{"a":1,"a":2}"#, r#"{"a":2,"a":1}"#, 422),
+        (r#"{"a":1,"a":2}"#, r#"{"a":2}"#, 422),
+        (r#"{"a":[1,2]}"#, r#"{"a":[2,1]}"#, 422),
+        (r#"{"a":1"#, r#"{"a": 1"#, 422),
+        ("amount=5&to=b", "amount=6&to=b", 422),
+        ("amount=5&to=b", "to=b&amount=5", 422),
+    ];
+    for (index, (first, second, status)) in pairs.into_iter().enumerate() {
+        let key = &format!("key-{index}");
+        assert_eq!(gateway.ask(&keyed(key, first)).await.status, 201, "{first}");
+        assert_eq!(gateway.ask(&keyed(key, second)).await.status, status, "{second}");
+        assert!(gateway.ask(&keyed(key, first)).await.is_replay(), "{first}");
+    }
+    assert_eq!(upstream.count(), 10);
+}
+
+#[tokio::test]
+async fn a_key_in_another_header_and_method_pays_once_after_its_approval() {
+    let upstream = Upstream::start();
+    let flags = "keys --path / --caller none --method POST,PUT --key X-Bank-Key";
+    let (gateway, _home) = start(flags, &upstream).await;
+    for (method, calls) in [("POST", 2), ("PUT", 4)] {
+        let pay = Request::new(method, "/pay").header("X-Bank-Key", method).body("{}");
+        upstream.now(|_| answer("428 Precondition Required", "", ""));
+        assert_eq!(gateway.ask(&pay).await.status, 428);
+        upstream.now(|_| answer("200 OK", "", "{}"));
+        let approved = pay.header("X-Approval", "yes");
+        assert_eq!(gateway.ask(&approved).await.status, 200);
+        assert!(gateway.ask(&approved).await.is_replay());
+        assert_eq!(upstream.count(), calls);
+    }
+    assert_eq!(gateway.ask(&Request::new("GET", "/pay")).await.status, 200);
+}
+
+#[tokio::test]
+async fn stored_keys_are_replayed_after_a_file_gets_the_lines_for_json_and_428() {
+    let upstream = Upstream::start();
+    let (gateway, home) = start(KEYS, &upstream).await;
+    gateway.kill();
+    let new = std::fs::read_to_string(home.file()).unwrap();
+    let is_old = |line: &&str| !line.contains("body: json") && !line.contains("\"428\"");
+    let old: String = new.split_inclusive('\n').filter(is_old).collect();
+    assert_eq!(old.lines().count() + 2, new.lines().count());
+    for (text, is_replay) in [(&old, false), (&new, true)] {
+        let gateway = home.start_with(text).await;
+        for request in [keyed("json", r#"{"b":1, "a":2}"#), keyed("form", "b=1&a=2")] {
+            assert_eq!(gateway.ask(&request).await.is_replay(), is_replay);
+        }
+        // A key keeps the comparison of its first request.
+        assert_eq!(gateway.ask(&keyed("json", r#"{"a":2,"b":1}"#)).await.status, 422);
+        assert_eq!(upstream.count(), 2);
+        gateway.kill();
+    }
+}

@@ -114,8 +114,12 @@ fn a_person_gets_the_new_questions_and_a_script_of_release_0_4_0_does_not() {
             ("nothing was paid?", "\n"),
             ("Where is the amount", "/sum\n"),
             ("health check?", "/up\n"),
+            ("[embedded]", "zookeeper\n"),
+            ("Where is the store?", "\n"),
+            ("-Xmx512m", "1GiB\n"),
         ],
     );
+    assert!(text.contains("kind: zookeeper") && text.contains("\n    heap: 1GiB\n"), "{text}");
     assert!(text.contains("health: { path: /up }"), "{text}");
     assert!(
         text.contains(r#"["path:order", "path:shop"]"#) && text.contains("amount: /sum"),
@@ -153,6 +157,24 @@ fn with_flags(flags: &str) -> (String, String) {
     let output = shell(&home, &format!("\"$ONCEGATE\" init --upstream http://api.test {flags}"));
     let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     (said, fs::read_to_string(home.path().join("oncegate.yaml")).unwrap_or_default())
+}
+
+#[test]
+fn an_ignored_flag_gets_a_note_on_stderr_and_changes_nothing() {
+    for (start, flags) in [
+        (KEYS, "--key=A --key=B --all-writes --base-path=/a"),
+        ("--recipe stripe --order form:id", "--key=A"),
+        ("--upstream http://api.test --path /pay --caller X-Id --key-from /id", "--key=A"),
+    ] {
+        let init = format!("\"$ONCEGATE\" init {start}");
+        let output =
+            shell(&Home::new(), &format!("{init} --config a; {init} {flags} --config b; cmp a b"));
+        assert!(output.status.success(), "{output:?}");
+        let said = String::from_utf8(output.stderr).unwrap();
+        for flag in flags.split(' ').filter_map(|it| it.split('=').next()) {
+            assert!(said.contains(&format!("note: {flag} is ignored")), "{said}");
+        }
+    }
 }
 
 /// The dialogue gives the same reasons as the flags.

@@ -37,7 +37,21 @@ impl FirstConfig {
 
     /// The recipe for clients that repeat a key.
     pub(crate) fn keys(&self, site: FirstSite<'_>, verifier: Option<&FirstVerifier>) -> Recipe {
-        self.with_caller(self.filled(Kind::Keys, site, false), verifier)
+        self.keys_for(&[], site, verifier)
+    }
+
+    /// The same for these `methods`, or for POST and PATCH if there are none.
+    pub(crate) fn keys_for(
+        &self,
+        methods: &[String],
+        site: FirstSite<'_>,
+        verifier: Option<&FirstVerifier>,
+    ) -> Recipe {
+        let mut recipe = self.with_caller(self.filled(Kind::Keys, site, false, methods), verifier);
+        if !methods.is_empty() {
+            recipe.replace("POST and PATCH", &methods.join(" and "));
+        }
+        recipe
     }
 
     /// What `--key-from` writes without `--recipe`. Scripts rely on it, so it has no other answers.
@@ -47,7 +61,7 @@ impl FirstConfig {
         verifier: Option<&FirstVerifier>,
         parts: &[String],
     ) -> Recipe {
-        let mut recipe = self.with_caller(self.filled(Kind::Order, site, false), verifier);
+        let mut recipe = self.with_caller(self.filled(Kind::Order, site, false, &[]), verifier);
         recipe.set_order_key(parts);
         recipe.remove_with_comments("responses");
         recipe.remove_with_comments("response_rules");
@@ -59,7 +73,7 @@ impl FirstConfig {
     pub(crate) fn webhook(&self, site: FirstSite<'_>) -> Recipe {
         // As a prefix, `/` would ask for a signature in all other requests, like a login.
         let is_root = self.path.trim_end_matches('/').is_empty();
-        let (mut recipe, sender) = (self.filled(Kind::Webhook, site, is_root), &*self.caller);
+        let (mut recipe, sender) = (self.filled(Kind::Webhook, site, is_root, &[]), &*self.caller);
         recipe.set_title(EVENTS_TITLE);
         recipe.set_with_comment("store_key", STORES_EVENTS);
         recipe.set_name(sender);
@@ -83,11 +97,17 @@ impl FirstConfig {
         recipe
     }
 
-    fn filled(&self, kind: Kind, site: FirstSite<'_>, is_whole: bool) -> Recipe {
+    fn filled(
+        &self,
+        kind: Kind,
+        site: FirstSite<'_>,
+        is_whole: bool,
+        methods: &[String],
+    ) -> Recipe {
         let mut recipe = kind.recipe();
         recipe.set_title(TITLE);
         recipe.set_upstream(&self.upstream, site);
-        recipe.set_path(&self.path, is_whole, &[]);
+        recipe.set_path(&self.path, is_whole, methods);
         recipe.set("references", Recipe::NO_REFERENCES);
         recipe.set_with_comment("store_key", STORES_KEYS);
         recipe

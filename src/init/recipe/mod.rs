@@ -4,6 +4,7 @@ mod edit;
 mod existing;
 mod first;
 pub(super) mod outage;
+pub(super) mod retries;
 pub(super) mod routes;
 mod site;
 mod text;

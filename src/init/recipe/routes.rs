@@ -10,7 +10,7 @@ use oncegate_tower::routing::pattern::{PathPattern, PathTree};
 
 use super::{
     first::FirstConfig,
-    outage,
+    outage, retries,
     site::FirstSite,
     text::OTHERS,
     value::{literal, scope},
@@ -160,6 +160,8 @@ impl Group<'_> {
             lines.push(
                 "    fingerprint: { body: multipart } # a retry has a new boundary".to_owned(),
             );
+        } else if self.key.is_some_and(|key| !key.from.iter().any(|it| it.starts_with("form:"))) {
+            lines.push(format!("    {}", retries::ANY_ORDER));
         }
         lines.iter().flat_map(|line| ["  ", line, "\n"]).collect()
     }
@@ -179,6 +181,7 @@ fn protection(key: &Key, caller: &[String]) -> Vec<String> {
     }
     lines.extend_from_slice(caller);
     lines.push(format!("namespace: {}", key.namespace()));
+    lines.push(retries::APPROVAL.to_owned());
     lines.push("store_key: true".to_owned());
     lines
 }

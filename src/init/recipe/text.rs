@@ -320,13 +320,25 @@ impl Recipe {
         Setup::parse("", text.as_bytes(), environment).and_then(Setup::strict)
     }
 
+    /// The recipe with `/pay` in place of `/pay,` or `/pay;`. Scripts may pass such a path, so its warning
+    /// is no mistake.
+    fn without_last_sign(&self) -> Option<Self> {
+        let (path, rest) = self.get("match")?.rsplit_once('"')?;
+        let signs = [",", ";", "%2C", "%2c", "%3B", "%3b"];
+        let path = signs.into_iter().find_map(|sign| path.strip_suffix(sign))?;
+        let mut recipe = self.clone();
+        recipe.set("match", &format!("{path}\"{rest}"));
+        Some(recipe)
+    }
+
     /// What is wrong, and what to write.
     pub(crate) fn mistake(&self, environment: &dyn Environment) -> Option<String> {
         let mistakes = [Name::PathPattern, Name::ReferenceSensitive].map(|it| Some(it.as_str()));
         match self.load(environment) {
             Ok(loaded) => {
                 let found = loaded.warnings.iter().find(|it| mistakes.contains(&it.name()));
-                found.map(|warning| warning.text().to_owned())
+                let text = found?.text().to_owned();
+                self.without_last_sign().map_or(Some(text), |it| it.mistake(environment))
             }
             Err(errors) => errors.first().map(|error| error.text().to_owned()),
         }

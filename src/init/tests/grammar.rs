@@ -38,7 +38,7 @@ fn only_a_person_must_keep_to_the_grammar() {
         &["/status=declined/failed", "/status=declined.", "/status=!paid"][..],
         &["/order_id;", "form:order."],
         &["request.user", "user"],
-        &["/pay,", "/orders/ORDER-ID/pay"],
+        &["/pay,", "/pay;", "/orders/ORDER-ID/pay"],
     ];
     for ((flag, flags, good), answers) in QUESTIONS.into_iter().zip(answers) {
         for &answer in answers {
@@ -66,7 +66,7 @@ fn a_decline_that_describes_a_success_is_always_refused() {
             talk(ORDER, &["402", answer], true),
         ] {
             assert_has(&text, &["describes a success"]);
-            assert!(!text.contains("status: 2xx, body"), "{text}");
+            assert!(!text.contains("  - { status: 2xx, body"), "{text}");
         }
     }
     for answer in ["/id=null", "/paid=false", "/error/retryable=false", "/s=not_paid", "/error=1"] {

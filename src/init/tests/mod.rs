@@ -2,12 +2,14 @@
 
 mod adding;
 mod answers;
+mod flags;
 mod grammar;
 mod heap;
 mod openapi;
 mod outage;
 mod proxies;
 mod recipes;
+mod stores;
 mod targets;
 mod webhooks;
 

@@ -47,7 +47,7 @@ fn only_the_users_own_api_gets_keep_and_trusts_loopback() {
 fn a_container_is_asked_last_for_its_proxy_and_never_guesses() {
     for target in ["docker", "helm"] {
         let flags = format!("--for {target} {REMOTE} --path /pay");
-        let earlier = ["header", "X-Api-Key", "none"];
+        let earlier = ["header", "X-Api-Key", "none", "none", "embedded"];
         for (typed, reason, wanted, has_note) in [
             (&[][..], "", "", true),
             (&[""], "", "", true),

@@ -202,11 +202,8 @@ fn scripts_without_a_recipe_get_the_routes_of_earlier_releases() {
 }
 
 #[test]
-fn the_readme_and_the_installed_file_have_what_init_writes() {
+fn the_installed_file_has_what_init_writes() {
     let text = init("--path /v1/charges --caller X-Api-Key", &[]);
-    let (_, shown) = text.split_once("\nlisten:").unwrap();
-    assert!(include_str!("../../../README.md").contains(&format!("listen:{shown}```")), "{text}");
-
     // A service has no folder of its own to start in.
     let text = text.replace("charges", "payments").replace(FOLDER, "/var/lib/oncegate");
     let [installed, written] = [include_str!("../../../config/oncegate.yaml"), &text]

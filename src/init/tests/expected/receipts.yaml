@@ -30,6 +30,7 @@ routes:
       namespace: protected # stays the same if you rename the route
       # While the API fails, new keys are refused and stay free. With only one caller, a bad batch can block everybody.
       circuit_breaker: true
+      fingerprint: { body: json } # a retry may reorder its JSON; remove this if you add `unknown_outcome.retry`
       store_key: true # shows operators the key of a payment that needs a decision
       # Each server of the API must have the middleware. If your handlers call a provider, keep
       # `within` below the time for which it remembers a key. Stripe does for a day.

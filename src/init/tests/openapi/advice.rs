@@ -68,9 +68,9 @@ fn a_header_that_the_routes_ignore_is_named_and_an_account_is_suggested() {
         [2, 1, 0],
         "{text}"
     );
-    let read =
-        "[X-Api-Key, Tenant-Id, 'optional:Sub-Account']\n      fingerprint: { headers: Mode }";
-    assert!(!report(&api, &written(&api).replace("[X-Api-Key]", read)).contains("note:"));
+    let read = "[X-Api-Key, Tenant-Id, 'optional:Sub-Account']";
+    let text = written(&api).replace("[X-Api-Key]", read).replace("body: json", "headers: Mode");
+    assert!(!report(&api, &text).contains("note:"));
 }
 
 #[test]

@@ -119,7 +119,7 @@ paths:
     let config = load(&written(&api)).config;
     for (paths, mode) in [
         ("/fields /file /body /query /a/upload /twice", BodyMode::Multipart),
-        ("/empty /form /member /a/1", BodyMode::Raw),
+        ("/empty /form /member /a/1", BodyMode::Json { ignore: Vec::new() }),
     ] {
         for path in paths.split(' ') {
             let route = &config.routes[config.finder().find(&Method::POST, "", path).unwrap()];

@@ -249,6 +249,14 @@ proptest! {
 }
 
 #[test]
+fn yaml_that_only_lenient_parsers_read_is_to_be_converted() {
+    for text in ["info:\n  title: \"a\nb\"\n", "info:\n\ttitle: a\n"] {
+        let error = read_with(text, Options::default()).unwrap_err();
+        assert!(error.ends_with("convert the file to JSON"), "{error}");
+    }
+}
+
+#[test]
 fn a_misspelled_name_of_a_key_is_refused() {
     let files = ["shop.yaml", "bank.json"].map(|name| Path::new("tests/openapi").join(name));
     let load = |key: &str| Api::load(&files, Options { keys: &[key.to_owned()], base_path: None });
