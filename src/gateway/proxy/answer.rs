@@ -2,7 +2,8 @@
 
 use std::{
     fmt,
-    pin::Pin,
+    future::poll_fn,
+    pin::{Pin, pin},
     task::{Context, Poll, Waker, ready},
     time::Duration,
 };
@@ -11,7 +12,7 @@ use bytes::Bytes;
 use http_body::{Body, Frame, SizeHint};
 use hyper::body::Incoming;
 use oncegate_tower::call::UpstreamError;
-use tokio::time::Instant;
+use tokio::{task::unconstrained, time::Instant};
 
 use super::{
     endpoints::InFlight,
@@ -33,6 +34,16 @@ pub(super) struct Arriving {
     pub(super) link: Box<Link>,
     pub(super) in_flight: InFlight,
     pub(super) wait: Wait,
+    pub(super) surplus: Surplus,
+}
+
+/// What happens to a response that is longer than it declares. Its connection ends in both cases.
+#[derive(Clone, Copy)]
+pub(super) enum Surplus {
+    /// The call fails, because a cut response must neither be stored nor decide about a key.
+    Fails,
+    /// The client gets the declared bytes, as it would without the gateway.
+    Dropped,
 }
 
 /// What the connection's deadline limits.
@@ -121,10 +132,14 @@ impl UpstreamBody {
         let Some(mut arriving) = self.arriving.take() else { return Ok(()) };
         let link = &mut arriving.link;
         if !link.is_reusable() {
-            link.drive(cx);
-        }
-        if let Some(surplus) = link.surplus() {
-            return Err(surplus);
+            // If the task has used up the runtime's budget, hyper would report surplus bytes too late.
+            let driving = unconstrained(poll_fn(|cx| {
+                link.drive(cx);
+                Poll::Ready(link.take_surplus())
+            }));
+            if pin!(driving).poll(cx) == Poll::Ready(true) {
+                arriving.surplus.report(&arriving.in_flight)?;
+            }
         }
         self.arriving = arriving.end();
         Ok(())
@@ -168,6 +183,25 @@ fn interrupted(error: hyper::Error) -> UpstreamError {
     UpstreamError::Interrupted(error.into())
 }
 
+// === impl Surplus ===
+
+impl Surplus {
+    /// Warns in both cases, so that shadow mode shows what will fail with protection.
+    #[cold]
+    pub(super) fn report(self, in_flight: &InFlight) -> Result<(), UpstreamError> {
+        const CAUSE: &str = "the response is longer than its Content-Length or its chunks declare";
+        tracing::warn!(
+            endpoint = %in_flight.address(),
+            "{CAUSE}, which cuts an unprotected response and fails a protected call; \
+             let the API count bytes, not characters"
+        );
+        match self {
+            Self::Fails => Err(UpstreamError::Interrupted(CAUSE.into())),
+            Self::Dropped => Ok(()),
+        }
+    }
+}
+
 // === impl Arriving ===
 
 impl Arriving {
@@ -179,7 +213,7 @@ impl Arriving {
 
     /// Handles the connection of a complete answer. Returns it if a keyed request still needs it.
     fn end(self) -> Option<Self> {
-        let Self { mut link, in_flight, wait } = self;
+        let Self { mut link, in_flight, wait, surplus } = self;
         if link.is_reusable() {
             link.finish();
             in_flight.pool().put(link);
@@ -189,7 +223,7 @@ impl Arriving {
             rest::spawn(link, in_flight);
         } else {
             link.set_deadline(link.deadline().min(Instant::now() + MAX_REST_PAUSE));
-            return Some(Self { link, in_flight, wait: Wait::Rest });
+            return Some(Self { link, in_flight, wait: Wait::Rest, surplus });
         }
         None
     }

@@ -10,6 +10,7 @@ use oncegate_tower::call::Delivery;
 use tokio::time::Instant;
 
 use super::{
+    answer::Surplus,
     body::RequestBody,
     expect,
     link::{Failure, Link},
@@ -23,6 +24,7 @@ pub(super) struct Call {
     pub(super) deadline: Instant,
     pub(super) client: Option<ClientUpgrade>,
     pub(super) delivery: Option<Arc<Delivery>>,
+    pub(super) surplus: Surplus,
     /// Set when the upstream has refused `Expect`. Its address can then get the request again, without it.
     pub(super) is_repeated: bool,
 }

@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{
     Endpoint, Settings,
-    answer::{Arriving, UpstreamBody, Wait},
+    answer::{Arriving, Surplus, UpstreamBody, Wait},
     body::RequestBody,
     call::Call,
     connect::{ConnectError, Connector},
@@ -127,7 +127,15 @@ impl Upstream {
         &self,
         mut request: impl BorrowMut<Request<RequestBody>>,
     ) -> Result<Response<UpstreamBody>, UpstreamError> {
-        let request = request.borrow_mut();
+        self.forward_with(request.borrow_mut(), Surplus::Fails).await
+    }
+
+    /// Like [`forward`](Self::forward). `surplus` applies only to a request without a key.
+    pub(super) async fn forward_with(
+        &self,
+        request: &mut Request<RequestBody>,
+        surplus: Surplus,
+    ) -> Result<Response<UpstreamBody>, UpstreamError> {
         let gate = request.extensions_mut().remove::<Gate>();
         let delivery =
             gate.as_ref().and_then(|_| request.extensions_mut().remove::<Arc<Delivery>>());
@@ -155,7 +163,9 @@ impl Upstream {
         let deadline = started + self.timeout(is_keyed);
         let deadline = delivery.as_ref().map_or(deadline, |it| it.deadline(deadline));
         let request = Some(std::mem::take(request));
-        let mut call = Call { request, gate, deadline, client, delivery, is_repeated: false };
+        let surplus = if is_keyed { Surplus::Fails } else { surplus };
+        let mut call =
+            Call { request, gate, deadline, client, delivery, surplus, is_repeated: false };
         let mut cause = None;
         let mut tried = Vec::new();
         while let Some(address) = self.endpoints.next(&tried, is_keyed, deadline).await {
@@ -309,10 +319,8 @@ impl Upstream {
         // bytes must not become part of the next answer.
         let has_no_body =
             matches!(response.status(), StatusCode::NO_CONTENT | StatusCode::NOT_MODIFIED);
-        let surplus = link.surplus();
-        let is_complete = has_no_body && (call.gate.is_some() || surplus.is_some());
-        if let Some(surplus) = surplus.filter(|_| !has_no_body) {
-            return Err(Failure::Final(surplus));
+        if link.take_surplus() && !has_no_body {
+            call.surplus.report(&in_flight).map_err(Failure::Final)?;
         }
         link.read_keep_alive(response.status(), response.headers());
         let (mut head, incoming) = response.into_parts();
@@ -324,7 +332,7 @@ impl Upstream {
             let error = "the answer is in a transfer coding other than chunked".into();
             return Err(Failure::Final(UpstreamError::Interrupted(error)));
         }
-        if is_complete {
+        if has_no_body && call.gate.is_some() {
             link.exchange().set_last();
         }
         let wait = if call.gate.is_some() {
@@ -332,7 +340,8 @@ impl Upstream {
         } else {
             Wait::Piece(self.settings.stream_timeout)
         };
-        let body = UpstreamBody::new(incoming, Arriving { link, in_flight, wait });
+        let body =
+            UpstreamBody::new(incoming, Arriving { link, in_flight, wait, surplus: call.surplus });
         Ok(Response::from_parts(head, body))
     }
 

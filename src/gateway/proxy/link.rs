@@ -294,8 +294,9 @@ impl Link {
         self.max_idle
     }
 
-    /// Returns an error if the upstream sent more bytes than its answer has.
-    pub(super) fn surplus(&mut self) -> Option<UpstreamError> {
+    /// Whether the connection has ended because the upstream sent more bytes than its answer has. Returns
+    /// true only once.
+    pub(super) fn take_surplus(&mut self) -> bool {
         // hyper has no predicate for its error "unexpected message". It has no source and is none
         // of the kinds below.
         let is_surplus = matches!(&self.end, Some(Err(error)) if error.source().is_none()
@@ -303,13 +304,10 @@ impl Link {
             && !error.is_canceled()
             && !error.is_closed()
             && !error.is_user());
-        match self.end.take_if(|_| is_surplus)? {
-            Ok(()) => None,
-            Err(error) => {
-                self.end = Some(Ok(()));
-                Some(UpstreamError::Interrupted(error.into()))
-            }
+        if is_surplus {
+            self.end = Some(Ok(()));
         }
+        is_surplus
     }
 
     /// Ends the exchange: closing the connection no longer aborts a call.

@@ -17,7 +17,11 @@ use oncegate_tower::call::UpstreamError;
 use tokio::time::Instant;
 use tower::Service;
 
-use super::{answer::UpstreamBody, body::RequestBody, forward::Upstream};
+use super::{
+    answer::{Surplus, UpstreamBody},
+    body::RequestBody,
+    forward::Upstream,
+};
 use crate::gateway::hang_up;
 
 const TARGET: &str = "oncegate::gateway::proxy::forward";
@@ -52,7 +56,7 @@ impl Forward {
         let trace = request.extensions_mut().remove::<Trace>().unwrap_or_default();
         let span = trace.call(upstream.name());
         span.propagate(request.headers_mut());
-        let answered = upstream.forward(request).await;
+        let answered = upstream.forward_with(request, Surplus::Dropped).await;
         match &answered {
             Ok(response) => span.answered(response.status()),
             Err(error) => span.failed(error.label()),

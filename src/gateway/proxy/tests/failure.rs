@@ -5,9 +5,16 @@ use std::{sync::Arc, time::Duration};
 use http_body_util::BodyExt;
 use oncegate_ledger::Gate;
 use oncegate_tower::call::UpstreamError;
-use tokio::{sync::oneshot, time::timeout};
+use tokio::{
+    sync::oneshot,
+    task::coop::consume_budget,
+    time::{sleep, timeout},
+};
 
-use super::support::*;
+use super::{
+    rig::{Kind, Rig},
+    support::*,
+};
 use crate::gateway::proxy::Upstream;
 
 /// The error of a keyed request to an upstream that answers with `answer` and closes.
@@ -46,6 +53,30 @@ async fn an_answer_that_is_cut_too_long_or_malformed_is_an_interruption() {
     }
 }
 
+/// The runtime gives a task 128 units for each poll.
+#[tokio::test(start_paused = true)]
+async fn a_busy_task_notices_bytes_beyond_a_keyed_response() {
+    for spent in 124..=128 {
+        let mut rig = Rig::in_memory(Kind::Protected, |_| {});
+        let upstream = Arc::clone(&rig.upstream);
+        let (response, mut api) = tokio::join!(upstream.forward(keyed("/", "x").0), async {
+            let mut api = rig.accept().await;
+            api.write("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n").await;
+            api
+        });
+        api.write("123").await;
+        sleep(Duration::from_millis(10)).await;
+
+        for _ in 0..spent {
+            consume_budget().await;
+        }
+
+        let read = text(response).await;
+        assert!(matches!(read, Err(UpstreamError::Interrupted(_))), "{spent}: {read:?}");
+    }
+}
+
+/// A probe calls the API like this, and must not judge a cut response.
 #[tokio::test]
 async fn bytes_beyond_an_answer_make_it_fail() {
     within(async {
