@@ -74,6 +74,19 @@ async fn each_protected_request_can_have_a_connection_of_its_own() {
 }
 
 #[tokio::test]
+async fn no_request_follows_a_protected_204_or_304() {
+    for status in ["204 No Content", "304 Not Modified"] {
+        let upstream =
+            Upstream::always(vec![Step::Write(format!("HTTP/1.1 {status}\r\n\r\n").into())]);
+        let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
+        for key in ["first", "next"] {
+            assert_eq!(gateway.ask(&post(key)).await.status.to_string(), status[..3]);
+        }
+        assert_eq!(upstream.connections(), 2, "{status}");
+    }
+}
+
+#[tokio::test]
 async fn the_body_of_a_204_is_never_sent_as_another_answer() {
     let surplus = "HTTP/1.1 204 No Content\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n";
     let upstream = Upstream::always(vec![Step::Write(surplus.into())]);

@@ -1,6 +1,6 @@
 //! Sends the rest of a request whose response has come first, or cuts it off.
 //!
-//! An API that responds with success may still read the body. A keyed call sends it before its response
+//! An API that responds below 400 may still read the body. A keyed call sends it before its response
 //! ends, and so within its attempt: later bytes could overlap the next one. Other calls send it in a task.
 
 use std::{
@@ -10,10 +10,7 @@ use std::{
     time::Duration,
 };
 
-use http::{
-    HeaderMap, Response,
-    header::{CONNECTION, CONTENT_LENGTH},
-};
+use http::{Response, header::CONTENT_LENGTH};
 use oncegate_tower::{arbiter::Share, call::Sending};
 use tokio::time::{Instant, timeout};
 
@@ -52,26 +49,20 @@ pub(super) fn decide<B>(link: &mut Link, response: &mut Response<B>) {
         response.extensions_mut().insert(sending);
         inner.still_sends = Some(still_sends);
     }
-    let is_success = response.status().is_success();
+    let is_accepted = response.status().is_success() || response.status().is_redirection();
     // A refusal without a length may not end before the API has the body. It is cut at that end.
-    let is_refused = !is_success && response.headers().contains_key(CONTENT_LENGTH);
+    let is_refused = !is_accepted && response.headers().contains_key(CONTENT_LENGTH);
     if is_refused || inner.stage != Stage::Sent {
         inner.upload = Upload::Cut;
         drop(inner);
         // This drops the client's body. The response's body drives the connection again before it waits.
         return link.drive(&mut Context::from_waker(Waker::noop()));
     }
-    // Until its response ends, even an API that will close gets the body. It may be responding to it.
-    inner.sends_on = is_success && !says_close(response.headers());
+    // `Connection: close` makes no difference, because an API can read the body before it closes.
+    inner.sends_on = is_accepted;
     if inner.sends_on && inner.gate.is_none() {
         response.extensions_mut().insert(SendsOn(Arc::clone(link.exchange())));
     }
-}
-
-fn says_close(headers: &HeaderMap) -> bool {
-    let lines = headers.get_all(CONNECTION).iter();
-    let mut options = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b','));
-    options.any(|option| option.trim_ascii().eq_ignore_ascii_case(b"close"))
 }
 
 /// Sends the rest of a request without a key. If the runtime drops the task, the connection is reset.

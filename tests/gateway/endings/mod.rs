@@ -1,6 +1,7 @@
 //! How exchanges end. In each row of the table, a client and an API act on raw sockets, and then
 //! the next request must work.
 
+mod lengths;
 mod peers;
 mod scene;
 mod sockets;
@@ -166,6 +167,7 @@ fn apis_that_end() -> Vec<Row> {
 #[rustfmt::skip]
 fn early_responses() -> Vec<Row> {
     let page = ApiSends("HTTP/1.1 403 Forbidden\r\nContent-Length: 8000000\r\n\r\n");
+    let redirect = ApiSends("HTTP/1.1 303 See Other\r\nLocation: /paid\r\nContent-Length: 0\r\n\r\n");
     let closing = ApiSends("HTTP/1.1 201 Created\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
     vec![
         ("401", STREAMED, vec![SMALL_HEAD, SendsBody(1000), ApiGetsHead, REFUSED, GetsLast(401), SendsBody(1000), GetsRest(""), ApiSeesEnd]),
@@ -177,7 +179,12 @@ fn early_responses() -> Vec<Row> {
         ("201", STREAMED, vec![SMALL_HEAD, ApiGetsHead, CREATED, GetsLast(201), Passes(2000), GetsRest(""), ApiSeesEnd]),
         ("201 to a large body", STREAMED, vec![LARGE_HEAD, ApiGetsHead, CREATED, GetsLast(201), Passes(LARGE), GetsRest(""), ApiSeesEnd]),
         ("201, and the client leaves", STREAMED, vec![CHUNKED_HEAD, Sends("2\r\nhi\r\n"), ApiGetsHead, CREATED, GetsLast(201), ClientEnds(Close), ApiSeesEnd]),
-        ("201 that closes", STREAMED, vec![HUGE_HEAD, ApiGetsHead, closing, SendsBody(HUGE), GetsLast(201), GetsRest(""), ApiSeesEnd]),
+        ("201 that closes", STREAMED, vec![HUGE_HEAD, ApiGetsHead, closing, GetsLast(201), ApiEnds(Close), SendsBody(HUGE), GetsRest("")]),
+        ("201 that closes", &[Protected], vec![LARGE_HEAD, SendsBody(LARGE), ApiGetsHead, closing, ApiEnds(Close), Gets(201), IsReplayed]),
+        ("201 that closes after the body", STREAMED, vec![LARGE_HEAD, ApiGetsHead, closing, GetsLast(201), Passes(LARGE), GetsRest(""), ApiSeesEnd]),
+        ("201 that closes after the body", &[Protected], vec![LARGE_HEAD, SendsBody(LARGE), ApiGetsHead, closing, ApiGetsBody(LARGE), Gets(201), ApiSeesEnd, IsReplayed]),
+        ("303", STREAMED, vec![LARGE_HEAD, ApiGetsHead, redirect, GetsLast(303), Passes(LARGE), GetsRest(""), ApiSeesEnd]),
+        ("303", &[Protected], vec![LARGE_HEAD, SendsBody(LARGE), ApiGetsHead, redirect, ApiGetsBody(LARGE), Gets(303), ApiSeesEnd]),
         ("201", &[Protected], vec![LARGE_HEAD, SendsBody(LARGE), ApiGetsHead, CREATED, ApiGetsBody(LARGE), Gets(201), ApiSeesEnd, IsReplayed]),
     ]
 }

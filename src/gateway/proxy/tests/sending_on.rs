@@ -16,10 +16,10 @@ use oncegate_core::BoxError;
 use oncegate_ledger::{Gate, Lease};
 use oncegate_tower::idempotency::Shared;
 use tokio::{
-    io::AsyncReadExt,
+    io::{AsyncReadExt, AsyncWriteExt},
     sync::mpsc,
     task::yield_now,
-    time::{Instant, sleep, timeout},
+    time::{Instant, advance, sleep, timeout},
 };
 use tower::ServiceExt;
 
@@ -45,12 +45,16 @@ fn upload() -> (Request<Pieces>, Feed) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn after_a_success_the_api_gets_the_whole_body_and_no_other_request() {
+async fn after_a_status_below_400_the_api_gets_the_whole_body_and_no_other_request() {
     for response in [
         CREATED,
         "HTTP/1.1 204 No Content\r\n\r\n",
         "HTTP/1.1 202 Accepted\r\ncontent-length: 0\r\n\r\n",
         "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n",
+        "HTTP/1.1 201 Created\r\nconnection: x, Close\r\ncontent-length: 2\r\n\r\nok",
+        "HTTP/1.1 303 See Other\r\nlocation: /paid\r\ncontent-length: 0\r\n\r\n",
+        "HTTP/1.1 302 Found\r\nconnection: close\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\r\n",
+        "HTTP/1.1 307 Temporary Redirect\r\ncontent-length: 0\r\n\r\n",
         "HTTP/1.0 200 OK\r\ncontent-length: 2\r\n\r\nok",
     ] {
         for (kind, length) in KINDS.into_iter().flat_map(|it| [(it, LARGE), (it, SMALL)]) {
@@ -70,17 +74,18 @@ async fn after_a_success_the_api_gets_the_whole_body_and_no_other_request() {
             } else {
                 (within(client).await.unwrap().0, api.rest().await)
             };
-            assert_eq!((status / 100, body.len(), is_clean), (2, length, true), "{case}");
+            assert_eq!(status.to_string(), response[9..12], "{case}");
+            assert_eq!((body.len(), is_clean), (length, true), "{case}");
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn after_another_status_or_a_close_not_even_the_kernel_sends_more() {
+async fn after_a_refusal_not_even_the_kernel_sends_more() {
     for response in [
         "HTTP/1.1 429 Too Many Requests\r\ncontent-length: 2\r\n\r\nno",
-        "HTTP/1.1 307 Temporary Redirect\r\ncontent-length: 0\r\n\r\n",
-        "HTTP/1.1 201 Created\r\nconnection: x, Close\r\ncontent-length: 2\r\n\r\nok",
+        "HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n",
+        "HTTP/1.1 500 Oops\r\nconnection: close\r\ncontent-length: 2\r\n\r\nno",
     ] {
         for (kind, length) in KINDS.into_iter().flat_map(|it| [(it, LARGE), (it, SMALL)]) {
             let case = format!("{kind:?}, {length} bytes, {response:?}");
@@ -299,5 +304,48 @@ async fn a_body_that_the_client_breaks_off_ends_with_a_reset() {
         drop(feed.send(Err("the client is gone".into())).await);
 
         assert_eq!(api.rest().await, (Vec::new(), false), "{response:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_redirect_or_a_closing_success_waits_only_one_pause_for_an_api_that_reads_nothing() {
+    for head in ["303 See Other", "201 Created\r\nconnection: close"] {
+        let mut rig = Rig::in_memory(Kind::Protected, |_| {});
+        let (client, mut api) = rig.send(payment(bytes(LARGE))).await;
+        let started = Instant::now();
+
+        api.write(&format!("HTTP/1.1 {head}\r\ncontent-length: 2\r\n\r\nok")).await;
+
+        assert_eq!(client.await.unwrap().0.to_string(), head[..3]);
+        assert_eq!(started.elapsed().as_secs(), MAX_REST_PAUSE.as_secs(), "{head}");
+        assert!(api.rest().await.0.len() < LARGE, "{head}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_large_response_that_waits_for_its_request_is_bounded_in_time_and_memory() {
+    for (memory, sent, status) in
+        [(64 << 20, 100_000, 504), (2 << 20, 3 << 20, 502), (64 << 20, 17 << 20, 502)]
+    {
+        let mut rig = Rig::over_tcp(Kind::Protected, |_| {});
+        rig.shared.buffered.resize(memory, memory);
+        let (client, mut api) = rig.send(payment(bytes(LARGE))).await;
+
+        api.write("HTTP/1.1 200 OK\r\ncontent-length: 99000000\r\n\r\n").await;
+        // The gateway may reset the connection first.
+        drop(api.0.write_all(&vec![b'r'; sent]).await);
+        if status == 504 {
+            for _ in 0..1000 {
+                yield_now().await;
+            }
+            // A deadline that is missed by more would wait once again.
+            advance(rig.upstream.timeout(true) + Duration::from_millis(1)).await;
+        }
+
+        assert_eq!(within(client).await.unwrap().0, status, "{sent} bytes");
+        assert!(api.rest().await.0.len() < SMALL, "{sent} bytes");
+        let retry = rig.gateway.oneshot(payment(bytes(LARGE))).await.unwrap();
+        let problem = retry.into_body().collect().await.unwrap().to_bytes();
+        assert!(String::from_utf8_lossy(&problem).contains("outcome-unknown"), "{problem:?}");
     }
 }
