@@ -44,6 +44,29 @@ async fn no_request_reaches_the_upstream_inside_another() {
     }
 }
 
+/// A proxy in front could take that line feed for the end of the request.
+#[tokio::test]
+async fn a_bare_line_feed_in_trailers_is_refused() {
+    let upstream = Upstream::start();
+    let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
+    for trailers in ["A: b\nC: d\r\n", "A: b\n\r\n", "\nA: b\r\n", "A: b\r\n\nC: d\r\n"] {
+        for target in ["/v1/charges", "/elsewhere"] {
+            let mut request = post("k").to(target).body("").head();
+            request.truncate(request.len() - 2);
+            let rest = format!("Transfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n{trailers}\r\n");
+            request.extend_from_slice(rest.as_bytes());
+            let mut client = Client::connect(gateway.address).await;
+
+            client.send_bytes(&request).await;
+
+            assert_eq!(client.answer().await.status, 400, "{target}: {trailers:?}");
+            assert!(client.is_closed().await, "{target}: {trailers:?}");
+        }
+    }
+    assert_eq!(gateway.ask(&post("k")).await.status, 201);
+    assert_eq!(upstream.count(), 1);
+}
+
 /// Load balancers that are set to HTTPS do this every second.
 #[tokio::test]
 async fn clients_of_another_protocol_get_an_answer_and_leave_one_warning() {
