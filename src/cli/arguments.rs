@@ -47,7 +47,8 @@ pub(super) enum Command {
     Init(Box<Init>),
     /// Run a gateway with a sample payment API, and print commands to try.
     ///
-    /// Needs no configuration file and no other server. Everything stays in memory and on loopback.
+    /// Needs no configuration file and no other server. Without `--zookeeper`, everything stays in memory
+    /// and on loopback.
     Demo(Demo),
     /// Check a configuration file. Prints all errors, or all warnings.
     ///
@@ -185,6 +186,10 @@ pub(super) struct Demo {
     /// Send a little varied traffic, so that the console has something to show.
     #[arg(long, conflicts_with = "tls")]
     pub(super) traffic: bool,
+    /// Store the keys in these ZooKeeper servers, like `zk1:2181,zk2:2181`, under a new root. The demo
+    /// deletes that root when it stops.
+    #[arg(long, value_name = "SERVERS")]
+    pub(super) zookeeper: Option<crate::demo::zookeeper::Ensemble>,
 }
 
 #[derive(Debug, Subcommand)]

@@ -66,9 +66,13 @@ pub(super) fn init(arguments: &Init) -> Exit {
 }
 
 pub(super) fn demo(arguments: &arguments::Demo) -> Exit {
-    let &arguments::Demo { listen, api, admin, tls, traffic } = arguments;
+    let &arguments::Demo { listen, api, admin, tls, traffic, .. } = arguments;
     let settings = demo::Settings { listen, api, admin, tls, traffic };
-    with_runtime(async { demo::run(settings, |tour| say(io::stdout(), tour)).await })
+    let print = |text: String| say(io::stdout(), text);
+    match &arguments.zookeeper {
+        Some(ensemble) => with_runtime(ensemble.run(settings, print)),
+        None => with_runtime(demo::run(settings, print)),
+    }
 }
 
 pub(super) fn check(file: &Path, api: &OpenApi) -> Exit {

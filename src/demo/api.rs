@@ -6,6 +6,7 @@
 //! |----------|--------------------------------------------------------------------|
 //! | `real`   | charges, and takes as long as many real APIs: up to 250 ms         |
 //! | `slow`   | charges, then takes three seconds to answer                        |
+//! | `hold`   | charges, then waits for `POST /release`, at most for 25 seconds    |
 //! | `fail`   | charges, then answers 500                                          |
 //! | `cut`    | charges, then breaks the connection in the middle of the answer    |
 //! | `lost`   | breaks the connection without charging                             |
@@ -34,13 +35,21 @@ use oncegate_core::domain::{Clock, without_bom};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use tokio::{net::TcpListener, time::sleep};
+use tokio::{
+    net::TcpListener,
+    sync::Notify,
+    time::{sleep, timeout},
+};
 
 /// How long `slow` takes.
 pub(super) const SLOW: Duration = Duration::from_secs(3);
 
+/// The longest `hold`. It ends before the gateway's `request_timeout`.
+const HOLD: Duration = Duration::from_secs(25);
+
+/// All charges, and the signal that ends each `hold`.
 #[derive(Clone, Debug, Default)]
-struct Charges(Arc<Mutex<Vec<Charge>>>);
+struct Charges(Arc<Mutex<Vec<Charge>>>, Arc<Notify>);
 
 /// A charge that was made.
 #[derive(Clone, Debug, Serialize)]
@@ -79,6 +88,7 @@ pub(super) async fn serve(listener: TcpListener, more: Router) {
         .route("/v1/payments", post(charge).get(find))
         .route("/checkout", post(charge))
         .route("/executions", get(count))
+        .route("/release", post(release))
         .with_state(Charges::default())
         .merge(more);
     if let Err(error) = axum::serve(listener, router).await {
@@ -98,16 +108,22 @@ async fn charge(State(charges): State<Charges>, headers: HeaderMap, body: Bytes)
     if effect == "lost" {
         return cut();
     }
+    let released = charges.1.notified();
     let charge = charges.execute(order, &headers);
     match effect {
         "real" => sleep(Duration::from_millis(50 + charge.amount % 200)).await,
         "slow" => sleep(SLOW).await,
+        "hold" => timeout(HOLD, released).await.unwrap_or_default(),
         "fail" => return (StatusCode::INTERNAL_SERVER_ERROR, json(&charge)).into_response(),
         "cut" => return cut(),
         _ => {}
     }
     let location = format!("/v1/charges/{}", charge.id);
     (StatusCode::CREATED, [(header::LOCATION, location)], json(&charge)).into_response()
+}
+
+async fn release(State(charges): State<Charges>) {
+    charges.1.notify_waiters();
 }
 
 async fn list(State(charges): State<Charges>) -> Response {

@@ -5,6 +5,7 @@ mod certificate;
 mod tour;
 mod traffic;
 mod transfers;
+pub(crate) mod zookeeper;
 
 use std::{io, net::SocketAddr};
 
@@ -55,13 +56,25 @@ const CONFIG: &str = include_str!("../../config/demo.yaml");
 
 /// Runs until it is stopped. Passes the tour to `print` when everything is ready.
 pub async fn run(settings: Settings, print: impl FnOnce(String)) -> Result<(), DemoError> {
+    serve(settings, configuration(settings), None, print).await
+}
+
+async fn serve(
+    settings: Settings,
+    mut config: Model,
+    znodes: Option<tour::Znodes<'_>>,
+    print: impl FnOnce(String),
+) -> Result<(), DemoError> {
     let cannot_listen = |source| DemoError::Api { address: settings.api, source };
     let api = TcpListener::bind(settings.api).await.map_err(cannot_listen)?;
     let api_address = api.local_addr().map_err(cannot_listen)?;
     let serving = tokio::spawn(api::serve(api, transfers::router()));
     let certificate = settings.tls.then(|| Certificate::create(settings.listen)).transpose();
     let certificate = certificate.map_err(DemoError::Certificate)?;
-    let mut config = configuration(settings, api_address);
+    for upstream in &mut config.upstreams {
+        upstream.settings.endpoints =
+            vec![Endpoint { host: api_address.ip().to_string(), port: api_address.port() }];
+    }
     let http2 = config.listen.http2;
     config.listen.tls = certificate.as_ref().map(|certificate| certificate.settings(http2));
     let trusted = certificate.as_ref().map(Certificate::path);
@@ -72,12 +85,9 @@ pub async fn run(settings: Settings, print: impl FnOnce(String)) -> Result<(), D
         Inherited::default(),
         app::IfMissing::Default,
         |addresses| {
-            if settings.traffic {
-                print(tour::with_traffic(addresses, api_address));
-                sending = Some(tokio::spawn(traffic::run(addresses.public)));
-            } else {
-                print(tour::text(addresses, api_address, trusted.as_deref()));
-            }
+            let text = tour::template(settings.traffic, znodes);
+            print(tour::addressed(&text, addresses, api_address, trusted.as_deref()));
+            sending = settings.traffic.then(|| tokio::spawn(traffic::run(addresses.public)));
         },
     )
     .await;
@@ -106,7 +116,7 @@ fn in_flags(error: RunError) -> RunError {
     }
 }
 
-fn configuration(settings: Settings, api: SocketAddr) -> Model {
+fn configuration(settings: Settings) -> Model {
     let environment = std::collections::BTreeMap::<String, String>::new();
     let loaded = Setup::parse("demo.yaml", CONFIG.as_bytes(), &environment);
     let mut config = loaded.expect("the built-in file is valid, as its test shows").config;
@@ -119,10 +129,6 @@ fn configuration(settings: Settings, api: SocketAddr) -> Model {
     // Fits any usual limit of open files, so that the log has no warning about it.
     config.listen.limits.max_connections = 200;
     config.limits.max_in_flight = 200;
-    for upstream in &mut config.upstreams {
-        upstream.settings.endpoints =
-            vec![Endpoint { host: api.ip().to_string(), port: api.port() }];
-    }
     config
 }
 
@@ -143,16 +149,13 @@ mod tests {
     #[test]
     fn the_built_in_configuration_is_valid() {
         let any: SocketAddr = ([127, 0, 0, 1], 0).into();
-        let config = configuration(
-            Settings {
-                listen: any,
-                api: any,
-                admin: ([127, 0, 0, 1], 1).into(),
-                tls: false,
-                traffic: false,
-            },
-            ([127, 0, 0, 1], 9).into(),
-        );
+        let config = configuration(Settings {
+            listen: any,
+            api: any,
+            admin: ([127, 0, 0, 1], 1).into(),
+            tls: false,
+            traffic: false,
+        });
         assert_eq!(config.routes.len(), 5);
         assert_eq!(config.ledger.kind, LedgerKindModel::Embedded(Durability::Memory));
     }

@@ -4,8 +4,17 @@ use std::{net::SocketAddr, path::Path};
 
 use crate::app::Addresses;
 
-/// `text` replaces the names in braces.
-const TOUR: &str = r#"The oncegate demo is running on loopback. It stores everything in memory. Ctrl-C stops it.
+/// Where the demo's keys are in ZooKeeper.
+#[derive(Clone, Copy)]
+pub(super) struct Znodes<'a> {
+    pub(super) servers: &'a str,
+    pub(super) root: &'a str,
+    /// The znode of the key in [`LOCK`].
+    pub(super) key: &'a str,
+}
+
+/// The functions below replace the names in braces.
+const TOUR: &str = r#"The oncegate demo is running on loopback. It stores everything in {store}. Ctrl-C stops it.
 
   console     http://{admin}/
   gateway     {scheme}://{gateway}
@@ -81,7 +90,7 @@ Paste these commands into a second terminal.
 "#;
 
 /// What the demo prints if it sends requests itself. Then the tour's numbers would be wrong.
-const WITH_TRAFFIC: &str = "The oncegate demo is running on loopback, and sends itself payments. It stores everything in memory.
+const WITH_TRAFFIC: &str = "The oncegate demo is running on loopback, and sends itself payments. It stores everything in {store}.
 Ctrl-C stops it.
 
   console     http://{admin}/
@@ -95,22 +104,51 @@ whether one ran, ask the API for its key:
 
 ";
 
-pub(super) fn with_traffic(gateway: Addresses, api: SocketAddr) -> String {
-    addressed(WITH_TRAFFIC, gateway, api)
+/// Follows either text if the demo uses ZooKeeper.
+const LOCK: &str = r#"See a key's lock in ZooKeeper. The demo writes only below {root}, and deletes
+that znode when it stops. The first line adds the folder in which Debian has zkCli.sh.
+
+   PATH=$PATH:/usr/share/zookeeper/bin
+   KEY={key}
+
+Paste these two lines together. The API holds the charge for up to 25 seconds. In that time, the key
+has a lock and a record: [_c_…-lock-0000000000, record]
+
+   curl -s {url}/v1/charges -H 'X-Api-Key: shop-1' -H 'Idempotency-Key: order-lock' -H 'X-Demo: hold' -d '{"amount": 13, "currency": "eur"}' &
+   sleep 1; zkCli.sh -server '{servers}' ls $KEY
+
+Let the API respond. The lock is gone, and the record has the response:
+
+   curl -s -X POST http://{api}/release; wait $!
+   zkCli.sh -server '{servers}' ls $KEY
+   zkCli.sh -server '{servers}' get $KEY/record
+
+"#;
+
+/// The text for [`addressed`].
+pub(super) fn template(has_traffic: bool, znodes: Option<Znodes<'_>>) -> String {
+    let text = if has_traffic { WITH_TRAFFIC } else { TOUR };
+    let Some(Znodes { servers, root, key }) = znodes else {
+        return text.replace("{store}", "memory");
+    };
+    let lock = LOCK.replace("{root}", root).replace("{key}", key).replace("{servers}", servers);
+    text.replace("{store}", "ZooKeeper") + &lock
 }
 
 /// With `certificate`, the gateway speaks HTTPS, and curl must trust this file.
-pub(super) fn text(gateway: Addresses, api: SocketAddr, certificate: Option<&Path>) -> String {
+pub(super) fn addressed(
+    text: &str,
+    gateway: Addresses,
+    api: SocketAddr,
+    certificate: Option<&Path>,
+) -> String {
     let (scheme, trust) = match certificate {
         Some(file) => ("https", format!("--cacert '{}' ", file.display())),
         None => ("http", String::new()),
     };
-    let tour = TOUR.replace("{url}", &format!("{trust}{scheme}://{{gateway}}"));
-    addressed(&tour.replace("{scheme}", scheme), gateway, api)
-}
-
-fn addressed(text: &str, gateway: Addresses, api: SocketAddr) -> String {
-    text.replace("{gateway}", &gateway.public.to_string())
+    text.replace("{url}", &format!("{trust}{scheme}://{{gateway}}"))
+        .replace("{scheme}", scheme)
+        .replace("{gateway}", &gateway.public.to_string())
         .replace("{admin}", &gateway.admin.to_string())
         .replace("{api}", &api.to_string())
 }

@@ -33,6 +33,7 @@ mod session;
 mod settings;
 mod sweep;
 mod switch;
+mod temporary;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -50,6 +51,8 @@ use tokio::{
     time::{Instant, timeout},
 };
 
+#[doc(hidden)]
+pub use self::temporary::{RootSession, TemporaryRoot};
 pub use self::{
     agreement::{RebindError, identity, rebind},
     backend::{accept_record_loss, leave_records},
