@@ -10,7 +10,7 @@ key=$(fresh_key)
 count_from_here
 
 # The demo takes three seconds. For other APIs, set HANG_UP_AFTER to less than they take.
-if curl -s --max-time "${HANG_UP_AFTER:-1}" -o "$WORK/early.body" -X POST "$URL" \
+if curl -s --max-time "${HANG_UP_AFTER:-1}" -o "$WORK/early.body" -X "$METHOD" "$URL" \
   -H "$SCOPE_HEADER: $API_KEY" -H 'Content-Type: application/json' \
   -H "Idempotency-Key: $key" -H "X-Demo: slow" -d "$BODY"; then
   ! is_demo || fail "the client got an answer before it hung up"

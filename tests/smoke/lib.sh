@@ -2,7 +2,8 @@
 # Functions for the scripts in this folder. These environment variables set what they test:
 #
 #   BASE_URL      the gateway                            http://127.0.0.1:8080
-#   CHARGES_PATH  a path whose POST requests need a key  /v1/charges
+#   METHOD        the method of the requests             POST
+#   CHARGES_PATH  a path where that method needs a key   /v1/charges
 #   SCOPE_HEADER  the header that identifies the caller  X-Api-Key
 #   API_KEY       the value of this header               smoke
 #   BODY          the request body                       {"amount": 1999, "currency": "eur"}
@@ -14,6 +15,7 @@
 set -euo pipefail
 
 BASE_URL=${BASE_URL:-http://127.0.0.1:8080}
+METHOD=${METHOD:-POST}
 CHARGES_PATH=${CHARGES_PATH:-/v1/charges}
 SCOPE_HEADER=${SCOPE_HEADER:-X-Api-Key}
 API_KEY=${API_KEY:-smoke}
@@ -36,7 +38,7 @@ command -v curl >/dev/null || fail "curl is not installed"
 # Each run uses new keys, so that you can repeat it.
 fresh_key() { printf 'smoke-%s-%s-%s\n' "$(date +%s)" "$$" "$RANDOM$RANDOM"; }
 
-# send NAME [curl arguments]: sends a POST request and saves the answer as NAME.
+# send NAME [curl arguments]: sends a request and saves the answer as NAME.
 send() {
   local name=$1
   shift
@@ -47,7 +49,7 @@ send() {
 send_anonymous() {
   local name=$1
   shift
-  curl -sS --max-time 30 -X POST "$URL" -H 'Content-Type: application/json' \
+  curl -sS --max-time 30 -X "$METHOD" "$URL" -H 'Content-Type: application/json' \
     -D "$WORK/$name.head" -o "$WORK/$name.body" "$@" ||
     fail "no answer from $URL (curl said $?)"
 }

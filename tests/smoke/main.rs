@@ -3,6 +3,7 @@
 #![expect(clippy::panic, clippy::unwrap_used, reason = "a test may panic")]
 
 mod demo;
+mod ensemble;
 mod pages;
 mod tour;
 
@@ -27,7 +28,9 @@ async fn bash(arguments: &[&str], environment: &[(&str, &str)]) -> Ran {
     let mut command = Command::new("bash");
     command.args(arguments).stdin(Stdio::null()).kill_on_drop(true);
     // Ignore the settings of the person who runs the tests.
-    for name in ["API_KEY", "BODY", "OTHER_BODY", "CHARGES_PATH", "SCOPE_HEADER", "HANG_UP_AFTER"] {
+    for name in
+        ["API_KEY", "METHOD", "BODY", "OTHER_BODY", "CHARGES_PATH", "SCOPE_HEADER", "HANG_UP_AFTER"]
+    {
         command.env_remove(name);
     }
     let output = command.envs(environment.iter().copied()).output();
@@ -42,7 +45,9 @@ fn scripts() -> Vec<PathBuf> {
     let files = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     files
         .filter(|path| path.extension().is_some_and(|end| end == "sh"))
-        .filter(|path| path.file_name().is_some_and(|name| name != "lib.sh"))
+        .filter(|path| {
+            path.file_name().is_some_and(|name| name != "lib.sh" && name != "zookeeper.sh")
+        })
         .collect()
 }
 
@@ -64,6 +69,19 @@ async fn every_script_passes_against_the_demo() {
     while let Some(ended) = running.join_next().await {
         ended.unwrap();
     }
+}
+
+#[tokio::test]
+async fn the_scripts_send_the_method_that_they_are_given() {
+    let demo = Demo::start().await;
+    let base_url = format!("http://{}", demo.gateway);
+    // The demo's API charges only for a POST.
+    for script in scripts() {
+        let settings = [("BASE_URL", &*base_url), ("METHOD", "PUT")];
+        let ran = bash(&[script.to_str().unwrap()], &settings).await;
+        assert_eq!(ran.code, Some(1), "{}", ran.printed);
+    }
+    assert_eq!(bash(&["-c", &format!("curl -s {base_url}/executions")], &[]).await.printed, "0\n");
 }
 
 #[tokio::test]

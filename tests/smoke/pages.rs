@@ -1,13 +1,12 @@
-//! Runs the commands of the quick start and of the page about ZooKeeper's lock.
+//! Runs the commands of the quick start.
 
-use std::{env, net::Ipv4Addr, process};
+use std::{net::Ipv4Addr, process};
 
-use oncegate_testing::{needs, page};
+use oncegate_testing::page;
 
 const QUICK_START: &str = include_str!("../../docs/quick-start.md");
-const LOCK: &str = include_str!("../../docs/zookeeper-lock.md");
 
-/// A loopback address for this process alone, so that the fixed ports of the pages are free.
+/// A loopback address for this process alone, so that the fixed ports of the page are free.
 fn own_host() -> String {
     let [_, high, middle, low] = process::id().to_be_bytes();
     Ipv4Addr::new(127, high | 0x40, middle, low).to_string()
@@ -30,20 +29,4 @@ async fn the_quick_start_stops_a_duplicate() {
 
     page::assert_shows(&printed, &page::shown(QUICK_START));
     assert!(printed.contains("charges: 1\n"), "{printed}");
-}
-
-#[tokio::test]
-#[ignore = "needs ZooKeeper: run tests/run.sh"]
-async fn a_frozen_gateway_loses_its_lock_and_returns_503() {
-    needs("ZooKeeper");
-    let servers = env::var("ONCEGATE_TEST_ZK").unwrap();
-    let tick = env::var("ONCEGATE_ZK_TICK").unwrap_or_else(|_| "500".to_owned());
-    // The servers are already running.
-    let mut commands = page::blocks(LOCK, "sh");
-    commands.retain(|block| !block.starts_with("tests/ensemble.sh start"));
-    let commands = commands.join("\n").replace("127.0.0.1", &own_host());
-    let printed = page::run(&format!("ZK={servers} TICK={tick}ms\n{commands}")).await;
-
-    page::assert_shows(&printed, &page::shown(LOCK));
-    assert_eq!(printed.matches("charged order-").count(), 2, "{printed}");
 }
