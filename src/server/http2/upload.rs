@@ -108,8 +108,7 @@ impl Open {
         let polled = Pin::new(&mut self.incoming).poll_frame(cx).map_err(BoxError::from);
         let is_complete = self.incoming.is_end_stream();
         match &polled {
-            // If a client resets the stream with NO_ERROR, hyper ends the body as if it were complete.
-            // Part of a payment must not run.
+            // Part of a payment must not run, so this doesn't rely on hyper to fail a reset stream.
             Poll::Ready(None) if !is_complete => return failed("the client reset the stream"),
             Poll::Ready(None | Some(Err(_))) => return polled,
             Poll::Ready(Some(Ok(_))) if is_complete => return polled,
