@@ -19,6 +19,9 @@ from symbols import Cost, Symbols
 SERVERS = Path(__file__).parents[2] / "tests/servers"
 STORES = {"zookeeper": "ensemble.sh", "postgres": "postgres.sh"}
 BODY = b'{"amount":1250,"currency":"eur","to":"acct_0001","note":"%s"}' % (b"x" * 41)
+ITEM = b'{"sku":"A-%04d","name":"A thing that is for sale","quantity":2,"price":1250}'
+# 1 KB, with 51 members that are not in alphabetical order.
+CART = b'{"currency":"eur","amount":1250,"items":[%s]}' % b",".join(ITEM % n for n in range(12))
 NEW_KEY = "00000000-0000-4000-8000-{:012}"
 WARM_UP = 40  # requests
 
@@ -57,6 +60,8 @@ class Case:
     name: str
     ledger: str
     key: str | None = NEW_KEY  # `{}` becomes the request's number
+    body: bytes = BODY
+    settings: str = ""  # more of `idempotency`
 
     @property
     def has_store(self) -> bool:
@@ -71,15 +76,17 @@ class Case:
         key = f"Idempotency-Key: {self.key.format(number)}\r\n" if self.key else ""
         head = (
             f"POST {path} HTTP/1.1\r\nHost: api.example.com\r\nX-Api-Key: caller-0001\r\n"
-            f"{key}Content-Type: application/json\r\nContent-Length: {len(BODY)}\r\n\r\n"
+            f"{key}Content-Type: application/json\r\nContent-Length: {len(self.body)}\r\n\r\n"
         )
-        return head.encode() + BODY
+        return head.encode() + self.body
 
 
 CASES = (
     Case("plain", "memory", key=None),
     Case("replay", "memory", key="11111111-1111-4111-8111-111111111111"),
     Case("memory", "memory"),
+    Case("bytes", "memory", body=CART),
+    Case("json", "memory", body=CART, settings="fingerprint: { body: json }"),
     Case("file", "file"),
     Case("zookeeper", "zookeeper"),
     Case("postgres", "postgres"),
@@ -120,6 +127,7 @@ class Gateway:
                 LISTEN=listen,
                 ADMIN=listen + 1,
                 API=api.getsockname()[1],
+                SETTINGS=case.settings,
                 LEDGER=stack.enter_context(ledger_section(case.ledger, folder)),
             )
         )

@@ -8,7 +8,7 @@ routes:
   - name: keyed
     match: { path_prefix: /v1/charges }
     upstream: api
-    idempotency: { scope: [X-Api-Key], namespace: charges, in_progress: { wait: 10s } }
+    idempotency: { scope: [X-Api-Key], namespace: charges, in_progress: { wait: 10s }, $SETTINGS }
   - name: plain
     match: { path_prefix: / }
     upstream: api
