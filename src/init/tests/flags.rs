@@ -31,6 +31,7 @@ fn file(flags: &str) -> Option<String> {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn each_flag_changes_the_file_of_each_recipe_or_is_refused_or_noted() {
     for flag in Command::command().get_arguments().filter_map(clap::Arg::get_long) {
         let mut known = VALUES.split(' ').map(name).chain(["recipe", "config"]);
