@@ -83,8 +83,10 @@ fn divide(available: u64, max_connections: u64, max_in_flight: u64) -> (u64, u64
 /// programs that use `select`.
 fn raise_limit() -> u64 {
     let limit = getrlimit(Resource::Nofile);
-    let raised = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
-    let limit = if raised.is_ok() { limit.maximum } else { limit.current };
+    // macOS has no hard limit, but can refuse a soft one above its `OPEN_MAX`.
+    let wanted = limit.maximum.or(limit.current.map(|current| current.max(10_240)));
+    let raised = setrlimit(Resource::Nofile, Rlimit { current: wanted, ..limit });
+    let limit = if raised.is_ok() { wanted } else { limit.current };
     limit.unwrap_or(u64::MAX)
 }
 
