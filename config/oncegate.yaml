@@ -47,7 +47,7 @@ routes:
       # While the API fails, new keys are refused and stay free. With only one caller, a bad batch can block everybody.
       circuit_breaker: true
       fingerprint: { body: json } # a retry may reorder its JSON; remove this if you add `unknown_outcome.retry`
-      responses: { "428": release } # the client may repeat its key with the approval that the API asks for
+      # responses: { "428": release } # lets the client repeat its key with the approval that the API asks for
       store_key: true # shows operators the key of a payment that needs a decision
 
   # All other requests are only forwarded.

@@ -206,6 +206,8 @@ fn the_installed_file_has_what_init_writes() {
     let text = init("--path /v1/charges --caller X-Api-Key", &[]);
     // A service has no folder of its own to start in.
     let text = text.replace("charges", "payments").replace(FOLDER, "/var/lib/oncegate");
+    // An upgrade replaces an unedited file, and must not let a key run again that was stored before.
+    let text = text.replace("responses: { \"428\"", "# ");
     let [installed, written] = [include_str!("../../../config/oncegate.yaml"), &text]
         .map(|text| Setup::parse("", text.as_bytes(), &BTreeMap::new()).unwrap().config);
     assert_eq!(installed, written);
