@@ -120,7 +120,8 @@ impl Draft<'_> {
             order::note_payer(self, &arguments.key_from);
             answers.order(site, self.verifier.as_ref(), &arguments.key_from)
         };
-        keys::set_header(self)
+        keys::set_header(self);
+        Ok(())
     }
 
     /// Returns the URL of the first server. In a file that exists, an upstream can also be named.

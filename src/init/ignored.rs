@@ -1,5 +1,7 @@
 //! Names the flags that have no effect without `--openapi`. Scripts may pass them, so they get a note.
 
+use std::io::{self, Write};
+
 use super::{
     Init,
     error::InitError,
@@ -7,6 +9,13 @@ use super::{
 };
 
 const KEY: &str = "needs --openapi, unless it names the one header of the recipe `keys`";
+
+pub(super) const NO_HEADER: &str = "note: --key is ignored, and clients must send Idempotency-Key; \
+                                    name a header that has only the key, like X-Bank-Key\n";
+
+pub(super) fn print(notes: &str) {
+    drop(io::stderr().write_all(notes.as_bytes()));
+}
 
 /// A line for each flag that the recipe ignores.
 pub(super) fn notes(arguments: &Init, kind: Kind) -> Result<String, InitError> {

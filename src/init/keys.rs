@@ -3,7 +3,7 @@
 use super::{
     draft::Draft,
     error::InitError,
-    grammar, login,
+    grammar, ignored, login,
     menu::Kind,
     path, platform,
     question::{Ask, NONE, Question},
@@ -85,16 +85,18 @@ pub(super) fn offer_to_keep_names(draft: &mut Draft<'_>, is_used: bool) -> Resul
     Ok(keeps_names && adds_secret)
 }
 
-/// Writes the header that `--key` names.
-pub(super) fn set_header(draft: &mut Draft<'_>) -> Result<(), InitError> {
-    let Some(name) = draft.arguments.key_header(Kind::Keys) else { return Ok(()) };
+/// Writes the header that `--key` names. Any other value gets only a note, because scripts may pass one.
+pub(super) fn set_header(draft: &mut Draft<'_>) {
+    let Some(name) = draft.arguments.key_header(Kind::Keys) else { return };
     let question = Question { flag: "--key", ..Question::EXTRA };
     let answer = draft.put(&question, Some(name), |recipe, name| {
         recipe.replace("needs an Idempotency-Key", "needs a key");
         recipe.add_after("namespace", &format!("header: {} # has the key", literal(name)));
         Ok(())
     });
-    answer.map(drop)
+    if answer.is_err() {
+        ignored::print(ignored::NO_HEADER);
+    }
 }
 
 /// Refuses to go on with a file that would protect nothing.

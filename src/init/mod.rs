@@ -32,10 +32,7 @@ mod tests;
 mod typed;
 mod unpaid;
 
-use std::{
-    io::{self, Write},
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use clap::{Args, builder::Resettable};
 use oncegate_core::settings::Environment;
@@ -143,8 +140,7 @@ pub(crate) fn run(
             None
         }
     };
-    let ignored = ignored::notes(arguments, kind.unwrap_or(Kind::Keys))?;
-    drop(io::stderr().write_all(ignored.as_bytes()));
+    ignored::print(&ignored::notes(arguments, kind.unwrap_or(Kind::Keys))?);
     let environment = &WithClientSecret(environment);
     // Checked before the other questions, so that no answer is lost.
     let existing = arguments.existing(kind, environment)?;

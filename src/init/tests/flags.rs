@@ -71,8 +71,8 @@ fn a_single_key_names_the_header_also_in_a_dialogue() {
     for (flags, lines, wanted) in [
         ("--key X-Key", &["keys", "/pay", "", ""][..], "header: X-Key"),
         ("--key X-Key --path /pay --caller X-Id", &[], "header: X-Key"),
-        ("--key /key --path /pay --caller X-Id", &[], "--key: "),
-        ("--key X-Id --path /pay --caller X-Id", &[], "is the header of the key"),
+        ("--key /key --path /pay --caller X-Id", &[], "needs an Idempotency-Key"),
+        ("--key X-Id --path /pay --caller X-Id", &[], "needs an Idempotency-Key"),
         ("--key X-Key --recipe stripe", &[], "--key: needs --openapi"),
     ] {
         assert_has(&init(flags, lines), &[wanted]);
