@@ -4,7 +4,7 @@
 #   oncegate check --config /etc/oncegate/oncegate.yaml
 #   systemctl enable --now oncegate
 #
-# /usr/share/doc/oncegate/docs/configuration.md describes all settings. security.md in the same
+# /usr/share/doc/oncegate/docs/reference/configuration.md describes all settings. security.md in the same
 # folder lists those that you need in production.
 
 allow: [ledger-embedded] # no warning that this ledger is for one gateway

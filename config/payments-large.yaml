@@ -1,5 +1,5 @@
 # Several gateways for more payments than fit into ZooKeeper's memory. They share their keys through
-# ZooKeeper, and move the responses to PostgreSQL after a minute. docs/record-store.md explains it.
+# ZooKeeper, and move the responses to PostgreSQL after a minute. docs/stores/zookeeper-record-store.md explains it.
 
 listen:
   address: 0.0.0.0:8080
@@ -8,7 +8,7 @@ listen:
 
 admin:
   # Prometheus reaches loopback through a sidecar. Any other address needs tokens or SSO, and should
-  # have TLS: see docs/console.md.
+  # have TLS: see docs/operations/console-and-roles.md.
   address: 127.0.0.1:9090
 
 # Names this gateway in records and logs. In Kubernetes, HOSTNAME is the name of the pod.
@@ -35,7 +35,7 @@ ledger:
     tick_time: 2s
     sessions: 2
     # Without credentials, anybody who can reach the servers can read and change stored responses.
-    # Prefer `credentials: "${file:private/zookeeper}"`. docs/zookeeper-servers.md also explains logins with
+    # Prefer `credentials: "${file:private/zookeeper}"`. docs/stores/zookeeper-reference.md also explains logins with
     # SASL, Kerberos and client certificates.
     auth: [{ scheme: digest, credentials: "${ZK_AUTH:-oncegate:change-me}" }]
     # For an encrypted connection, write the servers' secureClientPort into `servers`. `certificate`
@@ -64,8 +64,8 @@ ledger:
     max_waiting: 500000
 
 # Without these, anyone with the ledger or a backup can read stored responses and guess keys.
-# docs/security.md lists what else to set. For a ledger that has keys, follow docs/encryption.md and
-# docs/switch.md.
+# docs/operations/security-and-privacy.md lists what else to set. For a ledger that has keys, follow docs/stores/encrypt-and-erase.md and
+# docs/operations/change-a-scope-or-secret.md.
 # answer_secrets: ["${file:private/answers-1}"]
 # key_secret: ${file:private/key-secret}
 
@@ -94,7 +94,7 @@ routes:
       fingerprint: { body: json, ignore: [/meta/sent_at] }
       in_progress: { wait: 20s }
       # If a response is lost, a person decides whether the payment runs again. With a `probe`, the
-      # gateway first asks the API what happened: see docs/unknown.md.
+      # gateway first asks the API what happened: see docs/guide/lost-responses.md.
       unknown_outcome: reject
       retention: { completed: 24h, unknown: 7d }
       # With `ledger.records`, up to 16MiB.

@@ -16,7 +16,7 @@ listen:
 
 admin:
   # Prometheus reaches loopback through a sidecar. Any other address needs tokens or SSO, and should
-  # have TLS: see docs/console.md.
+  # have TLS: see docs/operations/console-and-roles.md.
   address: 127.0.0.1:9090
 
 # Names this gateway in records and logs. In Kubernetes, HOSTNAME is the name of the pod.
@@ -35,8 +35,8 @@ ledger:
     durability: fsync
 
 # Without these, anyone with the ledger or a backup can read stored responses and guess keys.
-# docs/security.md lists what else to set. For a ledger that has keys, follow docs/encryption.md and
-# docs/switch.md.
+# docs/operations/security-and-privacy.md lists what else to set. For a ledger that has keys, follow docs/stores/encrypt-and-erase.md and
+# docs/operations/change-a-scope-or-secret.md.
 # answer_secrets: ["${file:private/answers-1}"]
 # key_secret: ${file:private/key-secret}
 
@@ -83,7 +83,7 @@ routes:
     upstream: payments
     idempotency:
       # The header that identifies the caller. Don't use `Authorization` if its tokens are
-      # refreshed: a retry with a new token would run again. Those need a verifier (docs/callers.md).
+      # refreshed: a retry with a new token would run again. Those need a verifier (docs/guide/keys-and-callers.md).
       scope: [X-Api-Key]
       namespace: charges
       store_key: true # shows operators the key of a payment that needs a decision
@@ -91,7 +91,7 @@ routes:
       fingerprint: { body: json, ignore: [/meta/sent_at] }
       in_progress: { wait: 20s }
       # If a response is lost, a person decides whether the payment runs again. With a `probe`, the
-      # gateway first asks the API what happened: see docs/unknown.md.
+      # gateway first asks the API what happened: see docs/guide/lost-responses.md.
       unknown_outcome: reject
       retention: { completed: 24h, unknown: 7d }
       max_request_body: 256KiB

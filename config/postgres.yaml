@@ -28,8 +28,8 @@ ledger:
     session_timeout: 12s
 
 # Without these, anyone with the ledger or a backup can read stored responses and guess keys.
-# docs/security.md lists what else to set. For a ledger that has keys, follow docs/encryption.md and
-# docs/switch.md.
+# docs/operations/security-and-privacy.md lists what else to set. For a ledger that has keys, follow docs/stores/encrypt-and-erase.md and
+# docs/operations/change-a-scope-or-secret.md.
 # answer_secrets: ["${file:private/answers-1}"]
 # key_secret: ${file:private/key-secret}
 

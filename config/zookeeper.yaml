@@ -7,7 +7,7 @@ listen:
 
 admin:
   # Prometheus reaches loopback through a sidecar. Any other address needs tokens or SSO, and should
-  # have TLS: see docs/console.md.
+  # have TLS: see docs/operations/console-and-roles.md.
   address: 127.0.0.1:9090
 
 # Names this gateway in records and logs. In Kubernetes, HOSTNAME is the name of the pod.
@@ -34,7 +34,7 @@ ledger:
     tick_time: 2s
     sessions: 2
     # Without credentials, anybody who can reach the servers can read and change stored responses.
-    # Prefer `credentials: "${file:private/zookeeper}"`. docs/zookeeper-servers.md also explains logins with
+    # Prefer `credentials: "${file:private/zookeeper}"`. docs/stores/zookeeper-reference.md also explains logins with
     # SASL, Kerberos and client certificates.
     auth: [{ scheme: digest, credentials: "${ZK_AUTH:-oncegate:change-me}" }]
     # For an encrypted connection, write the servers' secureClientPort into `servers`. `certificate`
@@ -45,8 +45,8 @@ ledger:
     #   private_key: /etc/oncegate/zookeeper/tls.key
 
 # Without these, anyone with the ledger or a backup can read stored responses and guess keys.
-# docs/security.md lists what else to set. For a ledger that has keys, follow docs/encryption.md and
-# docs/switch.md.
+# docs/operations/security-and-privacy.md lists what else to set. For a ledger that has keys, follow docs/stores/encrypt-and-erase.md and
+# docs/operations/change-a-scope-or-secret.md.
 # answer_secrets: ["${file:private/answers-1}"]
 # key_secret: ${file:private/key-secret}
 
@@ -75,7 +75,7 @@ routes:
       fingerprint: { body: json, ignore: [/meta/sent_at] }
       in_progress: { wait: 20s }
       # If a response is lost, a person decides whether the payment runs again. With a `probe`, the
-      # gateway first asks the API what happened: see docs/unknown.md.
+      # gateway first asks the API what happened: see docs/guide/lost-responses.md.
       unknown_outcome: reject
       retention: { completed: 24h, unknown: 7d }
       # ZooKeeper can store responses of up to 512KiB.

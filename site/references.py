@@ -1,4 +1,4 @@
-"""Generates docs/commands.md from `--help`, and docs/admin-api.md from the API's OpenAPI file.
+"""Generates docs/reference/commands.md from `--help`, and docs/reference/admin-api.md from the API's OpenAPI file.
 
 Usage: references.py PROGRAM. Fails if a page is stale. With UPDATE_EXPECTED=1, writes the pages.
 """
@@ -186,7 +186,7 @@ def admin_api_page() -> Iterator[str]:
     yield NOTICE.format(OPENAPI)
     yield api["info"]["description"]
     yield (
-        "Send a token as `Authorization: Bearer TOKEN`. [The console](console.md#roles-and-tokens) shows how to set "
+        "Send a token as `Authorization: Bearer TOKEN`. [The console](../operations/console-and-roles.md#roles-and-tokens) shows how to set "
         "up tokens and roles."
     )
     yield "## Requests"
@@ -203,7 +203,7 @@ def admin_api_page() -> Iterator[str]:
 
 
 def main(program: str) -> int:
-    pages = {"docs/commands.md": commands_page(program), "docs/admin-api.md": admin_api_page()}
+    pages = {"docs/reference/commands.md": commands_page(program), "docs/reference/admin-api.md": admin_api_page()}
     code = 0
     for name, blocks in pages.items():
         path, wanted = ROOT / name, "\n\n".join(filter(None, blocks)) + "\n"

@@ -20,7 +20,7 @@ fn documents() -> BTreeMap<PathBuf, String> {
     let folders = [
         "",
         "docs",
-        "docs/decisions",
+        "docs/internals/decisions",
         "charts/oncegate",
         "crates/tower",
         "fuzz",
@@ -141,7 +141,7 @@ fn the_index_links_to_each_page() {
 #[test]
 fn the_tutorial_of_the_layer_shows_the_example_that_is_compiled() {
     let (page, example) =
-        (read("docs/tutorial-layer.md"), read("crates/tower/examples/postgres.rs"));
+        (read("docs/use-cases/rust-tower-layer.md"), read("crates/tower/examples/postgres.rs"));
     assert!(example.trim_end().ends_with(fenced(&page, "rust")[0]));
 }
 
@@ -169,7 +169,7 @@ fn each_complete_configuration_in_the_documentation_is_valid() {
 
 /// The codes in the table of errors. A test of the library compares it with the code.
 fn error_codes() -> BTreeSet<String> {
-    let page = read("docs/answers.md");
+    let page = read("docs/reference/errors.md");
     let code = |row: &str| {
         let mut cells = row.split('|').map(str::trim).skip(2);
         cells.next()?.parse::<u16>().ok()?;
@@ -179,7 +179,8 @@ fn error_codes() -> BTreeSet<String> {
 }
 
 /// The pages with the operator's steps for the usual incidents, each alert and each error code.
-const RUNBOOK: [&str; 3] = ["docs/incidents.md", "docs/runbook.md", "docs/answers.md"];
+const RUNBOOK: [&str; 3] =
+    ["docs/guide/incidents.md", "docs/runbook.md", "docs/reference/errors.md"];
 
 /// The sections right below a heading such as `## Codes`, with their texts.
 fn sections(page: &str, heading: &str) -> BTreeMap<String, String> {
@@ -210,7 +211,7 @@ fn values(key: &str) -> Vec<String> {
 #[test]
 fn the_runbook_has_a_section_for_each_alert_and_each_code_and_no_other() {
     let alerts = sections("docs/runbook.md", "# Alerts");
-    let codes = sections("docs/answers.md", "## Codes");
+    let codes = sections("docs/reference/errors.md", "## Codes");
     let named = values("- alert:");
     assert!(alerts.keys().eq(named.iter().collect::<BTreeSet<_>>()), "{:?}", alerts.keys());
     let all = error_codes();
@@ -272,9 +273,9 @@ fn between(paths: &[&str], before: &str, after: &str) -> BTreeSet<String> {
 #[test]
 fn queries_name_outcomes_that_exist() {
     let asking = [
-        "docs/incidents.md",
+        "docs/guide/incidents.md",
         "docs/runbook.md",
-        "docs/answers.md",
+        "docs/reference/errors.md",
         "charts/oncegate/rules/oncegate.yaml",
         "charts/oncegate/dashboards/oncegate.json",
     ];

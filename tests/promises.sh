@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks that tests/promises.md lists tests for each promise of docs/promises.md, and compares them with
+# Checks that tests/promises.md lists tests for each promise of docs/guide/promises-and-failures.md, and compares them with
 # those that have passed. Each LOG has the output of `cargo test`.
 #
 #   tests/promises.sh one LOG...    at least one test of each promise has passed
@@ -7,7 +7,7 @@
 set -euo pipefail
 
 here=$(dirname "${BASH_SOURCE[0]}")
-page=$here/../docs/promises.md
+page=$here/../docs/guide/promises-and-failures.md
 list=$here/promises.md
 awk -v wanted="$1" -v page="$page" -v list="$list" '
   function fail(text) { print "FAIL  " text; failed = 1 }
@@ -46,7 +46,7 @@ awk -v wanted="$1" -v page="$page" -v list="$list" '
     for (promise in promised) if (!(promise in held)) fail("tests/promises.md lacks this promise: " promise)
     for (promise in held) {
       promises++
-      if (!(promise in promised)) fail("docs/promises.md lacks this promise: " promise)
+      if (!(promise in promised)) fail("docs/guide/promises-and-failures.md lacks this promise: " promise)
       if (!held[promise]) fail("no test has passed for this promise: " promise)
     }
     printf "promises: %d of the %d tests of %d promises have passed\n", ran, linked, promises

@@ -18,7 +18,7 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The gateway's configuration file. docs/configuration.md lists all settings. Your maps are merged
+# The gateway's configuration file. docs/reference/configuration.md lists all settings. Your maps are merged
 # with these, your lists replace them, and `null` removes a value. Don't write secrets here: write
 # ${file:PATH} for a file of `secretFiles`, or ${NAME} for a variable of `secretEnvironment`.
 config:
@@ -49,7 +49,7 @@ config:
       auth:
         - scheme: digest
           credentials: ${ZK_AUTH}
-    # Moves responses to PostgreSQL after a minute: see docs/record-store.md.
+    # Moves responses to PostgreSQL after a minute: see docs/stores/zookeeper-record-store.md.
     # records:
     #   postgres: { hosts: [postgres:5432], password: "${file:secrets/postgres}" }
   # Encrypts the stored responses.
@@ -193,7 +193,7 @@ dashboard:
 
 # Don't limit the CPU: Kubernetes would pause the gateway, and it would lose its locks. The memory
 # limit is enough for the default `limits`, with 10,000 payments in flight. With less, one caller
-# can borrow less. Many slow clients need more: see docs/capacity.md.
+# can borrow less. Many slow clients need more: see docs/operations/gateway-capacity.md.
 resources:
   requests: { cpu: 500m, memory: 512Mi }
   limits: { memory: 2Gi }

@@ -7,7 +7,7 @@ upstreams:
     host_header: endpoint
     forwarded_headers: false
     request_timeout: 60s # as long as Adyen's SDK for Java waits
-drain_timeout: 70s # lets the slowest call finish; docs/restarts.md has the stop timeout for it
+drain_timeout: 70s # lets the slowest call finish; docs/operations/reloads-and-restarts.md has the stop timeout for it
 routes:
   - name: adyen
     match:

@@ -7,7 +7,7 @@ upstreams:
 
 routes:
   # Sends each loaded page once within the window. The CSRF token tells pages apart. If yours is
-  # constant, as in Laravel, add a hidden field that is new on each page. See docs/forms.md.
+  # constant, as in Laravel, add a hidden field that is new on each page. See docs/use-cases/browser-forms.md.
   - name: checkout
     match: { path: /checkout/ }
     upstream: api

@@ -2,10 +2,10 @@
 # Never release a response that can follow a timeout, or a payment that the buyer can still finish (3-D Secure).
 upstreams:
   api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, request_timeout: 80s }
-drain_timeout: 90s # lets the slowest call finish; docs/restarts.md has the stop timeout for it
+drain_timeout: 90s # lets the slowest call finish; docs/operations/reloads-and-restarts.md has the stop timeout for it
 
 routes:
-  # Pays each order once for each caller, so the scope must be an account. See docs/orders.md.
+  # Pays each order once for each caller, so the scope must be an account. See docs/use-cases/pay-each-order-once.md.
   - name: complete
     match: { path: "/carts/{cart}/complete" }
     upstream: api

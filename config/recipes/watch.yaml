@@ -3,7 +3,7 @@ upstreams:
   api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep }
 
 routes:
-  # Each request is forwarded, even a duplicate. See docs/watch.md.
+  # Each request is forwarded, even a duplicate. See docs/operations/shadow-mode.md.
   - name: charges
     match: { path_prefix: /v1/charges }
     upstream: api

@@ -3,7 +3,7 @@
 //
 // Run receipts.sql and guards.sql. Add `receipts(pool)` after your authentication and body parser.
 // Set `res.locals.caller` to the caller that the route's `scope` names. If `res.locals.db` is set,
-// handlers must use it for all queries. Read docs/receipt-protocol.md for what they must not do.
+// handlers must use it for all queries. Read docs/lost-responses/receipt-protocol.md for what they must not do.
 
 const RELEASED = [401, 403, 407, 421, 425, 429];
 const MAX_BODY_BYTES = 2 << 20;

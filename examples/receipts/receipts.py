@@ -1,7 +1,7 @@
 """Django middleware that records each request in the same transaction as its payment.
 
 Run receipts.sql and guards.sql. List "receipts.middleware" in MIDDLEWARE, after the middleware
-that sets request.user. Read docs/receipt-protocol.md for what your views must not do.
+that sets request.user. Read docs/lost-responses/receipt-protocol.md for what your views must not do.
 """
 
 import json

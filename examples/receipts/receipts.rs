@@ -2,7 +2,7 @@
 //!
 //! Run `receipts.sql` and `guards.sql`. Add `from_fn_with_state(database, receipts::middleware)`
 //! inside your authentication, which inserts a [`Caller`]. If a request has the extension
-//! `Arc<Client>`, its handler must use it for all queries. Read `docs/receipt-protocol.md` for what
+//! `Arc<Client>`, its handler must use it for all queries. Read `docs/lost-responses/receipt-protocol.md` for what
 //! handlers must not do.
 
 use std::sync::Arc;

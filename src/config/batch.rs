@@ -5,6 +5,6 @@ pub(crate) fn batch_advice(path: &str) -> Option<&'static str> {
     path.to_ascii_lowercase().contains("trpc").then_some(
         "tRPC sends a batch to a path like `/trpc/cart.note,order.pay`, which misses the route of \
          `order.pay` and can pay twice. Send each call that pays through `httpLink`, which makes no \
-         batches (docs/routes.md#trpc).",
+         batches (docs/reference/route-matching.md#trpc).",
     )
 }

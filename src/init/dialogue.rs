@@ -177,7 +177,9 @@ impl Draft<'_> {
         let about = self.recipe.title().replace("\n# ", " ");
         self.note(about.trim_matches(['#', ' ', '\n']));
         let host = self.host.as_deref().unwrap_or("the gateway");
-        self.note(&format!("set the base URL of your SDK to {host}; docs/recipes.md shows how"));
+        self.note(&format!(
+            "set the base URL of your SDK to {host}; docs/use-cases/calls-to-providers.md shows how"
+        ));
         Ok(())
     }
 

@@ -170,7 +170,7 @@ impl<'a> Draft<'a> {
         if caller.contains("JSESSIONID") {
             self.note(
                 "set Tomcat's `tracking-mode` to `COOKIE`, because the gateway refuses a path with \
-                 `;jsessionid` (docs/forms.md)",
+                 `;jsessionid` (docs/use-cases/browser-forms.md)",
             );
         }
     }

@@ -30,7 +30,7 @@ only a field that is new on each page tells two pages apart, and `init` has not 
   CSRF token is the same on each page, as in Laravel, or if it has none, a second basket gets the
   confirmation of the first. Then add such a field:
     <input type=\"hidden\" name=\"page\" value=\"{{ Str::random() }}\">
-  A page that is loaded again can pay again; `--recipe order` also stops that (docs/forms.md)";
+  A page that is loaded again can pay again; `--recipe order` also stops that (docs/use-cases/browser-forms.md)";
 
 pub(super) fn complete(draft: &mut Draft<'_>) -> Result<(), InitError> {
     let methods = draft.given_methods()?;

@@ -68,7 +68,7 @@ pub(super) fn note(setup: &Setup) -> Option<String> {
         Measure::Duration.show(seconds * 1000)
     );
     Some(if zookeeper.heap.is_some() {
-        format!("this heap holds {fit}; once it is full, new keys get 503 (docs/sizing.md)")
+        format!("this heap holds {fit}; once it is full, new keys get 503 (docs/stores/sizing.md)")
     } else {
         format!(
             "write `ledger.zookeeper.heap`, or ZooKeeper can run out of memory, also for its other \

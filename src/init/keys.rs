@@ -79,7 +79,7 @@ pub(super) fn offer_to_keep_names(draft: &mut Draft<'_>, is_used: bool) -> Resul
     } else if has_order {
         draft.note(
             "`keys find` will find no completed, declined or resolved order; for that, write \
-             `store_key: always` (docs/operators.md)",
+             `store_key: always` (docs/guide/find-a-payment.md)",
         );
     }
     Ok(keeps_names && adds_secret)
@@ -171,7 +171,9 @@ pub(super) fn webhook(draft: &mut Draft<'_>, upstream: String) -> Result<FirstCo
         mistake(draft, [&upstream, path, CALLER.example], None)
     })?;
     if sender == "unverified" {
-        draft.note("adjust `key` in the file to your sender; docs/webhooks.md has recipes");
+        draft.note(
+            "adjust `key` in the file to your sender; docs/use-cases/webhooks.md has recipes",
+        );
     } else {
         draft
             .note(&format!("set {} to the sender's signing secret", FirstVerifier::WEBHOOK_SECRET));

@@ -42,7 +42,7 @@ const EMBEDDED: &str = "embedded";
 
 const KIND: Question<'_> = Question {
     text: "\
-Which store keeps the keys? (docs/ledgers.md)
+Which store keeps the keys? (docs/stores/choose-a-store.md)
   zookeeper  your ZooKeeper, which several gateways can share, like the next three
   postgres   PostgreSQL, at DATABASE_URL if that is set
   redis      Redis, at REDIS_URL if that is set
@@ -56,7 +56,7 @@ Choose one:",
 
 const STANDBY: Question<'_> = Question {
     text: "\
-Can a failover promote only a synchronous standby? (docs/postgres.md)
+Can a failover promote only a synchronous standby? (docs/stores/postgres.md)
   yes  a gateway that dies in a failover doesn't block the others
   no   payments then wait for an operator, because its keys may be lost
 Which applies?",

@@ -48,7 +48,7 @@ const OFFER: Question<'_> = Question {
     text: "\
 An unchanged shop will block unpaid orders: after a typo or a decline, it shows a page or redirects,
 just as after a payment. The gateway stores that response for 90 days. You can avoid that in two ways.
-  header  add a short middleware that sends `Nothing-Paid: true` (docs/orders.md)
+  header  add a short middleware that sends `Nothing-Paid: true` (docs/use-cases/pay-each-order-once.md)
   form    leave the shop as it is, and use the recipe `form`, which only stops a double click
 Which do you choose?",
     flag: "--recipe", grammar: grammar::any, example: "header",
@@ -92,7 +92,7 @@ pub(super) fn complete(draft: &mut Draft<'_>, upstream: &str) -> Result<(), Init
     if caller.split(',').any(|it| !it.contains(':') && it.to_lowercase().contains("key")) {
         draft.note(
             "after you replace a caller's API key, its orders can be paid again; prefer an account, \
-             like `claim:sub` (docs/orders.md)",
+             like `claim:sub` (docs/use-cases/pay-each-order-once.md)",
         );
     }
     if is_in("/") {

@@ -31,7 +31,7 @@ pub(super) struct Outcome {
 
 const QUESTION: Question<'_> = Question {
     text: "\
-If a response is lost, how can your API help? (docs/unknown.md)
+If a response is lost, how can your API help? (docs/guide/lost-responses.md)
   receipts  it has the receipt middleware, so the gateway can send the request again
   keys      it runs each idempotency key only once itself, so the gateway can send a retry
   search    it can be searched for a payment
@@ -136,7 +136,7 @@ impl Outcome {
                 Measure::Duration.show(millis)
             )
         } else if self.wants_probe {
-            "note: add a `probe` with your API's search to each route; docs/unknown.md shows one\n"
+            "note: add a `probe` with your API's search to each route; docs/guide/lost-responses.md shows one\n"
                 .to_owned()
         } else {
             String::new()

@@ -78,7 +78,7 @@ pub(super) fn spelling_mistake(path: &str) -> Option<String> {
 fn query_mistake(address: &str) -> Option<String> {
     let (before, query) = address.split_once('?').filter(|_| !address.contains("${"))?;
     let path = if before.is_empty() { "/" } else { only_path(before) };
-    let how = "let your proxy send only this address to the gateway (docs/forms.md#woocommerce)";
+    let how = "let your proxy send only this address to the gateway (docs/use-cases/browser-forms.md#woocommerce)";
     Some(if query.contains("wc-ajax=") {
         format!(
             "a route can't match a query, and WooCommerce also sends the cart's requests to `{path}`; \

@@ -91,7 +91,7 @@ fn note_untrusted(draft: &mut Draft<'_>) {
     draft.note(
         "the file trusts no proxy, so the gateway removes X-Forwarded-* headers, and an API behind a \
          TLS proxy sees HTTP; write that proxy's addresses into `listen.trusted_proxies` \
-         (docs/init.md)",
+         (docs/reference/init-command.md)",
     );
     note_duty(draft);
 }

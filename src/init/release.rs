@@ -14,14 +14,14 @@ use super::{
 
 pub(super) const WITHOUT_RECIPE: &str = "only a 402 frees an order, so invalid input blocks it; with \
                                          `--recipe order`, your API can say that nothing was paid \
-                                         (docs/orders.md)";
+                                         (docs/use-cases/pay-each-order-once.md)";
 
 const FOR_API: &str = "any other refusal of your handler blocks its order for 90 days, unless it has the \
-                       header `Nothing-Paid: true`, which frees no 408 or 5xx; docs/orders.md has a \
+                       header `Nothing-Paid: true`, which frees no 408 or 5xx; docs/use-cases/pay-each-order-once.md has a \
                        middleware for that";
 
 const FOR_FORM: &str = "an unchanged shop will block unpaid orders for 90 days, for example after a typo \
-                        in the form; let it send the header `Nothing-Paid: true` (docs/orders.md), or \
+                        in the form; let it send the header `Nothing-Paid: true` (docs/use-cases/pay-each-order-once.md), or \
                         use `--recipe form`";
 
 const STATUSES: Question<'_> = Question {

@@ -172,7 +172,7 @@ impl<'a> Callers<'a> {
             advice.push(format!(
                 "anybody can send `{id}`,{gap}so alone it lets a stranger get a caller's responses;{gap}\
                  `{secret}` changes when it is rotated,{gap}so a retry after that runs again;{gap}to verify \
-                 both, run `init` with `--forward-auth URL` (docs/verifiers.md)"
+                 both, run `init` with `--forward-auth URL` (docs/use-cases/jwt-and-oauth-callers.md)"
             ));
         }
         advice.extend(headers.iter().filter(|it| is_version(it) && is_plain(it)).map(|version| {

@@ -310,7 +310,7 @@ fn content(sent: [&Routed<'_>; 2]) -> Option<String> {
         && parts.iter().all(|it| matches!(it, Part::Header(_)))
     {
         "That tells a validation from a payment. If both are one click, let your script or proxy send the \
-         same headers each time (docs/keyless.md#other-headers)."
+         same headers each time (docs/use-cases/requests-without-a-key.md#other-headers)."
             .to_owned()
     } else if parts == [Part::Host] {
         "If both hosts lead to one API, write `fingerprint.host: ignore`.".to_owned()

@@ -101,7 +101,7 @@ fn pages(sent: &Routed<'_>) -> Option<String> {
     };
     Some(format!(
         "{found} for {window}, an equal {what} for another purchase gets the first response, and is not \
-         paid. Add {field} that is new on each page, and don't ignore it (docs/forms.md)."
+         paid. Add {field} that is new on each page, and don't ignore it (docs/use-cases/browser-forms.md)."
     ))
 }
 

@@ -43,7 +43,7 @@ fn cross_site(sent: &Routed<'_>) -> Option<String> {
         "The request comes from another site (`Sec-Fetch-Site: cross-site`), like a bank's page after \
          3-D Secure. A browser then leaves out a `SameSite` cookie, so the route can't identify the \
          buyer. Protect this path with `oncegate init --recipe order --caller none` \
-         (docs/forms.md#3-d-secure)."
+         (docs/use-cases/browser-forms.md#3-d-secure)."
             .to_owned()
     })
 }

@@ -133,7 +133,7 @@ fn stored(sent: &Routed<'_>, response: &Response<Bytes>, seen: &Seen) -> Option<
 /// Says how a response with `status` can free its order.
 fn freeing(rules: &Protection, status: StatusCode) -> String {
     if !status.is_server_error() {
-        return "If the response is a refusal that proves that nothing was paid, docs/orders.md shows \
+        return "If the response is a refusal that proves that nothing was paid, docs/use-cases/pay-each-order-once.md shows \
                 how to free the order."
             .to_owned();
     }

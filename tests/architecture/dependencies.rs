@@ -1,4 +1,4 @@
-//! Checks what each crate builds, by the table in `docs/architecture.md`.
+//! Checks what each crate builds, by the table in `docs/internals/architecture.md`.
 
 use std::{collections::BTreeSet, process::Command};
 

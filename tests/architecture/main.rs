@@ -1,4 +1,4 @@
-//! Checks the code against the map in `docs/architecture.md`: who may use whom, and where things belong.
+//! Checks the code against the map in `docs/internals/architecture.md`: who may use whom, and where things belong.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
@@ -64,9 +64,9 @@ fn all_sources() -> Vec<File> {
     named.chain(sources()).collect()
 }
 
-/// The rooms and their floors, from the table in `docs/architecture.md`.
+/// The rooms and their floors, from the table in `docs/internals/architecture.md`.
 fn floors() -> BTreeMap<String, u32> {
-    let map = fs::read_to_string(root().join("docs/architecture.md")).unwrap();
+    let map = fs::read_to_string(root().join("docs/internals/architecture.md")).unwrap();
     let rows = map.lines().filter_map(|line| line.strip_prefix("| "));
     rows.filter_map(|row| {
         let mut cells = row.split('|').map(str::trim);

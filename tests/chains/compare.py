@@ -15,7 +15,7 @@ import servers
 from client import Front, Lines, RealFront, Request, Response
 from servers import Application, Gateway
 
-PAGE = servers.HERE.parents[1] / "docs/changes.md"
+PAGE = servers.HERE.parents[1] / "docs/reference/changed-headers.md"
 
 # The kind of route that a payment meets with each recipe.
 ROUTES = {"keys": "protected", "form": "protected", "watch": "watched"}

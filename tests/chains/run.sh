@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Sends the same requests to real applications with and without the gateway, through real proxies.
-# Fails for each difference that docs/changes.md doesn't list.
+# Fails for each difference that docs/reference/changed-headers.md doesn't list.
 #
 #   tests/chains/run.sh [APPLICATION...]      for example: tests/chains/run.sh express django-waitress
 #   tests/chains/run.sh --install             only installs what the tests need

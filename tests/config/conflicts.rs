@@ -1,4 +1,4 @@
-//! Generates `docs/conflicts.md` from the table of conflicts, and checks that it is current.
+//! Generates `docs/reference/conflicting-settings.md` from the table of conflicts, and checks that it is current.
 
 use std::{fs, path::Path};
 
@@ -20,7 +20,7 @@ A test generates this page from the source code.
 #[test]
 fn the_manual_lists_every_conflict_of_the_table() {
     let page = HEAD.to_owned() + &conflicts::manual();
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/conflicts.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/conflicting-settings.md");
     if std::env::var_os("UPDATE_EXPECTED").is_some() {
         fs::write(&path, &page).unwrap();
     }

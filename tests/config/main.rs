@@ -72,7 +72,7 @@ fn each_broken_file_is_explained_word_for_word() {
 
 #[test]
 fn each_warning_in_the_documentation_is_printed_with_its_name() {
-    let page = fs::read_to_string(folder().join("../../docs/configuration.md")).unwrap();
+    let page = fs::read_to_string(folder().join("../../docs/reference/configuration.md")).unwrap();
     let (_, table) = page.split_once("| name | meaning |\n|---|---|\n").unwrap();
     let names: Vec<&str> = table.lines().filter_map(|row| row.split('`').nth(1)).collect();
     assert!(names.len() > 20, "{names:?}");

@@ -1,5 +1,5 @@
 // @ts-check
-// The scripts in docs/forms.md renew a form's hidden field only after the shop's own response.
+// The scripts in docs/use-cases/browser-forms.md renew a form's hidden field only after the shop's own response.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -13,7 +13,7 @@ import { Gateway } from "./gateway.mjs";
 
 /** @param {string} heading */
 function scriptBelow(heading) {
-  const section = readFileSync("docs/forms.md", "utf8").split(`\n## ${heading}\n`)[1];
+  const section = readFileSync("docs/use-cases/browser-forms.md", "utf8").split(`\n## ${heading}\n`)[1];
   return section.split("```js\n")[1].split("```")[0];
 }
 

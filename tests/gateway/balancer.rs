@@ -1,5 +1,5 @@
 //! Payments through real load balancers between the gateway and the API. Their settings are those in
-//! `docs/upstreams.md`.
+//! `docs/operations/api-timeouts-and-health.md`.
 
 use std::net::SocketAddr;
 
@@ -32,7 +32,9 @@ impl Recipe {
             Self::Caddy => "```caddyfile\n",
             Self::Traefik => "```yaml\n# Traefik's dynamic configuration\n",
         };
-        let (_, block) = include_str!("../../docs/upstreams.md").split_once(start).unwrap();
+        let (_, block) = include_str!("../../docs/operations/api-timeouts-and-health.md")
+            .split_once(start)
+            .unwrap();
         block.split_once("```").unwrap().0
     }
 

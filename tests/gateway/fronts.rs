@@ -1,5 +1,5 @@
 //! Payments through real proxies in front of the gateways. Their settings are those that
-//! `docs/load-balancer.md` shows or links to.
+//! `docs/operations/load-balancers.md` shows or links to.
 
 use std::net::SocketAddr;
 
@@ -8,7 +8,7 @@ use oncegate_testing::{
     page::blocks, post,
 };
 
-const PAGE: &str = include_str!("../../docs/load-balancer.md");
+const PAGE: &str = include_str!("../../docs/operations/load-balancers.md");
 
 /// An address that only the client claims to have.
 const FORGED: &str = "203.0.113.66";

@@ -239,7 +239,10 @@ fn a_path_of_trpc_gets_the_advice_to_send_no_batch() {
 
 #[tokio::test]
 async fn a_return_from_the_bank_needs_no_cookie_and_ends_its_payment_once() {
-    let manual = include_str!("../../docs/forms.md").split_once("\n## 3-D Secure\n").unwrap().1;
+    let manual = include_str!("../../docs/use-cases/browser-forms.md")
+        .split_once("\n## 3-D Secure\n")
+        .unwrap()
+        .1;
     let flags = manual.split_once("--recipe ").unwrap().1.split_once("\n```").unwrap().0;
     let flags = flags.replace(" --upstream http://127.0.0.1:9000", "").replace("\\\n  ", "");
     let form = "form --path /3ds/return --caller cookie:sessionid";

@@ -170,7 +170,8 @@ async fn behind_nginx_a_shop_keeps_its_failover_and_its_maintenance_page() {
     let (first, second) = (Refusing::new(), Refusing::new());
     let (gateway, home, _) = start_printing(FORM, &[first.address, second.address]).await;
     home.save("maintenance.html", "back soon");
-    let settings = page::blocks(include_str!("../../docs/load-balancer.md"), "nginx")[0];
+    let settings =
+        page::blocks(include_str!("../../docs/operations/load-balancers.md"), "nginx")[0];
     let real = [
         ("127.0.0.1:8080", gateway.address.to_string()),
         ("/var/www/shop", format!("\"{}\"", home.path().display())),

@@ -102,7 +102,7 @@ async fn connect_with_small_buffer(address: SocketAddr) -> TcpStream {
     socket.connect(address).await.unwrap()
 }
 
-/// The bound is documented in docs/capacity.md.
+/// The bound is documented in docs/operations/gateway-capacity.md.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "is slow: run tests/run.sh"]
 async fn a_stalled_connection_takes_less_than_256_kib() {

@@ -100,7 +100,7 @@ async fn a_keyed_answer_that_is_cut_beyond_what_is_stored_looks_cut_and_runs_onc
     }
 }
 
-/// The bound is documented in docs/limits.md.
+/// The bound is documented in docs/reference/limitations.md.
 #[tokio::test]
 async fn an_answer_with_a_head_of_almost_256_kib_is_stored_and_replayed() {
     let lines = format!("X-Long: {}\r\n", "x".repeat(255 * 1024));

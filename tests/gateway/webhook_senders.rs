@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::webhooks::{Event, SECRET, STRIPE, Signer, config, start, unsigned};
 
-const PAGE: &str = include_str!("../../docs/webhooks.md");
+const PAGE: &str = include_str!("../../docs/use-cases/webhooks.md");
 
 /// A gateway with the recipe for this sender in the manual.
 async fn recipe(handler: &Upstream, sender: &str) -> (Gateway, oncegate_testing::Home) {

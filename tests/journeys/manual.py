@@ -14,8 +14,8 @@ from journeys import travel
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 
 COLUMNS = {
-    "forms.md": ["without oncegate", "`form`"],
-    "orders.md": ["without oncegate", "`order` with `Nothing-Paid`", "`order` without it"],
+    "use-cases/browser-forms.md": ["without oncegate", "`form`"],
+    "use-cases/pay-each-order-once.md": ["without oncegate", "`order` with `Nothing-Paid`", "`order` without it"],
 }
 
 HEADERS = r"headers: \[[^]]*\]"
@@ -105,10 +105,10 @@ def check_correction(port: int) -> list[str]:
         folder, gateway = next(iter(gateways.items()))
         journeys = ("a second basket in the session", "a double click")
         results = [travel(it, Buyer(gateway.port, False)) for it in journeys]
-        return [*results, "keyless.md#stop-ignoring-the-csrf-token" in run(folder, "check")]
+        return [*results, "use-cases/requests-without-a-key.md#stop-ignoring-the-csrf-token" in run(folder, "check")]
 
     states = [state()]
-    for step, shown in enumerate(blocks("keyless.md", "Change what it compares", "diff"), 1):
+    for step, shown in enumerate(blocks("use-cases/requests-without-a-key.md", "Change what it compares", "diff"), 1):
         diff = shown.replace("- headers: [Next-Action]", f"- {IGNORE}")
         for folder, gateway in gateways.items():
             # These buyers have loaded their pages before the reload.
@@ -151,7 +151,7 @@ def check_woocommerce() -> list[str]:
         log_message = shop.Handler.log_message
 
     port, front = shop.start(Handler), next(servers.ports)
-    [command], [nginx] = (blocks("forms.md", "WooCommerce", it) for it in ("console", "nginx"))
+    [command], [nginx] = (blocks("use-cases/browser-forms.md", "WooCommerce", it) for it in ("console", "nginx"))
     answers = command.replace("--upstream http://127.0.0.1:9000", "").split()[2:]
     gateway = servers.start_gateway("woocommerce", port, answers)
     for shown, real in ((":8080", gateway.port), (":9000", port)):

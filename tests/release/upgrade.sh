@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Upgrades three gateways one by one under load, as docs/upgrading.md says, and takes one back. Run it
+# Upgrades three gateways one by one under load, as docs/operations/rollout-and-upgrades.md says, and takes one back. Run it
 # before a release, with the binary of the previous one. Then it sends requests that have an alias to both
 # releases, in turn and at once. An embedded ledger has one gateway, so it gets only those, in turn.
 #

@@ -1,6 +1,6 @@
 //! Runs three real layers on a store in memory, with faults that one seed draws and repeats.
 //!
-//! `docs/testing.md` describes the method. Each protocol has a module with its [`engine::Store`].
+//! `docs/internals/testing.md` describes the method. Each protocol has a module with its [`engine::Store`].
 
 #![expect(clippy::unwrap_used, clippy::print_stdout, reason = "a test may panic and print")]
 

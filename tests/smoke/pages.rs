@@ -4,7 +4,7 @@ use std::{net::Ipv4Addr, process};
 
 use oncegate_testing::page;
 
-const QUICK_START: &str = include_str!("../../docs/quick-start.md");
+const QUICK_START: &str = include_str!("../../docs/guide/quick-start.md");
 
 /// A loopback address for this process alone, so that the fixed ports of the page are free.
 fn own_host() -> String {

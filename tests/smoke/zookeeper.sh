@@ -12,7 +12,7 @@
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 clone=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-page=$clone/docs/zookeeper-lock.md
+page=$clone/docs/guide/zookeeper-lock.md
 patience=90 # seconds, for each block of commands
 
 (($# == 0)) || fail "this script takes no arguments; name the servers with ZK=host:port"

@@ -1,10 +1,10 @@
-//! Runs the commands of `docs/tutorial.md` as they are written, with only the store filled in.
+//! Runs the commands of `docs/use-cases/jwt-and-receipts-tutorial.md` as they are written, with only the store filled in.
 
 use oncegate_testing::page;
 
 use crate::support::{DATABASE, Kind, Store};
 
-const PAGE: &str = include_str!("../../docs/tutorial.md");
+const PAGE: &str = include_str!("../../docs/use-cases/jwt-and-receipts-tutorial.md");
 
 /// One after the other, because the tutorial has fixed ports.
 #[tokio::test]

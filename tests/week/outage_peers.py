@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 CALL_SECONDS = 0.1
 BAD_CALLER = "merchant-with-a-bad-batch"
-# As in the loop of docs/guide.md.
+# As in the loop of docs/use-cases/write-a-client.md.
 DEADLINE_SECONDS, TIMEOUT_SECONDS, MAX_PAUSE_SECONDS = 600, 60, 30
 # The gateway's errors about a payment that it has sent. Its other errors are refusals.
 LOST = {"outcome-unknown", "upstream-timeout", "upstream-interrupted", "session-lost"}
@@ -100,7 +100,7 @@ class Payment:
     was_refused: bool = False
 
     async def pay(self, ports: list[int]) -> None:
-        """Retries like the loop in docs/guide.md. Each try goes to a random port."""
+        """Retries like the loop in docs/use-cases/write-a-client.md. Each try goes to a random port."""
         pause = 1
         with suppress(TimeoutError):
             async with asyncio.timeout(DEADLINE_SECONDS):

@@ -16,7 +16,7 @@ const ASKING: [&str; 4] = [
     "charts/oncegate/rules/oncegate.yaml",
     "charts/oncegate/dashboards/oncegate.json",
     "docs/runbook.md",
-    "docs/answers.md",
+    "docs/reference/errors.md",
 ];
 
 /// A request without a token never reaches the URL.

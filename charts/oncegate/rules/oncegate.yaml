@@ -176,7 +176,7 @@ groups:
             requests, except with the outcomes session_lost and answer_not_stored. Those may have run.
           steps: >-
             1. Find the most frequent outcome: `sum by (outcome)
-            (rate(oncegate_requests_total[5m]))`. 2. Read its section in docs/answers.md. 3. If the
+            (rate(oncegate_requests_total[5m]))`. 2. Read its section in docs/reference/errors.md. 3. If the
             ledger is the cause, `/readyz` gives the reason.
           runbook_url: docs/runbook.md#oncegaterefuses
 

@@ -20,7 +20,7 @@ const TRUST_DELAY: Duration = Duration::from_hours(1);
 /// If a process starts while the wall clock is ahead, stored values must not expire because of that.
 /// So the ledger trusts its time only after an hour, and only if the wall clock still agrees with it.
 /// If the wall clock is behind at the start, this time stays behind, so new values count from the later
-/// of the two. `docs/protocol.md` has examples.
+/// of the two. `docs/internals/protocol.md` has examples.
 #[derive(Debug)]
 pub(super) struct LedgerTime {
     clock: Clock,

@@ -1,5 +1,5 @@
 //! Describes every field of the file. The reader takes names, bounds and defaults from here; the
-//! schema and `docs/configuration.md` are generated from it.
+//! schema and `docs/reference/configuration.md` are generated from it.
 
 mod admin;
 mod route;

@@ -1,4 +1,4 @@
-//! Generates `docs/configuration.md` from the description of the file, and checks that it is current.
+//! Generates `docs/reference/configuration.md` from the description of the file, and checks that it is current.
 //!
 //! `UPDATE_EXPECTED=1` writes the page again. Read the difference before you commit it.
 
@@ -15,8 +15,8 @@ const HEAD: &str = "\
 
 Durations are numbers with a unit: `ms`, `s`, `m`, `h`, `d` or `w`. Sizes use `B`, `KiB`, `MiB` or
 `GiB`. `${file:PATH}` inserts a file and `${NAME}` an environment variable, so that
-[secrets](yaml.md#files-and-variables) stay out of the configuration. You can also write
-[other forms](yaml.md), like `1h30m`, `10MB` or anchors.
+[secrets](yaml-syntax.md#files-and-variables) stay out of the configuration. You can also write
+[other forms](yaml-syntax.md), like `1h30m`, `10MB` or anchors.
 
 `oncegate schema` prints the same list as a JSON Schema. Save it as `oncegate.schema.json`, and write
 this line at the top of your file. Editors with a YAML language server then complete and check it:
@@ -25,7 +25,7 @@ this line at the top of your file. Editors with a YAML language server then comp
 # yaml-language-server: $schema=./oncegate.schema.json
 ```
 
-If gateways of an older release share the ledger, read [Upgrading](upgrading.md) before you use a newer setting.
+If gateways of an older release share the ledger, read [Upgrading](../operations/rollout-and-upgrades.md) before you use a newer setting.
 
 A test generates this page from the source code.
 ";
@@ -163,7 +163,7 @@ fn the_reference_lists_every_setting_as_the_reader_knows_it() {
     let mut page = HEAD.to_owned();
     write_section(&mut page, "", FILE);
     write_warnings(&mut page);
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/configuration.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/configuration.md");
     if std::env::var_os("UPDATE_EXPECTED").is_some() {
         fs::write(&path, &page).unwrap();
     }

@@ -40,7 +40,7 @@ impl Model {
             format!(
                 "{method} to {} and similar addresses gets 400, because some servers take them for \
                  {}. If your API has such an address, add it to the route's `{}`, or give it an \
-                 earlier route of its own (docs/routes.md).",
+                 earlier route of its own (docs/reference/route-matching.md).",
                 refused.join(", "),
                 quoted(path.text()),
                 route.matching.path_field(),

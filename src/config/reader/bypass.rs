@@ -80,7 +80,7 @@ fn refuse_shared_keys(fields: &[Value<'_>], config: &Model) {
             );
             let right = "write `fingerprint: { host: ignore }` in both routes if both hosts are the \
                          same API; otherwise write another namespace, but then retries of this \
-                         route's earlier requests run again (see docs/upgrading.md)";
+                         route's earlier requests run again (see docs/operations/rollout-and-upgrades.md)";
             namespace.error(&wrong, right);
         }
     }

@@ -17,7 +17,7 @@ pub(super) fn suggestions(config: &Model, file: &Warnings<'_>) -> Vec<String> {
         format!(
             "route `{}` can lose a purchase: if a script validates the form at the same address, \
              \"Pay\" gets the response to that, and is not paid. Write `keyless.other_headers: \
-             compare` in the two steps of docs/keyless.md#change-what-it-compares, between which \
+             compare` in the two steps of docs/use-cases/requests-without-a-key.md#change-what-it-compares, between which \
              a double click pays twice. If no script sends this form, write `ignore`.",
             visible(name)
         )

@@ -26,7 +26,7 @@ const LONG_REQUEST: Duration = Duration::from_mins(10);
 const LONG_IDLE: Duration = Duration::from_secs(4);
 
 const NO_HEAP: &str = "the keys can fill ZooKeeper's heap, which also stops its other users; write \
-    the smallest server's heap, less what they need, into `ledger.zookeeper.heap` (docs/zookeeper.md)";
+    the smallest server's heap, less what they need, into `ledger.zookeeper.heap` (docs/guide/set-up-zookeeper.md)";
 
 /// The warnings about `config`, in the order of the file. `ssl_mode` is the variable `PGSSLMODE`.
 pub(super) fn of(

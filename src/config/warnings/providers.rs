@@ -79,7 +79,8 @@ pub(super) fn providers(warnings: &mut Warnings<'_>, config: &Model) {
             ),
         ];
         for (mistake, _) in found.into_iter().filter(|it| it.1 && named.insert(it.0)) {
-            let text = format!("{} (docs/older-releases.md has the steps)", mistake.text());
+            let text =
+                format!("{} (docs/operations/older-releases.md has the steps)", mistake.text());
             warnings.warn(Name::RecipeOutdated, &["routes", index, "idempotency"], &text);
         }
     }
@@ -96,7 +97,7 @@ pub(super) fn suggestions(config: &Model, file: &Warnings<'_>) -> Vec<String> {
         let upstream = &*config.upstream_of(route).name;
         let mut suggest = |text: &str| {
             let text = format!(
-                "the recipe for `upstreams.{}` is outdated: {text} (docs/upgrading.md has the steps)",
+                "the recipe for `upstreams.{}` is outdated: {text} (docs/operations/rollout-and-upgrades.md has the steps)",
                 visible(upstream)
             );
             if !found.contains(&text) {

@@ -64,7 +64,7 @@ fn about_route<'a>(
         {
             let text = "`keyless` is not for GraphQL: queries get old responses, and the payment of \
                         a second basket gets the confirmation of the first; take the key from a \
-                        variable, as in docs/recipes.md";
+                        variable, as in docs/use-cases/calls-to-providers.md";
             about_path(
                 warnings,
                 Name::KeylessGraphql,

@@ -53,7 +53,7 @@ const UNUSUAL: &str = "the layout of the file is unusual, so there is no place t
 const ELSEWHERE: &str = "or write a file for another gateway with --config";
 
 const LONGER_STOP: &str = "note: this provider needs a longer `drain_timeout`, so first raise the stop \
-                           timeout of systemd, Docker or Kubernetes (docs/restarts.md)\n";
+                           timeout of systemd, Docker or Kubernetes (docs/operations/reloads-and-restarts.md)\n";
 
 // === impl Existing ===
 
@@ -211,7 +211,7 @@ impl<'a> Existing<'a> {
             if at >= index && is_protected && !is_new_host {
                 return Err(format!(
                     "the route `{name}` already protects some of these requests, and their retries \
-                     would run again under a new route; change that route as docs/order-rules.md describes, {ELSEWHERE}"
+                     would run again under a new route; change that route as docs/use-cases/order-rules.md describes, {ELSEWHERE}"
                 ));
             } else if at >= index && is_covered(&old.matching) {
                 note("delete the route", ", which gets no more requests");
@@ -261,13 +261,13 @@ impl<'a> Existing<'a> {
             lines += "\nprevious_key_secret: none # finds the keys that are already stored\n";
             addition.secrets.push(FirstStore::KEY_SECRET);
             addition.notes += "note: keep `previous_key_secret` until `oncegate doctor` allows you \
-                               to remove it (docs/switch.md)\n";
+                               to remove it (docs/operations/change-a-scope-or-secret.md)\n";
         }
         if site.has_answer_secret() && self.entry("answer_secrets").is_none() {
             lines += &site::answer_secrets();
             addition.secrets.push(FirstStore::ANSWER_SECRET);
             addition.notes += "note: with several gateways, first switch `answer_secrets` on in two \
-                               steps (docs/encryption.md)\n";
+                               steps (docs/stores/encrypt-and-erase.md)\n";
         }
         lines
     }

@@ -2,7 +2,7 @@
 
 /// The end of the upstream's line, and the next line.
 const TIMEOUTS: &str = ", request_timeout: 80s }
-drain_timeout: 90s # lets the slowest call finish; docs/restarts.md has the stop timeout for it
+drain_timeout: 90s # lets the slowest call finish; docs/operations/reloads-and-restarts.md has the stop timeout for it
 ";
 
 pub(super) const BREAKER: &str = "      \

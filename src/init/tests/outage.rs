@@ -144,13 +144,13 @@ fn each_load_balancer_that_we_show_outwaits_the_file() {
     for (file, name, needed) in [
         ("config/haproxy.cfg", "timeout server ", whole),
         ("config/nginx.conf", "proxy_read_timeout ", whole),
-        ("docs/load-balancer.md", "proxy_read_timeout ", whole),
-        ("docs/kubernetes.md", "proxy-read-timeout: \"", whole),
-        ("docs/kubernetes.md", "timeouts: { request: ", whole),
-        ("docs/upstreams.md", "timeout server ", call),
-        ("docs/upstreams.md", "proxy_read_timeout ", call),
-        ("docs/upstreams.md", "response_header_timeout ", call),
-        ("docs/upstreams.md", "responseHeaderTimeout: ", call),
+        ("docs/operations/load-balancers.md", "proxy_read_timeout ", whole),
+        ("docs/operations/kubernetes.md", "proxy-read-timeout: \"", whole),
+        ("docs/operations/kubernetes.md", "timeouts: { request: ", whole),
+        ("docs/operations/api-timeouts-and-health.md", "timeout server ", call),
+        ("docs/operations/api-timeouts-and-health.md", "proxy_read_timeout ", call),
+        ("docs/operations/api-timeouts-and-health.md", "response_header_timeout ", call),
+        ("docs/operations/api-timeouts-and-health.md", "responseHeaderTimeout: ", call),
     ] {
         assert!(seconds(&fs::read_to_string(file).unwrap(), name) > needed, "{file}: {name}");
     }

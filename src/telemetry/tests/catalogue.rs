@@ -1,4 +1,4 @@
-//! Checks metrics as outputs, and generates the tables of `docs/metrics.md` from them.
+//! Checks metrics as outputs, and generates the tables of `docs/reference/metrics.md` from them.
 
 use std::{collections::BTreeSet, fmt::Write as _};
 
@@ -137,7 +137,7 @@ fn table_of_outcomes() -> String {
         writeln!(table, "| `{label}` | {} |", meaning.trim_start()).unwrap();
     }
     let errors: Vec<&str> = ErrorCode::ALL.iter().copied().map(ErrorCode::label).collect();
-    writeln!(table, "| {} | It got [this error](answers.md#every-error). |", listed(&errors))
+    writeln!(table, "| {} | It got [this error](errors.md#every-error). |", listed(&errors))
         .unwrap();
     table
 }
@@ -151,7 +151,7 @@ fn the_manual_lists_every_metric_and_outcome() {
     assert_eq!(text.matches("# TYPE ").count(), ALL.len(), "a metric is not in names.rs: {text}");
     let generated = tables.len();
     tables.push(("Outcomes", table_of_outcomes()));
-    let page = check_tables("metrics.md", &tables);
+    let page = check_tables("reference/metrics.md", &tables);
     assert_eq!(page.matches(METRICS_HEAD).count(), generated, "the page has a table too many");
 }
 

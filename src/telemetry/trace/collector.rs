@@ -142,7 +142,9 @@ fn gzip(body: &[u8]) -> io::Result<Vec<u8>> {
 /// The client gives the errors of TLS only as text.
 fn explained(error: String) -> String {
     if error.to_ascii_lowercase().contains("certificate") {
-        format!("{error}; check tracing.tls, or the variables for certificates in docs/tracing.md")
+        format!(
+            "{error}; check tracing.tls, or the variables for certificates in docs/operations/tracing.md"
+        )
     } else {
         error
     }

@@ -1,5 +1,5 @@
 //! A request that is no duplicate looks the same with and without the gateway, apart from what
-//! docs/changes.md lists.
+//! docs/reference/changed-headers.md lists.
 
 mod forwarding;
 mod message;
@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use self::message::Echo;
 use crate::init::start_before;
 
-const PAGE: &str = include_str!("../../../docs/changes.md");
+const PAGE: &str = include_str!("../../../docs/reference/changed-headers.md");
 const FRONTS: &str = include_str!("../../chains/fronts.txt");
 
 /// Each response closes its connection, so that no later request can meet a closed one.

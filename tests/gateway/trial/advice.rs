@@ -20,7 +20,8 @@ async fn the_table_is_the_one_in_the_manual() {
     assert_eq!((ended.status.code(), &*ended.stderr), (Some(0), &[][..]));
     assert!(table.lines().all(|line| line.len() <= 100), "{table}");
     assert!(
-        table.contains("CASE") && include_str!("../../../docs/try.md").contains(&table),
+        table.contains("CASE")
+            && include_str!("../../../docs/reference/try-command.md").contains(&table),
         "{table}"
     );
 }

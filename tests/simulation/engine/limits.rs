@@ -17,7 +17,7 @@ pub(crate) struct Limit {
 /// The limits of all protocols.
 pub(super) const LIMITS: &[Limit] = &[Limit {
     excuse: "overlap: a frozen gateway can't abort its call",
-    page: "limits.md",
+    page: "reference/limitations.md",
     heading: "Attempts of a frozen gateway",
     quote: "another gateway can then start the next attempt **while the API still works on the first**",
 }];

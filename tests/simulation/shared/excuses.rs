@@ -1,4 +1,4 @@
-//! The limits that `docs/limits.md` and `docs/failover.md` describe, judged by what really happened.
+//! The limits that `docs/reference/limitations.md` and `docs/stores/failover-and-backups.md` describe, judged by what really happened.
 
 use std::time::Duration;
 
@@ -11,73 +11,73 @@ use crate::engine::{Cause, Excuse, Life, Limit};
 pub(super) const LIMITS: &[Limit] = &[
     Limit {
         excuse: "person: a loss of the key rules or of accept-loss",
-        page: "failover.md",
+        page: "stores/failover-and-backups.md",
         heading: "Write-back",
         quote: "The lost writes include a change of the [key rules]",
     },
     Limit {
         excuse: "person: a fault has interrupted accept-loss",
-        page: "failover.md",
+        page: "stores/failover-and-backups.md",
         heading: "Accept a loss",
         quote: "If the command is interrupted, the ledger can stay stopped",
     },
     Limit {
         excuse: "person: a loss without write-back",
-        page: "failover.md",
+        page: "stores/failover-and-backups.md",
         heading: "Write-back",
         quote: "loses a write of a gateway that has `write_back: off`",
     },
     Limit {
         excuse: "person: gateways fell back on an old primary",
-        page: "failover.md",
+        page: "stores/failover-and-backups.md",
         heading: "Two primaries",
         quote: "If you then demote the old primary, the new primary can need `accept-loss`",
     },
     Limit {
         excuse: "person: a late gateway, after a lost roll call",
-        page: "failover.md",
+        page: "stores/failover-and-backups.md",
         heading: "Write-back",
         quote: "A gateway comes back after a roll call has ended without it",
     },
     Limit {
         excuse: "person: a wrong clock makes a new gateway's gap too long for `trust`",
-        page: "failover.md",
+        page: "stores/failover-and-backups.md",
         heading: "Write-back",
         quote: "a wrong clock can make it look that long",
     },
     Limit {
         excuse: "person: a gateway died around a failover",
-        page: "failover.md",
+        page: "stores/failover-and-backups.md",
         heading: "Choose `after_restart`",
         quote: "the dead gateway can't check that",
     },
     Limit {
         excuse: "lost key: accept-loss, and its gateway could not write back",
-        page: "failover.md",
+        page: "stores/failover-and-backups.md",
         heading: "Accept a loss",
         quote: "Retries of the lost keys now run again",
     },
     Limit {
         excuse: "lost key: `trust` has passed over its gateway",
-        page: "limits.md",
+        page: "reference/limitations.md",
         heading: "With PostgreSQL, Redis or etcd",
         quote: "You set `after_restart: trust`, and the key's gateway stays silent",
     },
     Limit {
         excuse: "lost key: no server or gateway has seen its session",
-        page: "limits.md",
+        page: "reference/limitations.md",
         heading: "With PostgreSQL, Redis or etcd",
         quote: "Nothing shows that the lost key's gateway existed",
     },
     Limit {
         excuse: "lost key: its gateway fell back on an old Redis that had restarted",
-        page: "limits.md",
+        page: "reference/limitations.md",
         heading: "With PostgreSQL, Redis or etcd",
         quote: "Gateways fell back on the old primary of Redis",
     },
     Limit {
         excuse: "lost key: a gateway started on an old primary",
-        page: "limits.md",
+        page: "reference/limitations.md",
         heading: "With PostgreSQL, Redis or etcd",
         quote: "A gateway started on the old primary, and could not ask the new one",
     },

@@ -1,4 +1,4 @@
-//! The limits that `docs/limits.md` and `docs/protocol.md` describe, judged by what really happened.
+//! The limits that `docs/reference/limitations.md` and `docs/internals/protocol.md` describe, judged by what really happened.
 //!
 //! Times count from the start of the servers.
 
@@ -20,19 +20,19 @@ pub(super) const LIMITS: &[Limit] = &[
     },
     Limit {
         excuse: "lost key: accept-loss after a restore",
-        page: "failover.md",
+        page: "stores/failover-and-backups.md",
         heading: "Accept a loss",
         quote: "Retries of the lost keys now run again",
     },
     Limit {
         excuse: "lost key: a gateway without lost writes works after a restore",
-        page: "limits.md",
+        page: "reference/limitations.md",
         heading: "With ZooKeeper",
         quote: "ZooKeeper lost data, and no gateway has noticed yet",
     },
     Limit {
         excuse: "lost key: a request is in flight during a restore",
-        page: "limits.md",
+        page: "reference/limitations.md",
         heading: "With ZooKeeper",
         quote: "can still send a request that it had begun before the loss",
     },

@@ -1,6 +1,6 @@
 //! The errors that the gateway itself answers, one row each.
 //!
-//! A test generates the table of `docs/answers.md` from this file.
+//! A test generates the table of `docs/reference/errors.md` from this file.
 
 use std::sync::LazyLock;
 
@@ -261,6 +261,6 @@ mod tests {
                 .unwrap();
             }
         }
-        crate::manual::check_tables("answers.md", &[("Every error", table)]);
+        crate::manual::check_tables("reference/errors.md", &[("Every error", table)]);
     }
 }

@@ -16,7 +16,7 @@ pub struct Field {
     pub key: &'static str,
     pub presence: Presence,
     pub shape: Shape,
-    /// The description for `docs/configuration.md` and for editors.
+    /// The description for `docs/reference/configuration.md` and for editors.
     pub about: &'static str,
     /// Whether the public `Config` has no field for it.
     pub is_extra: bool,

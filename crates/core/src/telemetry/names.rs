@@ -1,6 +1,6 @@
 //! Every metric. No other file contains a name.
 //!
-//! A test generates the tables of `docs/metrics.md` from this file.
+//! A test generates the tables of `docs/reference/metrics.md` from this file.
 
 use metrics::{Unit, describe_counter, describe_gauge, describe_histogram};
 
@@ -65,24 +65,24 @@ table! {
         pub REQUESTS_UNPROTECTED = "oncegate_requests_unprotected_total", Counter of Count;
         /// Blocked requests: they got a stored 4xx or 5xx, or `key-reused` on a route of orders.
         pub(crate) BLOCKED = "oncegate_blocked_total", Counter of Count,
-            "Blocked requests" => "watch.md#what-was-held-back";
+            "Blocked requests" => "../operations/shadow-mode.md#what-was-held-back";
         /// 1 if the route's keys are orders. Only those routes have an alert for blocked requests.
         pub(crate) ROUTE_HAS_ORDERS = "oncegate_route_has_orders", Gauge of Count,
-            "orders" => "orders.md";
+            "orders" => "../use-cases/pay-each-order-once.md";
         /// Equal requests with one key that ran under two scopes.
         pub(crate) POSSIBLE_DUPLICATES = "oncegate_possible_duplicates_total", Counter of Count,
-            "ran under two scopes" => "watch.md#possible-duplicates";
+            "ran under two scopes" => "../operations/shadow-mode.md#possible-duplicates";
         /// Requests whose body `keyless` couldn't read.
         pub(crate) COMPARED_AS_BYTES = "oncegate_compared_as_bytes_total", Counter of Count,
-            "`keyless` couldn't read" => "keyless.md#bodies-that-it-cant-read";
+            "`keyless` couldn't read" => "../use-cases/requests-without-a-key.md#bodies-that-it-cant-read";
         /// Requests with a key or an order that their route does not protect, except with
         /// `mode: watch`.
         pub KEYS_IGNORED = "oncegate_keys_ignored_total", Counter of Count,
-            "does not protect" => "runbook.md#oncegatekeysignored";
+            "does not protect" => "../runbook.md#oncegatekeysignored";
         /// Requests that had only the path's parts of an optional key, and so count as having no
         /// key.
         pub(crate) KEYS_ONLY_IN_PATH = "oncegate_keys_only_in_path_total", Counter of Count,
-            "optional key" => "keys.md#requests-without-a-key";
+            "optional key" => "key-sources-and-scopes.md#requests-without-a-key";
         /// Checks of credentials, also with `mode: watch`: `accepted`, `invalid`, `forbidden` or
         /// `unavailable`.
         pub(crate) VERIFICATIONS = "oncegate_verifications_total", Counter of Count;
@@ -90,10 +90,10 @@ table! {
         pub REQUEST_DURATION = "oncegate_request_duration_seconds", Histogram of Seconds;
         /// 1 while the route has this mode: `retire` or `bypass`.
         pub(crate) ROUTE_MODE = "oncegate_route_mode", Gauge of Count,
-            "mode" => "switching-off.md";
+            "mode" => "../operations/switch-protection-off.md";
         /// 1 while the route's circuit breaker is open for all callers.
         pub(crate) CIRCUIT_OPEN = "oncegate_circuit_open", Gauge of Count,
-            "circuit breaker" => "upstreams.md#circuit-breaker";
+            "circuit breaker" => "../operations/api-timeouts-and-health.md#circuit-breaker";
     }
 
     "Keys and stored responses" {
@@ -115,16 +115,16 @@ table! {
         /// `too_old`, `no_answer_fits`, `unusable` or `failed`. `control_missed` counts additional
         /// questions.
         pub PROBES = "oncegate_probes_total", Counter of Count,
-            "`released`" => "probe.md#let-the-probe-free-keys",
-            "`control_missed`" => "runbook.md#oncegatecontrolsmissed";
+            "`released`" => "../lost-responses/probe-the-api.md#let-the-probe-free-keys",
+            "`control_missed`" => "../runbook.md#oncegatecontrolsmissed";
         /// Unknown keys that need a decision, a few seconds ago.
         pub KEYS_UNKNOWN = "oncegate_keys_unknown", Gauge of Count,
-            "need a decision" => "runbook.md#oncegatekeysunknown";
+            "need a decision" => "../runbook.md#oncegatekeysunknown";
         /// Unknown keys that need no decision, because the client's next retry settles them. A
         /// route needs `receipts` or `retry.within` for that. With a shared ledger, all gateways
         /// but one report 0.
         pub(crate) KEYS_AWAITING_RETRY = "oncegate_keys_awaiting_retry", Gauge of Count,
-            "`receipts`" => "receipts.md";
+            "`receipts`" => "../lost-responses/receipts.md";
         /// The time since the first attempt of the oldest key that awaits a retry, or 0 if there is
         /// none.
         pub(crate) AWAITING_RETRY_OLDEST = "oncegate_awaiting_retry_oldest_seconds",
@@ -137,7 +137,7 @@ table! {
         pub(crate) SETTING_SUSPENDED = "oncegate_setting_suspended", Gauge of Count;
         /// Responses of 5xx that were stored for all retries.
         pub(crate) STORED_FAILURES = "oncegate_stored_failures_total", Counter of Count,
-            "stored for all retries" => "responses.md#stored-failures";
+            "stored for all retries" => "stored-responses.md#stored-failures";
     }
 
     "The API" {
@@ -146,7 +146,7 @@ table! {
         /// Connections to the API: `opened`, `failed`, `tls_failed` in the handshake, `refused` for
         /// the gateway's certificate, or `stale`.
         pub UPSTREAM_CONNECTIONS = "oncegate_upstream_connections_total", Counter of Count,
-            "`stale`" => "runbook.md#oncegatestaleconnections";
+            "`stale`" => "../runbook.md#oncegatestaleconnections";
         /// 1 for each address that gets protected requests. 0 if it fails its health checks, or is
         /// the last resort after 5 calls in a row without a response.
         pub UPSTREAM_HEALTHY = "oncegate_upstream_healthy", Gauge of Count;
@@ -161,7 +161,7 @@ table! {
         pub TLS_HANDSHAKES = "oncegate_tls_handshakes_total", Counter of Count;
         /// Connections that had to wait at `listen.max_connections`.
         pub(crate) CONNECTIONS_WAITED = "oncegate_connections_waited_total", Counter of Count,
-            "had to wait" => "capacity.md#too-many-connections";
+            "had to wait" => "../operations/gateway-capacity.md#too-many-connections";
         /// Connections that could not be accepted, usually for lack of file descriptors.
         pub ACCEPT_ERRORS = "oncegate_accept_errors_total", Counter of Count;
         /// Changed certificate and key files: `applied`, or `refused`, which keeps the old ones.
@@ -177,21 +177,21 @@ table! {
         pub LEDGER_DURATION = "oncegate_ledger_duration_seconds", Histogram of Seconds;
         /// Reads of records that this gateway can't read.
         pub RECORDS_UNREADABLE = "oncegate_records_unreadable_total", Counter of Count,
-            "can't read" => "runbook.md#oncegaterecordsunreadable";
+            "can't read" => "../runbook.md#oncegaterecordsunreadable";
         /// When the ledger was created. If it changes, the earlier keys are lost.
         pub(crate) LEDGER_CREATED = "oncegate_ledger_created_timestamp_seconds", Gauge of Seconds;
         /// 1 while the ledger is stopped after a loss.
         pub(crate) LEDGER_STOPPED = "oncegate_ledger_stopped", Gauge of Count,
-            "stopped after a loss" => "runbook.md#oncegateledgerlostdata";
+            "stopped after a loss" => "../runbook.md#oncegateledgerlostdata";
         /// 1 while this server of ZooKeeper or etcd has left its cluster.
         pub(crate) SERVER_LEFT = "oncegate_ledger_server_left", Gauge of Count,
-            "has left its cluster" => "runbook.md#oncegateserverleftcluster";
+            "has left its cluster" => "../runbook.md#oncegateserverleftcluster";
         /// Conflicts between this gateway's routes and the ledger's key rules.
         pub(crate) KEY_RULE_CONFLICTS = "oncegate_key_rule_conflicts", Gauge of Count,
-            "Conflicts" => "runbook.md#oncegateroutesconflict";
+            "Conflicts" => "../runbook.md#oncegateroutesconflict";
         /// 1 while clocks differ, so that expired records are not deleted.
         pub SWEEP_STOPPED = "oncegate_sweep_stopped", Gauge of Count,
-            "clocks differ" => "runbook.md#oncegatesweepstopped";
+            "clocks differ" => "../runbook.md#oncegatesweepstopped";
     }
 
     "PostgreSQL, Redis and etcd" {
@@ -209,23 +209,23 @@ table! {
         pub(crate) STORE_SESSIONS_OPENED = "oncegate_store_sessions_opened_total", Counter of Count;
         /// Leases that ran out, because the store did not reply in time.
         pub(crate) STORE_LEASES_LAPSED = "oncegate_store_leases_lapsed_total", Counter of Count,
-            "ran out" => "runbook.md#oncegateleaseslapse";
+            "ran out" => "../runbook.md#oncegateleaseslapse";
         /// 1 during a roll call, in which the gateways check that a new server has their writes.
         pub(crate) STORE_ROLL_CALL = "oncegate_store_roll_call", Gauge of Count,
-            "roll call" => "failover.md#roll-calls";
+            "roll call" => "../stores/failover-and-backups.md#roll-calls";
         /// Keys that this gateway has written back after a failover.
         pub(crate) STORE_RESTORED_KEYS = "oncegate_store_restored_keys_total", Counter of Count,
-            "written back" => "failover.md#write-back";
+            "written back" => "../stores/failover-and-backups.md#write-back";
         /// The time span of the writes that the store last lost, if they held keys.
         pub(crate) STORE_RESTORED_SPAN = "oncegate_store_restored_span_seconds", Gauge of Seconds;
         /// Keys that this gateway wrote back too late, so that they may have run twice.
         pub(crate) STORE_CONFLICTS = "oncegate_store_conflicts_total", Counter of Count,
-            "may have run twice" => "runbook.md#oncegaterantwiceinfailover";
+            "may have run twice" => "../runbook.md#oncegaterantwiceinfailover";
         /// Gateways that a roll call skipped, by `after_restart: trust`.
         pub(crate) STORE_SKIPPED = "oncegate_store_gateways_skipped_total", Counter of Count;
         /// 1 while these servers all take writes.
         pub(crate) STORE_PRIMARIES = "oncegate_store_several_primaries", Gauge of Count,
-            "these servers all take writes" => "failover.md#two-primaries";
+            "these servers all take writes" => "../stores/failover-and-backups.md#two-primaries";
         /// Size of the store, as its server reports it. For an embedded ledger, about the part of
         /// its file that is in use. For ZooKeeper, an estimate of the heap that the ledger takes.
         pub STORE_SIZE = "oncegate_store_size_bytes", Gauge of Bytes;
@@ -245,10 +245,10 @@ table! {
     "ZooKeeper" {
         /// Lost sessions: `expired`, `lease` or `auth`.
         pub ZK_SESSION_EXPIRED = "zk_session_expired_total", Counter of Count,
-            "Lost sessions" => "runbook.md#oncegatesessionslost";
+            "Lost sessions" => "../runbook.md#oncegatesessionslost";
         /// Leases that lapsed. Their sessions may have survived.
         pub(crate) ZK_LEASE_LAPSES = "zk_lease_lapses_total", Counter of Count,
-            "Leases" => "zookeeper-servers.md#sessions-and-leases";
+            "Leases" => "../stores/zookeeper-reference.md#sessions-and-leases";
         /// Watch notifications. The prefix is `ledger.zookeeper.root`.
         pub ZK_WATCH_NOTIFICATIONS = "zk_watch_notifications_total", Counter of Count;
         /// Released locks. `waiters` is `no` for the count of all of them, and `yes` for those that
@@ -302,7 +302,7 @@ table! {
         pub REPLAY_CACHE_BYTES = "oncegate_replay_cache_bytes", Gauge of Bytes;
         /// Request and response bodies in memory, up to `limits.buffered_bodies`, which can grow.
         pub BUFFERED_BYTES = "oncegate_buffered_bytes", Gauge of Bytes,
-            "can grow" => "capacity.md#spare-capacity";
+            "can grow" => "../operations/gateway-capacity.md#spare-capacity";
         /// Reloads of the configuration: `applied` or `refused`.
         pub CONFIG_RELOADS = "oncegate_config_reloads_total", Counter of Count;
         /// 1 if the last reload was refused, so that the file is not in effect.
@@ -311,7 +311,7 @@ table! {
         pub LOG_LINES_DROPPED = "oncegate_log_lines_dropped_total", Counter of Count;
         /// Dropped spans, with `tracing`: `queue_full` or `collector`.
         pub SPANS_DROPPED = "oncegate_spans_dropped_total", Counter of Count,
-            "Dropped spans" => "tracing.md#if-the-collector-is-slow-or-down";
+            "Dropped spans" => "../operations/tracing.md#if-the-collector-is-slow-or-down";
         /// Always 1. The label has the version.
         pub BUILD_INFO = "oncegate_build_info", Gauge of Count;
         /// User and system CPU time.

@@ -2,7 +2,7 @@
 
 use crate::domain::Code;
 
-/// Defines [`Outcome`]. The comment of a variant is also its meaning in `docs/metrics.md`.
+/// Defines [`Outcome`]. The comment of a variant is also its meaning in `docs/reference/metrics.md`.
 macro_rules! outcomes {
     ($(#[doc = $meaning:literal] $variant:ident = $label:literal,)+) => {
         /// How a request ended, from the caller's side. The set is closed, so nothing that a client

@@ -61,7 +61,7 @@ pub enum Refusal {
     Abandoned,
     #[error(
         "the ledger {0} has been open, so it may have keys of its own; for a move, create one in \
-         another place with `oncegate ledger init --importing`, and see docs/moving.md if a source \
+         another place with `oncegate ledger init --importing`, and see docs/stores/move-to-another-store.md if a source \
          is sealed for this one"
     )]
     WasOpen(Uuid),

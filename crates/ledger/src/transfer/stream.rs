@@ -1,4 +1,4 @@
-//! Writes and reads an export, one item at a time. `docs/moving.md` describes the format.
+//! Writes and reads an export, one item at a time. `docs/stores/move-to-another-store.md` describes the format.
 //!
 //! Each frame ends with the SHA-256 of all bytes before it. So a reader returns nothing that is damaged.
 

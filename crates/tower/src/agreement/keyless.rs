@@ -67,7 +67,7 @@ impl Keys {
             (_, None) if now.ends_keyless => return None,
             (_, None) => "no longer has `keyless` (first give all gateways `keyless: none`)",
             (old, Some(new)) if old != new => {
-                "has another `fingerprint`, `match.host` or `keyless.other_headers`, from which `keyless` makes its keys (first give all gateways `keyless: none` and `required: false`, and then this file; see docs/keyless.md#change-what-it-compares)"
+                "has another `fingerprint`, `match.host` or `keyless.other_headers`, from which `keyless` makes its keys (first give all gateways `keyless: none` and `required: false`, and then this file; see docs/use-cases/requests-without-a-key.md#change-what-it-compares)"
             }
             _ if self.key_from.is_none() && now.key_from.is_some() => {
                 "gives the requests of `keyless` other keys by `key.from` (add `client_key: ignore` and `previous_key: header`)"

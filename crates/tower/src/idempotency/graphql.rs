@@ -29,7 +29,7 @@ impl GraphqlNotice {
                 request_id,
                 "`keyless` is not for GraphQL: queries get old responses, and the payment of a \
                  second basket gets the confirmation of the first; take the key from a variable, as \
-                 in docs/recipes.md; this is logged only once"
+                 in docs/use-cases/calls-to-providers.md; this is logged only once"
             );
         }
     }

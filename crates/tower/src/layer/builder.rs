@@ -55,7 +55,7 @@ impl Builder {
     }
 
     /// Gives each request an `Idempotency-Receipt`, and runs the retries of unknown keys. Your service
-    /// must record it in the transaction of the payment, as `docs/receipt-protocol.md` describes.
+    /// must record it in the transaction of the payment, as `docs/lost-responses/receipt-protocol.md` describes.
     /// **Otherwise a retry runs again.**
     ///
     /// To limit those retries, [`set`](Self::set) `idempotency.receipts.within` and
@@ -117,7 +117,7 @@ impl Builder {
         self.set("ledger.id", id)
     }
 
-    /// Sets any other setting by its name in `docs/configuration.md`.
+    /// Sets any other setting by its name in `docs/reference/configuration.md`.
     ///
     /// These apply: `ledger`, `limits`, `key_secret`, `answer_secrets`, `gateway_id`, `drain_timeout`,
     /// `allow`, and a route's `errors` and `idempotency`.

@@ -26,7 +26,7 @@ pub(super) struct Feature {
 /// What the API does only if a feature asks for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Duty {
-    /// It follows `docs/receipt-protocol.md`.
+    /// It follows `docs/lost-responses/receipt-protocol.md`.
     KeepsReceipts,
     /// It runs each key of a caller once.
     HonoursKeys,

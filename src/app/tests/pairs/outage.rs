@@ -1,4 +1,4 @@
-//! The situation in which the API fails each payment, on a route with a circuit breaker (`upstreams.md`).
+//! The situation in which the API fails each payment, on a route with a circuit breaker (`operations/api-timeouts-and-health.md`).
 
 use std::time::Duration;
 

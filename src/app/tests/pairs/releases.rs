@@ -17,7 +17,7 @@ async fn id_of(scene: &Scene, payment: &Payment) -> Result<String, String> {
     scene.find(payment).await.ok_or_else(|| "the operator doesn't find the key".to_owned())
 }
 
-/// Only an order or an event that has succeeded can be released (`promises.md`).
+/// Only an order or an event that has succeeded can be released (`guide/promises-and-failures.md`).
 pub(super) async fn of_a_success(scene: &Scene) -> Check {
     let (payment, route) = (pay(scene).await?, scene.route());
     let kind = payment.kind();

@@ -27,10 +27,10 @@ answer_secrets: ["${file:private/answers-1}"] # encrypts stored responses
 
 upstreams:
   api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, request_timeout: 80s }
-drain_timeout: 90s # lets the slowest call finish; docs/restarts.md has the stop timeout for it
+drain_timeout: 90s # lets the slowest call finish; docs/operations/reloads-and-restarts.md has the stop timeout for it
 
 routes:
-  # Pays each order once for each caller, so the scope must be an account. See docs/orders.md.
+  # Pays each order once for each caller, so the scope must be an account. See docs/use-cases/pay-each-order-once.md.
   - name: pay
     match: { path: "/carts/{cart}/pay" }
     upstream: api

@@ -17,7 +17,7 @@ key_secret: "${file:private/key-secret}" # keeps others from guessing keys and r
 
 upstreams:
   api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, health: { path: /up }, request_timeout: 80s }
-drain_timeout: 90s # lets the slowest call finish; docs/restarts.md has the stop timeout for it
+drain_timeout: 90s # lets the slowest call finish; docs/operations/reloads-and-restarts.md has the stop timeout for it
 
 routes:
   # Each POST and PATCH needs an Idempotency-Key. A retry gets the response of the first request.

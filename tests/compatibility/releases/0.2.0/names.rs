@@ -5,7 +5,7 @@
 
 #[test]
 fn metrics_keep_their_names() {
-    let page = include_str!("../../../../docs/metrics.md");
+    let page = include_str!("../../../../docs/reference/metrics.md");
     for name in [
         "oncegate_keys_awaiting_retry",
         "oncegate_resends_total",

@@ -5,7 +5,7 @@
 
 #[test]
 fn metrics_keep_their_names() {
-    let page = include_str!("../../../../docs/metrics.md");
+    let page = include_str!("../../../../docs/reference/metrics.md");
     for name in
         ["oncegate_awaiting_retry_oldest_seconds", "oncegate_route_mode", "zk_lease_lapses_total"]
     {

@@ -22,7 +22,7 @@ const WARNINGS: &str = "
 /// library compares with the code.
 #[test]
 fn metrics_keep_their_names() {
-    let page = include_str!("../../../../docs/metrics.md");
+    let page = include_str!("../../../../docs/reference/metrics.md");
     for name in [
         "oncegate_compared_as_bytes_total",
         "oncegate_connections_waited_total",

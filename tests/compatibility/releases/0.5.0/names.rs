@@ -8,7 +8,7 @@ const WARNINGS: &str = "keyless-csrf, path-id, recipe-outdated";
 /// library compares with the code.
 #[test]
 fn metrics_keep_their_names() {
-    let page = include_str!("../../../../docs/metrics.md");
+    let page = include_str!("../../../../docs/reference/metrics.md");
     for name in ["oncegate_blocked_total", "oncegate_route_has_orders"] {
         assert!(page.contains(&format!("\n| `{name}` |")), "{name}");
     }

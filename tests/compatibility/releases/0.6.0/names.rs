@@ -4,7 +4,7 @@
 /// library compares with the code.
 #[test]
 fn metrics_keep_their_names_kinds_and_labels() {
-    let page = include_str!("../../../../docs/metrics.md");
+    let page = include_str!("../../../../docs/reference/metrics.md");
     for row in [
         "`oncegate_attempts_total` | counter | `route`, `result`",
         "`oncegate_ledger_server_left` | gauge | `server`",

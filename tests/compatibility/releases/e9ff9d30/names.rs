@@ -4,7 +4,7 @@
 
 #[test]
 fn metrics_keep_their_names() {
-    let page = include_str!("../../../../docs/metrics.md");
+    let page = include_str!("../../../../docs/reference/metrics.md");
     for name in [
         "oncegate_keys_ignored_total",
         "oncegate_ledger_created_timestamp_seconds",
@@ -30,7 +30,7 @@ fn metrics_keep_their_names() {
 
 #[test]
 fn errors_keep_their_codes_and_statuses() {
-    let page = include_str!("../../../../docs/answers.md");
+    let page = include_str!("../../../../docs/reference/errors.md");
     for (status, name) in [
         (401, "credentials-invalid"),
         (403, "caller-forbidden"),

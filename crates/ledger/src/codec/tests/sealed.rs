@@ -14,7 +14,7 @@ use crate::codec::{AnswerSecrets, DecodeError, Stored};
 const OLD: Option<[u8; 32]> = Some([7; 32]);
 const NEW: Option<[u8; 32]> = Some([8; 32]);
 
-/// Made from the description in `docs/protocol.md`, with another implementation of the ciphers.
+/// Made from the description in `docs/internals/protocol.md`, with another implementation of the ciphers.
 const VALUE: &str = "\
     EQYQAwMDAwMDAwMDAwMDAwMDAwEFAQAAAQQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEAXIBZwFpChTJ\
     AQABFLSu10iSR7MCqWOAGX0zlVV5c/1JQMA/O5Ktns05CQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQlg\

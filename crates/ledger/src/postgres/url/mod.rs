@@ -139,7 +139,10 @@ impl Parameters {
                 _ if IGNORED.contains(&name) => {}
                 _ => {
                     let wrong = format!("has an unknown parameter in position {number}");
-                    return Err(mistake(wrong, "leave it out; docs/postgres.md lists the others"));
+                    return Err(mistake(
+                        wrong,
+                        "leave it out; docs/stores/postgres.md lists the others",
+                    ));
                 }
             }
         }

@@ -296,7 +296,7 @@ impl Refusal {
         let remedies = [
             ("authentication failed", login),
             ("user name is empty", login),
-            ("permission denied", "give the user the role that docs/etcd.md describes"),
+            ("permission denied", "give the user the role that docs/stores/etcd.md describes"),
             // This is not `Full`, because etcd can apply a transaction and still report it.
             ("database space exceeded", NO_SPACE_REMEDY),
             ("too many operations", limits),
@@ -320,6 +320,6 @@ mod tests {
         assert!(
             refusal.of_call::<MemberStatus>("a:1").to_string().contains("grant-role USER root")
         );
-        assert!(refusal.of_call::<Login>("a:1").to_string().contains("docs/etcd.md"));
+        assert!(refusal.of_call::<Login>("a:1").to_string().contains("docs/stores/etcd.md"));
     }
 }

@@ -266,7 +266,7 @@ async fn a_user_needs_only_its_prefix_and_logs_in_again_when_its_token_ends() {
     assert_unusable(with("barley").connect().read(&row).await, "ledger.etcd.user and password");
     assert_unusable(settings.connect().read(&row).await, "ledger.etcd.user and password");
     let elsewhere = Settings { prefix: "/other".to_owned(), ..with("sesame") };
-    assert_unusable(elsewhere.connect().read(&row).await, "docs/etcd.md");
+    assert_unusable(elsewhere.connect().read(&row).await, "docs/stores/etcd.md");
 }
 
 /// Settings with a proxy that holds each login, until the test sends on its channel.

@@ -183,7 +183,7 @@ impl Link {
         let (host, detail) = (&self.host, error.detail().unwrap_or_default());
         let said = format!("{host}: {code} {detail}");
         let is_about = |words: &[&str]| words.iter().any(|word| detail.contains(word));
-        let rights = "give ledger.redis.user the rights that docs/ledgers.md lists";
+        let rights = "give ledger.redis.user the rights that docs/stores/choose-a-store.md lists";
         let remedy = match code {
             "OOM" => return StoreError::Full,
             "DAMAGED" => return StoreError::Damaged(format!("{host}: {detail}")),

@@ -54,7 +54,7 @@ fn last_by_rank(limit: usize) -> Scan {
 
 /// The rights that the documentation tells people to give.
 fn documented_rights() -> &'static str {
-    let page = include_str!("../../../../../docs/ledgers.md");
+    let page = include_str!("../../../../../docs/stores/choose-a-store.md");
     page.lines().find_map(|line| line.strip_prefix("ACL SETUSER oncegate on >PASSWORD ")).unwrap()
 }
 
@@ -261,7 +261,10 @@ async fn the_documented_rights_suffice_and_a_missing_one_damages_nothing() {
     with("sesame").repair().await.unwrap();
 
     servers.run("cli 1 ACL SETUSER oncegate -zadd");
-    assert_unusable(write(&mut *store, vec![insert("new", 0, 1)], true).await, "docs/ledgers.md");
+    assert_unusable(
+        write(&mut *store, vec![insert("new", 0, 1)], true).await,
+        "docs/stores/choose-a-store.md",
+    );
     assert_eq!(store.scan(&last_by_rank(9)).await.unwrap().len(), 2);
 
     servers.run("cli 1 CONFIG SET requirepass sesame");

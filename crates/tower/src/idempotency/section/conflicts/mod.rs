@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 pub(crate) use self::facts::Facts;
 use self::term::{Conflict, Term, Then};
 
-/// Returns the rows of the table in `docs/conflicts.md`.
+/// Returns the rows of the table in `docs/reference/conflicting-settings.md`.
 pub fn manual() -> String {
     let mut rows = String::new();
     for conflict in table::ALL.iter().copied().flatten() {

@@ -1,4 +1,4 @@
-//! The conflicts between the settings of a route, a row each. `docs/conflicts.md` is generated from them.
+//! The conflicts between the settings of a route, a row each. `docs/reference/conflicting-settings.md` is generated from them.
 //!
 //! A row has the form `Next SETTING, [CONDITIONS] => "what is wrong", "what to write";`. The error points
 //! at the setting, and appears if all conditions hold. `{value}` is the setting's value as the file has

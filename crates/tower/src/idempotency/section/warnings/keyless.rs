@@ -40,7 +40,7 @@ impl RouteWarnings<'_, '_> {
                 Name::KeylessBytes,
                 &["keyless"],
                 "bodies are compared byte for byte, so a retry runs again if its members or fields \
-                 have another order; set `fingerprint.body` to `json` or `form` (docs/keyless.md has \
+                 have another order; set `fingerprint.body` to `json` or `form` (docs/use-cases/requests-without-a-key.md has \
                  the steps for a route in use), or to `raw` if retries repeat the bytes",
             );
         }
@@ -50,7 +50,7 @@ impl RouteWarnings<'_, '_> {
                 &["fingerprint", "ignore"],
                 "without the CSRF token, a second basket looks like a double click, \
                  and is not paid; leave the token out of this list, in the steps of \
-                 docs/keyless.md#stop-ignoring-the-csrf-token",
+                 docs/use-cases/requests-without-a-key.md#stop-ignoring-the-csrf-token",
             );
         }
         let retention = keyless.policy.retention;

@@ -141,7 +141,7 @@ fn cookie_weakness(name: &str) -> Option<(Name, &'static str)> {
         return Some((
             Name::ScopeAuthorization,
             "gets a new value with each response in some frameworks, and a later click then runs as a \
-             new request; name a cookie that stays the same (docs/forms.md)",
+             new request; name a cookie that stays the same (docs/use-cases/browser-forms.md)",
         ));
     }
     words.any(|word| PUBLIC.contains(&word)).then_some((
@@ -163,7 +163,7 @@ fn weakness(header: &HeaderName) -> Option<(Name, &'static str)> {
         return Some((
             Name::ScopeAuthorization,
             "changes when a token or a session is renewed, and a retry then runs as a new request; \
-             add a `verifier` and name a claim, like `claim:sub` (docs/callers.md), or a header that \
+             add a `verifier` and name a claim, like `claim:sub` (docs/guide/keys-and-callers.md), or a header that \
              stays the same",
         ));
     }

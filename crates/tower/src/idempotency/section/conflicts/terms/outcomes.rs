@@ -94,7 +94,7 @@ pub(crate) const UNSURE_RELEASE: Term = Each {
 };
 
 pub(crate) const RULE_AGAINST_RECEIPTS: Term = Each {
-    name: "a rule for responses that differs from [what the gateway does](receipts.md#what-the-gateway-does)",
+    name: "a rule for responses that differs from [what the gateway does](../lost-responses/receipts.md#what-the-gateway-does)",
     example: "…",
     find: |facts| {
         find_responses(facts, |status, then, _| {
