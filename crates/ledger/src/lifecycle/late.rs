@@ -39,8 +39,9 @@ pub struct Term {
 #[derive(Debug, Default)]
 pub struct Arrivals {
     ticks: VecDeque<Tick>,
-    /// When this gateway first saw a version of the store. Values that are older than the first tick existed by
-    /// then. With `None`, the stamps of those values are trusted.
+    /// When the store first acknowledged a write of this gateway, and `NEVER` until then. The ticks can't date
+    /// a value that was there before. It may have been written only just before this time, so its retention
+    /// can count from here instead of from its stamp. With `None`, it always counts from the stamp.
     joined_at: Option<Timestamp>,
 }
 

@@ -312,7 +312,8 @@ impl Runner {
         };
         let (core, token_base) = (&self.core, trusted.head.token_base.max(other_base));
         let reason = format!("{} found that {reason}", core.settings.gateway);
-        // Another lane can have seen this loss accepted already.
+        // Accepting a loss raises the token base. If another lane has seen a higher base, this lane is only
+        // late to notice a loss that is accepted, and must not stop the gateway again.
         if core.history.lose(token_base, reason) && token_base >= core.history.token_base() {
             telemetry::ledger_stopped(true);
             core.lanes.iter().for_each(Lane::revoke);
