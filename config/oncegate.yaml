@@ -4,8 +4,8 @@
 #   oncegate check --config /etc/oncegate/oncegate.yaml
 #   systemctl enable --now oncegate
 #
-# /usr/share/doc/oncegate/docs/reference/configuration.md describes all settings. security.md in the same
-# folder lists those that you need in production.
+# The manual begins at /usr/share/doc/oncegate/docs/README.md. It describes all settings, and
+# lists those that you need in production.
 
 allow: [ledger-embedded] # no warning that this ledger is for one gateway
 
