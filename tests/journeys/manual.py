@@ -15,8 +15,22 @@ DOCS = Path(__file__).resolve().parents[2] / "docs"
 
 COLUMNS = {
     "use-cases/browser-forms.md": ["without oncegate", "`form`"],
-    "use-cases/pay-each-order-once.md": ["without oncegate", "`order` with `Nothing-Paid`", "`order` without it"],
+    "use-cases/pay-each-order-once.md": [
+        "without oncegate",
+        "`order` with `Nothing-Paid`",
+        "`order` without it",
+    ],
 }
+
+ROWS = [
+    "a typo, corrected",
+    "a decline by 402, then another card",
+    "a double click",
+    "two tabs",
+    "a timeout ends in 504, then a new page",
+]
+
+KEYLESS = "use-cases/requests-without-a-key.md"
 
 HEADERS = r"headers: \[[^]]*\]"
 
@@ -39,8 +53,7 @@ def check_tables(expected: dict[str, dict[str, str]]) -> list[str]:
     return [
         f"docs/{page} differs from expected.md"
         for page, columns in COLUMNS.items()
-        if table(DOCS / page)
-        != {name: {it: row[it] for it in columns} for name, row in expected.items()}
+        if table(DOCS / page) != {name: {it: expected[name][it] for it in columns} for name in ROWS}
     ]
 
 
@@ -105,10 +118,10 @@ def check_correction(port: int) -> list[str]:
         folder, gateway = next(iter(gateways.items()))
         journeys = ("a second basket in the session", "a double click")
         results = [travel(it, Buyer(gateway.port, False)) for it in journeys]
-        return [*results, "use-cases/requests-without-a-key.md#stop-ignoring-the-csrf-token" in run(folder, "check")]
+        return [*results, f"{KEYLESS}#stop-ignoring-the-csrf-token" in run(folder, "check")]
 
     states = [state()]
-    for step, shown in enumerate(blocks("use-cases/requests-without-a-key.md", "Change what it compares", "diff"), 1):
+    for step, shown in enumerate(blocks(KEYLESS, "Change what it compares", "diff"), 1):
         diff = shown.replace("- headers: [Next-Action]", f"- {IGNORE}")
         for folder, gateway in gateways.items():
             # These buyers have loaded their pages before the reload.
@@ -151,7 +164,8 @@ def check_woocommerce() -> list[str]:
         log_message = shop.Handler.log_message
 
     port, front = shop.start(Handler), next(servers.ports)
-    [command], [nginx] = (blocks("use-cases/browser-forms.md", "WooCommerce", it) for it in ("console", "nginx"))
+    page = "use-cases/browser-forms.md"
+    [command], [nginx] = (blocks(page, "WooCommerce", it) for it in ("console", "nginx"))
     answers = command.replace("--upstream http://127.0.0.1:9000", "").split()[2:]
     gateway = servers.start_gateway("woocommerce", port, answers)
     for shown, real in ((":8080", gateway.port), (":9000", port)):
