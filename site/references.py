@@ -1,4 +1,4 @@
-"""Generates docs/reference/commands.md from `--help`, and docs/reference/admin-api.md from the API's OpenAPI file.
+"""Generates two pages of docs/reference: commands.md from `--help`, admin-api.md from OpenAPI.
 
 Usage: references.py PROGRAM. Fails if a page is stale. With UPDATE_EXPECTED=1, writes the pages.
 """
@@ -9,6 +9,7 @@ import os
 import re
 import subprocess
 import sys
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -17,11 +18,16 @@ ROOT = Path(__file__).resolve().parent.parent
 OPENAPI = "src/admin/api/openapi.json"
 NOTICE = "<!-- Generated from {}. To update it, run: UPDATE_EXPECTED=1 site/build.sh -->"
 HELP_TIMEOUT_SECONDS = 30
+# An option in a help text: its flag with the value's name, and then its description.
+OPTION = re.compile(r"^ {6}(--\S+(?: <[^>]+>\S*)?)(.*(?:\n+ {10}.*)*)\n*", re.MULTILINE)
 
 Json = dict[str, Any]
+Row = list[str]
 
 
 def table(header: list[str], rows: list[list[str]]) -> str:
+    if not rows:
+        return ""
     lines = [[cell.replace("|", r"\|") for cell in row] for row in [header, *rows]]
     text = ["| " + " | ".join(line) + " |" for line in lines]
     return "\n".join([text[0], "|---" * len(header) + "|", *text[1:]])
@@ -53,8 +59,36 @@ def subcommands(text: str) -> dict[str, str]:
     return {name: " ".join(summary.split()) for name, summary in entries if name != "help"}
 
 
-def command_sections(program: str, command: list[str]) -> Iterator[str]:
-    text = read_help(program, command)
+def help_texts(program: str, command: list[str]) -> Iterator[tuple[list[str], str]]:
+    """Yields a command and each command below it, with their help."""
+    text = re.sub(r" +$", "", read_help(program, command), flags=re.MULTILINE)
+    yield command, text
+    for name in subcommands(text):
+        yield from help_texts(program, [*command, name])
+
+
+def meaning(option: re.Match[str]) -> str:
+    """Returns the same text for each way in which the help wraps an option."""
+    return " ".join(option[0].split())
+
+
+def flag(option: re.Match[str]) -> str:
+    return re.split(r"[ \[]", option[1])[0]
+
+
+def shared_options(texts: list[str]) -> dict[str, str]:
+    """Returns the help of repeated options, by meaning. A flag shares only its commonest meaning."""
+    options = [option for text in texts for option in OPTION.finditer(text)]
+    counts = Counter(map(meaning, options))
+    commonest = {flag(it): it for it in sorted(options, key=lambda it: counts[meaning(it)])}
+    return {
+        meaning(it): f"      {it[1]}\n" + re.sub(r"(?m)^ *(?=\S)", " " * 10, it[2].strip())
+        for _, it in sorted(commonest.items())
+        if counts[meaning(it)] > 1
+    }
+
+
+def command_section(command: list[str], text: str, shared: dict[str, str]) -> Iterator[str]:
     description, _, usage = text.partition("Usage: ")
     if len(command) > 1:
         yield f"{'#' * len(command)} {' '.join(command)}"
@@ -67,19 +101,26 @@ def command_sections(program: str, command: list[str]) -> Iterator[str]:
         yield table(["command", "what it does"], rows)
     usage = re.sub(r"\nCommands:\n(.+\n)+", "", usage)
     usage = re.sub(r"\n  -(h, --help|V, --version)\b.*(\n {10}.*)?", "", usage)
-    usage = re.sub(r" +$", "", usage, flags=re.MULTILINE)
+    flags = [literal(flag(it)) for it in OPTION.finditer(usage) if meaning(it) in shared]
+    usage = OPTION.sub(lambda it: "" if meaning(it) in shared else it[0], usage)
     usage = re.sub(r"\n{3,}", "\n\n", usage).strip().removesuffix("Options:").strip()
     if not children or "\n" in usage:
         yield f"```text\nUsage: {usage}\n```"
-    for name in children:
-        yield from command_sections(program, [*command, name])
+    if flags:
+        yield f"[Shared options](#shared-options): {', '.join(flags)}."
 
 
 def commands_page(program: str) -> Iterator[str]:
     yield "# Commands"
     yield NOTICE.format("the program's help")
     yield "Each command prints its part of this page with `--help`. `--version` prints the version."
-    yield from command_sections(program, ["oncegate"])
+    helps = list(help_texts(program, ["oncegate"]))
+    shared = shared_options([text for _, text in helps])
+    for command, text in helps:
+        yield from command_section(command, text, shared)
+    yield "## Shared options"
+    yield "Each command above names those of these options that it takes."
+    yield "```text\n" + "\n\n".join(shared.values()) + "\n```"
 
 
 def resolve(api: Json, item: Json) -> Json:
@@ -137,47 +178,79 @@ def fields(schema: Json, prefix: str = "") -> Iterator[list[str]]:
 
 
 def field_table(schema: Json) -> str:
-    rows = list(fields(schema))
-    return table(["field", "type", "required", "meaning"], rows) if rows else ""
+    return table(["field", "type", "required", "meaning"], list(fields(schema)))
 
 
 def schemas_of(message: Json) -> list[Json]:
     return [media.get("schema", {}) for media in message.get("content", {}).values()]
 
 
-def operation_section(api: Json, operation: Json, shared: list[Json]) -> Iterator[str]:
-    yield f"{operation['summary']}."
-    yield operation.get("description", "")
-    parameters = [resolve(api, item) for item in [*shared, *operation.get("parameters", [])]]
-    if parameters:
-        rows = [
-            [
-                literal(item["name"]),
-                item["in"],
-                type_of(item["schema"]),
-                item.get("description", ""),
-            ]
-            for item in parameters
-        ]
-        yield table(["parameter", "in", "type", "meaning"], rows)
-    for schema in schemas_of(operation.get("requestBody", {})):
-        yield f"Request body: {type_of(schema)}."
-        yield field_table(schema)
+def parameter_rows(api: Json, operation: Json) -> list[Row]:
+    return [
+        [literal(item["name"]), item["in"], type_of(item["schema"]), item.get("description", "")]
+        for item in (resolve(api, item) for item in operation["parameters"])
+    ]
+
+
+def response_rows(api: Json, operation: Json) -> list[Row]:
     responses = {code: resolve(api, item) for code, item in operation["responses"].items()}
-    rows = [
+    return [
         [code.replace("default", "other"), ", ".join(map(type_of, schemas_of(item)))]
         + [item["description"]]
         for code, item in responses.items()
     ]
-    yield table(["status", "body", "meaning"], rows)
-    for item in responses.values():
-        yield from map(field_table, schemas_of(item))
+
+
+def split_tables(header: Row, requests: dict[str, list[Row]]) -> tuple[str, dict[str, str]]:
+    """Returns a table of the rows that three or more requests have, and a table of each one's rest."""
+    counts = Counter(tuple(row) for rows in requests.values() for row in rows)
+    shared = [list(row) for row, count in counts.items() if count >= 3]
+
+    def users(row: Row) -> str:
+        having = [link_to(name) for name, rows in requests.items() if row in rows]
+        lacking = [link_to(name) for name, rows in requests.items() if row not in rows]
+        if len(having) <= len(lacking):
+            return ", ".join(having)
+        return f"all except {', '.join(lacking)}" if lacking else "all"
+
+    return table([*header, "requests"], [[*row, users(row)] for row in shared]), {
+        name: table(header, [row for row in rows if row not in shared])
+        for name, rows in requests.items()
+    }
+
+
+def operation_sections(api: Json, operations: dict[str, Json]) -> Iterator[str]:
+    shared_parameters, parameters = split_tables(
+        ["parameter", "in", "type", "meaning"],
+        {name: parameter_rows(api, it) for name, it in operations.items()},
+    )
+    shared_responses, responses = split_tables(
+        ["status", "body", "meaning"],
+        {name: response_rows(api, it) for name, it in operations.items()},
+    )
+    yield "Several requests share these parameters and responses, so their sections leave them out:"
+    yield shared_parameters
+    yield shared_responses
+    for name, operation in operations.items():
+        yield f"### {name}"
+        yield f"{operation['summary']}."
+        yield operation.get("description", "")
+        yield parameters[name]
+        for schema in schemas_of(operation.get("requestBody", {})):
+            yield f"Request body: {type_of(schema)}."
+            yield field_table(schema)
+        yield responses[name]
+        for item in operation["responses"].values():
+            yield from map(field_table, schemas_of(resolve(api, item)))
 
 
 def admin_api_page() -> Iterator[str]:
     api = json.loads((ROOT / OPENAPI).read_text(encoding="utf-8"))
     operations = {
-        f"{method.upper()} {path}": (operation, item.get("parameters", []))
+        f"{method.upper()} {path}": {
+            **operation,
+            "parameters": [*item.get("parameters", []), *operation.get("parameters", [])],
+        }
         for path, item in api["paths"].items()
         for method, operation in item.items()
         if method != "parameters"
@@ -186,15 +259,14 @@ def admin_api_page() -> Iterator[str]:
     yield NOTICE.format(OPENAPI)
     yield api["info"]["description"]
     yield (
-        "Send a token as `Authorization: Bearer TOKEN`. [The console](../operations/console-and-roles.md#roles-and-tokens) shows how to set "
+        "Send a token as `Authorization: Bearer TOKEN`. "
+        "[The console](../operations/console-and-roles.md#roles-and-tokens) shows how to set "
         "up tokens and roles."
     )
     yield "## Requests"
-    rows = [[link_to(name), operation["summary"]] for name, (operation, _) in operations.items()]
+    rows = [[link_to(name), operation["summary"]] for name, operation in operations.items()]
     yield table(["request", "what it does"], rows)
-    for name, (operation, shared) in operations.items():
-        yield f"### {name}"
-        yield from operation_section(api, operation, shared)
+    yield from operation_sections(api, operations)
     yield "## Types"
     for name, schema in api["components"]["schemas"].items():
         yield f"### {name}"
@@ -203,7 +275,10 @@ def admin_api_page() -> Iterator[str]:
 
 
 def main(program: str) -> int:
-    pages = {"docs/reference/commands.md": commands_page(program), "docs/reference/admin-api.md": admin_api_page()}
+    pages = {
+        "docs/reference/commands.md": commands_page(program),
+        "docs/reference/admin-api.md": admin_api_page(),
+    }
     code = 0
     for name, blocks in pages.items():
         path, wanted = ROOT / name, "\n\n".join(filter(None, blocks)) + "\n"
