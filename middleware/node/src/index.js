@@ -125,6 +125,8 @@ const receipts = (db, options = {}) => {
       } catch (error) {
         settings.onError(/** @type {Error} */ (error));
       } finally {
+        // If the handler fails later, Express destroys the connection. So no other payment may use it.
+        if (own.attempt?.timedOut) res.shouldKeepAlive = false;
         send(Object.assign(res, { writeHead, flushHeaders, write, end }), receipt, response);
         if (own.attempt?.timedOut) ignoreLateResponse(res);
       }

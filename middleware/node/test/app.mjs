@@ -129,6 +129,7 @@ const handlers = {
       report(ref, error.code);
     }
   },
+  failsLate: (ref) => pause(ref).then(fail),
   early: (ref, req, res) =>
     transaction(async (trx) => {
       res.status(201).json(await insert(ref, trx));

@@ -292,6 +292,15 @@ const cases = {
     await expectRefusal(app, "/impatient/pay", receipt, { then: "pause" }, /timeoutMs/);
     await expect(app, "/usual/pay", receipt, {}, 201, 1);
   },
+  async "a handler that fails after its timeout breaks no later payment"(app, receipt) {
+    await expectRefusal(app, "/impatient/failsLate", receipt, {}, /timeoutMs/);
+    const later = newReceipt();
+    const payment = expect(app, "/usual/pay", later, { then: "pause" }, 201, 1);
+    await app.event(later);
+    app.child.send(receipt);
+    app.child.send(later);
+    await payment;
+  },
   async "a malformed receipt and a second middleware are refused"(app, receipt) {
     await expectRefusal(app, "/usual/pay", "abc", {}, /64 hex/);
     await expectRefusal(app, "/twice/pay", receipt, {}, /two receipt middlewares/);
