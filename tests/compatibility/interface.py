@@ -8,10 +8,11 @@ import mmap
 import re
 import sys
 import tempfile
+import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
-from harness import Api, Gateway, run, until
+from harness import Api, Gateway, ask, run, until
 from ledgers import Ledger
 from stores import Embedded
 
@@ -24,10 +25,17 @@ MESSAGES = (
     "outcome of",
     "upstream request",
     "lock changed",
+    "circuit breaker",
 )
 
 # The changelog announces these. With ZooKeeper, this default is `pause` where that is safe.
 CHANGED = {'setting /routes/idempotency/on_session_loss defaults to "abort"'}
+
+# The releases from before 0.2.0, oldest first.
+COMMITS = ("fa8de1b", "8764fb8", "e9ff9d30")
+
+# Marks a name that the ledger's previous recording showed, and this one didn't.
+WITHOUT = "without "
 
 
 def commands(binary, *words):
@@ -107,7 +115,9 @@ def admin(gateway):
             yield f"admin {method.upper()} {path} {status}"
             # Samples come with time, and the description is no interface itself.
             if not path.endswith(("samples", "openapi.json")):
-                yield from members(body, f"admin {method.upper()} {path} ")
+                names = members(body, f"admin {method.upper()} {path} ")
+                # A latency is null until the first sample.
+                yield from (name for name in names if ".upstreams.latency." not in name)
     if "/api/v1/keys/find" in paths:
         # Only a slow search reports its progress.
         lines = [line for line in gateway.find("broken") if "progress" not in line]
@@ -115,6 +125,19 @@ def admin(gateway):
     decision = {"reason": "not paid", "fencing_token": entry["fencing_token"]}
     _, body = gateway.operate(f"/api/v1/keys/{entry['id']}/release", decision)
     yield from members(body, "admin released ")
+
+
+def outage(gateway: Gateway) -> Iterator[str]:
+    """Opens the circuit breaker of `raw` for all callers, and closes it again."""
+
+    def pay(ending: str) -> int:
+        name = str(uuid.uuid4())
+        headers = {"Idempotency-Key": name, "X-Api-Key": name, "X-Order": ending}
+        return ask(gateway.address, "POST", "/raw", headers, "{}")[0].status
+
+    until("a refusal", lambda: pay("failed") == 502)
+    yield from members(gateway.operate("/api/v1/status")[1], "admin GET /api/v1/status ")
+    until("a trial", lambda: pay("paid") == 201)
 
 
 def columns(binary: str, gateway: Gateway) -> Iterator[str]:
@@ -149,6 +172,8 @@ def observe(binary, folder, expected):
             for key in ["paid", "too-large", "broken", "x" * 300] * 2:
                 gateway.pay("raw", key)
             names.update(columns(binary, gateway), admin(gateway))
+            if "circuit_breaker: true" in ledger.config.read_text():
+                names.update(outage(gateway))
             late = {n for n in expected if n.startswith(("metric", "label", "log"))}
 
             def are_there():
@@ -162,13 +187,44 @@ def observe(binary, folder, expected):
     return names
 
 
+def version(folder: Path) -> tuple[int, ...]:
+    """Sorts the folders of a ledger by the age of their releases."""
+    name = folder.parent.name
+    return (0, 0, COMMITS.index(name)) if name in COMMITS else tuple(map(int, name.split(".")))
+
+
+def earlier(folder: Path) -> list[Path]:
+    """The folders with an interface of the same ledger in earlier releases, oldest first."""
+    folders = (file.parent for file in folder.parents[1].glob(f"*/{folder.name}/interface.txt"))
+    return sorted((it for it in folders if version(it) < version(folder)), key=version)
+
+
+def added_up(folders: list[Path]) -> set[str]:
+    """All names that the last of these recordings showed."""
+    names: set[str] = set()
+    for folder in folders:
+        for line in (folder / "interface.txt").read_text().splitlines():
+            if line.startswith(WITHOUT):
+                names.remove(line.removeprefix(WITHOUT))
+            else:
+                names.add(line)
+    return names
+
+
+def record(folder: Path, names: set[str]) -> None:
+    file, known = folder / "interface.txt", added_up(earlier(folder))
+    file.unlink(missing_ok=True)
+    if new := names - known:
+        lines = sorted(new) + sorted(WITHOUT + name for name in known - names)
+        file.write_text("\n".join(lines) + "\n")
+
+
 def main(action, binary, name):
-    folder = Path(name)
-    file = folder / "interface.txt"
+    folder = Path(name).resolve()
     if action == "record":
-        file.write_text("\n".join(sorted(observe(binary, folder, set()))) + "\n")
+        record(folder, observe(binary, folder, set()))
         return
-    expected = set(file.read_text().splitlines()) - CHANGED
+    expected = added_up([*earlier(folder), folder]) - CHANGED
     missing = expected - observe(binary, folder, expected)
     assert expected and not missing, "\n".join(["missing:", *sorted(missing)])
 
