@@ -57,6 +57,11 @@ mod v0_6_0 {
     mod program;
 }
 
+#[path = "releases/0.7.0"]
+mod v0_7_0 {
+    mod program;
+}
+
 use std::{
     path::{Path, PathBuf},
     process::Command,
@@ -187,7 +192,11 @@ fn flags_settings_admin_routes_metrics_and_log_fields_of_releases_are_still_ther
 #[test]
 fn configurations_of_releases_are_valid_unless_they_let_a_key_run_twice() {
     const UNSAFE: [&str; 2] = ["fa8de1b/config/payments.yaml", "fa8de1b/config/zookeeper.yaml"];
-    for file in folders_with("demo.yaml").iter().flat_map(|folder| entries(folder)) {
+    let releases = entries(&Path::new(HERE).join("releases"));
+    let folders = releases.iter().map(|release| release.join("config")).filter(|it| it.exists());
+    let files: Vec<_> = folders.flat_map(|folder| entries(&folder)).collect();
+    assert!(UNSAFE.iter().all(|name| files.iter().any(|file| file.ends_with(name))), "{files:?}");
+    for file in files {
         let (is_valid, printed) = run(Command::new(BINARY).args(["check", "--config"]).arg(&file));
         if UNSAFE.iter().any(|name| file.ends_with(name)) {
             assert!(!is_valid && printed.contains("one key can run twice"), "{printed}");

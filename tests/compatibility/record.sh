@@ -6,7 +6,7 @@
 # FOLDER has a folder with an oncegate.yaml for each ledger. An earlier recording in it is replaced.
 # A failover is recorded only if the folder postgres/stopped exists, and an idle old primary only if
 # postgres/idle does. A ledger with the folders short-lived, other-headers or successes gets only those
-# recordings.
+# recordings. One whose oncegate.yaml has the line `# interface only` gets only interface.txt.
 # The example configurations and some log targets come from this source, so BINARY must be its build.
 set -euo pipefail
 
@@ -51,6 +51,8 @@ start PG tests/servers/postgres.sh $((ONCEGATE_ZK_PORT + 40)) 2
 start REDIS tests/servers/redis.sh $((ONCEGATE_ZK_PORT + 50)) 1
 start ETCD tests/servers/etcd.sh $((ONCEGATE_ZK_PORT + 60)) 1
 
+# This folder can have an oncegate.yaml, but is no ledger.
+rm -rf -- "$folder/config"
 ledgers=("$folder"/*/oncegate.yaml)
 ledgers=("${ledgers[@]%/*}")
 declare -A is_recorded=()
@@ -63,6 +65,7 @@ for kind in short-lived other-headers successes; do
 done
 lasting=()
 for ledger in "${ledgers[@]##*/}"; do
+  if grep -qx '# interface only' "$folder/$ledger/oncegate.yaml"; then continue; fi
   [[ -v is_recorded[$ledger] ]] || lasting+=("$ledger")
 done
 ((${#lasting[@]} == 0)) || record recording.py "${lasting[@]}"
@@ -76,6 +79,11 @@ if [[ -d $folder/postgres/idle ]]; then
   /usr/bin/python3 -B tests/compatibility/failovers.py record-idle "$binary" "$folder/postgres"
 fi
 
-rm -rf -- "$folder/config"
-mkdir "$folder/config"
-for file in config/*.yaml; do grep -vE '^ *(#|$)' "$file" >"$folder/$file"; done
+for file in config/*.yaml; do
+  text=$(grep -vE '^ *(#|$)' "$file")
+  for recorded in "$folder"/../*/config/*.yaml; do
+    if cmp -s - "$recorded" <<<"$text"; then continue 2; fi
+  done
+  mkdir -p "$folder/config"
+  printf '%s\n' "$text" >"$folder/$file"
+done

@@ -20,7 +20,7 @@ FOLDER = "successes"
 COUNTS = {
     "raw": {
         "succeeded": 4,
-        "failed": 18,
+        "failed": 21,
         "refused": {"key-reused": 2},
         "failed_since_success": 16,
         "last_cause": "402",
@@ -42,7 +42,8 @@ SILENCE = timedelta(minutes=5)
 def shown(gateway: Gateway) -> dict:
     """A request for the report also makes the gateway store its counts."""
     report = gateway.operate("/api/v1/report")[1]
-    return {name: report.get(name) for name in ("attempts", "attempts_complete", "responses")}
+    names = ("attempts", "attempts_complete", "responses", "stored_5xx")
+    return {name: report[name] for name in names if name in report}
 
 
 def write(gateway: Gateway) -> None:
@@ -50,6 +51,7 @@ def write(gateway: Gateway) -> None:
     for _ in range(2):
         gateway.pay("raw", "paid", amount=6)
     for number in range(3):
+        gateway.pay("raw", f"{number}.failed")
         gateway.pay("raw", f"{number}.paid")
         gateway.pay("plain", "paid")
     for _ in range(16):
@@ -63,6 +65,8 @@ def record(ledger: Ledger) -> None:
         report = shown(gateway)
         gateway.stop()
     assert contains(report, {"attempts": COUNTS, "attempts_complete": True}), report
+    # 0.6.0 doesn't count them.
+    assert report.get("stored_5xx") in (None, {"raw": 3}), report
     ledger.save(FOLDER)
     expected = {"at": time.strftime(TIME, time.gmtime()), "report": report}
     (ledger.folder / FOLDER / "expected.json").write_text(json.dumps(expected, indent=1) + "\n")

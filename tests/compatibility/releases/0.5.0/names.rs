@@ -17,7 +17,8 @@ fn metrics_keep_their_names() {
 #[test]
 fn a_file_can_still_allow_each_warning() {
     let folder = tempfile::tempdir().unwrap();
-    let (file, rest) = (folder.path().join("oncegate.yaml"), include_str!("config/demo.yaml"));
+    let (file, rest) =
+        (folder.path().join("oncegate.yaml"), include_str!("../0.4.0/config/demo.yaml"));
     let rest: Vec<_> = rest.lines().filter(|line| !line.starts_with("allow:")).collect();
     // The made-up name shows that `check` would report a lost one.
     fs::write(&file, format!("allow: [made-up, {WARNINGS}]\n{}\n", rest.join("\n"))).unwrap();

@@ -12,6 +12,8 @@ upstreams:
   api:
     endpoints: [http://127.0.0.1:9000]
     forwarded_headers: keep # the API gets these headers as the proxy sent them
+    request_timeout: 80s # a slower call leaves its key unknown
+drain_timeout: 90s # lets the slowest call finish; keep it 10s below the unit's TimeoutStopSec
 routes:
   - name: payments
     match: { path_prefix: /v1/payments }
@@ -19,6 +21,8 @@ routes:
     idempotency:
       scope: [X-Api-Key]
       namespace: payments
+      circuit_breaker: true
+      fingerprint: { body: json } # a retry may reorder its JSON; remove this if you add `unknown_outcome.retry`
       store_key: true # shows operators the key of a payment that needs a decision
   - name: everything-else
     match: { path_prefix: / }
