@@ -63,44 +63,73 @@ const USUAL: [&str; 15] = [
     "store_key",
 ];
 
-/// Writes a table for the section at `path`, and for each section below it.
-fn write_section(page: &mut String, path: &str, fields: &[Field]) {
+/// The path of a section, and the key and the row of each of its fields.
+type Rows = (String, Vec<(&'static str, String)>);
+
+/// Writes a section. A row that an earlier section has becomes a link to that section.
+fn write_section(page: &mut String, (path, rows): &Rows, earlier: &[Rows]) {
     let title = if path.is_empty() { "The file" } else { &format!("`{path}`") };
     writeln!(page, "\n## {title}").unwrap();
-    let built = || fields.iter().filter(|field| !field.is_planned());
+    let link =
+        |path: &str| format!("[`{path}`](#{})", path.replace(['.', '[', ']'], "").to_lowercase());
+    if let Some((twin, _)) = earlier.iter().find(|(_, theirs)| theirs == rows) {
+        writeln!(page, "\nIt has the same fields as {}.", link(twin)).unwrap();
+        return;
+    }
+    let mut own = rows.clone();
+    let mut links = String::new();
+    for (other, theirs) in earlier {
+        let keys: Vec<&str> =
+            own.iter().filter(|row| theirs.contains(row)).map(|row| row.0).collect();
+        own.retain(|row| !theirs.contains(row));
+        if !keys.is_empty() {
+            writeln!(links, "\nIt also has {}, as in {}.", one_of(&keys, "and"), link(other))
+                .unwrap();
+        }
+    }
     if path == "routes[].idempotency" {
         page.push_str("\nMost routes need only these settings:\n");
-        write_table(page, USUAL.map(|key| built().find(|field| field.key == key).expect(key)));
+        write_table(page, USUAL.map(|key| own.iter().find(|row| row.0 == key).expect(key)));
         page.push_str("\nThe other settings are:\n");
-        write_table(page, built().filter(|field| !USUAL.contains(&field.key)));
-    } else {
-        write_table(page, built());
+        own.retain(|row| !USUAL.contains(&row.0));
     }
+    write_table(page, &own);
+    page.push_str(&links);
+}
+
+fn write_table<'a>(page: &mut String, rows: impl IntoIterator<Item = &'a (&'static str, String)>) {
+    page.push_str("\n| field | meaning | values | default |\n|---|---|---|---|\n");
+    for (_, row) in rows {
+        writeln!(page, "| {row} |").unwrap();
+    }
+}
+
+fn row(Field { key, presence, shape, about, .. }: &Field) -> String {
+    let default = match presence {
+        Presence::Mandatory => "required".to_owned(),
+        Presence::Optional | Presence::Default("{}") => "–".to_owned(),
+        Presence::Default(text) => format!("`{text}`"),
+    };
+    let row = format!("`{key}` ¦ {about} ¦ {} ¦ {default}", values(shape));
+    row.replace('|', r"\|").replace('¦', "|")
+}
+
+/// Adds the section at `path`, and each section below it.
+fn add_section(all: &mut Vec<Rows>, path: &str, fields: &[Field]) {
+    let built = || fields.iter().filter(|field| !field.is_planned());
+    all.push((path.to_owned(), built().map(|field| (field.key, row(field))).collect()));
     for field in built() {
         let dot = if path.is_empty() { "" } else { "." };
-        write_below(page, &format!("{path}{dot}{}", field.key), &field.shape);
+        add_below(all, &format!("{path}{dot}{}", field.key), &field.shape);
     }
 }
 
-fn write_table<'a>(page: &mut String, fields: impl IntoIterator<Item = &'a Field>) {
-    page.push_str("\n| field | meaning | values | default |\n|---|---|---|---|\n");
-    for Field { key, presence, shape, about, .. } in fields {
-        let default = match presence {
-            Presence::Mandatory => "required".to_owned(),
-            Presence::Optional | Presence::Default("{}") => "–".to_owned(),
-            Presence::Default(text) => format!("`{text}`"),
-        };
-        let row = format!("`{key}` ¦ {about} ¦ {} ¦ {default}", values(shape));
-        writeln!(page, "| {} |", row.replace('|', r"\|").replace('¦', "|")).unwrap();
-    }
-}
-
-fn write_below(page: &mut String, path: &str, shape: &Shape) {
+fn add_below(all: &mut Vec<Rows>, path: &str, shape: &Shape) {
     match shape {
-        Shape::Section(fields) => write_section(page, path, fields),
-        Shape::Named(fields) => write_section(page, &format!("{path}.NAME"), fields),
-        Shape::List(item) | Shape::Filled(item) => write_below(page, &format!("{path}[]"), item),
-        Shape::AnyOf(shapes) => shapes.iter().for_each(|shape| write_below(page, path, shape)),
+        Shape::Section(fields) => add_section(all, path, fields),
+        Shape::Named(fields) => add_section(all, &format!("{path}.NAME"), fields),
+        Shape::List(item) | Shape::Filled(item) => add_below(all, &format!("{path}[]"), item),
+        Shape::AnyOf(shapes) => shapes.iter().for_each(|shape| add_below(all, path, shape)),
         Shape::Number(..)
         | Shape::Flag
         | Shape::Text(_)
@@ -161,7 +190,11 @@ fn values(shape: &Shape) -> String {
 #[test]
 fn the_reference_lists_every_setting_as_the_reader_knows_it() {
     let mut page = HEAD.to_owned();
-    write_section(&mut page, "", FILE);
+    let mut sections = Vec::new();
+    add_section(&mut sections, "", FILE);
+    for (index, section) in sections.iter().enumerate() {
+        write_section(&mut page, section, &sections[..index]);
+    }
     write_warnings(&mut page);
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/configuration.md");
     if std::env::var_os("UPDATE_EXPECTED").is_some() {
