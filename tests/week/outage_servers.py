@@ -54,7 +54,12 @@ def gateway(row: str, setup: str, api_port: int) -> Server:
 
 def nginx(row: str, setup: str, api_port: int) -> Server:
     port = next(PORTS)
-    site = (ROOT / "docs/operations/api-timeouts-and-health.md").read_text().split("```nginx\n")[1].split("```")[0]
+    site = (
+        (ROOT / "docs/operations/api-timeouts-and-health.md")
+        .read_text()
+        .split("```nginx\n")[1]
+        .split("```")[0]
+    )
     site = replaced(site, "10.0.0.7:8000", f"127.0.0.1:{api_port}")
     site = replaced(site, "10.0.0.5:9000", f"127.0.0.1:{port}")
     if setup != "not-sent":
