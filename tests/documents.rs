@@ -2,6 +2,13 @@
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
+#[path = "documents/files.rs"]
+mod files;
+#[path = "documents/layout.rs"]
+mod layout;
+#[path = "documents/named.rs"]
+mod named;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
@@ -17,20 +24,7 @@ fn root() -> PathBuf {
 
 /// All Markdown files, by path.
 fn documents() -> BTreeMap<PathBuf, String> {
-    let folders = [
-        "",
-        "docs",
-        "docs/internals/decisions",
-        "charts/oncegate",
-        "crates/tower",
-        "fuzz",
-        "middleware/node",
-        "middleware/python",
-        "tests",
-    ]
-    .map(|folder| root().join(folder));
-    let entries = folders.iter().flat_map(|folder| fs::read_dir(folder).unwrap());
-    let paths = entries.map(|entry| entry.unwrap().path());
+    let paths = files::below(&root()).into_iter();
     let documents = paths.filter(|path| path.extension().is_some_and(|end| end == "md"));
     documents.map(|path| (path.clone(), fs::read_to_string(path).unwrap())).collect()
 }
@@ -111,31 +105,8 @@ fn each_link_leads_to_what_it_names() {
 }
 
 #[test]
-fn each_link_in_a_release_still_leads_to_its_text() {
-    let (list, index) = (read("tests/compatibility/links.tsv"), root().join("docs/README.md"));
-    for line in list.lines().filter(|line| !line.starts_with('#')) {
-        let (target, text) = line.split_once('\t').unwrap();
-        assert_eq!(broken(&index, "", target), None, "{target}");
-        let page = read(&format!("docs/{}", target.split('#').next().unwrap()));
-        assert!(page.contains(text), "{target} lacks `{text}`");
-    }
-}
-
-#[test]
 fn the_readme_is_a_front_page() {
     assert!(read("README.md").lines().count() <= 130);
-}
-
-#[test]
-fn the_index_links_to_each_page() {
-    let (folder, index) = (root().join("docs"), links(&read("docs/README.md")));
-    let listed: BTreeSet<_> = index.iter().map(|(_, target)| folder.join(target)).collect();
-    for (path, text) in documents() {
-        // A page that has moved keeps a pointer, for the links in released programs.
-        let is_pointer = text.lines().count() <= 4;
-        let is_page = path.parent() == Some(&folder) && !path.ends_with("README.md") && !is_pointer;
-        assert!(!is_page || listed.contains(&path), "{} is not in the index", path.display());
-    }
 }
 
 #[test]
