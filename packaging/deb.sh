@@ -26,9 +26,7 @@ put 644 config/oncegate.yaml etc/oncegate/oncegate.yaml
 "$program" completions bash | put 644 /dev/stdin usr/share/bash-completion/completions/oncegate
 "$program" completions zsh | put 644 /dev/stdin usr/share/zsh/vendor-completions/_oncegate
 "$program" completions fish | put 644 /dev/stdin usr/share/fish/vendor_completions.d/oncegate.fish
-for page in README.md CHANGELOG.md docs/*.md docs/internals/decisions/*.md docs/*.png config/*.* config/recipes/* charts/oncegate/rules/*; do
-  put 644 "$page" "usr/share/doc/oncegate/$page"
-done
+packaging/manual.sh "$root/usr/share/doc/oncegate"
 {
   echo "License: Apache-2.0 OR MIT"
   cat LICENSE-MIT LICENSE-APACHE

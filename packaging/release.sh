@@ -64,9 +64,8 @@ python3 -m venv "$work/python"
 # With musl, because a static glibc still loads the machine's libraries to look up names.
 RUSTFLAGS='' cargo build --release --locked --bin oncegate --target "$musl" >&2
 name=oncegate-$version-$machine-linux
-install -D "$target/$musl/release/oncegate" "$work/$name/oncegate"
-(cd "$source" && cp -R --parents README.md CHANGELOG.md SECURITY.md LICENSE-* config docs examples \
-  charts/oncegate/{rules,dashboards} "$work/$name")
+"$source/packaging/manual.sh" "$work/$name"
+install "$target/$musl/release/oncegate" "$work/$name/oncegate"
 tar -czf "$out/$name.tar.gz" -C "$work" --sort=name --owner=0 --group=0 --numeric-owner --mode=go-w \
   --mtime="@$(git log -1 --format=%ct)" "$name"
 

@@ -41,14 +41,14 @@ files=(*)
 ok "the checksums fit"
 cd "$work"
 
-# replays ROOT PROGRAM: the program runs the demo inside ROOT, and replays a charge.
+# replays ROOT PROGRAM MANUAL: the program runs the demo inside ROOT, and passes the smoke test in MANUAL.
 replays() {
   chroot "$1" "$2" demo --listen "127.0.0.1:$port" --admin "127.0.0.1:$((port + 1))" \
     --api "127.0.0.1:$((port + 2))" >demo.log 2>&1 &
   demo=$!
   curl -sf --retry 30 --retry-delay 1 --retry-connrefused -o /dev/null "http://127.0.0.1:$((port + 1))/readyz" ||
     fail "$2 does not start: $(cat demo.log)"
-  BASE_URL=http://127.0.0.1:$port "$checkout/tests/smoke/replay.sh" >smoke.log 2>&1 || fail "$(cat smoke.log demo.log)"
+  BASE_URL=http://127.0.0.1:$port "$3/tests/smoke/replay.sh" >smoke.log 2>&1 || fail "$(cat smoke.log demo.log)"
   [[ $(curl -s "http://127.0.0.1:$((port + 2))/executions") == 2 ]] || fail "the API did not run once for each caller"
   kill "$demo"
   wait "$demo" || fail "$2 does not stop well: $(cat demo.log)"
@@ -58,7 +58,8 @@ replays() {
 mkdir -p empty/{tmp,dev}
 mknod empty/dev/urandom c 1 9
 tar -xzf "$release"/oncegate-*-linux.tar.gz -C empty --strip-components=1
-replays empty /oncegate
+"$checkout/tests/release/manual.sh" empty empty/oncegate
+replays empty /oncegate empty
 chroot empty /oncegate check --config /config/oncegate.yaml >/dev/null
 [[ -s empty/LICENSE-MIT && -s empty/docs/README.md ]] || fail "the archive lacks a licence or the manual"
 ok "the archive's binary replays a charge, on a system without any library"
@@ -71,7 +72,8 @@ needs=$(dpkg-deb --field "$release"/oncegate_*.deb Depends | sed 's/ *([^)]*)//g
 mmdebstrap --quiet --variant=apt --include="$needs" "$(. /etc/os-release && echo "$VERSION_CODENAME")" debian "$mirror"
 cp "$release"/oncegate_*.deb debian/oncegate.deb
 chroot debian dpkg --install oncegate.deb >dpkg.log 2>&1 || fail "$(cat dpkg.log)"
-replays debian oncegate
+"$checkout/tests/release/manual.sh" debian/usr/share/doc/oncegate debian/usr/bin/oncegate
+replays debian oncegate debian/usr/share/doc/oncegate
 ok "the Debian package installs on a small Debian, and replays a charge"
 
 export HELM_CACHE_HOME=$work/helm HELM_CONFIG_HOME=$work/helm HELM_DATA_HOME=$work/helm
