@@ -18,9 +18,10 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The gateway's configuration file. docs/reference/configuration.md lists all settings. Your maps are merged
-# with these, your lists replace them, and `null` removes a value. Don't write secrets here: write
-# ${file:PATH} for a file of `secretFiles`, or ${NAME} for a variable of `secretEnvironment`.
+# The gateway's configuration file. docs/reference/configuration.md lists all settings. Your maps
+# are merged with these, your lists replace them, and `null` removes a value. Don't write secrets
+# here: write ${file:PATH} for a file of `secretFiles`, or ${NAME} for a variable of
+# `secretEnvironment`.
 config:
   listen:
     address: 0.0.0.0:8080
