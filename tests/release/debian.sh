@@ -43,7 +43,12 @@ cargo test --locked --no-run --quiet --test config
 strip --strip-debug -o "$work/oncegate" "$target/debug/oncegate"
 export COMPRESSION=gzip
 first=$(VERSION=0.0.1 packaging/deb.sh "$work/oncegate" "$work")
-second=$(VERSION=0.0.2 packaging/deb.sh "$work/oncegate" "$work")
+# The next version has another default configuration.
+conffile=etc/oncegate/oncegate.yaml second=$work/second.deb
+dpkg-deb --raw-extract "$first" "$work/second"
+sed -i 's/^Version: .*/Version: 0.0.2/' "$work/second/DEBIAN/control"
+echo '# a new default' >>"$work/second/$conffile"
+dpkg-deb -Znone --build "$work/second" "$second" >/dev/null
 ok "the package builds: $(stat --format %s "$first") bytes"
 
 # shellcheck disable=SC2016 # apt expands it
@@ -62,6 +67,9 @@ chroot "$root" oncegate check --config /etc/oncegate/oncegate.yaml >/dev/null ||
 [[ -e $root/usr/share/man/man1/oncegate.1.gz ]] || fail "there is no manual page"
 chroot "$root" bash -n /usr/share/bash-completion/completions/oncegate || fail "the completions are broken"
 ok "it can be installed, and its configuration is valid"
+tests/release/manual.sh "$root/usr/share/doc/oncegate" "$root/usr/bin/oncegate"
+named=$(grep -ohE '[[:alnum:]_-]+\.md' "$root/$conffile" "$root"/usr/lib/systemd/system/oncegate.* | sort -u)
+[[ $named == README.md ]] || fail "the configuration or a unit names a page that can move: $named"
 
 # --- with systemd ---
 
@@ -206,10 +214,25 @@ under_load() {
 }
 
 old=$(main_pid)
-under_load upgrade inside dpkg --install /second.deb
+echo '# an edit' >>"$root/$conffile"
+cp "$root/$conffile" "$work/edited.yaml"
+under_load upgrade inside dpkg --force-confold --install /second.deb </dev/null
+cmp "$root/$conffile" "$work/edited.yaml" || fail "the upgrade changes an edited configuration"
+grep -q 'a new default' "$root/$conffile.dpkg-dist" || fail "the new default is not beside the edited file"
 [[ $(main_pid) != "$old" ]] || fail "the old version still runs: $(log)"
 gone() { ! inside test -e "/proc/$old"; }
 within 20 gone || fail "the old process does not end"
+
+# The way back changes the default again, so dpkg asks unless it has the flag.
+old=$(main_pid)
+! inside env LC_ALL=C dpkg --install /first.deb </dev/null >"$work/dpkg.log" 2>&1 || fail "dpkg asks no question"
+grep -q 'conffile prompt' "$work/dpkg.log" || fail "$(cat "$work/dpkg.log")"
+[[ $(main_pid) == "$old" ]] || fail "the question ends the gateway: $(log)"
+inside dpkg --force-confold --install /first.deb </dev/null >"$work/dpkg.log" 2>&1 || fail "$(cat "$work/dpkg.log")"
+within 20 gone || fail "the rollback does not replace the process: $(log)"
+within 20 ready || fail "it is not ready after the rollback: $(log)"
+cmp "$root/$conffile" "$work/edited.yaml" || fail "the rollback changes an edited configuration"
+ok "--force-confold keeps an edited configuration without a question, in both directions"
 
 inside systemctl reload oncegate || fail "$(log)"
 old=$(main_pid)
