@@ -5,7 +5,7 @@ use oncegate_testing::{Home, post, run_with};
 use super::{file, try_in, try_with, with_json, without_key};
 
 #[tokio::test]
-async fn the_table_is_the_one_in_the_manual() {
+async fn the_table_comes_with_advice_and_a_verdict() {
     let home = Home::new();
     home.write(&file("namespace: charges").top("allow: [ledger-embedded, ledger-memory]"));
     let request =
@@ -19,11 +19,7 @@ async fn the_table_is_the_one_in_the_manual() {
     let table = String::from_utf8(ended.stdout).unwrap();
     assert_eq!((ended.status.code(), &*ended.stderr), (Some(0), &[][..]));
     assert!(table.lines().all(|line| line.len() <= 100), "{table}");
-    assert!(
-        table.contains("CASE")
-            && include_str!("../../../docs/reference/try-command.md").contains(&table),
-        "{table}"
-    );
+    assert_eq!(table, include_str!("advice.txt"));
 }
 
 #[tokio::test]
