@@ -13,7 +13,7 @@ use std::{
 use bytes::Bytes;
 use oncegate_core::domain::{Cause, Intent, KeyId, Record};
 use oncegate_ledger::{
-    BoxFuture, End, EndError, Ended, Gate, Held, Hold, LockPlace,
+    BoxFuture, End, EndError, Ended, Gate, Held, Hold, Lease, LockPlace,
     codec::Stored,
     lifecycle::{
         end::{Ending, found_completed},
@@ -97,8 +97,14 @@ impl HeldKey {
         let ((mut change, mut marker), mut is_in_doubt) = (self.change(&ending), false);
         // The version of the row that has the end, and the epoch in which that version is valid.
         let mut stored_as = None;
+        // Two kinds of responses must wait for the end of a roll call. Without a key, the window could pass
+        // during it. Without a lease, another gateway may have an earlier decision to write back.
+        let may_hurry = matches!(ending, Ending::Complete(_))
+            && !self.key.is_keyless()
+            && self.view.lease.is_running();
+        let terms = if may_hurry { Terms::Response } else { Terms::Epoch };
         let other = loop {
-            let (terms, epoch) = (Terms::Epoch(self.epoch), lane.epoch());
+            let (terms, epoch) = (terms(self.epoch), lane.epoch());
             match lane.send_marked(change.clone(), marker.clone(), terms).await {
                 Reply::Done(version) => {
                     stored_as = Some((version, self.epoch));

@@ -2,7 +2,7 @@
 //! failover.
 
 use std::{
-    collections::{HashSet, LinkedList, VecDeque},
+    collections::{BTreeMap, HashSet, LinkedList, VecDeque},
     time::Duration,
 };
 
@@ -41,6 +41,8 @@ pub(super) struct Journal {
     /// The counter of the last batch that has announced the erasure of a response. Such an announcement makes
     /// all gateways empty their caches of responses.
     announced: u64,
+    /// The responses whose batches got no reply. Their attempts have the same bytes, so the limit ignores them.
+    doubted: BTreeMap<KeyId, Row>,
 }
 
 #[derive(Debug)]
@@ -155,6 +157,24 @@ impl Journal {
                 self.announced = counter;
             }
         }
+    }
+
+    /// Notes the responses of a batch that got no reply.
+    pub(super) fn doubt(&mut self, responses: impl Iterator<Item = (KeyId, Row)>) {
+        self.doubted.extend(responses);
+    }
+
+    /// Notes that the store has replied to the responses of these keys.
+    pub(super) fn end_doubt(&mut self, mut keys: impl Iterator<Item = KeyId>) {
+        while !self.doubted.is_empty()
+            && let Some(key) = keys.next()
+        {
+            self.doubted.remove(&key);
+        }
+    }
+
+    pub(super) fn doubted(&self) -> impl Iterator<Item = (KeyId, Row)> {
+        self.doubted.iter().map(|(key, row)| (*key, row.clone()))
     }
 
     fn push(&mut self, entry: Entry) {

@@ -185,11 +185,13 @@ fn a_seed_gives_the_same_trace_in_two_processes() {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn a_seed_with_an_outage_of_the_api_opens_the_circuit_breaker() {
     PROTOCOL.check_reached(&[26], &["refusals by the circuit breaker"]);
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn seeds_that_have_found_mistakes_pass() {
     // Gateways chose an old primary, because the new one had restarted since its roll call.
     PROTOCOL.check_seeds(&[5105]);
@@ -205,6 +207,8 @@ fn seeds_that_have_found_mistakes_pass() {
     PROTOCOL.check_seeds(&[1_798_660_652_823]);
     // The oracle took the stopped ledger of a crashed old primary for a stop that still lasted.
     PROTOCOL.check_seeds(&[1_798_677_193_685]);
+    // A failover lost a replayed response whose write had got no reply, and its gateway ended during the roll call.
+    PROTOCOL.check_seeds(&[1_798_721_703_899]);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Runs the sessions of one lane: sends its batches, one at a time, and checks each new server.
 
 mod check;
+mod doubt;
 mod end;
 mod restore;
 
@@ -229,6 +230,7 @@ impl Runner {
         if has_writes {
             self.witness.note_change();
         }
+        self.journal.doubt(queued.iter().filter_map(Queued::response));
         // The view is withdrawn before the replies, so that no attempt plans another change with it.
         self.lane().withdraw(trouble.clone());
         for queued in queued {
@@ -252,6 +254,8 @@ impl Runner {
             Some((&queued.change.name[..], queued.written(outcome)?, queued.is_new_key()))
         });
         self.journal.acknowledge(version, written.inspect(|_| self.witness.note_change()));
+        let answered = queued.iter().zip(outcomes).filter(|it| *it.1 != ChangeResult::Busy);
+        self.journal.end_doubt(answered.filter_map(|it| Some(it.0.response()?.0)));
         self.core.time.observe(version);
         self.restored_at.clear();
     }

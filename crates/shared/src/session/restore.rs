@@ -16,7 +16,7 @@ use crate::{
     journal::Gap,
     live_sessions::LiveSessions,
     losses::Loss,
-    merge::merge,
+    merge::{ends, merge},
     rows::{self, ERASED, Head, SessionRow},
     settings::AfterRestart,
     store::{Applied, Change, ChangeResult, Expect, MAX_BATCH_BYTES, MAX_CHANGES, Row},
@@ -27,13 +27,15 @@ use crate::{
 const TARGET: &str = "oncegate::ledger::shared::session::restore";
 
 /// A key that is not written back yet.
-struct Lost {
-    key: KeyId,
-    own: Row,
+pub(super) struct Lost {
+    pub(super) key: KeyId,
+    pub(super) own: Row,
     /// What the store has. Most lost keys are absent, so the first try expects that.
-    found: Option<Row>,
+    pub(super) found: Option<Row>,
     /// Whether `found` comes from a batch, and is no longer a guess.
-    is_read: bool,
+    pub(super) is_read: bool,
+    /// Whether `own` is a response that the store has never acknowledged.
+    pub(super) is_in_doubt: bool,
 }
 
 /// The next step for a key.
@@ -185,7 +187,7 @@ impl Runner {
         let keys = changes.iter().filter(|(_, row)| !value::is_marker(row)).count() as u64;
         let mut lost: VecDeque<_> = changes
             .into_iter()
-            .map(|(key, own)| Lost { key, own, found: None, is_read: false })
+            .map(|(key, own)| Lost { key, own, found: None, is_read: false, is_in_doubt: false })
             .collect();
         let mut must_announce = gap.has_erasure || (self.is_late(contact) && keys > 0);
         while !lost.is_empty() {
@@ -247,7 +249,7 @@ impl Runner {
 
     /// Writes back one batch of the keys in `lost`. If a key's row is not as expected, the key goes back into
     /// `lost` with the row that was found, and is merged again.
-    async fn write_some(
+    pub(super) async fn write_some(
         &mut self,
         contact: &Contact,
         presence: Option<&Presence>,
@@ -298,10 +300,15 @@ impl Runner {
         let own = Value::decode(settings, key, &lost.own).ok()?;
         let is_late = is_late && !found.as_ref().is_some_and(|it| self.is_earlier_intent(it, &own));
         let merged = merge(&own, found.as_ref(), is_late, &self.core.time);
-        let change = match merged.value {
-            Some(value) => {
-                Change { name, expect: Expect::of(row), put: Some(value.encode(settings, key)) }
-            }
+        let put = if lost.is_in_doubt {
+            // With the same bytes, the attempt's next try recognises its write, and adds it to the journal.
+            let intent = found.filter(|found| ends(&own, found));
+            intent.map(|_| (lost.own.rank, lost.own.value.clone()))
+        } else {
+            merged.value.map(|value| value.encode(settings, key))
+        };
+        let change = match put {
+            Some(_) => Change { name, expect: Expect::of(row), put },
             None if !lost.is_read => Change::read(name),
             None => return None,
         };

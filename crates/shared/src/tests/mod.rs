@@ -5,6 +5,7 @@ mod choice;
 mod clocks;
 mod commands;
 mod contract;
+mod doubt;
 mod erasures;
 mod failover;
 mod forks;

@@ -1,0 +1,77 @@
+//! A failover meets a response whose write got no reply.
+
+use std::time::Duration;
+
+use oncegate_ledger::{
+    Operator,
+    suite::requests::{answer, begin, executing, owner, request},
+};
+use tokio::{join, time::sleep};
+
+use super::{
+    harness::{SECOND, SESSION_TIMEOUT, World},
+    memory::Fault,
+};
+
+/// Long enough to send a batch, and too short to repeat it.
+const ONE_TRY: Duration = Duration::from_millis(6);
+
+#[tokio::test(start_paused = true)]
+async fn a_replayed_response_survives_if_its_gateway_dies_during_the_roll_call() {
+    for failovers in [1, 2] {
+        let world = World::new().await;
+        let (one, other) = join!(world.gateway(), world.gateway());
+        let running = executing(&one.ledger, request(1)).await;
+        let standby = world.cluster.backup();
+        one.link.plan().faults.push(Some(Fault::LostReply));
+        tokio::spawn(running.commit(answer("paid")));
+        sleep(ONE_TRY).await;
+        one.cut();
+        let replayed = other.replay(1).await;
+
+        for _ in 0..failovers {
+            world.cluster.fail_over_to(standby.clone());
+            one.heal();
+            sleep(2 * SECOND).await;
+        }
+        one.shared.stop();
+        sleep(2 * SESSION_TIMEOUT).await;
+
+        assert_eq!(world.gateway().await.replay(1).await, replayed);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_response_in_doubt_replaces_no_decision_in_either_order_of_the_gateways() {
+    for (is_one_late, is_release) in [(false, false), (false, true), (true, false), (true, true)] {
+        let world = World::new().await;
+        let (one, other) = join!(world.gateway(), world.gateway());
+        let running = executing(&one.ledger, request(1)).await;
+        let (key, token, standby) = (request(1).key, running.token(), world.cluster.backup());
+        one.link.plan().faults.push(Some(Fault::LostRequest));
+        tokio::spawn(running.commit(answer("paid")));
+        sleep(ONE_TRY).await;
+        one.cut();
+        sleep(2 * SESSION_TIMEOUT).await;
+        let decided = if is_release {
+            other.shared.release(key, token).await.unwrap();
+            None
+        } else {
+            Some(other.shared.resolve(key, token, answer("by hand")).await.unwrap())
+        };
+
+        other.cut();
+        world.cluster.fail_over_to(standby);
+        for gateway in if is_one_late { [&other, &one] } else { [&one, &other] } {
+            gateway.heal();
+            sleep(2 * SECOND).await;
+        }
+
+        let judge = world.gateway().await;
+        judge.ready().await;
+        match decided {
+            Some(decided) => assert_eq!(judge.replay(1).await, decided),
+            None => assert!(owner(begin(&judge.ledger, request(1)).await).token() > token),
+        }
+    }
+}
