@@ -24,7 +24,7 @@ fi
 build=(--package oncegate-simulation --config tests/simulation/optimized.toml)
 case ${1:-} in
 # `cargo test` has built this already, and has run the seeds before these.
-'') seeds=20..60 build=() ;;
+'') seeds=4..60 build=() ;;
 new) first=$(($(date +%s) * 1000)) && seeds=$first..$((first + 2000)) ;;
 *) seeds=$1 ;;
 esac

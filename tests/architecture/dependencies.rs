@@ -45,6 +45,7 @@ fn notable(package: &str, features: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn each_crate_builds_only_what_is_below_it() {
     for (name, features, allowed) in [
         ("core", "--all-features", ""),

@@ -259,6 +259,7 @@ fn check_ends_with_a_summary_and_says_whether_the_file_passes() {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn only_the_first_of_many_errors_or_warnings_are_reported() {
     let mut unknown = String::new();
     for number in 0..20_000 {

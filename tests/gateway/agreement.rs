@@ -160,6 +160,7 @@ fn rebind_at_a_terminal(home: &Home, typed: &str) -> String {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn rebind_counts_the_unknown_keys_and_asks_at_a_terminal() {
     let upstream = Upstream::always(vec![Step::Reset]);
     let (gateway, home) = Gateway::start(&Config::to(upstream.address).durable()).await;

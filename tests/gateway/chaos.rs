@@ -23,6 +23,7 @@ async fn holds(gateway: &Gateway, upstream: &Upstream, known: &KnownAnswers) {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn reloads_under_load_lose_nothing() {
     let (one, two) = (Upstream::start(), Upstream::start());
     let configs = [Config::to(one.address), Config::to(two.address)];
@@ -147,6 +148,7 @@ async fn a_disk_that_fills_again_and_again_under_load_runs_nothing_twice() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn an_answer_that_is_cut_after_any_of_its_bytes_runs_once() {
     let whole = answer("201 Created", "Location: /v1/charges/1\r\n", "body").remove(0);
     let Step::Write(whole) = whole else { panic!("an answer is written") };

@@ -155,6 +155,7 @@ async fn examined(home: &Home) -> (Option<i32>, String) {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn the_doctor_reports_a_file_in_use_and_the_upstreams() {
     let upstream = Upstream::start();
     let config = Config::to(upstream.address).durable();

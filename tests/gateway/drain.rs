@@ -136,6 +136,7 @@ async fn a_second_signal_ends_the_drain() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_second_signal_ends_the_delay_and_closes_streams() {
     for top in ["drain_timeout: 10m", "drain_delay: 10m"] {
         let begins = Step::Write(b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\npart;".into());

@@ -156,6 +156,7 @@ async fn the_next_hop_of_an_encrypted_and_erased_redirect_is_still_replayed() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn doctor_reports_a_secret_that_was_replaced_in_place() {
     let (upstream, home) = (upstream(), Home::new());
     let config =

@@ -55,6 +55,7 @@ async fn a_key_is_free_if_the_api_turns_the_head_away() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_server_that_never_asks_gets_the_body_and_suspends_the_setting() {
     let upstream = Upstream::start();
     upstream.before_body(Vec::new());
@@ -69,6 +70,7 @@ async fn a_server_that_never_asks_gets_the_body_and_suspends_the_setting() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_body_that_left_unasked_counts_as_sent_and_a_late_100_suspends_nothing() {
     let upstream = Upstream::scripted(|received| match received.key() {
         "reset" => vec![Step::Reset],

@@ -69,11 +69,13 @@ async fn fail(api: &Lenient, gateway: &Gateway, request: &Request, reply: &str) 
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_stalled_refund_runs_once_and_with_its_amount() {
     stall("amount=5").await;
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_stalled_or_slow_capture_runs_once() {
     stall("{}").await;
 }

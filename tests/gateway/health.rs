@@ -13,6 +13,7 @@ const CHECKS: &str = "health: { path: /healthz?deep=1, host: payments.test, stat
                       interval: 500ms, timeout: 500ms }";
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn without_a_healthy_server_keys_stay_free_and_other_requests_pass() {
     let upstream = Upstream::always(answer("200 OK", "", "done"));
     upstream.health(|_| answer("503 Service Unavailable", "", ""));
@@ -118,6 +119,7 @@ async fn a_payment_in_flight_is_stored_although_its_server_is_taken_out() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_server_that_refuses_connections_is_taken_out_but_never_both() {
     let (one, two) = (Refusing::new(), Upstream::start());
     let config = Config::to_all([one.address, two.address]).upstream("keyed_connections: fresh");

@@ -133,6 +133,7 @@ async fn idle_connections_make_room_but_serve_a_request_whose_first_record_has_b
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn slow_handshakes_end_in_time_and_others_are_served() {
     let ca = Authority::new();
     let upstream = Upstream::start();

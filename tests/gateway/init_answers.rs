@@ -206,6 +206,7 @@ fn a_refusal_says_what_to_type() {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn a_key_that_only_names_the_payer_gets_a_note_and_the_usual_file() {
     let order = "--recipe order --path /pay --caller X-Id --order";
     for (flags, is_noted) in [

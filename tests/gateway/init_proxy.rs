@@ -107,6 +107,7 @@ async fn try_says_when_the_api_would_not_get_the_forwarded_scheme() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn init_and_try_name_the_addresses_that_a_route_refuses_and_each_cure_works() {
     for (path, other) in [
         ("/index.php", "/"),

@@ -20,6 +20,7 @@ async fn a_start_warns_if_it_creates_a_ledger() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_gateway_that_lost_its_file_runs_no_key_and_is_not_replaced() {
     let accidents: [fn(&Path, &Path); 4] = [
         |file, _| fs::remove_file(file).unwrap(),
@@ -27,7 +28,7 @@ async fn a_gateway_that_lost_its_file_runs_no_key_and_is_not_replaced() {
         |file, backup| fs::rename(backup, file).unwrap(),
         |file, backup| fs::write(file, fs::read(backup).unwrap()).unwrap(),
     ];
-    for accident in accidents {
+    let suffer = |accident: fn(&Path, &Path)| async move {
         let upstream = Upstream::start();
         let (gateway, home) = Gateway::start(&Config::to(upstream.address).durable()).await;
         let backup = home.path().join("backup");
@@ -48,6 +49,10 @@ async fn a_gateway_that_lost_its_file_runs_no_key_and_is_not_replaced() {
         assert_eq!(gateway.exit_code().await, 0);
         let is_untouched = fs::read(home.ledger()).ok() == left;
         assert!(is_untouched);
+    };
+    // Each gateway waits for seconds, so they run side by side.
+    for case in accidents.map(|accident| tokio::spawn(suffer(accident))) {
+        case.await.unwrap();
     }
 }
 

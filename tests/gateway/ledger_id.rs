@@ -19,6 +19,7 @@ async fn doctor(home: &Home) -> String {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_missing_empty_or_other_file_is_refused() {
     let upstream = Upstream::start();
     let any = Config::to(upstream.address).durable();

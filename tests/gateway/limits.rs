@@ -206,6 +206,7 @@ async fn clients_that_announce_bodies_and_do_not_send_them_block_no_others() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn bodies_held_at_once_are_bounded() {
     let upstream = Upstream::holding();
     // Room for one request and one answer.
@@ -308,6 +309,7 @@ async fn the_rest_of_a_large_answer_streams_and_joined_requests_are_refused() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn half_a_request_to_the_admin_address_is_refused_in_time_and_counts_for_no_route() {
     let (_upstream, gateway, _home) = start(|config| config.listen("header_timeout: 2s")).await;
     let mut client = Client::connect(gateway.admin).await;

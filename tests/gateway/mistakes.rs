@@ -121,6 +121,7 @@ async fn an_invisible_character_in_the_path_of_an_operation_is_refused() {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn a_comma_in_an_audience_that_is_typed_at_the_prompt_gets_a_warning() {
     let home = Home::new();
     home.save("typed", "a,b\n\n\n\n");

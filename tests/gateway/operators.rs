@@ -200,6 +200,7 @@ async fn refused_logins_are_counted_in_few_lines_without_their_tokens() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn check_explains_mistakes_in_operators_and_roles() {
     let home = Home::new();
     let jwt = "issuer: id, jwks: 'https://id.test/'";

@@ -107,6 +107,7 @@ async fn the_file_wins_and_a_reload_replaces_its_headers() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_collector_needs_a_certificate_for_its_name_from_a_ca_of_the_system() {
     let (authority, another, upstream) =
         (Authority::new(), Authority::named("another"), Upstream::start());

@@ -59,6 +59,7 @@ async fn check_names_each_mistake_once_and_leaves_a_choice_alone() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn check_names_each_mistake_of_a_later_recipe_once_and_adds_no_warning() {
     const MINUTE: &str = "`request_timeout: 60s`";
     const STRIPE: &str = "`request_timeout: 80s`";
@@ -93,6 +94,7 @@ async fn check_names_each_mistake_of_a_later_recipe_once_and_adds_no_warning() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_reload_or_a_start_corrects_a_recipe_and_keeps_its_keys() {
     const CAPTURE: &str = "/v2/checkout/orders/1/capture";
     for (release, name, path) in [

@@ -44,6 +44,7 @@ fn names_day(text: &str, days: u64) -> bool {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn the_previous_ids_of_paid_orders_are_forgotten_only_by_force() {
     let bounded = "retention: { completed: 90d, unknown: 100d }";
     for (retention, days) in [(NEVER, 91), (bounded, 191)] {

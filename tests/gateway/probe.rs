@@ -98,6 +98,7 @@ async fn a_payment_is_found_after_its_gateway_was_killed() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_pending_payment_is_asked_about_until_it_is_final() {
     let api = PaymentApi::start();
     api.creates(|payment| payment["status"] = "pending".into());
@@ -326,6 +327,7 @@ async fn the_failure_of_an_earlier_attempt_is_not_stored_for_a_payment_that_appe
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_renamed_route_still_settles_its_keys() {
     for has_other_host in [false, true] {
         let api = PaymentApi::start();

@@ -46,6 +46,7 @@ async fn a_crash_before_or_after_the_commit_is_invisible_and_pays_once() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn retries_are_sent_without_a_limit_and_page_nobody() {
     let api = ReceiptApi::start();
     let (gateway, _home) = Gateway::start(&config(&api)).await;
@@ -191,6 +192,7 @@ async fn an_echoed_status_is_stored_if_the_receipt_keeps_it() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_key_with_an_attempt_without_a_receipt_needs_a_person() {
     let api = ReceiptApi::start();
     let plain = Config::to(api.upstream.address);
@@ -219,6 +221,7 @@ async fn a_key_with_an_attempt_without_a_receipt_needs_a_person() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn no_retry_is_sent_once_the_api_may_have_deleted_the_receipt() {
     let api = ReceiptApi::start();
     let (gateway, home) = Gateway::start(&config(&api)).await;
@@ -239,6 +242,7 @@ async fn no_retry_is_sent_once_the_api_may_have_deleted_the_receipt() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_success_without_the_echo_stops_all_retries_until_a_reload() {
     let api = ReceiptApi::start();
     let (gateway, _home) = Gateway::start(&config(&api)).await;

@@ -148,6 +148,7 @@ async fn a_wrong_second_request_is_refused_before_the_first_payment() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_count_that_never_changes_proves_nothing() {
     let api = ReceiptApi::start();
     let (code, text) = verify(api.upstream.address, &["--count", "echo 7"]).await;

@@ -35,6 +35,7 @@ async fn read(mut output: ChildStdout, until: Option<&'static str>) -> (String, 
 
 /// An operator reads the preview of `release --not-found` while the payment appears.
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_payment_that_appears_before_the_yes_is_not_released() {
     let api = PaymentApi::start();
     api.creates(|payment| payment["status"] = "pending".into());

@@ -42,6 +42,7 @@ async fn attempts_count_across_a_restart_and_a_response_that_releases() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn no_retry_is_resent_after_within() {
     for rules in both("within: 1s") {
         let upstream = failing();

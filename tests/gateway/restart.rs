@@ -167,6 +167,7 @@ async fn a_reload_of_the_old_process_reaches_the_new_one() {
 
 /// A download or a WebSocket can last for hours.
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn keys_do_not_wait_for_requests_without_one() {
     let upstream = upstream();
     let config = Config::to(upstream.address).durable();

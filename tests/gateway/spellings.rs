@@ -41,6 +41,7 @@ async fn an_operator_settles_all_spellings_as_one_key() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn an_alias_is_not_counted_as_an_unknown_key() {
     let upstream = Upstream::always(answer("502 Bad Gateway", "", ""));
     let (gateway, _home) = Gateway::start(&config(&upstream)).await;

@@ -135,6 +135,7 @@ async fn callers_of_one_old_scope_share_no_new_answers() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn both_values_must_stay_until_an_operator_ends_the_wait() {
     let upstream = Upstream::start();
     let (gateway, home) = Gateway::start(&config(&upstream, OLD)).await;

@@ -210,6 +210,7 @@ async fn a_collector_that_never_answers_costs_little_memory_and_delays_nothing_f
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn the_last_spans_are_sent_before_the_end() {
     let (collector, upstream) = (Collector::start().await, Upstream::holding());
     let config = Config::to(upstream.address).top(&collector.line());

@@ -299,6 +299,7 @@ async fn an_answer_that_comes_before_the_request_is_read_is_the_answer() {
 /// A server that refuses a request by its head closes the connection with the body unread, and so
 /// the kernel resets it. The gateway may notice the reset before the answer.
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn an_answer_before_a_reset_is_the_answer() {
     let listener = TcpListener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await.unwrap();
     let config = Config::to(listener.local_addr().unwrap()).rules("max_request_body: 64MiB");
@@ -344,6 +345,7 @@ async fn a_gateway_that_was_paused_while_its_upstream_answered_stores_the_answer
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_gateway_that_was_paused_beyond_its_request_timeout_stores_the_answer() {
     let upstream = Upstream::holding();
     let config = Config::to(upstream.address).upstream("request_timeout: 2s");

@@ -70,6 +70,7 @@ async fn a_hundred_payments_over_https_run_once_each_on_one_connection() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn health_checks_of_an_https_upstream_speak_https() {
     let ca = Authority::new();
     let upstream = Upstream::start().secure(server(&ca.sign("api", HERE), None));
@@ -165,6 +166,7 @@ async fn a_complete_answer_counts_even_if_tls_ends_without_a_goodbye() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn an_endpoint_that_never_answers_a_handshake_is_left_for_the_next_one() {
     let ca = Authority::new();
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -215,6 +217,7 @@ async fn the_next_request_uses_a_renewed_certificate_and_no_call_is_cut() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn the_doctor_shows_the_certificate_and_says_what_is_wrong_with_it() {
     let (ca, other) = (Authority::new(), Authority::named("another authority"));
     let upstream =

@@ -213,6 +213,7 @@ async fn a_paused_call_is_aborted_when_a_server_reports_that_the_session_has_exp
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_retry_after_the_resolution_of_an_aborted_call_shares_no_older_read() {
     let delay = SECOND / 2;
     // One of these resolutions comes while the reply to an earlier retry's last read is on its way.
@@ -301,6 +302,7 @@ async fn a_route_that_retries_waits_for_the_latest_end_of_a_paused_call() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_session_whose_first_replies_were_slow_is_not_used_early() {
     // The gateway would be ready with a lease that lapses during its first call.
     for slow_for in (0..20).map(|it| 3 * SECOND + it * SECOND / 2) {
@@ -352,6 +354,7 @@ async fn with_slow_disks_payments_run_after_a_start_and_after_a_lapse() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_lease_does_not_lapse_while_writes_take_one_to_two_slow_syncs() {
     let site = Site::new();
     // A second session would hide a lapse of the first.

@@ -52,6 +52,7 @@ fn scripts() -> Vec<PathBuf> {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn every_script_passes_against_the_demo() {
     let scripts = scripts();
     assert!(scripts.len() >= 7, "the scripts are not where they were: {scripts:?}");

@@ -42,6 +42,7 @@ impl Ran {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn each_line_of_the_tour_shows_what_its_step_claims() {
     let demo = Demo::start().await;
     let mut ran = Vec::new();

@@ -230,6 +230,7 @@ proptest! {
     #![proptest_config(seeded())]
 
     #[test]
+    #[ignore = "is slow: run tests/run.sh"]
     fn no_reading_of_forwarded_slashes_is_protected_or_has_a_dot_segment(
         mut model in model("r"),
         paths in vec(path_with_odd_slashes(), 40),

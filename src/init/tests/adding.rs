@@ -59,6 +59,7 @@ fn follow(file: &Path, printed: &str) {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn each_recipe_can_be_pasted_into_a_file_and_leaves_its_routes_alone() {
     // Each layout gets a recipe with `allow`, and one with secrets or a verifier.
     let layouts = [Some(CROWDED), Some(JSON), None].into_iter().cycle();
@@ -121,6 +122,7 @@ fn a_file_can_grow_from_watching_to_keys_to_a_provider_and_its_webhook() {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn a_provider_raises_a_drain_that_is_too_short_and_shortens_none() {
     for (old, seconds) in [("", 90), ("drain_timeout: 80s\n", 90), ("drain_timeout: 5m\n", 300)] {
         let folder = tempfile::tempdir().unwrap();

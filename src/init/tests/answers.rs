@@ -188,6 +188,7 @@ fn a_person_gets_one_question_about_responses_and_nothing_suggests_422() {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn the_piped_answers_of_release_0_4_0_write_what_its_flags_write() {
     for (flags, lines, more) in [
         (ORDER, &["402", "400,422", "/sum"][..], "--invalid 400,422 --amount /sum"),

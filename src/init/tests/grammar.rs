@@ -14,6 +14,7 @@ const QUESTIONS: [(&str, &str, &str); 4] = [
 
 /// Each row has a question, an answer, and what the file then has, or `-` if the question comes again.
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn an_answer_as_people_type_it_is_understood_or_asked_again() {
     for row in include_str!("expected/answers.tsv").lines() {
         let [name, answer, wanted] = row.split('\t').collect::<Vec<_>>()[..] else {
@@ -33,6 +34,7 @@ fn an_answer_as_people_type_it_is_understood_or_asked_again() {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn only_a_person_must_keep_to_the_grammar() {
     let answers = [
         &["/status=declined/failed", "/status=declined.", "/status=!paid"][..],
@@ -54,6 +56,7 @@ fn only_a_person_must_keep_to_the_grammar() {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn a_decline_that_describes_a_success_is_always_refused() {
     let successes = "/code=0 /code=200 /result/code=000.000.000 /status=processed \
                      /error=null /declined=false /error/code=0 /errors/0=null /hasError=False \

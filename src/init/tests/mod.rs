@@ -49,6 +49,7 @@ fn init(flags: &str, typed: &[&str]) -> String {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn each_way_to_log_in_is_written_and_a_wrong_answer_is_asked_again() {
     let url = "https://id.test/a";
     for (typed, wanted) in [

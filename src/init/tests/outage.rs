@@ -107,6 +107,7 @@ fn the_guarantee_and_its_duration_are_never_a_default_answer() {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn only_a_person_is_asked_for_the_health_check() {
     for (flags, lines) in [
         ("--path /pay", &["", "", ""][..]),

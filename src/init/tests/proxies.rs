@@ -25,6 +25,7 @@ fn trust(flags: &str, typed: &[&str]) -> (String, String, String) {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn only_the_users_own_api_gets_keep_and_trusts_loopback() {
     let recipes = RECIPES.map(|recipe| format!("--recipe {recipe}"));
     let others = [KEYS, "--openapi tests/openapi/bank.json --caller X-Api-Key"];
@@ -44,6 +45,7 @@ fn only_the_users_own_api_gets_keep_and_trusts_loopback() {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn a_container_is_asked_last_for_its_proxy_and_never_guesses() {
     for target in ["docker", "helm"] {
         let flags = format!("--for {target} {REMOTE} --path /pay");
@@ -93,6 +95,7 @@ fn a_wrong_flag_is_refused_before_the_first_question() {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn a_caller_that_a_proxy_names_is_trusted_only_on_request() {
     for caller in [
         "--caller X-Forwarded-User",

@@ -81,6 +81,7 @@ fn written(flags: &str, typed: &[&str]) -> (String, String) {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn each_recipe_works_with_each_ledger_without_warnings() {
     let store = |kind, address: &str| {
         Some(FirstStore { kind, address: address.into(), is_synchronous: kind == "postgres" })
@@ -214,6 +215,7 @@ fn the_installed_file_has_what_init_writes() {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn a_recipe_keeps_names_unless_a_key_may_be_a_secret() {
     for recipe in RECIPES {
         let (prompts, text) = written(&format!("--recipe {recipe} {API}"), &[]);
@@ -244,6 +246,7 @@ fn the_menu_takes_names_and_numbers_and_explains_a_wrong_answer() {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn the_dialogue_of_an_order_refuses_each_answer_that_could_pay_twice_or_never() {
     let typed = [
         &["order", ""][..],
@@ -290,6 +293,7 @@ fn a_200_with_html_frees_an_order_only_after_a_yes() {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn an_answer_never_becomes_another_setting() {
     let flags = format!("--recipe order {API} --path /pay --caller X-Id --method POST");
     for odd in [r#"a" } # b"#, r"${HOME}: {\", "null"] {

@@ -35,6 +35,7 @@ fn init(flags: &str, typed: &[&str]) -> String {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn each_stop_timeout_outlasts_the_slowest_call() {
     let after = |text: &str, name: &str| -> u32 {
         let rest = text.split_once(name).unwrap_or_else(|| panic!("{name}: {text}")).1;
@@ -67,6 +68,7 @@ fn each_stop_timeout_outlasts_the_slowest_call() {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn a_container_shares_the_network_only_for_a_server_on_loopback() {
     let (api, jwt) = ("--upstream http://api.test", "--audience a --caller claim:sub --issuer");
     for (flags, is_local) in [

@@ -179,6 +179,7 @@ async fn a_drain_that_is_cut_short_waits_only_for_the_grace_period() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn an_answer_within_the_grace_period_reaches_its_client() {
     let drain = Drain { abort_grace: SOON, ..DRAIN };
     let mut running = start(&draining(drain));

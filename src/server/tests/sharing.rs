@@ -48,6 +48,7 @@ async fn each_server_serves_the_connections_that_it_accepts() {
 
 /// If an idle server kept a permit for itself, the only connection would never be served.
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn all_servers_share_one_limit_on_connections() {
     let (address, _serving) = serve_two(&for_one_connection());
     for _ in 0..8 {

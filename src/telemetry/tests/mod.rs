@@ -225,6 +225,7 @@ fn no_character_breaks_or_reverses_a_line_in_either_format() {
 
 /// Logs four times as much as the queue holds.
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn an_unread_log_blocks_no_request_and_is_bounded_in_bytes() {
     let (mut unread, pipe) = io::pipe().unwrap();
     let (writer, guard) = log::writer::start(pipe).unwrap();

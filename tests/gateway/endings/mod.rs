@@ -212,6 +212,7 @@ async fn play(rows: Vec<Row>) {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_client_that_leaves_ends_only_an_unprotected_call() {
     play(clients_that_end()).await;
 }

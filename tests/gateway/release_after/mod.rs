@@ -132,6 +132,7 @@ async fn a_key_that_never_ran_is_freed_only_after_a_later_request_of_its_kind_wa
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_payment_that_ran_is_found_by_its_reference_and_never_freed() {
     let test = Test::new();
     let config = test.config(RULES).durable();
@@ -156,6 +157,7 @@ async fn a_payment_that_ran_is_found_by_its_reference_and_never_freed() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_key_is_not_freed_without_its_reference_or_if_it_is_older_than_its_search() {
     let test = Test::new();
     let (gateway, home) =
@@ -196,6 +198,7 @@ async fn the_time_of_a_killed_gateways_key_begins_when_its_call_must_have_ended(
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn with_the_callers_own_credentials_a_control_is_of_the_same_caller() {
     let test = Test::new();
     let rules = RULES.replace("caller: /account", "headers: { X-Api-Key: '{scope.X-Api-Key}' }");
@@ -210,6 +213,7 @@ async fn with_the_callers_own_credentials_a_control_is_of_the_same_caller() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_value_that_a_path_may_not_carry_frees_no_key() {
     let test = Test::new();
     let rules = RULES.replace("/v1/charges?order={ref.order}", "/{ref.order}?order={ref.order}");

@@ -93,6 +93,7 @@ async fn stays_unknown(rules: String, index: Index, lost: Request, controls: &[R
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_search_by_the_header_frees_no_order_that_had_another_header() {
     let by_reference =
         format!("references: {{ order: 'form:order' }}, {}", PROBE.replace("{key}", "{ref.order}"));
@@ -108,6 +109,7 @@ async fn a_search_by_the_header_frees_no_order_that_had_another_header() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_search_by_the_body_frees_no_key_that_was_only_in_the_header() {
     let replaced = format!("{IGNORE}, required: false, forward_key: replace");
     let control = [pay("o2", "o2")];
@@ -118,6 +120,7 @@ async fn a_search_by_the_body_frees_no_key_that_was_only_in_the_header() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn an_order_that_never_ran_is_freed_by_a_control_with_the_same_places() {
     let is_freed = async |rules, index, lost, control| {
         let shop = Shop::start(&by_key(rules), index).await;

@@ -75,6 +75,7 @@ fn kept(order: &str) -> Request {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_payment_whose_reference_the_api_has_rewritten_does_not_run_again() {
     let (long, hex) = ("x".repeat(40), "0123456789abcdef0123456789abcdef");
     let uuid = "01234567-89ab-cdef-0123-456789abcdef";
@@ -118,6 +119,7 @@ async fn a_payment_whose_reference_the_api_has_rewritten_does_not_run_again() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_control_of_another_caller_frees_no_key() {
     let shop = Shop::start(RULES, |_, mut found| {
         found.retain(|it| it["account"] == "bob");
@@ -133,6 +135,7 @@ async fn a_control_of_another_caller_frees_no_key() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_fitting_control_outlasts_other_traffic_and_frees_a_key_without_a_retry() {
     let rules = RULES.replace("every: 1h", "every: 1s");
     let shop = Shop::start(&rules, |_, found| payments_found(found)).await;
@@ -149,6 +152,7 @@ async fn a_fitting_control_outlasts_other_traffic_and_frees_a_key_without_a_retr
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn only_a_complete_and_fresh_empty_result_frees_a_key() {
     let page = |mut members: Value| {
         members["data"] = json!([]);

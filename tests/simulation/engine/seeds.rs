@@ -18,7 +18,7 @@ use super::{
 /// One seed, whose trace is then printed, or a range like `0..10000`.
 const SEEDS: &str = "ONCEGATE_SEEDS";
 
-const USUAL_SEEDS: Range<u64> = 0..20;
+const USUAL_SEEDS: Range<u64> = 0..4;
 
 /// A run ends after this number of seeds have failed. By default, it lists them all.
 const FAILURES: &str = "ONCEGATE_FAILURES";

@@ -228,11 +228,13 @@ fn seeds_keep_the_promises() {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn seeds_sweep_expired_keys_and_fill_large_transactions() {
     PROTOCOL.check_reached(&[297], &[SWEPT, LARGE]);
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn seeds_with_a_gateway_that_sleeps_through_a_restore_pass() {
     // It sends under its old lease, after a retry of the lost key. Or its expired session is back.
     PROTOCOL.check_seeds(&[7085, 9357]);
@@ -244,16 +246,19 @@ fn the_manual_has_the_limit_of_each_excuse() {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn a_seed_gives_the_same_trace_in_two_processes() {
     PROTOCOL.check_repetition(&[1, 2, 3]);
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn a_seed_with_an_outage_of_the_api_opens_the_circuit_breaker() {
     PROTOCOL.check_reached(&[26], &["refusals by the circuit breaker"]);
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn seeds_that_have_found_mistakes_pass() {
     // The oracle missed an expiry that a leader had reported, but could not commit yet.
     PROTOCOL.check_seeds(&[1_798_772_715_196]);

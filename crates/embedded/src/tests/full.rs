@@ -271,6 +271,7 @@ async fn a_full_disk_refuses_new_keys_and_takes_them_again_after_expiry() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn the_pages_of_expired_keys_are_used_again_while_other_keys_stay() {
     let (disk, (clock, control)) = (Small::new(5 * MIB), Clock::manual(START));
     let ledger = disk.open(&clock);

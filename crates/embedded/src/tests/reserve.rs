@@ -111,6 +111,7 @@ async fn a_failed_trim_leaves_the_reserve_to_running_calls() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn without_holes_a_full_disk_takes_keys_again_once_most_have_expired() {
     for cannot_allocate in [false, true] {
         let (disk, (clock, control)) = (Small::new(3 * MIB), Clock::manual(START));

@@ -41,31 +41,42 @@ async fn pay(ledger: &Arc<dyn Ledger>, runs: &AtomicU32) {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_key_runs_once_and_keeps_its_answer_whichever_two_batches_fail() {
     let faults = || FAULTS.into_iter().map(Some).chain([None]);
     for (first, second) in faults().flat_map(|first| faults().map(move |second| (first, second))) {
         for good in 0..3 {
-            let (world, runs) = (World::new().await, AtomicU32::new(0));
-            let (one, other) = tokio::join!(world.gateway(), world.gateway());
-            one.link.plan().faults = [vec![first], vec![None; good], vec![second]].concat();
-
-            tokio::join!(pay(&one.ledger, &runs), async {
-                sleep(Duration::from_millis(5)).await;
-                pay(&other.ledger, &runs).await;
-            });
-            sleep(Duration::from_secs(35)).await;
-            pay(&other.ledger, &runs).await;
-
-            assert_eq!(runs.into_inner(), 1, "{first:?}, {good} good, {second:?}");
-            assert_eq!(
-                completed(begin(&other.ledger, request(1)).await).response,
-                answer("receipt")
-            );
+            pay_despite(first, good, second).await;
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_key_runs_once_and_keeps_its_answer_however_its_first_batch_fails() {
+    for fault in FAULTS {
+        pay_despite(Some(fault), 0, None).await;
+    }
+}
+
+/// Pays at two gateways. One of them has two faults, with `good` batches between them.
+async fn pay_despite(first: Option<Fault>, good: usize, second: Option<Fault>) {
+    let (world, runs) = (World::new().await, AtomicU32::new(0));
+    let (one, other) = tokio::join!(world.gateway(), world.gateway());
+    one.link.plan().faults = [vec![first], vec![None; good], vec![second]].concat();
+
+    tokio::join!(pay(&one.ledger, &runs), async {
+        sleep(Duration::from_millis(5)).await;
+        pay(&other.ledger, &runs).await;
+    });
+    sleep(Duration::from_secs(35)).await;
+    pay(&other.ledger, &runs).await;
+
+    assert_eq!(runs.into_inner(), 1, "{first:?}, {good} good, {second:?}");
+    assert_eq!(completed(begin(&other.ledger, request(1)).await).response, answer("receipt"));
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_begin_that_is_cancelled_at_any_moment_leaves_the_key_free() {
     for fault in [None, Some(Fault::LostReply), Some(Fault::Late(Duration::from_millis(3)))] {
         for millis in 0..30 {

@@ -145,6 +145,7 @@ async fn a_gateway_never_returns_to_an_old_primary() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_session_whose_end_a_failover_undoes_does_not_block_the_roll_call() {
     for millis in (0..1500).step_by(50) {
         let world = World::without_write_back().await;

@@ -30,6 +30,7 @@ fn head(world: &World, server: usize) -> Head {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_gateway_that_was_only_ready_on_an_old_primary_stops_no_payment() {
     for (stray_runs, shows_promotion) in
         [(true, true), (false, true), (true, false), (false, false)]

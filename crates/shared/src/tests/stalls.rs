@@ -163,8 +163,18 @@ async fn a_late_confirmation_leaves_the_response_of_a_later_attempt() {
 
 #[tokio::test(start_paused = true)]
 async fn a_response_outlasts_its_window_only_if_its_client_got_an_error() {
-    let refused = KEPT_IF_REFUSED.map(|(unknown, kept)| (Some(STALL), unknown, kept));
-    for (stall, unknown, kept) in refused.into_iter().chain([(None, 100 * WINDOW, WINDOW)]) {
+    responses_are_kept(Some(STALL), &KEPT_IF_REFUSED[..2]).await;
+    responses_are_kept(None, &[(100 * WINDOW, WINDOW)]).await;
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
+async fn a_response_whose_client_got_an_error_is_kept_for_an_hour_at_most() {
+    responses_are_kept(Some(STALL), &KEPT_IF_REFUSED[2..]).await;
+}
+
+async fn responses_are_kept(stall: Option<Duration>, cases: &[(Duration, Duration)]) {
+    for &(unknown, kept) in cases {
         let world = World::new().await;
         let (gateway, other) = join!(world.gateway(), world.gateway());
         let hold = executing(&gateway.ledger, form_blocking(unknown)).await;

@@ -71,6 +71,7 @@ async fn every_state_of_a_key_comes_back_in_either_order_of_the_gateways() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_second_failover_can_come_at_any_moment() {
     for (copied, promoted) in (0..30).map(|step| (step, step * step * 5)) {
         let world = World::new().await;

@@ -255,6 +255,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "is slow: run tests/run.sh"]
     async fn a_silent_server_is_given_up_soon() {
         let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = silent.local_addr().unwrap().to_string();

@@ -90,6 +90,7 @@ impl Site {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn gateways_stop_at_two_thirds_of_the_heap_and_go_on_when_keys_expire() {
     let mut site = Site { body: 1400, ..Site::new() };
     let (heap, earlier) = (Some(15 * MIB), site.open(2, None, 1).await);
@@ -179,6 +180,7 @@ async fn the_estimate_of_mixed_responses_is_close_and_costs_few_reads() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn the_estimate_follows_responses_that_become_larger() {
     let mut site = Site::new();
     let payer = site.open(0, Some(1024 * MIB), 1).await;

@@ -71,6 +71,7 @@ async fn skip_retention(ledger: &ZooKeeper) {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_thousand_keys_a_second_are_swept_from_far_away_also_with_a_record_store() {
     let (interval, overlap) = (Duration::from_hours(1), Duration::ZERO);
     for pace in [None, Some(Pace { interval, overlap, max_waiting: u32::MAX, moves: false })] {
@@ -85,6 +86,7 @@ async fn a_thousand_keys_a_second_are_swept_from_far_away_also_with_a_record_sto
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_response_is_read_once_until_it_expires_and_is_swept_before_the_usual_pass() {
     let (servers, ledger) = start(None).await;
     pay(&ledger, KEYS, Duration::from_mins(12)).await;
@@ -99,6 +101,7 @@ async fn a_response_is_read_once_until_it_expires_and_is_swept_before_the_usual_
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_key_that_begins_again_before_its_response_is_swept_stays() {
     let (servers, ledger) = start(None).await;
     pay(&ledger, 2, Duration::from_mins(1)).await;
@@ -128,6 +131,7 @@ async fn a_sweep_that_loses_a_reply_leaves_no_lock() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn the_search_for_unknown_keys_and_the_mover_need_few_round_trips() {
     let (interval, overlap) = (Duration::from_secs(5), Duration::ZERO);
     let (servers, ledger) =
@@ -166,6 +170,7 @@ async fn odd_keys_do_not_hold_up_the_others(ledger: &Arc<ZooKeeper>) {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_locked_key_stays_and_the_others_are_swept() {
     let (_servers, ledger) = start(None).await;
     odd_keys_do_not_hold_up_the_others(&ledger).await;
@@ -200,6 +205,7 @@ async fn the_locks_of_a_batch_are_counted_and_leave_room_for_payments() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn an_erasure_shows_in_the_gauges_within_five_minutes_also_after_an_early_pass() {
     let recorder = PrometheusBuilder::new().build_recorder();
     let _local = metrics::set_default_local_recorder(&recorder);

@@ -114,7 +114,17 @@ async fn a_new_gateway_keeps_a_late_response_that_its_writer_has_not_confirmed()
 
 #[tokio::test(start_paused = true)]
 async fn a_response_whose_client_got_an_error_outlasts_its_window() {
-    for (unknown, kept) in KEPT_IF_REFUSED {
+    refused_responses_are_kept(&KEPT_IF_REFUSED[..2]).await;
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
+async fn a_response_whose_client_got_an_error_is_kept_for_an_hour_at_most() {
+    refused_responses_are_kept(&KEPT_IF_REFUSED[2..]).await;
+}
+
+async fn refused_responses_are_kept(cases: &[(Duration, Duration)]) {
+    for &(unknown, kept) in cases {
         let world = World::new();
         let first = world.first().await;
         let hold = executing(&first, form_blocking(unknown)).await;

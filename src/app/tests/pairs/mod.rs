@@ -78,7 +78,7 @@ fn play(route: &Route, only: Option<&str>) -> Vec<(String, String)> {
         };
         let details = format!(
             "{text}\n\nThe file:\n{}{earlier}\nTo repeat it:\n\
-             {ONLY_PAIR}='{name}' {ONLY_SITUATION}='{situation}' cargo test --locked --lib each_pair_of",
+             {ONLY_PAIR}='{name}' {ONLY_SITUATION}='{situation}' cargo test --locked --lib each_pair_of -- --ignored",
             route.file()
         );
         (format!("{name}, {situation}: {}", text.lines().next().unwrap_or_default()), details)
@@ -87,6 +87,7 @@ fn play(route: &Route, only: Option<&str>) -> Vec<(String, String)> {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn each_pair_of_features_keeps_the_promises_in_each_situation() {
     let chosen = |variable| env::var(variable).ok().filter(|value| !value.is_empty());
     let (pair, situation) = (chosen(ONLY_PAIR), chosen(ONLY_SITUATION));
@@ -94,16 +95,39 @@ fn each_pair_of_features_keeps_the_promises_in_each_situation() {
     let is_chosen = |route: &Route| pair.as_ref().is_none_or(|pair| *pair == route.name());
     let routes: Vec<_> = pairs().filter(|route| !is_refused(route) && is_chosen(route)).collect();
     assert!(!routes.is_empty(), "no such pair");
+    check(routes, situation.as_deref(), pair.is_some());
+}
 
+#[test]
+fn each_feature_keeps_the_promises_in_one_pair() {
+    let accepted: Vec<_> = pairs().filter(|route| !is_refused(route)).collect();
+    let mut missing: BTreeSet<_> = FEATURES.iter().map(|feature| feature.name).collect();
+    let mut sample = Vec::new();
+    // Pairs of two missing features come first, which keeps the sample small.
+    for wanted in [2, 1] {
+        for route in &accepted {
+            let names = route.features.map(|feature| feature.name);
+            if names.iter().filter(|name| missing.contains(*name)).count() == wanted {
+                missing.retain(|name| !names.contains(name));
+                sample.push(route.clone());
+            }
+        }
+    }
+    assert!(missing.is_empty(), "these features are in no pair: {missing:?}");
+    check(sample, None, false);
+}
+
+/// Plays the routes on all CPU cores.
+fn check(routes: Vec<Route>, situation: Option<&str>, is_logged: bool) {
     let (routes, failures) = (Mutex::new(routes), Mutex::new(Vec::new()));
     let next = || routes.lock().pop();
     thread::scope(|scope| {
         for _ in 0..thread::available_parallelism().map_or(1, NonZero::get) {
             scope.spawn(|| {
                 let log = tracing_subscriber::fmt().without_time().with_test_writer();
-                let _logging = pair.as_ref().map(|_| capture::start(&log.finish().into()));
+                let _logging = is_logged.then(|| capture::start(&log.finish().into()));
                 while let Some(route) = next() {
-                    let found = play(&route, situation.as_deref());
+                    let found = play(&route, situation);
                     failures.lock().extend(found);
                 }
             });
@@ -119,7 +143,7 @@ fn each_pair_of_features_keeps_the_promises_in_each_situation() {
     assert!(titles.is_empty(), "{} failures:\n{}", titles.len(), titles.join("\n"));
 }
 
-/// If any other pair is refused, it fails the test above.
+/// If any other pair is refused, it fails the test of each pair.
 #[test]
 fn each_pair_that_is_left_out_is_refused() {
     for name in REFUSED.lines() {

@@ -10,7 +10,7 @@ use super::features::{Duty, Feature, Naming};
 
 #[derive(Clone, Debug)]
 pub(super) struct Route {
-    features: [&'static Feature; 2],
+    pub(super) features: [&'static Feature; 2],
     settings: BTreeMap<&'static str, &'static str>,
 }
 

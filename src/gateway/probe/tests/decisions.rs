@@ -195,6 +195,7 @@ async fn start(count: usize, rule: Rule) -> (Prober, Arc<Slow>, JoinHandle<()>) 
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_decision_that_takes_long_holds_up_no_question() {
     let (prober, slow, api) = start(KEYS, Rule { caller: None, ..rule() }).await;
     let probing = tokio::spawn(prober.run());

@@ -213,6 +213,7 @@ async fn nothing_is_sent_after_the_lease_has_expired() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn an_upstream_that_does_not_answer_in_time_may_have_run_the_request() {
     within(async {
         let (address, received) = upstream(|mut connection: Accepted| async move {
@@ -238,6 +239,7 @@ async fn an_upstream_that_does_not_answer_in_time_may_have_run_the_request() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn the_time_of_a_keyed_request_ends_with_the_last_byte_of_the_answer() {
     within(async {
         let (address, _) = upstream(|mut connection: Accepted| async move {

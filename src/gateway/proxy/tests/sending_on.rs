@@ -45,6 +45,7 @@ fn upload() -> (Request<Pieces>, Feed) {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn after_a_status_below_400_the_api_gets_the_whole_body_and_no_other_request() {
     for response in [
         CREATED,

@@ -178,6 +178,7 @@ async fn a_client_whose_body_breaks_off_is_no_failure_of_the_upstream() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_long_upload_does_not_use_up_the_time_for_the_answer() {
     within(async {
         let (address, _) = upstream(|mut connection: Accepted| async move {

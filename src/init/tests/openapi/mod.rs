@@ -188,6 +188,7 @@ fn references_that_double_at_each_level_are_followed_once() {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn a_bad_file_is_explained_with_a_place_and_a_remedy() {
     let aliases = (1..60).map(|n| format!("a{n}: &a{n} [*a{0}, *a{0}]\n", n - 1));
     let aliases = format!("a0: &a0 {}\n{}", "x".repeat(9000), aliases.collect::<Vec<_>>().concat());

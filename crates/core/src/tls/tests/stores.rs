@@ -92,6 +92,7 @@ async fn an_unusual_certificate_needs_its_ca_and_a_setting_that_the_error_names(
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn signatures_dates_and_revocation_lists_always_count() {
     for recipe in Recipe::ALL {
         let (issued, another) = (recipe.issue(), recipe.issue());
@@ -131,6 +132,7 @@ async fn alternative_names_replace_the_common_name_unless_it_is_no_host() {
 }
 
 #[tokio::test]
+#[ignore = "is slow: run tests/run.sh"]
 async fn a_common_name_does_not_escape_the_name_constraints_of_its_ca() {
     for recipe in [Recipe::Version1, Recipe::CloudSql] {
         let issued = recipe.issue();

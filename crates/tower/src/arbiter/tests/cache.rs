@@ -66,6 +66,7 @@ fn fill(bound: u64, record: impl Fn() -> Record) -> u64 {
 }
 
 #[test]
+#[ignore = "is slow: run tests/run.sh"]
 fn a_full_cache_uses_its_whole_limit_and_not_more() {
     const BOUND: u64 = 4 << 20;
     for (lines, body) in [(0, 0), (2, 50), (10, 300), (40, 0), (5, 2_000), (5, 60_000)] {

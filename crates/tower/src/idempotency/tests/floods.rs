@@ -81,6 +81,7 @@ impl Shop {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn one_caller_borrows_spare_capacity_and_floods_leave_room_for_others() {
     let mut shop = Shop::new("", CHART);
     assert_eq!(shop.pay("large", 5_000).await, 5_000);
@@ -97,6 +98,7 @@ async fn one_caller_borrows_spare_capacity_and_floods_leave_room_for_others() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "is slow: run tests/run.sh"]
 async fn many_callers_reach_the_default_max_in_flight() {
     let mut shop = Shop::new("", CHART);
     for caller in 0..20 {
