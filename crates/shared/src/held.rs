@@ -97,8 +97,8 @@ impl HeldKey {
         let ((mut change, mut marker), mut is_in_doubt) = (self.change(&ending), false);
         // The version of the row that has the end, and the epoch in which that version is valid.
         let mut stored_as = None;
-        // Two kinds of responses must wait for the end of a roll call. Without a key, the window could pass
-        // during it. Without a lease, another gateway may have an earlier decision to write back.
+        // Without a key, the window could pass during a roll call. Without a lease, another gateway may have
+        // an earlier decision to write back.
         let may_hurry = matches!(ending, Ending::Complete(_))
             && !self.key.is_keyless()
             && self.view.lease.is_running();

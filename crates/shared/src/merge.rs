@@ -15,7 +15,7 @@
 //! attempt number than the loser, and a winning intent whose number is raised records that an earlier attempt
 //! may have run. Its holder then never frees the key.
 
-use oncegate_core::domain::{AttemptId, FencingToken, Sighting, Timestamp};
+use oncegate_core::domain::{AttemptId, FencingToken, Sighting};
 use oncegate_ledger::codec::Stored;
 
 use super::{time::Time, value::Value};
@@ -55,12 +55,12 @@ pub(super) fn merge(own: &Value, found: Option<&Value>, is_late: bool, time: &Ti
     let Some(found) = found else { return put(!is_late || !own.is_marker()) };
     let (ours, theirs) = (Attempt::of(own), Attempt::of(found));
     if ours.id == theirs.id {
-        // Both values are from one attempt, so the higher stage wins. In the same stage, the later time stamp
+        // Both values are from one attempt, so the higher stage wins. In the same stage, the later expiry
         // wins, because it comes from a renewal or a decision. If the store has a held intent, our value always
         // wins. Only the attempt's own gateway writes a held intent, so our value is at least as new, and it
         // may name a later session as the holder.
-        let is_own =
-            (ours.stage, times(own)) > (theirs.stage, times(found)) || theirs.stage == Stage::Held;
+        let is_own = (ours.stage, own.expires_at) > (theirs.stage, found.expires_at)
+            || theirs.stage == Stage::Held;
         let winner = numbered(if is_own { own } else { found }, ours.number.max(theirs.number));
         return Merged { value: (winner != *found).then_some(winner), is_conflict: false };
     }
@@ -87,14 +87,6 @@ pub(super) fn ends(response: &Value, found: &Value) -> bool {
     };
     found.holder.is_some()
         && (intent.attempt_id, intent.attempt) == (record.attempt_id, record.attempt)
-}
-
-/// The time stamp of a response, and the expiry. The expiry alone would prefer a redirect, which is kept longer.
-fn times(value: &Value) -> (Option<Timestamp>, Timestamp) {
-    match &value.stored {
-        Stored::Completed(record) => (Some(record.completed_at), value.expires_at),
-        Stored::Intent { .. } => (None, value.expires_at),
-    }
 }
 
 /// Raises the value's attempt number to at least `number`. If that changes an intent, it also records that an

@@ -8,10 +8,17 @@
 //! gateway can have a decision or a later attempt to write back. Those are later than the response, which
 //! was made while its lease ran, so they win in `merge.rs`.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, time::Duration};
+
+use oncegate_core::domain::KeyId;
+use oncegate_ledger::codec::Stored;
 
 use super::{Runner, restore::Lost};
-use crate::{connection::Contact, trouble::Trouble};
+use crate::{connection::Contact, store::Row, trouble::Trouble, value::Value};
+
+/// A response with less time left could expire during the roll call, and its client's retry would run again.
+/// So its intent stays.
+const MIN_TIME_LEFT: Duration = Duration::from_hours(1);
 
 // === impl Runner ===
 
@@ -22,11 +29,24 @@ impl Runner {
             return Ok(());
         }
         let lost = |(key, own)| Lost { key, own, found: None, is_read: false, is_in_doubt: true };
-        let mut lost: VecDeque<_> = self.journal.doubted().map(lost).collect();
+        let doubted = self.journal.doubted().filter(|(key, row)| self.may_store_early(key, row));
+        let mut lost: VecDeque<_> = doubted.map(lost).collect();
         while !lost.is_empty() {
             self.witness.note_write_back();
-            self.write_some(contact, None, &mut lost).await?;
+            let written = self.write_some(contact, None, &mut lost).await;
+            written.inspect_err(|_| self.journal.count_failed_try())?;
         }
         Ok(())
+    }
+
+    fn may_store_early(&self, key: &KeyId, row: &Row) -> bool {
+        let Ok(Value { stored: Stored::Completed(record), expires_at, .. }) =
+            Value::decode(&self.core.settings, key, row)
+        else {
+            return false;
+        };
+        // A redirect is kept longer than a decision, so it would win against one.
+        record.response.next_hop().is_none()
+            && expires_at > self.core.time.latest().after(MIN_TIME_LEFT)
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use oncegate_ledger::{
-    Operator,
+    Begun, Operator,
     suite::requests::{answer, begin, executing, owner, request},
 };
 use tokio::{join, time::sleep};
@@ -74,4 +74,43 @@ async fn a_response_in_doubt_replaces_no_decision_in_either_order_of_the_gateway
             None => assert!(owner(begin(&judge.ledger, request(1)).await).token() > token),
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_response_in_doubt_does_not_expire_during_a_long_roll_call() {
+    let world = World::new().await;
+    let (one, other) = join!(world.gateway(), world.gateway());
+    let mut brief = request(1);
+    brief.retention.completed = 30 * SECOND;
+    let running = executing(&one.ledger, brief).await;
+    one.link.plan().faults.push(Some(Fault::LostRequest));
+    tokio::spawn(running.commit(answer("paid")));
+    sleep(ONE_TRY).await;
+    other.cut();
+    world.cluster.fail_over_to(world.cluster.backup());
+    sleep(2 * SECOND).await;
+    one.shared.stop();
+    sleep(60 * SECOND).await;
+
+    other.heal();
+    // Longer than the retention, which can count from the gateway's return.
+    sleep(60 * SECOND).await;
+    other.ready().await;
+    assert!(!matches!(begin(&other.ledger, request(1)).await, Begun::Owner(_)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_response_that_the_store_never_takes_holds_up_no_roll_call() {
+    let world = World::new().await;
+    let (one, other) = join!(world.gateway(), world.gateway());
+    let running = executing(&one.ledger, request(1)).await;
+    one.link.plan().faults.push(Some(Fault::LostRequest));
+    one.link.plan().repeats = true;
+    tokio::spawn(running.commit(answer("paid")));
+    sleep(ONE_TRY).await;
+    world.cluster.fail_over_to(world.cluster.backup());
+    sleep(2 * SESSION_TIMEOUT).await;
+
+    other.pay(2).await;
+    assert!(!matches!(begin(&other.ledger, request(1)).await, Begun::Owner(_)));
 }
