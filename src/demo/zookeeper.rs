@@ -107,8 +107,11 @@ impl Ensemble {
                 kill_process(getpid(), Signal::TERM).ok();
             }));
         };
-        let ran =
-            if is_stopped { Ok(()) } else { serve(settings, config, Some(znodes), started).await };
+        let ran = if is_stopped {
+            Ok(())
+        } else {
+            Box::pin(serve(settings, config, Some(znodes), started)).await
+        };
         if let Some(closing) = closing {
             closing.abort();
         }

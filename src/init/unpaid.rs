@@ -47,7 +47,7 @@ impl Unpaid {
         for item in split(answer, &[","]).into_iter().filter(|_| answer != NONE) {
             match condition(item) {
                 Some((field, values)) => {
-                    self.add_field(field, values).map_err(|it| visible(&it))?
+                    self.add_field(field, values).map_err(|it| visible(&it))?;
                 }
                 None => self.add_statuses(item)?,
             }
