@@ -61,10 +61,14 @@ def send(port: int, method: str, path: str, headers: dict[str, str]) -> None:
         connection.close()
 
 
-def pay(shop: str, port: int) -> None:
-    """Pays as a new caller, who doesn't wait for the earlier ones."""
-    headers = {"X-Api-Key": f"{shop}-{uuid.uuid4()}", "Idempotency-Key": str(uuid.uuid4())}
+def post(port: int, headers: dict[str, str]) -> None:
+    """Doesn't wait for the response, so that a slow one can't lower the rate."""
     threading.Thread(target=send, args=(port, "POST", "/pay", headers), daemon=True).start()
+
+
+def pay(shop: str, port: int) -> None:
+    """Pays as a new caller."""
+    post(port, {"X-Api-Key": f"{shop}-{uuid.uuid4()}", "Idempotency-Key": str(uuid.uuid4())})
 
 
 def view(_shop: str, port: int) -> None:
@@ -74,9 +78,9 @@ def view(_shop: str, port: int) -> None:
 
 def scan(shop: str, port: int) -> None:
     if shop == "bot" and TROUBLE.exists():
-        send(port, "POST", "/pay", {})
+        post(port, {})
     elif shop == "batch" and TROUBLE.exists():
-        send(port, "POST", "/pay", {"X-Api-Key": "batch-bad", "Idempotency-Key": str(uuid.uuid4())})
+        post(port, {"X-Api-Key": "batch-bad", "Idempotency-Key": str(uuid.uuid4())})
 
 
 def repeat(visit: Callable[[str, int], None], per_second: int, shop: str, port: int) -> None:
