@@ -7,6 +7,7 @@ use std::{
 
 use redb::StorageBackend;
 
+use super::lock::Locked;
 use crate::store::reserve::{Reserve, is_full};
 
 /// Without the engine's locks, because [`FileLock`](super::lock::FileLock) covers them.
@@ -14,6 +15,8 @@ use crate::store::reserve::{Reserve, is_full};
 pub(super) struct Boxed {
     pub(super) file: Box<dyn StorageBackend>,
     pub(super) reserve: Option<Arc<Reserve>>,
+    /// No other process gets the file while the engine can still use it.
+    pub(super) _lock: Option<Arc<Locked>>,
 }
 
 /// What a failed sync takes from the reserve, for the transaction that repeats it.

@@ -5,6 +5,7 @@ use std::{
     io,
     os::unix::fs::{FileExt, MetadataExt},
     path::Path,
+    sync::Arc,
 };
 
 use parking_lot::Mutex;
@@ -12,7 +13,12 @@ use parking_lot::Mutex;
 /// A lock on the file. The storage engine's own lock would end whenever the file is reopened after
 /// an error, and a waiting process would take it, although attempts still run here.
 #[derive(Debug, Default)]
-pub(super) struct FileLock(Mutex<Option<File>>);
+pub(super) struct FileLock(Mutex<Option<Arc<Locked>>>);
+
+/// Unlocks its file when it is dropped. Closing is not enough: while another thread starts a child process,
+/// that child has a copy of each descriptor, which would keep the lock.
+#[derive(Debug)]
+pub(super) struct Locked(File);
 
 /// The length and the header of a file. Every commit changes the header, so an older copy has another.
 #[derive(PartialEq, Eq)]
@@ -46,19 +52,26 @@ impl FileLock {
     pub(super) fn take(&self, file: &File) -> io::Result<()> {
         let mut locked = self.0.lock();
         if let Some(locked) = &*locked
-            && identity(locked)? == identity(file)?
+            && identity(&locked.0)? == identity(file)?
         {
             return Ok(());
         }
         file.try_lock()?;
-        // The copy shares the lock, which ends when both are closed.
-        *locked = Some(file.try_clone()?);
+        // The copy shares the lock.
+        *locked = Some(Arc::new(Locked(file.try_clone()?)));
         Ok(())
+    }
+
+    /// Keeps the file locked until the result is dropped, even after [`release`](Self::release).
+    pub(super) fn share(&self) -> Option<Arc<Locked>> {
+        self.0.lock().clone()
     }
 
     /// Whether `path` no longer leads to the locked file.
     pub(super) fn is_displaced(&self, path: &Path) -> bool {
-        let Some(Ok(locked)) = self.0.lock().as_ref().map(identity) else { return false };
+        let Some(Ok(locked)) = self.0.lock().as_ref().map(|it| identity(&it.0)) else {
+            return false;
+        };
         match fs::metadata(path) {
             Ok(found) => (found.dev(), found.ino()) != locked,
             Err(error) => {
@@ -70,7 +83,7 @@ impl FileLock {
     /// `None` if no file is locked, or if it can't be read.
     pub(super) fn seal(&self) -> Option<Seal> {
         let locked = self.0.lock();
-        let file = locked.as_ref()?;
+        let file = &locked.as_ref()?.0;
         let mut seal = Seal { length: file.metadata().ok()?.len(), header: [0; HEADER_BYTES] };
         if seal.length >= HEADER_BYTES as u64 {
             file.read_exact_at(&mut seal.header, 0).ok()?;
@@ -80,7 +93,7 @@ impl FileLock {
 
     /// Fails if no file is locked.
     pub(super) fn with_file<T>(&self, work: impl FnOnce(&File) -> io::Result<T>) -> io::Result<T> {
-        work(self.0.lock().as_ref().ok_or(io::ErrorKind::NotFound)?)
+        work(&self.0.lock().as_ref().ok_or(io::ErrorKind::NotFound)?.0)
     }
 
     pub(super) fn release(&self) {
@@ -88,8 +101,30 @@ impl FileLock {
     }
 }
 
+impl Drop for Locked {
+    fn drop(&mut self) {
+        self.0.unlock().ok();
+    }
+}
+
 /// The device and the inode.
 fn identity(file: &File) -> io::Result<(u64, u64)> {
     let metadata = file.metadata()?;
     Ok((metadata.dev(), metadata.ino()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lock_ends_with_its_last_share_although_a_child_has_the_descriptor() {
+        let (inherited, lock) = (tempfile::NamedTempFile::new().unwrap(), FileLock::default());
+        lock.take(inherited.as_file()).unwrap();
+        let engine = lock.share();
+        lock.release();
+        ensure_in_use(inherited.path()).unwrap();
+        drop(engine);
+        FileLock::default().take(&inherited.reopen().unwrap()).unwrap();
+    }
 }

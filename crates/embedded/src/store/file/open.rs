@@ -203,7 +203,11 @@ impl Opener {
                 );
             });
         }
-        builder.create_with_backend(Boxed { file: backend, reserve: self.reserve.clone() })
+        builder.create_with_backend(Boxed {
+            file: backend,
+            reserve: self.reserve.clone(),
+            _lock: self.lock.share(),
+        })
     }
 }
 
