@@ -46,8 +46,14 @@ export async function open(gateway, settings = {}) {
   const page = await context.newPage();
   page.setDefaultTimeout(30_000);
   page.on("pageerror", (error) => complaints.push(String(error)));
-  page.on("console", (message) => message.type() === "error" && complaints.push(message.text()));
+  // A dialog reads its key every few seconds. Once this page has freed the key, 404 is the right response.
+  const freed = new Set();
+  page.on("console", (message) => {
+    const isFreed = freed.has(message.location().url) && message.text().includes("status of 404");
+    if (message.type() === "error" && !isFreed) complaints.push(message.text());
+  });
   page.on("request", (request) => {
+    if (request.url().endsWith("/release")) freed.add(request.url().replace(/\/release$/, ""));
     const { protocol, host } = new URL(request.url());
     if (protocol !== "data:" && host !== gateway.admin) complaints.push(`asks ${request.url()}`);
   });

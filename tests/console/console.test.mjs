@@ -65,6 +65,8 @@ test("a key is freed only by somebody who has checked, and then the retry runs",
   await page.getByLabel("I have checked at the API").check();
   await page.getByRole("button", { name: "Free the key" }).click();
   await page.getByText("Decided.").waitFor();
+  // The dialog goes on to follow the key, which is absent until its retry.
+  await page.waitForResponse((response) => response.status() === 404);
   assert.equal((await gateway.pay("order-7")).status, 201);
   assert.equal(upstream.count(), 2);
 });
