@@ -35,6 +35,8 @@ enum Stage {
     Held,
     Unknown,
     Sighted,
+    /// The old server may have had an operator's decision instead of this response.
+    Provisional,
     Response,
     Erased,
     Released,
@@ -72,7 +74,7 @@ pub(super) fn merge(own: &Value, found: Option<&Value>, is_late: bool, time: &Ti
     if own.is_expired(time) || found.is_expired(time) {
         return put(!own.is_expired(time));
     }
-    let order = |attempt: Attempt| (attempt.stage >= Stage::Response, attempt.token);
+    let order = |attempt: Attempt| (attempt.stage >= Stage::Provisional, attempt.token);
     let (winner, loser) = if order(ours) > order(theirs) { (own, theirs) } else { (found, ours) };
     let marked = numbered(winner, loser.number.saturating_add(1));
     Merged { is_conflict: marked != *winner, value: (marked != *found).then_some(marked) }
@@ -120,6 +122,7 @@ impl Attempt {
                 let stage = match (value.is_marker(), record.response.is_erased()) {
                     (true, _) => Stage::Released,
                     (false, true) => Stage::Erased,
+                    (false, false) if value.is_provisional => Stage::Provisional,
                     (false, false) => Stage::Response,
                 };
                 Self { id: record.attempt_id, number: record.attempt, token: record.token, stage }

@@ -4,14 +4,13 @@
 //! sends it again only after the roll call, and the gateway may be gone by then. So the lane stores it before
 //! it reports to the roll call.
 //!
-//! The old server may also have refused the response, because the session had ended there. Then another
-//! gateway can have a decision or a later attempt to write back. Those are later than the response, which
-//! was made while its lease ran, so they win in `merge.rs`.
+//! The old server may also have refused the response, because the key had changed there. Then another
+//! gateway can have a decision or a later attempt to write back. The response is stored as *provisional*, so
+//! those win in `merge.rs` during the roll call, whatever their time stamps are.
 
 use std::{collections::VecDeque, time::Duration};
 
 use oncegate_core::domain::KeyId;
-use oncegate_ledger::codec::Stored;
 
 use super::{Runner, restore::Lost};
 use crate::{connection::Contact, store::Row, trouble::Trouble, value::Value};
@@ -40,13 +39,7 @@ impl Runner {
     }
 
     fn may_store_early(&self, key: &KeyId, row: &Row) -> bool {
-        let Ok(Value { stored: Stored::Completed(record), expires_at, .. }) =
-            Value::decode(&self.core.settings, key, row)
-        else {
-            return false;
-        };
-        // A redirect is kept longer than a decision, so it would win against one.
-        record.response.next_hop().is_none()
-            && expires_at > self.core.time.latest().after(MIN_TIME_LEFT)
+        Value::decode(&self.core.settings, key, row)
+            .is_ok_and(|value| value.expires_at > self.core.time.latest().after(MIN_TIME_LEFT))
     }
 }

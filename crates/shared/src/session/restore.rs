@@ -303,7 +303,7 @@ impl Runner {
         let put = if lost.is_in_doubt {
             // With the same bytes, the attempt's next try recognises its write, and adds it to the journal.
             let intent = found.filter(|found| ends(&own, found));
-            intent.map(|_| (lost.own.rank, lost.own.value.clone()))
+            intent.map(|_| (value::provisional_rank(own.expires_at), lost.own.value.clone()))
         } else {
             merged.value.map(|value| value.encode(settings, key))
         };

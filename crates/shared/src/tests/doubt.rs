@@ -18,10 +18,17 @@ const ONE_TRY: Duration = Duration::from_millis(6);
 
 #[tokio::test(start_paused = true)]
 async fn a_replayed_response_survives_if_its_gateway_dies_during_the_roll_call() {
-    for failovers in [1, 2] {
+    for (failovers, is_after_lease) in [(1, false), (2, false), (1, true)] {
         let world = World::new().await;
         let (one, other) = join!(world.gateway(), world.gateway());
         let running = executing(&one.ledger, request(1)).await;
+        if is_after_lease {
+            one.cut();
+            sleep(2 * SESSION_TIMEOUT).await;
+            one.heal();
+            one.ready().await;
+            sleep(2 * SECOND).await;
+        }
         let standby = world.cluster.backup();
         one.link.plan().faults.push(Some(Fault::LostReply));
         tokio::spawn(running.commit(answer("paid")));
@@ -72,6 +79,40 @@ async fn a_response_in_doubt_replaces_no_decision_in_either_order_of_the_gateway
         match decided {
             Some(decided) => assert_eq!(judge.replay(1).await, decided),
             None => assert!(owner(begin(&judge.ledger, request(1)).await).token() > token),
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_response_in_doubt_replaces_no_decision_that_expires_before_it() {
+    for (is_one_late, failovers) in [(false, 1), (false, 2), (true, 1), (true, 2)] {
+        let world = World::new().await;
+        let (one, other) = join!(world.gateway(), world.gateway());
+        let running = executing(&one.ledger, request(1)).await;
+        sleep(4 * SESSION_TIMEOUT).await;
+        let (key, token, standby) = (request(1).key, running.token(), world.cluster.backup());
+        other.shared.force(key, Some(token), SECOND).await.unwrap();
+        let decided = other.shared.resolve(key, token, answer("by hand")).await.unwrap();
+        sleep(SECOND).await;
+        one.link.plan().faults.push(Some(Fault::LostReply));
+        tokio::spawn(running.commit(answer("paid")));
+        sleep(ONE_TRY).await;
+        one.cut();
+        other.cut();
+
+        world.cluster.fail_over_to(standby);
+        let [first, second] = if is_one_late { [&other, &one] } else { [&one, &other] };
+        first.heal();
+        sleep(2 * SECOND).await;
+        if failovers == 2 {
+            world.cluster.fail_over_to(world.cluster.backup());
+            sleep(2 * SECOND).await;
+        }
+        second.heal();
+
+        for gateway in [&one, &other, &world.gateway().await] {
+            gateway.ready().await;
+            assert_eq!(gateway.replay(1).await, decided);
         }
     }
 }
