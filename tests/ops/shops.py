@@ -83,17 +83,19 @@ def scan(shop: str, port: int) -> None:
         post(port, {"X-Api-Key": "batch-bad", "Idempotency-Key": str(uuid.uuid4())})
 
 
-def repeat(visit: Callable[[str, int], None], per_second: int, shop: str, port: int) -> None:
-    due = time.monotonic()
+def repeat(per_second: dict[Callable[[str, int], None], int], shop: str, port: int) -> None:
+    """The visits share one schedule, so they keep their ratio if a busy machine delays them."""
+    due = dict.fromkeys(per_second, time.monotonic())
     while True:
-        due += 1 / per_second
-        time.sleep(max(0, due - time.monotonic()))
+        visit = min(due, key=due.__getitem__)
+        time.sleep(max(0, due[visit] - time.monotonic()))
         visit(shop, port)
+        due[visit] += 1 / per_second[visit]
 
 
 ThreadingHTTPServer.request_queue_size = 128
 api = ThreadingHTTPServer(("127.0.0.1", int(sys.argv[2])), Api)
 for name, front in (argument.split("=") for argument in sys.argv[3:]):
-    for visitor in ((pay, 2), (view, 4), (scan, 25)):
-        threading.Thread(target=repeat, args=(*visitor, name, int(front)), daemon=True).start()
+    for rates in ({pay: 2, scan: 25}, {view: 4}):
+        threading.Thread(target=repeat, args=(rates, name, int(front)), daemon=True).start()
 api.serve_forever()

@@ -139,11 +139,11 @@ has_paged_for_api() {
 
 # is_quiet SHOP LOW HIGH: the share of failures must be between these two, which shows that the trouble was real.
 is_quiet() {
-  local sent
+  local sent share
   sent=$(pages "$1")
   [[ -z $sent ]] || fail "$1: expected no page, and got: $sent"
-  holds "sum(oncegate:attempts{job='$1', window='2m', result='failed'}) / sum(oncegate:attempts{job='$1', window='2m'}) > $2 < $3" ||
-    fail "$1: the share of failures is not between $2 and $3"
+  share="sum(oncegate:attempts{job='$1', window='2m', result='failed'}) / sum(oncegate:attempts{job='$1', window='2m'})"
+  holds "$share > $2 < $3" || fail "$1: the share of failures is not between $2 and $3: $(query "$share")"
   reports "$1" '.failed > 0 and .nothing_succeeds == false'
   echo "successes: $1 paged nobody"
 }
