@@ -1,4 +1,4 @@
-//! What requests cost the servers, by the servers' own counters.
+//! What requests cost the servers.
 
 use std::ops::Range;
 
@@ -71,12 +71,16 @@ async fn a_new_key_costs_two_transactions_and_at_first_one_read() {
     assert_eq!(upstream.count(), 1 + READ_FIRST - 1 + 10 + 1 + 10);
 }
 
-/// Starts a gateway that is elected to sweep, which costs requests, and three others.
-async fn behind_a_sweeper(deployment: &Deployment) -> (Gateway, [Gateway; 3]) {
+/// Starts a gateway that is elected to sweep, which costs requests, and three others behind these links.
+async fn behind_a_sweeper(deployment: &Deployment, links: [&Link; 3]) -> (Gateway, [Gateway; 3]) {
     let sweeper = deployment.gateway().await;
-    let others =
-        [deployment.gateway().await, deployment.gateway().await, deployment.gateway().await];
-    (sweeper, others)
+    let via = async |number: usize| deployment.gateway_via(links[number]).await;
+    (sweeper, [via(0).await, via(1).await, via(2).await])
+}
+
+/// Leaves out the estimate of the heap, whose reads depend on the time. `benches/heap.sh` counts those.
+fn requests_through(link: &Link) -> i64 {
+    i64::try_from(link.passed_except(Kind::Estimate)).unwrap()
 }
 
 /// How many requests the servers received from this gateway's session.
@@ -95,8 +99,13 @@ struct Cost {
 }
 
 /// Measures requests with each key in turn.
-async fn cost(ensemble: &Ensemble, gateway: &Gateway, keys: i64, is_replay: bool) -> Cost {
-    let counts = async || (received_from(ensemble, gateway).await, ensemble.zxid().await);
+async fn cost(
+    ensemble: &Ensemble,
+    (gateway, link): (&Gateway, &Link),
+    keys: i64,
+    is_replay: bool,
+) -> Cost {
+    let counts = async || (requests_through(link), ensemble.zxid().await);
     let (started, before) = (Instant::now(), counts().await);
     for number in 0..keys {
         let answer = gateway.ask(&post(&format!("k-{number}"))).await;
@@ -115,11 +124,14 @@ async fn cost(ensemble: &Ensemble, gateway: &Gateway, keys: i64, is_replay: bool
 async fn the_servers_count_two_transactions_for_a_key_and_one_read_for_a_replay() {
     const KEYS: i64 = 300;
     let upstream = Upstream::start();
-    let deployment = Deployment::alone(upstream.address).await;
-    let (_sweeper, [executing, replaying, _]) = behind_a_sweeper(&deployment).await;
+    // Without `heap`, the estimate would begin after a minute, and so only on a slow machine.
+    let deployment = Deployment::alone(upstream.address).await.zookeeper("heap: 128MiB");
+    let ensemble = &deployment.ensemble;
+    let links = [&Link::to(ensemble).await, &Link::to(ensemble).await, &Link::to(ensemble).await];
+    let (_sweeper, [executing, replaying, _]) = behind_a_sweeper(&deployment, links).await;
 
-    let new = cost(&deployment.ensemble, &executing, KEYS, false).await;
-    let replayed = cost(&deployment.ensemble, &replaying, KEYS, true).await;
+    let new = cost(ensemble, (&executing, links[0]), KEYS, false).await;
+    let replayed = cost(ensemble, (&replaying, links[1]), KEYS, true).await;
 
     let reads = i64::try_from(READ_FIRST).unwrap();
     for (cost, requests, transactions) in [(new, 2 * KEYS + reads, 2 * KEYS), (replayed, KEYS, 0)] {
@@ -161,7 +173,8 @@ async fn a_thousand_waiters_over_three_gateways_cost_one_notification_for_each_r
         .rules("in_progress: { wait: 60s }")
         .limits("max_waiters_per_key: 1000, max_in_flight_per_scope: 5000");
     let ensemble = &deployment.ensemble;
-    let (_sweeper, gateways) = behind_a_sweeper(&deployment).await;
+    let link = Link::to(ensemble).await;
+    let (_sweeper, gateways) = behind_a_sweeper(&deployment, [&link; 3]).await;
     let watches = ensemble.sum("zk_watch_count").await;
     let mut holder = Client::connect(gateways[0].address).await;
     holder.send(&post("k")).await;
@@ -178,13 +191,8 @@ async fn a_thousand_waiters_over_three_gateways_cost_one_notification_for_each_r
     let locks = deployment.locks(&mut peer).await;
     assert_eq!(locks.len(), gateways.len(), "{locks:?}");
     drop(peer);
-    let counts = async || {
-        let mut requests = 0;
-        for gateway in &gateways {
-            requests += received_from(ensemble, gateway).await;
-        }
-        (requests, ensemble.sum("zk_sum_node_deleted_watch_count").await)
-    };
+    let counts =
+        async || (requests_through(&link), ensemble.sum("zk_sum_node_deleted_watch_count").await);
     let before = counts().await;
     let started = Instant::now();
     upstream.go();

@@ -26,6 +26,8 @@ pub(crate) enum Kind {
     Read,
     /// A read of the list of sessions.
     Sessions,
+    /// A read that counts, lists or measures keys, as the estimate of the heap does on a timer.
+    Estimate,
     /// A read that sets a watch.
     Watch,
     /// Pings, watches, authentication, and other reads and transactions.
@@ -45,6 +47,7 @@ mod code {
     pub(super) const MULTI: i32 = 14;
     pub(super) const CREATE_2: i32 = 15;
     pub(super) const CREATE_CONTAINER: i32 = 19;
+    pub(super) const MULTI_READ: i32 = 22;
 }
 
 /// The next packet without its length. `None` at the end of the stream.
@@ -79,8 +82,10 @@ pub(crate) fn unimplemented(reply: &Bytes) -> Bytes {
 pub(crate) fn kind(packet: &Bytes) -> Kind {
     let mut rest = packet.clone();
     rest.advance(4);
-    match rest.get_i32() {
+    let code = rest.get_i32();
+    match code {
         code::MULTI => kind_of_transaction(&parts(rest)),
+        code::MULTI_READ if is_shard(&path(&rest.slice(PART_HEADER_BYTES..))) => Kind::Estimate,
         code::CREATE | code::CREATE_2 | code::CREATE_CONTAINER => match flags(rest) {
             EPHEMERAL_SEQUENTIAL => Kind::Contend,
             _ => Kind::Write,
@@ -91,10 +96,13 @@ pub(crate) fn kind(packet: &Bytes) -> Kind {
             Kind::Sessions
         }
         code::EXISTS | code::GET_DATA | code::GET_CHILDREN | code::GET_CHILDREN_2 => {
-            let is_of_key = is_of_key(&path(&rest));
+            let path = path(&rest);
             skip_buffer(&mut rest);
             match rest.get_u8() {
-                0 if is_of_key => Kind::Read,
+                0 if is_shard(&path) || (code == code::EXISTS && is_measured(&path)) => {
+                    Kind::Estimate
+                }
+                0 if is_of_key(&path) => Kind::Read,
                 0 => Kind::Other,
                 _ => Kind::Watch,
             }
@@ -104,6 +112,9 @@ pub(crate) fn kind(packet: &Bytes) -> Kind {
 }
 
 const EPHEMERAL_SEQUENTIAL: i32 = 3;
+
+/// An opcode, a flag and an error code come before each part of a transaction or a combined read.
+const PART_HEADER_BYTES: usize = 9;
 
 fn kind_of_transaction(parts: &[i32]) -> Kind {
     match parts {
@@ -156,6 +167,15 @@ fn path(rest: &Bytes) -> Bytes {
 fn is_of_key(path: &[u8]) -> bool {
     const ID_LENGTH: usize = 64;
     path.split(|byte| *byte == b'/').any(|name| name.len() == ID_LENGTH)
+}
+
+fn is_shard(path: &[u8]) -> bool {
+    matches!(path, [.., b'/', high, low] if high.is_ascii_hexdigit() && low.is_ascii_hexdigit())
+}
+
+/// Whether the node is a record or a heartbeat.
+fn is_measured(path: &[u8]) -> bool {
+    path.ends_with(b"/record") || path.rsplit(|byte| *byte == b'/').nth(1) == Some(b"gateways")
 }
 
 fn flags(mut rest: Bytes) -> i32 {

@@ -157,6 +157,12 @@ impl Link {
         of(kind, &self.state.passed.borrow())
     }
 
+    /// How many requests of all other kinds got their reply.
+    pub(crate) fn passed_except(&self, kind: Kind) -> usize {
+        let passed = self.state.passed.borrow();
+        passed.len() - of(kind, &passed)
+    }
+
     /// Waits until this many requests of this kind got their reply.
     pub(crate) async fn passes(&self, kind: Kind, count: usize) {
         let mut passed = self.state.passed.subscribe();
