@@ -9,9 +9,14 @@ use oncegate_ledger::{
 };
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
+use zookeeper_client::CreateMode;
 
-use super::{BeginRequest, Step, new_key::NotBegun};
-use crate::{core::closed, records::Found, session::Session};
+use super::{BeginRequest, Step, again, new_key::NotBegun};
+use crate::{
+    core::closed,
+    records::Found,
+    session::{Session, request_error::ServerError},
+};
 
 /// What the record store says about a key.
 type Looked = Result<Found, LedgerError>;
@@ -74,11 +79,12 @@ impl BeginRequest<'_> {
     }
 
     /// Begins a key that ZooKeeper doesn't know, unless the record store has its answer. `None` if
-    /// another request uses the key by now.
+    /// the key's node exists by now, so that the request must queue for its lock.
     pub(super) async fn begin_absent(&self, session: &Arc<Session>, look: Look) -> Option<Step> {
         let (Some(mut looked), Some(records)) = (look.finish().await, &self.core.records) else {
             return self.begin_new(session, None).await.ok();
         };
+        let mut has_looked_again = false;
         loop {
             let moved = match looked {
                 Ok(Found::Absent { is_full: true, .. }) => return Some(Step::Done(Err(FULL))),
@@ -91,10 +97,25 @@ impl BeginRequest<'_> {
             match self.begin_new(session, Some(moved)).await {
                 Ok(step) => return Some(step),
                 Err(NotBegun::KeyExists) => return None,
+                // While a backlog leaves, `moved` can change during every try. With the lock, a look counts
+                // whatever leaves meanwhile.
+                Err(NotBegun::RecordsMoved) if has_looked_again => {
+                    return self.create_empty_node(session).await.err();
+                }
                 Err(NotBegun::RecordsMoved) => {
+                    has_looked_again = true;
                     looked = records.look_again(session, self.wanted(), self.patience).await;
                 }
             }
+        }
+    }
+
+    /// Creates the parent of the key's locks. If the request ends before it queues there, the sweeper deletes
+    /// that node.
+    async fn create_empty_node(&self, session: &Session) -> Result<(), Step> {
+        match session.client.create(&self.paths.node, b"", CreateMode::Container).await {
+            Err(error) if !error.is_refused_with(&ServerError::NodeExists) => Err(again(&error)),
+            Ok(_) | Err(_) => Ok(()),
         }
     }
 
