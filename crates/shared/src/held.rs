@@ -13,7 +13,7 @@ use std::{
 use bytes::Bytes;
 use oncegate_core::domain::{Cause, Intent, KeyId, Record};
 use oncegate_ledger::{
-    BoxFuture, End, EndError, Ended, Gate, Held, Hold, LockPlace,
+    BoxFuture, End, EndError, Ended, Gate, Held, Hold, Lease, LockPlace,
     codec::Stored,
     lifecycle::{
         end::{Ending, found_completed},
@@ -97,8 +97,11 @@ impl HeldKey {
         let ((mut change, mut marker), mut is_in_doubt) = (self.change(&ending), false);
         // The version of the row that has the end, and the epoch in which that version is valid.
         let mut stored_as = None;
-        // Without a key, the window could pass during a roll call.
-        let may_hurry = matches!(ending, Ending::Complete(_)) && !self.key.is_keyless();
+        // Without a key, the window could pass during a roll call. After the lease, another gateway may have
+        // an earlier decision to write back: see `session/doubt.rs`.
+        let may_hurry = matches!(ending, Ending::Complete(_))
+            && !self.key.is_keyless()
+            && self.view.lease.is_running();
         let terms = if may_hurry { Terms::Response } else { Terms::Epoch };
         let other = loop {
             let (terms, epoch) = (terms(self.epoch), lane.epoch());

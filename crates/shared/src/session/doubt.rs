@@ -7,10 +7,15 @@
 //! The old server may also have refused the response, because the key had changed there. Then another
 //! gateway can have a decision or a later attempt to write back. The response is stored as *provisional*, so
 //! those win in `merge.rs` during the roll call, whatever their time stamps are.
+//!
+//! A gateway of 0.6.0 ignores that mark, and keeps the response that expires later. So two kinds wait until
+//! the roll call ends: a redirect, which is kept longer than a decision, and a response that came after its
+//! lease, which can be newer than one.
 
 use std::{collections::VecDeque, time::Duration};
 
 use oncegate_core::domain::KeyId;
+use oncegate_ledger::codec::Stored;
 
 use super::{Runner, restore::Lost};
 use crate::{connection::Contact, store::Row, trouble::Trouble, value::Value};
@@ -39,7 +44,12 @@ impl Runner {
     }
 
     fn may_store_early(&self, key: &KeyId, row: &Row) -> bool {
-        Value::decode(&self.core.settings, key, row)
-            .is_ok_and(|value| value.expires_at > self.core.time.latest().after(MIN_TIME_LEFT))
+        let Ok(Value { stored: Stored::Completed(record), expires_at, .. }) =
+            Value::decode(&self.core.settings, key, row)
+        else {
+            return false;
+        };
+        record.response.next_hop().is_none()
+            && expires_at > self.core.time.latest().after(MIN_TIME_LEFT)
     }
 }

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use oncegate_core::domain::NextHop;
 use oncegate_ledger::{
     Begun, Operator,
+    codec::Stored,
     suite::requests::{answer, begin, executing, owner, request},
 };
 use tokio::{join, time::sleep};
@@ -12,23 +14,17 @@ use super::{
     harness::{SECOND, SESSION_TIMEOUT, World},
     memory::Fault,
 };
+use crate::{rows, value::Value};
 
 /// Long enough to send a batch, and too short to repeat it.
 const ONE_TRY: Duration = Duration::from_millis(6);
 
 #[tokio::test(start_paused = true)]
 async fn a_replayed_response_survives_if_its_gateway_dies_during_the_roll_call() {
-    for (failovers, is_after_lease) in [(1, false), (2, false), (1, true)] {
+    for failovers in [1, 2] {
         let world = World::new().await;
         let (one, other) = join!(world.gateway(), world.gateway());
         let running = executing(&one.ledger, request(1)).await;
-        if is_after_lease {
-            one.cut();
-            sleep(2 * SESSION_TIMEOUT).await;
-            one.heal();
-            one.ready().await;
-            sleep(2 * SECOND).await;
-        }
         let standby = world.cluster.backup();
         one.link.plan().faults.push(Some(Fault::LostReply));
         tokio::spawn(running.commit(answer("paid")));
@@ -114,6 +110,45 @@ async fn a_response_in_doubt_replaces_no_decision_that_expires_before_it() {
             gateway.ready().await;
             assert_eq!(gateway.replay(1).await, decided);
         }
+    }
+}
+
+/// Of two responses, a gateway of 0.6.0 keeps the one that expires later.
+#[tokio::test(start_paused = true)]
+async fn a_response_in_doubt_that_can_outlast_a_decision_waits_for_the_roll_call() {
+    for (is_redirect, is_after_lease) in [(false, false), (true, false), (false, true)] {
+        let world = World::new().await;
+        let (one, other) = join!(world.gateway(), world.gateway());
+        let running = executing(&one.ledger, request(1)).await;
+        if is_after_lease {
+            one.cut();
+            sleep(2 * SESSION_TIMEOUT).await;
+            one.heal();
+            one.ready().await;
+            sleep(2 * SECOND).await;
+        }
+        let mut response = answer("paid");
+        if is_redirect {
+            response.status = 307.try_into().unwrap();
+            NextHop { digest: [0; 32], retention: Duration::from_hours(48) }
+                .write(&mut response.headers);
+        }
+        one.link.plan().faults.push(Some(Fault::LostRequest));
+        tokio::spawn(running.commit(response.clone()));
+        sleep(ONE_TRY).await;
+        other.cut();
+        world.cluster.fail_over_to(world.cluster.backup());
+        sleep(2 * SECOND).await;
+
+        let (key, server) = (request(1).key, world.cluster.backup());
+        let (_, row) =
+            server.rows.iter().find(|(name, _)| rows::key_of(name) == Some(key)).unwrap();
+        let stored = Value::decode(&world.settings(), &key, row).unwrap().stored;
+        assert_eq!(matches!(stored, Stored::Intent { .. }), is_redirect || is_after_lease);
+
+        other.heal();
+        sleep(SESSION_TIMEOUT).await;
+        assert_eq!(other.replay(1).await.response, response);
     }
 }
 
