@@ -42,13 +42,25 @@ pub(super) fn has_all_writes(contact: &Contact, status: &Status) -> bool {
 }
 
 /// The gateways of these sessions, each with the time of its last write.
-pub(super) fn last_seen<'a>(
-    members: impl Iterator<Item = &'a Member>,
-) -> BTreeMap<&'a str, Timestamp> {
+fn last_seen<'a>(members: impl Iterator<Item = &'a Member>) -> BTreeMap<&'a str, Timestamp> {
     let mut gateways = BTreeMap::new();
     for Member { row, .. } in members {
         let seen = gateways.entry(&*row.gateway).or_insert(row.clock);
         *seen = row.clock.max(*seen);
+    }
+    gateways
+}
+
+/// The gateways of these sessions, each with the time from which the server may lack its writes.
+pub(super) fn at_risk_since<'a>(
+    members: impl Iterator<Item = &'a Member>,
+) -> BTreeMap<&'a str, Timestamp> {
+    let mut gateways = BTreeMap::new();
+    for Member { row, .. } in members {
+        // A placeholder has the clock of a lost write, so only the start of its lane is early enough.
+        let from = row.began_at.filter(|_| row.counter == 0).unwrap_or(row.clock);
+        let earliest = gateways.entry(&*row.gateway).or_insert(from);
+        *earliest = from.min(*earliest);
     }
     gateways
 }

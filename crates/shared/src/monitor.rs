@@ -10,7 +10,8 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{
     connection::{Connection, Contact},
     core::Core,
-    live_sessions::{LiveSessions, can_end, has_all_writes, last_seen},
+    live_sessions::{LiveSessions, at_risk_since, can_end, has_all_writes},
+    primaries,
     rows::{ERASED, SessionId},
     store::Status,
     survey::WATCH,
@@ -98,6 +99,16 @@ impl Monitor {
             core.wake_sessions();
             return Err(Trouble::OldServer);
         }
+        let current = Some((contact.server.clone(), contact.is_verified()));
+        let is_whole = has_all_writes(contact, &status);
+        let will_skip = !is_whole
+            && can_end(settings, contact, &status)
+            && self.last == current
+            && self.live.0.values().any(|member| member.is_silent(at));
+        if will_skip {
+            // The silent gateway may be writing its keys back to a server that was promoted a moment ago.
+            primaries::confirm(&core, &contact.server).await?;
+        }
         self.live.scan(&mut self.connection, settings).await?;
         // Otherwise the scan can be that of another server, or from before the roll call.
         if self.live.0.get(session).is_none_or(|member| member.row.server != contact.server) {
@@ -110,7 +121,7 @@ impl Monitor {
             self.erased = erased;
             core.count_erasure();
         }
-        let (now, current) = (clock.boot(), Some((contact.server.clone(), contact.is_verified())));
+        let now = clock.boot();
         if self.last != current {
             (self.last, self.since) = (current, now);
             self.live.restart(now);
@@ -127,10 +138,10 @@ impl Monitor {
         let is_sweeper = self.live.0.keys().next().is_some_and(is_own);
         self.publish(contact, (status.clone(), round_trip), is_sweeper);
 
-        if can_end(settings, contact, &status) {
+        if is_whole || will_skip {
             let way = (&mut self.connection, &**contact);
             if self.live.end(way, core.time.latest(), |member| member.is_silent(now)).await? > 0 {
-                if !has_all_writes(contact, &status) {
+                if will_skip {
                     self.report_skipped(&contact.server, now);
                 }
                 return Ok(false);
@@ -154,7 +165,7 @@ impl Monitor {
         let skipped =
             self.live.0.values().filter(|it| it.is_silent(now) && it.row.server != server);
         let to = self.core.settings.clock.wall().before(now.since(self.since)).to_rfc3339();
-        for (gateway, from) in last_seen(skipped) {
+        for (gateway, from) in at_risk_since(skipped) {
             metrics::gateway_skipped();
             tracing::warn!(
                 target: TARGET,

@@ -10,7 +10,7 @@ use super::{
     core::Core,
     facts::Primary,
     store::{Mark, Standby, Status},
-    survey::Survey,
+    survey::{self, Survey},
     trouble::Trouble,
 };
 
@@ -60,19 +60,20 @@ pub(super) async fn arrive(
     if core.history.is_at(&status.server) {
         return Ok(());
     }
-    let survey = recent(core, &mut last, &status.server).await;
-    match survey.chosen() {
-        Some(other) if other.status.server != status.server => {
-            return Err(Trouble::Elsewhere(other.name()));
-        }
-        Some(_) => {}
-        None => survey.ensure_single()?,
-    }
+    recent(core, &mut last, &status.server).await.ensure_allows(&status.server)?;
     // No replica follows an old primary, so this one was promoted in turn, and has then restarted.
     if looks_restarted_before(core, &status, contact) && has_standby(core, &status).await {
         core.seen().promoted = None;
     }
     if go_on(core, &status, contact) { Ok(()) } else { Err(Trouble::OldServer) }
+}
+
+/// Fails if a second server takes writes now, and a new survey doesn't choose this one.
+pub(super) async fn confirm(core: &Core, server: &str) -> Result<(), Trouble> {
+    if survey::finds_other(&core.settings, server).await {
+        renew(core, &mut *core.survey.lock().await).await.ensure_allows(server)?;
+    }
+    Ok(())
 }
 
 /// Whether a replica receives the server's writes.

@@ -42,6 +42,9 @@ pub(super) const WATCH: Duration = Duration::from_millis(1500);
 /// How long a running gateway waits for a host. Its leases run meanwhile.
 const PATIENCE: Duration = Duration::from_secs(2);
 
+/// The same while payments wait for the answer. After a failover, the old primary often never answers.
+const SHORT_PATIENCE: Duration = Duration::from_millis(500);
+
 /// Connects a command to the right server. Fails if it can't choose one.
 pub(super) async fn steer(settings: &Settings, connection: &mut Connection) -> Result<(), Trouble> {
     names::learn(settings.driver.names()).await;
@@ -58,6 +61,14 @@ pub(super) async fn steer(settings: &Settings, connection: &mut Connection) -> R
         }
         Some(_) | None => survey.ensure_single(),
     }
+}
+
+/// Whether a server other than this one takes writes, and answers quickly.
+pub(super) async fn finds_other(settings: &Settings, server: &str) -> bool {
+    let (hosts, deadline) = (settings.driver.connect_each(), Instant::now() + SHORT_PATIENCE);
+    let asked: JoinSet<_> =
+        hosts.into_iter().map(|host| in_process(ask_host(host, deadline))).collect();
+    asked.join_all().await.iter().flatten().any(|(it, _)| it.status.server != server)
 }
 
 /// `None` unless the server takes writes.
@@ -235,6 +246,15 @@ impl Survey {
     pub(super) fn empty(&self) -> Option<&Primary> {
         let has_ledger = self.servers.iter().any(|it| it.contact.is_some());
         self.servers.iter().find(|it| has_ledger && it.contact.is_none())
+    }
+
+    /// Fails if it has chosen another server, or can't choose between several.
+    pub(super) fn ensure_allows(&self, server: &str) -> Result<(), Trouble> {
+        match self.chosen() {
+            Some(other) if other.status.server != server => Err(Trouble::Elsewhere(other.name())),
+            Some(_) => Ok(()),
+            None => self.ensure_single(),
+        }
     }
 
     pub(super) fn ensure_single(&self) -> Result<(), Trouble> {

@@ -209,6 +209,8 @@ fn seeds_that_have_found_mistakes_pass() {
     PROTOCOL.check_seeds(&[1_798_677_193_685]);
     // A failover lost a replayed response whose write had got no reply, and its gateway ended during the roll call.
     PROTOCOL.check_seeds(&[1_798_721_703_899]);
+    // `trust` skipped a gateway just after a second promotion, and that gateway wrote back to the newer primary.
+    PROTOCOL.check_seeds(&[1_798_798_140_507]);
 }
 
 #[test]

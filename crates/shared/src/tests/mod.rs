@@ -19,6 +19,7 @@ mod primaries;
 mod search;
 mod sessions;
 mod stalls;
+mod trust;
 mod write_back;
 
 pub(crate) use self::harness::{Fresh, StoreHarness, ledger_contract, settings};

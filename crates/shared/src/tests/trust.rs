@@ -1,0 +1,75 @@
+//! With `after_restart: trust`, a roll call continues without a silent gateway.
+
+use tokio::{join, time::sleep};
+
+use super::{
+    harness::{SECOND, SESSION_TIMEOUT, World},
+    memory::Server,
+    primaries::{add, trusting},
+};
+use crate::{
+    admin::Admin,
+    live_sessions::{LiveSessions, at_risk_since},
+};
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_that_reports_to_a_newer_primary_is_not_skipped() {
+    // Each moment between two regular surveys.
+    for lead in (0..12).map(|quarters| quarters * SECOND / 4) {
+        let world = World::new().await;
+        let (away, other) = join!(trusting(&world, &[]), trusting(&world, &[]));
+        let standby = world.cluster.backup();
+        let paid = away.pay(1).await;
+        away.link.plan().cut = vec![0];
+        world.cluster.fail_over_to(standby);
+        sleep(SESSION_TIMEOUT.saturating_sub(lead)).await;
+
+        add(&world, Server::promote);
+
+        assert_eq!(other.replay(1).await, paid, "{lead:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dead_gateway_is_skipped_although_the_old_primary_takes_writes_again() {
+    let world = World::new().await;
+    let (dead, other) = join!(trusting(&world, &[]), trusting(&world, &[]));
+    let paid = dead.pay(1).await;
+    dead.shared.stop();
+    add(&world, Server::promote);
+    world.cluster.servers()[0].is_down = true;
+    sleep(2 * SECOND).await;
+    world.cluster.servers()[0].restart();
+    world.cluster.servers()[0].is_down = false;
+
+    sleep(SESSION_TIMEOUT).await;
+
+    other.ledger.health().unwrap();
+    assert_eq!(other.replay(1).await, paid);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_span_at_risk_begins_shortly_before_the_first_lost_key() {
+    for is_known_to_standby in [true, false] {
+        let world = World::new().await;
+        let _witness = world.gateway().await;
+        let mut standby = world.cluster.backup();
+        let dead = world.gateway().await;
+        if is_known_to_standby {
+            sleep(SESSION_TIMEOUT).await;
+            standby = world.cluster.backup();
+        }
+        let paid_at = world.clock.wall();
+        dead.pay(1).await;
+        sleep(SESSION_TIMEOUT).await;
+        dead.shared.stop();
+        world.cluster.fail_over_to(standby);
+        sleep(2 * SECOND).await;
+
+        let (settings, mut live) = (world.settings(), LiveSessions::default());
+        live.scan(&mut Admin::new(&settings).connection, &settings).await.unwrap();
+        let from = at_risk_since(live.0.values())[&*dead.shared.core.settings.gateway];
+
+        assert!((paid_at.before(2 * SECOND)..=paid_at).contains(&from), "{from:?}, {paid_at:?}");
+    }
+}
