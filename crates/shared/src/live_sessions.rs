@@ -55,11 +55,15 @@ fn last_seen<'a>(members: impl Iterator<Item = &'a Member>) -> BTreeMap<&'a str,
 pub(super) fn at_risk_since<'a>(
     members: impl Iterator<Item = &'a Member>,
 ) -> BTreeMap<&'a str, Timestamp> {
-    let mut gateways = BTreeMap::new();
+    let (mut lanes, mut gateways) = (BTreeMap::new(), BTreeMap::new());
     for Member { row, .. } in members {
         // A placeholder has the clock of a lost write, so only the start of its lane is early enough.
         let from = row.began_at.filter(|_| row.counter == 0).unwrap_or(row.clock);
-        let earliest = gateways.entry(&*row.gateway).or_insert(from);
+        let latest = lanes.entry((&*row.gateway, row.began_at)).or_insert(from);
+        *latest = from.max(*latest);
+    }
+    for ((gateway, _), from) in lanes {
+        let earliest = gateways.entry(gateway).or_insert(from);
         *earliest = from.min(*earliest);
     }
     gateways

@@ -107,7 +107,7 @@ impl Monitor {
             && self.live.0.values().any(|member| member.is_silent(at));
         if will_skip {
             // The silent gateway may be writing its keys back to a server that was promoted a moment ago.
-            primaries::confirm(&core, &contact.server).await?;
+            primaries::confirm(&core, &status).await?;
         }
         self.live.scan(&mut self.connection, settings).await?;
         // Otherwise the scan can be that of another server, or from before the roll call.

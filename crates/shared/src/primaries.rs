@@ -60,20 +60,19 @@ pub(super) async fn arrive(
     if core.history.is_at(&status.server) {
         return Ok(());
     }
-    recent(core, &mut last, &status.server).await.ensure_allows(&status.server)?;
+    let survey = recent(core, &mut last, &status.server).await;
+    match survey.chosen() {
+        Some(other) if other.status.server != status.server => {
+            return Err(Trouble::Elsewhere(other.name()));
+        }
+        Some(_) => {}
+        None => survey.ensure_single()?,
+    }
     // No replica follows an old primary, so this one was promoted in turn, and has then restarted.
     if looks_restarted_before(core, &status, contact) && has_standby(core, &status).await {
         core.seen().promoted = None;
     }
     if go_on(core, &status, contact) { Ok(()) } else { Err(Trouble::OldServer) }
-}
-
-/// Fails if a second server takes writes now, and a new survey doesn't choose this one.
-pub(super) async fn confirm(core: &Core, server: &str) -> Result<(), Trouble> {
-    if survey::finds_other(&core.settings, server).await {
-        renew(core, &mut *core.survey.lock().await).await.ensure_allows(server)?;
-    }
-    Ok(())
 }
 
 /// Whether a replica receives the server's writes.
@@ -129,9 +128,17 @@ fn looks_restarted_before(core: &Core, status: &Status, contact: Option<&Contact
 /// Fails if another server has the ledger, so that it is not lost because this one lacks it.
 pub(super) async fn ensure_no_other(core: &Core, server: &str) -> Result<(), Trouble> {
     let mut last = core.survey.lock().await;
-    let other = recent(core, &mut last, server).await.chosen();
-    let other = other.filter(|it| it.status.server != server && it.contact.is_some());
-    other.map_or(Ok(()), |other| Err(Trouble::Elsewhere(other.name())))
+    recent(core, &mut last, server).await.ensure_no_other(server)
+}
+
+/// Fails if a replica of this server has taken its place, even since the last survey.
+///
+/// A survey can take seconds. Beside any other second server, that delay could let both pass a roll call.
+pub(super) async fn confirm(core: &Core, own: &Status) -> Result<(), Trouble> {
+    if survey::finds_promoted(&core.settings, own).await {
+        renew(core, &mut *core.survey.lock().await).await.ensure_no_other(&own.server)?;
+    }
+    Ok(())
 }
 
 /// A survey that has seen this server, or a new one.

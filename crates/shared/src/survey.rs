@@ -18,7 +18,7 @@ use super::{
     live_sessions::LiveSessions,
     rows::{HEAD, Head},
     settings::Settings,
-    store::{MAX_LOGIN, Store},
+    store::{MAX_LOGIN, Status, Store},
     trouble::Trouble,
 };
 
@@ -63,12 +63,14 @@ pub(super) async fn steer(settings: &Settings, connection: &mut Connection) -> R
     }
 }
 
-/// Whether a server other than this one takes writes, and answers quickly.
-pub(super) async fn finds_other(settings: &Settings, server: &str) -> bool {
+/// Whether a former replica of this server takes writes, and answers quickly.
+pub(super) async fn finds_promoted(settings: &Settings, own: &Status) -> bool {
     let (hosts, deadline) = (settings.driver.connect_each(), Instant::now() + SHORT_PATIENCE);
     let asked: JoinSet<_> =
         hosts.into_iter().map(|host| in_process(ask_host(host, deadline))).collect();
-    asked.join_all().await.iter().flatten().any(|(it, _)| it.status.server != server)
+    asked.join_all().await.iter().flatten().any(|(it, _)| {
+        it.status.server != own.server && settings.driver.is_promoted(&it.status, own)
+    })
 }
 
 /// `None` unless the server takes writes.
@@ -248,13 +250,10 @@ impl Survey {
         self.servers.iter().find(|it| has_ledger && it.contact.is_none())
     }
 
-    /// Fails if it has chosen another server, or can't choose between several.
-    pub(super) fn ensure_allows(&self, server: &str) -> Result<(), Trouble> {
-        match self.chosen() {
-            Some(other) if other.status.server != server => Err(Trouble::Elsewhere(other.name())),
-            Some(_) => Ok(()),
-            None => self.ensure_single(),
-        }
+    /// Fails if it has chosen another server, which has a ledger.
+    pub(super) fn ensure_no_other(&self, server: &str) -> Result<(), Trouble> {
+        let other = self.chosen().filter(|it| it.status.server != server && it.contact.is_some());
+        other.map_or(Ok(()), |other| Err(Trouble::Elsewhere(other.name())))
     }
 
     pub(super) fn ensure_single(&self) -> Result<(), Trouble> {

@@ -10,7 +10,8 @@
 //!
 //! A gateway of 0.6.0 ignores that mark, and keeps the response that expires later. So two kinds wait until
 //! the roll call ends: a redirect, which is kept longer than a decision, and a response that came after its
-//! lease, which can be newer than one.
+//! lease, which can be newer than one. Such a gateway can still lose a decision that was forced while the lease
+//! ran, or whose clock was behind.
 
 use std::{collections::VecDeque, time::Duration};
 

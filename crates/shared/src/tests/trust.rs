@@ -49,8 +49,35 @@ async fn a_dead_gateway_is_skipped_although_the_old_primary_takes_writes_again()
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_earlier_roll_call_decides_between_two_servers_that_look_alike() {
+    for head_start in (4..10).map(|halves| halves * SECOND / 2) {
+        let world = World::new().await;
+        let (one, other) = join!(trusting(&world, &[1]), trusting(&world, &[]));
+        one.pay(1).await;
+        add(&world, Server::promote);
+        other.link.plan().cut = vec![0];
+        world.cluster.servers()[0].is_down = true;
+        sleep(head_start).await;
+        {
+            // As in Redis, a restart hides where the other server was promoted from.
+            let old = &mut world.cluster.servers()[0];
+            old.restart();
+            old.is_down = false;
+            old.status.lineage = Some(old.status.server.clone());
+        }
+        sleep(4 * SECOND).await;
+        one.heal();
+        other.heal();
+
+        sleep(3 * SESSION_TIMEOUT).await;
+
+        assert_eq!(one.pay(2).await, other.replay(2).await);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_span_at_risk_begins_shortly_before_the_first_lost_key() {
-    for is_known_to_standby in [true, false] {
+    for (is_known_to_standby, has_new_sessions) in [(true, false), (true, true), (false, false)] {
         let world = World::new().await;
         let _witness = world.gateway().await;
         let mut standby = world.cluster.backup();
@@ -61,6 +88,11 @@ async fn the_span_at_risk_begins_shortly_before_the_first_lost_key() {
         }
         let paid_at = world.clock.wall();
         dead.pay(1).await;
+        if has_new_sessions {
+            dead.cut();
+            sleep(2 * SESSION_TIMEOUT).await;
+            dead.heal();
+        }
         sleep(SESSION_TIMEOUT).await;
         dead.shared.stop();
         world.cluster.fail_over_to(standby);
