@@ -285,12 +285,15 @@ case_records() {
 is_crowded() { ! has_room; }
 
 case_retention() {
-  local rules='retention: { completed: 90s }'
+  # The fill and the replay take 30 seconds on idle cores, and several times as long on busy ones.
+  local seconds=300
+  local rules="retention: { completed: ${seconds}s }"
   open 1 128 3000
   fill_up
   rules='retention: { completed: 5s }'
   both reload
   sleep 10
+  ((SECONDS - began < seconds * 2 / 3)) || fail "the fill was so slow that keys would expire during their replay"
   is_crowded || fail "the stored keys have not kept their retention"
   replay
   await_room 900
