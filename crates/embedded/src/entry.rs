@@ -1,6 +1,6 @@
 //! Reads stored keys without locking them.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use oncegate_core::domain::{KeyId, Record};
 use oncegate_ledger::{
@@ -35,6 +35,17 @@ pub(super) fn completed(core: &Core, key: &KeyId) -> Result<Option<Arc<Record>>,
     Ok(match read(core, key, found)? {
         Some(Value { stored: Stored::Completed(record), .. }) => Some(Arc::new(record)),
         Some(_) | None => None,
+    })
+}
+
+/// Whether the key has a value that had not expired this long `ago`.
+pub(super) fn was_stored(core: &Core, key: &KeyId, ago: Duration) -> Result<bool, LedgerError> {
+    Ok(match core.store.find(key).map_err(|error| read_failed(core, &error))? {
+        Found::Nothing => false,
+        Found::Held(_) => true,
+        Found::Settled(place, value) => {
+            !is_expired(&core.rules, key, place, &value, core.time_for_expiry().before(ago))
+        }
     })
 }
 

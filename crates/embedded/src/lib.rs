@@ -296,6 +296,16 @@ impl Ledger for Embedded {
         })
     }
 
+    fn may_have_since(
+        &self,
+        key: KeyId,
+        arrival: tokio::time::Instant,
+    ) -> BoxFuture<'_, Result<bool, LedgerError>> {
+        Box::pin(async move {
+            Ok(self.may_have(key).await? || entry::was_stored(&self.core, &key, arrival.elapsed())?)
+        })
+    }
+
     fn remaining(&self, record: &Record) -> Duration {
         record.expires_at.since(self.core.time_for_expiry())
     }

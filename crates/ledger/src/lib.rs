@@ -152,6 +152,17 @@ pub trait Ledger: fmt::Debug + Send + Sync + 'static {
         Box::pin(ready(Ok(true)))
     }
 
+    /// The same for a request without a key, which is [judged by its arrival](Begin::waited). So a value also
+    /// counts if it has expired since then.
+    #[doc(hidden)]
+    fn may_have_since(
+        &self,
+        key: KeyId,
+        _arrival: Instant,
+    ) -> BoxFuture<'_, Result<bool, LedgerError>> {
+        self.may_have(key)
+    }
+
     /// How much longer retries get this `record`, by the ledger's own time. This machine's wall clock
     /// must not prolong it. With zero, the record is not cached in memory.
     fn remaining(&self, _record: &Record) -> Duration {

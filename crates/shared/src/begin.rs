@@ -131,7 +131,7 @@ async fn look_at(
     };
     let found = look.interpret(&request.key, row).await?;
     let (expect, awaited) = (found.expect, found.held);
-    let opening = match judge(request, found.into_state_for(request, core), |it| {
+    let opening = match judge(request, found.into_state_for(|| request.waited(), core), |it| {
         core.time.earliest().since(it.begun_at)
     }) {
         KeyStatus::Closed(begun) => return Ok(Step::Done(begun)),

@@ -259,6 +259,17 @@ impl Ledger for Shared {
         })
     }
 
+    fn may_have_since(
+        &self,
+        key: KeyId,
+        arrival: Instant,
+    ) -> BoxFuture<'_, Result<bool, LedgerError>> {
+        Box::pin(async move {
+            let found = look::find(&self.core, key).await?;
+            Ok(!matches!(found.into_state_for(|| arrival.elapsed(), &self.core), State::Absent))
+        })
+    }
+
     fn remaining(&self, record: &Record) -> Duration {
         record.expires_at.since(self.core.time.latest())
     }

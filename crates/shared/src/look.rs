@@ -1,10 +1,13 @@
 //! Reads and changes keys in the batches of one view, and finds out whether their holders live.
 
-use std::sync::{Arc, Weak};
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use oncegate_core::domain::KeyId;
-use oncegate_ledger::{Begin, Entry, LedgerError, lifecycle::state::State};
+use oncegate_ledger::{Entry, LedgerError, lifecycle::state::State};
 use tokio::time::{Instant, timeout_at};
 
 use super::{
@@ -147,12 +150,16 @@ impl Found {
         self.value.map_or(State::Absent, |value| value.into_state(self.held.is_some(), &core.time))
     }
 
-    /// The same for a request, which is [judged by its arrival](Begin::waited).
-    pub(super) fn into_state_for(mut self, request: &Begin, core: &Core) -> State {
+    /// The same for a request, which is [judged by its arrival](oncegate_ledger::Begin::waited).
+    pub(super) fn into_state_for(
+        mut self,
+        waited: impl FnOnce() -> Duration,
+        core: &Core,
+    ) -> State {
         if let Some(value) = self.value.as_mut().filter(|it| it.is_expired(&core.time))
             && !value.is_marker()
         {
-            value.expires_at = value.expires_at.after(request.waited());
+            value.expires_at = value.expires_at.after(waited());
         }
         self.into_state(core)
     }

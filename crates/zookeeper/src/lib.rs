@@ -202,7 +202,15 @@ impl Ledger for ZooKeeper {
     }
 
     fn may_have(&self, key: KeyId) -> BoxFuture<'_, Result<bool, LedgerError>> {
-        Box::pin(operator::may_have(&self.core, key))
+        Box::pin(operator::may_have(&self.core, key, None))
+    }
+
+    fn may_have_since(
+        &self,
+        key: KeyId,
+        arrival: Instant,
+    ) -> BoxFuture<'_, Result<bool, LedgerError>> {
+        Box::pin(operator::may_have(&self.core, key, Some(arrival)))
     }
 
     fn remaining(&self, record: &Record) -> Duration {

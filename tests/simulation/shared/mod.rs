@@ -211,6 +211,8 @@ fn seeds_that_have_found_mistakes_pass() {
     PROTOCOL.check_seeds(&[1_798_721_703_899]);
     // `trust` skipped a gateway just after a second promotion, and that gateway wrote back to the newer primary.
     PROTOCOL.check_seeds(&[1_798_798_140_507]);
+    // On a retired route, the window of a request without a key ended during its look-up.
+    PROTOCOL.check_seeds(&[1_798_810_111_911]);
 }
 
 #[test]

@@ -211,6 +211,14 @@ impl Ledger for Awaited {
         self.ask(|ledger| ledger.may_have(key))
     }
 
+    fn may_have_since(
+        &self,
+        key: KeyId,
+        arrival: Instant,
+    ) -> BoxFuture<'_, Result<bool, LedgerError>> {
+        self.ask(|ledger| ledger.may_have_since(key, arrival))
+    }
+
     fn remaining(&self, record: &Record) -> Duration {
         self.ledger.get().map_or(Duration::ZERO, |ledger| ledger.remaining(record))
     }

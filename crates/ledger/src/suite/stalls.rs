@@ -70,9 +70,11 @@ pub async fn is_replayed_for(ledger: &Arc<dyn Ledger>, time: Duration) {
 /// Needs paused time.
 pub async fn a_form_is_judged_by_its_arrival(ledger: &Arc<dyn Ledger>) {
     executing(ledger, form()).await.commit(answer("paid")).await.unwrap();
-    let second = click();
+    let (second, arrival) = (click(), Instant::now());
     sleep(2 * WINDOW).await;
 
+    assert!(ledger.may_have_since(second.key, arrival).await.unwrap());
+    assert!(!ledger.may_have_since(second.key, Instant::now()).await.unwrap());
     completed(begin(ledger, second).await);
     owner(begin(ledger, click()).await);
 }

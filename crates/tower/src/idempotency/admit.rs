@@ -32,6 +32,10 @@ pub(super) struct Admitted {
     pub(super) room: Arc<Share>,
 }
 
+/// When a request without a key arrived. It is in the extensions of one that is admitted a second time.
+#[derive(Clone, Copy)]
+pub(super) struct Arrival(pub(super) Instant);
+
 /// `headers` are those of the request, which `parts` need not have anymore. Cancel safe.
 pub(super) async fn admit(
     parts: &Parts,
@@ -110,7 +114,8 @@ fn call(
         policy: Arc::clone(keyless.map_or(&settings.policy, |keyless| &keyless.policy)),
         basis: settings.basis.clone(),
         wait_until: settings.wait.map(|wait| Instant::now() + wait),
-        arrived_at: keyless.map(|_| Instant::now()),
+        arrived_at: keyless
+            .map(|_| parts.extensions.get().map_or_else(Instant::now, |Arrival(at)| *at)),
         pauses_within: recovery.pauses_within(),
         inquiry: shared.inquiry.as_ref().filter(|_| is_probed).cloned(),
         permit: Arc::new(permit),

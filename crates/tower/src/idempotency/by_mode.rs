@@ -17,7 +17,7 @@ use oncegate_core::domain::Receipt;
 
 use super::{
     Mode, Protection,
-    admit::{Admitted, admit},
+    admit::{Admitted, Arrival, admit},
     identify::{Content, Identified, KeyHeader, Named, Reason, overloaded},
     keyed_route::KeyedRoute,
 };
@@ -75,6 +75,10 @@ where
                 admit(parts, headers, bytes.unwrap_or_default(), named.clone(), id, route).await?;
             let call = &admitted.call;
             if settings.mode == Mode::Retire && shared.arbiter.may_have(call).await? {
+                if let Some(at) = call.arrived_at {
+                    // Its window may have ended during the look-up.
+                    parts.extensions.insert(Arrival(at));
+                }
                 // It now counts for the memory of its caller, and its wait begins.
                 drop(admitted);
                 return protect(parts, Content::Unread(body.into_body()), named, id, route).await;

@@ -234,23 +234,34 @@ async fn fresh_session(core: &Core, key: &KeyId) -> Result<Arc<Session>, LedgerE
 
 /// Reads the record of a key, if it is completed.
 pub(super) async fn completed(core: &Core, key: KeyId) -> Result<Option<Arc<Record>>, LedgerError> {
-    let State::Completed(record) = fresh_state(core, key).await? else { return Ok(None) };
+    let State::Completed(record) = fresh_state(core, key, None).await? else { return Ok(None) };
     Ok(Some(Arc::new(record)))
 }
 
-pub(super) async fn may_have(core: &Core, key: KeyId) -> Result<bool, LedgerError> {
-    Ok(!matches!(fresh_state(core, key).await?, State::Absent))
+pub(super) async fn may_have(
+    core: &Core,
+    key: KeyId,
+    arrival: Option<Instant>,
+) -> Result<bool, LedgerError> {
+    Ok(!matches!(fresh_state(core, key, arrival).await?, State::Absent))
 }
 
-async fn fresh_state(core: &Core, key: KeyId) -> Result<State, LedgerError> {
+/// With an `arrival`, a value also counts if it has expired since then.
+async fn fresh_state(
+    core: &Core,
+    key: KeyId,
+    arrival: Option<Instant>,
+) -> Result<State, LedgerError> {
+    let waited = || arrival.map_or(Duration::ZERO, |at| at.elapsed());
     let session = fresh_session(core, &key).await?;
-    if let Some((children, found)) = read(core, &session, key).await? {
+    if let Some((children, mut found)) = read(core, &session, key).await? {
+        found.is_expired = found.is_expired && found.is_expired_for(waited(), core.time());
         return Ok(found.into_state(&children));
     }
     let Some(store) = &core.records else { return Ok(State::Absent) };
     Ok(
         match store
-            .look_again(&session, (key, Duration::ZERO), Instant::now() + core.settings.timeout)
+            .look_again(&session, (key, waited()), Instant::now() + core.settings.timeout)
             .await?
         {
             records::Found::Completed(record) => State::Completed(*record),

@@ -8,6 +8,7 @@ mod memory;
 mod new_key;
 mod redirects;
 mod resends;
+mod retired;
 mod retries;
 
 use std::{

@@ -1,0 +1,66 @@
+//! A retired route judges a request without a key by its arrival, however slow the ledger is.
+
+use oncegate_core::domain::{KeyId, Retention};
+use oncegate_ledger::{Begin, Begun, BoxFuture, KeyRules, Ledger, LedgerError};
+use tokio::time::{Instant, sleep};
+
+use super::*;
+
+/// Each look-up takes two windows.
+#[derive(Debug)]
+struct Slow(Embedded);
+
+const WINDOW: Duration = Duration::from_secs(2);
+
+impl Ledger for Slow {
+    fn begin(&self, begin: Begin) -> BoxFuture<'_, Result<Begun, LedgerError>> {
+        self.0.begin(begin)
+    }
+
+    fn may_have_since(
+        &self,
+        key: KeyId,
+        arrival: Instant,
+    ) -> BoxFuture<'_, Result<bool, LedgerError>> {
+        Box::pin(async move {
+            sleep(2 * WINDOW).await;
+            self.0.may_have_since(key, arrival).await
+        })
+    }
+
+    fn change_rules(&self, rules: Arc<dyn KeyRules>) -> BoxFuture<'_, Result<(), BoxError>> {
+        self.0.change_rules(rules)
+    }
+
+    fn health(&self) -> Result<(), LedgerError> {
+        self.0.health()
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        self.0.close()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_duplicate_is_replayed_although_its_window_ends_during_the_look_up() {
+    let mut world = World::new();
+    let clock = Clock::following_tokio(Timestamp::from_millis(1_700_000_000_000));
+    let settings = embedded::Settings { clock: clock.clone(), ..embedded::Settings::memory() };
+    let ledger = Slow(Embedded::with_latency(&settings, Duration::from_millis(1)));
+    let limits =
+        Limits { max_waiters_per_key: 1, replay_cache: 0, stored: StoredLimits::default() };
+    world.shared.arbiter = Arbiter::new(Arc::new(ledger), limits, clock);
+    let retention = Retention { completed: WINDOW, unknown: Some(WINDOW) };
+    let recipe = Recipe::clone(&world.settings.recipe);
+    world.settings.keyless = Some(Keyless::new(retention, &world.settings.policy, recipe));
+    let mut click = keyed("k", "{}");
+    click.headers_mut().remove("idempotency-key");
+    world.send(click.clone()).await;
+    world.settings.mode = Mode::Retire;
+
+    let duplicate = world.send(click.clone()).await;
+    assert_eq!((world.calls(), duplicate.extensions().get()), (1, Some(&Outcome::Replayed)));
+
+    let later = world.send(click).await;
+    assert_eq!((world.calls(), later.extensions().get()), (2, Some(&Outcome::Passed)));
+}
