@@ -53,14 +53,14 @@ async fn a_duplicate_is_replayed_although_its_window_ends_during_the_look_up() {
     let retention = Retention { completed: WINDOW, unknown: Some(WINDOW) };
     let recipe = Recipe::clone(&world.settings.recipe);
     world.settings.keyless = Some(Keyless::new(retention, &world.settings.policy, recipe));
-    let mut click = keyed("k", "{}");
-    click.headers_mut().remove("idempotency-key");
-    world.send(click.clone()).await;
+    let mut form = keyed("k", "{}");
+    form.headers_mut().remove("idempotency-key");
+    world.send(form.clone()).await;
     world.settings.mode = Mode::Retire;
 
-    let duplicate = world.send(click.clone()).await;
+    let duplicate = world.send(form.clone()).await;
     assert_eq!((world.calls(), duplicate.extensions().get()), (1, Some(&Outcome::Replayed)));
 
-    let later = world.send(click).await;
+    let later = world.send(form).await;
     assert_eq!((world.calls(), later.extensions().get()), (2, Some(&Outcome::Passed)));
 }
