@@ -137,7 +137,10 @@ pub(super) async fn read(
             entry
         })),
         (Some(KeyState::Unknown), None) => {
-            core.hint_later(key);
+            // Before it returns, so that the caller's next list of unknown keys has this one.
+            if create(core, session, key, b"").await.is_err() {
+                core.hint_later(key);
+            }
             Ok(entry)
         }
         (Some(KeyState::Completed) | None, Some(_)) => {

@@ -9,6 +9,7 @@ mod faults;
 mod gauges;
 pub(crate) mod harness;
 mod heap;
+mod hints;
 mod history;
 mod moved;
 mod outages;
