@@ -7,7 +7,7 @@ use oncegate_core::{
     telemetry::{Phase, Transition, trace::Step},
 };
 use oncegate_ledger::{
-    Begin, Begun, Candidates, LedgerError, Link, Observer, Side, lifecycle::expiry::GRACE,
+    Begin, Begun, Candidates, LedgerError, Link, Side, lifecycle::expiry::GRACE,
 };
 use tokio::time::{Instant, timeout_at};
 
@@ -83,11 +83,15 @@ impl Arbiter {
             Ok((_, Begun::Completed(record))) => {
                 self.0.sealing.open(&call.key, record).map(Begun::Completed)
             }
-            // Only a request without a key reports a wait here. An equal request may have completed while it
+            // Only a request without a key has an arrival. An equal request may have completed while it
             // waited, and the sweep may delete that response `GRACE` after its expiry. So after such a long wait, a
             // free key doesn't prove that the request is new, and the request must not run. Dropping the hold frees
             // the key.
-            Ok((_, Begun::Owner(_))) if queue.waited() > GRACE => Ok(Begun::InProgress),
+            Ok((_, Begun::Owner(_)))
+                if current.arrival().is_some_and(|at| at.elapsed() > GRACE) =>
+            {
+                Ok(Begun::InProgress)
+            }
             begun => begun.map(|(_, begun)| begun),
         };
         let mut took = started.elapsed();

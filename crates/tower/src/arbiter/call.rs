@@ -163,6 +163,11 @@ impl KeyedCall {
         self.previous.as_ref().map(|previous| &previous.call)
     }
 
+    /// When the request arrived, if either of its ids is made without a key.
+    pub(crate) fn arrival(&self) -> Option<Instant> {
+        self.arrived_at.or_else(|| self.previous()?.arrived_at)
+    }
+
     /// The previous call, if the arbiter has found or created the key under its id.
     pub(crate) fn used_previous(&self) -> Option<&Self> {
         let PreviousCall { call, is_used } = self.previous.as_ref()?;

@@ -135,13 +135,13 @@ impl Arbiter {
     /// Like `may_have`, but ignores the alias of `call`. The ledger must have opened.
     pub(super) async fn is_stored(&self, call: &KeyedCall) -> Result<bool, LedgerError> {
         let (ledger, first) = (&self.0.ledger, call.first_id());
-        let may_have = |key| match call.arrived_at {
+        let may_have = |&KeyedCall { key, arrived_at, .. }| match arrived_at {
             Some(arrival) => ledger.may_have_since(key, arrival),
             None => ledger.may_have(key),
         };
         Ok(self.0.cache.get(&first, self.generation()).is_some()
-            || may_have(first).await?
-            || first != call.key && may_have(call.key).await?)
+            || may_have(call.previous().map_or(call, Arc::as_ref)).await?
+            || first != call.key && may_have(call).await?)
     }
 
     async fn follow<L>(&self, call: &KeyedCall, follower: Follower) -> WaitResult<L> {

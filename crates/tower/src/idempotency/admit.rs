@@ -73,10 +73,10 @@ pub(super) async fn admit(
     call.annex = annex(call, kind, is_in_sources, &payer.claims, route).await;
     let alias = plain.map(|plain| {
         let mut alias = KeyedCall { annex: None, ..under(plain.current, call) };
-        alias.previous = plain.previous.map(|id| previous(*id, &alias, settings));
+        alias.previous = plain.previous.map(|id| previous(*id, &alias, parts, settings));
         alias
     });
-    call.previous = sent.previous.map(|id| previous(*id, call, settings));
+    call.previous = sent.previous.map(|id| previous(*id, call, parts, settings));
     if let Some(alias) = alias {
         call.set_alias(alias);
     }
@@ -114,8 +114,7 @@ fn call(
         policy: Arc::clone(keyless.map_or(&settings.policy, |keyless| &keyless.policy)),
         basis: settings.basis.clone(),
         wait_until: settings.wait.map(|wait| Instant::now() + wait),
-        arrived_at: keyless
-            .map(|_| parts.extensions.get().map_or_else(Instant::now, |Arrival(at)| *at)),
+        arrived_at: keyless.map(|_| arrival(parts)),
         pauses_within: recovery.pauses_within(),
         inquiry: shared.inquiry.as_ref().filter(|_| is_probed).cloned(),
         permit: Arc::new(permit),
@@ -128,16 +127,21 @@ fn call(
     }
 }
 
+fn arrival(parts: &Parts) -> Instant {
+    parts.extensions.get().map_or_else(Instant::now, |Arrival(at)| *at)
+}
+
 /// The same call under another id.
 fn under(Id { id, key, subject, fingerprint }: Id, call: &KeyedCall) -> KeyedCall {
     KeyedCall { key: id, subject, fingerprint, idempotency_key: key, ..call.clone() }
 }
 
 /// What `current` stores about its key doesn't hold if its previous id is made from something else.
-fn previous(id: Id, current: &KeyedCall, settings: &Protection) -> PreviousCall {
+fn previous(id: Id, current: &KeyedCall, parts: &Parts, settings: &Protection) -> PreviousCall {
     let mut call = under(id, current);
     if let Some(keyless) = settings.keyless.as_ref().filter(|_| call.key.is_keyless()) {
         (call.policy, call.stored_key, call.inquiry) = (Arc::clone(&keyless.policy), None, None);
+        call.arrived_at.get_or_insert_with(|| arrival(parts));
     } else if settings.order.leaves_header {
         let header = call.subject.headers.get(&settings.header);
         call.stored_key = header.filter(|_| settings.store_key).cloned();

@@ -75,7 +75,7 @@ where
                 admit(parts, headers, bytes.unwrap_or_default(), named.clone(), id, route).await?;
             let call = &admitted.call;
             if settings.mode == Mode::Retire && shared.arbiter.may_have(call).await? {
-                if let Some(at) = call.arrived_at {
+                if let Some(at) = call.arrival() {
                     // Its window may have ended during the look-up.
                     parts.extensions.insert(Arrival(at));
                 }

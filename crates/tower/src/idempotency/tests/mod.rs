@@ -1,5 +1,6 @@
 //! What the layer promises around any service. The one here counts its calls.
 
+mod arrival;
 mod breaker;
 mod checks;
 mod cookies;
@@ -8,7 +9,6 @@ mod memory;
 mod new_key;
 mod redirects;
 mod resends;
-mod retired;
 mod retries;
 
 use std::{

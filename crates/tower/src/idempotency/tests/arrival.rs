@@ -1,7 +1,7 @@
-//! A retired route judges a request without a key by its arrival, however slow the ledger is.
+//! A request without a key is judged by its arrival, however slow the ledger is.
 
-use oncegate_core::domain::{KeyId, Retention};
-use oncegate_ledger::{Begin, Begun, BoxFuture, KeyRules, Ledger, LedgerError};
+use oncegate_core::domain::{KeyId, KeyPart, KeySources, Retention};
+use oncegate_ledger::{Begin, Begun, BoxFuture, Candidates, KeyRules, Ledger, LedgerError, Side};
 use tokio::time::{Instant, sleep};
 
 use super::*;
@@ -15,6 +15,17 @@ const WINDOW: Duration = Duration::from_secs(2);
 impl Ledger for Slow {
     fn begin(&self, begin: Begin) -> BoxFuture<'_, Result<Begun, LedgerError>> {
         self.0.begin(begin)
+    }
+
+    fn begin_either(&self, ids: Candidates) -> BoxFuture<'_, Result<(Side, Begun), LedgerError>> {
+        Box::pin(async move {
+            sleep(2 * WINDOW).await;
+            // Until the switch, new keys get their previous ids.
+            Ok(match ids.previous {
+                Some(previous) => (Side::Previous, self.0.begin(previous).await?),
+                None => (Side::Current, self.0.begin(ids.current).await?),
+            })
+        })
     }
 
     fn may_have_since(
@@ -41,8 +52,8 @@ impl Ledger for Slow {
     }
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_duplicate_is_replayed_although_its_window_ends_during_the_look_up() {
+/// A route that has just run this form.
+async fn after_a_form() -> (World, Request<Full<Bytes>>) {
     let mut world = World::new();
     let clock = Clock::following_tokio(Timestamp::from_millis(1_700_000_000_000));
     let settings = embedded::Settings { clock: clock.clone(), ..embedded::Settings::memory() };
@@ -53,9 +64,15 @@ async fn a_duplicate_is_replayed_although_its_window_ends_during_the_look_up() {
     let retention = Retention { completed: WINDOW, unknown: Some(WINDOW) };
     let recipe = Recipe::clone(&world.settings.recipe);
     world.settings.keyless = Some(Keyless::new(retention, &world.settings.policy, recipe));
-    let mut form = keyed("k", "{}");
+    let mut form = keyed("k", r#"{"order":"7"}"#);
     form.headers_mut().remove("idempotency-key");
     world.send(form.clone()).await;
+    (world, form)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_duplicate_is_replayed_although_its_window_ends_during_the_look_up() {
+    let (mut world, form) = after_a_form().await;
     world.settings.mode = Mode::Retire;
 
     let duplicate = world.send(form.clone()).await;
@@ -63,4 +80,19 @@ async fn a_duplicate_is_replayed_although_its_window_ends_during_the_look_up() {
 
     let later = world.send(form).await;
     assert_eq!((world.calls(), later.extensions().get()), (2, Some(&Outcome::Passed)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_arrival_also_counts_if_only_the_previous_id_has_no_key() {
+    for mode in [Mode::Protect, Mode::Retire] {
+        let (mut world, form) = after_a_form().await;
+        let settings = &mut world.settings;
+        settings.key_from = Some(KeySources::new(vec![KeyPart::parse("/order").unwrap()]));
+        settings.previous = Some(PreviousRules { scope: settings.scope.clone(), secret: None });
+        (settings.mode, settings.order.ignores_client_key, settings.order.leaves_header) =
+            (mode, true, true);
+
+        let duplicate = world.send(form).await;
+        assert_eq!((world.calls(), duplicate.extensions().get()), (1, Some(&Outcome::Replayed)));
+    }
 }
