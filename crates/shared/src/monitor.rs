@@ -104,9 +104,10 @@ impl Monitor {
         let will_skip = !is_whole
             && can_end(settings, contact, &status)
             && self.last == current
+            && at.since(self.since) >= primaries::TIME_TO_MOVE
             && self.live.0.values().any(|member| member.is_silent(at));
         if will_skip {
-            // The silent gateway may be writing its keys back to a server that was promoted a moment ago.
+            // The silent gateway may be at work on another server.
             primaries::confirm(&core, &status).await?;
         }
         self.live.scan(&mut self.connection, settings).await?;

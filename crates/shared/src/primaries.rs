@@ -19,6 +19,10 @@ const TARGET: &str = "oncegate::ledger::shared::primaries";
 /// Between two surveys.
 const INTERVAL: Duration = Duration::from_secs(3);
 
+/// A gateway on an old primary needs about this long to leave it: the pause before its next survey, and that
+/// survey.
+pub(super) const TIME_TO_MOVE: Duration = INTERVAL.saturating_mul(2);
+
 /// How long a replica has to show that it follows a server.
 const MAX_LAG: Duration = Duration::from_secs(5);
 
@@ -131,11 +135,12 @@ pub(super) async fn ensure_no_other(core: &Core, server: &str) -> Result<(), Tro
     recent(core, &mut last, server).await.ensure_no_other(server)
 }
 
-/// Fails if a replica of this server has taken its place, even since the last survey.
+/// Fails if a replica of this server has taken its place, even since the last survey. Fences a former primary
+/// on which gateways can still serve, so that they come here.
 ///
 /// A survey can take seconds. Beside any other second server, that delay could let both pass a roll call.
 pub(super) async fn confirm(core: &Core, own: &Status) -> Result<(), Trouble> {
-    if survey::finds_promoted(&core.settings, own).await {
+    if survey::finds_relative(&core.settings, own).await {
         renew(core, &mut *core.survey.lock().await).await.ensure_no_other(&own.server)?;
     }
     Ok(())

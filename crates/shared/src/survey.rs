@@ -63,13 +63,18 @@ pub(super) async fn steer(settings: &Settings, connection: &mut Connection) -> R
     }
 }
 
-/// Whether a former replica of this server takes writes, and answers quickly.
-pub(super) async fn finds_promoted(settings: &Settings, own: &Status) -> bool {
+/// Whether a former replica of this server takes writes, or gateways can serve on its former primary. Only
+/// quick answers count.
+pub(super) async fn finds_relative(settings: &Settings, own: &Status) -> bool {
     let (hosts, deadline) = (settings.driver.connect_each(), Instant::now() + SHORT_PATIENCE);
     let asked: JoinSet<_> =
         hosts.into_iter().map(|host| in_process(ask_host(host, deadline))).collect();
     asked.join_all().await.iter().flatten().any(|(it, _)| {
-        it.status.server != own.server && settings.driver.is_promoted(&it.status, own)
+        let (driver, contact) = (&settings.driver, it.contact.as_ref());
+        let can_serve = contact.is_some_and(|it| it.is_verified() && it.head.stopped.is_none());
+        it.status.server != own.server
+            && (driver.is_promoted(&it.status, own)
+                || can_serve && driver.is_promoted(own, &it.status))
     })
 }
 

@@ -8,6 +8,7 @@ use super::{
     primaries::{add, trusting},
 };
 use crate::{
+    AfterRestart,
     admin::Admin,
     live_sessions::{LiveSessions, at_risk_since},
 };
@@ -27,6 +28,48 @@ async fn a_gateway_that_reports_to_a_newer_primary_is_not_skipped() {
         add(&world, Server::promote);
 
         assert_eq!(other.replay(1).await, paid, "{lead:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_that_serves_on_an_old_primary_within_reach_is_not_skipped() {
+    for lead in (0..12).map(|quarters| quarters * SECOND / 4) {
+        let world = World::new().await;
+        let (serving, other) = join!(trusting(&world, &[1]), trusting(&world, &[]));
+        serving.ready().await;
+        add(&world, Server::promote);
+        other.link.plan().cut = vec![0];
+        let paid = serving.pay(1).await;
+        sleep(SESSION_TIMEOUT.saturating_sub(lead)).await;
+
+        other.heal();
+        let (replayed, ()) = join!(other.replay(1), async {
+            sleep(SESSION_TIMEOUT / 2).await;
+            serving.heal();
+        });
+
+        assert_eq!(replayed, paid, "{lead:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_shortest_session_timeout_leaves_a_gateway_time_to_notice_a_promotion() {
+    for pause in (0..12).map(|quarters| quarters * SECOND / 4) {
+        let world = World::new().await;
+        let gateway = || {
+            world.gateway_with(|settings, _| {
+                settings.options.after_restart = AfterRestart::Trust;
+                settings.options.session_timeout = 3 * SECOND;
+            })
+        };
+        let (serving, other) = join!(gateway(), gateway());
+        serving.ready().await;
+        other.link.plan().cut = vec![0];
+        sleep(pause).await;
+        add(&world, Server::promote);
+        let paid = serving.pay(1).await;
+
+        assert_eq!(other.replay(1).await, paid, "{pause:?}");
     }
 }
 
