@@ -13,7 +13,7 @@ use std::{
 use bytes::Bytes;
 use oncegate_core::domain::{Cause, Intent, KeyId, Record};
 use oncegate_ledger::{
-    BoxFuture, End, EndError, Ended, Gate, Held, Hold, Lease, LockPlace,
+    BoxFuture, End, EndError, Ended, Gate, Held, Hold, LockPlace,
     codec::Stored,
     lifecycle::{
         end::{Ending, found_completed},
@@ -97,18 +97,17 @@ impl HeldKey {
         let ((mut change, mut marker), mut is_in_doubt) = (self.change(&ending), false);
         // The version of the row that has the end, and the epoch in which that version is valid.
         let mut stored_as = None;
-        // Without a key, the window could pass during a roll call. After the lease, another gateway may have
-        // an earlier decision to write back: see `session/doubt.rs`.
-        let may_hurry = matches!(ending, Ending::Complete(_))
-            && !self.key.is_keyless()
-            && self.view.lease.is_running();
-        let terms = if may_hurry { Terms::Response } else { Terms::Epoch };
+        let terms =
+            if matches!(ending, Ending::Complete(_)) { Terms::Response } else { Terms::Epoch };
         let other = loop {
             let (terms, epoch) = (terms(self.epoch), lane.epoch());
             match lane.send_marked(change.clone(), marker.clone(), terms).await {
                 Reply::Done(version) => {
                     stored_as = Some((version, self.epoch));
                     break None;
+                }
+                Reply::Found(row) if self.is_provisional(row.as_ref()) => {
+                    (change.expect, self.epoch) = (Expect::of(row.as_ref()), epoch);
                 }
                 Reply::Found(row) => {
                     let row = row.filter(|row| !value::is_marker(row));
@@ -205,6 +204,15 @@ impl HeldKey {
         (self.expect, self.epoch) = (Expect::of(row), epoch);
         (self.intent.attempt, self.intent.may_have_run) = (intent.attempt, intent.may_have_run);
         Some(intent)
+    }
+
+    /// Whether `row` has this attempt's response, as `session/doubt.rs` has stored it.
+    fn is_provisional(&self, row: Option<&Row>) -> bool {
+        matches!(
+            self.decode(row),
+            Some(Value { stored: Stored::Completed(record), is_provisional: true, .. })
+                if (record.attempt_id, record.attempt) == (self.intent.attempt_id, self.intent.attempt)
+        )
     }
 
     fn decode(&self, row: Option<&Row>) -> Option<Value> {

@@ -2,7 +2,7 @@
 //! failover.
 
 use std::{
-    collections::{BTreeMap, HashSet, LinkedList, VecDeque},
+    collections::{HashSet, LinkedList, VecDeque},
     time::Duration,
 };
 
@@ -41,10 +41,6 @@ pub(super) struct Journal {
     /// The counter of the last batch that has announced the erasure of a response. Such an announcement makes
     /// all gateways empty their caches of responses.
     announced: u64,
-    /// The responses whose batches got no reply. Their attempts have the same bytes, so the limit ignores them.
-    doubted: BTreeMap<KeyId, Row>,
-    /// How often the lane has failed to store those during a roll call.
-    failed_tries: u8,
 }
 
 #[derive(Debug)]
@@ -159,37 +155,6 @@ impl Journal {
                 self.announced = counter;
             }
         }
-    }
-
-    /// Notes the responses of a batch that got no reply.
-    pub(super) fn doubt(&mut self, responses: impl Iterator<Item = (KeyId, Row)>) {
-        if self.doubted.is_empty() {
-            self.failed_tries = 0;
-        }
-        self.doubted.extend(responses);
-    }
-
-    /// After a few failures, leaves the responses in doubt to their attempts. A write that always fails would
-    /// otherwise keep the lane from reporting, and all gateways would wait.
-    pub(super) fn count_failed_try(&mut self) {
-        const MAX_TRIES: u8 = 5;
-        self.failed_tries = self.failed_tries.saturating_add(1);
-        if self.failed_tries >= MAX_TRIES {
-            self.doubted.clear();
-        }
-    }
-
-    /// Notes that the store has replied to the responses of these keys.
-    pub(super) fn end_doubt(&mut self, mut keys: impl Iterator<Item = KeyId>) {
-        while !self.doubted.is_empty()
-            && let Some(key) = keys.next()
-        {
-            self.doubted.remove(&key);
-        }
-    }
-
-    pub(super) fn doubted(&self) -> impl Iterator<Item = (KeyId, Row)> {
-        self.doubted.iter().map(|(key, row)| (*key, row.clone()))
     }
 
     fn push(&mut self, entry: Entry) {

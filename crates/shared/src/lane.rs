@@ -75,7 +75,7 @@ pub(super) enum Terms {
     /// The change is sent in any session, and ahead of the changes that need a view. If the lane has begun a
     /// later [epoch](Lane::epoch) than this one, the change only reads its row.
     Epoch(u64),
-    /// The same for a response that `session/doubt.rs` may store during a roll call.
+    /// The same for a response, which `session/doubt.rs` may store during a roll call.
     Response(u64),
 }
 

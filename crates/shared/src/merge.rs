@@ -80,15 +80,11 @@ pub(super) fn merge(own: &Value, found: Option<&Value>, is_late: bool, time: &Ti
     Merged { is_conflict: marked != *winner, value: (marked != *found).then_some(marked) }
 }
 
-/// Whether `found` is the held intent that this response ends.
+/// Whether `found` is the held intent that this response ends, or a provisional row in that intent's place.
 pub(super) fn ends(response: &Value, found: &Value) -> bool {
-    let (Stored::Completed(record), Stored::Intent { intent, .. }) =
-        (&response.stored, &found.stored)
-    else {
-        return false;
-    };
-    found.holder.is_some()
-        && (intent.attempt_id, intent.attempt) == (record.attempt_id, record.attempt)
+    let (ours, theirs) = (Attempt::of(response), Attempt::of(found));
+    (ours.id, ours.number) == (theirs.id, theirs.number)
+        && matches!(theirs.stage, Stage::Held | Stage::Provisional)
 }
 
 /// Raises the value's attempt number to at least `number`. If that changes an intent, it also records that an

@@ -67,8 +67,6 @@ async fn renew(core: Arc<Core>, key: KeyId, written: Bytes, at_least: Duration) 
         let row = row.filter(|row| row.value == written)?;
         let mut value = Value::decode(&core.settings, &key, &row).ok()?;
         late::renew(&mut value.stored, core.time.latest(), at_least);
-        // In a write-back, the new stamp must win against the old one.
-        value.is_provisional = false;
         let (expect, put) = (Expect::of(Some(&row)), Some(value.encode(&core.settings, &key)));
         match lane.send(Change { name: name.clone(), expect, put }, terms).await {
             Reply::Done(_) => return Some(()),

@@ -81,10 +81,9 @@ pub(super) fn of_release(settings: &Settings, key: &KeyId, released: &Stored) ->
     of_record(settings, key, &Record { completed_at: RELEASED, expires_at: RELEASED, ..record })
 }
 
-/// Marks a record as provisional. The mark is in the rank, because an attempt recognises its own write by the
-/// bytes of the value. To a release that doesn't know the mark, the row is only due for the sweep a
+/// Marks a record as provisional. To a release that doesn't know the mark, the row is only due for the sweep a
 /// millisecond later.
-pub(super) fn provisional_rank(expires_at: Timestamp) -> i64 {
+fn provisional_rank(expires_at: Timestamp) -> i64 {
     rows::expiry_rank(expires_at) + 1
 }
 

@@ -4,6 +4,7 @@ mod check;
 mod doubt;
 mod end;
 mod restore;
+mod view;
 
 use std::{sync::Arc, time::Duration};
 
@@ -22,11 +23,11 @@ use super::{
     connection::{Connection, Contact},
     core::Core,
     journal::Journal,
-    lane::{Lane, Queued, Reply, View, Woken},
+    lane::{Lane, Queued, Reply, Woken},
     lease::{MARGIN, SessionLease},
     pace::{Largest, Room},
     rows::{SessionId, SessionRow},
-    rules::{self, Wish},
+    rules::Wish,
     store::{Applied, Change, ChangeResult, Expect, StoreError},
     trouble::Trouble,
     witness::Witness,
@@ -40,6 +41,7 @@ struct Runner {
     connection: Connection,
     witness: Witness,
     journal: Journal,
+    doubts: doubt::Doubts,
     /// The last server at which this lane has added the missing sessions to the roll call.
     summoned_at: String,
     /// The server to which the journal was written back. Cleared when the next batch is acknowledged.
@@ -83,6 +85,7 @@ pub(super) async fn run(core: Arc<Core>, slot: usize) {
         slot,
         witness: Witness::new(),
         journal: Journal::new(core.settings.options.write_back / core.lanes.len()),
+        doubts: doubt::Doubts::default(),
         summoned_at: String::new(),
         restored_at: String::new(),
         has_seen_move: false,
@@ -130,6 +133,8 @@ impl Runner {
                 let limit = seen.batch_limit(seen.sessions).min(self.largest.limit());
                 drop(seen);
                 changes = self.lane().take(self.room.within(limit));
+            } else if self.doubts.is_due() {
+                self.store_doubted(&contact).await?;
             }
             contact
         } else {
@@ -177,6 +182,7 @@ impl Runner {
             keys: Some(self.journal.keys()),
             began_at: Some(self.journal.began_at().unwrap_or_else(|| settings.clock.wall())),
             changed: Some(self.witness.changed(has_writes)),
+            knows_provisional: true,
         };
         let (rank, row) = sent.encode(core.time.latest());
         self.journal.send(self.witness.session(), sent);
@@ -230,7 +236,7 @@ impl Runner {
         if has_writes {
             self.witness.note_change();
         }
-        self.journal.doubt(queued.iter().filter_map(Queued::response));
+        self.doubts.add(&queued);
         // The view is withdrawn before the replies, so that no attempt plans another change with it.
         self.lane().withdraw(trouble.clone());
         for queued in queued {
@@ -254,8 +260,7 @@ impl Runner {
             Some((&queued.change.name[..], queued.written(outcome)?, queued.is_new_key()))
         });
         self.journal.acknowledge(version, written.inspect(|_| self.witness.note_change()));
-        let answered = queued.iter().zip(outcomes).filter(|it| *it.1 != ChangeResult::Busy);
-        self.journal.end_doubt(answered.filter_map(|it| Some(it.0.response()?.0)));
+        self.end_doubts(queued, outcomes);
         self.core.time.observe(version);
         self.restored_at.clear();
     }
@@ -293,94 +298,6 @@ impl Runner {
         if is_stuck {
             sleep(BUSY_PAUSE).await;
         }
-    }
-
-    /// Publishes the `View` that requests need to begin an attempt. If the lane isn't ready, it withdraws the
-    /// view instead, and requests get the reason.
-    async fn publish(&mut self, contact: &Arc<Contact>) -> Result<(), Trouble> {
-        let core = Arc::clone(&self.core);
-        let lane = &core.lanes[self.slot];
-        let rules = match self.ensure_ready(contact) {
-            Ok(()) => self.rules(contact).await,
-            Err(trouble) => Err(trouble),
-        };
-        let rules = match rules {
-            Ok(rules) => rules,
-            Err(trouble @ (Trouble::Store(_) | Trouble::NoLedger | Trouble::OldServer)) => {
-                return Err(trouble);
-            }
-            // The head or the server has changed. The store will refuse the next batch, which leads to a check.
-            Err(Trouble::Contended) => {
-                lane.wake();
-                lane.withdraw(Trouble::NoSession);
-                return Ok(());
-            }
-            // No new attempt may begin, but the session goes on, so that running attempts can store their results.
-            Err(trouble) => {
-                core.report(Some(&trouble));
-                lane.withdraw(trouble);
-                return Ok(());
-            }
-        };
-        let Some(lease) = lane.lease.borrow().clone() else { return Ok(()) };
-        let is_same = lane.view.borrow().as_ref().is_ok_and(|view| {
-            Arc::ptr_eq(&view.contact, contact)
-                && Arc::ptr_eq(&view.lease, &lease)
-                && Arc::ptr_eq(&view.rules, &rules)
-        });
-        if !is_same {
-            let (session, contact) = (self.witness.session(), Arc::clone(contact));
-            let view = View { session, contact, lease, rules, epoch: lane.epoch() };
-            drop(lane.view.send_replace(Ok(Arc::new(view))));
-            if core.lanes.iter().all(|lane| lane.usable().is_ok()) {
-                core.report(None);
-            }
-        }
-        Ok(())
-    }
-
-    fn ensure_ready(&self, contact: &Contact) -> Result<(), Trouble> {
-        let seen = self.core.seen();
-        let status = seen.status.as_ref().filter(|(status, _)| status.server == contact.server);
-        if self.core.closing.is_cancelled() {
-            return Err(Trouble::NoSession);
-        }
-        status.map_or(Ok(()), |(status, _)| Trouble::unless_safe(status))?;
-        if let Some(servers) = &seen.undecided {
-            return Err(Trouble::TwoPrimaries(servers.clone()));
-        }
-        if !contact.is_verified() {
-            return Err(seen.silent.clone().map_or(Trouble::RollCall, Trouble::Silent));
-        }
-        // Without a status, the task in `monitor.rs` has not yet read this server's settings, or compared the
-        // gateway's clock with those of the store and the other gateways. Attempts must wait for both.
-        status.map(drop).ok_or(Trouble::NoSession)
-    }
-
-    /// Returns the key rules. Asks the store only for a new session, after a reload, and after a change of
-    /// the head.
-    async fn rules(&mut self, contact: &Contact) -> Result<Arc<StoredRules>, Trouble> {
-        let (own, session) = (self.core.settings.key_rules.get(), self.witness.session());
-        if self.agreed != Some(session) {
-            if let Some(own) = &own {
-                rules::agree(&self.core, &mut self.connection, &contact.server, &**own).await?;
-            }
-            (self.agreed, self.rules) = (Some(session), None);
-        }
-        if let Some(rules) = &self.rules
-            && rules.own.as_ref().map(Arc::as_ptr).map(<*const _>::cast::<()>)
-                == own.as_ref().map(Arc::as_ptr).map(<*const _>::cast::<()>)
-        {
-            return Ok(Arc::clone(rules));
-        }
-        let (found, text) = rules::read(&mut self.connection).await?;
-        if found != *contact {
-            return Err(Trouble::Contended);
-        }
-        if let Some(own) = &own {
-            own.follow(&text, self.core.time.earliest());
-        }
-        Ok(Arc::clone(self.rules.insert(Arc::new(StoredRules::new(text.into(), own)))))
     }
 
     /// Reports a failure, and keeps new attempts from beginning. Returns the pause before the next try.

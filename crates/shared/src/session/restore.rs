@@ -10,13 +10,13 @@ use oncegate_core::{domain::KeyId, telemetry::shared as metrics};
 use oncegate_ledger::codec::Stored;
 use tokio::time::sleep;
 
-use super::{BUSY_PAUSE, Runner};
+use super::{BUSY_PAUSE, Runner, doubt::provisional};
 use crate::{
     connection::Contact,
     journal::Gap,
     live_sessions::LiveSessions,
     losses::Loss,
-    merge::{ends, merge},
+    merge::merge,
     rows::{self, ERASED, Head, SessionRow},
     settings::AfterRestart,
     store::{Applied, Change, ChangeResult, Expect, MAX_BATCH_BYTES, MAX_CHANGES, Row},
@@ -300,13 +300,12 @@ impl Runner {
         let own = Value::decode(settings, key, &lost.own).ok()?;
         let is_late = is_late && !found.as_ref().is_some_and(|it| self.is_earlier_intent(it, &own));
         let merged = merge(&own, found.as_ref(), is_late, &self.core.time);
-        let put = if lost.is_in_doubt {
-            // With the same bytes, the attempt's next try recognises its write, and adds it to the journal.
-            let intent = found.filter(|found| ends(&own, found));
-            intent.map(|_| (value::provisional_rank(own.expires_at), lost.own.value.clone()))
+        let value = if lost.is_in_doubt {
+            found.and_then(|found| provisional(own, found, self.core.time.latest()))
         } else {
-            merged.value.map(|value| value.encode(settings, key))
+            merged.value
         };
+        let put = value.map(|value| value.encode(settings, key));
         let change = match put {
             Some(_) => Change { name, expect: Expect::of(row), put },
             None if !lost.is_read => Change::read(name),
