@@ -237,6 +237,9 @@ impl Simulation {
     /// Lets a fault stay. Once the gateways have adapted, each payment must succeed at its first try, also
     /// at a gateway that starts during the fault.
     async fn outlast_fault(self: &Arc<Self>, mut random: Random) {
+        if self.plan.has_lasting_fault {
+            sleep_until(self.world.calm_at()).await;
+        }
         // The earlier faults can have held up a switch of the ids. That is a change of its own, during which
         // a request reads and writes twice.
         if self.plan.has_lasting_fault && self.plan.change == Some(Change::Scope) {

@@ -130,6 +130,11 @@ impl World {
         calm + span.end.saturating_duration_since(reached)
     }
 
+    /// When the faults so far have their last effect, such as the timeout of a call that they have swallowed.
+    pub(super) fn calm_at(&self) -> Instant {
+        self.disturbances.lock().iter().map(|it| it.span.end).fold(Instant::now(), Instant::max)
+    }
+
     pub(crate) fn was_disturbed(&self, process: usize, span: Range<Instant>) -> bool {
         span.end - span.start > self.calm_time(Some(process), span)
     }

@@ -261,9 +261,19 @@ impl Servers {
         if self.world.has_accepted_loss(Instant::now()) {
             false
         } else if reason.contains("may lack the last writes of") {
-            // The manual says to wait for a gateway that still runs.
-            let mut gateways = self.world.gateways().into_iter();
-            !gateways.any(|life| life.ended_at.is_none() && reason.contains(&life.name))
+            // The manual says to wait for a gateway that still runs. If it has just stopped cleanly, the reason can
+            // be older than its last report, so the operator reads it again.
+            let may_report = |life: &Life| {
+                life.ended_at.is_none_or(|at| {
+                    !life.has_died
+                        && self.world.calm_time(Some(process), at..Instant::now()) < HEARTBEAT
+                })
+            };
+            !self
+                .world
+                .gateways()
+                .iter()
+                .any(|life| may_report(life) && reason.contains(&life.name))
         } else if reason.contains("an operator accepts a loss")
             || reason.contains("has lost writes")
             || reason.contains("have both served")

@@ -213,6 +213,14 @@ fn seeds_that_have_found_mistakes_pass() {
     PROTOCOL.check_seeds(&[1_798_798_140_507]);
     // On a retired route, the window of a request without a key ended during its look-up.
     PROTOCOL.check_seeds(&[1_798_810_111_911]);
+    // A failover lost a replayed response to a request without a key, and its gateway ended during the roll call.
+    PROTOCOL.check_seeds(&[1_798_816_061_925]);
+    // `trust` skipped gateways that still served on the old primary.
+    PROTOCOL.check_seeds(&[1_798_819_999_613]);
+    // The operator acted on the name of a gateway that had reported and stopped a moment before.
+    PROTOCOL.check_seeds(&[1_798_820_088_001]);
+    // The lasting fault began while a session still waited for a reply that an earlier fault had swallowed.
+    PROTOCOL.check_seeds(&[1_798_820_191_104]);
 }
 
 #[test]
