@@ -13,6 +13,7 @@ use super::{
     live_sessions::{LiveSessions, at_risk_since, can_end, has_all_writes},
     primaries,
     rows::{ERASED, SessionId},
+    settings::AfterRestart,
     store::Status,
     survey::WATCH,
     time::Reading,
@@ -188,7 +189,12 @@ impl Monitor {
         if self.live.0.values().all(|member| member.is_active) {
             metrics::clock_spread(core.time.spread());
         }
-        let overdue = core.settings.roll_call + core.settings.options.session_timeout + INTERVAL;
+        let options = core.settings.options;
+        let patience = match options.after_restart {
+            AfterRestart::Trust => options.session_timeout.max(primaries::TIME_TO_MOVE),
+            AfterRestart::Verify => options.session_timeout,
+        };
+        let overdue = core.settings.roll_call + patience + INTERVAL;
         let is_overdue = !contact.is_verified() && now.since(self.since) > overdue;
         // During a roll call, the elected gateway can't count.
         core.sweeping.set_elected((is_sweeper || contact.is_verified()).then_some(is_sweeper));
