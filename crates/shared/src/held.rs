@@ -24,6 +24,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     core::Core,
+    erase,
     lane::{Reply, Terms, View},
     renew,
     rows::{self, Holder, SessionId},
@@ -97,6 +98,7 @@ impl HeldKey {
         let ((mut change, mut marker), mut is_in_doubt) = (self.change(&ending), false);
         // The version of the row that has the end, and the epoch in which that version is valid.
         let mut stored_as = None;
+        let mut was_prolonged = false;
         let terms =
             if matches!(ending, Ending::Complete(_)) { Terms::Response } else { Terms::Epoch };
         let other = loop {
@@ -107,6 +109,14 @@ impl HeldKey {
                     break None;
                 }
                 Reply::Found(row) if self.is_provisional(row.as_ref()) => {
+                    let written = change.put.as_ref().map(|(_, value)| value);
+                    if let Ending::Complete(record) = &mut ending
+                        && row.as_ref().map(|row| &row.value) != written
+                    {
+                        // The retention is so short that it may have passed during the roll call.
+                        late::confirm(record, core.time.latest(), self.kept_for(&caller));
+                        (change, was_prolonged) = (self.change(&ending).0, true);
+                    }
                     (change.expect, self.epoch) = (Expect::of(row.as_ref()), epoch);
                 }
                 Reply::Found(row) => {
@@ -130,14 +140,15 @@ impl HeldKey {
                 && late::needs_confirmation(&self.key, &ending)
             {
                 let row = Row { version, rank, value };
-                let at_least = match caller.strong_count() {
-                    0 => late::kept_if_refused(&self.key, &self.intent),
-                    _ => Duration::ZERO,
-                };
+                let at_least = self.kept_for(&caller);
                 renew::confirm(&core, self.key, Record::clone(record), (row, epoch), at_least);
             } else {
                 renew::if_late(&core, self.key, term, &value, Duration::ZERO);
             }
+        }
+        if was_prolonged {
+            // A cache can have the provisional row, and would replay it after the real expiry.
+            erase::empty_caches(&core, self.key);
         }
         core.waiters.wake(&self.key);
         match (other, ending) {
@@ -167,6 +178,14 @@ impl HeldKey {
                 }
                 _ => Err(EndError::LockLost),
             },
+        }
+    }
+
+    /// The minimum retention of the response, which depends on whether its `caller` still waits.
+    fn kept_for(&self, caller: &Weak<()>) -> Duration {
+        match caller.strong_count() {
+            0 => late::kept_if_refused(&self.key, &self.intent),
+            _ => Duration::ZERO,
         }
     }
 

@@ -10,7 +10,7 @@
 //! instead, so the lane stores nothing until all of those have reported.
 //!
 //! A short retention could pass during the roll call, and the client's retry would then run again. So such a
-//! row is kept for as long as if the client had got an error, and the lane renews it until the roll call ends.
+//! row is kept for as long as an unknown outcome, and the lane renews it until the roll call ends.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -52,18 +52,24 @@ const MAX_TRIES: u8 = 5;
 const AMPLE_TIME: Duration = Duration::from_hours(1);
 
 /// Returns the provisional value of a response in doubt, or `None` if the value that was `found` should stay.
-pub(super) fn provisional(own: Value, found: Value, now: Timestamp) -> Option<Value> {
+pub(super) fn provisional(key: &KeyId, own: Value, found: Value, now: Timestamp) -> Option<Value> {
     if !ends(&own, &found) {
         return None;
     }
     let is_short = |value: &Value| value.expires_at <= now.after(AMPLE_TIME);
     let (mut value, at_least) = match &found.stored {
-        Stored::Intent { intent, .. } => (own, late::longest_window(intent.retention)),
-        stored if is_short(&found) && Term::of(stored)?.is_late(now) => (found, Duration::ZERO),
+        Stored::Intent { intent, .. } if key.is_keyless() => {
+            (own, Some(late::kept_if_refused(key, intent)))
+        }
+        Stored::Intent { intent, .. } => (own, intent.retention.unknown),
+        stored if is_short(&found) && Term::of(stored)?.is_late(now) => {
+            (found, Some(Duration::ZERO))
+        }
         Stored::Completed(_) => return None,
     };
     if is_short(&value) {
-        late::renew(&mut value.stored, now, at_least);
+        // No response is kept for ever, so an intent that would be has to stay.
+        late::renew(&mut value.stored, now, at_least?);
     }
     Some(Value { is_provisional: true, ..value })
 }

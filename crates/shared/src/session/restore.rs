@@ -301,7 +301,7 @@ impl Runner {
         let is_late = is_late && !found.as_ref().is_some_and(|it| self.is_earlier_intent(it, &own));
         let merged = merge(&own, found.as_ref(), is_late, &self.core.time);
         let value = if lost.is_in_doubt {
-            found.and_then(|found| provisional(own, found, self.core.time.latest()))
+            found.and_then(|found| provisional(key, own, found, self.core.time.latest()))
         } else {
             merged.value
         };

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use oncegate_core::domain::NextHop;
+use oncegate_core::domain::{NextHop, Retention};
 use oncegate_ledger::{
     Begin, Begun, Operator,
     codec::Stored,
@@ -205,9 +205,12 @@ async fn a_form_in_doubt_is_kept_longer_only_if_its_client_got_no_response() {
         if dies {
             one.shared.stop();
         }
+        let generation = other.ledger.generation();
         other.heal();
         sleep(2 * WINDOW).await;
 
+        // A cache may have the provisional row, with its later expiry.
+        assert!(dies || other.ledger.generation() != generation);
         let has_response = client.await.unwrap().is_ok();
         assert_eq!(has_response, roll_call == SECOND && !dies);
         let judge = world.gateway().await;
@@ -252,25 +255,28 @@ async fn a_response_stays_in_doubt_until_its_attempt_has_replaced_the_provisiona
 
 #[tokio::test(start_paused = true)]
 async fn a_response_in_doubt_does_not_expire_during_a_long_roll_call() {
-    let world = World::new().await;
-    let (one, other) = join!(world.gateway(), world.gateway());
-    let mut brief = request(1);
-    brief.retention.completed = 30 * SECOND;
-    let running = executing(&one.ledger, brief).await;
-    one.link.plan().faults.push(Some(Fault::LostRequest));
-    tokio::spawn(running.commit(answer("paid")));
-    sleep(ONE_TRY).await;
-    other.cut();
-    world.cluster.fail_over_to(world.cluster.backup());
-    sleep(2 * SECOND).await;
-    one.shared.stop();
-    sleep(60 * SECOND).await;
+    for unknown in [Some(Duration::from_hours(3)), None] {
+        let world = World::new().await;
+        let (one, other) = join!(world.gateway(), world.gateway());
+        let mut brief = request(1);
+        brief.retention = Retention { completed: WINDOW, unknown };
+        let running = executing(&one.ledger, brief).await;
+        one.link.plan().faults.push(Some(Fault::LostRequest));
+        tokio::spawn(running.commit(answer("paid")));
+        sleep(ONE_TRY).await;
+        other.cut();
+        world.cluster.fail_over_to(world.cluster.backup());
+        sleep(2 * SECOND).await;
+        one.shared.stop();
+        sleep(60 * SECOND).await;
+        other.shared.core.time.skip(Duration::from_hours(2));
 
-    other.heal();
-    // Longer than the retention, which can count from the gateway's return.
-    sleep(60 * SECOND).await;
-    other.ready().await;
-    assert!(!matches!(begin(&other.ledger, request(1)).await, Begun::Owner(_)));
+        other.heal();
+        // Longer than the retention, which can count from the gateway's return.
+        sleep(60 * SECOND).await;
+        other.ready().await;
+        assert!(!matches!(begin(&other.ledger, request(1)).await, Begun::Owner(_)));
+    }
 }
 
 #[tokio::test(start_paused = true)]
