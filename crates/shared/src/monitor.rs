@@ -13,7 +13,6 @@ use super::{
     live_sessions::{LiveSessions, at_risk_since, can_end, has_all_writes},
     primaries,
     rows::{ERASED, SessionId},
-    settings::AfterRestart,
     store::Status,
     survey::WATCH,
     time::Reading,
@@ -42,6 +41,9 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 /// The same during a roll call, and after a failure.
 const SHORT_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A roll call that should end by itself names the missing gateways once it is this late.
+const STUCK: Duration = Duration::from_mins(1);
 
 pub(super) async fn run(core: Arc<Core>) {
     let (connection, since) = (core.connect(), core.settings.clock.boot());
@@ -189,12 +191,11 @@ impl Monitor {
         if self.live.0.values().all(|member| member.is_active) {
             metrics::clock_spread(core.time.spread());
         }
-        let options = core.settings.options;
-        let patience = match options.after_restart {
-            AfterRestart::Trust => options.session_timeout.max(primaries::TIME_TO_MOVE),
-            AfterRestart::Verify => options.session_timeout,
-        };
-        let overdue = core.settings.roll_call + patience + INTERVAL;
+        let timeout = core.settings.options.session_timeout;
+        // A roll call that can end silent sessions needs no operator, but their timeouts can start again.
+        let margin =
+            if can_end(&core.settings, contact, &status.0) { timeout + STUCK } else { INTERVAL };
+        let overdue = core.settings.roll_call + timeout + margin;
         let is_overdue = !contact.is_verified() && now.since(self.since) > overdue;
         // During a roll call, the elected gateway can't count.
         core.sweeping.set_elected((is_sweeper || contact.is_verified()).then_some(is_sweeper));

@@ -221,6 +221,8 @@ fn seeds_that_have_found_mistakes_pass() {
     PROTOCOL.check_seeds(&[1_798_820_088_001]);
     // The lasting fault began while a session still waited for a reply that an earlier fault had swallowed.
     PROTOCOL.check_seeds(&[1_798_820_191_104]);
+    // With `trust`, gateways advised accept-loss because a write-back had restarted a dead gateway's timeout.
+    PROTOCOL.check_seeds(&[1_798_821_111_047]);
 }
 
 #[test]

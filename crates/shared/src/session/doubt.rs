@@ -11,6 +11,7 @@
 //!
 //! A short retention could pass during the roll call, and the client's retry would then run again. So such a
 //! row is kept for as long as an unknown outcome, and the lane renews it until the roll call ends.
+//! Without a key, the limit of [`late::kept_if_refused`] applies.
 
 use std::{
     collections::{BTreeMap, VecDeque},

@@ -4,7 +4,7 @@ use tokio::{join, time::sleep};
 
 use super::{
     harness::{SECOND, SESSION_TIMEOUT, World},
-    memory::Server,
+    memory::{Fault, Server},
     primaries::{add, trusting},
 };
 use crate::{
@@ -71,6 +71,28 @@ async fn the_shortest_session_timeout_leaves_a_gateway_time_to_notice_a_promotio
 
         assert_eq!(other.replay(1).await, paid, "{pause:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_that_dies_during_its_write_back_needs_no_operator() {
+    let world = World::new().await;
+    let (dying, other) = join!(trusting(&world, &[]), trusting(&world, &[]));
+    let standby = world.cluster.backup();
+    let paid = dying.pay(1).await;
+    dying.cut();
+    world.cluster.fail_over_to(standby);
+    sleep(2 * SESSION_TIMEOUT / 3).await;
+    dying.link.plan().faults.push(Some(Fault::SlowReply(SESSION_TIMEOUT)));
+    dying.heal();
+    sleep(SECOND).await;
+    dying.shared.stop();
+
+    for _ in 0..SESSION_TIMEOUT.as_secs() {
+        let health = format!("{:?}", other.ledger.health());
+        assert!(!health.contains("accept-loss"), "{health}");
+        sleep(SECOND).await;
+    }
+    assert_eq!(other.replay(1).await, paid);
 }
 
 #[tokio::test(start_paused = true)]
