@@ -64,13 +64,20 @@ impl Runner {
                 return Err(trouble);
             }
         };
-        contact.head.ensure_not_replaced()?;
+        let is_own = self.trusted.as_ref().is_some_and(|it| it.head.id == contact.head.id);
+        if let Err(trouble) = contact.head.ensure_not_replaced() {
+            // If this fenced server is the only one left, an operator may reopen it after the journal is gone.
+            if is_own && self.core.closing.is_cancelled() {
+                primaries::ensure_no_other(&self.core, &server).await?;
+                self.salvage(&contact).await?;
+            }
+            return Err(trouble);
+        }
         let token_base = contact.head.token_base;
         if let Err(trouble) = self.arrive(&contact.server, Some(&contact)).await {
             // If the gateway has left this server in a failover, and the ledger there is stopped, an operator
             // may be about to reopen it with `accept-loss`. So the lane first writes back the keys that this
             // old primary lacks.
-            let is_own = self.trusted.as_ref().is_some_and(|it| it.head.id == contact.head.id);
             if matches!(trouble, Trouble::OldServer) && is_own && contact.head.stopped.is_some() {
                 self.salvage(&contact).await?;
             }

@@ -336,3 +336,23 @@ async fn the_first_of_three_primaries_is_not_used_because_the_second_is_fenced()
     newcomer.heal();
     assert_eq!(newcomer.replay(1).await, paid);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_stopping_gateway_leaves_its_keys_on_a_fenced_server_if_no_other_is_left() {
+    let world = World::new().await;
+    let gateway = world.gateway().await;
+    add(&world, Server::promote);
+    world.cluster.servers()[0].is_down = true;
+    sleep(2 * SECOND).await;
+    let paid = gateway.pay(1).await;
+    world.cluster.servers()[0].is_down = false;
+    sleep(SESSION_TIMEOUT).await;
+    world.cluster.servers()[1].is_down = true;
+    sleep(SESSION_TIMEOUT).await;
+    assert_eq!((is_stopped(&world, 0), keys_at(&world, 0)), (true, 0));
+
+    gateway.ledger.close().await;
+    accept_loss(&world.settings(), "test").await.unwrap();
+
+    assert_eq!(world.gateway().await.replay(1).await, paid);
+}
