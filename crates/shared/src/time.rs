@@ -11,7 +11,8 @@ use parking_lot::Mutex;
 pub(super) struct Time {
     clock: Clock,
     others: Mutex<Others>,
-    arrivals: Mutex<Arrivals>,
+    /// With the token base under which they were seen.
+    arrivals: Mutex<(u64, Arrivals)>,
 }
 
 #[derive(Debug, Default)]
@@ -45,7 +46,7 @@ impl Reading {
 
 impl Time {
     pub(super) fn new(clock: Clock) -> Self {
-        Self { clock, others: Mutex::default(), arrivals: Mutex::new(Arrivals::joining()) }
+        Self { clock, others: Mutex::default(), arrivals: Mutex::new((0, Arrivals::joining())) }
     }
 
     /// Replaces all that is known about other clocks.
@@ -77,19 +78,26 @@ impl Time {
     }
 
     /// Notes that a batch with this version was acknowledged just now.
-    pub(super) fn observe(&self, version: u64) {
-        self.arrivals.lock().observe(version, self.latest());
+    pub(super) fn observe(&self, token_base: u64, version: u64) {
+        let (known_base, arrivals) = &mut *self.arrivals.lock();
+        // After an accepted loss, the store uses the lost versions again. A late write would look old.
+        if token_base > *known_base {
+            (*known_base, *arrivals) = (token_base, Arrivals::joining());
+        }
+        if token_base == *known_base {
+            arrivals.observe(version, self.latest());
+        }
     }
 
     /// See [`Arrivals::late_expiry`].
     pub(super) fn late_expiry(&self, term: Term, version: u64) -> Option<Timestamp> {
-        self.arrivals.lock().late_expiry(term, version, self.latest())
+        self.arrivals.lock().1.late_expiry(term, version, self.latest())
     }
 
     /// Whether this gateway has first seen `version` within the last `period`.
     pub(super) fn has_seen_within(&self, version: u64, period: Duration) -> bool {
         let now = self.latest();
-        self.arrivals.lock().seen_at(version, now).is_some_and(|at| now.since(at) < period)
+        self.arrivals.lock().1.seen_at(version, now).is_some_and(|at| now.since(at) < period)
     }
 
     fn bounds(&self) -> (Timestamp, Timestamp) {
@@ -104,7 +112,7 @@ impl Time {
     /// Moves the time of keys, but not that of sessions. Returns the total.
     #[cfg(test)]
     pub(super) fn skip(&self, duration: Duration) -> Duration {
-        *self.arrivals.lock() = Arrivals::default();
+        self.arrivals.lock().1 = Arrivals::default();
         let mut others = self.others.lock();
         others.skipped += duration;
         others.skipped

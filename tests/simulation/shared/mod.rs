@@ -223,6 +223,10 @@ fn seeds_that_have_found_mistakes_pass() {
     PROTOCOL.check_seeds(&[1_798_820_191_104]);
     // With `trust`, gateways advised accept-loss because a write-back had restarted a dead gateway's timeout.
     PROTOCOL.check_seeds(&[1_798_821_111_047]);
+    // A gateway stopped without writing back, because the only primary was fenced.
+    PROTOCOL.check_seeds(&[1_798_821_155_505]);
+    // After accept-loss, a late response looked expired, because a lost write had had its version.
+    PROTOCOL.check_seeds(&[1_798_821_226_811]);
 }
 
 #[test]

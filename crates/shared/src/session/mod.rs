@@ -204,7 +204,7 @@ impl Runner {
                     self.opened();
                 }
                 self.witness.acknowledge(row, sent_at);
-                self.remember(&queued, &outcomes);
+                self.remember(contact, &queued, &outcomes);
                 self.journal.tick(sent_at);
                 self.renew(contact, sent_at);
                 // An empty batch shows only that heartbeats work, while a queued change may be what keeps failing.
@@ -253,7 +253,7 @@ impl Runner {
     }
 
     /// Adds an acknowledged batch to the journal. The last outcome is that of the session's row.
-    fn remember(&mut self, queued: &[Queued], outcomes: &[ChangeResult]) {
+    fn remember(&mut self, contact: &Contact, queued: &[Queued], outcomes: &[ChangeResult]) {
         let version =
             if let Some(ChangeResult::Done(version)) = outcomes.last() { *version } else { 0 };
         let written = queued.iter().zip(outcomes).filter_map(|(queued, outcome)| {
@@ -261,7 +261,7 @@ impl Runner {
         });
         self.journal.acknowledge(version, written.inspect(|_| self.witness.note_change()));
         self.end_doubts(queued, outcomes);
-        self.core.time.observe(version);
+        self.core.time.observe(contact.head.token_base, version);
         self.restored_at.clear();
     }
 

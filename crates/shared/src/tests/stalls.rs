@@ -18,9 +18,9 @@ use tokio::{join, time::sleep};
 use super::{
     Fresh, StoreHarness,
     harness::{Gateway, SECOND, World},
-    memory::{Cluster, Link},
+    memory::{Cluster, Fault, Link},
 };
-use crate::Driver;
+use crate::{Driver, accept_loss};
 
 struct Hanging;
 
@@ -203,4 +203,24 @@ async fn a_form_is_judged_by_its_arrival() {
     let world = World::new().await;
     let gateway = world.gateway().await;
     stalls::a_form_is_judged_by_its_arrival(&gateway.ledger).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_response_is_kept_although_an_accepted_loss_has_reused_its_version() {
+    let world = World::without_write_back().await;
+    let (dying, other) = join!(world.gateway(), world.gateway());
+    let hold = executing(&dying.ledger, brief(1)).await;
+    let backup = world.cluster.backup();
+    sleep(LONG_WINDOW).await;
+    world.cluster.fail_over_to(backup);
+    hold.commit(answer("paid")).await.unwrap_err();
+    sleep(WINDOW / 2).await;
+
+    // The gateway reads its intent, and stores the response, but never renews the stamp.
+    dying.link.plan().faults = vec![None, Some(Fault::SlowReply(WINDOW))];
+    accept_loss(&world.settings(), "test").await.unwrap();
+    sleep(2 * SECOND).await;
+    dying.shared.stop();
+
+    completed(begin(&other.ledger, brief(1)).await);
 }
