@@ -131,6 +131,8 @@ async fn look_at(
     };
     let found = look.interpret(&request.key, row).await?;
     let (expect, awaited) = (found.expect, found.held);
+    // If a failover undid the delete of an expired key, a wrong clock could make it hide the key's other id.
+    let marker = if visit.is_active { None } else { found.marker(core, &request.key) };
     let opening = match judge(request, found.into_state_for(|| request.waited(), core), |it| {
         core.time.earliest().since(it.begun_at)
     }) {
@@ -144,7 +146,7 @@ async fn look_at(
             Written::Found(_) => Err(Interrupted::Again),
         },
         Permit::Clear if expect == Expect::Absent => Ok(Step::Absent),
-        Permit::Clear => match look.send(Change { name, expect, put: None }).await {
+        Permit::Clear => match look.send_marked(Change { name, expect, put: None }, marker).await {
             Reply::Done(_) => Ok(Step::Absent),
             Reply::Found(_) | Reply::Void | Reply::InDoubt | Reply::Full => Err(Interrupted::Again),
         },

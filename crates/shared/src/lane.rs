@@ -352,7 +352,7 @@ impl Queued {
     }
 
     /// Whether the change counts as a write of a key, which it does if it carries a value or a marker for the
-    /// journal. A plain read carries neither, and nor does the delete of an expired key.
+    /// journal. A plain read carries neither, and nor does a delete by the sweeper.
     pub(super) fn is_write(&self) -> bool {
         self.change.put.is_some() || self.marker.is_some()
     }

@@ -85,6 +85,11 @@ impl Look<'_> {
         self.lane().send(change, self.terms()).await
     }
 
+    /// See [`Lane::send_marked`].
+    pub(super) async fn send_marked(&self, change: Change, marker: Option<(i64, Bytes)>) -> Reply {
+        self.lane().send_marked(change, marker, self.terms()).await
+    }
+
     pub(super) async fn read(&self, name: Bytes) -> Result<Option<Row>, Interrupted> {
         self.lane().read(Change::read(name), &self.terms()).await.ok_or(Interrupted::Again)
     }
