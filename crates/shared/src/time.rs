@@ -77,16 +77,14 @@ impl Time {
         (latest.since(earliest) <= MAX_SPREAD).then_some(earliest)
     }
 
-    /// Notes that a batch with this version was acknowledged just now.
+    /// Notes that the store has reached this version.
     pub(super) fn observe(&self, token_base: u64, version: u64) {
         let (known_base, arrivals) = &mut *self.arrivals.lock();
         // After an accepted loss, the store uses the lost versions again. A late write would look old.
-        if token_base > *known_base {
+        if token_base != *known_base {
             (*known_base, *arrivals) = (token_base, Arrivals::joining());
         }
-        if token_base == *known_base {
-            arrivals.observe(version, self.latest());
-        }
+        arrivals.observe(version, self.latest());
     }
 
     /// See [`Arrivals::late_expiry`].

@@ -69,7 +69,8 @@ impl Runner {
             // If this fenced server is the only one left, an operator may reopen it after the journal is gone.
             if is_own && self.core.closing.is_cancelled() {
                 primaries::ensure_no_other(&self.core, &server).await?;
-                self.salvage(&contact).await?;
+                // The new primary may still return, so a failure here must not end the lane's tries.
+                self.salvage(&contact).await.ok();
             }
             return Err(trouble);
         }
@@ -86,6 +87,10 @@ impl Runner {
         // An accepted loss is handled first. Otherwise a gateway that connects after the acceptance would
         // stop the ledger again.
         if self.is_accepted(&contact.head) {
+            // Other gateways may already store their late responses. Those come after the head's version.
+            if let Some(head) = self.connection.read(&[HEAD]).await?.pop().flatten() {
+                self.core.time.observe(token_base, head.version);
+            }
             self.salvage(&contact).await?;
             self.forget();
         } else if self.trusted.as_ref().is_some_and(|it| it.head.id != contact.head.id) {

@@ -198,7 +198,10 @@ impl Runner {
             let change = rows::announcement(found.as_ref(), self.core.time.latest());
             must_announce = self.apply(contact, None, vec![change]).await? == [ChangeResult::Busy];
         }
-        self.end_earlier_sessions(contact, gap).await?;
+        // On a fenced server, those rows could look like writes that the new primary lacks.
+        if contact.head.replaced_by.is_none() {
+            self.end_earlier_sessions(contact, gap).await?;
+        }
         let (from, to) = (gap.from.to_rfc3339(), gap.to.to_rfc3339());
         if keys > 0 {
             metrics::restored(keys, gap.to.since(gap.from));

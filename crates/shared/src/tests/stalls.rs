@@ -216,11 +216,12 @@ async fn a_late_response_is_kept_although_an_accepted_loss_has_reused_its_versio
     hold.commit(answer("paid")).await.unwrap_err();
     sleep(WINDOW / 2).await;
 
-    // The gateway reads its intent, and stores the response, but never renews the stamp.
-    dying.link.plan().faults = vec![None, Some(Fault::SlowReply(WINDOW))];
+    // The gateway reads its intent twice, and stores the response, but never renews the stamp.
+    dying.link.plan().faults = vec![None, None, Some(Fault::SlowReply(WINDOW))];
     accept_loss(&world.settings(), "test").await.unwrap();
     sleep(2 * SECOND).await;
     dying.shared.stop();
+    assert!(dying.link.plan().faults.is_empty());
 
     completed(begin(&other.ledger, brief(1)).await);
 }
