@@ -227,6 +227,10 @@ fn seeds_that_have_found_mistakes_pass() {
     PROTOCOL.check_seeds(&[1_798_821_155_505]);
     // After accept-loss, a late response looked expired, because a lost write had had its version.
     PROTOCOL.check_seeds(&[1_798_821_226_811]);
+    // A failover brought back an expired key under its previous id, where it hid a response.
+    PROTOCOL.check_seeds(&[1_798_821_530_135]);
+    // The oracle counted on a write-back that the next failover had lost.
+    PROTOCOL.check_seeds(&[1_798_821_610_061]);
 }
 
 #[test]

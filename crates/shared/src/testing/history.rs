@@ -101,6 +101,12 @@ impl History {
         is_stray: bool,
     ) {
         let (writer, connection) = (commit.sender.process, commit.sender.connection);
+        // If this was a write-back, the lane has to return once more.
+        if commit.rows.iter().any(|(name, _)| rows::key_of(name).is_some()) {
+            for earlier in self.lost.values_mut().filter(|it| it.connection == connection) {
+                earlier.returned_at.take_if(|at| *at >= commit.at);
+            }
+        }
         let lost =
             Lost { writer, connection, at: Instant::now(), witnesses, is_stray, returned_at: None };
         self.lost.insert(commit.number, lost);
