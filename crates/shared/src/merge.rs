@@ -15,8 +15,13 @@
 //! attempt number than the loser, and a winning intent whose number is raised records that an earlier attempt
 //! may have run. Its holder then never frees the key.
 
-use oncegate_core::domain::{AttemptId, FencingToken, Sighting};
-use oncegate_ledger::codec::Stored;
+use std::time::Duration;
+
+use oncegate_core::domain::{AttemptId, FencingToken, KeyId, Sighting, Timestamp};
+use oncegate_ledger::{
+    codec::Stored,
+    lifecycle::late::{self, Term},
+};
 
 use super::{time::Time, value::Value};
 
@@ -50,6 +55,9 @@ struct Attempt {
     stage: Stage,
 }
 
+/// A response in doubt with more time left keeps its stamp, so that its replays name the same expiry as before.
+const AMPLE_TIME: Duration = Duration::from_hours(1);
+
 /// Merges the gateway's `own` lost value with the one `found` in the store. If the gateway `is_late`, others
 /// have served without its writes. Their tokens then say nothing about which attempt came later.
 pub(super) fn merge(own: &Value, found: Option<&Value>, is_late: bool, time: &Time) -> Merged {
@@ -78,6 +86,30 @@ pub(super) fn merge(own: &Value, found: Option<&Value>, is_late: bool, time: &Ti
     let (winner, loser) = if order(ours) > order(theirs) { (own, theirs) } else { (found, ours) };
     let marked = numbered(winner, loser.number.saturating_add(1));
     Merged { is_conflict: marked != *winner, value: (marked != *found).then_some(marked) }
+}
+
+/// Returns the provisional value of a response in doubt, or `None` if the value that was `found` should stay.
+/// `session/doubt.rs` gives the reasons.
+pub(super) fn provisional(key: &KeyId, own: Value, found: Value, now: Timestamp) -> Option<Value> {
+    if !ends(&own, &found) {
+        return None;
+    }
+    let is_short = |value: &Value| value.expires_at <= now.after(AMPLE_TIME);
+    let (mut value, at_least) = match &found.stored {
+        Stored::Intent { intent, .. } if key.is_keyless() => {
+            (own, Some(late::kept_if_refused(key, intent)))
+        }
+        Stored::Intent { intent, .. } => (own, intent.retention.unknown),
+        stored if is_short(&found) && Term::of(stored)?.is_late(now) => {
+            (found, Some(Duration::ZERO))
+        }
+        Stored::Completed(_) => return None,
+    };
+    if is_short(&value) {
+        // No response is kept for ever, so an intent that would be has to stay.
+        late::renew(&mut value.stored, now, at_least?);
+    }
+    Some(Value { is_provisional: true, ..value })
 }
 
 /// Whether `found` is the held intent that this response ends, or a provisional row in that intent's place.

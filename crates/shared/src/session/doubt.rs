@@ -11,18 +11,11 @@
 //!
 //! A short retention could pass during the roll call, and the client's retry would then run again. So such a
 //! row is kept for as long as an unknown outcome, and the lane renews it until the roll call ends.
-//! Without a key, the limit of [`late::kept_if_refused`] applies.
+//! Without a key, the limit of `late::kept_if_refused` applies.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    time::Duration,
-};
+use std::collections::{BTreeMap, VecDeque};
 
-use oncegate_core::domain::{KeyId, Timestamp};
-use oncegate_ledger::{
-    codec::Stored,
-    lifecycle::late::{self, Term},
-};
+use oncegate_core::domain::KeyId;
 use tokio::time::Instant;
 
 use super::{HEARTBEAT, Runner, restore::Lost};
@@ -48,32 +41,6 @@ pub(super) struct Doubts {
 /// After this many failures, the lane leaves the responses to their attempts. A write that always fails would
 /// otherwise keep the lane from reporting, and all gateways would wait.
 const MAX_TRIES: u8 = 5;
-
-/// A response with more time left keeps its stamp, so that its replays name the same expiry as before.
-const AMPLE_TIME: Duration = Duration::from_hours(1);
-
-/// Returns the provisional value of a response in doubt, or `None` if the value that was `found` should stay.
-pub(super) fn provisional(key: &KeyId, own: Value, found: Value, now: Timestamp) -> Option<Value> {
-    if !ends(&own, &found) {
-        return None;
-    }
-    let is_short = |value: &Value| value.expires_at <= now.after(AMPLE_TIME);
-    let (mut value, at_least) = match &found.stored {
-        Stored::Intent { intent, .. } if key.is_keyless() => {
-            (own, Some(late::kept_if_refused(key, intent)))
-        }
-        Stored::Intent { intent, .. } => (own, intent.retention.unknown),
-        stored if is_short(&found) && Term::of(stored)?.is_late(now) => {
-            (found, Some(Duration::ZERO))
-        }
-        Stored::Completed(_) => return None,
-    };
-    if is_short(&value) {
-        // No response is kept for ever, so an intent that would be has to stay.
-        late::renew(&mut value.stored, now, at_least?);
-    }
-    Some(Value { is_provisional: true, ..value })
-}
 
 // === impl Doubts ===
 

@@ -10,13 +10,13 @@ use oncegate_core::{domain::KeyId, telemetry::shared as metrics};
 use oncegate_ledger::codec::Stored;
 use tokio::time::sleep;
 
-use super::{BUSY_PAUSE, Runner, doubt::provisional};
+use super::{BUSY_PAUSE, Runner};
 use crate::{
     connection::Contact,
     journal::Gap,
     live_sessions::LiveSessions,
     losses::Loss,
-    merge::merge,
+    merge::{merge, provisional},
     rows::{self, ERASED, Head, SessionRow},
     settings::AfterRestart,
     store::{Applied, Change, ChangeResult, Expect, MAX_BATCH_BYTES, MAX_CHANGES, Row},
