@@ -148,6 +148,7 @@ groups:
         # A `probe` settles most of them within seconds. Keys that await a retry
         # are not in this metric.
         for: 1m
+        # A team that reconciles daily can make this a ticket. No other alert waits for it.
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.job }} has {{ $value }} keys with an unknown outcome'
@@ -328,7 +329,16 @@ groups:
           oncegate:route_down:api
           and on (namespace, job) ALERTS{alertname="OncegateNothingSucceeds", alertstate="firing"}
 
-      # The failing routes that need a page, which one burst of failures doesn't. A route stays here until it
+      # On a quiet route, a few failures that meet by chance exceed 5 %, even if only one call in 200 fails.
+      - record: oncegate:few_failures
+        expr: >-
+          sum by (namespace, job, route) (
+            increase(oncegate_requests_total{outcome=~"upstream_.*"}[5m]) unless oncegate:caller_refused
+          ) < 6
+          and oncegate:failed_share < 0.3
+          unless on (namespace, job, route) oncegate:circuit_refuses
+
+      # The failing routes that need a page, which one burst or a few failures don't. A route stays here until it
       # recovers. It gets here in two ways:
       # - Its breaker refuses requests, or it fails now as it did 90 seconds ago. This waits while
       #   OncegateUpstreamUnhealthy is too new to be in `oncegate:api_explained`.
@@ -348,6 +358,7 @@ groups:
             and oncegate:route_failing offset 3m and oncegate:route_failing offset 4m
             and oncegate:route_failing offset 5m
           ) unless on (namespace, job) last_over_time(oncegate:route_down:paged[6m])
+          unless oncegate:few_failures
 
       # The route that the alert names, chosen like the gateway above. None is chosen for five minutes after a page
       # has ended, because the routes recover one by one.
@@ -377,12 +388,12 @@ groups:
           summary: '{{ $value | humanizePercentage }} of the requests to {{ $labels.route }} fail at the API'
           description: >-
             The API can't be reached, breaks off, is too slow, or responds with an error. Requests that an
-            open circuit breaker refuses count, too, but their keys stay free. Other routes of this API can
-            also fail.
+            open circuit breaker refuses with 503 count, too, but they were not sent. Other routes of this
+            API can also fail.
           steps: >-
             1. Find the most frequent outcome: `sum by (route, outcome)
-            (rate(oncegate_requests_total[5m]))`. 2. Fix the API. A circuit breaker then closes by itself.
-            3. Settle the unknown keys and the stored 5xx.
+            (rate(oncegate_requests_total[5m]))`. 2. Fix the API. If a circuit breaker is open for one operation,
+            the log names it. The breaker closes by itself. 3. Settle the unknown keys and the stored 5xx.
           runbook_url: docs/runbook.md#oncegateupstreamfails
 
       - alert: OncegateNothingSucceeds
