@@ -58,6 +58,7 @@ clean_up() {
 trap clean_up EXIT
 
 if [[ $# == 0 || $* == middlewares ]]; then
+  tests/tools/apt.sh faketime
   "$python" -m unittest discover --start-directory tests/reconcile
 fi
 tests/servers/postgres.sh start

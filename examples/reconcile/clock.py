@@ -16,16 +16,18 @@ ZONE_STEP_SECONDS = 900
 MAX_OFFSET_SECONDS = 14 * 3600
 # How far a control's row may be from its key, after the offset, to be evidence of that offset.
 MAX_GAP_SECONDS = 120
+# A longer cell is no time, and would keep the pattern busy.
+MAX_TIME_CHARACTERS = 100
 
 UNIX_TIME = re.compile(r"(\d{10})(?:\d{3}|\.\d+)?")
 DATE_AND_TIME = re.compile(
     r"(?P<date>.+?)[\st_](?P<hour>\d\d?):(?P<minute>\d\d)(?::(?P<second>\d\d)(?:[.,]\d+)?)?"
-    r"\s*(?:(?P<half>[ap])\.?m\.?)?"
-    r"\s*[a-z]{0,5}\s*(?:(?P<sign>[+-])(?P<zone_hours>\d\d?):?(?P<zone_minutes>\d\d)?)?"
+    r"\s*+(?:(?P<half>[ap])\.?m\.?)?"
+    r"\s*+[a-z]{0,5}\s*+(?:(?P<sign>[+-])(?P<zone_hours>\d\d?):?(?P<zone_minutes>\d\d)?)?"
 )
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, slots=True)
 class Span:
     """The earliest and the latest Unix time that a cell can mean."""
 
@@ -71,6 +73,8 @@ def zone_name(offset_seconds: int) -> str:
 
 
 def _parse(text: str, order: str, offset_seconds: int) -> Span | None:
+    if len(text) > MAX_TIME_CHARACTERS:
+        return None
     if unix := UNIX_TIME.fullmatch(text):
         start = int(unix[1]) - offset_seconds
         return Span(start, start + 1)

@@ -1,13 +1,13 @@
 """Decides for which keys a missing row counts, and finds signs that an export lacks payments."""
 
-from datetime import UTC, datetime
 from itertools import groupby
 
-from evidence import SKEW_SECONDS, Evidence, overlaps
-from keys import MARGIN_SECONDS, MIN_CONTROLS, Key, Periods
+from evidence import Evidence, overlaps, stray_time
+from keys import MIN_CONTROLS, Key, Periods, utc
 
 # A run of keys without a row looks like a missing page if it is less likely than this.
 MIN_CHANCE = 0.001
+MAX_LINES_SHOWN = 20
 ASK_FOR_ROWS = "if the API was down, give a separate count, like COUNT(*), with --rows"
 
 
@@ -24,24 +24,34 @@ class Completeness:
         self.covered = {
             key
             for key in self._incident.spoiled
-            if self._is_spanned(key) and not beyond.touch(*self._incident.surroundings(key))
+            if self._spans(*self._incident.reach(key))
+            and not beyond.touch(*self._incident.surroundings(key))
         }
 
-    def _is_spanned(self, key: Key) -> bool:
-        start, end = self._incident.reach(key)
+    def _spans(self, start: float, end: float) -> bool:
         return any(
             times[MIN_CONTROLS - 1] < start and end < times[-MIN_CONTROLS]
             for times in self._evidence.matched
         )
+
+    def outlasts_export(self, key: Key) -> bool:
+        """Whether an export spans the key's own attempt, but not the rest of its outage."""
+        incident = self._incident
+        return self._spans(*incident.attempt(key)) and not self._spans(*incident.reach(key))
+
+    def why_outside(self, key: Key) -> str:
+        if self.outlasts_export(key):
+            return "its outage goes on beyond the export, and a stalled server can still run it"
+        return "outside the export's time, or too near its start or end"
 
     def needed_time(self, keys: list[Key]) -> str:
         """Says which export would cover these keys."""
         starts, ends = zip(*map(self._incident.reach, keys), strict=True)
         firsts, lasts = zip(*map(self._incident.surroundings, keys), strict=True)
         return (
-            f"one export must span {_utc(min(firsts) - self._incident.timeout_seconds)} to "
-            f"{_utc(max(lasts) + 60)}, with {MIN_CONTROLS} controls before {_utc(min(starts))} "
-            f"and {MIN_CONTROLS} after {_utc(max(ends))}"
+            f"one export must span {utc(min(firsts) - self._incident.timeout_seconds)} to "
+            f"{utc(max(lasts) + 60)}, with {MIN_CONTROLS} controls before {utc(min(starts))} "
+            f"and {MIN_CONTROLS} after {utc(max(ends))}"
         )
 
     def doubts(self, keys: set[Key]) -> list[str]:
@@ -55,6 +65,35 @@ class Completeness:
                 f"{len(missing)} of {len(incident.controls)} controls are missing, such as "
                 f"{missing[0].reference!r}; export all payments"
             )
+        if lines := self._stray_lines(keys):
+            more = len(lines) - MAX_LINES_SHOWN
+            doubts.append(
+                f"{len(lines)} rows belong to no key, but each can be a key's payment; find out "
+                f"whose they are: {', '.join(lines[:MAX_LINES_SHOWN])}"
+                + (f", and {more} more" if more > 0 else "")
+            )
+        return doubts + self._general_doubts(keys)
+
+    def doubted(self) -> set[Key]:
+        """The covered keys that a doubt concerns. A single row concerns only the keys near it."""
+        evidence, incident = self._evidence, self._incident
+        if not self.covered or self._general_doubts(self.covered):
+            return self.covered
+        if not all(stray.spans for stray in evidence.strays):
+            return self.covered
+        missing = Periods((key.since, key.since) for key in evidence.missing_controls)
+        strays = Periods((s.start, s.end) for stray in evidence.strays for s in stray.spans)
+        return {
+            key
+            for key in self.covered
+            if missing.touch(*incident.surroundings(key))
+            or strays.touch(*stray_time(incident, key))
+        }
+
+    def _general_doubts(self, keys: set[Key]) -> list[str]:
+        """The signs of a filter or a limit, which can hide a payment at any time."""
+        evidence, incident, doubts = self._evidence, self._incident, []
+        around = Periods(map(incident.surroundings, keys))
         if lacking := [
             key
             for key in incident.declined
@@ -64,11 +103,6 @@ class Completeness:
             doubts.append(
                 f"{len(lacking)} keys that got a 402 are missing, such as "
                 f"{lacking[0].reference!r}; export all statuses"
-            )
-        if lines := self._stray_lines(keys):
-            doubts.append(
-                f"{len(lines)} rows belong to no key, but each can be a key's payment; find out "
-                f"whose they are: {', '.join(lines)}"
             )
         doubts += [
             f"{export.path} is sorted by status, so a row limit would hide whole statuses; "
@@ -86,14 +120,10 @@ class Completeness:
         return doubts
 
     def _stray_lines(self, keys: set[Key]) -> list[str]:
-        # A stalled API can run a request long after its timeout.
-        incident = Periods(
-            (start - SKEW_SECONDS, end + MARGIN_SECONDS + SKEW_SECONDS)
-            for start, end in map(self._incident.reach, keys)
-        )
+        incident = Periods(stray_time(self._incident, key) for key in keys)
         return [
-            line
-            for line, spans in self._evidence.strays
+            f"line {line} of {path}"
+            for path, line, spans in self._evidence.strays
             if not spans or any(incident.touch(span.start, span.end) for span in spans)
         ]
 
@@ -116,11 +146,7 @@ class Completeness:
             share = (rowless - len(run) + 1) / (len(keys) - len(run) + 2)
             if not have_rows and len(keys) * share ** len(run) < MIN_CHANCE:
                 gaps.append(
-                    f"{len(run)} consecutive keys have no row, from {_utc(run[0].begun)} to "
-                    f"{_utc(run[-1].begun)}, so a page may be missing; {ASK_FOR_ROWS}"
+                    f"{len(run)} consecutive keys have no row, from {utc(run[0].begun)} to "
+                    f"{utc(run[-1].begun)}, so a page may be missing; {ASK_FOR_ROWS}"
                 )
         return gaps
-
-
-def _utc(seconds: float) -> str:
-    return f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%d %H:%M:%S} UTC"

@@ -4,6 +4,7 @@ import codecs
 import csv
 import io
 import re
+import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import islice
@@ -16,6 +17,9 @@ from errors import Refused
 DELIMITERS = ",;\t|"
 MAX_TITLE_LINES = 50
 MAX_CELL_CHARACTERS = 1 << 24
+# A user's pattern can take quadratic time, so a longer cell has no reference.
+MAX_PATTERN_CHARACTERS = 4096
+NO_SIGNS: frozenset[tuple[str, str]] = frozenset()
 # These patterns apply to folded text.
 REFUND = re.compile("refund(?!able)|chargeback|revers(al|ed)|erstatt|rembours|reembols")
 # A payment that is "partially_refunded" or has "refund_failed" still holds money.
@@ -25,7 +29,7 @@ ONLY_A_REFUND = re.compile(
     "([ _-](succeeded|completed))?"
 )
 REFUND_TERMS = re.compile("deadline|until|policy|eligible|url")
-NOTHING = re.compile(r"\W*|[^1-9]*0[^1-9]*|false|f|no?|none|null|nil|n/a|\\n|not?[ _-].*")
+NOTHING = re.compile(r"\W*|[^0-9]*0[^1-9]*|false|f|no?|none|null|nil|n/a|\\n|not?[ _-].*")
 TOTALS = re.compile(r"((grand |sub)?totals?|sum|summe|gesamt)([: ].*)?|\(\d+ rows\)")
 
 
@@ -73,14 +77,15 @@ class Export:
         self._delimiter, self._header_line, self._header = self._find_header()
         unfinished = (n for n, text in enumerate(self._lines(), 1) if not text.endswith("\n"))
         self._unfinished_line = next(unfinished, None)
+        self.refund_columns = [
+            name for name in self._header if REFUND.search(name) and not REFUND_TERMS.search(name)
+        ]
 
     def __iter__(self) -> Iterator[Row]:
         places = [self._header.index(folded(name)) for name in self._names]
         first_response_cell = len(places) - len(self._layout.response)
         columns = list(enumerate(self._header))
-        refunds = [
-            n for n, name in columns if REFUND.search(name) and not REFUND_TERMS.search(name)
-        ]
+        refunds = [n for n, name in columns if name in self.refund_columns]
         kinds = [places[2], *(n for n, name in columns if name.endswith(("type", "category")))]
         kinds = [n for n in kinds if n not in refunds]
         for line, record, cut_place in self._records():
@@ -89,14 +94,15 @@ class Export:
             cells = [record[place].strip() for place in places]
             reference, payment, status = normalize("NFC", cells[0]), cells[1], cells[2]
             if self._layout.pattern:
-                found = set(self._layout.pattern.findall(reference))
+                is_short = len(reference) <= MAX_PATTERN_CHARACTERS
+                found = set(self._layout.pattern.findall(reference) if is_short else ())
                 reference = found.pop() if len(found) == 1 else ""
             time, response = " ".join(cells[3:first_response_cell]), cells[first_response_cell:]
             row = Row(
                 line,
                 reference,
                 payment,
-                folded(status),
+                sys.intern(folded(status)),
                 time,
                 tuple(response),
                 may_be_cut=cut_place is not None and cut_place <= max(places + refunds),
@@ -105,7 +111,8 @@ class Export:
                 refund_signs=frozenset(
                     (self._header[n], "1" if re.search(r"\d", record[n]) else folded(record[n]))
                     for n in signs
-                ),
+                )
+                or NO_SIGNS,
                 digest=hash(tuple(record)),
             )
             if not _is_totals(row, record):
@@ -118,6 +125,8 @@ class Export:
         return io.TextIOWrapper(io.BytesIO(self._bytes), encoding, errors="replace")
 
     def _find_header(self) -> tuple[str, int, list[str]]:
+        if not self._bytes.strip():
+            raise Refused(f"{self.path} is empty; export it again")
         missing = self._names
         for line, text in enumerate(islice(self._lines(), MAX_TITLE_LINES + 1), 1):
             if "\0" in text:

@@ -5,13 +5,14 @@ import json
 import re
 from pathlib import Path
 
+import findings
 from errors import Refused
 from evidence import Evidence
 from export import Row
 from keys import Key
 from verdicts import Absent, Check, Ran, Verdict
 
-FILES = ("absent.csv", "absent-5xx.csv", "ran.csv", "check.csv")
+FILES = ("absent.csv", "absent-5xx.csv", "ran.csv", "check.csv", findings.FILE)
 PLACEHOLDER = re.compile(r"\$\{(.+?)\}")
 STRING_OR_PLACEHOLDER = re.compile(r'"(?:\\.|[^"\\])*"|' + PLACEHOLDER.pattern)
 JSON_NUMBER = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?")
@@ -81,17 +82,17 @@ def write(
                 absent[absent_file(key)].append(attempt)
             case Check(why):
                 rows = dict.fromkeys(f"{e.row.id} ({e.row.status})" for e in evidence.of(key))
-                facts = [_as_text(key.reference), _as_text(" ".join(list(rows)[:10]))]
+                facts = [as_text(key.reference), as_text(" ".join(list(rows)[:10]))]
                 # `resolve` refuses this status, and `release` refuses a row with any status.
                 check.append([*attempt, "?", "", why, *facts, str(key.status or "")])
     folder.mkdir(parents=True, exist_ok=True)
-    _write_table(folder / "check.csv", check)
-    _write_table(folder / "ran.csv", ran)
+    write_table(folder / "check.csv", check)
+    write_table(folder / "ran.csv", ran)
     for name, table in absent.items():
-        _write_table(folder / name, table)
+        write_table(folder / name, table)
 
 
-def _write_table(path: Path, rows: list[list[str]]) -> None:
+def write_table(path: Path, rows: list[list[str]]) -> None:
     """Writes the whole file or none, because a line that is cut off could lose its token."""
     partial = path.with_suffix(".partial")
     with partial.open("w", encoding="utf-8-sig", newline="") as file:
@@ -99,7 +100,7 @@ def _write_table(path: Path, rows: list[list[str]]) -> None:
     partial.replace(path)
 
 
-def _as_text(value: str) -> str:
+def as_text(value: str) -> str:
     """Keeps a spreadsheet from running or rounding a value that a client chose."""
     printable = "".join(character if character.isprintable() else " " for character in value)
     return "'" + printable.replace(";", ";'") if value else ""

@@ -30,14 +30,25 @@ class Result:
     files: dict[str, list[dict[str, str]]]
 
 
+def table(path: Path) -> list[dict[str, str]]:
+    return list(csv.DictReader(path.read_text("utf-8-sig").splitlines()))
+
+
+def charged(folder: Path, *results: str) -> Result:
+    """Joins these folders of results. The list is the file `charged`."""
+    path = folder / "charged.csv"
+    command = [sys.executable, "-B", str(SCRIPT.with_name("charged.py")), f"--out={path}", *results]
+    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+    assert "Traceback" not in done.stderr, done.stderr
+    files = {"charged": table(path)} if path.exists() else {}
+    return Result(done.returncode, done.stdout + done.stderr, files)
+
+
 def reconcile(folder: Path, *more: str, **options: str) -> Result:
     """Reads `export.csv` and `keys.json` in the folder."""
     named = [f"--{name}={value}" for name, value in (OPTIONS | options).items()]
     command = [sys.executable, "-B", "-S", str(SCRIPT), "export.csv", *more, *named]
     done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
     assert "Traceback" not in done.stderr, done.stderr
-    files = {
-        path.stem: list(csv.DictReader(path.read_text("utf-8-sig").splitlines()))
-        for path in folder.glob("result/*")
-    }
+    files = {path.stem: table(path) for path in folder.glob("result/*.csv")}
     return Result(done.returncode, done.stdout + done.stderr, files)

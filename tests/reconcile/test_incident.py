@@ -2,37 +2,21 @@
 
 import csv
 import json
-import os
 import subprocess
-import tempfile
 import threading
 import time
-import unittest
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from pathlib import Path
 from typing import Any
 
+from gateway import CONFIG, WithGateway
 from script import HEADER, reconcile
 
-TOKEN = "a-token-for-this-test-only"
 # The test must wait this long for the controls that follow the incident.
 TIMEOUT_SECONDS = 5
-CONFIG = """
-listen: { address: "127.0.0.1:%d" }
-admin: { address: "127.0.0.1:%d", token: "${file:token}" }
-ledger: { kind: embedded, embedded: { path: ./ledger.redb } }
-upstreams:
-  api: { endpoints: ["http://127.0.0.1:%d"], request_timeout: %ds }
-routes:
-  - name: charges
-    match: { path_prefix: / }
-    upstream: api
-    idempotency: { scope: none, store_key: always, references: { order: /order } }
-"""
 # What the API does with each order during the incident.
 FATES = {"paid": 210, "unsent": 30, "declined": 15, "refunded": 15, "pending": 15, "earlier": 15}
 
@@ -79,37 +63,10 @@ class Handler(BaseHTTPRequestHandler):
         pass
 
 
-class Incident(unittest.TestCase):
+class Incident(WithGateway):
     def start(self, template: str) -> None:
-        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.api = self.enterContext(Api())
-        threading.Thread(target=self.api.serve_forever).start()
-        self.addCleanup(self.api.shutdown)
-        self.program = str(Path(os.environ["ONCEGATE_BIN"]).resolve())
-        self.port = int(os.environ["ONCEGATE_WEEK_PORT"])
-        self.environment = os.environ | {"ONCEGATE_ADMIN_TOKEN": TOKEN}
-        (self.folder / "token").write_text(TOKEN)
-        config = template % (self.port, self.port + 1, self.api.server_port, TIMEOUT_SECONDS)
-        (self.folder / "oncegate.yaml").write_text(config)
-        log = self.folder / "gateway.log"
-        gateway = subprocess.Popen(
-            [self.program, "serve", "--config", "oncegate.yaml"],
-            cwd=self.folder,
-            env=self.environment,
-            stdout=self.enterContext(log.open("w")),
-            stderr=subprocess.STDOUT,
-        )
-        self.addCleanup(gateway.wait)
-        self.addCleanup(gateway.kill)
-        while self.keys("list").returncode != 0:
-            self.assertIsNone(gateway.poll(), log.read_text())
-            time.sleep(0.05)
-
-    def keys(self, *arguments: str) -> subprocess.CompletedProcess[str]:
-        command = [self.program, "keys", *arguments, f"--admin=http://127.0.0.1:{self.port + 1}"]
-        return subprocess.run(
-            command, cwd=self.folder, env=self.environment, capture_output=True, text=True
-        )
+        self.serve(self.api, template, TIMEOUT_SECONDS)
 
     def decide(self, action: str, name: str, *more: str) -> subprocess.CompletedProcess[str]:
         option = "--answers" if action == "resolve" else "--ids"

@@ -151,12 +151,12 @@ class Outage(Written):
         self.row("", 1000)
         self.assert_withheld(self.run_script(rows="17"), "line 18 of")
 
-    def test_all_strays_and_the_doubts_of_both_files_are_shown(self) -> None:
+    def test_twenty_strays_and_the_doubts_of_both_files_are_shown(self) -> None:
         for n in range(30):
             self.key(f"error{n}", 100 + n, status=500)
             self.row(f"stray{n}")
         result = self.run_script()
-        self.assert_withheld(result, "line 42 of")
+        self.assert_withheld(result, "line 32 of export.csv, and 10 more")
         self.assertIn("consecutive keys", result.output.partition("no absent-5xx.csv")[2])
 
     def test_a_covered_5xx_does_not_hide_that_no_unknown_key_is_covered(self) -> None:

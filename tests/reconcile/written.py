@@ -14,6 +14,12 @@ from script import HEADER, Result, reconcile
 # On this day, no control can show whether the day or the month comes first.
 START = datetime(2026, 5, 5, 13, 0, tzinfo=UTC)
 DAY = 86400
+# The second at which the keys are listed.
+LISTED = 4 * 3600
+
+
+def at(second: float) -> str:
+    return (START + timedelta(seconds=second)).isoformat()
 
 
 class Written(unittest.TestCase):
@@ -30,7 +36,7 @@ class Written(unittest.TestCase):
         self.row("0100")
 
     def key(self, order: str, second: int = 0, status: int = 0, **more: Any) -> str:
-        time, key = (START + timedelta(seconds=second)).isoformat(), f"{len(self.keys):064x}"
+        time, key = at(second), f"{len(self.keys):064x}"
         entry = {
             "id": key,
             "fencing_token": 7,
@@ -39,6 +45,11 @@ class Written(unittest.TestCase):
             "references": {"order": order} if order else {},
             "begun_at": None if status else time,
             "since": time,
+            "age_seconds": LISTED - second,
+            "expires_at": at(second + (DAY if status else 7 * DAY)),
+            "attempt": 1,
+            "cause": None if status else "timed-out",
+            "request": {"method": "POST", "path": "/charges"},
             "response": {"status": status} if status else None,
             "earlier_attempt_may_have_run": False,
             "may_still_run_seconds": 0,

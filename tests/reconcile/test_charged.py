@@ -1,0 +1,96 @@
+"""Tests the list of the payments that charged although their client saw an error."""
+
+from script import charged
+from written import Written, at
+
+
+class Charged(Written):
+    def compare(self, out: str = "result", **options: str) -> None:
+        self.rows.sort(key=lambda row: row[2])
+        self.run_script("", **{"out": out, "rows": str(len(self.rows))} | options)
+
+    def listed(self, *folders: str) -> dict[str, str]:
+        rows = charged(self.folder, *folders or ["result"]).files["charged"]
+        return {row["reference"].lstrip("'"): row["charged"] for row in rows}
+
+    def test_a_charge_that_only_the_provider_has_is_listed(self) -> None:
+        self.key("0300", 2, status=500)
+        self.key("never", 3, status=500)
+        self.compare("shop")
+        self.row("0200")
+        self.row("0300", 2, "pending")
+        self.compare("provider")
+        self.assertEqual(
+            self.listed("shop", "provider"), {"0100": "yes", "0200": "yes", "0300": "maybe"}
+        )
+        row = charged(self.folder, "shop", "provider").files["charged"][1]
+        self.assertEqual(
+            (row["key_id"], row["error"], row["shop"], row["provider"]),
+            (self.absent, "timed-out", "no payment", "'p0200 (paid)"),
+        )
+
+    def test_a_retry_with_a_new_key_explains_only_its_own_payment(self) -> None:
+        for order in ("once", "twice", "one-id", "soft-decline"):
+            self.key(order, 10, status=500)
+            self.key(order, 15, status=200)
+            self.row(order, 15, "declined" if order == "soft-decline" else "paid")
+        self.row("twice", 10, payment="first")
+        self.row("one-id", 10)
+        self.row("soft-decline", 10, payment="charged")
+        self.compare()
+        self.assertEqual(
+            self.listed(), dict.fromkeys(("0100", "twice", "one-id", "soft-decline"), "yes")
+        )
+
+    def test_another_step_of_the_order_explains_no_payment(self) -> None:
+        self.key("created", 8, status=201)
+        self.key("cancelled", 12, status=200, request={"method": "POST", "path": "/cancel"})
+        for order in ("created", "cancelled"):
+            self.key(order, 10, status=500)
+            self.row(order, 8)
+        self.compare()
+        self.assertEqual(self.listed(), dict.fromkeys(("0100", "created", "cancelled"), "yes"))
+
+    def test_only_a_key_that_the_export_clears_stays_off_the_list(self) -> None:
+        self.key("declined")
+        self.row("declined", 1, "declined")
+        self.key("awaits", awaits_retry_until=at(9000))
+        self.key("awaits-paid", awaits_retry_until=at(9000))
+        self.row("awaits-paid")
+        self.key("")
+        self.key("resent", earlier_attempt_may_have_run=True)
+        self.key("hangs", state="in_progress", cause=None)
+        self.key("outside", 2000)
+        self.key("late")
+        self.row("late", 200)
+        self.compare(until=at(3000))
+        self.assertEqual(
+            self.listed(),
+            {"0100": "yes", "awaits-paid": "yes"}
+            | dict.fromkeys(("", "resent", "hangs", "outside", "late"), "maybe"),
+        )
+
+    def test_one_odd_row_concerns_the_keys_near_it_and_a_wrong_count_all(self) -> None:
+        for second in (*range(4700, 4705), *range(5300, 5305)):
+            self.key(f"c{second}", second, status=201)
+            self.row(f"c{second}", second)
+        self.key("distant", 5000)
+        self.compare(rows="99")
+        self.assertEqual(self.listed(), {"0100": "yes", "0200": "maybe", "distant": "maybe"})
+        self.row("stray", 20)
+        self.compare()
+        self.assertEqual(self.listed(), {"0100": "yes", "0200": "maybe"})
+        self.rows = [row for row in self.rows if row[1] != "stray"]
+        self.key("missing", 5010, status=201)
+        self.compare()
+        self.assertEqual(self.listed(), {"0100": "yes", "distant": "maybe"})
+
+    def test_a_missing_or_different_run_gives_no_list(self) -> None:
+        self.compare("shop")
+        self.assertEqual(self.listed("shop"), {"0100": "yes"})
+        self.key("newer", 5)
+        self.compare("provider")
+        for other, reason in (("provider", "different keys"), ("nothing", "no whole result")):
+            result = charged(self.folder, "shop", other)
+            self.assertEqual((result.code, result.files), (1, {}))
+            self.assertIn(reason, result.output)
