@@ -186,6 +186,9 @@ prometheusRule:
   labels: {}
   # The URL of your copy of the folder docs/. Each alert's `runbook_url` links to runbook.md there.
   docsUrl: ""
+  # The severity of OncegateKeysUnknown. Write `ticket` if you run the daily routine of
+  # docs/guide/settle-an-api-outage.md. An outage still pages.
+  keysUnknownSeverity: page
 
 # A ConfigMap that the sidecar of the Grafana chart finds.
 dashboard:

@@ -355,6 +355,13 @@ diff <(sed -n 's|^ *runbook_url: docs/||p' "$chart/rules/oncegate.yaml") \
   <(sed -n 's|^ *runbook_url: https://example.com/manual/||p' "$work/labelled.yaml") || fail "an alert ignores docsUrl"
 ok "alerts link to docsUrl"
 
+alerts=(--set prometheusRule.enabled=true --show-only templates/prometheusrule.yaml)
+diff <(render "${alerts[@]}" | sed '/alert: OncegateKeysUnknown$/,/runbook_url/s/severity: page/severity: ticket/') \
+  <(render "${alerts[@]}" --set prometheusRule.keysUnknownSeverity=ticket) >&2 ||
+  fail "keysUnknownSeverity must change the severity of OncegateKeysUnknown, and nothing else"
+refuses keysUnknownSeverity --set prometheusRule.keysUnknownSeverity=tiket
+ok "one value makes unknown keys a ticket"
+
 # shellcheck source=tests/chart/upgrades.sh
 source tests/chart/upgrades.sh
 

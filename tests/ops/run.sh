@@ -7,7 +7,7 @@
 #                           alerts must fire, and the queries of the dashboard must return data
 #   tests/ops/run.sh --install  only installs what both parts need
 #
-# Needs prometheus, jq and curl. As root on Debian it installs them. SECONDS_OF_LOAD sets the length
+# Needs prometheus, amtool, jq and curl. As root on Debian it installs them. SECONDS_OF_LOAD sets the length
 # of the load.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
@@ -33,11 +33,27 @@ check_files() {
   check_groups
   # Most of its time would go into garbage collection.
   (cd charts/oncegate/rules-test && GOGC=800 promtool test rules ./*.yaml)
+  check_routing
   check_dashboard
   queries | jq -Rn '{groups: [{name: "dashboard", rules: [inputs] | to_entries
     | map({record: "panel:\(.key)", expr: .value})}]}' >"$work/dashboard.yaml"
   promtool check rules "$work/dashboard.yaml"
   check_unit
+}
+
+# The runbook's routes for Alertmanager send only the page for unknown keys elsewhere.
+check_routing() {
+  local alert severity wanted
+  sed -n '/^# alertmanager.yml/,/^receivers:/p' docs/runbook.md >"$work/alertmanager.yml"
+  while read -r alert severity wanted; do
+    amtool config routes test --config.file "$work/alertmanager.yml" --verify.receivers "$wanted" \
+      "alertname=$alert" "severity=$severity" >"$work/route" 2>&1 || fail "the runbook's route for $alert: $(<"$work/route")"
+  done <<ROUTES
+OncegateKeysUnknown page tickets
+OncegateFailuresStored ticket tickets
+OncegateUpstreamFails page pager
+OncegateNothingSucceeds page pager
+ROUTES
 }
 
 check_dashboard() {
@@ -227,7 +243,7 @@ check_live() {
   echo "ops: three alerts fired, $asked queries returned data, and each of $keys keys ran once"
 }
 
-tests/tools/apt.sh prometheus=promtool systemd=systemd-analyze jq curl
+tests/tools/apt.sh prometheus=promtool prometheus-alertmanager=amtool systemd=systemd-analyze jq curl
 case ${1:-all} in
 --install) tests/servers/install.sh zookeeper postgres ;;
 files) check_files ;;

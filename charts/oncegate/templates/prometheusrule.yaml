@@ -8,6 +8,8 @@ metadata:
     {{- include "oncegate.labelsWith" (list $ $.Values.prometheusRule.labels) | nindent 4 }}
 spec:
   {{- $docs := $.Values.prometheusRule.docsUrl | default "docs" | trimSuffix "/" }}
-  {{- replace "runbook_url: docs/" (printf "runbook_url: %s/" $docs) . | nindent 2 }}
+  {{- $severity := $.Values.prometheusRule.keysUnknownSeverity | default "page" }}
+  {{- $rules := regexReplaceAll `(?s)(- alert: OncegateKeysUnknown\s.*?labels: \{ severity: )page` . (printf "${1}%s" $severity) }}
+  {{- replace "runbook_url: docs/" (printf "runbook_url: %s/" $docs) $rules | nindent 2 }}
 {{- end }}
 {{- end }}
