@@ -1,14 +1,13 @@
-"""The failing API and its clients. They use asyncio, because thousands of payments wait at once."""
+"""The clients of the failing API. They use asyncio, because thousands of payments wait at once."""
 
 import asyncio
 import json
 import random
-from collections import Counter
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 
-CALL_SECONDS = 0.1
-BAD_CALLER = "merchant-with-a-bad-batch"
+from outage_incidents import PATHS
+
 # As in the loop of docs/use-cases/write-a-client.md.
 DEADLINE_SECONDS, TIMEOUT_SECONDS, MAX_PAUSE_SECONDS = 600, 60, 30
 # The gateway's errors about a payment that it has sent. Its other errors are refusals.
@@ -32,64 +31,12 @@ def message(first: str, headers: dict[str, str], body: object) -> bytes:
     return "\r\n".join([first, *lines, "", text]).encode()
 
 
-class Api:
-    """Counts the calls and the charges of each order."""
-
-    def __init__(self, port: int, keeps_keys: bool) -> None:
-        self.port, self.keeps_keys = port, keeps_keys
-        self.incident: str | None = None
-        self.calls, self.charges = Counter[str](), Counter[str]()
-        self.kept: set[str | None] = set()
-        self.random = random.Random(1)
-
-    async def listen(self) -> None:
-        self.server = await asyncio.start_server(self.serve, "127.0.0.1", self.port, backlog=1024)
-
-    def fail(self, incident: str) -> None:
-        self.incident = incident
-        if incident == "502":
-            self.server.close()
-
-    async def repair(self) -> None:
-        self.incident = None
-        if not self.server.is_serving():
-            await self.listen()
-
-    async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        # The end of the benchmark cancels idle connections, which Python 3.11 would log.
-        with closing(writer), suppress(OSError, EOFError, asyncio.CancelledError):
-            while True:
-                path, headers, body = await read(reader)
-                order = None if path == "/healthz" else json.loads(body)["order_id"]
-                status = await self.charge(order, headers) if order else 200
-                # A call that runs when an outage begins has charged, but fails.
-                if self.incident == "502":
-                    return
-                if self.incident == "500":
-                    status = 500
-                echo = {name: it for name, it in headers.items() if name == "idempotency-receipt"}
-                writer.write(message(f"HTTP/1.1 {status} Done", echo, {"order_id": order}))
-
-    async def charge(self, order: str, headers: dict[str, str]) -> int:
-        self.calls[order] += 1
-        if self.incident == "503":
-            self.incident = None
-            return 503
-        is_unlucky = self.incident == "random" and self.random.random() < 0.1
-        if self.incident == "500" or is_unlucky or headers["x-api-key"] == BAD_CALLER:
-            return 500
-        key = headers.get("idempotency-key" if self.keeps_keys else "idempotency-receipt")
-        if key is None or key not in self.kept:
-            self.kept.add(key)
-            self.charges[order] += 1
-        is_slow = self.incident == "slow"
-        await asyncio.sleep(self.random.uniform(35, 55) if is_slow else CALL_SECONDS)
-        return 201
-
-
 @dataclass
 class Payment:
-    order: str
+    """One key, with all its tries."""
+
+    operation: str
+    number: int
     caller: str
     # Counts from the start of the incident.
     start_seconds: float = 0
@@ -98,6 +45,11 @@ class Payment:
     is_confirmed: bool = False
     is_spoiled: bool = False
     was_refused: bool = False
+
+    @property
+    def order(self) -> str:
+        """Is also the key."""
+        return f"{self.operation}-{self.number}"
 
     async def pay(self, ports: list[int]) -> None:
         """Retries like the loop in docs/use-cases/write-a-client.md. Each try goes to a random port."""
@@ -112,7 +64,8 @@ class Payment:
     async def attempt(self, port: int) -> str | None:
         """Returns `Retry-After`, which can be empty, or None if the client should stop."""
         own = {"Host": "api.example.com", "X-Api-Key": self.caller, "Idempotency-Key": self.order}
-        request = message("POST /v1/charges HTTP/1.1", own, {"order_id": self.order, "amount": 500})
+        path = PATHS[self.operation].format(number=self.number)
+        request = message(f"POST {path} HTTP/1.1", own, {"order_id": self.order, "amount": 500})
         try:
             async with asyncio.timeout(TIMEOUT_SECONDS):
                 reader, writer = await asyncio.open_connection("127.0.0.1", port)

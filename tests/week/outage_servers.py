@@ -3,17 +3,19 @@
 import os
 import shutil
 import subprocess
+from collections.abc import Iterator
+from typing import Any
+from urllib.parse import quote
 
-from processes import FIRST_PORT, ROOT, WORK, Server
-
-PORTS = iter(range(FIRST_PORT, FIRST_PORT + 100))
+from processes import ROOT, WORK, Server
+from wire import send
 
 # What each set-up adds to the flags of `init`. The set-up `direct` has no gateway.
 FLAGS = {
     "init": [],
-    "quiet": [],
     "health": ["--health=/healthz"],
     "keeps-keys": ["--api-keeps-keys=24h"],
+    "resend-500": ["--api-keeps-keys=24h", "--resend-500"],
     "not-sent": [],
     "receipts": ["--receipts"],
 }
@@ -25,14 +27,23 @@ def replaced(text: str, old: str, new: str) -> str:
     return text.replace(old, new)
 
 
-def gateway(row: str, setup: str, api_port: int) -> Server:
+def missing_flags(setup: str) -> list[str]:
+    """Returns the flags of the set-up that the binary's `init` lacks, as in an older release."""
+    command = [os.environ["ONCEGATE_BIN"], "init", "--help"]
+    offered = subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()
+    names = (flag.partition("=")[0] for flag in FLAGS.get(setup, []))
+    return [name for name in names if name not in offered]
+
+
+def gateway(row: str, setup: str, api_ports: list[int], ports: Iterator[int]) -> Server:
     """The gateways of a row share their secrets and their root in ZooKeeper."""
-    binary, port, admin_port = os.environ["ONCEGATE_BIN"], next(PORTS), next(PORTS)
+    binary, port, admin_port = os.environ["ONCEGATE_BIN"], next(ports), next(ports)
     file = WORK / row / str(port) / "oncegate.yaml"
     file.parent.mkdir(parents=True)
     init = [binary, "init", f"--config={file}", "--recipe=keys", *FLAGS[setup]]
     init += ["--path=/v1/charges", "--caller=X-Api-Key", "--order=/order_id", "--amount=/amount"]
-    init += [f"--upstream=http://127.0.0.1:{api_port}", f"--listen={port}", f"--admin={admin_port}"]
+    init += [f"--upstream=http://127.0.0.1:{api_port}" for api_port in api_ports]
+    init += [f"--listen={port}", f"--admin={admin_port}"]
     init += ["--ledger=zookeeper", f"--store={os.environ['ONCEGATE_TEST_ZK']}/{row}"]
     ran = subprocess.run(init, stdin=subprocess.DEVNULL, capture_output=True, text=True)
     if ran.returncode != 0:
@@ -52,8 +63,26 @@ def gateway(row: str, setup: str, api_port: int) -> Server:
     return server
 
 
-def nginx(row: str, setup: str, api_port: int) -> Server:
-    port = next(PORTS)
+def listed_keys(server: Server, query: str) -> Iterator[dict[str, Any]]:
+    after = ""
+    while True:
+        response = send(server.ready_port, "GET", f"/api/v1/keys?limit=1000&{query}{after}")
+        if response.status != 200:
+            raise RuntimeError(f"{server.name} can't list its keys: {response.body!r}")
+        page = response.json()
+        yield from page["keys"]
+        if page["next"] is None:
+            return
+        after = f"&after={quote(page['next'])}"
+
+
+def left_to_a_person(server: Server) -> set[str]:
+    """Returns the orders with a stored 5xx, and those of the unknown keys that await no retry."""
+    unknown = [it for it in listed_keys(server, "state=unknown") if not it["awaits_retry_until"]]
+    return {it["references"]["order"] for it in [*unknown, *listed_keys(server, "status=5xx")]}
+
+
+def nginx(row: str, setup: str, api_port: int, port: int) -> Server:
     site = (
         (ROOT / "docs/operations/api-timeouts-and-health.md")
         .read_text()
