@@ -135,7 +135,8 @@ def outage(gateway: Gateway) -> Iterator[str]:
         headers = {"Idempotency-Key": name, "X-Api-Key": name, "X-Order": ending}
         return ask(gateway.address, "POST", "/raw", headers, "{}")[0].status
 
-    until("a refusal", lambda: pay("failed") == 502)
+    # 0.7.0 refuses with 502, and later releases with 503.
+    until("a refusal", lambda: pay("failed") in (502, 503))
     yield from members(gateway.operate("/api/v1/status")[1], "admin GET /api/v1/status ")
     until("a trial", lambda: pay("paid") == 201)
 
