@@ -165,6 +165,11 @@ fn successes_and_failures_that_releases_counted_are_read_back() {
 }
 
 #[test]
+fn a_response_that_a_release_stored_as_provisional_is_replayed() {
+    check_with("provisional.py", "check", "provisional");
+}
+
+#[test]
 fn exports_of_releases_are_imported_whole_and_no_key_runs_again() {
     check_with("ledgers.py", "check-export", "export.gz");
 }

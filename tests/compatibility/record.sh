@@ -5,8 +5,8 @@
 #
 # FOLDER has a folder with an oncegate.yaml for each ledger. An earlier recording in it is replaced.
 # A failover is recorded only if the folder postgres/stopped exists, and an idle old primary only if
-# postgres/idle does. A ledger with the folders short-lived, other-headers or successes gets only those
-# recordings. One whose oncegate.yaml has the line `# interface only` gets only interface.txt.
+# postgres/idle does. A ledger with the folders short-lived, other-headers, successes or provisional gets only
+# those recordings. One whose oncegate.yaml has the line `# interface only` gets only interface.txt.
 # The example configurations and some log targets come from this source, so BINARY must be its build.
 set -euo pipefail
 
@@ -56,7 +56,7 @@ rm -rf -- "$folder/config"
 ledgers=("$folder"/*/oncegate.yaml)
 ledgers=("${ledgers[@]%/*}")
 declare -A is_recorded=()
-for kind in short-lived other-headers successes; do
+for kind in short-lived other-headers successes provisional; do
   chosen=()
   for ledger in "${ledgers[@]##*/}"; do
     if [[ -d $folder/$ledger/$kind ]]; then chosen+=("$ledger") is_recorded[$ledger]=yes; fi

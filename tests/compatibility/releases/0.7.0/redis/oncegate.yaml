@@ -1,0 +1,22 @@
+listen: { address: "127.0.0.1:0" }
+admin: { address: "127.0.0.1:0" }
+gateway_id: released
+log: { level: "${LOG:-info}" }
+key_secret: the-secret-of-this-recording
+answer_secrets:
+  - "${FIRST_SECRET:-dGhlIG5ld2VyIHNlY3JldCwgb25seSBmb3IgdGVzdHM=}"
+  - "${SECOND_SECRET:-dGhlIG9sZGVyIHNlY3JldCwgb25seSBmb3IgdGVzdHM=}"
+ledger:
+  kind: redis
+  timeout: "${TIMEOUT:-30s}"
+  redis: { hosts: ["${REDIS}"], prefix: "${PREFIX}", session_timeout: "${SESSION:-8s}" }
+upstreams:
+  api: { endpoints: ["${API}"] }
+routes:
+  - name: raw
+    match: { path_prefix: /raw }
+    upstream: api
+    idempotency:
+      scope: [X-Api-Key]
+      retention: { completed: 3650d, unknown: never }
+      max_stored_body: 256KiB
