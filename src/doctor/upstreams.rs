@@ -3,7 +3,7 @@
 use std::net::{SocketAddr, UdpSocket};
 
 use oncegate_core::{
-    domain::{Clock, Timestamp},
+    domain::{Clock, StatusRange, Timestamp},
     telemetry::Chain,
     tls::EXPIRES_SOON,
 };
@@ -14,8 +14,8 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     config::Model,
     gateway::proxy::{
-        Endpoint, KeyedConnections, ServerTls, Settings, check_health, examine, look_up,
-        speaks_only_http2,
+        Endpoint, HealthCheck, KeyedConnections, ServerTls, Settings, check_health, examine,
+        look_up, speaks_only_http2,
     },
 };
 
@@ -174,15 +174,33 @@ async fn check_address(
             Ok(()) => details.push("passes the health check".to_owned()),
             Err(error) => {
                 severity = Severity::Fail;
-                let (path, error) = (&check.path, Chain(&*error));
-                details.push(format!(
-                    "fails the health check of {path} ({error}); fix the API, or the upstream's \
-                     `health`"
-                ));
+                let (path, error) = (&check.path, Chain(&*error).to_string());
+                let advice = health_advice(&settings, &endpoint, address, check).await;
+                details.push(format!("fails the health check of {path} ({error}); {advice}"));
             }
         }
     }
     Checked { finding: Finding::new(severity, subject, details.join("; ")), is_trap: false }
+}
+
+/// Says what to do about a failed `check`. Asks again to find out whether the response is a 4xx, with
+/// which Django and Rails refuse a host that is not in their list.
+async fn health_advice(
+    settings: &Settings,
+    endpoint: &Endpoint,
+    address: SocketAddr,
+    check: &HealthCheck,
+) -> String {
+    let refusal = HealthCheck { status: StatusRange::Class(4), ..check.clone() };
+    let expecting_refusal = Settings { health: Some(refusal), ..settings.clone() };
+    if check_health(&expecting_refusal, endpoint, address).await.is_err() {
+        return "fix the API, or the upstream's `health`".to_owned();
+    }
+    let host = check.host.as_deref().unwrap_or(&endpoint.host);
+    format!(
+        "if the API doesn't accept the host `{host}`, as with Django's ALLOWED_HOSTS, write one that it \
+         accepts into the upstream's `health.host`; otherwise correct `health.path`"
+    )
 }
 
 /// Describes a server's certificate. Returns whether it expires soon, too.

@@ -47,6 +47,29 @@ async fn without_a_healthy_server_keys_stay_free_and_other_requests_pass() {
     }
 }
 
+#[tokio::test]
+async fn after_a_4xx_the_doctor_names_the_setting_for_the_host() {
+    let upstream = Upstream::start();
+    upstream.health(|request| match request.header("host") {
+        Some("payments.test") => answer("200 OK", "", ""),
+        Some("down.test") => answer("503 Service Unavailable", "", ""),
+        Some(_) | None => answer("400 Bad Request", "", "this host is not allowed"),
+    });
+    for (host, wanted) in [
+        ("", "(the response is 400, not 200); if the API doesn't accept the host `127.0.0.1`"),
+        (", host: typo.test", "into the upstream's `health.host`"),
+        (", host: down.test", "(the response is 503, not 200); fix the API"),
+        (", host: payments.test", "passes the health check"),
+    ] {
+        let home = Home::new();
+        let settings = format!("idle_timeout: 10ms, health: {{ path: /healthz{host} }}");
+        home.write(&Config::to(upstream.address).upstream(&settings));
+        let doctor = run(&["doctor", "--config", home.file().to_str().unwrap()]).await;
+        let report = String::from_utf8([doctor.stdout, doctor.stderr].concat()).unwrap();
+        assert!(report.contains(wanted), "{report}");
+    }
+}
+
 /// No request can get lost on its connections.
 #[tokio::test]
 async fn the_doctor_does_not_warn_of_a_server_that_announces_the_end_of_each_connection() {
@@ -162,4 +185,36 @@ async fn a_server_that_was_taken_out_gets_the_payments_when_the_other_one_stops(
 
     assert_eq!(gateway.ask(&post("k")).await.status, 201);
     assert_eq!(one.executions("k"), 1);
+}
+
+#[tokio::test]
+async fn a_server_that_fails_payments_is_taken_out_although_it_answers_other_requests() {
+    for failure in [answer("500 Internal Server Error", "", "broken"), vec![Step::Close]] {
+        let failing = Upstream::scripted(move |request| {
+            if request.method == "GET" { answer("200 OK", "", "page") } else { failure.clone() }
+        });
+        let working = Upstream::start();
+        let servers = Config::to_all([failing.address, working.address]);
+        let (gateway, _home) = Gateway::start(&servers.rules("circuit_breaker: true")).await;
+        let endpoint = failing.address.to_string();
+        let mut spoiled = 0;
+        for number in 0.. {
+            let payment = post(&format!("k-{number}")).caller(&format!("caller-{number}"));
+            spoiled += u32::from(gateway.ask(&payment).await.status >= 500);
+            // Two more, so that the servers still take turns at the payments.
+            for _ in 0..2 {
+                assert!(gateway.ask(&get("/")).await.status < 300);
+            }
+            // The first failure makes the route look at the servers, and five more take one out.
+            if spoiled == 6 {
+                break;
+            }
+        }
+        let event = gateway.logged_where("the ejection", |event| {
+            event["message"].as_str().is_some_and(|text| text.starts_with("protected calls fail"))
+        });
+        assert!(event.await["endpoint"].as_str().unwrap().contains(&endpoint));
+        assert!(gateway.ask(&post("later")).await.status < 300);
+        assert_eq!((failing.executions("later"), working.executions("later")), (0, 1));
+    }
 }
