@@ -55,6 +55,7 @@ mod ledger;
 mod ledger_file;
 mod ledger_id;
 mod limits;
+mod lists;
 mod lookups;
 mod many_keys;
 mod mistakes;

@@ -12,6 +12,9 @@ use crate::{admin::check_id_to_decide, cli::address::AdminAddress};
 #[derive(Debug, Subcommand)]
 pub(crate) enum Keys {
     /// List keys: first those in progress, then those that expire last.
+    ///
+    /// A list that fails exits with 1. It leaves JSON unfinished, and prints no table or CSV. While it
+    /// reads a long table or CSV, it keeps the rows in a temporary file, in the folder that `TMPDIR` names.
     List {
         #[command(flatten)]
         api: ApiArguments,
@@ -22,7 +25,7 @@ pub(crate) enum Keys {
         filter: Filter,
         /// The maximum number of keys.
         #[arg(long, value_name = "COUNT", default_value_t = 100,
-              value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+              value_parser = clap::value_parser!(u64).range(1..))]
         limit: u64,
         /// Continue a list, from the place that its last line names.
         #[arg(long, value_name = "PLACE")]

@@ -3,6 +3,7 @@
 mod arguments;
 mod batch;
 mod bulk;
+mod columns;
 mod counts;
 mod decide;
 mod erase;
@@ -11,6 +12,7 @@ mod filter;
 mod find;
 mod held_back;
 mod input;
+mod listing;
 mod pages;
 mod rebind;
 mod reload;
@@ -26,7 +28,7 @@ use serde_json::{Value, json};
 
 use self::{
     arguments::{ApiArguments, Decision, State},
-    pages::list,
+    pages::{Pages, list},
     token::Token,
 };
 pub(super) use self::{
@@ -67,12 +69,12 @@ pub(super) async fn run(command: &Keys, confirm: Confirm<'_>) -> Result<Output, 
     match command {
         Keys::List { api, state, filter, limit, after, csv } => {
             let query = filter.query(state.map(State::as_str));
-            let page = list(&client(api)?, &query, *limit, after.as_deref()).await?;
-            if *csv {
-                let note = table::omissions(&page).into_iter().map(|line| line + "\n").collect();
-                return Ok(Output { note, ..Output::text(file::write_csv(&page)) });
+            let pages = Pages::new(client(api)?, &query, *limit, after.as_deref());
+            match (api.json, csv) {
+                (_, true) => listing::print(pages, listing::Csv::default()).await,
+                (true, false) => listing::print(pages, listing::Json::default()).await,
+                (false, false) => listing::print(pages, listing::Table::default()).await,
             }
-            Ok(if api.json { Output::json(&page) } else { Output::text(table::keys(&page)) })
         }
         Keys::Show { api, id } => {
             let key = client(api)?.get(&format!("/keys/{id}")).await?;

@@ -2,13 +2,15 @@
 
 use serde_json::Value;
 
-type Column = (&'static str, fn(&Value) -> String);
+use super::columns::{Columns, NOTHING};
+
+pub(super) type Column = (&'static str, fn(&Value) -> String);
 
 /// Rows of a preview.
 pub(super) const SHOWN: usize = 20;
 
 /// Columns without any value are left out.
-const COLUMNS: [Column; 13] = [
+pub(super) const COLUMNS: [Column; 13] = [
     ("STATE", |key| word(&key["state"])),
     ("ROUTE", |key| word(&key["route"])),
     ("ATTEMPT", |key| word(&key["attempt"])),
@@ -37,7 +39,7 @@ const MATCH_COLUMNS: [Column; 9] = [
     ("ID", |key| word(&key["id"])),
 ];
 
-const NOTHING: &str = "-";
+pub(super) const NO_KEYS: &str = "no keys";
 
 const ADVICE: &str = "
 The request may have run. Look it up at the API, by its key, its request id or a reference. Then decide:
@@ -66,8 +68,7 @@ If nothing was paid and the request must run again: oncegate keys release --comp
 /// Formats a list of keys.
 pub(super) fn keys(page: &Value) -> String {
     let keys = page["keys"].as_array().map(Vec::as_slice).unwrap_or_default();
-    let mut lines = if keys.is_empty() { vec!["no keys".to_owned()] } else { rows(keys, &COLUMNS) };
-    lines.extend(omissions(page));
+    let lines = if keys.is_empty() { vec![NO_KEYS.to_owned()] } else { rows(keys, &COLUMNS) };
     lines.join("\n") + "\n"
 }
 
@@ -76,20 +77,22 @@ pub(super) fn matches(keys: &[Value]) -> String {
     if keys.is_empty() { String::new() } else { rows(keys, &MATCH_COLUMNS).join("\n") + "\n" }
 }
 
-fn rows(keys: &[Value], columns: &[Column]) -> Vec<String> {
-    let has_value = |(_, cell): &&Column| keys.iter().any(|key| cell(key) != NOTHING);
-    let columns: Vec<&Column> = columns.iter().filter(has_value).collect();
-    let titles: Vec<String> = columns.iter().map(|(title, _)| (*title).to_owned()).collect();
-    let cells = |key| columns.iter().map(|(_, cell)| cell(key)).collect::<Vec<_>>();
-    let rows: Vec<Vec<String>> = std::iter::once(titles).chain(keys.iter().map(cells)).collect();
-    aligned(&rows)
+fn rows(keys: &[Value], wanted: &[Column]) -> Vec<String> {
+    let rows: Vec<_> = keys.iter().map(|key| cells(key, wanted)).collect();
+    let mut columns = columns(wanted);
+    for row in &rows {
+        columns.measure(row);
+    }
+    let lines = rows.iter().map(|row| columns.line(row.iter().map(String::as_str)));
+    std::iter::once(columns.header()).chain(lines).collect()
 }
 
-/// Says which keys a list lacks.
-pub(super) fn omissions(page: &Value) -> Vec<String> {
-    let unreadable = page["unreadable"].as_array().into_iter().flatten();
-    let more = page["next"].as_str().map(|next| format!("there are more: --after {next}"));
-    unreadable.map(|id| format!("unreadable: {}", word(id))).chain(more).collect()
+pub(super) fn columns(wanted: &[Column]) -> Columns {
+    Columns::new(wanted.iter().map(|(title, _)| *title))
+}
+
+pub(super) fn cells(key: &Value, wanted: &[Column]) -> Vec<String> {
+    wanted.iter().map(|(_, cell)| cell(key)).collect()
 }
 
 fn request(key: &Value) -> String {
@@ -277,6 +280,9 @@ pub(super) fn word(value: &Value) -> String {
         Value::String(text) => text.clone(),
         Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => value.to_string(),
     };
+    if !text.contains(is_control) {
+        return text;
+    }
     text.chars().map(|c| if is_control(c) { char::REPLACEMENT_CHARACTER } else { c }).collect()
 }
 

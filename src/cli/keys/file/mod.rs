@@ -5,7 +5,7 @@
 
 mod line;
 mod row;
-mod sheet;
+pub(super) mod sheet;
 #[cfg(test)]
 mod tests;
 
@@ -14,7 +14,7 @@ use std::{borrow::Cow, path::Path};
 use self::row::Line;
 pub(super) use self::{
     row::{Expected, Row, check_json},
-    sheet::{write as write_csv, write_with_results as write_csv_with_results},
+    sheet::write_with_results as write_csv_with_results,
 };
 use super::{Failed, input, table::SHOWN, usage};
 

@@ -9,7 +9,7 @@ use super::row::{self, DELIMITERS, Expected, Line, Lines, MAX_TITLES, TOKEN_PREF
 use crate::cli::keys::table::word;
 
 /// The columns that help to find a payment at the API, with their places in a key.
-const FACTS: [(&str, &str); 9] = [
+pub(in crate::cli::keys) const FACTS: [(&str, &str); 9] = [
     ("state", "/state"),
     ("route", "/route"),
     ("since", "/since"),
@@ -30,48 +30,62 @@ enum Column {
     Other,
 }
 
-/// Formats a list of keys. The operator fills in `status` and `body`. References come last, so that the
-/// other columns are always in the same place.
-pub(in crate::cli::keys) fn write(page: &Value) -> String {
-    write_facts(page, &FACTS)
-}
-
-/// Adds the status of each stored response, as the column `result`.
+/// Formats keys, and adds the status of each stored response, as the column `result`.
 pub(in crate::cli::keys) fn write_with_results(page: &Value) -> String {
-    write_facts(page, &[&FACTS[..], &[("result", "/response/status")]].concat())
-}
-
-fn write_facts(page: &Value, facts: &[(&str, &str)]) -> String {
     const INFALLIBLE: &str = "rows of text and of equal length are written to memory";
+    let facts = [&FACTS[..], &[("result", "/response/status")]].concat();
     let mut writer = Writer::from_writer(Vec::new());
-    let names = ["id", "fencing_token"].into_iter().chain(facts.iter().map(|(name, _)| *name));
     let keys = page["keys"].as_array().map(Vec::as_slice).unwrap_or_default();
     let references = keys.iter().filter_map(|key| key["references"].as_object());
     let references: BTreeSet<&String> = references.flat_map(|it| it.keys()).collect();
-    let names = names.chain(["status", "body"]).map(str::to_owned);
-    let titles = references.iter().map(|name| format!("ref.{name}"));
-    writer.write_record(names.chain(titles)).expect(INFALLIBLE);
-    let cell = |fact: Option<&Value>| {
-        fact.filter(|it| !it.is_null()).map(|it| as_text(&word(it))).unwrap_or_default()
-    };
+    writer.write_record(titles(&facts, references.iter().copied())).expect(INFALLIBLE);
     for key in keys {
-        let mut cells = vec![word(&key["id"]), format!("{TOKEN_PREFIX}{}", key["fencing_token"])];
-        cells.extend(facts.iter().map(|(_, pointer)| cell(key.pointer(pointer))));
-        cells.extend([String::new(), String::new()]);
+        let mut cells = fixed_cells(key, &facts);
         cells.extend(references.iter().map(|name| cell(key["references"].get(name))));
         writer.write_record(cells).expect(INFALLIBLE);
     }
     String::from_utf8(writer.into_inner().expect(INFALLIBLE)).expect(INFALLIBLE)
 }
 
+/// The operator fills in `status` and `body`. References come last, so that the other columns are always
+/// in the same place.
+pub(in crate::cli::keys) fn titles<'a>(
+    facts: &[(&str, &str)],
+    references: impl Iterator<Item = &'a String>,
+) -> Vec<String> {
+    let names = ["id", "fencing_token"].into_iter().chain(facts.iter().map(|(name, _)| *name));
+    let names = names.chain(["status", "body"]).map(str::to_owned);
+    names.chain(references.map(|name| format!("ref.{name}"))).collect()
+}
+
+/// The cells of a key that come before its references.
+pub(in crate::cli::keys) fn fixed_cells(key: &Value, facts: &[(&str, &str)]) -> Vec<String> {
+    // `Value::pointer` would copy each name.
+    let fact = |place: &str| place.split('/').skip(1).try_fold(key, |value, name| value.get(name));
+    let mut cells = vec![word(&key["id"]), format!("{TOKEN_PREFIX}{}", key["fencing_token"])];
+    cells.extend(facts.iter().map(|(_, place)| cell(fact(place))));
+    cells.extend([String::new(), String::new()]);
+    cells
+}
+
+pub(in crate::cli::keys) fn cell(fact: Option<&Value>) -> String {
+    fact.filter(|it| !it.is_null()).map(|it| as_text(&word(it))).unwrap_or_default()
+}
+
 /// Keeps a spreadsheet from running or rounding a value that a client chose. In many locales, a
 /// semicolon begins another cell.
 fn as_text(value: &str) -> String {
-    let parts = value.split(';').map(|part| {
+    let mut text = String::with_capacity(value.len() + 2);
+    for part in value.split(';') {
         let is_formula = part.trim_start_matches([' ', '"']).starts_with(['=', '+', '-', '@']);
-        if is_formula || is_converted(part) { format!("'{part}") } else { part.to_owned() }
-    });
-    parts.collect::<Vec<_>>().join(";")
+        if is_formula || is_converted(part) {
+            text.push('\'');
+        }
+        text.push_str(part);
+        text.push(';');
+    }
+    text.pop();
+    text
 }
 
 /// Whether a spreadsheet may take `cell` for a number, a date, a time or a truth value.

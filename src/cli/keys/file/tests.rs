@@ -3,7 +3,7 @@
 use oncegate_core::domain::FencingToken;
 use serde_json::json;
 
-use super::{Expected, Row, parse, write_csv};
+use super::{Expected, Row, parse, write_csv_with_results};
 
 fn row(status: Option<u16>, body: &str) -> Row {
     Row { id: "abcd".into(), token: Some(FencingToken::new(7)), status, body: body.into() }
@@ -83,7 +83,7 @@ fn a_mistake_names_its_line() {
 fn a_spreadsheet_neither_runs_nor_rounds_a_cell() {
     let request = json!({ "key": "=1+1;@a", "path": null });
     let key = json!({ "id": "abcd", "fencing_token": 7, "request": request, "request_id": "007" });
-    let text = write_csv(&json!({ "keys": [key] }));
-    assert_eq!(text.lines().nth(1), Some("abcd,t7,,,,,,,'=1+1;'@a,'007,,,"));
+    let text = write_csv_with_results(&json!({ "keys": [key] }));
+    assert_eq!(text.lines().nth(1), Some("abcd,t7,,,,,,,'=1+1;'@a,'007,,,,"));
     assert_eq!(rows(&text, Expected::Ids), [row(None, "")]);
 }
