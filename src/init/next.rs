@@ -15,6 +15,8 @@ use super::{
     shell::shell_word,
 };
 
+const TEST_HEALTH: &str = "the health check, because a failing one refuses all payments";
+
 pub(super) struct Next {
     /// This and `file` are quoted for a shell.
     program: String,
@@ -50,17 +52,15 @@ impl Next {
     }
 
     pub(super) fn notes(&self, draft: &Draft<'_>, outcome: Outcome) -> String {
-        let Self { program, file, .. } = self;
         let mut notes = draft.ask.warnings() + &draft.notes;
         notes.extend(draft.verifier.as_ref().and_then(login::warning));
-        notes += &outcome.notes(&shell_word(&self::program()));
+        notes += &outcome.notes(&shell_word(&program()));
         if let Some(verifier) = &draft.verifier {
             if verifier.needs_secret() {
                 let variable = FirstVerifier::CLIENT_SECRET;
                 notes.extend(["note: set ", variable, " to the client's secret\n"]);
             }
-            notes
-                .extend([format!("note: `{program} doctor --config {file}` tries the verifier\n")]);
+            notes.extend(["note: `", &self.doctor(), "` tries the verifier\n"]);
         }
         notes
     }
@@ -76,21 +76,41 @@ create the ledger, write the id that this prints into `ledger.id`, and start the
   {program} doctor --config {file}
 "
             )
-        } else if site.has_answer_secret() {
-            format!(
-                "wrote {file}, and its secrets into {private}; back them up, and start the gateway:\n\n"
-            )
-        } else if site.has_key_secret() {
-            format!(
-                "wrote {file}, and its secret into {private}; back it up, and start the gateway:\n\n"
-            )
         } else {
-            format!("wrote {file}; start the gateway:\n\n")
+            let wrote = if site.has_answer_secret() {
+                format!("wrote {file}, and its secrets into {private}; back them up, and")
+            } else if site.has_key_secret() {
+                format!("wrote {file}, and its secret into {private}; back it up, and")
+            } else {
+                format!("wrote {file};")
+            };
+            match site.health {
+                Some(_) => format!(
+                    "{wrote} test {TEST_HEALTH}; then start the gateway:\n\n  {}\n",
+                    self.doctor()
+                ),
+                None => format!("{wrote} start the gateway:\n\n"),
+            }
         };
         format!("{steps}  {program} serve --config {file}\n\n{}", self.last())
     }
 
-    pub(super) fn after_edits(&self, addition: &Addition, mut notes: String) -> String {
+    /// For a container, in which `doctor` can only run after the start. Empty without a health check.
+    pub(super) fn health_step(&self, site: FirstSite<'_>) -> String {
+        let step = site.health.map(|_| format!("test {TEST_HEALTH}:\n\n  {}\n\n", self.doctor()));
+        step.unwrap_or_default()
+    }
+
+    fn doctor(&self) -> String {
+        format!("{} doctor --config {}", self.program, self.file)
+    }
+
+    pub(super) fn after_edits(
+        &self,
+        addition: &Addition,
+        site: FirstSite<'_>,
+        mut notes: String,
+    ) -> String {
         let Self { program, file, .. } = self;
         let mut steps = addition.edits.clone();
         let word = |path: &Path| shell_word(&path.to_string_lossy());
@@ -105,6 +125,9 @@ create the ledger, write the id that this prints into `ledger.id`, and start the
         if !commands.is_empty() {
             let what = "Create the secrets, back them up, and keep them out of version control";
             steps.push(format!("{what}:\n\n  {}", commands.join("  ")));
+        }
+        if site.health.is_some() {
+            steps.push(format!("Test {TEST_HEALTH}:\n\n  {}\n", self.doctor()));
         }
         let check = format!("{program} check --config {file}");
         steps.push(if addition.needs_restart {

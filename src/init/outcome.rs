@@ -12,6 +12,7 @@ use super::{
 
 #[derive(Args, Clone, Copy, Debug)]
 #[group(id = "outcome", conflicts_with = "webhook")]
+#[expect(clippy::struct_excessive_bools, reason = "they are flags of the command line")]
 pub(super) struct Outcome {
     /// Your API records each `Idempotency-Receipt` with its payment. Then payments run exactly once.
     /// Also writes a `key_secret`, in `private` next to the new file.
@@ -22,6 +23,10 @@ pub(super) struct Outcome {
     #[arg(long, value_name = "DURATION", value_parser = kept_millis)]
     #[arg(conflicts_with_all = ["receipts", "key_from"])]
     pub(super) api_keeps_keys: Option<u64>,
+    /// You also guarantee that after a 500, your API has either done nothing, or returns that 500 again
+    /// without running. The gateway then sends the retry of a 500, too. Needs `--api-keeps-keys`.
+    #[arg(long)]
+    resend_500: bool,
     /// Your handlers fail if the body is missing or cut off. Then graceful restarts block no payment.
     #[arg(long)]
     pub(super) expect_continue: bool,
@@ -52,6 +57,23 @@ still running or has failed. For how long does it keep a key? Write a duration l
     ..Question::EXTRA
 };
 
+const RESEND_500: Question<'_> = Question {
+    text: "\
+The gateway can also send the retry of a 500. But many key middlewares forget a key after a 500, even if
+the handler has charged, and that retry then pays twice.
+After a 500, has your API either done nothing, or does it return that 500 again without running?",
+    flag: "--resend-500",
+    grammar: grammar::any,
+    example: "no",
+};
+
+/// What `--resend-500` asks for, in the file and in the messages.
+const GUARANTEE_500: &str =
+    "after a 500, the API has either done nothing, or returns that 500 again without running";
+
+const FORGOTTEN_KEYS: &str =
+    "many key middlewares forget a key after a 500, even if the handler has charged";
+
 const MINUTE_MILLIS: u64 = 60_000;
 
 /// Longer than `request_timeout`, so that the last resend ends before the API forgets its key.
@@ -66,6 +88,24 @@ const LAST_LINE: &str = "      store_key:";
 // === impl Outcome ===
 
 impl Outcome {
+    /// The parser could do this, but its error would not name the guarantee.
+    pub(super) fn check(self) -> Result<(), InitError> {
+        if !self.resend_500 || self.api_keeps_keys.is_some() {
+            return Ok(());
+        }
+        let mistake = if self.receipts {
+            "needs the guarantee of --api-keeps-keys; with --receipts, leave it out, because the \
+             gateway already sends the retry of a 500"
+                .to_owned()
+        } else {
+            format!(
+                "needs --api-keeps-keys, your guarantee that the API runs each key only once; you \
+                 then also guarantee that {GUARANTEE_500}"
+            )
+        };
+        Err(InitError::Mistake { flag: RESEND_500.flag, mistake })
+    }
+
     /// Asks unless a flag has answered.
     pub(super) fn asked(self, ask: Ask<'_>) -> Result<Self, InitError> {
         if self.has_setting() {
@@ -77,8 +117,12 @@ impl Outcome {
         };
         let word = QUESTION.answer_or("", None, ask, mistake)?;
         let kept = |answer: &str| (answer != NONE).then(|| kept_millis(answer)).transpose();
+        let api_keeps_keys = if word == "keys" { KEPT.read(None, ask, kept)? } else { None };
+        // A script's next line belongs to another question.
+        let offers_500 = api_keeps_keys.is_some() && ask.has_person();
         Ok(Self {
-            api_keeps_keys: if word == "keys" { KEPT.read(None, ask, kept)? } else { None },
+            api_keeps_keys,
+            resend_500: offers_500 && RESEND_500.is_yes(None, ask)?,
             receipts: word == "receipts",
             expect_continue: word == "body",
             wants_probe: word == "search",
@@ -123,7 +167,10 @@ impl Outcome {
             text.extend(added.map(|(_, line)| *line));
         }
         let is_lost = self.has_setting() && !file.contains(LAST_LINE);
-        if is_lost { Err(InitError::RecipeLacks(LAST_LINE.trim().to_owned())) } else { Ok(text) }
+        if is_lost {
+            return Err(InitError::RecipeLacks(LAST_LINE.trim().to_owned()));
+        }
+        if self.resend_500 { with_unknown_500(&text) } else { Ok(text) }
     }
 
     pub(super) fn notes(self, program: &str) -> String {
@@ -132,8 +179,9 @@ impl Outcome {
         } else if let Some(millis) = self.api_keeps_keys {
             format!(
                 "note: you guarantee that the API runs each key only once for {}; remove \
-                 `unknown_outcome` from a route with a path that ignores keys, or a retry can pay twice\n",
-                Measure::Duration.show(millis)
+                 `unknown_outcome` from a route with a path that ignores keys, or a retry can pay twice\n{}",
+                Measure::Duration.show(millis),
+                self.note_about_500()
             )
         } else if self.wants_probe {
             "note: add a `probe` with your API's search to each route; docs/guide/lost-responses.md shows one\n"
@@ -142,6 +190,33 @@ impl Outcome {
             String::new()
         }
     }
+
+    fn note_about_500(self) -> String {
+        if self.resend_500 {
+            format!(
+                "note: you guarantee that {GUARANTEE_500}; test that, because {FORGOTTEN_KEYS}\n\
+                 note: if the API replays a 500, no retry can pay, and the key ends as an unknown one\n"
+            )
+        } else {
+            format!(
+                "note: a 500 is stored, and its retries aren't sent, because {FORGOTTEN_KEYS}; if \
+                 yours doesn't, see `--resend-500` (docs/lost-responses/resends.md)\n"
+            )
+        }
+    }
+}
+
+/// A route can have `responses` only once, so the rule joins that for a 428.
+fn with_unknown_500(file: &str) -> Result<String, InitError> {
+    if !file.contains(retries::APPROVAL) {
+        return Err(InitError::RecipeLacks(retries::APPROVAL.to_owned()));
+    }
+    let lines = format!(
+        r#"# After a 428, the client may repeat its key with the approval that the API asks for.
+      # You guarantee that {GUARANTEE_500}.
+      responses: {{ "428": release, "500": unknown }}"#
+    );
+    Ok(file.replace(retries::APPROVAL, &lines))
 }
 
 fn kept_millis(answer: &str) -> Result<u64, String> {

@@ -162,6 +162,22 @@ async fn a_retry_may_reorder_its_json_but_another_payment_is_refused() {
 }
 
 #[tokio::test]
+async fn the_retry_of_a_500_is_sent_only_with_its_flag() {
+    for (flag, status, calls) in [("", 500, 1), (" --resend-500", 201, 2)] {
+        let upstream = Upstream::always(answer("500 Error", "", "rolled back"));
+        let (gateway, _home) =
+            start(&format!("{KEYS} --api-keeps-keys 24h{flag}"), &upstream).await;
+        let payment = keyed("order-1", "{}");
+        assert_eq!(gateway.ask(&payment).await.status, 500);
+
+        upstream.now(|_| answer("201 Created", "", "{}"));
+        assert_eq!(gateway.ask(&payment).await.status, status);
+        assert!(gateway.ask(&payment).await.is_replay());
+        assert_eq!(upstream.executions("order-1"), calls);
+    }
+}
+
+#[tokio::test]
 async fn a_key_in_another_header_and_method_pays_once_after_its_approval() {
     let upstream = Upstream::start();
     let flags = "keys --path / --caller none --method POST,PUT --key X-Bank-Key";

@@ -30,13 +30,13 @@ routes:
 - { name: stripe, match: { path: /old }, upstream: api, idempotency: { scope: [A], namespace: pay } }
 - { name: rest, match: { path_prefix: / }, upstream: api }";
 
-const JSON: &str = r#"{"allow": ["ledger-memory", "ledger-embedded"], "listen": {"address": "127.0.0.1:1"},
+pub(super) const JSON: &str = r#"{"allow": ["ledger-memory", "ledger-embedded"], "listen": {"address": "127.0.0.1:1"},
 "admin": {"address": "127.0.0.1:2"}, "ledger": {"kind": "embedded", "embedded": {"durability": "memory"}},
 "upstreams": {"api": {"endpoints": "http://127.0.0.1:9000"}},
 "routes": [{"name": "all", "match": {"path_prefix": "/"}, "upstream": "api"}]}"#;
 
 /// Takes each step, as a person would.
-fn follow(file: &Path, printed: &str) {
+pub(super) fn follow(file: &Path, printed: &str) {
     let text = fs::read_to_string(file).unwrap();
     let mut lines: Vec<_> = text.lines().map(str::to_owned).collect();
     let paragraphs: Vec<_> = printed.split("\n\n").collect();

@@ -16,7 +16,7 @@ use crate::init::{ignored, menu::Kind};
 const VALUES: &str = "upstream=http://b.test health=/up path=/v1/charges caller=X-B webhook=github \
     key-from=form:b listen=1 admin=2 for=docker behind=10.0.0.7 openapi=tests/openapi/bank.json key=X-Key \
     all-writes base-path=/b issuer=i jwks=j audience=a introspection=i client-id=c forward-auth=f \
-    require=a=b receipts api-keeps-keys=1d expect-continue ledger=etcd store=a:1 heap=1GiB \
+    require=a=b receipts api-keeps-keys=1d resend-500 expect-continue ledger=etcd store=a:1 heap=1GiB \
     synchronous-standby order=query:b amount=query:c method=PUT decline=400 invalid=400 \
     release-html=yes host=b.test";
 

@@ -9,6 +9,7 @@ mod openapi;
 mod outage;
 mod proxies;
 mod recipes;
+mod resend_500;
 mod stores;
 mod targets;
 mod webhooks;

@@ -133,6 +133,32 @@ fn only_a_person_is_asked_for_the_health_check() {
 }
 
 #[test]
+fn doctor_is_a_next_step_whenever_a_health_check_is_written() {
+    const STEP: &str = " doctor --config ";
+    for flags in [
+        KEYS,
+        ORDER,
+        &format!("{KEYS} --receipts"),
+        &format!("{KEYS} --for docker"),
+        &format!("{KEYS} --for helm"),
+        &format!("{BANK} --caller X-Id"),
+        "--recipe form --path /pay --caller cookie:sid",
+    ] {
+        let steps = |flags: &str| typed(flags, &[]).matches(STEP).count();
+        assert_eq!([steps(flags), steps(&format!("{flags} --health /up"))], [0, 1], "{flags}");
+    }
+    let shared = typed(&format!("{KEYS} --health /up --ledger etcd --store a:1"), &[]);
+    assert_eq!(shared.matches(STEP).count(), 1, "{shared}");
+    assert_has(&typed("--path /pay", &["", "", "", "/up"]), &[STEP]);
+
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("old.yaml");
+    fs::write(&file, init("--path /old --caller X-Id", &[])).unwrap();
+    let flags = format!("--recipe keys {KEYS} --upstream http://127.0.0.1:9001 --health /up");
+    assert_has(&talk(&file, &flags, &[]).1.unwrap(), &[STEP]);
+}
+
+#[test]
 fn each_load_balancer_that_we_show_outwaits_the_file() {
     let seconds = |text: &str, name: &str| -> u32 {
         let rest = text.split_once(name).unwrap_or_else(|| panic!("{name}")).1;
