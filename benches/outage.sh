@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures what happens to payments while the API fails, with and without two gateways on ZooKeeper.
 # docs/operations/api-timeouts-and-health.md has the method.
-# A run takes about twenty minutes, and needs two idle cores.
+# A run takes about 25 minutes, and needs two idle cores.
 #
 #   benches/outage.sh [BINARY]                                  by default, the debug build
 #   benches/outage.sh --check                                   also fails if a result misses its target

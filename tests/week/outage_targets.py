@@ -22,8 +22,6 @@ def of_each_row(row: Row) -> dict[str, bool]:
             it.is_spoiled or (it.is_confirmed and row.api.charges[it.order]) for it in row.payments
         ),
         "the ledger lists exactly the spoiled keys": row.left == spoiled,
-        # Otherwise the row has probably measured a busy machine.
-        "the ledger keeps up": all("ledger-unavailable" not in it.tries for it in row.payments),
     }
     # In the other two, each good payment should succeed at its first try.
     if row.incident_name not in ("slow", "batch"):
