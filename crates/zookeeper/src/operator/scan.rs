@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Intents that are read at once. Requests share the session, and wait behind them.
-const BATCH: usize = 64;
+pub(super) const BATCH: usize = 64;
 
 /// The hex digits of an id.
 const DIGITS: usize = 64;

@@ -65,6 +65,15 @@ impl Memory {
         self.bodies.lock().clear();
     }
 
+    /// Makes the record of a key unreadable.
+    pub(crate) fn damage(&self, key: KeyId) {
+        let mut commits = self.lock();
+        let records = commits.iter_mut().flat_map(|commit| &mut commit.records);
+        for record in records.filter(|record| record.key == key) {
+            record.value.clear();
+        }
+    }
+
     /// Lets looks ask a server that has only the first commits.
     pub(crate) fn show(&self, commits: usize) {
         self.visible.store(commits, Ordering::SeqCst);

@@ -11,6 +11,7 @@ pub(crate) mod harness;
 mod heap;
 mod hints;
 mod history;
+mod lists;
 mod moved;
 mod outages;
 mod queue;
