@@ -13,6 +13,7 @@ use super::{
     core::Core,
     lane::View,
     look,
+    ranked::{Placed, Ranked},
     rows::{self, KEYS},
     store::{MAX_PAGE, Range, Row, Scan},
     trouble::Trouble,
@@ -30,9 +31,9 @@ pub(super) async fn list(core: Arc<Core>, query: Query) -> Result<Page, ListErro
         query.after.as_deref().map(|after| place(after).ok_or(ListError::Cursor)).transpose()?;
     let view = any_view(&core).await?;
     let (mut page, mut reads) = (Page::default(), 0);
-    'ranges: for mut pages in ranges(&core, &query, after.as_ref()) {
-        while let Some(rows) = next(&core, &view, &mut pages).await? {
-            for (name, row) in rows {
+    'ranges: for mut range in ranges(&core, &query, after.as_ref()) {
+        while let Some(rows) = range.next(&core, &view, rows_left(&query, &page, reads)).await? {
+            for Placed { rank, name, row } in rows {
                 if let Some(key) = rows::key_of(&name) {
                     match entry(&core, key, &row).await {
                         Ok(Some(entry)) if is_wanted(&query, &entry) => page.entries.push(entry),
@@ -43,7 +44,7 @@ pub(super) async fn list(core: Arc<Core>, query: Query) -> Result<Page, ListErro
                 }
                 reads += 1;
                 if page.entries.len() >= query.limit.max(1) || reads >= MAX_READS {
-                    page.next = Some(BASE64.encode([&row.rank.to_be_bytes()[..], &name].concat()));
+                    page.next = Some(BASE64.encode([&rank.to_be_bytes()[..], &name].concat()));
                     break 'ranges;
                 }
             }
@@ -51,6 +52,12 @@ pub(super) async fn list(core: Arc<Core>, query: Query) -> Result<Page, ListErro
     }
     add_notes(&core, &view, &mut page.entries).await.map_err(LedgerError::from)?;
     Ok(page)
+}
+
+/// About how many more rows a page will read. A query that has left out many rows will leave out more.
+fn rows_left(query: &Query, page: &Page, reads: usize) -> usize {
+    let left_out = reads - page.entries.len();
+    query.limit.saturating_sub(page.entries.len()).max(left_out).min(MAX_READS - reads)
 }
 
 /// Reads all keys by their names, as an export does. A key keeps that place when its state changes,
@@ -136,14 +143,15 @@ fn place(cursor: &str) -> Option<(i64, Bytes)> {
 }
 
 /// What is left to read after a cursor, in order.
-fn ranges(core: &Core, query: &Query, after: Option<&(i64, Bytes)>) -> Vec<Pages> {
+fn ranges(core: &Core, query: &Query, after: Option<&(i64, Bytes)>) -> Vec<Ranked> {
     let expired = core.time.last_expiry().map_or(1, rows::expiry_rank);
     let mut ranges = Vec::new();
     if query.state != Some(KeyState::Completed) {
-        ranges.push((true, Pages::new(rows::intents(query.oldest_first))));
+        ranges.push((true, Ranked::new(core, rows::intents(query.oldest_first))));
     }
     if query.state.is_none_or(|state| state == KeyState::Completed) {
-        ranges.push((false, Pages::new(rows::ranks(expired, i64::MAX, !query.oldest_first))));
+        ranges
+            .push((false, Ranked::new(core, rows::ranks(expired, i64::MAX, !query.oldest_first))));
     }
     if let Some((rank, name)) = after {
         ranges.retain(|(has_intents, _)| *rank < 0 || !has_intents);

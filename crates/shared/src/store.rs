@@ -41,6 +41,12 @@ pub trait Driver: fmt::Debug + Send + Sync + 'static {
         false
     }
 
+    /// Whether a scan by rank needs a second read for the values. Such a store accepts the larger
+    /// scans and reads of [`ranked`](crate::ranked).
+    fn has_bare_index(&self) -> bool {
+        false
+    }
+
     /// Keeps its connections away from servers that leave their cluster, for as long as it runs.
     fn watch(&self, _id: &IdGuard) -> BoxFuture<'_, ()> {
         Box::pin(std::future::ready(()))

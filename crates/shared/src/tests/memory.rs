@@ -49,6 +49,7 @@ pub(super) struct Plan {
     pub(super) disk: Duration,
     /// How much longer each reply takes.
     pub(super) distance: Duration,
+    pub(super) has_bare_index: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -168,6 +169,10 @@ impl Driver for Link {
 
     fn is_kept_by_age(&self) -> bool {
         true
+    }
+
+    fn has_bare_index(&self) -> bool {
+        self.plan().has_bare_index
     }
 
     fn connect(&self) -> Box<dyn Store> {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use oncegate_ledger::BoxFuture;
-use tokio::time::Instant;
+use tokio::{time::Instant, try_join};
 
 use super::{
     Settings,
@@ -19,7 +19,7 @@ use crate::{
         dial::{Servers, malformed},
         targets::Turns,
     },
-    store::{Applied, Batch, Range, Row, Scan, Status, Store, StoreError},
+    store::{Applied, Batch, MAX_PAGE, Range, Row, Scan, Status, Store, StoreError},
 };
 
 #[derive(Debug)]
@@ -89,8 +89,7 @@ impl Store for Connection {
     ) -> BoxFuture<'a, Result<Vec<Option<Row>>, StoreError>> {
         Box::pin(async move {
             let (link, keys) = self.link().await?;
-            let reads = keys.layout.read(names.iter(), 0);
-            let result = read(link, &reads).await;
+            let result = keys.read(link, names).await;
             self.servers.after(result)
         })
     }
@@ -152,6 +151,19 @@ impl Keys {
             layout::rows(&reply.replies).map(|guards| refused(link.server(), guards))
         };
         applied.ok_or_else(|| malformed(&link.host))
+    }
+
+    /// A transaction has at most a page of reads, and etcd runs it on one core. So two run at once.
+    async fn read(&self, link: &mut Link, names: &[Bytes]) -> Result<Vec<Option<Row>>, StoreError> {
+        let (first, second) = names.split_at(names.len().min(MAX_PAGE));
+        let first = self.layout.read(first.iter(), 0);
+        if second.is_empty() {
+            return read(link, &first).await;
+        }
+        let (mut twin, second) = (link.twin(), self.layout.read(second.iter(), 0));
+        let (mut rows, more) = try_join!(read(link, &first), read(&mut twin, &second))?;
+        rows.extend(more);
+        Ok(rows)
     }
 
     async fn scan(

@@ -72,6 +72,10 @@ impl Driver for Settings {
         self.servers()
     }
 
+    fn has_bare_index(&self) -> bool {
+        true
+    }
+
     fn connect(&self) -> Box<dyn Store> {
         Box::new(Connection::new(self))
     }

@@ -111,6 +111,9 @@ async fn pages_of_a_crowded_range_have_each_row_once_and_in_order() {
         }
         assert!(found == ascending, "{range:?}");
     }
+    let rows = store.read(&ascending[2000..][..2 * MAX_PAGE]).await.unwrap();
+    let ranks: Vec<_> = rows.into_iter().map(|row| row.unwrap().rank).collect();
+    assert_eq!(ranks, (2000..).map(rank).take(2 * MAX_PAGE).collect::<Vec<_>>());
 }
 
 #[tokio::test]
