@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Measures what `store_key: always` and `keys find` cost, with three encrypted references on each key.
+# Measures what `store_key: always`, `keys find` and `keys list` cost, with three encrypted references on each key.
 #
 #   benches/search.sh                  all five ledgers
 #   benches/search.sh redis records    some of them. `records` is ZooKeeper with a record store.
+#   ONLY=list benches/search.sh        only the table of `keys list`
 #
 # It prints a row for each ledger. Rates are the medians of ROUNDS rounds, and so are the last two columns.
 #
@@ -13,6 +14,12 @@
 # recent/search  when an order appears that a hundredth of the keys has followed, divided by the time of that search
 # now/before     the time of that search, divided by its time with BEFORE. The two take turns.
 #
+# A second table is about `keys list`. Its figures are medians, too, except for the memory.
+#
+# json, csv, table, 5xx  the time of a list of all keys, or of one with `--status 5xx`, divided by that of a search
+# memory                 the highest peak of the command in any of these
+# beside/alone           as above, while lists run without a pause. DURATION=0 leaves it out, with ONLY=list.
+#
 # An import fills the ledger with KEYS keys. The rounds of `beside/alone` add more.
 #
 # KEYS=100000 ROUNDS=3 DURATION=3 IN_FLIGHT=64 WARM=20
@@ -20,8 +27,8 @@
 # BEFORE=FILE        an earlier build, for `now/before`
 # FIRST_PORT=18080   the first of 140 ports on loopback
 #
-# As root on Debian it installs the programs that it needs. Fails if a request fails, or if a search is
-# incomplete or misses its key.
+# As root on Debian it installs the programs that it needs. Fails if a request fails, if a search is
+# incomplete or misses its key, or if a list lacks a key.
 
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -38,6 +45,9 @@ names=("$@")
 for name in "${names[@]}"; do
   [[ $name =~ ^(embedded|zookeeper|records|postgres|redis|etcd)$ ]] || fail "unknown ledger $name"
 done
+
+only=${ONLY:-}
+[[ $only =~ ^(list)?$ ]] || fail "ONLY can only be list"
 
 top='\nkey_secret: 9f2c41d87be05a63c1d4e7f8092b3a5c'
 admin=http://127.0.0.1:$((first_port + 1))
@@ -163,7 +173,68 @@ measure_recent_order() {
   done
 }
 
-tests/tools/apt.sh wrk curl jq nginx-light=nginx
+# time_list CASE KEYS PATTERN OPTION...: the output must have one line with the pattern for each of the keys.
+time_list() {
+  local case=$1 wanted=$2 pattern=$3 began=$EPOCHREALTIME listed
+  shift 3
+  quietly /usr/bin/time -f %M -o "$dir/peak" "$program" keys list --limit "$list_limit" --admin "$admin" "$@" >"$dir/list"
+  note "list-$case" "$(since "$began")"
+  note list-memory "$(cat "$dir/peak")"
+  listed=$(grep -c "$pattern" "$dir/list" || true)
+  ((listed == wanted)) || fail "the list $case has $listed keys instead of $wanted"
+  rm "$dir/list"
+}
+
+time_lists() {
+  local began=$EPOCHREALTIME seen
+  quietly "$program" keys find order-1234 --json --admin "$admin" >"$dir/found"
+  note list-search "$(since "$began")"
+  seen=$(jq -e 'select(.complete).seen' "$dir/found") || fail "wrong result: $(cat "$dir/found")"
+  note list-keys "$seen"
+  list_limit=$((seen + 1))
+  time_list json "$seen" '"fencing_token"' --json
+  time_list csv "$seen" ,completed, --csv
+  time_list table "$seen" ^completed
+  time_list 5xx 0 ^completed --status 5xx
+}
+
+# Runs until the file `enough` exists, and then finishes its list.
+list_without_a_pause() {
+  until [ -e "$dir/enough" ]; do
+    quietly "$program" keys list --limit "$list_limit" --json --admin "$admin" >/dev/null
+  done
+}
+
+measure_payments_beside_lists() {
+  local round case lists
+  load "$first_port" 1 "$in_flight" fresh list-warm >/dev/null
+  for round in $(seq "$rounds"); do
+    for case in $(in_turns "$round" alone beside); do
+      rm -f "$dir/enough"
+      if [ "$case" = beside ]; then
+        list_without_a_pause &
+        lists=$!
+      fi
+      load "$first_port" "$duration" "$in_flight" fresh "list-$case-$round" >"$dir/figures"
+      touch "$dir/enough"
+      [ "$case" = alone ] || wait "$lists"
+      awk '{ exit $4 > 0 }' "$dir/figures" || fail "requests failed: $(cat "$dir/log-0")"
+      note "list-$case" "$(rate)"
+    done
+  done
+}
+
+measure_lists() {
+  local round
+  start_gateways 1
+  # Otherwise the first search would warm the servers for the lists, and make them look fast.
+  quietly "$program" keys find order-1234 --admin "$admin" >/dev/null
+  for round in $(seq "$rounds"); do time_lists; done
+  ((duration == 0)) || measure_payments_beside_lists
+  stop_gateways
+}
+
+tests/tools/apt.sh wrk curl jq nginx-light=nginx time=/usr/bin/time
 build_gateway
 start_upstream
 store_key always
@@ -179,13 +250,16 @@ for name in "${names[@]}"; do
   kind=${name/records/zookeeper} more=''
   start_store "$kind"
   [ "$name" != records ] || start_store postgres
-  measure_new_keys
+  [ -n "$only" ] || measure_new_keys
   with_records oncegate
   export_template "$kind"
   quietly "$program" ledger import --config "$config" <"$dir/export" >/dev/null
-  measure_payments
-  measure_recent_order
-  measure_search
+  measure_lists
+  if [ -z "$only" ]; then
+    measure_payments
+    measure_recent_order
+    measure_search
+  fi
   destroy_servers
   rm -f "$dir/rates.redb"
 done
@@ -193,4 +267,9 @@ done
 echo
 echo "$in_flight in flight, medians of $rounds rounds of $duration s; $(nproc) processors for everything; $("$program" --version)"
 echo
-awk -F '\t' -v names="${names[*]}" -f benches/compare/median.awk -f benches/compare/search.awk "$dir/all"
+table() { awk -F '\t' -v names="${names[*]}" -f benches/compare/median.awk -f "benches/compare/$1.awk" "$dir/all"; }
+if [ -z "$only" ]; then
+  table search
+  echo
+fi
+table list
