@@ -4,6 +4,7 @@
 //! Run them with `tests/sdk/run.sh`, which installs what they need.
 #![expect(clippy::panic, clippy::unwrap_used, reason = "a test may panic")]
 
+mod breaker;
 mod payments;
 mod refusals;
 mod sdk;

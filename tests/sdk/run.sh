@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Tests the gateway with real client libraries: those of Stripe, Square, PayPal and Adyen, and one by
-# Stainless. Also tests it with a payment API in Python.
+# Tests the gateway with real client libraries: those of Stripe, Square, PayPal and Adyen, one by
+# Stainless, and urllib3. Also tests it with a payment API in Python.
 #
 #   tests/sdk/run.sh [ARGUMENTS OF cargo test]      for example: tests/sdk/run.sh stripe_for_node
 #   tests/sdk/run.sh recipes                        only compares each recipe with direct calls

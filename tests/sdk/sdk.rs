@@ -17,6 +17,8 @@ pub(crate) enum Library {
     ModernTreasury,
     /// For node.
     Square,
+    /// For Python, with its `Retry`. It only creates payments.
+    Urllib3,
 }
 
 pub(crate) struct Sdk {
@@ -56,6 +58,7 @@ impl Sdk {
             Library::ModernTreasury => ("node".into(), "pay.mjs", "modern-treasury"),
             Library::Square => ("node".into(), "pay.mjs", "square"),
             Library::StripePython => (format!("{sdks}/python/bin/python"), "pay.py", ""),
+            Library::Urllib3 => (format!("{sdks}/python/bin/python"), "pay_urllib3.py", ""),
         };
         let mut process = Command::new(program)
             .arg(scripts.join(script))
