@@ -1,6 +1,6 @@
 //! Finds keys by state and route, by id, or by the name that their client gave them.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{
     extract::{FromRequestParts, Path, RawQuery, Request, State},
@@ -15,17 +15,23 @@ use oncegate_core::{
 };
 use oncegate_ledger::{DecideError, Entry, KeyState, Query};
 use serde::Deserialize;
+use tokio::task::spawn_blocking;
 
 use super::{
     super::{
         KeyName, NameError, check_id_to_decide,
         problem::{Code, Problem},
     },
-    Answered, Api, answer, body, view,
+    Answered, Api, answer, body,
+    find::Searches,
+    view,
 };
 
 const DEFAULT_PAGE: usize = 100;
 const MAX_PAGE: usize = 1000;
+
+/// The threads that format a page. A search uses as many.
+const THREADS: usize = 2;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -77,9 +83,36 @@ impl FromRequestParts<Api> for PathKey {
     }
 }
 
-pub(super) async fn list(State(api): State<Api>, RawQuery(query): RawQuery) -> Answered {
-    let page = api.operator.list(parse(&query.unwrap_or_default())?).await?;
-    Ok(answer(view::page(&page, &*api.directory)))
+/// The first page comes at once. Later pages pause for payments, like those of a search.
+pub(super) async fn list(
+    State((api, searches)): State<(Api, Arc<Searches>)>,
+    RawQuery(query): RawQuery,
+) -> Answered {
+    let query = parse(&query.unwrap_or_default())?;
+    if query.after.is_none() {
+        return page(&api, query).await;
+    }
+    searches.pace.turn(&*api.directory, page(&api, query)).await
+}
+
+/// Decrypts on other threads, because this runtime also sends the ledger's heartbeats. If the future is
+/// dropped, they finish their keys.
+async fn page(api: &Api, query: Query) -> Answered {
+    let page = Arc::new(api.operator.list(query).await?);
+    let (mut tasks, part_size) = (Vec::new(), page.entries.len().div_ceil(THREADS).max(1));
+    for first in (0..page.entries.len()).step_by(part_size) {
+        let (page, directory) = (Arc::clone(&page), Arc::clone(&api.directory));
+        let part = first..page.entries.len().min(first + part_size);
+        tasks.push(spawn_blocking(move || view::elements(&page.entries[part], &*directory)));
+    }
+    let mut parts = Vec::new();
+    for task in tasks {
+        let part = task.await;
+        parts.push(
+            part.map_err(|_| Problem::new(Code::Internal, "the page could not be formatted"))?,
+        );
+    }
+    Ok(answer(view::page(&page, &parts)))
 }
 
 pub(super) async fn show(State(api): State<Api>, PathKey(key): PathKey) -> Answered {

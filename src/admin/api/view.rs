@@ -1,6 +1,6 @@
 //! Shows a key: facts about its request and answer, never their bytes.
 
-use std::{borrow::Cow, collections::BTreeMap, fmt::Write, time::Duration};
+use std::{borrow::Cow, collections::BTreeMap, ops::Not, time::Duration};
 
 use oncegate_core::{
     domain::{
@@ -16,7 +16,7 @@ use crate::admin::Directory;
 
 /// The members, in the order in which a person reads them.
 #[derive(Serialize)]
-struct View {
+struct View<'a> {
     id: String,
     state: &'static str,
     route: String,
@@ -45,22 +45,43 @@ struct View {
     decided_by: Option<String>,
     erased_by: Option<String>,
     waiters: usize,
-    request: Value,
+    request: RequestView<'a>,
     references: BTreeMap<String, String>,
-    response: Option<Value>,
+    response: Option<ResponseView<'a>>,
 }
 
 #[derive(Serialize)]
-struct PageView {
-    keys: Vec<View>,
-    unreadable: Vec<String>,
-    next: Option<String>,
+struct RequestView<'a> {
+    compared_body: &'static str,
+    compared_headers: Vec<&'a str>,
+    fingerprint: String,
+    key: Option<String>,
+    #[serde(skip_serializing_if = "Not::not")]
+    keyless: bool,
+    method: Option<Box<str>>,
+    path: Option<Box<str>>,
 }
 
 #[derive(Serialize)]
-struct InFlightView {
+#[expect(clippy::struct_excessive_bools, reason = "they are members of the API")]
+struct ResponseView<'a> {
+    body_bytes: Option<usize>,
+    encrypted: bool,
+    erased: bool,
+    headers: Vec<&'a str>,
+    #[serde(skip_serializing_if = "Not::not")]
+    order: bool,
+    releasable: bool,
+    #[serde(skip_serializing_if = "Not::not")]
+    releasable_by_id: bool,
+    replayable: bool,
+    status: u16,
+}
+
+#[derive(Serialize)]
+struct InFlightView<'a> {
     count: usize,
-    keys: Vec<View>,
+    keys: Vec<View<'a>>,
 }
 
 pub(super) fn entry(entry: &Entry, directory: &dyn Directory) -> String {
@@ -77,13 +98,17 @@ pub(super) fn in_flight(count: usize, entries: &[Entry], directory: &dyn Directo
     text(&InFlightView { count, keys })
 }
 
-pub(super) fn page(page: &Page, directory: &dyn Directory) -> String {
-    let keys = page.entries.iter().map(|entry| view(entry, directory));
-    text(&PageView {
-        keys: keys.collect(),
-        unreadable: page.unreadable.iter().map(ToString::to_string).collect(),
-        next: page.next.clone(),
-    })
+/// Some keys of a page, with commas between them.
+pub(super) fn elements(entries: &[Entry], directory: &dyn Directory) -> String {
+    let keys: Vec<_> = entries.iter().map(|entry| text(&view(entry, directory))).collect();
+    keys.join(",")
+}
+
+/// Joins the `parts` of a page, which are the [`elements`] of all its keys.
+pub(super) fn page(page: &Page, parts: &[String]) -> String {
+    let unreadable: Vec<_> = page.unreadable.iter().map(ToString::to_string).collect();
+    let (keys, unreadable, next) = (parts.join(","), text(&unreadable), text(&page.next));
+    format!(r#"{{"keys":[{keys}],"unreadable":{unreadable},"next":{next}}}"#)
 }
 
 pub(super) fn absent(key: &KeyId) -> String {
@@ -94,7 +119,7 @@ fn text(view: &impl Serialize) -> String {
     serde_json::to_string(view).expect("names are strings, and no value can fail")
 }
 
-fn view(entry: &Entry, directory: &dyn Directory) -> View {
+fn view<'a>(entry: &'a Entry, directory: &dyn Directory) -> View<'a> {
     let age = Clock::system().wall().since(entry.since);
     let resent = directory.resent_until(entry);
     View {
@@ -183,7 +208,7 @@ const fn state(state: KeyState) -> &'static str {
     }
 }
 
-fn request(entry: &Entry, directory: &dyn Directory) -> Value {
+fn request<'a>(entry: &'a Entry, directory: &dyn Directory) -> RequestView<'a> {
     let Entry { key: id, fingerprint, request, .. } = entry;
     let body = match fingerprint.recipe.mode() {
         BodyMode::Raw => "raw",
@@ -196,29 +221,27 @@ fn request(entry: &Entry, directory: &dyn Directory) -> Value {
         fingerprint.recipe.headers.iter().map(http::HeaderName::as_str).collect();
     let line = request.as_ref().and_then(|request| request.line());
     let (method, path) = request.as_ref().and_then(|request| request.target()).unzip();
-    let mut view = json!({
-        "method": method,
-        "path": path,
-        "key": line.and_then(|(.., key)| directory.client_key(id, key)),
-        "fingerprint": hex(&fingerprint.digest),
-        "compared_body": body,
-        "compared_headers": headers,
-    });
-    if id.is_keyless() {
-        view["keyless"] = true.into();
+    RequestView {
+        compared_body: body,
+        compared_headers: headers,
+        fingerprint: hex(&fingerprint.digest),
+        key: line.and_then(|(.., key)| directory.client_key(id, key)),
+        keyless: id.is_keyless(),
+        method,
+        path,
     }
-    view
 }
 
 fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut digits, byte| {
-        // Writing to a string cannot fail.
-        write!(digits, "{byte:02x}").ok();
-        digits
-    })
+    const DIGITS: &[u8; 16] = b"0123456789abcdef";
+    let mut text = String::with_capacity(2 * bytes.len());
+    for byte in bytes {
+        text.extend([byte >> 4, byte & 15].map(|digit| char::from(DIGITS[usize::from(digit)])));
+    }
+    text
 }
 
-fn response(answer: &Answer, attempt: u32, is_event: bool, is_order: bool) -> Value {
+fn response(answer: &Answer, attempt: u32, is_event: bool, is_order: bool) -> ResponseView<'_> {
     let mut headers: Vec<&str> = answer.headers.iter().map(http::HeaderName::as_str).collect();
     let notes = Notes::split(&answer.headers, |note| {
         headers.retain(|name| *name != note.as_str());
@@ -228,20 +251,15 @@ fn response(answer: &Answer, attempt: u32, is_event: bool, is_order: bool) -> Va
     // Scripts release each key that is `releasable`, so the other 4xx have a member of their own.
     let is_releasable =
         is_event || is_order || is_failure && matches!(answer.status.as_u16(), 404 | 405 | 500..);
-    let mut view = json!({
-        "status": answer.status.as_u16(),
-        "headers": headers,
-        "body_bytes": answer.body,
-        "replayable": answer.body.is_some(),
-        "releasable": is_releasable,
-        "encrypted": notes.has(Note::Sealed),
-        "erased": notes.has(Note::Erased),
-    });
-    if is_failure && !is_releasable {
-        view["releasable_by_id"] = true.into();
+    ResponseView {
+        body_bytes: answer.body,
+        encrypted: notes.has(Note::Sealed),
+        erased: notes.has(Note::Erased),
+        headers,
+        order: is_order,
+        releasable: is_releasable,
+        releasable_by_id: is_failure && !is_releasable,
+        replayable: answer.body.is_some(),
+        status: answer.status.as_u16(),
     }
-    if is_order {
-        view["order"] = true.into();
-    }
-    view
 }

@@ -47,7 +47,8 @@ pub(super) struct Searches {
     all: Arc<Semaphore>,
     /// For those that read the whole ledger. The others read only unknown and running keys.
     scans: Semaphore,
-    pace: Pace,
+    /// Long lists share it.
+    pub(super) pace: Pace,
 }
 
 /// The lines of one response. It has room for all of them, so a search never waits for its client.

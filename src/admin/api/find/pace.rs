@@ -1,4 +1,4 @@
-//! Slows searches down while this gateway has payments to run.
+//! Slows searches and long lists down while this gateway has payments to run.
 
 use std::{collections::HashSet, time::Duration};
 
@@ -10,9 +10,9 @@ use tokio::{
 
 use crate::admin::Directory;
 
-/// Lets all searches take turns, so that together they get one share of the time.
+/// Lets all searches and lists take turns, so that together they get one share of the time.
 #[derive(Debug, Default)]
-pub(super) struct Pace(Mutex<LastTurn>);
+pub(in crate::admin::api) struct Pace(Mutex<LastTurn>);
 
 #[derive(Debug, Default)]
 struct LastTurn {
@@ -37,7 +37,7 @@ const MAX_PAUSE: Duration = Duration::from_secs(1);
 
 impl Pace {
     /// Waits for a turn and for the pause, and then reads a page. Cancel safe if `page` is.
-    pub(super) async fn turn<T>(
+    pub(in crate::admin::api) async fn turn<T>(
         &self,
         directory: &dyn Directory,
         page: impl Future<Output = T>,

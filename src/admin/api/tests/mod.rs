@@ -5,4 +5,5 @@ mod audit;
 mod console;
 mod find;
 mod keys;
+mod list;
 mod support;
