@@ -30,7 +30,7 @@ test("stored 5xx are in the headline, and only a replayed success is a stopped d
   for (const status of ["201", "201", "402", "402", "500", "500"]) await pay("A-1", status);
   const page = await open(gateway);
 
-  await page.getByRole("heading", { name: "1 payment got a 5xx that was stored today" }).waitFor();
+  await page.getByRole("heading", { name: "1 payment got a 5xx that was stored today or yesterday" }).waitFor();
   assert.equal(await page.locator(".verdict").count(), 1);
   assert.match((await page.locator("#blocked li").allInnerTexts()).join(), /^(?!.*402).*Stored 500/s);
   await page.locator("#rows").getByText("402 refused by the API").waitFor();
@@ -45,9 +45,22 @@ test("stored 5xx are in the headline, and only a replayed success is a stopped d
   for (const status of [502, 409]) assert.equal((await pay("A-2", "502")).status, status);
   await page.reload();
   await page.getByText("retries refused").waitFor();
+  await page.getByRole("heading", { name: "1 unknown payment and 1 with a 5xx may have run" }).waitFor();
   const counts = await page.locator("#counts p:first-child").allTextContents();
   assert.deepEqual(counts.slice(0, 3), ["1 duplicate stopped", "2 retries refused", "1 request blocked"]);
   assert.equal(upstream.count(), 4);
+});
+
+test("a 5xx stays in the headline after midnight", async () => {
+  const { gateway, pay } = await start();
+  const json = await gateway.ask("report?days=1");
+  await pay("A-1", "500");
+  const respond = (/** @type {{ fulfill: Function }} */ route) => route.fulfill({ json });
+  const withEmptyToday = (/** @type {{ route: Function }} */ blank) => blank.route(/report\?days=1$/, respond);
+
+  const page = await open(gateway, { prepare: withEmptyToday });
+
+  await page.getByRole("heading", { name: "1 payment got a 5xx that was stored" }).waitFor();
 });
 
 test("many unknown keys are five rows and a command, and the oldest sets the deadline", async () => {
@@ -71,13 +84,16 @@ test("many unknown keys are five rows and a command, and the oldest sets the dea
 test("the banner shows an open circuit breaker until a payment succeeds", async () => {
   const { gateway, pay } = await start(`${ROUTES}\n      circuit_breaker: true`);
   let number = 0;
-  const next = (/** @type {string} */ status) => pay(`A-${(number += 1)}`, status, `shop-${number}`);
-  while ((await next("500")).status === 500);
+  const next = (/** @type {string} */ fault) => pay(`A-${(number += 1)}`, fault, `shop-${number}`);
+  let status = 500;
+  while (status === 500) ({ status } = await next("500"));
+  assert.equal(status, 503);
 
   const page = await open(gateway);
 
   const banner = page.getByRole("heading", { name: "The circuit breaker is open on route charges" });
   await banner.waitFor();
+  await page.getByText("New payments of that kind get 503").waitFor();
   while ((await next("201")).status !== 201);
   await banner.waitFor({ state: "detached" });
 });

@@ -45,6 +45,7 @@ test("an order is found without its caller, and is never missed in silence", asy
 
   await page.getByText("1 duplicate stopped").waitFor();
   await page.getByText("1 equal request ran under another key").waitFor();
+  await page.getByText("Each gateway compares only its own requests").waitFor();
   await page.getByText("Only this gateway’s").waitFor();
   assert.deepEqual(await names("#rows"), ["fourth", "third", "second", "first"]);
 
@@ -83,6 +84,27 @@ test("an order is found without its caller, and is never missed in silence", asy
   await page.locator("#rows").getByText("erased").waitFor();
   assert.deepEqual(await names("#rows"), ["fourth", "third", second.id.slice(0, 12), "first"]);
   assert.equal(await page.locator(":focus").textContent(), "first");
+});
+
+test("other orders with the same amount get no warning, and a decision outdates one", async () => {
+  const gateway = await Gateway.start({ upstream: (await startUpstream()).address, routes: ROUTES });
+  await gateway.pay("first", { "X-Order": "1999", "X-Amount": "500" }, "/1");
+  await gateway.pay("second", { "X-Order": "7", "X-Amount": "1999" }, "/2");
+  await gateway.pay("third", { "X-Order": "8", "X-Amount": "1999" }, "/3");
+  const page = await open(gateway);
+  await page.getByText("0 duplicates stopped").waitFor();
+  assert.equal(await page.locator("#counts").getByText("equal request").count(), 0);
+
+  await search(page, "1999");
+  await page.getByRole("heading", { name: "3 payments for “1999”", exact: true }).waitFor();
+  assert.equal(await page.locator(".twice").textContent(), "");
+
+  await gateway.pay("fourth", { "X-Order": "8", "X-Test": "cut" });
+  await search(page, "8");
+  await page.getByText("1 payment with order 8 got no error from the API, and 1 more got a 5xx or no result").waitFor();
+  const [{ id }] = (await gateway.ask("keys?state=unknown")).keys;
+  await gateway.ask(`keys/${id}/resolve`, { reason: "it is in the API", status: 201 });
+  await page.getByText("2 of these may have paid").waitFor();
 });
 
 test("a key without a stored name is found by its caller or its id", async () => {

@@ -51,6 +51,37 @@ async fn an_order_that_was_paid_under_two_keys_is_found_and_named_as_such() {
 }
 
 #[tokio::test]
+async fn only_the_payments_of_one_order_count_together() {
+    let upstream = Upstream::always(answer("201 Created", "", "paid"));
+    let rules = "store_key: always, references: { order: /order, amount: /amount }";
+    let (gateway, _home) = Gateway::start(&Config::to(upstream.address).rules(rules)).await;
+    // Each payment joins those before it.
+    for (key, body, twice) in [
+        ("a", json!({ "order": "1999", "amount": 500 }), &[][..]),
+        ("b", json!({ "order": "7", "amount": 1999 }), &[]),
+        ("c", json!({ "order": "8", "amount": 1999 }), &[]),
+        ("d", json!({ "amount": 1999 }), &[]),
+        ("e", json!({ "order": "8", "amount": 1999 }), &["order 8"]),
+        ("1999", json!({}), &["order 1999", "order 8"]),
+        ("f", json!({ "amount": 1999 }), &["amount 1999", "order 1999", "order 8"]),
+    ] {
+        assert_eq!(gateway.ask(&post(key).body(body.to_string())).await.status, 201);
+
+        let told = keys(&gateway, &["find", "1999"], "").await.error;
+
+        let warnings: Vec<_> = told.lines().filter(|it| it.starts_with("warning:")).collect();
+        let wanted = twice.iter().map(|group| {
+            format!(
+                "warning: 2 payments with {group} got a success. If they are one order, it may be \
+                 PAID 2 TIMES."
+            )
+        });
+        assert_eq!(warnings, wanted.collect::<Vec<_>>(), "after {key}");
+    }
+    assert_eq!((&find(&gateway, "1999").await.1["paid"], upstream.count()), (&json!(7), 7));
+}
+
+#[tokio::test]
 async fn a_search_that_cannot_see_some_keys_never_says_not_found() {
     let upstream = Upstream::always(answer("201 Created", "", "paid"));
     let watched = "name: watched, match: { path_prefix: /watched }, \
@@ -197,7 +228,7 @@ async fn the_text_calls_no_order_paid_after_a_redirect_and_the_json_still_counts
     let told = keys(&gateway, &["find", "17"], "").await;
 
     assert_eq!(told.text.matches("303 redirect").count(), 2, "{told:?}");
-    assert!(told.error.contains("2 of them got a redirect"), "{told:?}");
+    assert!(told.error.contains("2 of the matches got a redirect"), "{told:?}");
     assert!(!told.error.contains("PAID") && !told.error.contains("success"), "{told:?}");
     let (_, found) = find(&gateway, "17").await;
     assert_eq!((&found["paid"], &found["redirected"]), (&json!(2), &json!(2)));

@@ -1,6 +1,13 @@
 //! An operator sees each request that a stored response keeps from the API.
 
-use oncegate_testing::{Config, Gateway, Request, Step, Upstream, answer, eventually, post, run};
+use std::time::Duration;
+
+use oncegate_core::domain::Clock;
+use oncegate_embedded::{Embedded, Settings};
+use oncegate_ledger::{Day, Ledger, Operator, Watch};
+use oncegate_testing::{
+    Config, Gateway, Home, Request, Step, Upstream, answer, eventually, post, run,
+};
 use serde_json::{Value, json};
 
 use crate::orders::{ORDER, carts, pay};
@@ -101,7 +108,7 @@ async fn the_report_begins_with_the_stored_5xx_and_calls_only_successes_duplicat
 
     let starts = [
         "1 payment may have run",
-        "2 payments got a 5xx that was stored today",
+        "2 more payments got a 5xx that was stored today or yesterday",
         "1 duplicate stopped",
         "2 retries refused",
         "2 blocked requests",
@@ -112,6 +119,33 @@ async fn the_report_begins_with_the_stored_5xx_and_calls_only_successes_duplicat
     assert!(text.contains("no       402") && !text.contains(declined.as_str().unwrap()), "{text}");
     let counts = ["stored_5xx", "duplicates_stopped", "blocked"].map(|it| &report[it]["charges"]);
     assert_eq!(json!(counts), json!([2, 5, 3]));
+    let sums = json!({ "charges": { "duplicates": 1, "refused": 2, "blocked": 2 } });
+    assert_eq!(report["held_back_sums"], sums);
+}
+
+#[tokio::test]
+async fn a_5xx_of_yesterday_is_still_in_the_headline() {
+    let upstream = shop();
+    let config = Config::to(upstream.address).durable();
+    let (gateway, home) = Gateway::start(&config).await;
+    gateway.ask(&post("k").header("X-Status", "500")).await;
+    assert_eq!(report(&gateway).await["stored_5xx"]["charges"], 1);
+    gateway.kill();
+    let open = |home: &Home| Embedded::open(&Settings::file(home.ledger())).unwrap();
+    let counts = open(&home).watched(2).await.unwrap().remove(0);
+
+    for (days_ago, is_shown) in [(1, true), (2, false)] {
+        let home = Home::new();
+        let day = Day::before(Clock::system().wall(), Duration::from_hours(24 * days_ago));
+        let ledger = open(&home);
+        ledger.store_counts(day, "earlier", &counts).await.unwrap();
+        ledger.close().await;
+        drop(ledger);
+
+        let text = printed(&home.start(&config).await).await;
+
+        assert_eq!(text.starts_with("1 payment got a 5xx that was stored"), is_shown, "{text}");
+    }
 }
 
 #[tokio::test]

@@ -8,6 +8,7 @@ use serde_json::json;
 
 use super::{
     super::problem::Problem, Answered, Api, answer, attempts::Attempts, held_back::Tables,
+    sums::add_sums,
 };
 
 const DEFAULT_DAYS: u32 = 7;
@@ -62,5 +63,6 @@ pub(super) async fn show(State(api): State<Api>, RawQuery(query): RawQuery) -> A
     report["client_key_routes"] = api.directory.client_key_routes().into();
     attempts.add_to(&mut report, since, now);
     tables.add_to(&mut report, &api).await;
+    add_sums(&mut report);
     Ok(answer(report.to_string()))
 }

@@ -39,7 +39,7 @@ const REFUSALS = {
     "Run `oncegate doctor --config FILE`, and repair the service that `verifiers` names.",
   ],
   upstream_unreachable: [
-    "The gateway can’t connect to the API, or a circuit breaker was open for their callers.",
+    "The gateway can’t connect to the API, or a circuit breaker was open for them. For a retry, an earlier attempt may have run.",
     "Look at the addresses under Upstreams on this page, and search the log for `circuit breaker`. Repair the API or the network.",
   ],
 };
@@ -109,9 +109,12 @@ function create({ steps }) {
 function openCircuits({ routes }) {
   const names = namesOf(routes, (route) => route.circuit_open);
   const title = `The circuit breaker is open on ${names}`;
-  const text = "The API keeps failing, so new payments get 502, except for a few trials. Their keys stay free for a retry.";
+  const text =
+    "The API keeps failing, for one operation or for the whole route. " +
+    "New payments of that kind get 503, except for a few trials. Their keys stay free for a retry.";
   const steps = [
-    "Repair the API. The first trial that succeeds closes the breaker.",
+    "Search the log for `circuit breaker`. If only one operation fails, the line has its method and path.",
+    "Repair the API. The breaker closes for an operation when one of its trials succeeds.",
     "Then decide about the unknown keys and the stored 5xx on this page.",
   ];
   return names ? [{ id: "circuit", isBad: true, title, text, steps }] : [];

@@ -15,8 +15,8 @@ import { nameOf, requestOf, several } from "./words.js";
  * @property {Record<string, string>} references
  * @property {{ status: number } | null} response
  *
- * @typedef {{ id: string, order: boolean, at: string, cause: string, key: Key | null }} Blocked
- * @typedef {{ cause: string, then?: string, count: number, blocked: boolean | null }} Row
+ * @typedef {{ id: string, order: boolean, at: string, cause: string, key: Key | null, own_decline?: boolean }} Blocked
+ * @typedef {{ cause: string, then?: string, count: number, blocked: boolean | null, own_decline?: boolean }} Row
  *
  * @typedef {object} Report
  * @property {number} days
@@ -59,7 +59,7 @@ export function decided(id) {
 
 /** @param {Report} report */
 export function show(report) {
-  showKeys(report.blocked_keys);
+  showKeys(report.blocked_keys.filter((it) => !it.own_decline));
   const names = [report.responses, report.held_back, report.would_hold_back].flatMap(Object.keys);
   fill(
     find("held-back"),
@@ -137,9 +137,9 @@ function ofRoute(route, { responses, held_back: held, would_hold_back: watched }
 }
 
 /** @param {Row} row */
-const cells = ({ cause, then, count, blocked }) => [
+const cells = ({ cause, then, count, blocked, own_decline: isOwnDecline }) => [
   element("code", {}, then ? `${cause}, then ${then}` : cause),
-  blocked ? element("b", {}, "yes") : blocked === null ? "?" : "no",
+  blocked && !isOwnDecline ? element("b", {}, "yes") : blocked === null ? "?" : "no",
   number(count),
 ];
 

@@ -10,20 +10,22 @@ import { setReports } from "./verdict.js";
 
 /**
  * @typedef {Record<string, number>} ByRoute
+ * @typedef {{ duplicates: number, refused: number, blocked: number }} Sums
  *
  * @typedef {object} Counts
  * @property {Record<string, { duplicates: number }>} routes
- * @property {ByRoute} duplicates_stopped
+ * @property {Record<string, Sums>} held_back_sums
  * @property {ByRoute} equal_with_other_key
  * @property {ByRoute} possible_duplicates
  * @property {string[]} [keyless_routes]
- * @property {string[]} client_key_routes
  *
  * @typedef {import("./blocked.js").Report & Counts} Report
  */
 
 /** Milliseconds after which a report that hasn't come counts as unreadable. */
 const PATIENCE = 15_000;
+
+const OWN_REQUESTS = "Each gateway compares only its own requests, so there can be more.";
 
 let shown = "";
 
@@ -33,9 +35,10 @@ export async function refresh() {
   try {
     const days = await get("report");
     const today = await get("report?days=1");
-    unblockDeclines(days);
+    // Yesterday's 5xx count, too, because its last minute can be just over.
+    const recent = sum(days.stored_5xx ?? {}) > 0 ? await get("report?days=2") : today;
     show(days);
-    setReports({ days, today });
+    setReports({ days, today, recent });
     return days;
   } catch (error) {
     // Earlier counts are still true, but don't show whether payments succeed now.
@@ -55,8 +58,10 @@ function show(report) {
   shown = JSON.stringify(report);
   blocked.show(report);
   const watched = Object.entries(report.routes).map(([name, it]) => [name, it.duplicates]);
-  const ends = endsOf(report);
-  const held = Object.entries(ends.succeeded);
+  const byRoute = (/** @type {keyof Sums} */ member) =>
+    Object.fromEntries(Object.entries(report.held_back_sums).map(([route, sums]) => [route, sums[member]]));
+  const [refused, blockedRequests] = [byRoute("refused"), byRoute("blocked")];
+  const held = Object.entries(byRoute("duplicates"));
   const isKeyless = (/** @type {string} */ route) => report.keyless_routes?.includes(route);
   const stopped = Object.fromEntries(held.filter(([route]) => !isKeyless(route)));
   const equal = Object.fromEntries(held.filter(([route]) => isKeyless(route)));
@@ -74,31 +79,33 @@ function show(report) {
         "Such a request had no key, and equalled an earlier one.",
         "Some may have been meant as a second purchase.",
       ),
-    sum(ends.refused) > 0 &&
+    sum(refused) > 0 &&
       count(
-        ends.refused,
+        refused,
         ["retry refused", "retries refused"],
         "Such a request did not run, because its key had an error or an unknown outcome.",
         "Its payment may never have run.",
       ),
-    sum(ends.blocked) > 0 &&
+    sum(blockedRequests) > 0 &&
       count(
-        ends.blocked,
+        blockedRequests,
         ["request blocked", "requests blocked"],
         "Such a request got a stored 4xx or 5xx, or its order had a different request.",
         "It may have been a good payment.",
       ),
-    count(
-      report.equal_with_other_key,
-      ["equal request ran under another key", "equal requests ran under different keys"],
-      "A caller who sends the same request with a new key can pay twice.",
-      "To stop that, name the order in `key.from`, with `client_key: ignore`.",
-    ),
+    // A zero would prove nothing, because two gateways can each have had one of the requests.
+    sum(report.equal_with_other_key) > 0 &&
+      count(
+        report.equal_with_other_key,
+        ["equal request ran under another key", "equal requests ran under different keys"],
+        `A caller who sends the same request with a new key can pay twice. ${OWN_REQUESTS}`,
+        "To stop that, name the order in `key.from`, with `client_key: ignore`.",
+      ),
     sum(report.possible_duplicates) > 0 &&
       count(
         report.possible_duplicates,
         ["retry ran again as another caller", "retries ran again as another caller"],
-        "The key was the same, but the scope had changed.",
+        `The key was the same, but the scope had changed. ${OWN_REQUESTS}`,
         "If credentials change between retries, use a `verifier`.",
       ),
     watched.length > 0 &&
@@ -109,40 +116,6 @@ function show(report) {
         "To stop them, write `mode: protect`.",
       ),
   );
-}
-
-/**
- * A client that gets its own 4xx again can take a new key, so the page doesn't call it blocked. The API does.
- * @param {Report} report
- */
-function unblockDeclines(report) {
-  const isDecline = (/** @type {string} */ cause, route = "") =>
-    cause.startsWith("4") && report.client_key_routes?.includes(route);
-  for (const [route, rows] of Object.entries(report.held_back)) {
-    for (const row of rows) if (isDecline(row.cause, route)) row.blocked = false;
-  }
-  report.blocked_keys = report.blocked_keys.filter((it) => it.order || !isDecline(it.cause, it.key?.route));
-}
-
-/**
- * Divides the requests that did not run by what they got. The API counts most as stopped duplicates.
- * @param {Report} report
- */
-function endsOf(report) {
-  const stopped = new Map(Object.entries(report.duplicates_stopped));
-  /** @type {Record<"succeeded" | "refused" | "blocked", ByRoute>} */
-  const ends = { succeeded: {}, refused: { ...report.duplicates_stopped }, blocked: {} };
-  for (const [route, rows] of Object.entries(report.held_back)) {
-    const held = (/** @type {(row: import("./blocked.js").Row) => unknown} */ fits) =>
-      rows.filter(fits).reduce((total, row) => total + row.count, 0);
-    const errors = held((row) => row.blocked && row.cause !== "key-reused");
-    const rest = Math.max(0, (stopped.get(route) ?? 0) - errors);
-    // A retry that follows a redirect is in two rows, but was stopped once.
-    ends.succeeded[route] = Math.min(rest, held((row) => /^(?!30[78])[23]/.test(row.cause)));
-    ends.refused[route] = rest - ends.succeeded[route];
-    ends.blocked[route] = held((row) => row.blocked);
-  }
-  return ends;
 }
 
 /** @param {ByRoute} counts */

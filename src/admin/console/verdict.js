@@ -20,7 +20,7 @@ import { csvCommand, several } from "./words.js";
  *
  * @typedef {{ attempts?: Record<string, Attempts>, attempts_complete?: boolean }} Tally
  * @typedef {import("./blocked.js").Report & Tally} Report
- * @typedef {{ days?: Report, today?: Report, trouble?: string }} Reports
+ * @typedef {{ days?: Report, today?: Report, recent?: Report, trouble?: string }} Reports
  * @typedef {{ count?: number, advice?: unknown[], awaiting?: number, trouble?: string }} Unknown
  *
  * @typedef {keyof typeof COLOURS} Mood
@@ -55,10 +55,11 @@ export function setAway(next) {
 }
 
 export function render() {
-  const { days, today } = reports;
+  const { days, recent } = reports;
+  const failures = recent ? count5xx(recent) : 0;
   const reported = days ? [...failing(days), ...blockedOrders(days)] : [];
   // The unknown keys follow these lines, and must not look like the list of the stored 5xx.
-  const news = [...(today ? storedFailures(today) : []), ...atRisk(), ...reported, ...unseen()];
+  const news = [...storedFailures(failures), ...atRisk(failures), ...reported, ...unseen()];
   const lines = news.length ? news : [otherwise()];
   const parent = /** @type {HTMLElement} */ (find("verdicts"));
   // Only the texts change, so that the button keeps the focus, and a selection stays.
@@ -91,27 +92,35 @@ function create({ id }) {
 const count5xx = ({ stored_5xx: counts = {} }) => Object.values(counts).reduce((sum, it) => sum + it, 0);
 
 /**
- * @param {Report} today
+ * @param {number} failures the 5xx that were stored today and yesterday
  * @returns {Line[]}
  */
-function storedFailures(today) {
-  if (!count5xx(today)) return [];
-  const title = `${several(count5xx(today), "payment")} got a 5xx that was stored today`;
+function storedFailures(failures) {
+  if (!failures) return [];
+  const title = `${several(failures, "payment")} got a 5xx that was stored today or yesterday`;
   const text = sentences(
     "Such a payment may have run, so look it up at the API before you release its key.",
     "By default, the key expires after 24 hours, and a retry then runs.",
     "The runbook has the steps, under “Settle the keys of an outage”.",
-    "The number includes released keys, and starts again at midnight UTC.",
+    "The number includes released and expired keys. The days are those of UTC.",
     `For a file, run \`${csvCommand("--status 5xx")}\`.`,
   );
   return [{ id: "5xx", mood: "warn", title, text: withCode(text) }];
 }
 
-/** @returns {Line[]} */
-function atRisk() {
+/**
+ * @param {number} failures the stored 5xx of the line above, which may have run, too
+ * @returns {Line[]}
+ */
+function atRisk(failures) {
   if (!unknown?.count) return [];
-  const title = `Money at risk: ${several(unknown.count, "payment")} may have run`;
-  return [{ id: "risk", mood: "bad", title, text: unknown.advice }];
+  const { count, advice } = unknown;
+  const payments = failures
+    ? `${several(count, "unknown payment")} and ${failures.toLocaleString("en")} with a 5xx`
+    : several(count, "payment");
+  const below = count === 1 ? "The unknown one is below. " : "The unknown ones are below. ";
+  const text = failures ? [below, advice] : advice;
+  return [{ id: "risk", mood: "bad", title: `Money at risk: ${payments} may have run`, text }];
 }
 
 /**
@@ -199,7 +208,7 @@ function otherwise() {
     all ? `${share}${last ? `, the last at ${minute(last)}` : ""}.` : "No request has succeeded or failed today.",
     without.length > 0 && `None has succeeded on ${without.join(", ")}.`,
     Boolean(unknown.awaiting) && `${several(unknown.awaiting, "key is", "keys are")} unknown until a retry comes.`,
-    count5xx(days) > 0 && `Before today, ${several(count5xx(days), "payment")} got a 5xx that was stored.`,
+    count5xx(days) > 0 && `Before yesterday, ${several(count5xx(days), "payment")} got a 5xx that was stored.`,
     listed().others > 0 && "Requests were blocked. See below.",
     errors.result(days),
   );

@@ -13,59 +13,17 @@ const LOOK_UP: &str = "A blocked buyer may have been charged. Look the payment u
 const ONLY_THE_SHOP: &str = "A failure and then a success can be a buyer whom protection would \
     block, or a double charge. Only the shop's code can tell.";
 
-/// A client that gets its own 4xx again can take a new key, so the text doesn't call it blocked. The JSON does.
-pub(super) fn unblock_declines(report: &mut Value) {
-    let routes: Vec<Value> = items(&report["client_key_routes"]).cloned().collect();
-    let is_decline = |it: &Value| word(&it["cause"]).starts_with('4');
-    for route in routes.iter().filter_map(Value::as_str) {
-        let rows = report["held_back"].get_mut(route).and_then(Value::as_array_mut);
-        for row in rows.into_iter().flatten().filter(|row| is_decline(row)) {
-            row["blocked"] = false.into();
-        }
-    }
-    if let Some(keys) = report.get_mut("blocked_keys").and_then(Value::as_array_mut) {
-        keys.retain(|it| {
-            it["order"] == true || !is_decline(it) || !routes.contains(&it["key"]["route"])
-        });
-    }
-}
-
 /// A line for the refused retries, and one for the blocked requests, if there are any.
 pub(super) fn headlines(report: &Value, days: &str) -> impl Iterator<Item = String> {
-    let refused: u64 = members(&report["duplicates_stopped"])
-        .map(|(route, _)| unblocked(report, route) - stopped(report, route))
-        .sum();
+    let total = |member| sum(members(&report["held_back_sums"]).map(|(_, sums)| &sums[member]));
+    let (refused, blocked) = (total("refused"), total("blocked"));
     let retries = if refused == 1 { "retry" } else { "retries" };
     let refused = (refused > 0).then(|| {
         format!("{refused} {retries} refused in {days}, after an error or an unknown outcome")
     });
-    let blocked: u64 = members(&report["held_back"])
-        .map(|(route, _)| held(report, route, |row| row["blocked"] == true))
-        .sum();
     let blocked = (blocked > 0)
         .then(|| format!("{} on protected routes; see below", several(blocked, "blocked request")));
     refused.into_iter().chain(blocked)
-}
-
-/// The requests of a route that got a stored success.
-pub(super) fn stopped(report: &Value, route: &str) -> u64 {
-    let is_success = |row: &Value| {
-        let cause = word(&row["cause"]);
-        cause.starts_with(['2', '3']) && !matches!(cause.get(..3), Some("307" | "308"))
-    };
-    // A retry that follows a redirect is in two rows, but was stopped once.
-    held(report, route, is_success).min(unblocked(report, route))
-}
-
-/// The requests of a route that did not run again, without those that a stored error has blocked.
-fn unblocked(report: &Value, route: &str) -> u64 {
-    // `key-reused` blocks a request, but is no part of `duplicates_stopped`.
-    let errors = held(report, route, |row| row["blocked"] == true && row["cause"] != "key-reused");
-    report["duplicates_stopped"][route].as_u64().unwrap_or_default().saturating_sub(errors)
-}
-
-fn held(report: &Value, route: &str, fits: impl Fn(&Value) -> bool) -> u64 {
-    sum(items(&report["held_back"][route]).filter(|row| fits(row)).map(|row| &row["count"]))
 }
 
 /// Leaves out the tables that have no rows.
@@ -78,7 +36,7 @@ pub(super) fn tables(report: &Value) -> String {
             word(&report["stored_5xx"][route]),
         ]
     });
-    let keys = items(&report["blocked_keys"]).map(|it| {
+    let keys = items(&report["blocked_keys"]).filter(|it| it["own_decline"] != true).map(|it| {
         let key = &it["key"];
         [&key["route"], &it["at"], &it["cause"], &key["response"]["status"], &it["id"]].map(word)
     });
@@ -121,7 +79,8 @@ pub(super) fn tables(report: &Value) -> String {
 fn rows(routes: &Value) -> impl Iterator<Item = [String; 4]> {
     members(routes).flat_map(|(route, rows)| {
         items(rows).map(move |row| {
-            let blocked = row["blocked"].as_bool().map_or("?", |it| if it { "yes" } else { "no" });
+            let is_blocked = row["blocked"].as_bool().map(|it| it && row["own_decline"] != true);
+            let blocked = is_blocked.map_or("?", |it| if it { "yes" } else { "no" });
             let then = row.get("then").map(|then| format!(", then {}", word(then)));
             let cause = word(&row["cause"]) + &then.unwrap_or_default();
             [route.clone(), word(&row["count"]), blocked.to_owned(), cause]

@@ -11,6 +11,7 @@ use super::{
     counts::{members, several, sum},
     held_back, table, verdict,
 };
+use crate::admin::add_sums;
 
 #[derive(Args, Debug)]
 pub(crate) struct Report {
@@ -30,6 +31,9 @@ const COLUMNS: [(&str, &str); 5] = [
     ("WITHOUT KEY", "without_key"),
     ("WITHOUT SCOPE", "without_scope"),
 ];
+
+/// Follows each count of requests that a gateway compares in its memory.
+const OWN_REQUESTS: &str = "each gateway compares only its own requests, so there can be more";
 
 /// The counts that get a table of their own: what they count, what that means, and what helps.
 const FINDINGS: [(Observed, &str, &str); 6] = [
@@ -71,22 +75,23 @@ pub(in crate::cli) async fn report(Report { api, days }: &Report) -> Result<Outp
     if api.json {
         return Ok(Output::json(&report));
     }
-    held_back::unblock_declines(&mut report);
-    let has_5xx = members(&report["stored_5xx"]).next().is_some();
-    let today = if has_5xx { client.get("/report?days=1").await? } else { Value::Null };
+    // A gateway up to 0.7.0 doesn't do this itself.
+    add_sums(&mut report);
+    // Yesterday counts, too, because its last minute can be just over.
+    let recent = client.get("/report?days=2").await?;
     // Without the status, the text says that the unknown keys were not counted.
     let status = client.get("/status").await.unwrap_or_default();
-    let summary = summary(&report, &today, &status, &several(u64::from(*days), "day"));
+    let summary = summary(&report, &recent, &status, &several(u64::from(*days), "day"));
     Ok(Output::text(summary + &watched(&report) + &held_back::tables(&report) + &findings(&report)))
 }
 
 /// Begins with what needs a person. Then comes what was held back, and then what has succeeded.
-fn summary(report: &Value, today: &Value, status: &Value, days: &str) -> String {
+fn summary(report: &Value, recent: &Value, status: &Value, days: &str) -> String {
     let mut lines = verdict::troubles(report, status, days);
-    lines.extend(verdict::stored_failures(today));
+    lines.extend(verdict::stored_failures(recent, status));
     let is_calm = lines.is_empty();
-    let stopped = members(&report["duplicates_stopped"])
-        .map(|(route, _)| (route, held_back::stopped(report, route)))
+    let stopped = members(&report["held_back_sums"])
+        .map(|(route, sums)| (route, sums["duplicates"].as_u64().unwrap_or_default()))
         .filter(|(_, count)| *count > 0);
     lines.extend(duplicates(report, stopped, "", days));
     let would = members(&report["routes"])
@@ -141,8 +146,8 @@ fn unstopped(report: &Value) -> Option<String> {
     let equal = [Observed::EqualWithoutKey, Observed::EqualWithOtherKey];
     let counts = equal.into_iter().flat_map(|observed| by_route(report, observed));
     let sum = sum(counts.map(|(_, count)| count));
-    (sum > 0)
-        .then(|| format!("{} had no key or a new one; see below", several(sum, "likely duplicate")))
+    let duplicates = several(sum, "likely duplicate");
+    (sum > 0).then(|| format!("{duplicates} had no key or a new one ({OWN_REQUESTS}); see below"))
 }
 
 fn by_route(report: &Value, observed: Observed) -> Vec<(&String, &Value)> {
@@ -178,7 +183,12 @@ fn section<'a>(
     if sum == 0 {
         return String::new();
     }
-    format!("\n{} {advice}\n\n{}\n", several(sum, thing), table::aligned(&rows).join("\n"))
+    let is_compared_in_memory = matches!(
+        observed,
+        Observed::EqualWithoutKey | Observed::EqualWithOtherKey | Observed::PossibleDuplicates
+    );
+    let limit = if is_compared_in_memory { format!("\n{OWN_REQUESTS}") } else { String::new() };
+    format!("\n{} {advice}{limit}\n\n{}\n", several(sum, thing), table::aligned(&rows).join("\n"))
 }
 
 #[cfg(test)]
@@ -217,6 +227,8 @@ mod tests {
             "equal_with_other_key": { "refunds": 2 },
         });
         assert!(text(&equal, 1).contains("in 1 day\n3 likely duplicates had no key"));
+        assert!(text(&equal, 1).contains(OWN_REQUESTS));
+        assert_eq!(findings(&equal).matches(OWN_REQUESTS).count(), 2);
         assert!(text(&json!({ "routes": {} }), 7).contains("no request"));
     }
 }

@@ -33,14 +33,17 @@ pub(super) fn troubles(report: &Value, status: &Value, days: &str) -> Vec<String
     unknown.into_iter().chain(failing).chain(blocked_orders(report, days)).collect()
 }
 
-/// The count stays after a release, so the line doesn't say that the keys still wait.
-pub(super) fn stored_failures(today: &Value) -> Option<String> {
-    let count = sum(members(&today["stored_5xx"]).map(|(_, count)| count));
+/// `recent` is the report of today and yesterday. The count stays after a release, so the line doesn't
+/// say that the keys still wait.
+pub(super) fn stored_failures(recent: &Value, status: &Value) -> Option<String> {
+    let count = sum(members(&recent["stored_5xx"]).map(|(_, count)| count));
+    // The line of the unknown keys also counts payments that may have run.
+    let has_unknown = status["unknown_keys"].as_u64().is_some_and(|count| count > 0);
     (count > 0).then(|| {
         format!(
-            "{} got a 5xx that was stored today (UTC), and may have run. To see which are still \
-             stored, run `oncegate keys list --status 5xx`.",
-            several(count, "payment"),
+            "{} got a 5xx that was stored today or yesterday (UTC), and may have run. To see which \
+             are still stored, run `oncegate keys list --status 5xx`.",
+            several(count, if has_unknown { "more payment" } else { "payment" }),
         )
     })
 }

@@ -68,6 +68,10 @@ impl Criteria {
         Self { text: text.to_owned(), key, part, loose: Loose::new(text), directory }
     }
 
+    pub(super) fn text(&self) -> &str {
+        &self.text
+    }
+
     /// Says so if a payment with this text as a reference would have been stored without it.
     pub(super) fn blind_spot(&self) -> Option<String> {
         const MAX: usize = References::MAX_LENGTH as usize;

@@ -3,6 +3,7 @@
 //! The text is a customer's data, so no log line and no error contains it.
 
 mod criteria;
+mod groups;
 mod near;
 mod pace;
 mod search;

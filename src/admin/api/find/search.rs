@@ -1,7 +1,7 @@
 //! Runs one search: first through the running and the unknown keys, then through all keys.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::HashSet,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -19,7 +19,8 @@ use tokio::{
 use super::{
     super::{Api, view},
     Lines, MAX_MATCHES, MAX_SCANS, Searches,
-    criteria::{Criteria, Paid, Verdict, paid},
+    criteria::{Criteria, Verdict},
+    groups::Matches,
     near::Likeness,
     unseen::Unseen,
 };
@@ -30,8 +31,8 @@ pub(super) struct Search<'a> {
     criteria: Arc<Criteria>,
     lines: &'a Lines,
     seen: &'a AtomicU64,
-    /// The keys that were sent, and whether they are paid.
-    matches: HashMap<KeyId, Option<Paid>>,
+    /// The keys that were sent.
+    matches: Matches,
     /// The near matches, which the end lists.
     near: Vec<(Likeness, Entry)>,
     has_more_near: bool,
@@ -84,7 +85,8 @@ impl<'a> Search<'a> {
         seen: &'a AtomicU64,
     ) -> Self {
         let executing = api.directory.executing().into_iter().take(MAX_EXECUTING).collect();
-        let (criteria, matches, unseen) = (Arc::new(criteria), HashMap::new(), Unseen::default());
+        let matches = Matches::new(criteria.text());
+        let (criteria, unseen) = (Arc::new(criteria), Unseen::default());
         Self {
             api,
             searches,
@@ -108,16 +110,15 @@ impl<'a> Search<'a> {
         let near = self.near.iter().map(|(likeness, entry)| {
             json!({ "by": likeness.code(), "key": view::value(entry, &*self.api.directory) })
         });
-        let paid = self.matches.values().flatten();
-        json!({
+        let mut end = json!({
             "complete": unseen.is_empty(),
             "seen": self.seen.load(Ordering::Relaxed),
             "unseen": unseen,
-            "paid": paid.clone().count(),
-            "redirected": paid.filter(|it| **it == Paid::Redirect).count(),
             "near": near.collect::<Vec<_>>(),
             "more_near": self.has_more_near,
-        })
+        });
+        self.matches.add_to(&mut end);
+        end
     }
 
     async fn read_all(&mut self) -> Result<(), Stopped> {
@@ -207,9 +208,7 @@ impl<'a> Search<'a> {
                 self.keep_near(likeness, entry).await;
                 continue;
             }
-            // A running key may have completed since it was sent.
-            if let Some(was_paid) = self.matches.get_mut(&entry.key) {
-                *was_paid = was_paid.or(paid(&entry, &*self.api.directory));
+            if self.matches.update(&entry, &*self.api.directory) {
                 continue;
             }
             if self.matches.len() == MAX_MATCHES {
@@ -223,7 +222,7 @@ impl<'a> Search<'a> {
                     Ok(_) => continue,
                     Err(error) => (entry, Some(error)),
                 };
-            self.matches.insert(entry.key, paid(&entry, &*self.api.directory));
+            self.matches.add(&entry, &*self.api.directory);
             self.lines.send("match", &view::entry(&entry, &*self.api.directory));
             if let Some(error) = failed {
                 return Err(ListError::from(error).into());

@@ -1,0 +1,66 @@
+//! Divides the requests that did not run by what they got, for the headlines of the report.
+//!
+//! It works on the report's JSON, so that `oncegate report` can do the same for an older gateway.
+
+use oncegate_tower::watch::Row;
+use serde_json::{Map, Value, json};
+
+/// Adds `held_back_sums` and each `own_decline`, unless the report has them.
+pub(crate) fn add_sums(report: &mut Value) {
+    if report.get("held_back_sums").is_some() {
+        return;
+    }
+    mark_own_declines(report);
+    let by_route = ["duplicates_stopped", "held_back"].map(|member| report[member].as_object());
+    let routes = by_route.into_iter().flatten().flat_map(Map::keys);
+    let sums: Map<_, _> = routes.map(|route| (route.clone(), sums_of(report, route))).collect();
+    report["held_back_sums"] = sums.into();
+}
+
+/// A client that gets its own 4xx again can take a new key, so people don't call it blocked.
+fn mark_own_declines(report: &mut Value) {
+    let routes = report["client_key_routes"].as_array().cloned().unwrap_or_default();
+    for route in routes.iter().filter_map(Value::as_str) {
+        let rows = report["held_back"].get_mut(route).and_then(Value::as_array_mut);
+        for row in rows.into_iter().flatten().filter(|row| cause(row).starts_with('4')) {
+            row["own_decline"] = true.into();
+        }
+    }
+    for key in report["blocked_keys"].as_array_mut().into_iter().flatten() {
+        let has_client_key = key["order"] != true && routes.contains(&key["key"]["route"]);
+        if has_client_key && cause(key).starts_with('4') {
+            key["own_decline"] = true.into();
+        }
+    }
+}
+
+fn sums_of(report: &Value, route: &str) -> Value {
+    let held = |fits: fn(&Value) -> bool| -> u64 {
+        let rows = report["held_back"][route].as_array().into_iter().flatten();
+        rows.filter(|row| fits(row)).filter_map(|row| row["count"].as_u64()).sum()
+    };
+    let stopped = report["duplicates_stopped"][route].as_u64().unwrap_or_default();
+    // `key-reused` blocks a request, but is no part of `duplicates_stopped`.
+    let errors = held(|row| is_blocked(row) && cause(row) != Row::KEY_REUSED);
+    let unblocked = stopped.saturating_sub(errors);
+    // A retry that follows a redirect is in two rows, but was stopped once.
+    let duplicates = held(is_success).min(unblocked);
+    json!({
+        "duplicates": duplicates,
+        "refused": unblocked - duplicates,
+        "blocked": held(is_blocked),
+    })
+}
+
+fn is_blocked(row: &Value) -> bool {
+    row["blocked"] == true && row["own_decline"] != true
+}
+
+fn is_success(row: &Value) -> bool {
+    let cause = cause(row);
+    cause.starts_with(['2', '3']) && !matches!(cause.get(..3), Some("307" | "308"))
+}
+
+fn cause(row: &Value) -> &str {
+    row["cause"].as_str().unwrap_or_default()
+}
