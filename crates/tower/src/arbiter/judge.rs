@@ -12,7 +12,7 @@ use oncegate_core::{
     in_process,
     telemetry::{self, Happened, RouteMetrics, trace::Step},
 };
-use oncegate_ledger::{KeyState, LedgerError, Takeover};
+use oncegate_ledger::{Entry, KeyState, LedgerError, Takeover};
 use tokio::{
     sync::oneshot,
     time::{Instant, timeout_at},
@@ -142,6 +142,21 @@ impl Arbiter {
         Ok(self.0.cache.get(&first, self.generation()).is_some()
             || may_have(call.previous().map_or(call, Arc::as_ref)).await?
             || first != call.key && may_have(call).await?)
+    }
+
+    /// Reads what the ledger has for an equal request under the key of `call`. `None` if it has nothing, if the
+    /// read fails, or if the cache has the key's response. The ledger must have opened. Cancel safe: it only reads.
+    pub(crate) async fn uncached_entry(&self, call: &KeyedCall) -> Option<Entry> {
+        let operator = self.0.operator.as_ref()?;
+        if self.0.cache.get(&call.first_id(), self.generation()).is_some() {
+            return None;
+        }
+        for call in call.previous().map(Arc::as_ref).into_iter().chain([call]) {
+            if let Some(entry) = operator.show(call.key).await.ok()? {
+                return call.matches(&entry.fingerprint).then_some(entry);
+            }
+        }
+        None
     }
 
     async fn follow<L>(&self, call: &KeyedCall, follower: Follower) -> WaitResult<L> {

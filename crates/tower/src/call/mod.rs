@@ -4,10 +4,12 @@ mod delivery;
 mod error;
 mod guarantee;
 mod sending;
+mod server;
 
 pub use self::{
     delivery::Delivery,
     error::{NotSentByBalancer, UpstreamError},
     guarantee::Guarantee,
     sending::{Sending, StillSends},
+    server::{Server, shows_success},
 };

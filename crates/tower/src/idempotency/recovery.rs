@@ -117,6 +117,12 @@ impl Recovery {
         retention.filter(|_| guarantee.holds())
     }
 
+    /// Whether the route has `receipts.attempts`.
+    pub(super) fn limits_attempts_of_receipts(&self) -> bool {
+        let Resend::WithReceipt { limits, .. } = &self.resend else { return false };
+        limits.as_ref().is_some_and(|limits| limits.attempts != ResendLimits::ANY_ATTEMPTS)
+    }
+
     pub fn has_probe(&self) -> bool {
         !matches!(self.probe, Probing::Never)
     }

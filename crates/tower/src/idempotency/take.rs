@@ -28,7 +28,7 @@ impl VerdictReaders {
 }
 
 /// Starts `send` at most once, and only after this request has got its key. If the lock is lost later, the route's
-/// `on_session_loss` decides whether the call goes on. An open [circuit breaker](super::breaker) refuses a new key first.
+/// `on_session_loss` decides whether the call goes on. An open [circuit breaker](super::breaker) can refuse the request first.
 ///
 /// Cancel safe: an attempt that has begun goes on, and its response is stored for the retry.
 pub(super) async fn key<L, E, F>(
@@ -43,7 +43,7 @@ where
     F: Future<Output = Execution<L>> + Send + 'static,
 {
     if let Some(breaker) = route.settings.breaker().filter(|it| it.is_open_for(call)) {
-        Box::pin(breaker.admit(call, &route.shared.arbiter)).await?;
+        Box::pin(breaker.admit(call, route)).await?;
     }
     let waiting = call.client.wait();
     let Judged { mut verdict, returned } = route.shared.arbiter.judge_or_return(call, send).await;

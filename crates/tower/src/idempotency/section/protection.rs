@@ -168,8 +168,8 @@ section! {
         pub circuit_breaker: Option<CircuitBreaker> = Field::optional(
             "circuit_breaker",
             Shape::Flag,
-            "If true, new keys get 502 while the API fails, so that they stay free for their retries. The breaker opens after ten failed calls since the last success, and the next success closes it.",
-        ).extra() => Some((rules.flag("circuit_breaker") == Some(true)).then(|| CircuitBreaker::new(route.name))),
+            "If true, new keys get 503 while the API fails, so that they stay free for their retries. The breaker opens for an operation after ten failed calls since its last success, and its next success closes it. The failed calls also count for outlier detection.",
+        ).extra() => Some(route.matching.filter(|_| rules.flag("circuit_breaker") == Some(true)).map(|it| CircuitBreaker::new(route.name, Arc::clone(&it.paths)))),
         /// Set if the API records each request under its receipt, so that retries can be sent.
         pub receipts: Option<Guarantee> = Field::optional(
             "receipts",

@@ -37,12 +37,17 @@ pub struct ResendLimits {
     pub(crate) destination: Arc<str>,
 }
 
+impl ResendLimits {
+    /// The `attempts` of `receipts` that have only `within`.
+    pub(crate) const ANY_ATTEMPTS: u32 = u32::MAX;
+}
+
 /// `None` if the route has no limits, or if an error was reported.
 pub(super) fn read(facts: &Facts<'_>) -> Option<ResendLimits> {
     let retry = facts.get("unknown_outcome.retry").filter(|retry| retry.get("within").is_some());
     let (section, unlimited) = match retry {
         Some(retry) => (retry, MAX_ATTEMPTS),
-        None => (facts.get("receipts").filter(Value::is_section)?, u32::MAX),
+        None => (facts.get("receipts").filter(Value::is_section)?, ResendLimits::ANY_ATTEMPTS),
     };
     if section.entries().is_empty() {
         section.error("has no limits", "write `within` or `attempts`, or `true` or `false`");

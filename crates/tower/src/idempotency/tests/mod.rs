@@ -29,6 +29,7 @@ use oncegate_core::{
     telemetry::{KeyNaming, Outcome, trace::Tracer},
 };
 use oncegate_embedded::{self as embedded, Embedded};
+use oncegate_ledger::Sealing;
 use serde_json::Value;
 use tower::{Layer, Service, ServiceExt, service_fn};
 
@@ -50,10 +51,10 @@ struct World {
 impl World {
     fn new() -> Self {
         let clock = Clock::following_tokio(Timestamp::from_millis(1_700_000_000_000));
-        let ledger = Embedded::with_latency(
+        let ledger = Arc::new(Embedded::with_latency(
             &embedded::Settings { clock: clock.clone(), ..embedded::Settings::memory() },
             Duration::from_millis(1),
-        );
+        ));
         let limits = Limits {
             max_waiters_per_key: 10,
             replay_cache: 1 << 20,
@@ -65,7 +66,12 @@ impl World {
         };
         Self {
             shared: Shared {
-                arbiter: Arbiter::new(Arc::new(ledger), limits, clock),
+                arbiter: Arbiter::sealing(
+                    (ledger.clone(), Some(ledger)),
+                    Sealing::default(),
+                    limits,
+                    clock,
+                ),
                 in_flight: Quota::new(100, 100),
                 buffered: Quota::new(16 << 20, 16 << 20),
                 hashing: FairSemaphore::new(1),

@@ -1,8 +1,12 @@
 //! What the circuit breaker refuses, and what it lets through.
 
+mod operations;
+mod resends;
+
 use tokio::time::{sleep, timeout};
 
 use super::*;
+use crate::{arbiter::Responses, routing::pattern::PathPattern};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -19,8 +23,12 @@ struct Shop {
 
 impl Shop {
     fn new() -> Self {
+        Self::with_paths([PathPattern::prefix("/")])
+    }
+
+    fn with_paths<const N: usize>(paths: [PathPattern; N]) -> Self {
         let mut world = World::new();
-        world.settings.circuit_breaker = Some(CircuitBreaker::new("charges"));
+        world.settings.circuit_breaker = Some(CircuitBreaker::new("charges", paths.into()));
         Self { world, keys: AtomicU32::new(0) }
     }
 
@@ -36,6 +44,10 @@ impl Shop {
         self.world.settings.is_circuit_open()
     }
 
+    fn set_responses(&mut self, responses: Responses) {
+        Arc::make_mut(&mut self.world.settings.policy).responses = Arc::new(responses);
+    }
+
     fn new_key(&self) -> u32 {
         self.keys.fetch_add(1, Ordering::SeqCst)
     }
@@ -49,11 +61,15 @@ impl Shop {
         takes: Duration,
     ) -> Answer {
         let calls = Arc::clone(&self.world.calls);
-        let api = service_fn(move |_| {
+        let api = service_fn(move |request: Request<Full<Bytes>>| {
             calls.fetch_add(1, Ordering::SeqCst);
+            let receipt = request.headers().get("idempotency-receipt").cloned();
             async move {
                 sleep(takes).await;
-                let response = Response::builder().status(status).header("location", "/moved");
+                let mut response = Response::builder().status(status).header("location", "/moved");
+                if let Some(receipt) = receipt {
+                    response = response.header("idempotency-receipt", receipt);
+                }
                 response.body(Full::<Bytes>::default())
             }
         });
@@ -101,8 +117,9 @@ async fn a_key_that_the_breaker_refuses_runs_once_after_the_repair() {
         shop.fail(3, &["a", "b"], failure).await;
         let key = shop.new_key();
         let (status, document) = problem(shop.send("c", ("/", key), 201, SECOND).await).await;
-        assert_eq!((status.as_u16(), shop.world.calls()), (502, 12));
+        assert_eq!((status.as_u16(), shop.world.calls()), (503, 12));
         assert_eq!(document["code"], "upstream-unreachable");
+        assert_eq!(document["outcome"], "not_sent");
         assert_eq!(document["retry_same_key"], true);
         assert_eq!(document["new_key_safe"], false);
 
@@ -201,8 +218,10 @@ async fn a_request_that_follows_a_redirect_is_a_new_key() {
     }
     let follow =
         async |key| status_of(shop.send("a", ("/moved", key), 500, SECOND / 10).await).await;
+    // The other path is another operation, so its failure opens the whole route.
+    assert_eq!(status_of(shop.send("b", ("/moved", 99), 500, Duration::ZERO).await).await, 500);
     assert_eq!([follow(keys[0]).await, follow(keys[1]).await], [500, REFUSED]);
-    assert_eq!((follow(keys[0]).await, shop.world.calls()), (500, 13));
+    assert_eq!((follow(keys[0]).await, shop.world.calls()), (500, 14));
 }
 
 #[tokio::test(start_paused = true)]
@@ -262,4 +281,33 @@ async fn a_replaced_breaker_never_opens_again() {
     shop.world.settings.circuit_breaker.as_ref().unwrap().end();
     shop.fail(20, &["a", "b"], 500).await;
     assert!(!shop.is_open());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_refusal_is_a_503_with_retry_after_in_each_format() {
+    use crate::message::ErrorFormat::{Acp, Problem, Stripe};
+    let mut shop = Shop::open().await;
+    shop.fail(2, &["a", "b"], 500).await;
+    for format in [Problem, Stripe, Acp] {
+        shop.world.settings.errors = format;
+        let refusal = shop.send("c", ("/", shop.new_key()), 201, SECOND).await;
+        assert_eq!(refusal.status(), 503);
+        assert_eq!(refusal.headers()["retry-after"], "1");
+    }
+    assert_eq!(shop.world.calls(), 12);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_status_below_400_is_a_success_even_if_it_leaves_the_key_unknown() {
+    use crate::arbiter::Disposition::Unknown;
+    let mut shop = Shop::new();
+    shop.set_responses(Responses::default().class(2, Unknown).class(3, Unknown));
+    for status in [202, 200, 303, 307, 308] {
+        shop.fail(30, &["a", "b"], status).await;
+        assert!(!shop.is_open(), "{status}");
+    }
+    for (status, is_open) in [(202, false), (303, false), (307, true)] {
+        shop.fail(10, &["a", "b"], 500).await;
+        assert_eq!((shop.pay("c", status).await, shop.is_open()), (status, is_open));
+    }
 }
