@@ -198,7 +198,7 @@ async fn a_server_that_fails_payments_is_taken_out_although_it_answers_other_req
         let (gateway, _home) = Gateway::start(&servers.rules("circuit_breaker: true")).await;
         let endpoint = failing.address.to_string();
         let mut spoiled = 0;
-        for number in 0.. {
+        for number in 0..100 {
             let payment = post(&format!("k-{number}")).caller(&format!("caller-{number}"));
             spoiled += u32::from(gateway.ask(&payment).await.status >= 500);
             // Two more, so that the servers still take turns at the payments.

@@ -1,5 +1,7 @@
 //! Which address a request tries next, and how lookups change the choice.
 
+mod outliers;
+
 use std::{
     cell::RefCell, collections::VecDeque, future::pending, io, net::SocketAddr, sync::Arc,
     time::Duration,
