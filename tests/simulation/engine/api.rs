@@ -50,7 +50,7 @@ impl Simulation {
         let token = head.headers.get("idempotency-fencing-token");
         let token = token.map(|token| token.to_str().unwrap().parse().unwrap());
         let mark = receipt.clone().or(head.headers.get("idempotency-key").cloned());
-        let (takes, reply) = self.draw_call(&mut random);
+        let (takes, reply) = self.draw_call(head.uri.path(), &mut random);
         let sent = self.book.lock().request(number);
         self.world.event("calls");
         self.world.trace(format_args!(
@@ -82,7 +82,7 @@ impl Simulation {
     }
 
     /// After the storm, the API is reliable.
-    fn draw_call(&self, random: &mut Random) -> (Duration, Reply) {
+    fn draw_call(&self, path: &str, random: &mut Random) -> (Duration, Reply) {
         let phase = *self.phase.lock();
         let takes = match phase {
             Phase::Storm if random.percent(self.plan.slow_calls) => {
@@ -92,7 +92,7 @@ impl Simulation {
             Phase::Storm | Phase::Calm => random.millis(1..=60),
         };
         let reply = match random.within(0..100) {
-            _ if self.is_api_broken() => Reply::Broken,
+            _ if self.is_api_broken(path) => Reply::Broken,
             0..4 if phase == Phase::Storm => Reply::Broken,
             4..10 if phase == Phase::Storm => Reply::Declined,
             _ => Reply::Paid,

@@ -101,7 +101,10 @@ impl Simulation {
                 book.refused(number);
                 return Outcome::Refused;
             }
-            (502, "upstream-unreachable") if self.plan.has_outage => book.kept_out(number),
+            (503, "upstream-unreachable") if self.plan.has_outage => {
+                let is_unknown = problem.as_ref().is_some_and(|it| it["outcome"] == "unknown");
+                book.kept_out(number, is_unknown);
+            }
             (409, "in-progress")
             | (429, _)
             | (502, "upstream-interrupted")
@@ -118,7 +121,7 @@ impl Simulation {
         let (name, caller) = book.identity(sent.key);
         // The store keeps this id, so each write leads back to its request.
         let id = ("x-request-id".parse().unwrap(), request_id(number).parse().unwrap());
-        let request = Request::post("/payments")
+        let request = Request::post(self.path(name))
             .extension(RequestId::read(&HeaderMap::from_iter([id])))
             .header("content-type", "application/json")
             .header(CALLER[0], format!("secret {caller}"))

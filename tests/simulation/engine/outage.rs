@@ -12,6 +12,8 @@ use super::Simulation;
 
 const LENGTH: Duration = Duration::from_secs(5);
 
+const REFUNDS: &str = "/refunds";
+
 // === impl Simulation ===
 
 impl Simulation {
@@ -32,7 +34,13 @@ impl Simulation {
         clients
     }
 
-    pub(super) fn is_api_broken(&self) -> bool {
-        self.outage.get().is_some_and(|outage| outage.contains(&Instant::now()))
+    /// The path of the key with this name.
+    pub(super) fn path(&self, name: usize) -> &'static str {
+        if self.plan.has_refunds && name % 2 == 1 { REFUNDS } else { "/payments" }
+    }
+
+    pub(super) fn is_api_broken(&self, path: &str) -> bool {
+        let is_spared = self.plan.spares_payments && path != REFUNDS;
+        !is_spared && self.outage.get().is_some_and(|outage| outage.contains(&Instant::now()))
     }
 }

@@ -36,6 +36,10 @@ pub(super) struct Plan {
     pub(super) has_burst: bool,
     /// Whether the API fails for some seconds, and the route has a circuit breaker.
     pub(super) has_outage: bool,
+    /// Whether half of the keys are refunds, which are another operation. It needs `has_outage`.
+    pub(super) has_refunds: bool,
+    /// Whether the outage only breaks the refunds.
+    pub(super) spares_payments: bool,
     /// Whether a fault stays at the end.
     pub(super) has_lasting_fault: bool,
     /// The longest time between the starts of two faults.
@@ -129,6 +133,8 @@ impl Plan {
             has_burst: random.percent(2),
             // Not drawn, so that the seeds that tests name keep their course.
             has_outage: world.seed % 15 == 11,
+            has_refunds: world.seed % 30 == 11,
+            spares_payments: world.seed % 60 == 41,
             has_lasting_fault: random.percent(15),
             fault_interval: Duration::from_secs(random.pick(&[3, 6, 12])),
             faults: Vec::new(),
@@ -211,6 +217,7 @@ impl Plan {
             (self.expires(), "short retention"),
             (self.has_burst, "burst"),
             (self.has_outage, "circuit_breaker"),
+            (self.has_refunds, "two operations"),
         ];
         features.into_iter().filter_map(|(is_drawn, name)| is_drawn.then_some(name))
     }
@@ -240,6 +247,10 @@ impl Plan {
         }
         builder = match self.recovery {
             Recovery::Retry => builder.set("idempotency.unknown_outcome", "retry"),
+            // An open breaker holds resends back only if they have a limit. No client reaches this one.
+            Recovery::Receipts if self.has_outage => {
+                builder.set("idempotency.receipts.attempts", 100)
+            }
             Recovery::Receipts => builder.receipts(),
             Recovery::Abort | Recovery::Pause | Recovery::Settle => builder,
         };

@@ -31,6 +31,7 @@ const RARE: &[&str] = &[
     "keys that expired and began again",
     "resends",
     "refusals by the circuit breaker",
+    "resends that the circuit breaker holds back",
     "refusals of another body",
     "calls that `bypass` forwards",
     "calls that `retire` forwards",

@@ -12,7 +12,11 @@ use oncegate_tower::idempotency::Mode;
 use tokio::time::Instant;
 
 use self::journal::Write;
-use super::{plan::Plan, store::Store, world::World};
+use super::{
+    plan::{Plan, Recovery},
+    store::Store,
+    world::World,
+};
 
 pub(super) struct Book {
     world: Arc<World>,
@@ -166,16 +170,31 @@ impl Book {
         self.requests[request].finished_at = Some(Instant::now());
     }
 
-    /// The circuit breaker has refused a request. That request must be unsent, and its key new.
-    pub(super) fn kept_out(&self, request: usize) {
-        self.world.event("refusals by the circuit breaker");
+    /// The circuit breaker has refused a request. That request must be unsent, and its key new or unknown.
+    /// `is_unknown` is what the refusal says about the key.
+    pub(super) fn kept_out(&self, request: usize, is_unknown: bool) {
+        self.world.event(if is_unknown {
+            "resends that the circuit breaker holds back"
+        } else {
+            "refusals by the circuit breaker"
+        });
         let Request { key, mode, since, .. } = self.requests[request];
-        let Key { calls, answers, .. } = &self.keys[key];
+        let Key { calls, answers, decisions, .. } = &self.keys[key];
         let is_sent = calls.iter().any(|call| self.calls[*call].request == request);
         let may_be_gone = self.world.is_lossy || self.plan.expires();
         let is_paid = !may_be_gone && answers.iter().any(|(_, at)| *at < since);
         if is_sent || is_paid || mode != Mode::Protect {
             self.world.violation(format_args!("the circuit breaker refuses r{request} of k{key}"));
+        }
+        let has_run = calls.iter().map(|call| &self.calls[*call]).any(|call| {
+            call.token.is_some() && call.reply != Reply::Declined && call.started < since
+        });
+        if !is_unknown && has_run && !may_be_gone && decisions.is_empty() {
+            self.world.violation(format_args!("the circuit breaker takes k{key} for a new key"));
+        }
+        if is_unknown && self.plan.recovery != Recovery::Receipts {
+            self.world
+                .violation(format_args!("the circuit breaker holds r{request} of k{key} back"));
         }
     }
 
