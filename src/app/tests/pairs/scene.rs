@@ -145,6 +145,13 @@ impl Scene {
         Outcome::Wrong("the try doesn't end".into())
     }
 
+    pub(super) async fn send_to_second_path(&self, payment: &Payment) -> Outcome {
+        let had_moved = self.has_moved.swap(true, Ordering::Relaxed);
+        let outcome = self.send(payment).await;
+        self.has_moved.store(had_moved, Ordering::Relaxed);
+        outcome
+    }
+
     /// Retries for as long as the errors advise it, with up to this many `tries` in all.
     pub(super) async fn insist(&self, payment: &Payment, tries: u32) -> Outcome {
         for _ in 1..tries {
