@@ -201,3 +201,24 @@ class Routine(WithGateway):
         self.assertIn("the list has a gap", done.stderr)
         self.assertNotIn("expires", self.listed("yes"))
         self.assertEqual(self.routine().returncode, 0)
+
+    def test_the_run_after_a_failed_first_run_judges_its_keys(self) -> None:
+        self.sell(hours=1)
+        self.pay("early", "early", Fate(502, "paid", "paid"))
+        self.advance(20 * HOUR)
+        self.assertEqual(self.routine(ONCEGATE_ADMIN_TOKEN="a-wrong-token").returncode, 1)
+        self.advance(6 * HOUR)
+        self.sell(hours=2)
+        done = self.routine()
+        self.assertIn("early", self.listed("yes") + self.listed("maybe"), done.stdout + done.stderr)
+        # The stored 5xx of the first hour have expired meanwhile.
+        self.assertEqual(done.returncode, 4, done.stdout + done.stderr)
+
+    def test_a_whole_export_is_not_called_incomplete(self) -> None:
+        self.fates = cycle([PAID])
+        self.sell(hours=1)
+        self.pay("unpaid", "unpaid", Fate(502))
+        self.sell(hours=1)
+        self.assertEqual(self.routine().returncode, 0)
+        [row] = table(self.lists()[0].with_name("shop") / "check.csv")
+        self.assertEqual(row["why"], "no row, and this run had no --write-absent")
