@@ -82,6 +82,25 @@ async fn only_the_payments_of_one_order_count_together() {
 }
 
 #[tokio::test]
+async fn other_references_part_equal_amounts_and_an_order_hides_no_equal_key() {
+    let upstream = Upstream::always(answer("201 Created", "", "paid"));
+    let rules = "store_key: always, references: { order: /order, bill: /bill, amount: /amount }";
+    let (gateway, _home) = Gateway::start(&Config::to(upstream.address).rules(rules)).await;
+    for (key, body) in [
+        ("a", json!({ "bill": "7", "amount": 1999 })),
+        ("b", json!({ "bill": "8", "amount": 1999 })),
+        ("bill-55", json!({ "order": "x" })),
+        ("c", json!({ "bill": "bill-55" })),
+    ] {
+        assert_eq!(gateway.ask(&post(key).body(body.to_string())).await.status, 201);
+    }
+    for (text, is_twice) in [("1999", false), ("bill-55", true)] {
+        let told = keys(&gateway, &["find", text], "").await.error;
+        assert_eq!(told.contains("PAID 2 TIMES"), is_twice, "{told}");
+    }
+}
+
+#[tokio::test]
 async fn a_search_that_cannot_see_some_keys_never_says_not_found() {
     let upstream = Upstream::always(answer("201 Created", "", "paid"));
     let watched = "name: watched, match: { path_prefix: /watched }, \
