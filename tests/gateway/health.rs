@@ -218,3 +218,22 @@ async fn a_server_that_fails_payments_is_taken_out_although_it_answers_other_req
         assert_eq!((failing.executions("later"), working.executions("later")), (0, 1));
     }
 }
+
+#[tokio::test]
+async fn a_second_step_that_fails_at_each_server_takes_none_out() {
+    let servers = [(); 2].map(|()| {
+        Upstream::scripted(|request| {
+            let is_second = request.target.ends_with("/confirm");
+            answer(if is_second { "500 Internal Server Error" } else { "201 Created" }, "", "")
+        })
+    });
+    let config = Config::to_all(servers.iter().map(|server| server.address));
+    let (gateway, _home) = Gateway::start(&config.rules("circuit_breaker: true")).await;
+    // The servers take turns, so one gets each first step, and the other each second.
+    for number in 0..9 {
+        let step = |name: &str| post(&format!("{name}-{number}")).caller(&format!("c-{number}"));
+        assert_eq!(gateway.ask(&step("create")).await.status, 201);
+        assert_eq!(gateway.ask(&step("confirm").to("/v1/charges/7/confirm")).await.status, 500);
+    }
+    assert_eq!(servers.map(|server| server.count()), [9, 9]);
+}

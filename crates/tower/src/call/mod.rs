@@ -11,5 +11,5 @@ pub use self::{
     error::{NotSentByBalancer, UpstreamError},
     guarantee::Guarantee,
     sending::{Sending, StillSends},
-    server::{Server, shows_success},
+    server::{FailedCall, Server, shows_success},
 };

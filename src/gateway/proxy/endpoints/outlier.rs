@@ -1,4 +1,4 @@
-//! Finds an address at which protected calls fail, while they succeed at another.
+//! Finds an address at which protected calls fail, while the same operation succeeds at another.
 //!
 //! The circuit breaker of a route decides which calls have failed. They are counted apart from calls without a
 //! response, because a server can answer each GET, and still fail each payment.
@@ -6,18 +6,20 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use oncegate_core::domain::Scope;
+use oncegate_tower::call::FailedCall;
 use parking_lot::Mutex;
 
 /// How many failed calls since the last success take an address out.
 const MAX_FAILURES: u32 = 5;
+
+/// How many of the failed operations an address remembers. It forgets the oldest first.
+const MAX_OPERATIONS: usize = 16;
 
 /// The results of the protected calls to one address.
 #[derive(Debug, Default)]
 pub(super) struct ProtectedCalls {
     /// Whether `failures` has any. A success reads this, and takes no lock.
     has_failures: AtomicBool,
-    /// Whether the last call has succeeded, and that was after another address last began to fail.
-    is_succeeding: AtomicBool,
     failures: Mutex<Failures>,
 }
 
@@ -27,6 +29,7 @@ struct Failures {
     count: u32,
     /// Starts again with each ejection, so that one caller can't repeat it.
     callers: Callers,
+    operations: Vec<Box<str>>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -38,24 +41,11 @@ enum Callers {
     Several,
 }
 
-/// What the failures of an address amount to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Streak {
-    Begins,
-    GoesOn,
-    /// The address should be taken out, if another one succeeds.
-    TooLong,
-}
-
 // === impl ProtectedCalls ===
 
 impl ProtectedCalls {
-    /// Returns whether this success ends a streak of failures.
+    /// Returns whether this success ends a run of failures.
     pub(super) fn succeeded(&self) -> bool {
-        // Most calls only read, so that threads don't take the values away from each other.
-        if !self.is_succeeding() {
-            self.is_succeeding.store(true, Ordering::Relaxed);
-        }
         let had_failures = self.has_failures();
         if had_failures {
             let mut failures = self.failures.lock();
@@ -65,21 +55,25 @@ impl ProtectedCalls {
         had_failures
     }
 
-    pub(super) fn failed(&self, caller: Option<Scope>) -> Streak {
-        self.forget_success();
+    /// Returns whether the address should be taken out.
+    pub(super) fn failed(&self, call: &FailedCall) -> bool {
         let mut failures = self.failures.lock();
         self.has_failures.store(true, Ordering::Relaxed);
         failures.count = failures.count.saturating_add(1);
-        failures.callers = match (failures.callers, caller) {
+        failures.callers = match (failures.callers, call.caller) {
             (Callers::None, Some(caller)) => Callers::One(caller),
             (Callers::One(only), Some(caller)) if only == caller => Callers::One(only),
             (Callers::None | Callers::One(_) | Callers::Several, _) => Callers::Several,
         };
-        match (failures.count, failures.callers) {
-            (1, _) => Streak::Begins,
-            (MAX_FAILURES.., Callers::Several) => Streak::TooLong,
-            _ => Streak::GoesOn,
+        let has_failed_here = failures.operations.contains(&call.operation);
+        if !has_failed_here {
+            failures.operations.insert(0, call.operation.clone());
+            failures.operations.truncate(MAX_OPERATIONS);
         }
+        // The operation has succeeded since it failed here. A success at this address would have cleared
+        // `failures`, so it was at another one.
+        let succeeds_elsewhere = has_failed_here && call.is_first_in_a_row;
+        succeeds_elsewhere && failures.count >= MAX_FAILURES && failures.callers == Callers::Several
     }
 
     /// The count stays, so after the ejection the failures of two callers are enough for the next one.
@@ -93,13 +87,5 @@ impl ProtectedCalls {
 
     pub(super) fn has_too_many_failures(&self) -> bool {
         self.failures.lock().count >= MAX_FAILURES
-    }
-
-    pub(super) fn is_succeeding(&self) -> bool {
-        self.is_succeeding.load(Ordering::Relaxed)
-    }
-
-    pub(super) fn forget_success(&self) {
-        self.is_succeeding.store(false, Ordering::Relaxed);
     }
 }

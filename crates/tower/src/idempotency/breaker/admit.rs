@@ -5,7 +5,6 @@
 
 use std::time::Duration;
 
-use http::StatusCode;
 use oncegate_core::domain::Code;
 use oncegate_ledger::Link;
 use tokio::time::Instant;
@@ -62,8 +61,8 @@ async fn limited_resend(call: &KeyedCall, route: &KeyedRoute) -> Option<Applican
     })
 }
 
-/// The status is 503, because many clients follow `Retry-After` only with that status. A gateway in front of
-/// this one also takes a 502 for an unknown outcome.
+/// It has the 503 of an overloaded gateway, because many clients follow `Retry-After` only with that status. A gateway
+/// in front of this one would also take the code's own 502 for an unknown outcome.
 fn refusal(applicant: Applicant, pause: Duration) -> Problem {
     let seconds = u16::try_from(pause.as_secs()).unwrap_or(u16::MAX);
     let code = Code::UpstreamUnreachable;
@@ -74,5 +73,5 @@ fn refusal(applicant: Applicant, pause: Duration) -> Problem {
             Problem::new(code, KnownOutcome::Unknown, detail).settling(true)
         }
     };
-    problem.with_status(Some(StatusCode::SERVICE_UNAVAILABLE)).with_retry_after(seconds)
+    problem.with_status(Some(Code::Overloaded.status())).with_retry_after(seconds)
 }

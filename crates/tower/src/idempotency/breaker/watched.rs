@@ -8,7 +8,7 @@ use http::StatusCode;
 use oncegate_ledger::Gate;
 use tokio::time::{Instant, Sleep, sleep};
 
-use super::CircuitBreaker;
+use super::{CircuitBreaker, circuits::Circuits};
 use crate::{
     arbiter::{Attempt, Disposition, Execution, KeyedCall},
     call::{Delivery, shows_success},
@@ -73,11 +73,11 @@ impl WatchedCall<'_> {
             Sign::Failure => self.fail(),
             Sign::Success | Sign::Nothing if !breaker.has_recent_failure() => {}
             Sign::Success => {
-                breaker.with_circuits(call, |circuits, operation| circuits.close(operation));
+                breaker.with_circuits(call, Circuits::close);
             }
             Sign::Nothing => {
                 breaker.with_circuits(call, |circuits, operation| {
-                    circuits.free_place(operation, call)
+                    circuits.free_place(operation, call);
                 });
             }
         }
@@ -88,9 +88,10 @@ impl WatchedCall<'_> {
     fn fail(&self) {
         let Self { breaker, call, .. } = *self;
         if self.is_first_attempt {
-            breaker.count_failure(call);
-            if let Some(server) = self.delivery.and_then(Delivery::server) {
-                server.count_failure(call.permit.scope());
+            if let Some(failed) = breaker.count_failure(call)
+                && let Some(server) = self.delivery.and_then(Delivery::server)
+            {
+                server.count_failure(&failed);
             }
         } else {
             breaker.with_circuits(call, |circuits, operation| {

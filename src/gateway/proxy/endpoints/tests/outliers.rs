@@ -2,30 +2,36 @@
 
 use http::{HeaderMap, HeaderName};
 use oncegate_core::domain::{Scope, ScopeRule};
+use oncegate_tower::call::FailedCall;
 
 use super::*;
 
-fn two() -> (Endpoints, Arc<Address>, Arc<Address>) {
+/// Two addresses, and the first of them.
+fn two() -> (Endpoints, Arc<Address>) {
     let endpoints = endpoints(2);
-    let [bad, good] = [0, 1].map(|at| Arc::clone(&endpoints.known.read().all[at]));
-    (endpoints, bad, good)
+    let first = Arc::clone(&endpoints.known.read().all[0]);
+    (endpoints, first)
+}
+
+/// A payment that fails right after one that has succeeded.
+fn payment_of(caller: u32) -> FailedCall {
+    let name = HeaderName::from_static("x-api-key");
+    let headers = HeaderMap::from_iter([(name.clone(), caller.into())]);
+    let caller = Some(Scope::read(&headers, &ScopeRule::headers([name])).unwrap());
+    FailedCall { caller, operation: "POST /pay".into(), is_first_in_a_row: true }
 }
 
 fn fail(endpoints: &Endpoints, address: &Arc<Address>, callers: &[u32]) {
-    let name = HeaderName::from_static("x-api-key");
     for &caller in callers {
-        let headers = HeaderMap::from_iter([(name.clone(), caller.into())]);
-        let scope = Scope::read(&headers, &ScopeRule::headers([name.clone()])).unwrap();
-        endpoints.server(address).count_failure(Some(scope));
+        endpoints.server(address).count_failure(&payment_of(caller));
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn five_failures_take_an_address_out_for_longer_each_time_while_another_succeeds() {
-    let (endpoints, bad, good) = two();
+    let (endpoints, bad) = two();
     fail(&endpoints, &bad, &[1, 1, 1]);
     for pause in [10, 20, 40] {
-        good.succeeded();
         // A server that breaks a connection and then answers a GET still fails its payments.
         endpoints.unanswered(&bad);
         bad.answered();
@@ -38,9 +44,7 @@ async fn five_failures_take_an_address_out_for_longer_each_time_while_another_su
         assert_eq!(in_use(&endpoints, true), 2, "{pause} s");
     }
     bad.succeeded();
-    fail(&endpoints, &bad, &[1]);
-    good.succeeded();
-    fail(&endpoints, &bad, &[2, 3, 4]);
+    fail(&endpoints, &bad, &[1, 2, 3, 4]);
     assert_eq!(in_use(&endpoints, true), 2);
     fail(&endpoints, &bad, &[5]);
     assert_eq!(in_use(&endpoints, true), 1);
@@ -50,30 +54,24 @@ async fn five_failures_take_an_address_out_for_longer_each_time_while_another_su
 
 #[tokio::test(start_paused = true)]
 async fn one_callers_failures_take_no_address_out() {
-    let (endpoints, bad, good) = two();
-    let flood = || {
-        for _ in 0..50 {
-            good.succeeded();
-            fail(&endpoints, &bad, &[1]);
-        }
-    };
-    flood();
+    let (endpoints, bad) = two();
+    fail(&endpoints, &bad, &[1; 50]);
     assert_eq!(in_use(&endpoints, true), 2);
     fail(&endpoints, &bad, &[2]);
     assert_eq!(in_use(&endpoints, true), 1);
     advance(Duration::from_secs(10)).await;
-    flood();
+    fail(&endpoints, &bad, &[1; 50]);
     assert_eq!(in_use(&endpoints, true), 2);
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_outage_of_all_addresses_takes_none_out() {
-    let (endpoints, one, other) = two();
-    other.succeeded();
-    fail(&endpoints, &one, &[1, 2, 3, 4, 5, 6]);
-    // This call was running when the outage began.
-    other.succeeded();
-    fail(&endpoints, &other, &[1, 2, 3, 4, 5, 6]);
-    fail(&endpoints, &one, &[1, 2, 3, 4, 5, 6]);
+async fn operations_that_succeed_nowhere_take_no_address_out() {
+    let (endpoints, address) = two();
+    for caller in 0..50 {
+        let odd_path = format!("POST /{caller}").into();
+        let server = endpoints.server(&address);
+        server.count_failure(&FailedCall { is_first_in_a_row: caller == 0, ..payment_of(caller) });
+        server.count_failure(&FailedCall { operation: odd_path, ..payment_of(caller) });
+    }
     assert_eq!(in_use(&endpoints, true), 2);
 }
