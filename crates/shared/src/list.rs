@@ -13,6 +13,7 @@ use super::{
     core::Core,
     lane::View,
     look,
+    page::next,
     ranked::{Placed, Ranked},
     rows::{self, KEYS},
     store::{MAX_PAGE, Range, Row, Scan},
@@ -123,15 +124,6 @@ pub(super) async fn any_view(core: &Core) -> Result<Arc<View>, LedgerError> {
         Ok(view) => Ok(view),
         Err(_) => core.view(0, Instant::now() + core.settings.timeout).await,
     }
-}
-
-/// Holds the side connection for one page only.
-pub(super) async fn next(
-    core: &Core,
-    view: &View,
-    pages: &mut Pages,
-) -> Result<Option<Vec<(Bytes, Row)>>, LedgerError> {
-    Ok(pages.next(&mut *core.side(view).await?).await.map_err(Trouble::from)?)
 }
 
 /// The rank and the name in a cursor.

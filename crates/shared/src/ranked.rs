@@ -10,7 +10,7 @@ use super::{
     connection::Pages,
     core::Core,
     lane::View,
-    list::next,
+    page::next,
     store::{MAX_PAGE, Range, Row},
     trouble::Trouble,
 };

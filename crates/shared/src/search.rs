@@ -13,7 +13,8 @@ use serde::{Deserialize, Serialize};
 use super::{
     connection::Pages,
     core::Core,
-    list::{add_entry, any_view, next},
+    list::{add_entry, any_view},
+    page::next,
     rows::{self, expiry_rank, intent_rank},
     store::MAX_PAGE,
 };

@@ -19,6 +19,7 @@ use super::{
     list,
     look::{self, Interrupted},
     pace::Room,
+    page::next,
     rows,
     store::{Change, ChangeResult, Expect, MAX_CHANGES, Row},
     trouble::Trouble,
@@ -89,7 +90,7 @@ async fn scan_intents(core: &Core, view: &View) -> Result<(Unknown, Vec<KeyId>),
     let (mut unknown, mut expired) = (Unknown::default(), Vec::new());
     let last = core.time.last_expiry();
     let mut pages = Pages::new(rows::intents(false));
-    while let Some(page) = list::next(core, view, &mut pages).await? {
+    while let Some(page) = next(core, view, &mut pages).await? {
         for (name, row) in page {
             let Some(key) = rows::key_of(&name) else { continue };
             let Ok(value) = Value::decode(&core.settings, &key, &row) else { continue };

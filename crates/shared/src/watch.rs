@@ -13,6 +13,7 @@ use super::{
     lane::Reply,
     list,
     look::{self, Interrupted, Look},
+    page::next,
     rows::{self, COUNTS},
     store::{Change, Expect, Range},
     value,
@@ -101,7 +102,7 @@ pub(super) async fn watched(core: Arc<Core>, days: u32) -> Result<Vec<Counts>, L
     let (from, to) = (rows::counts_name(&first, ""), rows::name(COUNTS + 1, b""));
     let (view, mut pages) = (list::any_view(&core).await?, Pages::new(Range::Names { from, to }));
     let mut all = Vec::new();
-    while let Some(page) = list::next(&core, &view, &mut pages).await? {
+    while let Some(page) = next(&core, &view, &mut pages).await? {
         all.extend(page.iter().map(|(_, row)| Counts::read(&row.value)));
     }
     Ok(all)
