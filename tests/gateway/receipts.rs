@@ -332,3 +332,30 @@ async fn the_layer_runs_the_retry_of_a_failed_call_with_the_same_receipt() {
         seen[0] == seen[1] && seen[0].len() == 1 && seen[0][0].len() == 64 && seen[2].is_empty()
     );
 }
+
+/// Follows the runbook for `OncegateRetryOverdue`. The rows stand for the provider's charges.
+#[tokio::test]
+async fn a_key_that_is_resolved_before_a_refund_never_gets_the_refunded_charge() {
+    let api = ReceiptApi::start();
+    let (gateway, _home) = Gateway::start(&config(&api)).await;
+    let decline = async |key: &str| {
+        let found = gateway.look_up(key).await;
+        let id = found["id"].as_str().unwrap();
+        gateway.keys(&format!("resolve {id} --status 402 --no-body --reason r --yes")).await
+    };
+
+    lose(&api, &gateway, "refunded").await;
+    let (exit, said) = decline("refunded").await;
+    assert_eq!(exit, 0, "{said}");
+    assert_eq!(gateway.ask(&post("refunded")).await.status, 402);
+    assert_eq!(api.upstream.count(), 1);
+    is_paid(&gateway.ask(&post("new")).await, 2);
+
+    // If a retry comes first, the command fails, and so the operator refunds nothing.
+    lose(&api, &gateway, "retried").await;
+    is_paid(&gateway.ask(&post("retried")).await, 3);
+    let (exit, said) = decline("retried").await;
+    assert!(exit == 1 && said.contains("key-completed"), "{said}");
+    is_paid(&gateway.ask(&post("retried")).await, 3);
+    assert_eq!(api.rows(), 3);
+}

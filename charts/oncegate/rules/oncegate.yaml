@@ -568,6 +568,7 @@ groups:
           steps: >-
             1. `oncegate keys list --state unknown` lists such keys. 2. Let the client repeat the
             request with the same key. 3. If it can't, look the payment up, and decide about the key.
+            Never release a key that has charged. Read the runbook before you refund.
           runbook_url: docs/runbook.md#oncegateretryoverdue
 
       - alert: OncegateReceiptsSuspended
