@@ -5,6 +5,7 @@ use super::{
     error::InitError,
     grammar, ignored, login,
     menu::Kind,
+    outcome::Outcome,
     path, platform,
     question::{Ask, NONE, Question},
     recipe::{FirstConfig, FirstSite, FirstVerifier, literal, outage},
@@ -99,8 +100,12 @@ pub(super) fn set_header(draft: &mut Draft<'_>) {
     }
 }
 
-/// Refuses to go on with a file that would protect nothing.
-pub(super) fn offer_all_writes(api: &mut Api, ask: Ask<'_>) -> Result<(), InitError> {
+/// Refuses to go on with a file that would protect nothing, or resend a request whose key the API ignores.
+pub(super) fn offer_all_writes(
+    api: &mut Api,
+    outcome: Outcome,
+    ask: Ask<'_>,
+) -> Result<(), InitError> {
     if !api.has_keys() {
         match ask.line(ALL_WRITES).as_deref() {
             Some("y" | "Y" | "yes") => api.protect_all_writes(true),
@@ -109,7 +114,7 @@ pub(super) fn offer_all_writes(api: &mut Api, ask: Ask<'_>) -> Result<(), InitEr
         }
     }
     if api.has_keys() {
-        return Ok(());
+        return outcome.check_api(api);
     }
     Err(InitError::NoKeys(format!("\n{}", api.skipped()).trim_end().to_owned()))
 }

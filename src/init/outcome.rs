@@ -9,6 +9,7 @@ use super::{
     question::{Ask, NONE, Question},
     recipe::retries,
 };
+use crate::openapi::Api;
 
 #[derive(Args, Clone, Copy, Debug)]
 #[group(id = "outcome", conflicts_with = "webhook")]
@@ -106,9 +107,22 @@ impl Outcome {
         Err(InitError::Mistake { flag: RESEND_500.flag, mistake })
     }
 
-    /// Asks unless a flag has answered.
-    pub(super) fn asked(self, ask: Ask<'_>) -> Result<Self, InitError> {
-        if self.has_setting() {
+    /// Refuses `--api-keeps-keys` if the OpenAPI file contradicts it.
+    pub(super) fn check_api(self, api: &Api) -> Result<(), InitError> {
+        match self.api_keeps_keys.and_then(|_| undeclared_keys(api)) {
+            Some(mistake) => Err(InitError::Mistake { flag: KEPT.flag, mistake }),
+            None => Ok(()),
+        }
+    }
+
+    /// Asks in a dialogue, unless a flag has answered.
+    pub(super) fn asked(
+        self,
+        is_dialogue: bool,
+        api: Option<&Api>,
+        ask: Ask<'_>,
+    ) -> Result<Self, InitError> {
+        if !is_dialogue || self.has_setting() {
             return Ok(self);
         }
         let mistake = |word: &str| {
@@ -116,7 +130,15 @@ impl Outcome {
             (!is_known).then(|| "write `receipts`, `keys`, `search`, `body` or `none`".to_owned())
         };
         let word = QUESTION.answer_or("", None, ask, mistake)?;
-        let kept = |answer: &str| (answer != NONE).then(|| kept_millis(answer)).transpose();
+        let kept = |answer: &str| {
+            if answer == NONE {
+                return Ok(None);
+            }
+            match api.and_then(undeclared_keys) {
+                Some(mistake) => Err(format!("{mistake}; to go on without it, answer `none`")),
+                None => kept_millis(answer).map(Some),
+            }
+        };
         let api_keeps_keys = if word == "keys" { KEPT.read(None, ask, kept)? } else { None };
         // A script's next line belongs to another question.
         let offers_500 = api_keeps_keys.is_some() && ask.has_person();
@@ -204,6 +226,15 @@ impl Outcome {
             )
         }
     }
+}
+
+/// Why the gateway must not send retries to this API. `None` if each protected operation declares a key.
+fn undeclared_keys(api: &Api) -> Option<String> {
+    let operations = api.added_keys()?;
+    Some(format!(
+        "the OpenAPI file declares no key for {operations}, so a retry after a lost response could run \
+         twice there; declare the key if the API honours it, or leave out --all-writes or this guarantee"
+    ))
 }
 
 /// A route can have `responses` only once, so the rule joins that for a 428.

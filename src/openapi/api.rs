@@ -17,6 +17,7 @@ use super::{
     declared::{Declared, Finder},
     document::Document,
     key::{DEFAULT_HEADER, Key, Names, plain},
+    notes,
     operation::Operation,
     part::Part,
     servers::Servers,
@@ -113,7 +114,15 @@ impl Api {
                 declared.notes.insert(NO_SECURITY);
             }
             (declared.key, declared.remark, declared.is_unsure) = (Some(key.clone()), None, false);
+            declared.has_added_key = true;
         }
+    }
+
+    /// Names the protected operations that declare no key themselves. `None` if there are none.
+    pub(crate) fn added_keys(&self) -> Option<String> {
+        let routed = self.operations.values().filter(|it| it.pattern.is_ok());
+        let added: Vec<_> = routed.filter(|it| it.declared.has_added_key).collect();
+        (!added.is_empty()).then(|| notes::listed(&added))
     }
 
     /// How callers identify themselves to the operations with a key.

@@ -24,6 +24,8 @@ pub(crate) struct Declared {
     pub(super) remark: Option<String>,
     /// Its requests may have a key, so a route that needs one is no mistake.
     pub(super) is_unsure: bool,
+    /// It has its key only from `--all-writes`, so the API may ignore that key.
+    pub(super) has_added_key: bool,
     /// It takes no credentials, like a login.
     pub(super) is_public: bool,
     /// It names credentials, or the whole file does.

@@ -18,6 +18,11 @@ pub(super) fn first_few(operations: &[&Operation]) -> String {
     first(MAX_NAMED, operations)
 }
 
+/// For operations that the user must look at one by one.
+pub(super) fn listed(operations: &[&Operation]) -> String {
+    first(MAX_LISTED, operations)
+}
+
 fn first(count: usize, operations: &[&Operation]) -> String {
     let named: Vec<_> = operations.iter().take(count).map(ToString::to_string).collect();
     match operations.len() - named.len() {

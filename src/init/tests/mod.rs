@@ -12,6 +12,7 @@ mod recipes;
 mod resend_500;
 mod stores;
 mod targets;
+mod undeclared_keys;
 mod webhooks;
 
 use std::{cell::RefCell, collections::BTreeMap, fs, os::unix::fs::PermissionsExt, path::Path};
