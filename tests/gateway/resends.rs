@@ -1,6 +1,6 @@
 //! Past the limits of `receipts` or `retry.within`, an unknown key needs a person.
 
-use oncegate_testing::{Config, Gateway, Home, Upstream, answer, eventually, post};
+use oncegate_testing::{Config, Gateway, Home, Upstream, answer, eventually, post, run};
 
 const RETRY: &str = "unknown_outcome: { retry: { within: 23h } }";
 const OLDEST: &str = "oncegate_awaiting_retry_oldest_seconds";
@@ -102,4 +102,45 @@ async fn a_resend_that_can_lack_the_header_gets_a_warning() {
     let config = Config::to(failing().address).rules(&format!("{RETRY}, key: {{ from: /id }}"));
     let (gateway, _home) = Gateway::start(&config).await;
     gateway.says("can lack the key").await;
+}
+
+#[tokio::test]
+async fn check_notes_a_retry_that_may_have_other_bytes_and_still_passes() {
+    const API: &str = "api.test";
+    const SQUARE: &str = "connect.squareup.com";
+    for (host, outcome, fingerprint, wanted) in [
+        (API, RETRY, "body: json", Some("`body: json`")),
+        (API, RETRY, "body: form", Some("`body: form`")),
+        (API, RETRY, "body: multipart", Some("`body: multipart`")),
+        (API, RETRY, "body: none", Some("`body: none`")),
+        (API, RETRY, "ignore: ['query:time']", Some("`ignore`")),
+        (API, "unknown_outcome: { retry: { attempts: 2 } }", "body: json", Some("`body: json`")),
+        (API, RETRY, "body: raw", None),
+        (API, "unknown_outcome: reject", "body: json", None),
+        (API, "receipts: { within: 23h }", "body: json", None),
+        (SQUARE, RETRY, "body: json", None),
+        (SQUARE, RETRY, "body: json, ignore: [/time]", Some("`ignore`")),
+        ("api.stripe.com", RETRY, "body: form", None),
+    ] {
+        let home = Home::new();
+        let text = format!(
+            "listen: {{ address: '127.0.0.1:0' }}
+admin: {{ address: '127.0.0.1:0' }}
+ledger: {{ kind: embedded, embedded: {{ path: /srv/keys.redb }} }}
+upstreams: {{ api: {{ endpoints: ['https://{host}'] }} }}
+routes:
+  - name: pay
+    match: {{ path: /pay }}
+    upstream: api
+    idempotency: {{ scope: [X-Id], {outcome}, fingerprint: {{ {fingerprint} }} }}"
+        );
+        home.save("oncegate.yaml", text);
+        let checked = run(&["check", "--config", home.file().to_str().unwrap()]).await;
+        let said = String::from_utf8([checked.stdout, checked.stderr].concat()).unwrap();
+        assert!(checked.status.success(), "{said}");
+        let note =
+            said.lines().find(|line| line.starts_with("note: route `pay` can store an error"));
+        let named = note.and_then(|line| line.split_once("Remove ")?.1.split_once(" from "));
+        assert_eq!(named.map(|(settings, _)| settings), wanted, "{said}");
+    }
 }

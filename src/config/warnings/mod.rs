@@ -6,6 +6,7 @@ mod forms;
 mod keep;
 mod methods;
 mod providers;
+mod resends;
 mod routes;
 mod verifiers;
 
@@ -54,6 +55,7 @@ pub(super) fn suggestions(config: &Model, tree: &Node, source: &Source) -> Vec<S
     let file = Warnings::new(tree, source);
     let mut all = forms::suggestions(config, &file);
     all.extend(providers::suggestions(config, &file));
+    all.extend(resends::suggestions(config));
     all.extend(keep::suggestion(config, tree, source));
     if matches!(&config.ledger.kind, LedgerKindModel::ZooKeeper(it) if it.heap.is_none()) {
         all.push(NO_HEAP.to_owned());
