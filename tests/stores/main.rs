@@ -57,3 +57,4 @@ mod spellings;
 mod stalls;
 mod strays;
 mod tutorial;
+mod write_back;

@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use oncegate_core::domain::{NextHop, Retention};
+use oncegate_core::domain::Retention;
 use oncegate_ledger::{
-    Begin, Begun, Operator,
-    codec::Stored,
+    Begun, Operator,
     suite::{
-        requests::{answer, begin, completed, executing, owner, request},
-        stalls::{WINDOW, form, form_blocking},
+        requests::{answer, begin, executing, owner, request, unknown},
+        stalls::{WINDOW, form_blocking},
     },
 };
 use tokio::{join, time::sleep};
@@ -17,7 +16,7 @@ use super::{
     harness::{SECOND, SESSION_TIMEOUT, World},
     memory::Fault,
 };
-use crate::{rows, value::Value};
+use crate::rows;
 
 /// Long enough to send a batch, and too short to repeat it.
 const ONE_TRY: Duration = Duration::from_millis(6);
@@ -48,38 +47,27 @@ async fn a_replayed_response_survives_if_its_gateway_dies_during_the_roll_call()
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_kind_of_response_in_doubt_survives_its_gateway() {
-    for kind in ["without a key", "short retention", "redirect", "after its lease"] {
+async fn a_response_that_nobody_has_seen_leaves_its_key_unknown_if_its_gateway_dies() {
+    let hours = Duration::from_hours;
+    let cases = [
+        (request(1), hours(25)),
+        (form_blocking(hours(24)), hours(2)),
+        (form_blocking(hours(1)), Duration::from_mins(55)),
+    ];
+    for (request, later) in cases {
         let world = World::new().await;
         let (one, other) = join!(world.gateway(), world.gateway());
-        let request = || match kind {
-            "without a key" => form_blocking(10 * WINDOW),
-            "short retention" => Begin { key: request(1).key, ..form_blocking(10 * WINDOW) },
-            _ => request(1),
-        };
-        let (running, mut response) = (executing(&one.ledger, request()).await, answer("paid"));
-        if kind == "after its lease" {
-            one.cut();
-            sleep(2 * SESSION_TIMEOUT).await;
-            one.heal();
-            one.ready().await;
-            sleep(2 * SECOND).await;
-        } else if kind == "redirect" {
-            response.status = 307.try_into().unwrap();
-            NextHop { digest: [0; 32], retention: Duration::from_hours(48) }
-                .write(&mut response.headers);
-        }
-        let standby = world.cluster.backup();
-        one.link.plan().faults.push(Some(Fault::LostReply));
-        tokio::spawn(running.commit(response.clone()));
+        let running = executing(&one.ledger, request.clone()).await;
+        one.link.plan().faults.push(Some(Fault::LostRequest));
+        tokio::spawn(running.commit(answer("paid")));
         sleep(ONE_TRY).await;
-        world.cluster.fail_over_to(standby);
+        world.cluster.fail_over_to(world.cluster.backup());
         sleep(2 * SECOND).await;
         one.shared.stop();
-        sleep(2 * WINDOW).await;
+        sleep(2 * SESSION_TIMEOUT).await;
 
-        let begun = begin(&other.ledger, request()).await;
-        assert!(matches!(begun, Begun::Completed(it) if it.response == response), "{kind}");
+        other.shared.core.time.skip(later);
+        unknown(begin(&other.ledger, request).await);
     }
 }
 
@@ -152,105 +140,15 @@ async fn a_response_in_doubt_replaces_no_decision_that_expires_before_it() {
     }
 }
 
-/// Of two responses, a gateway of 0.6.0 keeps the one that expires later.
+/// 0.7.0 marked such a response by a rank that is one too high.
 #[tokio::test(start_paused = true)]
-async fn a_response_in_doubt_waits_until_the_gateways_of_older_releases_have_reported() {
+async fn a_provisional_row_of_an_earlier_release_is_a_response() {
     let world = World::new().await;
-    let (one, old, absent) = join!(world.gateway(), world.gateway(), world.gateway());
-    let running = executing(&one.ledger, request(1)).await;
-    one.link.plan().faults.push(Some(Fault::LostRequest));
-    tokio::spawn(running.commit(answer("paid")));
-    sleep(ONE_TRY).await;
-    old.shared.stop();
-    absent.cut();
-    let rewrite_old = |has_reported: bool| {
-        let server = &mut world.cluster.servers()[0];
-        for (_, row) in server.rows.iter_mut().filter(|(name, _)| name[0] == rows::SESSIONS) {
-            let mut session: serde_json::Value = serde_json::from_slice(&row.value).unwrap();
-            if session["gateway"] == *old.shared.core.settings.gateway {
-                session.as_object_mut().unwrap().remove("knows_provisional");
-                if has_reported {
-                    session["server"] = server.status.server.clone().into();
-                }
-                row.value = rows::json(&session);
-            }
-        }
-    };
-    world.cluster.fail_over_to(world.cluster.backup());
+    let paid = world.gateway().await.pay(1).await;
+    let name = rows::key_name(&request(1).key);
+    world.cluster.servers()[0].rows.get_mut(&name).unwrap().rank += 1;
 
-    for has_reported in [false, true] {
-        rewrite_old(has_reported);
-        sleep(2 * SECOND).await;
-        let (key, server) = (request(1).key, world.cluster.backup());
-        let value = Value::decode(&world.settings(), &key, &server.rows[&rows::key_name(&key)]);
-        assert_eq!(matches!(value.unwrap().stored, Stored::Completed(_)), has_reported);
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_form_in_doubt_is_kept_longer_only_if_its_client_got_no_response() {
-    let unknown = 10 * WINDOW;
-    for (roll_call, dies) in
-        [(SECOND, false), (SECOND, true), (2 * unknown, false), (2 * unknown, true)]
-    {
-        let world = World::new().await;
-        let (one, other) = join!(world.gateway(), world.gateway());
-        let running = executing(&one.ledger, form_blocking(unknown)).await;
-        one.link.plan().faults.push(Some(Fault::LostRequest));
-        let client = tokio::spawn(running.commit(answer("paid")));
-        sleep(ONE_TRY).await;
-        other.cut();
-        world.cluster.fail_over_to(world.cluster.backup());
-        sleep(SECOND + roll_call).await;
-        if dies {
-            one.shared.stop();
-        }
-        let generation = other.ledger.generation();
-        other.heal();
-        sleep(2 * WINDOW).await;
-
-        // A cache may have the provisional row, with its later expiry.
-        assert!(dies || other.ledger.generation() != generation);
-        let has_response = client.await.unwrap().is_ok();
-        assert_eq!(has_response, roll_call == SECOND && !dies);
-        let judge = world.gateway().await;
-        judge.ready().await;
-        if !has_response {
-            assert_eq!(completed(begin(&judge.ledger, form()).await).response, answer("paid"));
-            sleep(unknown + SECOND).await;
-        }
-        owner(begin(&judge.ledger, form()).await);
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_response_stays_in_doubt_until_its_attempt_has_replaced_the_provisional_row() {
-    let world = World::new().await;
-    let (one, other) = join!(world.gateway(), world.gateway());
-    let running = executing(&one.ledger, form_blocking(10 * WINDOW)).await;
-    let standby = world.cluster.backup();
-    one.link.plan().faults.push(Some(Fault::LostRequest));
-    tokio::spawn(running.commit(answer("paid")));
-    sleep(ONE_TRY).await;
-    world.cluster.fail_over_to(standby.clone());
-    other.cut();
-    sleep(4 * SECOND).await;
-
-    other.heal();
-    while world.cluster.backup().rows[&rows::HEAD].value == standby.rows[&rows::HEAD].value {
-        sleep(SECOND / 1000).await;
-    }
-    // The roll call has ended. The next failover comes while the attempt reads that row.
-    one.link.plan().faults.push(Some(Fault::SlowReply(SECOND)));
-    other.ready().await;
-    completed(begin(&other.ledger, form()).await);
-    sleep(SECOND / 2).await;
-    world.cluster.fail_over_to(standby);
-    sleep(5 * SECOND / 2).await;
-    one.shared.stop();
-    sleep(2 * SESSION_TIMEOUT).await;
-
-    completed(begin(&other.ledger, form()).await);
+    assert_eq!(world.gateway().await.replay(1).await, paid);
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,0 +1,92 @@
+//! A gateway writes back after the others have served without it.
+
+use std::time::Duration;
+
+use oncegate_core::domain::{Cause, Retention};
+use oncegate_ledger::{
+    Begin, Begun, Candidates, Operator,
+    suite::{
+        requests::{answer, begin, executing, owner, request},
+        stalls::WINDOW,
+    },
+};
+use tokio::{join, time::sleep};
+
+use super::{
+    harness::{SECOND, World},
+    primaries::trusting,
+};
+use crate::rows;
+
+/// Who has freed a key on the old primary.
+#[derive(Clone, Copy, Debug)]
+enum FreedBy {
+    Operator,
+    /// A request has found its previous id expired, and has deleted it.
+    SwitchOfIds,
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_release_removes_neither_a_response_nor_an_unknown_outcome() {
+    for freed_by in [FreedBy::Operator, FreedBy::SwitchOfIds] {
+        for has_response in [true, false] {
+            let world = World::new().await;
+            let (holder, late, other) =
+                join!(trusting(&world, &[]), trusting(&world, &[]), trusting(&world, &[]));
+            let brief =
+                Retention { completed: Duration::from_hours(24), unknown: Some(2 * WINDOW) };
+            let key = || match freed_by {
+                FreedBy::Operator => request(1),
+                FreedBy::SwitchOfIds => Begin { retention: brief, ..request(1) },
+            };
+            let running = executing(&holder.ledger, key()).await;
+            holder.cut();
+            sleep(3 * WINDOW).await;
+            let standby = world.cluster.backup();
+            match freed_by {
+                FreedBy::Operator => late.shared.release(key().key, running.token()).await.unwrap(),
+                FreedBy::SwitchOfIds => {
+                    let ids =
+                        Candidates { current: request(2), previous: Some(key()), basis: None };
+                    drop(late.ledger.begin_either(ids).await);
+                }
+            }
+            assert_eq!(world.count(rows::KEYS), 0);
+
+            late.cut();
+            world.cluster.fail_over_to(standby);
+            other.ready().await;
+            holder.heal();
+            drop(if has_response {
+                running.commit(answer("paid")).await
+            } else {
+                running.abandon(Cause::TimedOut).await
+            });
+            sleep(2 * SECOND).await;
+            late.heal();
+            late.ready().await;
+
+            // This request waits for the session that has the release.
+            let retry = begin(&late.ledger, key()).await;
+            assert!(!matches!(retry, Begun::Owner(_)), "{freed_by:?} {has_response}");
+            assert_eq!(matches!(retry, Begun::Completed(_)), has_response, "{freed_by:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_gateway_frees_the_key_of_its_own_attempt_that_sent_nothing() {
+    let world = World::new().await;
+    let (late, other) = join!(trusting(&world, &[]), trusting(&world, &[]));
+    let hold = owner(begin(&late.ledger, request(1)).await);
+    let standby = world.cluster.backup();
+    hold.release().await.unwrap();
+    late.cut();
+    world.cluster.fail_over_to(standby);
+    other.ready().await;
+    late.heal();
+    late.ready().await;
+
+    // The gateway is ready with any session. This request waits for the one that has the release.
+    owner(begin(&late.ledger, request(1)).await);
+}
