@@ -1,8 +1,9 @@
 //! A client that retries only as HTTP's standard advises gets past an open circuit breaker.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use oncegate_testing::{Gateway, Upstream, answer, eventually, post};
+use tokio::time::Instant;
 
 use crate::{
     config,
