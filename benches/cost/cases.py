@@ -85,6 +85,7 @@ CASES = (
     Case("plain", "memory", key=None),
     Case("replay", "memory", key="11111111-1111-4111-8111-111111111111"),
     Case("memory", "memory"),
+    Case("breaker", "memory", settings="circuit_breaker: true"),
     Case("bytes", "memory", body=CART),
     Case("json", "memory", body=CART, settings="fingerprint: { body: json }"),
     Case("file", "file"),
