@@ -106,32 +106,33 @@ async fn a_resend_that_can_lack_the_header_gets_a_warning() {
 
 #[tokio::test]
 async fn check_notes_a_retry_that_may_have_other_bytes_and_still_passes() {
-    const API: &str = "api.test";
-    const SQUARE: &str = "connect.squareup.com";
-    for (host, outcome, fingerprint, wanted) in [
-        (API, RETRY, "body: json", Some("`body: json`")),
-        (API, RETRY, "body: form", Some("`body: form`")),
-        (API, RETRY, "body: multipart", Some("`body: multipart`")),
-        (API, RETRY, "body: none", Some("`body: none`")),
-        (API, RETRY, "ignore: ['query:time']", Some("`ignore`")),
-        (API, "unknown_outcome: { retry: { attempts: 2 } }", "body: json", Some("`body: json`")),
-        (API, RETRY, "body: raw", None),
-        (API, "unknown_outcome: reject", "body: json", None),
-        (API, "receipts: { within: 23h }", "body: json", None),
-        (SQUARE, RETRY, "body: json", None),
-        (SQUARE, RETRY, "body: json, ignore: [/time]", Some("`ignore`")),
-        ("api.stripe.com", RETRY, "body: form", None),
+    const USUAL: &str = "problem";
+    const SQUARE: &str = "unknown_outcome: { retry: { within: 1m } }, key: { from: /key }";
+    for (errors, outcome, fingerprint, wanted) in [
+        (USUAL, RETRY, "body: json", Some("`body: json`")),
+        (USUAL, RETRY, "body: form", Some("`body: form`")),
+        (USUAL, RETRY, "body: multipart", Some("`body: multipart`")),
+        (USUAL, RETRY, "body: none", Some("`body: none`")),
+        (USUAL, RETRY, "ignore: ['query:time']", Some("`ignore`")),
+        (USUAL, "unknown_outcome: { retry: { attempts: 2 } }", "body: json", Some("`body: json`")),
+        (USUAL, RETRY, "body: raw", None),
+        (USUAL, "unknown_outcome: reject", "body: json", None),
+        (USUAL, "receipts: { within: 23h }", "body: json", None),
+        (USUAL, SQUARE, "body: json", None),
+        (USUAL, SQUARE, "body: json, ignore: [/time]", Some("`ignore`")),
+        ("stripe", RETRY, "body: form", None),
     ] {
         let home = Home::new();
         let text = format!(
             "listen: {{ address: '127.0.0.1:0' }}
 admin: {{ address: '127.0.0.1:0' }}
 ledger: {{ kind: embedded, embedded: {{ path: /srv/keys.redb }} }}
-upstreams: {{ api: {{ endpoints: ['https://{host}'] }} }}
+upstreams: {{ api: {{ endpoints: ['https://api.test'] }} }}
 routes:
   - name: pay
     match: {{ path: /pay }}
     upstream: api
+    errors: {errors}
     idempotency: {{ scope: [X-Id], {outcome}, fingerprint: {{ {fingerprint} }} }}"
         );
         home.save("oncegate.yaml", text);

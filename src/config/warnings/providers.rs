@@ -5,10 +5,7 @@
 use std::collections::HashSet;
 
 use http::{HeaderMap, Method, StatusCode};
-use oncegate_core::{
-    domain::BodyMode,
-    settings::{Name, Warnings, visible},
-};
+use oncegate_core::settings::{Name, Warnings, visible};
 use oncegate_tower::{
     arbiter::Disposition,
     idempotency::{Meaning, Protection},
@@ -140,14 +137,6 @@ pub(super) fn suggestions(config: &Model, file: &Warnings<'_>) -> Vec<String> {
         }
     }
     found
-}
-
-/// Whether the route leads to a provider whose recipe compares bodies in this `mode`.
-pub(super) fn has_mode_of_recipe(config: &Model, route: &RouteModel, mode: &BodyMode) -> bool {
-    matches!(
-        (Provider::of(config, route), mode),
-        (Some(Provider::Square), BodyMode::Json { .. }) | (Some(Provider::Stripe), BodyMode::Form)
-    )
 }
 
 fn takes(route: &RouteModel, path: &str) -> bool {
