@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use oncegate_core::domain::{
-    Annex, AttemptId, ClientRequest, Clock, FencingToken, Sighting, Timestamp,
+    Annex, AttemptId, ClientRequest, Clock, FencingToken, KeyId, Sighting, Timestamp,
 };
 use oncegate_ledger::{
     codec::Stored,
@@ -20,6 +20,8 @@ use crate::{
     time::Time,
     write_back::merge::merge,
 };
+
+const SOON: Timestamp = Timestamp::from_millis(START.as_millis() + 4000);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
@@ -162,28 +164,55 @@ async fn on_time_a_release_frees_its_own_attempt_and_no_later_one() {
     }
 }
 
+/// Returns a value that expires in four seconds, and one of another attempt that has the lower token and is
+/// stamped with `time`.
+fn rivals(earlier: Stage, next: Stage, time: Timestamp) -> (Value, Value) {
+    let earlier = Shape { token: 2, stage: earlier, expires_at: SOON };
+    let next = Shape { token: 1, stage: next, expires_at: START.after(Duration::from_hours(1)) };
+    let mut next = value(next, AttemptId::random());
+    match &mut next.stored {
+        Stored::Intent { intent, .. } => intent.begun_at = time,
+        Stored::Completed(record) => record.completed_at = time,
+    }
+    (value(earlier, AttemptId::random()), next)
+}
+
+/// Needs paused time.
+fn kept_by_late_merge(key: &KeyId, own: &Value, found: &Value) -> Value {
+    let time = Time::new(Clock::following_tokio(START));
+    without_number(merge(key, own, Some(found), true, &time).value.unwrap())
+}
+
 /// While the clocks differ, a gateway takes no value for expired.
 #[tokio::test(start_paused = true)]
-async fn a_keyless_response_loses_against_an_attempt_that_began_after_its_window() {
-    let time = Time::new(Clock::following_tokio(START));
-    let expires_at = START.after(Duration::from_secs(4));
-    for stage in [Stage::Held, Stage::Unknown] {
-        let (keyless, keyed) = (form().key, request(1).key);
-        let cases =
-            [(keyless, START, false), (keyless, expires_at, true), (keyed, expires_at, false)];
-        for (key, begun_at, is_successor) in cases {
-            let shape = Shape { token: 2, stage: Stage::Response, expires_at };
-            let response = value(shape, AttemptId::random());
-            let shape = Shape { token: 1, stage, expires_at: START.after(Duration::from_hours(1)) };
-            let mut next = value(shape, AttemptId::random());
-            let Stored::Intent { intent, .. } = &mut next.stored else { unreachable!() };
-            intent.begun_at = begun_at;
-
-            for (own, found) in [(&response, &next), (&next, &response)] {
-                let kept = merge(&key, own, Some(found), true, &time).value.unwrap();
-                let wanted = if is_successor { &next } else { &response };
-                assert_eq!(without_number(kept), *wanted);
+async fn a_late_value_never_replaces_an_attempt_that_came_after_its_expiry() {
+    for key in [form().key, request(1).key] {
+        for earlier in [Stage::Unknown, Stage::Response, Stage::Erased] {
+            for next in [Stage::Held, Stage::Unknown, Stage::Response] {
+                let (own, found) = rivals(earlier, next, SOON);
+                assert_eq!(kept_by_late_merge(&key, &own, &found), found, "{earlier:?}, {next:?}");
             }
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_response_wins_against_an_attempt_that_began_before_its_expiry() {
+    for key in [form().key, request(1).key] {
+        for stage in [Stage::Held, Stage::Unknown] {
+            let (response, next) = rivals(Stage::Response, stage, START);
+            assert_eq!(kept_by_late_merge(&key, &response, &next), response);
+            assert_eq!(kept_by_late_merge(&key, &next, &response), response);
+        }
+    }
+}
+
+/// The late gateway's clock may be ahead.
+#[tokio::test(start_paused = true)]
+async fn a_late_attempt_that_looks_newer_replaces_a_stored_response_only_without_a_key() {
+    for stage in [Stage::Held, Stage::Unknown] {
+        let (found, own) = rivals(Stage::Response, stage, SOON);
+        assert_eq!(kept_by_late_merge(&form().key, &own, &found), own);
+        assert_eq!(kept_by_late_merge(&request(1).key, &own, &found), found);
     }
 }

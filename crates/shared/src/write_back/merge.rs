@@ -85,10 +85,12 @@ pub(crate) fn merge(
     let order = |attempt: Attempt| {
         (attempt.stage == Stage::Erased, attempt.stage == Stage::Response, attempt.token)
     };
-    let is_own = if key.is_keyless() && has_followed(own, found) {
-        true
-    } else if key.is_keyless() && has_followed(found, own) {
+    let is_own = if has_followed(found, own) {
         false
+    } else if key.is_keyless() && has_followed(own, found) {
+        // Only without a key, where a response expires within an hour. A clock that is ahead makes an attempt look
+        // newer, and must not remove the stored response of a keyed payment.
+        true
     } else {
         order(ours) > order(theirs)
     };
@@ -97,18 +99,14 @@ pub(crate) fn merge(
     Merged { is_conflict: marked != *winner, value: (marked != *found).then_some(marked) }
 }
 
-/// Whether `next` is an intent that began after the response `earlier` had expired. While the clocks differ, a
-/// gateway can't see that expiry. The response would then take the intent's place, and soon leave the key free.
-///
-/// This counts only for requests without a key, whose responses expire within an hour. A clock that is ahead makes
-/// an intent look newer, and must not cost a keyed payment its response.
+/// Whether `next` was stamped after `earlier` had expired. While the clocks differ, a gateway can't see that
+/// expiry. The expired value could then take the other's place, and soon leave the key free.
 fn has_followed(next: &Value, earlier: &Value) -> bool {
-    match (&next.stored, &earlier.stored) {
-        (Stored::Intent { intent, .. }, Stored::Completed(_)) => {
-            intent.begun_at >= earlier.expires_at
-        }
-        _ => false,
-    }
+    let stamp = match &next.stored {
+        Stored::Intent { intent, .. } => intent.begun_at,
+        Stored::Completed(record) => record.completed_at,
+    };
+    stamp >= earlier.expires_at
 }
 
 /// Raises the value's attempt number to at least `number`. If that changes an intent, it also records that an
