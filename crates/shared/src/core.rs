@@ -14,8 +14,7 @@ use oncegate_ledger::{CancelSafe, LedgerError, Reporting, caller_limit};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     runtime::Handle,
-    sync::{self, Notify},
-    task::JoinHandle,
+    sync::{self, Notify, oneshot},
     time::{Instant, timeout_at},
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
@@ -241,8 +240,12 @@ impl Core {
     pub(super) fn spawn<T: Send + 'static>(
         &self,
         task: impl Future<Output = T> + Send + 'static,
-    ) -> JoinHandle<T> {
-        self.tasks.spawn_on(in_process(task), &self.runtime)
+    ) -> oneshot::Receiver<T> {
+        let (caller, output) = oneshot::channel();
+        // An output that nobody takes can be a hold. Its release must begin before a close stops waiting.
+        let task = async move { drop(caller.send(task.await)) };
+        drop(self.tasks.spawn_on(in_process(task), &self.runtime));
+        output
     }
 
     /// Work that runs to its end, even if its caller leaves. A close waits for it.

@@ -165,6 +165,21 @@ async fn a_gateway_that_closes_ends_its_sessions_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_gateway_that_closes_releases_an_intent_whose_reply_it_never_got() {
+    let world = World::new().await;
+    let one = world.gateway().await;
+    one.ready().await;
+    // The second batch finds the intent after the request has given up. The third has its release.
+    let faults = [Fault::SlowReply(60 * SECOND), Fault::SlowReply(2 * SECOND), Fault::LostRequest];
+    one.link.plan().faults = faults.map(Some).into();
+    one.ledger.begin(request(1)).await.unwrap_err();
+
+    one.ledger.close().await;
+
+    owner(begin(&world.gateway().await.ledger, request(1)).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_slow_store_gives_a_lease_after_a_start_and_after_a_lapse() {
     let world = World::new().await;
     let gateway = world.gateway_with(|_, link| link.plan().disk = 2 * SECOND).await;
