@@ -1,10 +1,12 @@
 //! Two servers have each passed a roll call that the other lacks.
 
+use std::sync::Arc;
+
 use oncegate_ledger::suite::requests::{executing, request};
 use tokio::{join, time::sleep};
 
 use super::{
-    harness::{Gateway, SECOND, SESSION_TIMEOUT, World},
+    harness::{Gateway, SECOND, SESSION_TIMEOUT, World, settings},
     memory::Server,
     primaries::{add, is_stopped, stray_after_restarts, trusting},
 };
@@ -191,6 +193,36 @@ async fn accept_loss_opens_either_of_two_primaries_with_the_keys_of_all_running_
         world.cluster.servers()[1 - kept].is_down = false;
         sleep(SESSION_TIMEOUT).await;
         assert_eq!(on_old.pay(3).await, on_new.replay(3).await);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_accepted_loss_covers_only_the_keys_that_an_old_primary_had_by_then() {
+    for is_paid_later in [false, true] {
+        let world = World::without_write_back().await;
+        let on_old = trusting(&world, &[1]).await;
+        on_old.ready().await;
+        add(&world, Server::promote);
+        on_old.pay(1).await;
+        let command = world.cluster.link();
+        command.plan().cut = vec![0];
+        let settings = settings(Arc::new(command), world.clock.clone());
+        accept_loss(&settings, "test").await.unwrap();
+        sleep(5 * SECOND).await;
+        if is_paid_later {
+            on_old.pay(2).await;
+        }
+
+        world.cluster.servers()[0].is_down = true;
+        on_old.heal();
+        sleep(SESSION_TIMEOUT).await;
+
+        assert_eq!(is_stopped(&world, 1), is_paid_later);
+        if is_paid_later {
+            world.gateway().await.never_runs(2).await;
+            accept_loss(&settings, "test").await.unwrap();
+        }
+        on_old.pay(3).await;
     }
 }
 
