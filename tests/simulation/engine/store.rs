@@ -94,8 +94,8 @@ pub(crate) trait Store: Send + Sync {
         None
     }
 
-    /// Why this write may have gone to a server that lacked what other gateways had `stored_at` this time.
-    fn excuse_stray(&self, _write: usize, _stored_at: Instant) -> Option<Excuse> {
+    /// Why this write may have gone to a server that lacked the write `missing`.
+    fn excuse_stray(&self, _write: usize, _missing: usize) -> Option<Excuse> {
         None
     }
 

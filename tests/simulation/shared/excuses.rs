@@ -175,7 +175,9 @@ impl Servers {
     /// Whether something has kept the writer of a lost batch from writing it back during a run of `accept-loss`.
     fn could_not_write_back(&self, lost: &Lost, run: &Acceptance) -> bool {
         let writer = self.world.life(lost.writer);
-        let died_at = writer.ended_at.filter(|_| writer.has_died);
+        // During a stop, one lane can end long before the process does.
+        let ended_at = self.pair.history().closed_at(lost).or(writer.ended_at);
+        let died_at = ended_at.filter(|_| writer.has_died);
         let until =
             [run.ended_at, died_at].into_iter().flatten().fold(Instant::now(), Instant::min);
         // Before the loss, it had nothing to write back.
@@ -234,6 +236,8 @@ impl Servers {
             changes.extend(&self.pair.history().restarts);
         }
         let last = *changes.iter().max().filter(|_| !trusts)?;
+        // A standby that was stalled lacks all that happened since.
+        changes.extend(&self.pair.history().lost_since);
         // The others need this long to end its sessions, and the standby to learn that.
         let ending = ROLL_CALL + session_timeout + 2 * HEARTBEAT + setup.lag;
         let is_missed = |died_at: Instant| {
@@ -272,7 +276,10 @@ impl Servers {
         let is_delayed =
             is_running && self.world.calm_time(Some(lost.writer), lost.at..since) <= HEARTBEAT;
         // A stopping gateway renews no lease, but a fault can keep it silent all the same.
-        let is_silenced = is_delayed && since - lost.at >= self.options.session_timeout;
+        let timeout = lost.at..lost.at + self.options.session_timeout;
+        let is_silenced = is_running
+            && timeout.end <= Instant::now()
+            && self.world.calm_time(Some(lost.writer), timeout) <= HEARTBEAT;
         let has_lapsed = is_running && self.has_lapsed(lost.writer, lost.at);
         let is_away = writer.has_died || has_lapsed || is_silenced;
         if is_accepted && (writer.has_died || is_running || has_no_copy) {
@@ -290,7 +297,7 @@ impl Servers {
             || self.has_joined_stray(lost)
         {
             // The key has first run on the old primary, and its gateway is still there.
-            self.stray(lost.writer, lost.at, lost.at)
+            self.stray(lost.writer, lost.at, None)
         } else {
             None
         }
@@ -306,12 +313,21 @@ impl Servers {
             .then_some("lost key: a release in a second failover")
     }
 
-    /// Why a gateway that had never reached the new primary may have used the old one `at` this time. That
-    /// server has all that was stored before the promotion, so it only lacks what was `stored_at` a later time.
-    pub(super) fn stray(&self, process: usize, at: Instant, stored_at: Instant) -> Option<Excuse> {
+    /// Why a gateway that had never reached the new primary may have used the old one `at` this time. With `write`,
+    /// that server must lack this write: it came after the promotion, or an earlier failover had lost it.
+    pub(super) fn stray(
+        &self,
+        process: usize,
+        at: Instant,
+        write: Option<usize>,
+    ) -> Option<Excuse> {
         let promoted_at = *self.pair.history().promotions.iter().rfind(|time| **time <= at)?;
         let is_new = self.world.life(process).started_at > promoted_at;
-        (is_new && stored_at >= promoted_at)
+        let is_missing = |write: usize| {
+            let stored_at = self.pair.history().writes[write].at;
+            stored_at >= promoted_at || self.loss_of(write).is_some_and(|it| it.at < promoted_at)
+        };
+        (is_new && write.is_none_or(is_missing))
             .then_some("lost key: a gateway started on an old primary")
     }
 

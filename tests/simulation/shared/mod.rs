@@ -193,15 +193,15 @@ impl Store for Servers {
         self.lost_key(&self.loss_of(write)?, since)
     }
 
-    fn excuse_stray(&self, write: usize, stored_at: Instant) -> Option<Excuse> {
+    fn excuse_stray(&self, write: usize, missing: usize) -> Option<Excuse> {
         let lost =
             self.loss_of(write).filter(|lost| lost.is_stray || self.has_joined_stray(lost))?;
-        self.stray(lost.writer, lost.at, stored_at)
+        self.stray(lost.writer, lost.at, Some(missing))
     }
 
     fn excuse_stray_read(&self, process: usize, since: Instant) -> Option<Excuse> {
         let at = self.pair.path(process).strayed_at.filter(|at| *at >= since)?;
-        self.stray(process, at, at)
+        self.stray(process, at, None)
     }
 
     fn excuse_release(&self, release: usize, restored: usize) -> Option<Excuse> {
@@ -252,6 +252,10 @@ fn seeds_that_have_found_mistakes_pass() {
     PROTOCOL.check_seeds(&[223_601]);
     // A clock that was ahead let a late gateway's unknown outcome replace a response.
     PROTOCOL.check_seeds(&[417_671, 417_945]);
+    // A stop did not wait for the release of an intent whose reply was lost.
+    PROTOCOL.check_seeds(&[129_759]);
+    // Without write-back, an accepted loss hid that of keys which an old primary took later.
+    PROTOCOL.check_seeds(&[409_789, 416_651]);
 }
 
 #[test]

@@ -27,8 +27,12 @@ pub struct History {
     pub verified_at: Option<Instant>,
     /// When a standby was promoted.
     pub promotions: Vec<Instant>,
+    /// For each promotion that has lost commits, the time of the first one.
+    pub lost_since: Vec<Instant>,
     /// When a server started again.
     pub restarts: Vec<Instant>,
+    /// When the owner of a connection has dropped it for good.
+    closed: BTreeMap<u64, Instant>,
 }
 
 #[derive(Clone, Debug)]
@@ -88,6 +92,15 @@ impl History {
             other.connection == lost.connection && other.returned_at == lost.returned_at
         };
         self.lost.values().filter(is_in_same_gap).map(|other| other.keys).sum()
+    }
+
+    /// When the lane of this batch has ended.
+    pub fn closed_at(&self, lost: &Lost) -> Option<Instant> {
+        self.closed.get(&lost.connection).copied()
+    }
+
+    pub(super) fn note_closed(&mut self, connection: u64) {
+        self.closed.insert(connection, Instant::now());
     }
 
     pub(super) fn note_durable(&mut self, commit: &Commit) {

@@ -292,6 +292,12 @@ impl Connection {
     }
 }
 
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.link.pair.history().note_closed(self.id);
+    }
+}
+
 impl Store for Connection {
     fn apply<'a>(&'a mut self, batch: &'a Batch) -> BoxFuture<'a, Result<Applied, StoreError>> {
         Box::pin(async move {

@@ -233,6 +233,7 @@ impl Pair {
         state.primary = new;
         state.history.promotions.push(Instant::now());
         state.history.verified_at = None;
+        state.history.lost_since.extend(state.unsent.front().map(|commit| commit.at));
         let before = state.history.lost.len();
         for commit in std::mem::take(&mut state.unsent) {
             state.lose(&commit);

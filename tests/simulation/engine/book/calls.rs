@@ -3,7 +3,10 @@
 use oncegate_tower::idempotency::Mode;
 use tokio::time::Instant;
 
-use super::{Book, Call, Reply, Request, Rivalry, journal::State};
+use super::{
+    Book, Call, Reply, Request, Rivalry,
+    journal::{State, Write},
+};
 use crate::engine::{
     plan::{Change, Keys, Recovery},
     store::{Cause, Excuse},
@@ -168,7 +171,12 @@ impl Book {
         answers.retain(|(body, _)| {
             let stored = self.keys[key].writes.iter().find(|write| write.has_body(body));
             let newer = stored.and_then(|write| overtaking(write.request?));
-            excuses.push(newer.or_else(|| self.excuse_lost_response(key, body, since)));
+            // A gateway can store the response of a lost attempt between another's intent and its send.
+            let intent = self.intent_of(call.request).map(|write| write.number);
+            let is_late = |write: &&Write| intent.is_some_and(|number| write.number > number);
+            let late = || self.excuse_lost_attempt(stored.filter(is_late)?.request?, since);
+            let lost = || self.excuse_lost_response(key, body, since);
+            excuses.push(newer.or_else(lost).or_else(late));
             newer.is_none()
         });
         if !allows(&runs) {

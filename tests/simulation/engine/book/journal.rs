@@ -181,12 +181,14 @@ impl Book {
         own.rivalries.iter().find_map(|&Rivalry { requests, excuse }| {
             let mut writes = own.writes.iter().filter(|write| !self.store.is_lost(write.number));
             let kept = writes.rfind(|write| write.request.is_some_and(|it| requests.contains(&it)));
-            let winner = kept?.request.filter(|it| *it != loser && requests.contains(&loser))?;
+            let kept = kept?;
+            let winner = kept.request.filter(|it| *it != loser && requests.contains(&loser))?;
             let mut calls = own.calls.iter().map(|call| &self.calls[*call]);
             let call = calls.find(|call| call.request == winner)?;
             // No merge prefers a release or an intent to a response.
-            let may_win =
-                call.reply != Reply::Declined && (has_response(winner) || !has_response(loser));
+            let frees = |write: &Write| write.number > kept.number && write.state == State::Free;
+            let is_released = call.reply == Reply::Declined && own.writes.iter().any(frees);
+            let may_win = !is_released && (has_response(winner) || !has_response(loser));
             may_win.then_some((call, excuse))
         })
     }
@@ -214,8 +216,8 @@ impl Book {
     fn excuse(&self, key: usize, since: Instant, shows: impl Fn(&Write) -> bool) -> Option<Excuse> {
         let writes = || self.keys[key].writes.iter().filter(|write| shows(write));
         let mut recent = self.keys[key].writes.iter().filter(|write| write.at >= since);
-        let stored_at = writes().next_back().map(|write| write.at);
-        let elsewhere = recent.find_map(|write| self.store.excuse_stray(write.number, stored_at?));
+        let last = writes().next_back().map(|write| write.number);
+        let elsewhere = recent.find_map(|write| self.store.excuse_stray(write.number, last?));
         if writes().any(|write| write.at < since && !self.store.is_lost(write.number)) {
             return elsewhere;
         }
