@@ -198,7 +198,7 @@ async fn accept_loss_opens_either_of_two_primaries_with_the_keys_of_all_running_
 
 #[tokio::test(start_paused = true)]
 async fn an_accepted_loss_covers_only_the_keys_that_an_old_primary_had_by_then() {
-    for is_paid_later in [false, true] {
+    for (is_paid_later, idle) in [(false, SECOND), (true, SECOND), (true, 300 * SECOND)] {
         let world = World::without_write_back().await;
         let on_old = trusting(&world, &[1]).await;
         on_old.ready().await;
@@ -212,6 +212,7 @@ async fn an_accepted_loss_covers_only_the_keys_that_an_old_primary_had_by_then()
         if is_paid_later {
             on_old.pay(2).await;
         }
+        sleep(idle).await;
 
         world.cluster.servers()[0].is_down = true;
         on_old.heal();

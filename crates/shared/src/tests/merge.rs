@@ -207,12 +207,25 @@ async fn a_response_wins_against_an_attempt_that_began_before_its_expiry() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_late_attempt_replaces_an_unknown_outcome_that_had_expired_before_it() {
+    for key in [form().key, request(1).key] {
+        let (found, own) = rivals(Stage::Unknown, Stage::Unknown, SOON);
+        assert_eq!(kept_by_late_merge(&key, &own, &found), own);
+    }
+}
+
 /// The late gateway's clock may be ahead.
 #[tokio::test(start_paused = true)]
 async fn a_late_attempt_that_looks_newer_replaces_a_stored_response_only_without_a_key() {
     for stage in [Stage::Held, Stage::Unknown] {
         let (found, own) = rivals(Stage::Response, stage, SOON);
         assert_eq!(kept_by_late_merge(&form().key, &own, &found), own);
-        assert_eq!(kept_by_late_merge(&request(1).key, &own, &found), found);
+
+        // With a key, the response stays, and blocks the key for as long as the attempt would have.
+        let mut wanted = Value { expires_at: own.expires_at, ..found.clone() };
+        let Stored::Completed(record) = &mut wanted.stored else { unreachable!() };
+        record.expires_at = own.expires_at;
+        assert_eq!(kept_by_late_merge(&request(1).key, &own, &found), wanted);
     }
 }

@@ -279,10 +279,11 @@ impl Journal {
         !has_keys && gap.beyond.is_none() && !gap.has_erasure
     }
 
-    /// When the newest change that the journal has dropped was sent, or up to a second before. `None` if that was
-    /// over two minutes before the last acknowledged batch.
+    /// When the newest change that the journal has dropped was sent, or up to a second before. If that was over two
+    /// minutes before the last acknowledged batch, it returns the oldest time that the journal still has.
     pub(crate) fn last_dropped_at(&self) -> Option<BootInstant> {
-        self.ticks.iter().rfind(|(counter, _)| *counter <= self.forgotten.0).map(|(_, at)| *at)
+        let before = self.ticks.iter().rfind(|(counter, _)| *counter <= self.forgotten.0);
+        before.or(self.ticks.front()).map(|(_, at)| *at)
     }
 
     /// Notes that other gateways may have served without the entries in the gap. That stays true if another

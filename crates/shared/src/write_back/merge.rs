@@ -85,17 +85,25 @@ pub(crate) fn merge(
     let order = |attempt: Attempt| {
         (attempt.stage == Stage::Erased, attempt.stage == Stage::Response, attempt.token)
     };
+    // A clock that is ahead makes our attempt look newer. That must not remove the stored response of a keyed
+    // payment. Without a key, a response expires within an hour anyway.
+    let is_protected = !key.is_keyless() && matches!(found.stored, Stored::Completed(_));
     let is_own = if has_followed(found, own) {
         false
-    } else if key.is_keyless() && has_followed(own, found) {
-        // Only without a key, where a response expires within an hour. A clock that is ahead makes an attempt look
-        // newer, and must not remove the stored response of a keyed payment.
+    } else if has_followed(own, found) && !is_protected {
         true
     } else {
         order(ours) > order(theirs)
     };
     let (winner, loser) = if is_own { (own, theirs) } else { (found, ours) };
-    let marked = numbered(winner, loser.number.saturating_add(1));
+    let mut marked = numbered(winner, loser.number.saturating_add(1));
+    // The stored response may really have expired. It must then block the key in the place of our attempt.
+    if let Stored::Completed(record) = &mut marked.stored
+        && !is_own
+        && has_followed(own, found)
+    {
+        (record.expires_at, marked.expires_at) = (own.expires_at, own.expires_at);
+    }
     Merged { is_conflict: marked != *winner, value: (marked != *found).then_some(marked) }
 }
 
