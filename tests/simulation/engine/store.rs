@@ -94,8 +94,8 @@ pub(crate) trait Store: Send + Sync {
         None
     }
 
-    /// Why this write may have gone to a server that lacked the write `missing`.
-    fn excuse_stray(&self, _write: usize, _missing: usize) -> Option<Excuse> {
+    /// Why this write may have gone to a server that lacked the writes in `missing`.
+    fn excuse_stray(&self, _write: usize, _missing: &[usize]) -> Option<Excuse> {
         None
     }
 

@@ -297,7 +297,7 @@ impl Servers {
             || self.has_joined_stray(lost)
         {
             // The key has first run on the old primary, and its gateway is still there.
-            self.stray(lost.writer, lost.at, None)
+            self.stray(lost.writer, lost.at, &[])
         } else {
             None
         }
@@ -313,21 +313,14 @@ impl Servers {
             .then_some("lost key: a release in a second failover")
     }
 
-    /// Why a gateway that had never reached the new primary may have used the old one `at` this time. With `write`,
-    /// that server must lack this write: it came after the promotion, or an earlier failover had lost it.
-    pub(super) fn stray(
-        &self,
-        process: usize,
-        at: Instant,
-        write: Option<usize>,
-    ) -> Option<Excuse> {
+    /// Why a gateway that had never reached the new primary may have used the old one `at` this time. That server
+    /// must lack what the `writes` say: the last one came after the promotion, or earlier failovers had lost them all.
+    pub(super) fn stray(&self, process: usize, at: Instant, writes: &[usize]) -> Option<Excuse> {
         let promoted_at = *self.pair.history().promotions.iter().rfind(|time| **time <= at)?;
         let is_new = self.world.life(process).started_at > promoted_at;
-        let is_missing = |write: usize| {
-            let stored_at = self.pair.history().writes[write].at;
-            stored_at >= promoted_at || self.loss_of(write).is_some_and(|it| it.at < promoted_at)
-        };
-        (is_new && write.is_none_or(is_missing))
+        let is_later = |write: &usize| self.pair.history().writes[*write].at >= promoted_at;
+        let was_lost = |write: &usize| self.loss_of(*write).is_some_and(|it| it.at < promoted_at);
+        (is_new && (writes.last().is_some_and(is_later) || writes.iter().all(was_lost)))
             .then_some("lost key: a gateway started on an old primary")
     }
 

@@ -193,15 +193,15 @@ impl Store for Servers {
         self.lost_key(&self.loss_of(write)?, since)
     }
 
-    fn excuse_stray(&self, write: usize, missing: usize) -> Option<Excuse> {
+    fn excuse_stray(&self, write: usize, missing: &[usize]) -> Option<Excuse> {
         let lost =
             self.loss_of(write).filter(|lost| lost.is_stray || self.has_joined_stray(lost))?;
-        self.stray(lost.writer, lost.at, Some(missing))
+        self.stray(lost.writer, lost.at, missing)
     }
 
     fn excuse_stray_read(&self, process: usize, since: Instant) -> Option<Excuse> {
         let at = self.pair.path(process).strayed_at.filter(|at| *at >= since)?;
-        self.stray(process, at, None)
+        self.stray(process, at, &[])
     }
 
     fn excuse_release(&self, release: usize, restored: usize) -> Option<Excuse> {

@@ -216,8 +216,10 @@ impl Book {
     fn excuse(&self, key: usize, since: Instant, shows: impl Fn(&Write) -> bool) -> Option<Excuse> {
         let writes = || self.keys[key].writes.iter().filter(|write| shows(write));
         let mut recent = self.keys[key].writes.iter().filter(|write| write.at >= since);
-        let last = writes().next_back().map(|write| write.number);
-        let elsewhere = recent.find_map(|write| self.store.excuse_stray(write.number, last?));
+        let missing: Vec<_> = writes().map(|write| write.number).collect();
+        let elsewhere = recent
+            .find_map(|write| self.store.excuse_stray(write.number, &missing))
+            .filter(|_| !missing.is_empty());
         if writes().any(|write| write.at < since && !self.store.is_lost(write.number)) {
             return elsewhere;
         }
