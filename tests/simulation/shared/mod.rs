@@ -251,11 +251,11 @@ fn seeds_that_have_found_mistakes_pass() {
     // A second failover lost a late write-back, whose repetition then replaced a response.
     PROTOCOL.check_seeds(&[223_601]);
     // A clock that was ahead let a late gateway's unknown outcome replace a response.
-    PROTOCOL.check_seeds(&[417_671, 417_945]);
+    PROTOCOL.check_seeds(&[9763, 417_671, 417_945]);
     // A stop did not wait for the release of an intent whose reply was lost.
     PROTOCOL.check_seeds(&[129_759]);
     // Without write-back, an accepted loss hid that of keys which an old primary took later.
-    PROTOCOL.check_seeds(&[409_789, 416_651]);
+    PROTOCOL.check_seeds(&[7065, 409_789, 416_651]);
 }
 
 #[test]

@@ -17,7 +17,7 @@ use oncegate_ledger::{
 use super::harness::START;
 use crate::{
     store::{rows::SessionId, value::Value},
-    time::Time,
+    time::{MAX_SPREAD, Reading, Time},
     write_back::merge::merge,
 };
 
@@ -177,13 +177,26 @@ fn rivals(earlier: Stage, next: Stage, time: Timestamp) -> (Value, Value) {
     (value(earlier, AttemptId::random()), next)
 }
 
-/// Needs paused time.
+/// Merges while the clocks differ, so that the gateway takes no value for expired. Needs paused time.
 fn kept_by_late_merge(key: &KeyId, own: &Value, found: &Value) -> Value {
-    let time = Time::new(Clock::following_tokio(START));
+    let clock = Clock::following_tokio(START);
+    let time = Time::new(clock.clone());
+    time.compare(&[Reading { shown: START.after(2 * MAX_SPREAD), at: clock.boot() }]);
     without_number(merge(key, own, Some(found), true, &time).value.unwrap())
 }
 
-/// While the clocks differ, a gateway takes no value for expired.
+#[tokio::test(start_paused = true)]
+async fn a_stamp_from_the_future_costs_no_response() {
+    let time = Time::new(Clock::following_tokio(START));
+    for key in [form().key, request(1).key] {
+        let (response, next) = rivals(Stage::Response, Stage::Unknown, SOON);
+        for (own, found) in [(&response, &next), (&next, &response)] {
+            let kept = merge(&key, own, Some(found), true, &time).value.unwrap();
+            assert_eq!(without_number(kept), response);
+        }
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_late_value_never_replaces_an_attempt_that_came_after_its_expiry() {
     for key in [form().key, request(1).key] {

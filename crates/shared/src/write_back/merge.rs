@@ -88,9 +88,9 @@ pub(crate) fn merge(
     // A clock that is ahead makes our attempt look newer. That must not remove the stored response of a keyed
     // payment. Without a key, a response expires within an hour anyway.
     let is_protected = !key.is_keyless() && matches!(found.stored, Stored::Completed(_));
-    let is_own = if has_followed(found, own) {
+    let is_own = if has_followed(found, own, time) {
         false
-    } else if has_followed(own, found) && !is_protected {
+    } else if has_followed(own, found, time) && !is_protected {
         true
     } else {
         order(ours) > order(theirs)
@@ -100,7 +100,7 @@ pub(crate) fn merge(
     // The stored response may really have expired. It must then block the key in the place of our attempt.
     if let Stored::Completed(record) = &mut marked.stored
         && !is_own
-        && has_followed(own, found)
+        && has_followed(own, found, time)
     {
         (record.expires_at, marked.expires_at) = (own.expires_at, own.expires_at);
     }
@@ -109,12 +109,13 @@ pub(crate) fn merge(
 
 /// Whether `next` was stamped after `earlier` had expired. While the clocks differ, a gateway can't see that
 /// expiry. The expired value could then take the other's place, and soon leave the key free.
-fn has_followed(next: &Value, earlier: &Value) -> bool {
+fn has_followed(next: &Value, earlier: &Value, time: &Time) -> bool {
     let stamp = match &next.stored {
         Stored::Intent { intent, .. } => intent.begun_at,
         Stored::Completed(record) => record.completed_at,
     };
-    stamp >= earlier.expires_at
+    // A stamp that no clock has reached yet comes from one that was ahead.
+    stamp.min(time.latest()) >= earlier.expires_at
 }
 
 /// Raises the value's attempt number to at least `number`. If that changes an intent, it also records that an
