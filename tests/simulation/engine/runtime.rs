@@ -53,10 +53,9 @@ pub(super) fn run(protocol: &Protocol, seed: u64, is_traced: bool) -> Report {
 #[cfg(tokio_unstable)]
 fn make_repeatable(builder: &mut Builder, seed: u64) {
     use oncegate_core::simulation::has_escaped;
-    use tokio::runtime::{RngSeed, UnhandledPanic};
+    use tokio::runtime::RngSeed;
 
     builder.rng_seed(RngSeed::from_bytes(&seed.to_be_bytes()));
-    builder.unhandled_panic(UnhandledPanic::ShutdownRuntime);
     builder.on_task_spawn(|task| {
         let place = task.spawned_at();
         assert!(!has_escaped(), "wrap the future that {place} spawns in `in_process`");
