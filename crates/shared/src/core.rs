@@ -242,7 +242,8 @@ impl Core {
         task: impl Future<Output = T> + Send + 'static,
     ) -> oneshot::Receiver<T> {
         let (caller, output) = oneshot::channel();
-        // An output that nobody takes can be a hold. Its release must begin before a close stops waiting.
+        // If the caller has left, the task drops the output itself. Dropping a hold starts its release, so a
+        // stopping gateway waits for that too.
         let task = async move { drop(caller.send(task.await)) };
         drop(self.tasks.spawn_on(in_process(task), &self.runtime));
         output
