@@ -69,7 +69,8 @@ pub(crate) struct Relation {
     pub(crate) is_promoted: bool,
     /// Whether it is a promoted copy of the other, and the other's name now leads only to it.
     pub(crate) has_name: bool,
-    /// `None` unless each has passed a roll call that the other lacks.
+    /// `None` unless each has passed a roll call that the other lacks, or one has keys from after a loss that
+    /// was accepted on the other.
     pub(crate) lead: Option<Lead>,
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use oncegate_core::domain::Timestamp;
 
 use super::{
     choice::{Facts, Lead},
@@ -45,17 +46,38 @@ fn lead(
         let is_from_branch =
             branch.contains(&&row.server) || (row.server == contact.server && row.keys != Some(0));
         has_served |= is_from_branch && reached < Some(row.counter);
-        let may_be_swept = reached.is_none()
-            && other.status.clock.is_some_and(|now| now.since(row.clock) > SESSION_KEPT);
         // Keys from before the branch count too, because a fence gives them up.
-        let changed = row.changed.map_or(row.counter, |it| it.min(row.counter));
-        has_keys |= !may_be_swept && reached.unwrap_or(0) < changed;
+        has_keys |= lacks_keys(other, reached, row);
     }
     match (has_served, has_keys) {
         (false, _) => Lead::Nothing,
         (true, false) => Lead::Heartbeats,
         (true, true) => Lead::Keys,
     }
+}
+
+/// Whether `server` may lack a key of the session in `row`. Its own row of that session has the counter `reached`.
+fn lacks_keys(server: &Primary, reached: Option<u64>, row: &SessionRow) -> bool {
+    let may_be_swept = reached.is_none()
+        && server.status.clock.is_some_and(|now| now.since(row.clock) > SESSION_KEPT);
+    let changed = row.changed.map_or(row.counter, |it| it.min(row.counter));
+    !may_be_swept && reached.unwrap_or(0) < changed
+}
+
+/// Whether a session has gone on writing to the `old` server after a loss was accepted on the `new` one, and
+/// has keys that it will not write back. The acceptance doesn't cover those.
+///
+/// A session that is still alive gets its timeout to notice the fence, and to write back.
+fn has_late_keys(
+    old: &Sessions,
+    (new, head, found): (&Primary, &Head, &Sessions),
+    now: Timestamp,
+) -> bool {
+    old.iter().any(|(name, row)| {
+        let is_gone = row.is_ended || now.since(row.clock) > row.timeout();
+        let reached = found.get(name).map(|it| it.counter);
+        is_gone && head.was_accepted_before(row.clock) && lacks_keys(new, reached, row)
+    })
 }
 
 /// Also those that have ended.
@@ -70,11 +92,12 @@ async fn sessions(connection: &mut Connection) -> Result<Sessions, Trouble> {
 }
 
 /// Notes in `facts` what each side of a fork has that the other lacks. Calls a server only if the heads
-/// show a fork.
+/// show a fork, or a loss that was accepted on one side.
 pub(super) async fn compare(
     servers: &[Primary],
     connections: &mut [Connection],
     facts: &mut [Facts],
+    now: Timestamp,
 ) {
     let contacts = servers.iter().enumerate();
     let contacts: Vec<_> =
@@ -82,17 +105,33 @@ pub(super) async fn compare(
     for (count, &(a, one)) in contacts.iter().enumerate() {
         for &(b, other) in &contacts[..count] {
             let branches = (branch(&one.head, &other.head), branch(&other.head, &one.head));
-            if branches.0.is_empty() || branches.1.is_empty() {
+            let has_forked = !branches.0.is_empty() && !branches.1.is_empty();
+            let was_decided =
+                one.head.id == other.head.id && one.head.token_base != other.head.token_base;
+            if !has_forked && !was_decided {
                 continue;
             }
             let read = (sessions(&mut connections[a]).await, sessions(&mut connections[b]).await);
-            let leads = if let (Ok(at_a), Ok(at_b)) = read {
-                (
+            let leads = match read {
+                (Ok(at_a), Ok(at_b)) if has_forked => (
                     lead((one, &branches.0, &at_a), (&servers[b], &at_b)),
                     lead((other, &branches.1, &at_b), (&servers[a], &at_a)),
-                )
-            } else {
-                (Lead::Unknown, Lead::Unknown)
+                ),
+                (Ok(at_a), Ok(at_b)) => {
+                    let is_late = if one.head.token_base < other.head.token_base {
+                        has_late_keys(&at_a, (&servers[b], &other.head, &at_b), now)
+                    } else {
+                        has_late_keys(&at_b, (&servers[a], &one.head, &at_a), now)
+                    };
+                    if !is_late {
+                        continue;
+                    }
+                    // The operator has given up the old server once, so the new one must not give way either.
+                    (Lead::Keys, Lead::Keys)
+                }
+                _ if has_forked => (Lead::Unknown, Lead::Unknown),
+                // A later survey compares again, even after a fence.
+                _ => continue,
             };
             facts[a].beside[b].lead = Some(leads.0);
             facts[b].beside[a].lead = Some(leads.1);

@@ -203,7 +203,7 @@ impl Survey {
         }
         let mut facts: Vec<_> =
             servers.iter().map(|it| it.facts(&servers, settings, history, is_serving)).collect();
-        fork::compare(&servers, &mut connections, &mut facts).await;
+        fork::compare(&servers, &mut connections, &mut facts, settings.clock.wall()).await;
         let mut verdict = choose(&facts);
         if let Verdict::Wait { watch } = &verdict
             && !watch.is_empty()

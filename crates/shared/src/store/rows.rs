@@ -219,6 +219,12 @@ impl Head {
             && self.earlier.contains(&other.server)
     }
 
+    /// Whether the last accepted loss came before `time`. An acceptance raises the token base to at least its
+    /// time in microseconds.
+    pub(crate) fn was_accepted_before(&self, time: Timestamp) -> bool {
+        time.as_millis() > self.token_base / 1000
+    }
+
     pub(crate) fn ensure_not_replaced(&self) -> Result<(), Trouble> {
         self.replaced_by.clone().map_or(Ok(()), |address| Err(Trouble::Elsewhere(address)))
     }

@@ -1,0 +1,101 @@
+//! A gateway goes on serving from an old primary, after a loss was accepted on the new one.
+
+use std::sync::Arc;
+
+use tokio::time::sleep;
+
+use super::{
+    harness::{Gateway, SECOND, SESSION_TIMEOUT, World, settings},
+    memory::Server,
+    primaries::{add, is_stopped, trusting},
+};
+use crate::accept_loss;
+
+/// A gateway that reaches only the first server, and has stored key 1 there after the second was promoted.
+async fn cut_off(world: &World) -> Gateway {
+    let on_old = trusting(world, &[1]).await;
+    on_old.ready().await;
+    add(world, Server::promote);
+    on_old.pay(1).await;
+    on_old
+}
+
+async fn accept_on_new(world: &World) {
+    let command = world.cluster.link();
+    command.plan().cut = vec![0];
+    accept_loss(&settings(Arc::new(command), world.clock.clone()), "test").await.unwrap();
+    sleep(5 * SECOND).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn later_keys_of_a_gateway_that_is_gone_never_run_again() {
+    for (restarts, is_killed) in [(false, true), (true, true), (false, false)] {
+        let world = World::new().await;
+        let on_old = cut_off(&world).await;
+        accept_on_new(&world).await;
+        if restarts {
+            world.cluster.servers()[0].restart();
+        }
+        on_old.pay(2).await;
+        if is_killed {
+            on_old.shared.stop();
+            sleep(2 * SESSION_TIMEOUT).await;
+        } else {
+            on_old.ledger.close().await;
+        }
+
+        let newcomer = world.gateway().await;
+
+        newcomer.never_runs(2).await;
+        assert!(is_stopped(&world, 1));
+        // The second acceptance covers them, also when the old primary returns.
+        world.cluster.servers()[0].is_down = true;
+        accept_on_new(&world).await;
+        world.cluster.servers()[0].is_down = false;
+        sleep(2 * SESSION_TIMEOUT).await;
+        newcomer.pay(3).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_that_dies_after_the_fence_stops_the_ledger() {
+    let world = World::new().await;
+    let on_old = cut_off(&world).await;
+    accept_on_new(&world).await;
+    on_old.pay(2).await;
+    let newcomer = world.gateway().await;
+    newcomer.pay(3).await;
+    assert!(is_stopped(&world, 0));
+
+    on_old.shared.stop();
+    sleep(2 * SESSION_TIMEOUT).await;
+
+    newcomer.never_runs(2).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn later_keys_that_are_written_back_stop_no_payment() {
+    let world = World::new().await;
+    let on_old = cut_off(&world).await;
+    accept_on_new(&world).await;
+    let paid = on_old.pay(2).await;
+
+    on_old.heal();
+    let newcomer = world.gateway().await;
+    sleep(5 * SESSION_TIMEOUT).await;
+
+    assert_eq!(newcomer.replay(2).await, paid);
+    newcomer.pay(3).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn keys_from_before_the_acceptance_stop_no_payment() {
+    let world = World::new().await;
+    cut_off(&world).await.shared.stop();
+    accept_on_new(&world).await;
+
+    let newcomer = world.gateway().await;
+    sleep(5 * SESSION_TIMEOUT).await;
+
+    newcomer.pay(2).await;
+}
