@@ -163,13 +163,15 @@ fn has_replaced(all: &[Facts], new: usize, old: usize) -> bool {
     (relation.is_promoted && relation.is_up_to_date) || has_taken_over(all, new, old)
 }
 
-/// Whether `new` has passed a roll call after `old`, or has got its name. A restart undoes no roll call,
-/// because the server keeps the keys that it has served.
+/// Whether `new` has passed a roll call after `old`, was chosen by an accepted loss, or has got the name of
+/// `old`. A restart undoes no roll call, because the server keeps the keys that it has served.
 fn has_taken_over(all: &[Facts], new: usize, old: usize) -> bool {
     let (relation, old) = (all[new].beside[old], &all[old]);
     // A replica that missed that roll call can have been promoted since.
     let is_waiting = !old.is_verified && (old.was_promoted || old.beside[new].is_promoted);
-    (relation.follows && !is_waiting) || relation.has_name
+    let back = old.beside[new];
+    let was_chosen = relation.is_up_to_date && !back.is_up_to_date && !back.has_name;
+    ((relation.follows || was_chosen) && !is_waiting) || relation.has_name
 }
 
 fn is_followed(all: &[Facts], at: usize) -> bool {

@@ -67,14 +67,16 @@ fn lacks_keys(server: &Primary, reached: Option<u64>, row: &SessionRow) -> bool 
 /// Whether a session has gone on writing to the `old` server after a loss was accepted on the `new` one, and
 /// has keys that it will not write back. The acceptance doesn't cover those.
 ///
-/// A session that is still alive gets its timeout to notice the fence, and to write back.
+/// A session gets its timeout to notice the fence, and to write back. A stopping gateway does that after its
+/// session has ended.
 fn has_late_keys(
-    old: &Sessions,
+    (old, own): (&Primary, &Sessions),
     (new, head, found): (&Primary, &Head, &Sessions),
     now: Timestamp,
 ) -> bool {
-    old.iter().any(|(name, row)| {
-        let is_gone = row.is_ended || now.since(row.clock) > row.timeout();
+    let now = old.status.clock.map_or(now, |shown| shown.min(now));
+    own.iter().any(|(name, row)| {
+        let is_gone = now.since(row.clock) > row.timeout();
         let reached = found.get(name).map(|it| it.counter);
         is_gone && head.was_accepted_before(row.clock) && lacks_keys(new, reached, row)
     })
@@ -119,9 +121,9 @@ pub(super) async fn compare(
                 ),
                 (Ok(at_a), Ok(at_b)) => {
                     let is_late = if one.head.token_base < other.head.token_base {
-                        has_late_keys(&at_a, (&servers[b], &other.head, &at_b), now)
+                        has_late_keys((&servers[a], &at_a), (&servers[b], &other.head, &at_b), now)
                     } else {
-                        has_late_keys(&at_b, (&servers[a], &one.head, &at_a), now)
+                        has_late_keys((&servers[b], &at_b), (&servers[a], &one.head, &at_a), now)
                     };
                     if !is_late {
                         continue;

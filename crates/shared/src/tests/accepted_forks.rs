@@ -2,7 +2,11 @@
 
 use std::sync::Arc;
 
-use tokio::time::sleep;
+use oncegate_ledger::Ledger;
+use tokio::{
+    join,
+    time::{Instant, sleep},
+};
 
 use super::{
     harness::{Gateway, SECOND, SESSION_TIMEOUT, World, settings},
@@ -39,10 +43,10 @@ async fn later_keys_of_a_gateway_that_is_gone_never_run_again() {
         on_old.pay(2).await;
         if is_killed {
             on_old.shared.stop();
-            sleep(2 * SESSION_TIMEOUT).await;
         } else {
             on_old.ledger.close().await;
         }
+        sleep(2 * SESSION_TIMEOUT).await;
 
         let newcomer = world.gateway().await;
 
@@ -98,4 +102,50 @@ async fn keys_from_before_the_acceptance_stop_no_payment() {
     sleep(5 * SESSION_TIMEOUT).await;
 
     newcomer.pay(2).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_that_stops_right_after_the_partition_writes_its_keys_back() {
+    let world = World::new().await;
+    let on_old = cut_off(&world).await;
+    accept_on_new(&world).await;
+    let paid = on_old.pay(2).await;
+
+    on_old.heal();
+    // The real drivers wait like this while another server takes writes.
+    on_old.link.plan().lagging = Some(world.cluster.servers()[0].status.server.clone());
+    let (_, newcomer) =
+        join!(on_old.shared.close_by(SECOND, Instant::now() + 40 * SECOND), async {
+            sleep(SECOND).await;
+            world.gateway().await
+        });
+    sleep(2 * SESSION_TIMEOUT).await;
+
+    assert_eq!(newcomer.replay(2).await, paid);
+}
+
+#[tokio::test(start_paused = true)]
+async fn heartbeats_after_the_acceptance_stop_no_payment_without_write_back() {
+    let world = World::without_write_back().await;
+    let on_old = cut_off(&world).await;
+    accept_on_new(&world).await;
+
+    on_old.heal();
+    sleep(5 * SESSION_TIMEOUT).await;
+
+    on_old.pay(2).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_busy_old_primary_that_has_restarted_runs_no_key_of_the_chosen_one() {
+    let world = World::new().await;
+    let on_old = cut_off(&world).await;
+    accept_on_new(&world).await;
+    let on_new = trusting(&world, &[0]).await;
+    let paid = on_new.pay(2).await;
+    on_new.ledger.close().await;
+    world.cluster.servers()[0].restart();
+    on_old.pay(3).await;
+
+    assert_eq!(world.gateway().await.replay(2).await, paid);
 }

@@ -2,6 +2,7 @@
 //!
 //! The rules state what the manual promises, in terms of their own. They share no condition with the code.
 
+use super::choice_cases::{relations, servers};
 use crate::primaries::choice::{Activity, Facts, Lead, Ledger, Relation, Verdict, Visit, choose};
 
 /// What happens to one of the two servers.
@@ -71,6 +72,17 @@ const SAFETY: &[Rule] = &[
         |_, b| b.fate == Fate::Fenced,
     ),
     (
+        "an accepted loss wins over an old primary, whatever restarts and whoever writes",
+        |a, b| {
+            a.was_chosen(b)
+                && a.is_usable()
+                && b.is_open()
+                && !b.is_new_replica()
+                && a.to.lead.is_none()
+        },
+        |_, b| b.fate == Fate::Fenced,
+    ),
+    (
         "a server that stops answering attracts no gateway",
         |a, _| a.it.activity == Some(Activity::Silent) && !a.is_own(),
         |a, _| a.fate != Fate::Used,
@@ -121,7 +133,7 @@ const PROGRESS: &[Rule] = &[
         |a, b| {
             let is_successor =
                 b.to.follows || b.to.has_name || b.is_promoted_copy() || b.has(Lead::Keys);
-            a.is_open() && b.is_open() && is_successor
+            a.is_open() && b.is_open() && (is_successor || b.was_chosen(a))
         },
     ),
     (
@@ -168,8 +180,6 @@ const PROGRESS: &[Rule] = &[
     ),
 ];
 
-const BOTH: [bool; 2] = [false, true];
-
 // === impl Side ===
 
 impl Side<'_> {
@@ -187,6 +197,11 @@ impl Side<'_> {
 
     fn is_own(self) -> bool {
         matches!(self.it.visit, Visit::Arrived | Visit::Serving)
+    }
+
+    /// Whether it has an accepted loss that the other lacks, and has not lost its name to the other.
+    fn was_chosen(self, other: Self) -> bool {
+        self.to.is_up_to_date && !other.to.is_up_to_date && !other.to.has_name
     }
 
     fn is_promoted_copy(self) -> bool {
@@ -222,9 +237,11 @@ impl Side<'_> {
     }
 }
 
-/// Whether both are usable, and neither the roll calls, the keys nor a name show which is right.
+/// Whether both are usable, and neither the roll calls, an accepted loss, the keys nor a name show which is right.
 fn are_rivals(a: Side<'_>, b: Side<'_>) -> bool {
-    let wins = |a: Side<'_>, b: Side<'_>| a.to.has_name || (a.to.follows && !b.is_new_replica());
+    let wins = |a: Side<'_>, b: Side<'_>| {
+        a.to.has_name || ((a.to.follows || a.was_chosen(b)) && !b.is_new_replica())
+    };
     let are_level = a.to.lead == b.to.lead && !a.has(Lead::Keys) && !a.has(Lead::Unknown);
     a.is_usable() && b.is_usable() && are_level && !wins(a, b) && !wins(b, a)
 }
@@ -232,81 +249,6 @@ fn are_rivals(a: Side<'_>, b: Side<'_>) -> bool {
 /// Whether no failover between the two shows.
 fn are_strangers(a: Side<'_>, b: Side<'_>) -> bool {
     [a, b].iter().all(|it| !it.to.follows && !it.is_promoted_copy())
-}
-
-fn servers() -> Vec<Facts> {
-    let mut all = Vec::new();
-    for ledger in [Ledger::Missing, Ledger::Unfenced, Ledger::Fenced, Ledger::FencedAsIdle] {
-        for visit in [Visit::Never, Visit::Arrived, Visit::Serving, Visit::Left] {
-            for bits in 0..32 {
-                let [is_allowed, is_expected, is_verified, was_promoted, lacks_replicas] =
-                    [1, 2, 4, 8, 16].map(|bit| bits & bit != 0);
-                // `ledger.id` allows the ledger that the gateway has opened.
-                let is_possible = if ledger == Ledger::Missing {
-                    !is_allowed && !is_verified
-                } else {
-                    is_allowed || !is_expected
-                };
-                all.extend(is_possible.then(|| Facts {
-                    ledger,
-                    is_allowed,
-                    is_expected,
-                    is_verified,
-                    was_promoted,
-                    lacks_replicas,
-                    visit,
-                    activity: None,
-                    beside: vec![Relation::default(); 2],
-                }));
-            }
-        }
-    }
-    all
-}
-
-/// Each way in which the first server can relate to the second, with the opposite direction.
-fn relations(a: &Facts, b: &Facts) -> Vec<[Relation; 2]> {
-    let is_own = |it: &Facts| matches!(it.visit, Visit::Arrived | Visit::Serving);
-    if is_own(a) && is_own(b) {
-        return Vec::new();
-    }
-    if a.ledger == Ledger::Missing || b.ledger == Ledger::Missing {
-        return vec![[Relation::default(); 2]];
-    }
-    let may_be_copies = (a.is_allowed, a.is_expected) == (b.is_allowed, b.is_expected);
-    let may_fork = a.ledger != Ledger::Fenced && b.ledger != Ledger::Fenced;
-    let mut all = Vec::new();
-    for promoted in [[false, false], [true, false], [false, true]] {
-        for up_to_date in BOTH.into_iter().flat_map(|a| BOTH.map(|b| [a, b])) {
-            // Of two copies of a ledger, at least one has the higher token base.
-            let are_copies = up_to_date.contains(&true);
-            if (are_copies && !may_be_copies) || (!are_copies && a.is_expected && b.is_expected) {
-                continue;
-            }
-            let plain = [0, 1].map(|at| Relation {
-                is_promoted: promoted[at],
-                is_up_to_date: up_to_date[at],
-                ..Relation::default()
-            });
-            all.push(plain);
-            for (at, new, old) in [(0, a, b), (1, b, a)] {
-                let (mut follows, mut has_name) = (plain, plain);
-                (follows[at].follows, has_name[at].has_name) = (true, true);
-                all.extend(up_to_date[at].then_some(follows));
-                // The copy still has the head of the gateway's server.
-                let is_copy = are_copies && old.is_verified && !new.is_verified;
-                all.extend((is_copy && is_own(old)).then_some(has_name));
-            }
-            if may_fork && up_to_date == [true, true] {
-                let known = [Lead::Nothing, Lead::Heartbeats, Lead::Keys];
-                let leads = known.into_iter().flat_map(|a| known.map(|b| [a, b]));
-                for leads in leads.chain([[Lead::Unknown; 2]]) {
-                    all.push([0, 1].map(|at| Relation { lead: Some(leads[at]), ..plain[at] }));
-                }
-            }
-        }
-    }
-    all
 }
 
 fn fates(verdict: &Verdict) -> [Fate; 2] {
