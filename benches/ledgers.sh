@@ -20,7 +20,7 @@
 #
 # The ledgers are embedded, zookeeper, postgres, redis and etcd. ZooKeeper and etcd have three servers,
 # PostgreSQL and Redis one. Each rate is the median of several rounds. ZooKeeper first runs for WARM
-# seconds, because Java compiles its code meanwhile. On two slow cores, that takes two minutes.
+# seconds, because Java compiles its code meanwhile. On two slow cores, set WARM=120.
 #
 # ROUNDS=3 DURATION=4 IN_FLIGHT=64 WARM=20 KEYS=100000 LOST=10000 RATE=200 SECONDS_PER_ROUND=60
 # ONCEGATE=FILE      the program; by default the script builds it
