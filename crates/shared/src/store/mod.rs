@@ -16,8 +16,9 @@ pub(crate) mod rows;
 mod successor;
 pub(crate) mod value;
 
+#[cfg(any(test, feature = "testing", feature = "postgres", feature = "redis"))]
+pub(crate) use self::contract::MAX_GROWN_CHANGES;
 pub(crate) use self::contract::{
     ALONE, Applied, Batch, Change, ChangeResult, Driver, Expect, MAX_BATCH_BYTES, MAX_CHANGES,
-    MAX_GROWN_CHANGES, MAX_LOGIN, MAX_PAGE, Mark, Range, Row, Scan, Standby, Status, Store,
-    StoreError, server_name,
+    MAX_LOGIN, MAX_PAGE, Mark, Range, Row, Scan, Standby, Status, Store, StoreError, server_name,
 };
