@@ -17,6 +17,8 @@ import time
 
 BODY = b'{"amount": 1999, "currency": "eur"}'
 TIMEOUT_SECONDS = 10
+# The gateway closes a connection that is idle for long, such as one that only a stall has needed.
+MAX_IDLE_SECONDS = 5
 
 
 def request(key: str) -> bytes:
@@ -39,7 +41,8 @@ def is_whole(response: bytes) -> bool:
 
 
 def latencies(port: int, rate: int, count: int, nonce: str) -> list[float]:
-    idle: list[socket.socket] = []
+    # Each idle connection, with the time of its last response.
+    idle: list[tuple[socket.socket, float]] = []
     # The time of each open payment, and what has arrived of its response.
     busy: dict[socket.socket, tuple[float, bytes]] = {}
     seconds: list[float] = []
@@ -57,11 +60,13 @@ def latencies(port: int, rate: int, count: int, nonce: str) -> list[float]:
                 sys.exit("paced.py: the server closed a connection")
             if is_whole(response + more):
                 seconds.append(time.monotonic() - began)
-                idle.append(connection)
+                idle.append((connection, time.monotonic()))
             else:
                 busy[connection] = began, response + more
         if sent < count and time.monotonic() >= due:
-            connection = idle.pop() if idle else socket.create_connection(("127.0.0.1", port))
+            while idle and time.monotonic() - idle[0][1] > MAX_IDLE_SECONDS:
+                idle.pop(0)[0].close()
+            connection = idle.pop()[0] if idle else socket.create_connection(("127.0.0.1", port))
             connection.sendall(request(f"{nonce}-{sent}"))
             busy[connection] = due, b""
             sent += 1
