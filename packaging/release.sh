@@ -10,7 +10,7 @@
 #   oncegate-receipts-VERSION.tgz         the middleware for Node.js
 #   SHA256SUMS
 #
-# It builds three optimised binaries, which takes most of an hour on two processors. ONCEGATE names a binary for
+# It builds three optimised binaries, which takes about an hour on two processors. ONCEGATE names a binary for
 # the Debian package, and spares two of them. `tests/release/files.sh FOLDER` tries each file.
 #
 # Needs rustup, and helm or micromamba. As root on Debian, the script installs the rest.
