@@ -79,7 +79,7 @@ pub(super) struct Seen {
     pub(super) is_sweeper: bool,
     /// The gateways that a roll call has waited for too long.
     pub(super) silent: Option<String>,
-    /// The servers that take writes, if the gateway can't choose one.
+    /// The servers that take writes, if the gateway can't choose one, or if the chosen one still lacks keys.
     pub(super) undecided: Option<String>,
     /// The last old primary on which gateways could serve until a survey found it.
     pub(super) rival: Option<String>,

@@ -22,6 +22,14 @@ const TARGET: &str = "oncegate::ledger::shared::fork";
 /// By the names of their rows.
 type Sessions = BTreeMap<Bytes, SessionRow>;
 
+/// Keys that an old primary has stored after a loss was accepted on the new one, and that the new one lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum LateKeys {
+    /// Their gateways may still write them back.
+    Awaited,
+    Lost,
+}
+
 /// The servers that have passed a roll call in `own` since the last one that both heads name.
 ///
 /// Empty if there is no such one, or if a fence or an accepted loss has already decided between the two. The
@@ -64,22 +72,25 @@ fn lacks_keys(server: &Primary, reached: Option<u64>, row: &SessionRow) -> bool 
     !may_be_swept && reached.unwrap_or(0) < changed
 }
 
-/// Whether a session has gone on writing to the `old` server after a loss was accepted on the `new` one, and
-/// has keys that it will not write back. The acceptance doesn't cover those.
+/// Finds sessions that have gone on writing to the `old` server after a loss was accepted on the `new` one. The
+/// acceptance doesn't cover their keys.
 ///
 /// A session gets its timeout to notice the fence, and to write back. A stopping gateway does that after its
 /// session has ended.
-fn has_late_keys(
+fn late_keys(
     (old, own): (&Primary, &Sessions),
     (new, head, found): (&Primary, &Head, &Sessions),
     now: Timestamp,
-) -> bool {
+) -> Option<LateKeys> {
     let now = old.status.clock.map_or(now, |shown| shown.min(now));
-    own.iter().any(|(name, row)| {
-        let is_gone = now.since(row.clock) > row.timeout();
-        let reached = found.get(name).map(|it| it.counter);
-        is_gone && head.was_accepted_before(row.clock) && lacks_keys(new, reached, row)
-    })
+    let late = own.iter().filter(|(name, row)| {
+        let reached = found.get(*name).map(|it| it.counter);
+        head.was_accepted_before(row.clock) && lacks_keys(new, reached, row)
+    });
+    let fate = |row: &SessionRow| {
+        if now.since(row.clock) > row.timeout() { LateKeys::Lost } else { LateKeys::Awaited }
+    };
+    late.map(|(_, row)| fate(row)).max()
 }
 
 /// Also those that have ended.
@@ -95,12 +106,15 @@ async fn sessions(connection: &mut Connection) -> Result<Sessions, Trouble> {
 
 /// Notes in `facts` what each side of a fork has that the other lacks. Calls a server only if the heads
 /// show a fork, or a loss that was accepted on one side.
+///
+/// Returns whether a server lacks keys that a gateway may still write back.
 pub(super) async fn compare(
     servers: &[Primary],
     connections: &mut [Connection],
     facts: &mut [Facts],
     now: Timestamp,
-) {
+) -> bool {
+    let mut awaits_keys = false;
     let contacts = servers.iter().enumerate();
     let contacts: Vec<_> =
         contacts.filter_map(|(at, it)| Some((at, it.contact.as_ref()?))).collect();
@@ -120,12 +134,13 @@ pub(super) async fn compare(
                     lead((other, &branches.1, &at_b), (&servers[a], &at_a)),
                 ),
                 (Ok(at_a), Ok(at_b)) => {
-                    let is_late = if one.head.token_base < other.head.token_base {
-                        has_late_keys((&servers[a], &at_a), (&servers[b], &other.head, &at_b), now)
+                    let late = if one.head.token_base < other.head.token_base {
+                        late_keys((&servers[a], &at_a), (&servers[b], &other.head, &at_b), now)
                     } else {
-                        has_late_keys((&servers[b], &at_b), (&servers[a], &one.head, &at_a), now)
+                        late_keys((&servers[b], &at_b), (&servers[a], &one.head, &at_a), now)
                     };
-                    if !is_late {
+                    awaits_keys |= late == Some(LateKeys::Awaited);
+                    if late != Some(LateKeys::Lost) {
                         continue;
                     }
                     // The operator has given up the old server once, so the new one must not give way either.
@@ -139,6 +154,7 @@ pub(super) async fn compare(
             facts[b].beside[a].lead = Some(leads.1);
         }
     }
+    awaits_keys
 }
 
 /// Stops the ledger on one side of a fork. That also stops the gateways that reach only this server, or

@@ -187,7 +187,7 @@ async fn renew<'a>(core: &Core, last: &'a mut Option<Survey>) -> &'a Survey {
         core.seen().idle_fork = Some(servers);
     }
     let several = survey.several();
-    let undecided = several.clone().filter(|_| survey.chosen().is_none());
+    let undecided = several.clone().filter(|_| !survey.is_settled());
     if std::mem::replace(&mut core.seen().undecided, undecided.clone()) != undecided {
         core.wake_sessions();
     }

@@ -37,6 +37,8 @@ pub(crate) struct Survey {
     /// One for each server.
     facts: Vec<Facts>,
     verdict: Verdict,
+    /// Whether an old primary has keys that a gateway may still write back to the chosen server.
+    awaits_keys: bool,
     pub(crate) ended_at: Instant,
 }
 
@@ -203,7 +205,8 @@ impl Survey {
         }
         let mut facts: Vec<_> =
             servers.iter().map(|it| it.facts(&servers, settings, history, is_serving)).collect();
-        fork::compare(&servers, &mut connections, &mut facts, settings.clock.wall()).await;
+        let awaits_keys =
+            fork::compare(&servers, &mut connections, &mut facts, settings.clock.wall()).await;
         let mut verdict = choose(&facts);
         if let Verdict::Wait { watch } = &verdict
             && !watch.is_empty()
@@ -211,7 +214,7 @@ impl Survey {
             watch_sessions(settings, &mut connections, watch, &mut facts).await;
             verdict = choose(&facts);
         }
-        Self { servers, connections, facts, verdict, ended_at: Instant::now() }
+        Self { servers, connections, facts, verdict, awaits_keys, ended_at: Instant::now() }
     }
 
     fn place(&self) -> Option<usize> {
@@ -224,6 +227,11 @@ impl Survey {
     /// `None` if no server takes writes, or if the gateway can't choose between several.
     pub(crate) fn chosen(&self) -> Option<&Primary> {
         self.place().map(|at| &self.servers[at])
+    }
+
+    /// Whether attempts may begin on the chosen server. Until then, gateways only write back to it.
+    pub(crate) fn is_settled(&self) -> bool {
+        self.chosen().is_some() && !self.awaits_keys
     }
 
     /// A server beside the chosen one that has passed its roll call, so that gateways can have served there until now.
@@ -272,7 +280,8 @@ impl Survey {
     /// Writes the fences or stops of the verdict. Then no gateway serves from those servers, not even one
     /// of an older build, or one that can't reach the new primary.
     ///
-    /// Returns whether it has tried to fence a server as idle, which only a later survey can confirm.
+    /// Returns whether a fence relies on a comparison of keys. Only a later survey can show that no key has
+    /// arrived in between.
     pub(crate) async fn fence(&mut self) -> bool {
         let Self { servers, connections, facts, verdict, .. } = self;
         let mut needs_proof = false;
@@ -281,7 +290,7 @@ impl Survey {
             Verdict::Fence { new, old } => {
                 for at in old.iter().copied() {
                     let was_idle = facts[at].beside[*new].is_idle();
-                    needs_proof |= was_idle;
+                    needs_proof |= was_idle || !facts[at].beside[*new].is_up_to_date;
                     fence(&servers[at], &servers[*new], was_idle, &mut connections[at]).await;
                 }
             }

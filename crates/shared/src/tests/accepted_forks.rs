@@ -68,13 +68,40 @@ async fn a_gateway_that_dies_after_the_fence_stops_the_ledger() {
     accept_on_new(&world).await;
     on_old.pay(2).await;
     let newcomer = world.gateway().await;
-    newcomer.pay(3).await;
-    assert!(is_stopped(&world, 0));
+    sleep(SECOND).await;
+    assert!(is_stopped(&world, 0) && !is_stopped(&world, 1));
 
     on_old.shared.stop();
-    sleep(2 * SESSION_TIMEOUT).await;
 
     newcomer.never_runs(2).await;
+    assert!(is_stopped(&world, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_chosen_server_that_returns_runs_no_key_before_the_write_back() {
+    for (restarts, delay) in [(false, 0), (false, 5), (true, 0), (true, 5)] {
+        let world = World::new().await;
+        add(&world, Server::promote);
+        accept_on_new(&world).await;
+        world.cluster.servers()[1].is_down = true;
+        let on_old = trusting(&world, &[1]).await;
+        if restarts {
+            world.cluster.servers()[0].restart();
+        }
+        sleep(10 * SESSION_TIMEOUT).await;
+        let paid = on_old.pay(1).await;
+        world.cluster.servers()[1].is_down = false;
+
+        let newcomer = world.gateway().await;
+        let (replayed, ()) = join!(newcomer.replay(1), async {
+            sleep(delay * SECOND).await;
+            on_old.heal();
+        });
+
+        assert_eq!(replayed, paid);
+        newcomer.pay(2).await;
+        on_old.pay(3).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -145,7 +172,14 @@ async fn a_busy_old_primary_that_has_restarted_runs_no_key_of_the_chosen_one() {
     let paid = on_new.pay(2).await;
     on_new.ledger.close().await;
     world.cluster.servers()[0].restart();
-    on_old.pay(3).await;
+    let paid_on_old = on_old.pay(3).await;
 
-    assert_eq!(world.gateway().await.replay(2).await, paid);
+    let newcomer = world.gateway().await;
+    let (replayed, ()) = join!(newcomer.replay(2), async {
+        sleep(5 * SECOND).await;
+        on_old.heal();
+    });
+
+    assert_eq!(replayed, paid);
+    assert_eq!(newcomer.replay(3).await, paid_on_old);
 }
