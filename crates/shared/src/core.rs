@@ -81,6 +81,10 @@ pub(super) struct Seen {
     pub(super) silent: Option<String>,
     /// The servers that take writes, if the gateway can't choose one, or if the chosen one still lacks keys.
     pub(super) undecided: Option<String>,
+    /// The servers of which one lacks keys of the other, and how long the gateway waits for their write-back.
+    pub(super) awaited: Option<(String, Instant)>,
+    /// The gateway's server, if the last survey has found only others.
+    pub(super) missed: Option<String>,
     /// The last old primary on which gateways could serve until a survey found it.
     pub(super) rival: Option<String>,
     /// The last old primary that was fenced without a key of its own, and the server that has replaced it.

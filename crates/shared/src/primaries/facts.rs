@@ -47,10 +47,11 @@ impl Primary {
             Some(head) if head.was_idle => Ledger::FencedAsIdle,
             Some(_) => Ledger::Fenced,
         };
+        let is_reopened = head.is_some_and(|head| head.token_base > history.token_base());
         let visit = match (history.is_at(&self.status.server), is_serving) {
             (true, true) => Visit::Serving,
             (true, false) => Visit::Arrived,
-            (false, _) if history.has_left(&self.status.server) => Visit::Left,
+            (false, _) if history.has_left(&self.status.server) && !is_reopened => Visit::Left,
             (false, _) => Visit::Never,
         };
         Facts {

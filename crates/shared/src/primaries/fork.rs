@@ -24,7 +24,9 @@ type Sessions = BTreeMap<Bytes, SessionRow>;
 
 /// Keys that an old primary has stored after a loss was accepted on the new one, and that the new one lacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum LateKeys {
+pub(super) enum LateKeys {
+    /// A comparison has found none.
+    Absent,
     /// Their gateways may still write them back.
     Awaited,
     Lost,
@@ -81,7 +83,7 @@ fn late_keys(
     (old, own): (&Primary, &Sessions),
     (new, head, found): (&Primary, &Head, &Sessions),
     now: Timestamp,
-) -> Option<LateKeys> {
+) -> LateKeys {
     let now = old.status.clock.map_or(now, |shown| shown.min(now));
     let late = own.iter().filter(|(name, row)| {
         let reached = found.get(*name).map(|it| it.counter);
@@ -90,7 +92,7 @@ fn late_keys(
     let fate = |row: &SessionRow| {
         if now.since(row.clock) > row.timeout() { LateKeys::Lost } else { LateKeys::Awaited }
     };
-    late.map(|(_, row)| fate(row)).max()
+    late.map(|(_, row)| fate(row)).max().unwrap_or(LateKeys::Absent)
 }
 
 /// Also those that have ended.
@@ -107,14 +109,14 @@ async fn sessions(connection: &mut Connection) -> Result<Sessions, Trouble> {
 /// Notes in `facts` what each side of a fork has that the other lacks. Calls a server only if the heads
 /// show a fork, or a loss that was accepted on one side.
 ///
-/// Returns whether a server lacks keys that a gateway may still write back.
+/// Returns `None` unless it has compared two servers after an accepted loss.
 pub(super) async fn compare(
     servers: &[Primary],
     connections: &mut [Connection],
     facts: &mut [Facts],
     now: Timestamp,
-) -> bool {
-    let mut awaits_keys = false;
+) -> Option<LateKeys> {
+    let mut worst = None;
     let contacts = servers.iter().enumerate();
     let contacts: Vec<_> =
         contacts.filter_map(|(at, it)| Some((at, it.contact.as_ref()?))).collect();
@@ -139,8 +141,8 @@ pub(super) async fn compare(
                     } else {
                         late_keys((&servers[b], &at_b), (&servers[a], &one.head, &at_a), now)
                     };
-                    awaits_keys |= late == Some(LateKeys::Awaited);
-                    if late != Some(LateKeys::Lost) {
+                    worst = worst.max(Some(late));
+                    if late != LateKeys::Lost {
                         continue;
                     }
                     // The operator has given up the old server once, so the new one must not give way either.
@@ -154,7 +156,7 @@ pub(super) async fn compare(
             facts[b].beside[a].lead = Some(leads.1);
         }
     }
-    awaits_keys
+    worst
 }
 
 /// Stops the ledger on one side of a fork. That also stops the gateways that reach only this server, or

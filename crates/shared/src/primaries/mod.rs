@@ -20,7 +20,7 @@ use std::{sync::Arc, time::Duration};
 use oncegate_core::telemetry::shared as metrics;
 use tokio::time::{Instant, sleep};
 
-use self::{facts::Primary, survey::Survey};
+use self::{facts::Primary, fork::LateKeys, survey::Survey};
 use crate::{
     core::Core,
     store::{
@@ -162,6 +162,34 @@ pub(super) async fn confirm(core: &Core, own: &Status) -> Result<(), Trouble> {
     Ok(())
 }
 
+/// Takes a survey before the gateway goes on at its own server, if the last one has found only others. Gateways
+/// can have served from those meanwhile.
+pub(super) async fn resume(core: &Core, server: &str) {
+    let was_missed = core.seen().missed.as_deref() == Some(server);
+    if was_missed {
+        recent(core, &mut *core.survey.lock().await, server).await;
+    }
+}
+
+fn note_missed_server(core: &Core, survey: &Survey) {
+    let is_missed = survey.has_seen(|_| true) && !survey.has_seen(|id| core.history.is_at(id));
+    let mut seen = core.seen();
+    seen.missed = seen.arrived.as_ref().filter(|_| is_missed).map(|own| own.server.clone());
+}
+
+/// Names the servers for as long as the gateway waits for keys of the old one. If that one stops answering, their
+/// write-back still gets a session timeout.
+fn note_awaited_keys(core: &Core, survey: &Survey) -> Option<String> {
+    let (awaited, now) = (&mut core.seen().awaited, Instant::now());
+    let until = now + core.settings.options.session_timeout;
+    *awaited = match survey.late_keys {
+        Some(LateKeys::Awaited) => survey.several().map(|servers| (servers, until)),
+        Some(LateKeys::Absent | LateKeys::Lost) => None,
+        None => awaited.take().filter(|(_, until)| now < *until),
+    };
+    awaited.as_ref().map(|(servers, _)| servers.clone())
+}
+
 /// A survey that has seen this server, or a new one.
 async fn recent<'a>(core: &Core, last: &'a mut Option<Survey>, server: &str) -> &'a Survey {
     let is_recent =
@@ -186,8 +214,10 @@ async fn renew<'a>(core: &Core, last: &'a mut Option<Survey>) -> &'a Survey {
     if let Some(servers) = survey.idle_fork() {
         core.seen().idle_fork = Some(servers);
     }
+    note_missed_server(core, &survey);
     let several = survey.several();
-    let undecided = several.clone().filter(|_| !survey.is_settled());
+    let awaited = note_awaited_keys(core, &survey);
+    let undecided = several.clone().filter(|_| survey.chosen().is_none()).or(awaited);
     if std::mem::replace(&mut core.seen().undecided, undecided.clone()) != undecided {
         core.wake_sessions();
     }

@@ -12,7 +12,7 @@ use tokio::{
 use super::{
     choice::{Activity, Facts, Verdict, choose},
     facts::Primary,
-    fork,
+    fork::{self, LateKeys},
 };
 use crate::{
     session::live_sessions::LiveSessions,
@@ -37,8 +37,8 @@ pub(crate) struct Survey {
     /// One for each server.
     facts: Vec<Facts>,
     verdict: Verdict,
-    /// Whether an old primary has keys that a gateway may still write back to the chosen server.
-    awaits_keys: bool,
+    /// `None` unless it has compared two servers after an accepted loss.
+    pub(super) late_keys: Option<LateKeys>,
     pub(crate) ended_at: Instant,
 }
 
@@ -205,7 +205,7 @@ impl Survey {
         }
         let mut facts: Vec<_> =
             servers.iter().map(|it| it.facts(&servers, settings, history, is_serving)).collect();
-        let awaits_keys =
+        let late_keys =
             fork::compare(&servers, &mut connections, &mut facts, settings.clock.wall()).await;
         let mut verdict = choose(&facts);
         if let Verdict::Wait { watch } = &verdict
@@ -214,7 +214,7 @@ impl Survey {
             watch_sessions(settings, &mut connections, watch, &mut facts).await;
             verdict = choose(&facts);
         }
-        Self { servers, connections, facts, verdict, awaits_keys, ended_at: Instant::now() }
+        Self { servers, connections, facts, verdict, late_keys, ended_at: Instant::now() }
     }
 
     fn place(&self) -> Option<usize> {
@@ -227,11 +227,6 @@ impl Survey {
     /// `None` if no server takes writes, or if the gateway can't choose between several.
     pub(crate) fn chosen(&self) -> Option<&Primary> {
         self.place().map(|at| &self.servers[at])
-    }
-
-    /// Whether attempts may begin on the chosen server. Until then, gateways only write back to it.
-    pub(crate) fn is_settled(&self) -> bool {
-        self.chosen().is_some() && !self.awaits_keys
     }
 
     /// A server beside the chosen one that has passed its roll call, so that gateways can have served there until now.

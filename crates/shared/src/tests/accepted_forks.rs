@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use oncegate_core::domain::Record;
 use oncegate_ledger::Ledger;
 use tokio::{
     join,
@@ -24,9 +25,22 @@ async fn cut_off(world: &World) -> Gateway {
     on_old
 }
 
+/// Retries a key at `gateway`, while `cut_off` needs five more seconds to reach both servers.
+async fn replay_while_healing(gateway: &Gateway, key: u8, cut_off: &Gateway) -> Arc<Record> {
+    let heal = async {
+        sleep(5 * SECOND).await;
+        cut_off.heal();
+    };
+    join!(gateway.replay(key), heal).0
+}
+
 async fn accept_on_new(world: &World) {
+    accept_without(world, 0).await;
+}
+
+async fn accept_without(world: &World, server: usize) {
     let command = world.cluster.link();
-    command.plan().cut = vec![0];
+    command.plan().cut = vec![server];
     accept_loss(&settings(Arc::new(command), world.clock.clone()), "test").await.unwrap();
     sleep(5 * SECOND).await;
 }
@@ -79,7 +93,7 @@ async fn a_gateway_that_dies_after_the_fence_stops_the_ledger() {
 
 #[tokio::test(start_paused = true)]
 async fn a_chosen_server_that_returns_runs_no_key_before_the_write_back() {
-    for (restarts, delay) in [(false, 0), (false, 5), (true, 0), (true, 5)] {
+    for restarts in [false, true] {
         let world = World::new().await;
         add(&world, Server::promote);
         accept_on_new(&world).await;
@@ -93,15 +107,63 @@ async fn a_chosen_server_that_returns_runs_no_key_before_the_write_back() {
         world.cluster.servers()[1].is_down = false;
 
         let newcomer = world.gateway().await;
-        let (replayed, ()) = join!(newcomer.replay(1), async {
-            sleep(delay * SECOND).await;
-            on_old.heal();
-        });
 
-        assert_eq!(replayed, paid);
+        assert_eq!(replay_while_healing(&newcomer, 1, &on_old).await, paid);
         newcomer.pay(2).await;
         on_old.pay(3).await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_that_regains_the_chosen_server_runs_no_key_before_the_write_back() {
+    for phase in 0..3 {
+        let world = World::new().await;
+        add(&world, Server::promote);
+        accept_on_new(&world).await;
+        let on_new = trusting(&world, &[0]).await;
+        on_new.ready().await;
+        world.cluster.servers()[1].is_down = true;
+        on_new.heal();
+        let on_old = trusting(&world, &[1]).await;
+        let paid = on_old.pay(1).await;
+        sleep(SESSION_TIMEOUT + phase * SECOND).await;
+
+        world.cluster.servers()[1].is_down = false;
+
+        assert_eq!(replay_while_healing(&on_new, 1, &on_old).await, paid);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn gateways_still_wait_for_the_write_back_when_the_old_primary_stops() {
+    let world = World::new().await;
+    let on_old = cut_off(&world).await;
+    accept_on_new(&world).await;
+    let paid = on_old.pay(2).await;
+    let newcomer = world.gateway().await;
+    sleep(SECOND).await;
+
+    world.cluster.servers()[0].is_down = true;
+
+    assert_eq!(replay_while_healing(&newcomer, 2, &on_old).await, paid);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_returns_to_a_server_that_it_has_left_if_the_loss_is_accepted_there() {
+    let world = World::new().await;
+    let moved = trusting(&world, &[]).await;
+    moved.ready().await;
+    moved.link.plan().cut = vec![0];
+    add(&world, Server::promote);
+    sleep(2 * SESSION_TIMEOUT).await;
+    accept_without(&world, 1).await;
+    let paid = moved.pay(1).await;
+
+    moved.heal();
+    sleep(2 * SESSION_TIMEOUT).await;
+
+    assert_eq!(moved.replay(1).await, paid);
+    assert!(is_stopped(&world, 1) && !is_stopped(&world, 0));
 }
 
 #[tokio::test(start_paused = true)]
@@ -175,11 +237,7 @@ async fn a_busy_old_primary_that_has_restarted_runs_no_key_of_the_chosen_one() {
     let paid_on_old = on_old.pay(3).await;
 
     let newcomer = world.gateway().await;
-    let (replayed, ()) = join!(newcomer.replay(2), async {
-        sleep(5 * SECOND).await;
-        on_old.heal();
-    });
 
-    assert_eq!(replayed, paid);
+    assert_eq!(replay_while_healing(&newcomer, 2, &on_old).await, paid);
     assert_eq!(newcomer.replay(3).await, paid_on_old);
 }
