@@ -59,7 +59,8 @@ ok "the package builds: $(stat --format %s "$first") bytes"
 
 # shellcheck disable=SC2016 # apt expands it
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' | head -n 1)
-mmdebstrap --quiet --variant=minbase --include=systemd-sysv,dbus,libgcc-s1 \
+# A binary of packaging/build.sh also needs Kerberos's library.
+mmdebstrap --quiet --variant=minbase --include=systemd-sysv,dbus,libgcc-s1,libgssapi-krb5-2 \
   "$(. /etc/os-release && echo "$VERSION_CODENAME")" "$root" "$mirror"
 cp "$first" "$root/first.deb"
 cp "$second" "$root/second.deb"
