@@ -43,8 +43,13 @@ pub(super) async fn erase(core: &Core, key: KeyId) -> Result<Entry, EraseError> 
         Err(error) => return Err(error.into()),
         Ok((lock, children)) => match prepare(core, &session, &paths, &children).await {
             Ok((erased, Some(change))) => {
-                store(core, lock, Operation::MultiCommit, change).await?;
-                erased
+                match store(core, lock, Operation::MultiCommit, change).await {
+                    Ok(_) => erased,
+                    Err(_) if has_left(core, &session, &paths).await => {
+                        erase_moved(core, &session, key).await?
+                    }
+                    Err(error) => return Err(error.into()),
+                }
             }
             prepared => {
                 lock.leave(core).await;
@@ -137,6 +142,11 @@ async fn prepare(
     let erased = erase_copy(core, paths.key, found.into_state(children)).await?;
     let data = core.codec.encode_record(&paths.key, &erased);
     Ok((erased, Some(Op::SetData { path: paths.record.clone(), data, version })))
+}
+
+/// Whether the record has gone to the record store. The mover takes no lock, so that can happen at any time.
+async fn has_left(core: &Core, session: &Session, paths: &KeyPaths) -> bool {
+    core.records.is_some() && matches!(session.client.get(&paths.record).await, Ok(None))
 }
 
 /// For a key that has no record in ZooKeeper.

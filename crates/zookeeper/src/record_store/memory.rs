@@ -30,6 +30,8 @@ pub(crate) struct Memory {
     pub(crate) refuses_looks: AtomicBool,
     /// The next look gets its answer, but returns only after this.
     held: Mutex<Option<oneshot::Receiver<()>>>,
+    /// The next erasure sends here what lets it return.
+    held_erasure: Mutex<Option<oneshot::Sender<oneshot::Sender<()>>>>,
     /// How many looks have their answer.
     answered: watch::Sender<usize>,
 }
@@ -52,6 +54,7 @@ impl Memory {
             refuses_writes: AtomicBool::new(false),
             refuses_looks: AtomicBool::new(false),
             held: Mutex::default(),
+            held_erasure: Mutex::default(),
             answered: watch::Sender::new(0),
         }
     }
@@ -84,6 +87,13 @@ impl Memory {
         let (release, held) = oneshot::channel();
         *self.held.lock() = Some(held);
         release
+    }
+
+    /// Pauses the next erasure before it writes, until the sender that arrives then is dropped.
+    pub(crate) fn pause_next_erasure(&self) -> oneshot::Receiver<oneshot::Sender<()>> {
+        let (held, paused) = oneshot::channel();
+        *self.held_erasure.lock() = Some(held);
+        paused
     }
 
     /// Waits until this many looks have had their answer.
@@ -195,6 +205,12 @@ impl RecordStore for Memory {
     ) -> BoxFuture<'a, Result<bool, StoreError>> {
         Box::pin(async move {
             self.written()?;
+            let held = self.held_erasure.lock().take();
+            if let Some(held) = held {
+                let (release, released) = oneshot::channel();
+                drop(held.send(release));
+                released.await.ok();
+            }
             let mut commits = self.lock();
             for row in commits.iter_mut().flat_map(|commit| &mut commit.records) {
                 if row.key == tombstone.key && row.expires_at <= tombstone.expires_at {

@@ -3,10 +3,10 @@
 use std::{sync::Arc, time::Duration};
 
 use oncegate_ledger::{
-    Begun, Ledger as _,
+    Begun, Ledger as _, Operator as _,
     suite::requests::{begin, completed, owner, request},
 };
-use tokio::time::timeout;
+use tokio::{join, time::timeout};
 use zookeeper_client::CreateMode;
 
 use super::{
@@ -103,4 +103,23 @@ async fn a_new_key_runs_once_although_a_record_leaves_during_each_of_its_looks()
         assert_eq!(matches!(begun, Begun::Owner(_)), key == 100, "{begun:?}");
         assert_eq!(matches!(begun, Begun::Completed(_)), key != 100, "{begun:?}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ZooKeeper: run tests/run.sh"]
+async fn a_response_is_erased_although_its_record_leaves_meanwhile() {
+    let (root, store) = (new_root(), Arc::new(Memory::new()));
+    let settings = with_records(&root, &store, BY_HAND);
+    let (gateway, mut other) = (start(settings.clone()).await, start(settings).await);
+    other.complete(1).await;
+    let paused = store.pause_next_erasure();
+
+    let (erased, ()) = join!(gateway.ledger.erase(request(1).key), async {
+        let release = paused.await.unwrap();
+        other.round().await;
+        drop(release);
+    });
+
+    erased.unwrap();
+    assert!(completed(begin(&gateway.any, request(1)).await).response.is_erased());
 }
