@@ -6,7 +6,7 @@ use bytes::Bytes;
 use oncegate_core::domain::Timestamp;
 
 use super::{
-    choice::{Facts, Lead},
+    choice::{Facts, Lead, Relation},
     facts::Primary,
 };
 use crate::{
@@ -95,6 +95,24 @@ fn late_keys(
     late.map(|(_, row)| fate(row)).max().unwrap_or(LateKeys::Absent)
 }
 
+/// Leaves out the sessions that wait for the first roll call of a promoted replica of `primary`. They have served
+/// nothing there, and their heartbeats would look like late keys for as long as that roll call takes.
+fn without_waiting(
+    (copy, mut sessions): (&Contact, Sessions),
+    primary: &Head,
+    relation: Relation,
+) -> Sessions {
+    let last = &copy.head;
+    // With PostgreSQL, a replica of an earlier primary looks promoted, too.
+    let is_copy = relation.is_promoted
+        && (last.server == primary.server
+            || (primary.earlier.contains(&last.server) && last.lineage == primary.lineage));
+    if is_copy && !copy.is_verified() {
+        sessions.retain(|_, row| row.server != copy.server);
+    }
+    sessions
+}
+
 /// Also those that have ended.
 async fn sessions(connection: &mut Connection) -> Result<Sessions, Trouble> {
     let (mut pages, mut sessions) = (Pages::new(rows::all(SESSIONS)), Sessions::new());
@@ -137,8 +155,10 @@ pub(super) async fn compare(
                 ),
                 (Ok(at_a), Ok(at_b)) => {
                     let late = if one.head.token_base < other.head.token_base {
+                        let at_a = without_waiting((one, at_a), &other.head, facts[a].beside[b]);
                         late_keys((&servers[a], &at_a), (&servers[b], &other.head, &at_b), now)
                     } else {
+                        let at_b = without_waiting((other, at_b), &one.head, facts[b].beside[a]);
                         late_keys((&servers[b], &at_b), (&servers[a], &one.head, &at_a), now)
                     };
                     worst = worst.max(Some(late));

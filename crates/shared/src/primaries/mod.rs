@@ -205,6 +205,8 @@ async fn renew<'a>(core: &Core, last: &'a mut Option<Survey>) -> &'a Survey {
     let take = |before| Survey::take(&core.settings, &core.history, core.usable().is_ok(), before);
     let mut survey = take(last.take()).await;
     if survey.fence().await {
+        // The old primary may not answer a second time.
+        note_awaited_keys(core, &survey);
         survey = take(Some(survey)).await;
         survey.fence().await;
     }

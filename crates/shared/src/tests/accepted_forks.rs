@@ -149,6 +149,72 @@ async fn gateways_still_wait_for_the_write_back_when_the_old_primary_stops() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn gateways_still_wait_for_the_write_back_when_the_old_primary_stops_with_its_fence() {
+    let world = World::new().await;
+    let on_old = cut_off(&world).await;
+    accept_on_new(&world).await;
+    let paid = on_old.pay(2).await;
+    let stop = async {
+        while !is_stopped(&world, 0) {
+            sleep(SECOND / 1000).await;
+        }
+        world.cluster.servers()[0].is_down = true;
+    };
+
+    let (newcomer, ()) = join!(world.gateway(), stop);
+
+    assert_eq!(replay_while_healing(&newcomer, 2, &on_old).await, paid);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_promoted_copy_that_never_passes_its_roll_call_stops_no_payment() {
+    for is_killed in [false, true] {
+        let world = World::new().await;
+        let (on_copy, gone) = (world.gateway().await, world.gateway().await);
+        join!(on_copy.ready(), gone.ready());
+        let backup = world.cluster.backup();
+        on_copy.pay(1).await;
+        gone.shared.stop();
+        on_copy.link.plan().cut = vec![0];
+        add(&world, Server::promote);
+        world.cluster.servers()[0] = backup;
+        world.cluster.servers()[0].restart();
+        sleep(2 * SESSION_TIMEOUT).await;
+        accept_without(&world, 1).await;
+        assert!(on_copy.ledger.health().is_err());
+        let on_chosen = trusting(&world, &[1]).await;
+        on_chosen.ready().await;
+        if is_killed {
+            on_copy.shared.stop();
+        }
+
+        on_chosen.heal();
+        sleep(5 * SESSION_TIMEOUT).await;
+
+        on_chosen.pay(2).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn later_keys_never_run_again_when_only_a_promoted_replica_of_the_old_primary_has_them() {
+    let world = World::new().await;
+    let on_old = trusting(&world, &[1]).await;
+    on_old.ready().await;
+    add(&world, Server::restart);
+    accept_on_new(&world).await;
+    let on_new = trusting(&world, &[0]).await;
+    on_new.ready().await;
+    on_old.pay(1).await;
+    on_old.shared.stop();
+    world.cluster.servers()[0].promote();
+
+    on_new.heal();
+    sleep(2 * SESSION_TIMEOUT).await;
+
+    on_new.never_runs(1).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_gateway_returns_to_a_server_that_it_has_left_if_the_loss_is_accepted_there() {
     let world = World::new().await;
     let moved = trusting(&world, &[]).await;
