@@ -91,6 +91,9 @@ pub(crate) enum Search {
     SessionLost,
 }
 
+/// The content of the sweeper's lock nodes.
+pub(crate) const SWEEPER: &[u8] = b"sweeper";
+
 /// The longest pause before a failed request is repeated.
 const MAX_PAUSE: Duration = Duration::from_millis(50);
 
@@ -242,6 +245,13 @@ async fn is_deleted(lock: &Lock) -> bool {
         Ok(()) => true,
         Err(error) => error.is_refused_with(&ServerError::NoNode),
     }
+}
+
+/// Whether the lock node `name` only has to be waited out, because it is the sweeper's or is gone already. The
+/// sweeper begins no attempt, and deletes its node after two round trips.
+pub(crate) async fn is_passing(session: &Session, paths: &KeyPaths, name: &str) -> bool {
+    let read = session.client.get(&paths.child(name)).await;
+    read.is_ok_and(|node| node.is_none_or(|node| node.data == SWEEPER))
 }
 
 /// Searches for the lock node of an attempt after the reply to its create was lost.

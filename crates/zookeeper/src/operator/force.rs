@@ -7,6 +7,7 @@ use oncegate_ledger::{DecideError, KeyState, lifecycle::decide::ensure_forceable
 
 use super::fresh_session;
 use crate::{
+    attempt::lock::is_passing,
     core::Core,
     entry::{read_entry, unavailable},
     paths,
@@ -39,6 +40,9 @@ pub(super) async fn force(
     let children = children.map_err(|error| unavailable(&error))?.unwrap_or_default();
     let not_held = if state.is_some() { DecideError::NotHeld } else { DecideError::Absent };
     let Some(first) = paths::first(&children) else { return Err(not_held) };
+    if is_passing(&session, &paths, first).await {
+        return Err(not_held);
+    }
     let path = paths.child(first);
     let stat =
         async |path: &str| session.client.exists(path).await.map_err(|error| unavailable(&error));

@@ -10,7 +10,7 @@ use oncegate_core::{
 use oncegate_ledger::{codec::Stored, lifecycle::expiry::GRACE};
 
 use crate::{
-    attempt::stored::Found,
+    attempt::{lock::SWEEPER, stored::Found},
     bulk::{KeyNodes, Keys},
     core::Core,
     paths,
@@ -122,7 +122,7 @@ impl Batch<'_> {
         while !self.keys.is_empty() {
             let prefixes =
                 self.keys.iter().map(|it| self.core.layout.key(it).lock_prefix(self.attempt));
-            let ops = prefixes.map(|prefix| Op::CreateLock { prefix, data: b"sweeper".to_vec() });
+            let ops = prefixes.map(|prefix| Op::CreateLock { prefix, data: SWEEPER.to_vec() });
             tries += 1;
             match self.session.transact(Operation::MultiExpire, ops.collect()).await {
                 Err(RequestError::Refused { index, error })

@@ -68,6 +68,16 @@ pub(super) async fn open(root: &str) -> Arc<ZooKeeper> {
     Arc::new(ZooKeeper::open(settings(root)).await.expect("the ensemble gives a session"))
 }
 
+/// Takes a ledger out of the election, so that only the test sweeps.
+pub(super) async fn resign(ledger: &ZooKeeper) {
+    ledger.core.sessions.all_open().await;
+    for session in ledger.core.sessions.all() {
+        if let Some(candidate) = &session.candidate {
+            session.client.delete(candidate).await.unwrap();
+        }
+    }
+}
+
 /// Settings of a gateway that moves its records to `store`.
 pub(super) fn with_records(root: &str, store: &Arc<Memory>, pace: Pace) -> Settings {
     Settings { records: Some((Arc::clone(store) as _, pace)), ..settings(root) }

@@ -14,7 +14,7 @@ use oncegate_ledger::{
     },
 };
 
-use super::harness::{new_root, open, settings};
+use super::harness::{new_root, open, resign, settings};
 use crate::{Settings, ZooKeeper, sweep};
 
 async fn pass(ledger: &ZooKeeper) -> sweep::Pass {
@@ -32,6 +32,7 @@ async fn let_pass(ledger: &ZooKeeper, duration: Duration) {
 #[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn expired_keys_are_swept_after_their_grace_and_leave_no_node() {
     let ledger = open(&new_root()).await;
+    resign(&ledger).await;
     let any = std::sync::Arc::clone(&ledger) as std::sync::Arc<dyn Ledger>;
     executing(&any, request(1)).await.commit(answer("receipt")).await.unwrap();
     let cause = oncegate_core::domain::Cause::TimedOut;
@@ -142,13 +143,7 @@ async fn hundreds_of_expired_keys_are_swept_in_one_pass_at_a_bounded_rate() {
     let mut settings = settings(&new_root());
     settings.sweep.rate = RATE;
     let ledger = std::sync::Arc::new(ZooKeeper::open(settings).await.unwrap());
-    // Without a candidate, the ledger's own sweeper can't delete any of the keys first.
-    ledger.core.sessions.all_open().await;
-    for session in ledger.core.sessions.all() {
-        if let Some(candidate) = &session.candidate {
-            session.client.delete(candidate).await.unwrap();
-        }
-    }
+    resign(&ledger).await;
     let any = std::sync::Arc::clone(&ledger) as std::sync::Arc<dyn Ledger>;
     for key in 0..KEYS {
         executing(&any, request(key)).await.commit(answer("receipt")).await.unwrap();

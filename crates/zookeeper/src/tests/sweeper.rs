@@ -5,17 +5,17 @@ use std::{sync::Arc, time::Duration};
 use metrics_exporter_prometheus::PrometheusBuilder;
 use oncegate_core::domain::{AttemptId, Cause, Clock, KeyId, Timestamp};
 use oncegate_ledger::{
-    Begin, Ledger, Operator,
+    Begin, Begun, DecideError, Ledger, Operator,
     suite::requests::{COMPLETED, answer, begin, completed, executing, request},
 };
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep};
 use zookeeper_client::CreateMode;
 
-use super::harness::{TICK, new_root, open, settings_with};
+use super::harness::{TICK, new_root, open, resign, settings_with};
 use crate::{
     Settings, ZooKeeper,
-    attempt::lock::Lock,
+    attempt::lock::{Lock, SWEEPER},
     bulk::Keys,
     hints::search::search,
     memory::{Fault, Servers},
@@ -131,6 +131,51 @@ async fn a_sweep_that_loses_a_reply_leaves_no_lock() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_free_key_runs_at_any_moment_of_its_sweep() {
+    for is_released in [true, false] {
+        for round_trips in 0..10 {
+            let (_servers, ledger) = start(None).await;
+            let any = Arc::clone(&ledger) as Arc<dyn Ledger>;
+            let hold = executing(&any, request(0)).await;
+            if is_released {
+                let token = hold.token();
+                hold.abandon(Cause::TimedOut).await.unwrap();
+                ledger.release(request(0).key, token).await.unwrap();
+            } else {
+                hold.commit(answer("paid")).await.unwrap();
+                skip_retention(&ledger).await;
+            }
+            let session = ledger.core.sessions.any().unwrap();
+            let retry = async {
+                sleep(round_trips * ROUND_TRIP + ROUND_TRIP / 2).await;
+                begin(&any, request(0)).await
+            };
+
+            let (swept, begun) = tokio::join!(sweep::pass(&ledger.core, &session), retry);
+
+            swept.unwrap();
+            assert!(matches!(begun, Begun::Owner(_)), "{is_released}, {round_trips}: {begun:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_sweeper_that_hangs_delays_a_request_for_a_while_and_is_no_holder() {
+    let (_servers, ledger) = start(None).await;
+    pay(&ledger, 1, COMPLETED).await;
+    skip_retention(&ledger).await;
+    let (session, request) = (ledger.core.sessions.any().unwrap(), numbered(0, COMPLETED));
+    let paths = ledger.core.layout.key(&request.key);
+    let _lock = Lock::enqueue(&session, &paths, AttemptId::random(), SWEEPER).await.unwrap();
+
+    let forced = ledger.force(request.key, None, Duration::from_secs(30)).await;
+    let begun = begin(&(ledger as Arc<dyn Ledger>), request).await;
+
+    assert!(matches!(forced, Err(DecideError::Absent)), "{forced:?}");
+    assert!(matches!(begun, Begun::InProgress), "{begun:?}");
+}
+
+#[tokio::test(start_paused = true)]
 #[ignore = "is slow: run tests/run.sh"]
 async fn the_search_for_unknown_keys_and_the_mover_need_few_round_trips() {
     let (interval, overlap) = (Duration::from_secs(5), Duration::ZERO);
@@ -147,12 +192,7 @@ async fn the_search_for_unknown_keys_and_the_mover_need_few_round_trips() {
 /// One key is locked, one has a node that the sweeper doesn't know, and one has lost its record.
 async fn odd_keys_do_not_hold_up_the_others(ledger: &Arc<ZooKeeper>) {
     let session = ledger.core.sessions.any().unwrap();
-    ledger.core.sessions.all_open().await;
-    for session in ledger.core.sessions.all() {
-        if let Some(candidate) = &session.candidate {
-            session.client.delete(candidate).await.unwrap();
-        }
-    }
+    resign(ledger).await;
     pay(ledger, KEYS, COMPLETED).await;
     let paths = |number| ledger.core.layout.key(&numbered(number, COMPLETED).key);
     let _lock = Lock::enqueue(&session, &paths(0), AttemptId::random(), b"").await.unwrap();

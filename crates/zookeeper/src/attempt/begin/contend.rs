@@ -27,7 +27,7 @@ use oncegate_ledger::{
     lifecycle::begin::{KeyStatus, Opening},
     stored_rules::Permit,
 };
-use tokio::time::{sleep, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use zookeeper_client::{MultiWriteResult, Stat};
 
 use super::{
@@ -36,7 +36,7 @@ use super::{
 };
 use crate::{
     attempt::{
-        lock::{Lock, NotLowest, NotQueued},
+        lock::{Lock, NotLowest, NotQueued, is_passing},
         stored::Found,
         undo,
     },
@@ -285,7 +285,8 @@ impl BeginRequest<'_> {
     }
 }
 
-/// Waits until the node before ours changes, but not longer than the request allows.
+/// Waits until the node before ours changes, but not longer than the request allows. A request that waits for
+/// no other one still waits for the sweeper, because the key isn't in progress then.
 async fn wait_for_change(
     core: &Core,
     request: &Begin,
@@ -293,7 +294,14 @@ async fn wait_for_change(
     lock: &Lock,
     name: String,
 ) -> Result<(), Step> {
-    let Some(until) = request.wait_until else { return Err(in_progress()) };
+    let until = match request.wait_until {
+        Some(until) => until,
+        // The other half is left for the begin itself.
+        None if is_passing(lock.session(), paths, &name).await => {
+            Instant::now() + core.settings.timeout / 2
+        }
+        None => return Err(in_progress()),
+    };
     let path = paths.child(&name);
     let counted = lock.session().count_watch(&path);
     let _watch = counted.map_err(|overloaded| Step::Done(Err(overloaded)))?;

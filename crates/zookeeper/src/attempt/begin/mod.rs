@@ -126,7 +126,7 @@ impl BeginRequest<'_> {
         opening.intent(self.request, stamp)
     }
 
-    /// The content of the lock node. It is only for people who look at the node.
+    /// The content of the lock node. It is for people who look at the node, and differs from the sweeper's.
     fn lock_data(&self) -> Vec<u8> {
         #[derive(serde::Serialize)]
         struct Data<'a> {

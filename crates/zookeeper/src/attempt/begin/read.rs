@@ -10,7 +10,7 @@ use super::{
     key_status::{is_premature, key_status, may_return},
 };
 use crate::{
-    attempt::stored::Found,
+    attempt::{lock::is_passing, stored::Found},
     paths,
     session::{Session, client::Snapshot},
 };
@@ -104,7 +104,12 @@ impl BeginRequest<'_> {
                 KeyStatus::Closed(begun) => return Step::Done(Ok(begun)),
                 KeyStatus::Held => true,
                 // Somebody is about to begin, or has the lock for another reason.
-                KeyStatus::Open(_) => found.is_none() && contenders > 0,
+                KeyStatus::Open(_) => match paths::first(&children) {
+                    Some(first) if found.is_none() && self.request.wait_until.is_none() => {
+                        !is_passing(session, self.paths, first).await
+                    }
+                    Some(_) | None => false,
+                },
             };
             if is_taken && self.request.wait_until.is_none() {
                 return Step::Done(Ok(Begun::InProgress));
