@@ -103,6 +103,8 @@ pub(super) async fn lock(
     };
     Err(if matches!(error, DecideError::InProgress) {
         in_progress(core, &session, key, decision).await
+    } else if matches!(error, DecideError::Absent) {
+        without_record(core, &session, key, decision).await
     } else {
         error
     })
@@ -143,10 +145,7 @@ async fn wait_for_lease(
 ) -> Result<Option<AttemptId>, DecideError> {
     let session = fresh_session(core, &key).await?;
     let Some((children, found)) = read(core, &session, key).await? else {
-        // Its answer may have left ZooKeeper.
-        let moved = records::entry(core, &session, key).await?.ok_or(DecideError::Absent)?;
-        DecideError::unless_same(Some(decision.attempt()), moved.token)?;
-        return Err(DecideError::Completed);
+        return Err(without_record(core, &session, key, decision).await);
     };
     let unknown = unknown(core, &children, found, decision)?;
     if unknown.ended_at.is_some() {
@@ -154,6 +153,22 @@ async fn wait_for_lease(
     }
     sleep(session.terms.timeout + session.terms.tick + session.terms.proof()).await;
     Ok(Some(unknown.intent.attempt_id))
+}
+
+/// ZooKeeper has no record of the key, but its answer may have left for the record store.
+async fn without_record(
+    core: &Core,
+    session: &Session,
+    key: KeyId,
+    decision: Decision,
+) -> DecideError {
+    match records::entry(core, session, key).await {
+        Ok(Some(moved)) => DecideError::unless_same(Some(decision.attempt()), moved.token)
+            .err()
+            .unwrap_or(DecideError::Completed),
+        Ok(None) => DecideError::Absent,
+        Err(error) => error.into(),
+    }
 }
 
 /// The key is held, perhaps by another attempt than the one to decide about.

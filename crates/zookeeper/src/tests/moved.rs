@@ -3,14 +3,21 @@
 use std::{sync::Arc, time::Duration};
 
 use oncegate_ledger::{
-    Begun, Ledger as _, Operator as _,
-    suite::requests::{begin, completed, owner, request},
+    Begun, DecideError, Ledger as _, Operator as _,
+    suite::{
+        Harness as _,
+        operator::OperatorHarness as _,
+        requests::{answer, begin, completed, executing, owner, request},
+    },
 };
-use tokio::{join, time::timeout};
+use tokio::{
+    join,
+    time::{sleep, timeout},
+};
 use zookeeper_client::CreateMode;
 
 use super::{
-    harness::{new_root, open, settings, with_records},
+    harness::{EnsembleHarness, new_root, open, settings, with_records},
     records::{BY_HAND, PATIENCE, begin_failed, start},
 };
 use crate::{
@@ -122,4 +129,21 @@ async fn a_response_is_erased_although_its_record_leaves_meanwhile() {
 
     erased.unwrap();
     assert!(completed(begin(&gateway.any, request(1)).await).response.is_erased());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_decision_is_refused_as_too_late_although_the_answer_leaves_while_it_waits() {
+    let harness = EnsembleHarness::<true, true>::start().await;
+    let hold = executing(&harness.ledger(), request(1)).await;
+    let harness = harness.crash().await;
+    let (operator, key) = (harness.operator(), request(1).key);
+
+    let (first, second) = join!(operator.resolve(key, hold.token(), answer("by hand")), async {
+        // Each decision first waits for the lease of the killed gateway, which takes a little longer.
+        sleep(Duration::from_secs(8)).await;
+        operator.release(key, hold.token()).await
+    });
+
+    assert!(matches!(second, Err(DecideError::Completed)), "{second:?}");
+    assert_eq!(completed(begin(&harness.ledger(), request(1)).await), first.unwrap());
 }
