@@ -172,8 +172,9 @@ async fn only_the_gateway_that_sweeps_reports_totals() {
     let deployment = Deployment::to(upstream.address).await.short_session();
     let link = Link::to(&deployment.ensemble).await;
     let sweeps = deployment.gateway_via(&link).await;
+    // Before its first sweep.
+    assert_eq!(sweeps.ask(&post("k")).await.status, 201);
     let other = deployment.gateway().await;
-    assert_eq!(other.ask(&post("k")).await.status, 201);
     let (name, completed) = ("oncegate_keys_stored", [("state", "completed")]);
     sweeps.metric_is(name, &completed, 1.0).await;
     assert!(other.metric(name, &completed).await < 1.0);
