@@ -92,11 +92,17 @@ async fn nothing_is_left_behind_and_no_record_is_changed() {
     let gateway = deployment.gateway().await;
     assert_eq!(gateway.ask(&post("k")).await.status, 201);
     let record = peer.get(&deployment.record("k")).await.unwrap();
-    let paths: Vec<_> = peer.tree(&deployment.root).await.into_keys().collect();
+    // The gateway itself stores its counts for reports, at a time of its own.
+    let counts = format!("{}/watched", deployment.root);
+    let paths = async |peer: &mut KazooClient| -> Vec<String> {
+        let all = peer.tree(&deployment.root).await.into_keys();
+        all.filter(|path| !path.starts_with(&counts)).collect()
+    };
+    let before = paths(&mut peer).await;
     let report = examine(&deployment.plan().text()).await;
     report.says("root", "ok", &["can be written to"]);
     assert_eq!(peer.get(&deployment.record("k")).await.unwrap(), record);
-    assert_eq!(peer.tree(&deployment.root).await.into_keys().collect::<Vec<_>>(), paths);
+    assert_eq!(paths(&mut peer).await, before);
     assert!(gateway.ask(&post("k")).await.is_replay());
     assert_eq!(upstream.count(), 1);
 }
