@@ -12,7 +12,7 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_oncegate");
 const FREE_PORT: &str = "127.0.0.1:0";
 
 /// Runs a script in the folder. Returns whether it has succeeded, and all that it has printed.
-async fn shell(home: &Home, script: &str) -> (bool, String) {
+pub(crate) async fn shell(home: &Home, script: &str) -> (bool, String) {
     let mut command = Command::new("sh");
     command.args(["-ec", script]).env("PROGRAM", PROGRAM);
     command.current_dir(home.path()).stdin(Stdio::null());
@@ -20,14 +20,14 @@ async fn shell(home: &Home, script: &str) -> (bool, String) {
     (output.status.success(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }
 
-async fn succeeds(home: &Home, script: &str) -> String {
+pub(crate) async fn succeeds(home: &Home, script: &str) -> String {
     let (has_succeeded, said) = shell(home, script).await;
     assert!(has_succeeded, "{script}: {said}");
     said
 }
 
 /// Runs `serve` with the folder's file.
-fn serve(home: &Home) -> Gateway {
+pub(crate) fn serve(home: &Home) -> Gateway {
     home.spawn(&[("LISTEN", FREE_PORT.to_owned()), ("ADMIN", FREE_PORT.to_owned())])
 }
 

@@ -6,7 +6,7 @@ use zookeeper_client::{Acl, AuthUser, CreateMode};
 
 use super::{Client, Examination, Silent, servers::knows_who_am_i};
 use crate::{
-    session::{compare::shows, request_error::RequestError},
+    session::{compare::shows, refusal, request_error::RequestError},
     settings::Auth,
 };
 
@@ -62,7 +62,7 @@ impl Examination<'_> {
             Ok(nearest) => nearest,
             // Since 3.9, even `exists` needs permission.
             Err(error) => {
-                self.push(Severity::Fail, subject, error.explained());
+                self.refused(client, &subject, &error).await;
                 return Ok(None);
             }
         };
@@ -75,7 +75,7 @@ impl Examination<'_> {
         let probe = home.node("root");
         let written = client.create(&probe, b"", CreateMode::Ephemeral).await;
         if let Err(error) = self.answered(&subject, written)? {
-            self.push(Severity::Fail, subject, error.explained());
+            self.refused(client, &subject, &error).await;
             return Ok(None);
         }
         let detail = if is_made {
@@ -100,6 +100,11 @@ impl Examination<'_> {
         Ok(Some(home))
     }
 
+    async fn refused(&mut self, client: &Client, subject: &str, error: &RequestError) {
+        let detail = refusal::explain(client, &self.layout, error).await;
+        self.push(Severity::Fail, subject, detail);
+    }
+
     /// Finds the node of the gateways, or the nearest one above it that exists.
     async fn nearest(&self, client: &Client) -> Result<String, RequestError> {
         let mut path = self.layout.gateways();
@@ -117,7 +122,7 @@ impl Examination<'_> {
         let acl = client.acl(self.layout.root()).await;
         let (severity, detail) = match self.answered(root, acl)? {
             Err(error) => {
-                self.push(Severity::Fail, root, error.explained());
+                self.refused(client, root, &error).await;
                 return Ok(false);
             }
             Ok(acl) if !is_open(&acl) => self.enforcement(&acl, &described(&acl)).await,

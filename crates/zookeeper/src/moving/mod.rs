@@ -20,7 +20,7 @@ use super::{
     agreement::count_keys,
     session::{
         id,
-        prepare::{create_root, prepare},
+        prepare::{create_root, prepare, refused},
         request_error::ServerError,
         strays::visit,
     },
@@ -31,8 +31,10 @@ use super::{
 pub(crate) async fn init(settings: &Settings, importing: bool) -> Result<Uuid, BoxError> {
     let (client, layout) = visit(settings).await?;
     if importing && settings.key_rules.id.required.is_none() {
-        if client.exists(layout.root()).await?.is_none() {
-            create_root(&client, &layout).await?;
+        match client.get(layout.root()).await {
+            Ok(Some(_)) => {}
+            Ok(None) => create_root(&client, &layout).await?,
+            Err(error) => return Err(refused(&client, &layout, &error).await.into()),
         }
         // A gateway stores its rules before it takes a key, and by version, too.
         if let Some(root) = client.get(layout.root()).await?

@@ -26,6 +26,7 @@ pub(super) mod pool;
 pub(super) mod prepare;
 pub(super) mod reads;
 mod recovery;
+pub(super) mod refusal;
 pub(super) mod request_error;
 mod requests;
 pub(super) mod root;

@@ -9,6 +9,7 @@ use super::{
     client::Client,
     error::OpenError,
     join::join_all,
+    refusal,
     request_error::{RequestError, ServerError},
     time::stamp,
 };
@@ -25,7 +26,7 @@ pub(crate) async fn prepare(client: &Client, layout: &Layout) -> Result<(), Open
             create_root(client, layout).await?;
             HashSet::new()
         }
-        Err(error) => return Err(OpenError::root(layout, &error)),
+        Err(error) => return Err(refused(client, layout, &error).await),
     };
     complete(client, layout, &existing).await
 }
@@ -35,7 +36,10 @@ pub(super) async fn prepare_existing(client: &Client, layout: &Layout) -> Result
     let failed = |error| OpenError::root(layout, &error);
     // A follower may not have the nodes yet.
     client.catch_up(layout.root()).await.map_err(failed)?;
-    let children = client.children(layout.root()).await.map_err(failed)?;
+    let children = match client.children(layout.root()).await {
+        Ok(children) => children,
+        Err(error) => return Err(refused(client, layout, &error).await),
+    };
     let existing: HashSet<String> = children.into_iter().flatten().collect();
     // The first shard gives a ledger its id.
     if !existing.contains(paths::name_of(&layout.shard(0))) {
@@ -62,7 +66,9 @@ async fn complete(
             creations.push(Box::pin(create(client, path)));
         }
         for creation in join_all(creations).await {
-            creation.map_err(|error| OpenError::root(layout, &error))?;
+            if let Err(error) = creation {
+                return Err(refused(client, layout, &error).await);
+            }
         }
     }
     let root = client.exists(layout.root()).await;
@@ -94,11 +100,17 @@ pub(crate) async fn create_root(client: &Client, layout: &Layout) -> Result<(), 
                 Some(end @ 1..) if error.is_refused_with(&ServerError::NoNode) => {
                     missing.extend([path, &path[..end]]);
                 }
-                _ => return Err(OpenError::root(layout, &error)),
+                _ => return Err(refused(client, layout, &error).await),
             },
         }
     }
     Ok(())
+}
+
+/// The error for a request that fails while the ledger may not exist yet.
+pub(crate) async fn refused(client: &Client, layout: &Layout, error: &RequestError) -> OpenError {
+    let reason = refusal::explain(client, layout, error).await;
+    OpenError::Root { root: layout.root().to_owned(), reason, is_final: error.is_final() }
 }
 
 /// Creates a node unless it exists.
