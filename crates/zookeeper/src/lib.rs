@@ -57,7 +57,7 @@ pub use self::{
     agreement::{RebindError, identity, rebind},
     backend::{accept_record_loss, leave_records},
     examine::examine,
-    heap::keys_that_fit,
+    heap::{USUAL_RECORD_BYTES, keys_that_fit},
     records::admin::{RecordsError, accept_loss, leave_store},
     section::{Configured, records::RECORDS},
     session::error::OpenError,

@@ -271,6 +271,11 @@ impl Ensemble {
         Which::Number(number.trim().parse().unwrap())
     }
 
+    /// The number of a server whose restart causes no election.
+    pub(crate) async fn follower(&self) -> usize {
+        if self.leader().await == Which::Number(1) { 2 } else { 1 }
+    }
+
     /// The sum of a counter over all servers.
     pub(crate) async fn sum(&self, counter: &str) -> i64 {
         let mut sum = 0;

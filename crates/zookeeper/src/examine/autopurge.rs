@@ -4,7 +4,8 @@
 
 use oncegate_ledger::Finding;
 
-use crate::session::ask::value;
+use super::reports::{Reports, Seen, Word};
+use crate::session::ask::{number, value};
 
 const SUBJECT: &str = "autopurge";
 
@@ -27,40 +28,43 @@ struct Folder {
     usual_bytes: u64,
 }
 
-/// Takes the servers' responses to `conf`, and what all nodes take in memory, as far as that is known.
-pub(super) fn finding(configurations: &[String], node_bytes: u64) -> Finding {
-    let all: Vec<Folder> = configurations.iter().flat_map(|text| folders(text)).collect();
+/// Takes what all nodes take in memory, as far as that is known.
+pub(super) fn finding(reports: &Reports, node_bytes: u64) -> Finding {
+    let Seen { values, gap } = reports.read(Word::Conf, folders);
+    let all: Vec<Folder> = values.into_iter().flatten().collect();
     let is_too_large = |folder: &Folder| {
         folder.bytes > folder.usual_bytes.max(node_bytes.saturating_mul(MAX_TIMES_THE_NODES))
     };
     // A folder that is too large comes first, even if another kind of folder has more bytes.
-    let Some(worst) = all.iter().max_by_key(|folder| (is_too_large(folder), folder.bytes)) else {
-        let found = "the servers don't report their folders, because conf is not in their \
-                     4lw.commands.whitelist";
-        return Finding::warn(SUBJECT, format!("{found}; {ADVICE}"));
+    let worst = all.iter().max_by_key(|folder| (is_too_large(folder), folder.bytes));
+    let size = |folder: &Folder| {
+        format!("a server's {} has {} MiB", folder.setting, folder.bytes.div_ceil(1 << 20))
     };
-    let found = format!("a server's {} has {} MiB", worst.setting, worst.bytes.div_ceil(1 << 20));
-    if is_too_large(worst) {
-        let nodes = node_bytes.div_ceil(1 << 20);
-        let reason = format!("which is many times the {nodes} MiB of its nodes");
-        Finding::warn(SUBJECT, format!("{found}, {reason}; {ADVICE}"))
-    } else {
-        Finding::ok(SUBJECT, format!("{found}; {ADVICE}"))
+    match (worst, gap) {
+        (Some(worst), _) if is_too_large(worst) => {
+            let nodes = node_bytes.div_ceil(1 << 20);
+            let reason = format!("which is many times the {nodes} MiB of its nodes");
+            Finding::warn(SUBJECT, format!("{}, {reason}; {ADVICE}", size(worst)))
+        }
+        (Some(worst), None) => Finding::ok(SUBJECT, format!("{}; {ADVICE}", size(worst))),
+        (_, gap) => {
+            let gap = gap.unwrap_or_else(|| "no server reports them".to_owned());
+            Finding::warn(SUBJECT, format!("the folders were not seen, because {gap}; {ADVICE}"))
+        }
     }
 }
 
 /// Without `dataLogDir`, a server reports the same folder twice.
-fn folders(configuration: &str) -> Vec<Folder> {
+fn folders(configuration: &str) -> Option<Vec<Folder>> {
     let folder = |setting: &'static str, size_line: &str, usual_bytes: u64| {
-        let bytes = value(configuration, size_line)?.parse().ok()?;
+        let bytes = number(value(configuration, size_line)?)?;
         Some(Folder { setting, bytes, usual_bytes })
     };
-    let mut found = Vec::new();
-    found.extend(folder("dataDir", "dataDirSize=", USUAL_BYTES));
+    let mut found = vec![folder("dataDir", "dataDirSize=", USUAL_BYTES)?];
     if value(configuration, "dataLogDir=") != value(configuration, "dataDir=") {
-        found.extend(folder("dataLogDir", "dataLogSize=", USUAL_LOG_BYTES));
+        found.push(folder("dataLogDir", "dataLogSize=", USUAL_LOG_BYTES)?);
     }
-    found
+    Some(found)
 }
 
 #[cfg(test)]
@@ -87,7 +91,7 @@ mod tests {
             (configuration("/log", 2000, 5000), 100, Severity::Warn),
             ("conf is not executed because it is not in the whitelist.".into(), 1, Severity::Warn),
         ] {
-            let found = finding(&[text], node_mib << 20);
+            let found = finding(&Reports::of(&[(1, Word::Conf, &text)]), node_mib << 20);
             assert_eq!(found.severity, severity, "{found:?}");
             assert!(found.detail.contains("autopurge.purgeInterval"), "{found:?}");
         }

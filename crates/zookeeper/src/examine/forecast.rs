@@ -25,7 +25,7 @@ const MAX_EMPTY_SHARDS: usize = 16;
 
 impl Examination<'_> {
     /// Adds no forecast if the ledger has too few keys, or they can't be read.
-    pub(super) async fn forecast(&mut self, client: &Client, heaps: Heaps) {
+    pub(super) async fn forecast(&mut self, client: &Client, heaps: &Heaps) {
         let sampled = timeout(READ_TIME + self.settings.timeout, self.first_keys(client)).await;
         let Ok(Some((sample, share))) = sampled else { return };
         let finding = match &self.settings.records {

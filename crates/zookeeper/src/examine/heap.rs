@@ -22,34 +22,38 @@ const SUBJECT: &str = "heap";
 const WRITE_IT: &str = "write `ledger.zookeeper.heap`, or the servers can run out of memory";
 
 /// What is known about the heap, in bytes.
-#[derive(Clone, Copy)]
+#[derive(Default)]
 pub(super) struct Heaps {
     pub(super) setting: Option<u64>,
     /// The smallest that a server reports.
     pub(super) reported: Option<u64>,
     /// What the nodes outside this ledger take, such as those of other applications and ledgers.
     pub(super) others: Option<u64>,
+    /// Why a server's heap is unknown, if one is.
+    pub(super) why_unreported: Option<String>,
+    /// Why no server has counted its nodes, if none has.
+    pub(super) why_uncounted: Option<String>,
 }
 
 // === impl Heaps ===
 
 impl Heaps {
     /// The reported heap, less what others are known to hold.
-    fn available(self) -> Option<u64> {
+    fn available(&self) -> Option<u64> {
         Some(self.reported?.saturating_sub(self.others.unwrap_or_default()))
     }
 
     /// The available heap, if the setting is above it. Java can report an eighth less than its `-Xmx`.
-    fn below_setting(self) -> Option<u64> {
+    fn below_setting(&self) -> Option<u64> {
         self.available().filter(|available| self.setting.is_some_and(|it| it / 8 * 7 > *available))
     }
 
-    fn room(self) -> Option<u64> {
+    fn room(&self) -> Option<u64> {
         self.below_setting().or(self.setting).or(self.available()).map(capacity)
     }
 
     /// Says that a server has less heap than the setting promises, if that is known.
-    fn shortage(self) -> Option<String> {
+    fn shortage(&self) -> Option<String> {
         let available_mib = self.below_setting()? >> 20;
         let others_mib = self.others.unwrap_or_default() >> 20;
         let found = if others_mib == 0 {
@@ -66,26 +70,26 @@ impl Heaps {
         ))
     }
 
-    /// Says why the `setting` may be too high, although no shortage is known.
-    fn doubt(self, setting: u64) -> Option<String> {
-        let Some(others) = self.others else {
-            return Some(
-                "what other users of the ensemble hold could not be subtracted: add mntr to the \
-                 servers' 4lw.commands.whitelist"
-                    .to_owned(),
-            );
-        };
-        (self.reported.is_none() && others > setting / 8).then(|| {
-            format!(
-                "other users of the ensemble hold about {} MiB, which could not be subtracted from \
-                 an unknown heap: add envi to the servers' 4lw.commands.whitelist",
-                others >> 20
-            )
-        })
+    /// Says why the setting may be too high, although no shortage is known.
+    fn doubt(&self) -> Option<String> {
+        if let Some(gap) = &self.why_unreported {
+            let others = match self.others.unwrap_or_default() >> 20 {
+                0 => String::new(),
+                mebibytes => format!("other users of the ensemble hold about {mebibytes} MiB; "),
+            };
+            return Some(format!(
+                "{others}a server may have less heap than `ledger.zookeeper.heap` and run out of \
+                 memory; its heap was not seen, because {gap}"
+            ));
+        }
+        let gap = self.why_uncounted.as_ref()?;
+        Some(format!(
+            "what other users of the ensemble hold could not be subtracted, because {gap}"
+        ))
     }
 
     /// `size` is `None` if it could not be read. A small ledger without the setting gets no finding.
-    pub(super) fn of_size(self, size: Option<u64>) -> Option<Finding> {
+    pub(super) fn of_size(&self, size: Option<u64>) -> Option<Finding> {
         let warn = |detail: String| Some(Finding::warn(SUBJECT, detail));
         if let Some(shortage) = self.shortage() {
             return warn(shortage);
@@ -107,7 +111,7 @@ impl Heaps {
                 if size >= room { "get" } else { "may soon get" }
             )),
             (true, None) => warn(format!("{found}; {WRITE_IT}")),
-            (false, Some(setting)) => match self.doubt(setting) {
+            (false, Some(_)) => match self.doubt() {
                 Some(doubt) => warn(format!("{found}; {doubt}")),
                 None => Some(Finding::ok(SUBJECT, found)),
             },
@@ -115,7 +119,7 @@ impl Heaps {
         }
     }
 
-    pub(super) fn of_forecast(self, found: Forecast) -> Finding {
+    pub(super) fn of_forecast(&self, found: Forecast) -> Finding {
         let cached_bytes = found.keys.min(f64::from(CACHED_RECORDS)) * found.bytes_per_key;
         let bytes = self.room().map(|room| room.saturating_sub(cached_bytes as u64));
         let found = Forecast { keys: found.keys * MARGIN, ..found };
@@ -152,7 +156,8 @@ mod tests {
             (Some(4096), Some(512), 1, Some(Warn), Ok),
         ] {
             let [setting, reported] = [setting, reported].map(|it| it.map(|it: u64| it << 20));
-            let (heaps, size) = (Heaps { setting, reported, others: Some(0) }, size << 20);
+            let heaps = Heaps { setting, reported, others: Some(0), ..Heaps::default() };
+            let size = size << 20;
             let keys = size as f64 / 1000.0;
             let forecast = Forecast { keys_per_second: 1.0, keys, bytes_per_key: 150.0 };
             assert_eq!(heaps.of_size(Some(size)).map(|it| it.severity), of_size, "{size}");
@@ -167,13 +172,15 @@ mod tests {
             (256, Some(512), Some(256), Ok, "two thirds of the heap are 171 MiB"),
             (512, Some(512), None, Warn, "add mntr"),
             (512, None, Some(256), Warn, "add envi"),
-            (512, None, Some(1), Ok, "takes about 1 MiB"),
+            (512, None, Some(0), Warn, "its heap was not seen"),
         ] {
             let bytes = |mebibytes: u64| mebibytes << 20;
             let heaps = Heaps {
                 setting: Some(bytes(setting)),
                 reported: reported.map(bytes),
                 others: others.map(bytes),
+                why_unreported: reported.is_none().then(|| "add envi".to_owned()),
+                why_uncounted: others.is_none().then(|| "add mntr".to_owned()),
             };
             let found = heaps.of_size(Some(bytes(1))).unwrap();
             assert!(found.severity == severity && found.detail.contains(words), "{found:?}");

@@ -7,7 +7,9 @@
 mod access;
 mod autopurge;
 mod certificates;
+mod counters;
 mod creation;
+mod election;
 mod enforcement;
 mod forecast;
 mod heap;
@@ -16,6 +18,7 @@ mod memory;
 mod pace;
 mod quota;
 mod records;
+mod reports;
 mod rules;
 pub(super) mod server_status;
 mod servers;
@@ -126,11 +129,21 @@ impl Examination<'_> {
             return Ok(());
         };
         let (client, terms) = (Arc::clone(&first.client), first.terms);
-        self.ensemble(&client).await?;
-        self.ticks(terms).await;
+        let is_single = self.ensemble(&client).await?;
+        let reports = self.reports().await;
+        self.ticks(&reports, terms);
         self.credentials(&client).await?;
         let size = self.size(&client).await;
         self.quota(&client, size).await?;
+        // These come before the root, so that the ensemble's owner hears of all changes at once.
+        let heaps = self.memory(&reports, size);
+        self.findings.push(if is_single {
+            election::of_single_server()
+        } else {
+            let pace = self.settings.records.as_ref().map(|(_, pace)| pace);
+            let max_waiting = pace.filter(|pace| pace.moves).map(|pace| pace.max_waiting);
+            election::finding(&election::Ledger { size, heaps: &heaps, max_waiting }, &reports)
+        });
         if let Some(home) = self.root(&client).await? {
             let found = id::read(&client, &self.layout).await;
             self.findings.push(creation::ledger_id(self.settings, &found));
@@ -138,8 +151,7 @@ impl Examination<'_> {
             self.findings.extend(history::loss(&client, &self.layout).await);
             self.pace(&client, &home).await?;
             self.rules(&client).await?;
-            let heaps = self.memory(size).await;
-            self.forecast(&client, heaps).await;
+            self.forecast(&client, &heaps).await;
         }
         self.packets().await;
         Ok(())

@@ -1,12 +1,11 @@
 //! Checks which servers answer, and how many of them may fail.
 
 use oncegate_ledger::{Server, Severity};
-use tokio::task::JoinSet;
 
-use super::{Client, Examination, OpenError, Silent, Tls};
+use super::{Client, Examination, OpenError, Silent};
 use crate::{
     session::{
-        ask::{ask_all, voters, word},
+        ask::{ask_all, voters},
         error::is_login,
         link::screen::{ADVICE, Screen},
         strays::Strays,
@@ -69,8 +68,9 @@ impl Examination<'_> {
         self.serving.retain(|server| !strays.has_left(&server.address));
     }
 
-    /// Reports how many servers there are, and whether one more may fail.
-    pub(super) async fn ensemble(&mut self, client: &Client) -> Result<(), Silent> {
+    /// Reports how many servers there are, and whether one more may fail. Returns whether only one votes.
+    pub(super) async fn ensemble(&mut self, client: &Client) -> Result<bool, Silent> {
+        let is_standalone = are_standalone(&self.serving);
         let config = client.ensemble().await;
         let Ok(config) = self.answered("ensemble", config)? else {
             // Its access list can be changed.
@@ -79,28 +79,17 @@ impl Examination<'_> {
                 "ensemble",
                 "these credentials may not read /zookeeper/config",
             );
-            return Ok(());
+            return Ok(is_standalone);
         };
         let configured = self.settings.ensemble.servers.len();
         let all = voters(&config).len();
-        let (severity, detail) = if are_standalone(&self.serving) {
+        let (severity, detail) = if is_standalone {
             judge_standalone(all)
         } else {
             judge_quorum(all, configured, &self.serving)
         };
         self.push(severity, "ensemble", detail);
-        Ok(())
-    }
-
-    /// Sends a four-letter command to all servers that serve. Returns the responses, which can be refusals.
-    pub(super) async fn ask_each(&self, command: &'static str) -> Vec<String> {
-        let mut asked = JoinSet::new();
-        for server in &self.serving {
-            let address = server.address.clone();
-            let tls = self.tls.as_deref().map(Tls::config);
-            asked.spawn(async move { word(&address, command, tls).await.ok() });
-        }
-        asked.join_all().await.into_iter().flatten().collect()
+        Ok(is_standalone || all == 1)
     }
 }
 

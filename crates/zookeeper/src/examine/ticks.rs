@@ -3,18 +3,19 @@
 use std::time::Duration;
 
 use oncegate_ledger::Severity;
-use tokio::task::JoinSet;
 
-use super::{Examination, Session, Terms};
-use crate::{
-    session::ask::{value, word},
-    tls::Tls,
+use super::{
+    Examination, Session, Terms,
+    reports::{Reports, Seen, Word},
 };
+use crate::session::ask::{number, value};
 
 /// A server's ticks, from its answer to `conf`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Ticks {
-    tick: Duration,
+pub(super) struct Ticks {
+    pub(super) tick: Duration,
+    /// How many ticks a follower waits for a new leader.
+    pub(super) init_limit: Option<u32>,
     /// How many ticks a server goes on serving after it lost its leader.
     sync_limit: Option<u32>,
 }
@@ -22,7 +23,7 @@ struct Ticks {
 // === impl Examination ===
 
 impl Examination<'_> {
-    pub(super) async fn ticks(&mut self, terms: Terms) {
+    pub(super) fn ticks(&mut self, reports: &Reports, terms: Terms) {
         let asked = self.settings.ensemble.session_timeout;
         let (given, lease) = (terms.timeout, terms.shortest_lease());
         let times = format!("timeout {given:?}, lease at least {lease:?}");
@@ -37,14 +38,7 @@ impl Examination<'_> {
             self.push(Severity::Warn, "session", detail);
         }
         self.same_timeouts();
-        let mut asked = JoinSet::new();
-        for session in &self.sessions {
-            let server = session.server.clone();
-            let tls = self.tls.as_deref().map(Tls::config);
-            asked.spawn(async move { Ticks::read(&word(&server, "conf", tls).await.ok()?) });
-        }
-        let known: Vec<_> = asked.join_all().await.into_iter().flatten().collect();
-        let (severity, detail) = judge(&known, terms);
+        let (severity, detail) = judge(&reports.read(Word::Conf, Ticks::read), terms);
         self.push(severity, "ticks", detail);
     }
 
@@ -66,15 +60,9 @@ impl Examination<'_> {
     }
 }
 
-fn judge(known: &[Ticks], terms: Terms) -> (Severity, String) {
-    let Some(longest) = known.iter().map(|ticks| ticks.tick).max() else {
-        let detail = format!(
-            "the servers do not report them; check that their tickTime is not above \
-             ledger.zookeeper.tick_time ({:?}), or add conf to their 4lw.commands.whitelist",
-            terms.tick
-        );
-        return (Severity::Warn, detail);
-    };
+fn judge(seen: &Seen<Ticks>, terms: Terms) -> (Severity, String) {
+    let known = &seen.values;
+    let longest = known.iter().map(|ticks| ticks.tick).max().unwrap_or_default();
     if longest > terms.tick {
         let detail = format!(
             "the servers' tickTime is {longest:?}, ledger.zookeeper.tick_time is {:?}: a lease \
@@ -82,6 +70,14 @@ fn judge(known: &[Ticks], terms: Terms) -> (Severity, String) {
             terms.tick
         );
         return (Severity::Fail, detail);
+    }
+    if let Some(gap) = &seen.gap {
+        let detail = format!(
+            "check that the servers' tickTime is not above ledger.zookeeper.tick_time ({:?}); it was \
+             not seen, because {gap}",
+            terms.tick
+        );
+        return (Severity::Warn, detail);
     }
     if longest < terms.tick {
         let detail = format!(
@@ -91,7 +87,8 @@ fn judge(known: &[Ticks], terms: Terms) -> (Severity, String) {
         );
         return (Severity::Warn, detail);
     }
-    let stale = known.iter().filter_map(|ticks| Some(ticks.tick * ticks.sync_limit?)).max();
+    let stale =
+        known.iter().filter_map(|ticks| Some(ticks.tick.saturating_mul(ticks.sync_limit?))).max();
     match stale {
         Some(stale) if stale > terms.timeout => (
             Severity::Warn,
@@ -115,11 +112,15 @@ fn judge(known: &[Ticks], terms: Terms) -> (Severity, String) {
 // === impl Ticks ===
 
 impl Ticks {
-    fn read(answer: &str) -> Option<Self> {
-        let tick = value(answer, "tickTime=")?.parse().ok()?;
+    pub(super) fn read(answer: &str) -> Option<Self> {
+        let tick = number(value(answer, "tickTime=")?).filter(|millis| *millis > 0)?;
         // A standalone server has none.
-        let sync_limit = value(answer, "syncLimit=").and_then(|limit| limit.parse().ok());
-        Some(Self { tick: Duration::from_millis(tick), sync_limit })
+        let limit = |name| u32::try_from(number(value(answer, name)?)?).ok();
+        Some(Self {
+            tick: Duration::from_millis(tick),
+            init_limit: limit("initLimit="),
+            sync_limit: limit("syncLimit="),
+        })
     }
 }
 
@@ -130,8 +131,9 @@ mod tests {
     const TERMS: Terms = Terms { timeout: Duration::from_secs(12), tick: Duration::from_secs(2) };
 
     fn severity_of(answers: &[&str]) -> Severity {
-        let known: Vec<_> = answers.iter().filter_map(|answer| Ticks::read(answer)).collect();
-        judge(&known, TERMS).0
+        let answers: Vec<_> =
+            (1..).zip(answers).map(|(it, text)| (it, Word::Conf, *text)).collect();
+        judge(&Reports::of(&answers).read(Word::Conf, Ticks::read), TERMS).0
     }
 
     #[test]
@@ -151,5 +153,7 @@ mod tests {
         assert_eq!(severity_of(&["conf is not executed because it is not in the whitelist."]), {
             Severity::Warn
         });
+        assert_eq!(severity_of(&["tickTime=2000\n", "tickTime=soon\n"]), Severity::Warn);
+        assert_eq!(severity_of(&["tickTime=3000.0\n", ""]), Severity::Fail);
     }
 }

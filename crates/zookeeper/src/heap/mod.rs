@@ -34,6 +34,9 @@ use crate::{
 /// What a key's two nodes take in a server's heap besides its value, in bytes.
 pub(crate) const KEY_OVERHEAD: u32 = 850;
 
+/// The length of the record for an encrypted response of 3 KB.
+pub const USUAL_RECORD_BYTES: u64 = 3650;
+
 /// What the hint of an unknown key takes, with a note of the probe.
 const HINT_BYTES: u32 = 550;
 
@@ -56,13 +59,16 @@ pub(crate) struct Heap {
     large: Mutex<(usize, usize)>,
 }
 
-/// What a ledger takes in each server's heap, in bytes.
+/// What a ledger takes in each server's heap, in bytes, and the keys behind that estimate.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Size {
     /// The nodes of the keys, and the hints of the unknown ones.
     pub(crate) nodes: u64,
     /// The most that retries add to the server's response [`cache`].
     pub(crate) cached: u64,
+    pub(crate) keys: u64,
+    /// The mean length of their records.
+    pub(crate) record_bytes: u64,
 }
 
 /// The size at which new keys are refused. The garbage collector and the [`recent`] transactions need the rest.
@@ -97,19 +103,26 @@ pub(crate) async fn measure(client: &Client, layout: &Layout) -> Result<Size, Re
     let totals = Totals { keys: counts.keys_per_shard.iter().sum(), ..Totals::default() };
     let sample = reader.survey(|| totals).await?;
     // The sample is only empty if the keys have expired since they were counted.
-    Ok(Size::estimate(&sample, totals, counts.hints).unwrap_or(Size { nodes: 0, cached: 0 }))
+    Ok(Size::estimate(&sample, totals, counts.hints).unwrap_or(Size::EMPTY))
 }
 
 // === impl Size ===
 
 impl Size {
+    pub(crate) const EMPTY: Self = Self { nodes: 0, cached: 0, keys: 0, record_bytes: 0 };
+
     /// `None` if there are keys, but the size of none is known yet.
     fn estimate(sample: &Sample, totals: Totals, hints: f64) -> Option<Self> {
         let mean_bytes = if totals.keys > 0.0 { sample.mean(totals)? } else { 0.0 };
         let bytes_of_keys = (totals.keys * mean_bytes * MARGIN) as u64;
         let bytes_of_hints = hints as u64 * cost_of_hint();
         let cached = sample.cached_bytes(totals) as u64;
-        Some(Self { nodes: bytes_of_keys + bytes_of_hints, cached })
+        Some(Self {
+            nodes: bytes_of_keys + bytes_of_hints,
+            cached,
+            keys: totals.keys as u64,
+            record_bytes: (mean_bytes as u64).saturating_sub(KEY_OVERHEAD.into()),
+        })
     }
 
     pub(crate) fn total(self) -> u64 {

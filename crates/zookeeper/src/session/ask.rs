@@ -16,8 +16,8 @@ use crate::tls::{CLOSE_TIMEOUT, Tls};
 /// How long one server may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The longest answer is that to `mntr`, with about 17 KiB.
-const MAX_ANSWER: u64 = 64 * 1024;
+/// The longest answer is that to `mntr`. It has about 17 KiB, and grows with each top-level node.
+const MAX_ANSWER: u64 = 1024 * 1024;
 
 const WILDCARDS: [&str; 3] = ["0.0.0.0", "[::]", "[0:0:0:0:0:0:0:0]"];
 
@@ -133,6 +133,18 @@ async fn exchange(
 /// The value in the line of an answer that begins with `name`.
 pub(crate) fn value<'a>(answer: &'a str, name: &str) -> Option<&'a str> {
     answer.lines().find_map(|line| line.strip_prefix(name)).map(str::trim)
+}
+
+/// Reads a number that can't be negative. With ZooKeeper's Prometheus exporter, a server prints numbers like
+/// `56.0`, `4.5000694E7` and `NaN`.
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "the number is in the range, and no fraction matters"
+)]
+pub(crate) fn number(text: &str) -> Option<u64> {
+    let number: f64 = text.trim().parse().ok()?;
+    (0.0..1e19).contains(&number).then_some(number as u64)
 }
 
 fn read_status(server: &mut Server, answer: &str) {
@@ -264,6 +276,13 @@ mod tests {
         drop(silent);
         let asked = ask(&address, None).await;
         assert!(asked.trouble.unwrap().contains("cannot be reached"));
+    }
+
+    #[test]
+    fn decimal_numbers_are_read_and_nonsense_is_not() {
+        let numbers = ["56", " 56.0\r", "4.5000694E7", "0.4"].map(number);
+        assert_eq!(numbers, [56, 56, 45_000_694, 0].map(Some));
+        assert_eq!(["", "NaN", "Infinity", "-1", "1E300", "5,0", "null"].map(number), [None; 7]);
     }
 
     #[test]
