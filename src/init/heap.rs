@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use oncegate_core::settings::Measure;
 use oncegate_tower::common::LedgerKindModel;
+use oncegate_zookeeper::{USUAL_RECORD_BYTES, keys_that_fit};
 
 use super::{
     error::InitError,
@@ -26,10 +27,10 @@ Write a size, like 512MiB for -Xmx512m, or none.",
 const NEEDS_HEAP: &str = "needs ZooKeeper's heap, or the keys can fill it; add the smallest server's \
                           heap, less what its other users need, like `--heap 512MiB` for -Xmx512m";
 
-/// The length of the record for an encrypted response of 3 KB.
-const RECORD_BYTES: u64 = 3650;
+/// With more, ZooKeeper's elections become too long.
+const RECOMMENDED_HEAP: u64 = 4 << 30;
 
-/// What the key of such a record takes in a snapshot.
+/// What a key with an encrypted response of 3 KB takes in a snapshot.
 const SNAPSHOT_BYTES: u64 = 3800;
 
 /// The three that `autopurge` keeps, and the one that is being written.
@@ -115,8 +116,7 @@ fn room(setup: &Setup) -> Option<Room> {
     let rules =
         setup.routes.iter().filter_map(|it| it.idempotency.as_ref().or(it.watched.as_ref()));
     let seconds = rules.map(|it| it.policy.retention.completed).max()?.as_secs().max(1);
-    let keys =
-        oncegate_zookeeper::keys_that_fit(zookeeper.heap.unwrap_or(USUAL_HEAP), RECORD_BYTES);
+    let keys = keys_that_fit(zookeeper.heap.unwrap_or(USUAL_HEAP), USUAL_RECORD_BYTES);
     Some(Room { is_guessed: zookeeper.heap.is_none(), keys, seconds })
 }
 
@@ -151,6 +151,19 @@ pub(super) fn note(setup: &Setup) -> Option<String> {
         )
     } else {
         format!("this heap holds {fit}; once it is full, new keys get 503 (docs/stores/sizing.md)")
+    })
+}
+
+/// Names the alternatives to a heap that is too large for ZooKeeper alone.
+pub(super) fn election_note(setup: &Setup) -> Option<String> {
+    let LedgerKindModel::ZooKeeper(zookeeper) = &setup.ledger.kind else { return None };
+    (zookeeper.heap? > RECOMMENDED_HEAP && zookeeper.records.is_none()).then(|| {
+        format!(
+            "above a heap of {}, each ZooKeeper election can stop payments for minutes, because a new \
+             leader first writes a snapshot of all keys; add a record store, or use PostgreSQL as the \
+             ledger (docs/stores/sizing.md)",
+            Measure::Size.show(RECOMMENDED_HEAP)
+        )
     })
 }
 

@@ -29,6 +29,14 @@ fn the_payments_that_fit_follow_the_heap_and_the_retention() {
 }
 
 #[test]
+fn a_heap_above_that_of_the_guide_comes_with_the_alternatives() {
+    for (heap, has_note) in [("none", false), ("4GiB", false), ("4100MiB", true), ("24GiB", true)] {
+        let text = typed(&format!("{KEYS} {ZOOKEEPER} --heap {heap}"), &[]);
+        assert_eq!(text.contains("add a record store, or use PostgreSQL"), has_note, "{text}");
+    }
+}
+
+#[test]
 fn only_a_person_is_asked_for_the_heap_and_none_is_guessed() {
     let (flags, lines) = (&format!("--path /pay {ZOOKEEPER}"), ["", "X-Id", ""]);
     let answered = |more: &[&str]| typed(flags, &[&lines[..], &["/up", "no"], more].concat());
