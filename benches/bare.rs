@@ -2,13 +2,16 @@
 //!
 //! `cargo bench --bench bare -- SERVERS IN_FLIGHT SECONDS [read]`
 //!
+//! `cargo bench --bench bare -- SERVERS RATE SECONDS paced`
+//!
+//! With `paced` it begins RATE keys a second, and a key's latency counts from the time at which it was due.
 //! With `read` it also reads each record first, as a gateway does. It prints one line:
 //! `figures KEYS MICROSECONDS ERRORS P50 P99`.
 #![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a measurement talks and may panic")]
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::time::Instant;
+use tokio::{task::JoinHandle, time::Instant};
 use uuid::Uuid;
 use zookeeper_client::{Acls, Client, CreateMode};
 
@@ -24,21 +27,41 @@ const LOCK: [u8; 150] = [b'x'; 150];
 const INTENT: [u8; 360] = [b'x'; 360];
 const RECORD: [u8; 560] = [b'x'; 560];
 
+/// A task that returns the latency of each of its keys.
+type Worker = JoinHandle<Vec<Duration>>;
+
 fn main() {
     let arguments: Vec<String> = std::env::args().filter(|a| a != "--bench").collect();
-    let [_, servers, in_flight, seconds, rest @ ..] = &arguments[..] else {
-        println!("bare SERVERS IN_FLIGHT SECONDS [read]");
+    let [_, servers, number, seconds, rest @ ..] = &arguments[..] else {
+        println!("bare SERVERS IN_FLIGHT SECONDS [read], or bare SERVERS RATE SECONDS paced");
         return;
     };
-    let (in_flight, seconds) = (in_flight.parse().unwrap(), seconds.parse().unwrap());
-    let looks = rest.iter().any(|word| word == "read");
+    let duration = Duration::from_secs(seconds.parse().unwrap());
+    let has = |option: &str| rest.iter().any(|word| word == option);
     // Sessions have their own thread, as in a gateway.
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime.worker_threads(1).enable_all().build().unwrap();
-    runtime.block_on(run(servers, in_flight, Duration::from_secs(seconds), looks));
+    let (clients, root) = runtime.block_on(prepare(servers));
+    let _entered = runtime.enter();
+    let started = Instant::now();
+    let workers = if has("paced") {
+        // At such a rate, a gateway uses only its first session.
+        paced(&clients[0], &root, number.parse().unwrap(), duration)
+    } else {
+        in_flight(&clients, &root, number.parse().unwrap(), duration, has("read"))
+    };
+    let mut times = Vec::new();
+    for worker in workers {
+        times.append(&mut runtime.block_on(worker).unwrap());
+    }
+    let took = started.elapsed().as_micros();
+    times.sort_unstable();
+    let at = |share: usize| times[(times.len() - 1) * share / 100].as_micros();
+    println!("figures {} {took} 0 {} {}", times.len(), at(50), at(99));
 }
 
-async fn run(servers: &str, in_flight: usize, duration: Duration, looks: bool) {
+/// Opens the sessions, and creates a root with its shards.
+async fn prepare(servers: &str) -> (Vec<Client>, Arc<str>) {
     let mut clients = Vec::new();
     for _ in 0..SESSIONS {
         let connector = Client::connector().with_session_timeout(Duration::from_secs(12));
@@ -50,10 +73,39 @@ async fn run(servers: &str, in_flight: usize, duration: Duration, looks: bool) {
     for shard in 0..=u8::MAX {
         clients[0].create(&format!("{root}/{shard:02x}"), b"", &persistent).await.unwrap();
     }
+    (clients, root)
+}
+
+/// Starts a task for each key, at its time.
+fn paced(client: &Client, root: &Arc<str>, rate: u32, duration: Duration) -> Vec<Worker> {
     let started = Instant::now();
-    let workers: Vec<_> = (0..in_flight)
+    let offsets = (0..).map(|number| Duration::from_secs(number) / rate);
+    offsets
+        .take_while(|offset| *offset < duration)
+        .map(|offset| {
+            // The runtime's timer would be up to a millisecond late.
+            std::thread::sleep(offset.saturating_sub(started.elapsed()));
+            let (client, root) = (client.clone(), Arc::clone(root));
+            tokio::spawn(async move {
+                one(&client, &root, false).await;
+                vec![(started + offset).elapsed()]
+            })
+        })
+        .collect()
+}
+
+/// Starts `count` tasks, each of which sends one key after another.
+fn in_flight(
+    clients: &[Client],
+    root: &Arc<str>,
+    count: usize,
+    duration: Duration,
+    looks: bool,
+) -> Vec<Worker> {
+    let started = Instant::now();
+    (0..count)
         .map(|number| {
-            let (client, root) = (clients[number % SESSIONS].clone(), Arc::clone(&root));
+            let (client, root) = (clients[number % SESSIONS].clone(), Arc::clone(root));
             tokio::spawn(async move {
                 let mut times = Vec::new();
                 while started.elapsed() < duration {
@@ -64,15 +116,7 @@ async fn run(servers: &str, in_flight: usize, duration: Duration, looks: bool) {
                 times
             })
         })
-        .collect();
-    let mut times = Vec::new();
-    for worker in workers {
-        times.append(&mut worker.await.unwrap());
-    }
-    let took = started.elapsed().as_micros();
-    times.sort_unstable();
-    let at = |share: usize| times[(times.len() - 1) * share / 100].as_micros();
-    println!("figures {} {took} 0 {} {}", times.len(), at(50), at(99));
+        .collect()
 }
 
 /// Begins and completes one key.

@@ -9,6 +9,7 @@
 #        with one INSERT and one UPDATE for each key, as a middleware sends them. For ZooKeeper, see bare.rs.
 # latency  the time that one gateway adds to a payment, at a steady RATE of new keys per second. Its rounds
 #        last for SECONDS_PER_ROUND, and alternate with shorter ones of the upstream alone. One store runs at a time.
+#        For ZooKeeper, they also alternate with rounds of the bare client.
 # size   the rate and the memory of one gateway with KEYS stored keys, and with ten times as many. An
 #        import fills each ledger, and an export ends it, so this also measures both sides of a move.
 #        The export also has the keys of the rounds.
@@ -111,12 +112,19 @@ paced() {
   awk -v OFS='\t' -v label="$1" '{ print label, $1, $2, $3 }' "$dir/figures" | tee -a "$dir/all" >&2
 }
 
+# Adds such a round of ZooKeeper's bare client.
+paced_bare() {
+  "$bare" "$(tests/servers/ensemble.sh servers)" "$rate" "$seconds_per_round" paced |
+    awk -v OFS='\t' '{ print "zookeeper bare", $2 * 1e6 / $3, $5, $6 }' | tee -a "$dir/all" >&2
+}
+
 part_latency() {
   local kind round
   # As in production. The collector and the compactions of the tests stop a server for tenths of a second.
   local -x ONCEGATE_ZK_GC=${ONCEGATE_ZK_GC:-G1} ONCEGATE_ZK_HEAP=1g
   local -x ONCEGATE_ETCD_FLAGS="$ONCEGATE_ETCD_FLAGS --auto-compaction-retention 5m"
   for kind in "${kinds[@]}"; do
+    [[ $kind != zookeeper ]] || build_bare_client
     start_store "$kind"
     use "$kind"
     quietly "$program" ledger init --config "$config" >/dev/null
@@ -127,6 +135,7 @@ part_latency() {
     for round in $(seq "$rounds"); do
       seconds_per_round=$((seconds_per_round / 10 + 1)) paced "$kind direct" "$upstream"
       paced "$kind" "$first_port"
+      [[ $kind != zookeeper ]] || paced_bare
     done
     stop_gateways
     destroy_servers

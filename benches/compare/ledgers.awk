@@ -23,6 +23,12 @@ function latencies(kind,    direct) {
         median(direct, 3) / 1000, median(direct, 4) / 1000
 }
 
+function bare_latencies(bare,    added) {
+    added = median("zookeeper", 4) - median("zookeeper direct", 4)
+    printf "| zookeeper, a bare client | %.1f | %.1f | – | – |\n", median(bare, 3) / 1000, median(bare, 4) / 1000
+    printf "\nWith ZooKeeper, the added p99 is %.2f times that of the bare client.\n", added / median(bare, 4)
+}
+
 function sizes(kind, size,    label) {
     label = kind " " size
     printf "| %s | %s | %s | %s | %s | %s | %s | %s | %s |\n", kind, figure("%.0f", label " import", 4, 1),
@@ -55,6 +61,7 @@ END {
         print "| ledger | added p50 ms | added p99 ms | upstream alone, p50 ms | p99 ms |"
         print "|---|--:|--:|--:|--:|"
         for (row = 1; row <= count; row++) latencies(names[row])
+        if ("zookeeper bare" in rounds) bare_latencies("zookeeper bare")
     } else if (part == "write-back") {
         print "| ledger | keys/s | × off | × before | gateway MiB | MiB if off | lost keys | seconds to the next payment |"
         print "|---|--:|--:|--:|--:|--:|--:|--:|"
