@@ -53,6 +53,8 @@ jobs:
       # The image's own compiler, so that a new lint fails no pull request.
       RUSTUP_TOOLCHAIN: 1.95.0
       STEPS: ${{ matrix.steps }}
+      # For the step `elections`. Its larger size needs more disk than a runner has.
+      SIZES: 100000
     steps:
       - uses: actions/checkout@v7
         with:

@@ -28,7 +28,8 @@
 #   ONCEGATE_ZK_HEAP       heap of each server                             (128m)
 #   ONCEGATE_ZK_GC         garbage collector, like G1 or Z                 (Serial)
 #   ONCEGATE_ZK_CLASSPATH  another version of ZooKeeper: see zookeeper-3.9.sh
-#   ONCEGATE_ZK_CONFIG     additional lines for each zoo.cfg
+#   ONCEGATE_ZK_CONFIG     additional lines for each zoo.cfg, with the server's number for %N
+#   ONCEGATE_ZK_PATIENCE   the limit of each wait, in seconds              (60)
 #   ONCEGATE_ZK_ENV        "NAME=VALUE ...": environment variables for each server, with its number for %N
 #   ONCEGATE_ZK_VIA        "I:J=PORT ...": server I connects to server J through PORT, so that a test can
 #                          put a proxy there
@@ -39,7 +40,7 @@ base=${ONCEGATE_ZK_PORT:-22180}
 size=${ONCEGATE_ZK_SERVERS:-3}
 tick=${ONCEGATE_ZK_TICK:-500}
 heap=${ONCEGATE_ZK_HEAP:-128m}
-patience=60 # seconds, of every wait
+patience=${ONCEGATE_ZK_PATIENCE:-60}
 
 java=/usr/share/java
 classpath=${ONCEGATE_ZK_CLASSPATH:-$java/zookeeper.jar:$java/slf4j-api.jar:$java/slf4j-simple.jar:$java/metrics-core.jar:$java/snappy-java.jar:$java/servlet-api.jar}
@@ -139,7 +140,7 @@ configure() {
     echo "maxClientCnxns=0"
     echo "4lw.commands.whitelist=*"
     echo "admin.enableServer=false"
-    [[ -z ${ONCEGATE_ZK_CONFIG:-} ]] || echo "$ONCEGATE_ZK_CONFIG"
+    [[ -z ${ONCEGATE_ZK_CONFIG:-} ]] || echo "${ONCEGATE_ZK_CONFIG//%N/$server}"
     ((size == 1)) || for ((peer = 1; peer <= size; peer++)); do
       echo "server.$peer=127.0.0.1:$(quorum_port "$server" "$peer"):$((base + 20 + peer))"
     done
