@@ -70,6 +70,7 @@ async fn one_address_for_three_servers_is_a_warning() {
     let report = examine(&text).await;
 
     report.says("ensemble", "warn", &words);
+    report.says("election", "warn", &["not seen", "doesn't list each server"]);
     assert_eq!(report.code, Some(0));
     let warning = gateway.logged(UNLISTED).await;
     assert_eq!((&warning["listed"], &warning["voters"]), (&1.into(), &3.into()));

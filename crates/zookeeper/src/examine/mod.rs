@@ -129,15 +129,15 @@ impl Examination<'_> {
             return Ok(());
         };
         let (client, terms) = (Arc::clone(&first.client), first.terms);
-        let is_single = self.ensemble(&client).await?;
-        let reports = self.reports().await;
+        let voters = self.ensemble(&client).await?;
+        let reports = self.reports(voters).await;
         self.ticks(&reports, terms);
         self.credentials(&client).await?;
         let size = self.size(&client).await;
         self.quota(&client, size).await?;
         // These come before the root, so that the ensemble's owner hears of all changes at once.
         let heaps = self.memory(&reports, size);
-        self.findings.push(if is_single {
+        self.findings.push(if voters == Some(1) {
             election::of_single_server()
         } else {
             let pace = self.settings.records.as_ref().map(|(_, pace)| pace);

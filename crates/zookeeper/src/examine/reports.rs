@@ -15,8 +15,14 @@ pub(super) enum Word {
     Mntr,
 }
 
-/// One for each listed server and each word.
-pub(super) struct Reports(Vec<Report>);
+pub(super) struct Reports {
+    /// One for each listed server and each word.
+    all: Vec<Report>,
+    /// Whether more servers vote than are listed, as behind one address for all.
+    has_unlisted: bool,
+}
+
+const UNLISTED: &str = "ledger.zookeeper.servers doesn't list each server";
 
 struct Report {
     server: String,
@@ -43,7 +49,7 @@ pub(super) struct Seen<T> {
 
 impl Examination<'_> {
     /// Sends each word to all servers that serve.
-    pub(super) async fn reports(&self) -> Reports {
+    pub(super) async fn reports(&self, voters: Option<usize>) -> Reports {
         let mut reports = Vec::new();
         for word in Word::ALL {
             let mut asked = JoinSet::new();
@@ -61,7 +67,8 @@ impl Examination<'_> {
             reports.extend(asked.join_all().await);
         }
         reports.sort_by(|first, second| first.server.cmp(&second.server));
-        Reports(reports)
+        let listed = self.settings.ensemble.servers.len();
+        Reports { all: reports, has_unlisted: voters.is_some_and(|voters| voters > listed) }
     }
 }
 
@@ -71,7 +78,7 @@ impl Reports {
     /// Reads one thing from each server's response to `word`.
     pub(super) fn read<T>(&self, word: Word, read: impl Fn(&str) -> Option<T>) -> Seen<T> {
         let (mut values, mut lacking) = (Vec::new(), Vec::new());
-        for report in self.0.iter().filter(|report| report.word == word) {
+        for report in self.all.iter().filter(|report| report.word == word) {
             match report.response.text().and_then(&read) {
                 Some(value) => values.push(value),
                 None => lacking.push(report),
@@ -79,7 +86,8 @@ impl Reports {
         }
         // A refusal comes first, because its remedy needs a restart.
         let refusal = lacking.iter().find(|report| report.is_refused());
-        Seen { values, gap: refusal.or(lacking.first()).map(|report| self.gap(report)) }
+        let gap = refusal.or(lacking.first()).map(|report| self.gap(report));
+        Seen { values, gap: gap.or_else(|| self.has_unlisted.then(|| UNLISTED.to_owned())) }
     }
 
     fn gap(&self, Report { server, word, response }: &Report) -> String {
@@ -97,7 +105,8 @@ impl Reports {
 
     /// Names all words that any server refuses, so that the owner restarts the servers only once.
     fn refused_words(&self) -> String {
-        let is_refused = |word: &Word| self.0.iter().any(|it| it.word == *word && it.is_refused());
+        let is_refused =
+            |word: &Word| self.all.iter().any(|it| it.word == *word && it.is_refused());
         Word::ALL.into_iter().filter(is_refused).map(Word::name).collect::<Vec<_>>().join(",")
     }
 
@@ -109,7 +118,7 @@ impl Reports {
             word,
             response: Response::new(text.to_owned()),
         };
-        Self(responses.iter().map(report).collect())
+        Self { all: responses.iter().map(report).collect(), has_unlisted: false }
     }
 }
 

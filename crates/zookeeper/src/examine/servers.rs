@@ -68,8 +68,9 @@ impl Examination<'_> {
         self.serving.retain(|server| !strays.has_left(&server.address));
     }
 
-    /// Reports how many servers there are, and whether one more may fail. Returns whether only one votes.
-    pub(super) async fn ensemble(&mut self, client: &Client) -> Result<bool, Silent> {
+    /// Reports how many servers there are, and whether one more may fail. Returns how many vote, if that
+    /// is known.
+    pub(super) async fn ensemble(&mut self, client: &Client) -> Result<Option<usize>, Silent> {
         let is_standalone = are_standalone(&self.serving);
         let config = client.ensemble().await;
         let Ok(config) = self.answered("ensemble", config)? else {
@@ -79,7 +80,7 @@ impl Examination<'_> {
                 "ensemble",
                 "these credentials may not read /zookeeper/config",
             );
-            return Ok(is_standalone);
+            return Ok(is_standalone.then_some(1));
         };
         let configured = self.settings.ensemble.servers.len();
         let all = voters(&config).len();
@@ -89,7 +90,7 @@ impl Examination<'_> {
             judge_quorum(all, configured, &self.serving)
         };
         self.push(severity, "ensemble", detail);
-        Ok(is_standalone || all == 1)
+        Ok(Some(if is_standalone { 1 } else { all }))
     }
 }
 
