@@ -9,7 +9,7 @@
 #        with one INSERT and one UPDATE for each key, as a middleware sends them. For ZooKeeper, see bare.rs.
 # latency  the time that one gateway adds to a payment, at a steady RATE of new keys per second. Its rounds
 #        last for SECONDS_PER_ROUND, and alternate with shorter ones of the upstream alone. One store runs at a time.
-#        For ZooKeeper, they also alternate with rounds of the bare client.
+#        With ZooKeeper, the bare client sends half of the keys.
 # size   the rate and the memory of one gateway with KEYS stored keys, and with ten times as many. An
 #        import fills each ledger, and an export ends it, so this also measures both sides of a move.
 #        The export also has the keys of the rounds.
@@ -112,16 +112,29 @@ paced() {
   awk -v OFS='\t' -v label="$1" '{ print label, $1, $2, $3 }' "$dir/figures" | tee -a "$dir/all" >&2
 }
 
-# Adds such a round of ZooKeeper's bare client.
-paced_bare() {
-  "$bare" "$(tests/servers/ensemble.sh servers)" "$rate" "$seconds_per_round" paced |
-    awk -v OFS='\t' '{ print "zookeeper bare", $2 * 1e6 / $3, $5, $6 }' | tee -a "$dir/all" >&2
+# Prints the address of the server that has got the most requests on one connection.
+busiest_server() {
+  local server
+  for server in 1 2 3; do
+    tests/servers/ensemble.sh 4lw $server cons | sed -n "s/.*recved=\([0-9]*\).*/\1 $((ONCEGATE_ZK_PORT + server))/p"
+  done | sort -n | awk 'END { print "127.0.0.1:" $2 }'
+}
+
+# paced_with_bare CASE PORT: the gateway and ZooKeeper's bare client each send half of the payments. They run at the
+# same time and at the same server, because the few pauses of the servers in a round decide its 99th percentile.
+paced_with_bare() {
+  local rate=$((rate / 2))
+  "$bare" "$(busiest_server)" "$rate" "$seconds_per_round" paced >"$dir/bare" &
+  paced "$@"
+  wait $!
+  awk -v OFS='\t' -v label="$1 bare" '{ print label, $2 * 1e6 / $3, $5, $6 }' "$dir/bare" | tee -a "$dir/all" >&2
 }
 
 part_latency() {
   local kind round
   # As in production. The collector and the compactions of the tests stop a server for tenths of a second.
   local -x ONCEGATE_ZK_GC=${ONCEGATE_ZK_GC:-G1} ONCEGATE_ZK_HEAP=1g
+  local -x ONCEGATE_ZK_CONFIG=${ONCEGATE_ZK_CONFIG:-snapCount=1000000}
   local -x ONCEGATE_ETCD_FLAGS="$ONCEGATE_ETCD_FLAGS --auto-compaction-retention 5m"
   for kind in "${kinds[@]}"; do
     [[ $kind != zookeeper ]] || build_bare_client
@@ -130,12 +143,13 @@ part_latency() {
     quietly "$program" ledger init --config "$config" >/dev/null
     warm_up "$kind"
     start_gateways 1
+    local send=paced warm_seconds=3
     # Java compiles its code again for the lighter load.
-    seconds_per_round=$([[ $kind == zookeeper ]] && echo "${WARM:-20}" || echo 3) paced warm-up "$first_port"
+    [[ $kind != zookeeper ]] || send=paced_with_bare warm_seconds=${WARM:-20}
+    seconds_per_round=$warm_seconds "$send" warm-up "$first_port"
     for round in $(seq "$rounds"); do
       seconds_per_round=$((seconds_per_round / 10 + 1)) paced "$kind direct" "$upstream"
-      paced "$kind" "$first_port"
-      [[ $kind != zookeeper ]] || paced_bare
+      "$send" "$kind" "$first_port"
     done
     stop_gateways
     destroy_servers
