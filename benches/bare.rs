@@ -77,6 +77,7 @@ async fn prepare(servers: &str) -> (Vec<Client>, Arc<str>) {
 }
 
 /// Starts a task for each key, at its time.
+#[expect(clippy::disallowed_methods, reason = "it sleeps on the main thread, which runs no task")]
 fn paced(client: &Client, root: &Arc<str>, rate: u32, duration: Duration) -> Vec<Worker> {
     let started = Instant::now();
     let offsets = (0..).map(|number| Duration::from_secs(number) / rate);
