@@ -89,10 +89,10 @@ fn a_record_store_limits_the_ledger_to_the_responses_that_may_wait() {
 fn the_nodes_of_others_are_added_and_the_own_keys_count_once() {
     let counters = "zk_znode_count\t800000\nzk_approximate_data_size\t1524000000\n";
     let size = Size { keys: 400_000, record_bytes: USUAL_RECORD_BYTES, ..Size::EMPTY };
-    Case { counters, size, ..EXAMPLE }.says(Ok, "for 3 to 27 s");
+    Case { size, counters, ..EXAMPLE }.says(Ok, "for 3 to 27 s");
     Case { counters, ..EXAMPLE }.says(Warn, "for 5 to 43 s");
     // A ledger can be larger than its setting allows.
-    Case { counters, size, setting: Some(GIB / 2), ..EXAMPLE }.says(Ok, "snapshot of 1585 MB");
+    Case { size, counters, setting: Some(GIB / 2), ..EXAMPLE }.says(Ok, "snapshot of 1585 MB");
 }
 
 #[test]
