@@ -363,7 +363,8 @@ impl Gateway {
         // The tally of a watched request needs its response.
         hang_up::set_ends_call(!route.watched.as_ref().is_some_and(|it| it.watches(request)));
         request.body_mut().limit_pauses(self.0.shared.body_timeout);
-        let answered = route.forward.send(request).await;
+        let caller = comparison.as_ref().and_then(super::watch::Comparison::caller);
+        let answered = route.forward.send(request, caller).await;
         let tap = comparison.and_then(|comparison| comparison.answered(&answered));
         let mut response = answered.map_err(unkeyed)?;
         let status = response.status();

@@ -20,6 +20,8 @@ use std::{
     },
 };
 
+use oncegate_core::domain::Scope;
+
 /// Must be opened before the first byte of an attempt is sent.
 ///
 /// Clones share their state. The [`Hold`](super::Hold) keeps one, so that it knows how to end the
@@ -28,7 +30,13 @@ use std::{
 pub struct Gate {
     state: Arc<State>,
     lease: Option<Arc<dyn Lease>>,
+    caller: CallerTag,
 }
+
+/// Tells callers apart, for the choice of a server. The default stands for a route with only one caller.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct CallerTag(pub u64);
 
 #[derive(Debug, Default)]
 struct State {
@@ -53,12 +61,33 @@ pub trait Lease: fmt::Debug + Send + Sync {
 #[error("the lease on the key is over")]
 pub struct Lapsed;
 
+// === impl CallerTag ===
+
+impl From<Scope> for CallerTag {
+    fn from(scope: Scope) -> Self {
+        Self(u64::from_le_bytes(std::array::from_fn(|at| scope.as_bytes()[at])))
+    }
+}
+
 // === impl Gate ===
 
 impl Gate {
     /// Creates a gate that opens only while `lease` runs. Without a lease it always opens.
     pub fn new(lease: Option<Arc<dyn Lease>>) -> Self {
-        Self { state: Arc::default(), lease }
+        Self { state: Arc::default(), lease, caller: CallerTag::default() }
+    }
+
+    /// Returns a clone for the sender, which also names the caller. A request extension of its own would cost
+    /// each payment an allocation.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_caller(&self, caller: CallerTag) -> Self {
+        Self { caller, ..self.clone() }
+    }
+
+    #[doc(hidden)]
+    pub fn caller(&self) -> CallerTag {
+        self.caller
     }
 
     /// Returns this gate with another lease, for example after the attempt has taken its lock again. The gate
@@ -72,7 +101,7 @@ impl Gate {
     /// `self`, but `shut` on either gate shuts both.
     pub fn another(&self) -> Self {
         let state = State { first: Some(Arc::clone(self.first())), ..State::default() };
-        Self { state: Arc::new(state), lease: self.lease.clone() }
+        Self { state: Arc::new(state), lease: self.lease.clone(), caller: self.caller }
     }
 
     /// Opens the gate. Must be called right before the first byte is written, because from then on

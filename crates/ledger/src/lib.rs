@@ -63,7 +63,7 @@ pub use self::{
     finding::{Finding, Severity},
     following::Following,
     freeze::frozen,
-    gate::{Gate, Lapsed, Lease},
+    gate::{CallerTag, Gate, Lapsed, Lease},
     hold::{End, Ended, Held, Hold, LockPlace, Observer},
     id::{Creation, IdGuard, WrongLedger},
     key_rules::{

@@ -12,7 +12,7 @@ use oncegate_core::{
     boxed,
     telemetry::{Chain, trace::Trace},
 };
-use oncegate_ledger::Gate;
+use oncegate_ledger::{CallerTag, Gate};
 use oncegate_tower::call::UpstreamError;
 use tokio::time::Instant;
 use tower::Service;
@@ -46,17 +46,19 @@ impl Forward {
         &self.upstream
     }
 
-    /// Does the same as [`call`](Service::call), with no allocation for the future.
+    /// Does the same as [`call`](Service::call), with no allocation for the future. `watched` is the caller of
+    /// a payment in shadow mode.
     pub(in crate::gateway) async fn send(
         &self,
         request: &mut Request<RequestBody>,
+        watched: Option<CallerTag>,
     ) -> Result<Response<UpstreamBody>, UpstreamError> {
         let upstream = &*self.upstream;
         let started = Instant::now();
         let trace = request.extensions_mut().remove::<Trace>().unwrap_or_default();
         let span = trace.call(upstream.name());
         span.propagate(request.headers_mut());
-        let answered = upstream.forward_with(request, Surplus::Dropped).await;
+        let answered = upstream.forward_with(request, Surplus::Dropped, watched).await;
         match &answered {
             Ok(response) => span.answered(response.status()),
             Err(error) => span.failed(error.label()),
@@ -80,7 +82,7 @@ impl Service<Request<RequestBody>> for Forward {
         // The layer also passes on requests that it doesn't protect.
         hang_up::set_ends_call(request.extensions().get::<Gate>().is_none());
         let forward = self.clone();
-        boxed(|| async move { forward.send(&mut request).await })
+        boxed(|| async move { forward.send(&mut request, None).await })
     }
 }
 

@@ -3,6 +3,7 @@
 use http::{HeaderMap, Response, StatusCode};
 use http_body::Body;
 use oncegate_core::domain::NextHop;
+use oncegate_ledger::CallerTag;
 use oncegate_tower::{
     arbiter::Disposition,
     call::{NotSentByBalancer, UpstreamError},
@@ -15,7 +16,7 @@ use tokio::time::Instant;
 use super::{
     Watched,
     copy::BodyCopy,
-    run::{Run, WatchedResult},
+    run::{Caller, Run, WatchedResult},
 };
 
 /// Compares a forwarded request with earlier ones when dropped, also if its client has left.
@@ -34,6 +35,14 @@ struct PendingResponse {
 impl Comparison {
     pub(super) fn of(run: Run) -> Self {
         Self(Some(run))
+    }
+
+    /// `None` if the request names no caller, or if only a verifier can name it.
+    pub(in crate::gateway) fn caller(&self) -> Option<CallerTag> {
+        match &self.0.as_ref()?.caller {
+            Caller::Known(Ok(payer)) => Some(payer.scope.into()),
+            Caller::Known(Err(_)) | Caller::Unverified(_) => None,
+        }
     }
 
     /// Returns a tap that must see the body of the response, unless the head decides.

@@ -1,5 +1,6 @@
 //! Which address a request tries next, and how lookups change the choice.
 
+mod errors;
 mod outliers;
 
 use std::{
@@ -70,16 +71,16 @@ fn known_to(known: &KnownAddresses) -> Vec<u8> {
 async fn an_address_that_refused_a_connection_comes_last_for_a_second() {
     for balance in [Balance::RoundRobin, Balance::LeastRequests] {
         let endpoints = Endpoints { balance, ..endpoints(2) };
-        let one = endpoints.pick(&[], true).unwrap();
-        let two = endpoints.pick(&[Arc::clone(&one)], true).unwrap();
+        let one = endpoints.pick(&[], true, None).unwrap();
+        let two = endpoints.pick(&[Arc::clone(&one)], true, None).unwrap();
         let is_next = |tried: &[&Arc<Address>], wanted: &Arc<Address>| {
             let tried: Vec<_> = tried.iter().map(|&it| Arc::clone(it)).collect();
-            Arc::ptr_eq(&endpoints.pick(&tried, true).unwrap(), wanted)
+            Arc::ptr_eq(&endpoints.pick(&tried, true, None).unwrap(), wanted)
         };
         one.refused();
         for _ in 0..4 {
             assert!(is_next(&[], &two) && is_next(&[&two], &one));
-            assert!(endpoints.pick(&[Arc::clone(&one), Arc::clone(&two)], true).is_none());
+            assert!(endpoints.pick(&[Arc::clone(&one), Arc::clone(&two)], true, None).is_none());
         }
         advance(Duration::from_secs(1)).await;
         assert_ne!(is_next(&[], &one), is_next(&[], &one));
@@ -138,7 +139,7 @@ async fn a_request_waits_for_the_first_lookup_also_beyond_the_connect_timeout() 
         Ok(sockets(&[1]))
     });
     let started = Instant::now();
-    assert!(found.next(&[], true, far).await.is_some());
+    assert!(found.next(&[], true, None, far).await.is_some());
     assert_eq!(started.elapsed(), slow);
 
     let failed = Endpoints::with_lookup(&settings, &connector(&settings), move |_| async move {
@@ -146,13 +147,13 @@ async fn a_request_waits_for_the_first_lookup_also_beyond_the_connect_timeout() 
         Err(io::Error::other("no such name"))
     });
     let started = Instant::now();
-    assert!(failed.next(&[], true, far).await.is_none());
+    assert!(failed.next(&[], true, None, far).await.is_none());
     assert_eq!(started.elapsed(), slow);
 
     let hanging = Endpoints::with_lookup(&settings, &connector(&settings), |_| pending());
     for (deadline, wait) in [(far, limit), (Instant::now() + limit + slow, slow)] {
         let started = Instant::now();
-        assert!(hanging.next(&[], true, deadline).await.is_none());
+        assert!(hanging.next(&[], true, None, deadline).await.is_none());
         assert_eq!(started.elapsed(), wait);
     }
 }
@@ -168,7 +169,9 @@ async fn the_lookups_end_with_the_upstream() {
             Ok(sockets(&[1]))
         }
     });
-    assert!(endpoints.next(&[], true, Instant::now() + Duration::from_secs(1)).await.is_some());
+    assert!(
+        endpoints.next(&[], true, None, Instant::now() + Duration::from_secs(1)).await.is_some()
+    );
     assert!(timeout(Duration::from_mins(1), ended.recv()).await.is_err());
     drop(endpoints);
     assert_eq!(timeout(Duration::from_secs(1), ended.recv()).await, Ok(None));
@@ -178,7 +181,7 @@ async fn the_lookups_end_with_the_upstream() {
 fn in_use(endpoints: &Endpoints, is_keyed: bool) -> usize {
     let mut seen: Vec<Arc<Address>> = Vec::new();
     for _ in 0..20 {
-        seen.extend(endpoints.pick(&[], is_keyed).filter(|address| !address.is_among(&seen)));
+        seen.extend(endpoints.pick(&[], is_keyed, None).filter(|address| !address.is_among(&seen)));
     }
     seen.len()
 }
@@ -198,7 +201,7 @@ fn silence_all(endpoints: &Endpoints, addresses: &[Arc<Address>]) {
 #[tokio::test(start_paused = true)]
 async fn five_calls_without_an_answer_take_an_address_out_for_longer_each_time() {
     let endpoints = endpoints(2);
-    let address = endpoints.pick(&[], true).unwrap();
+    let address = endpoints.pick(&[], true, None).unwrap();
     silence(&endpoints, &address, 4);
     address.answered();
     silence(&endpoints, &address, 4);
@@ -231,7 +234,7 @@ async fn at_most_half_of_the_addresses_are_taken_out() {
     let settings = settings(&["payments.internal"]);
     let look_up = async |_| Ok(sockets(&[1, 2, 3, 4]));
     let endpoints = Endpoints::with_lookup(&settings, &connector(&settings), look_up);
-    endpoints.next(&[], true, Instant::now() + Duration::from_secs(1)).await.unwrap();
+    endpoints.next(&[], true, None, Instant::now() + Duration::from_secs(1)).await.unwrap();
     let all = endpoints.known.read().all.clone();
     silence_all(&endpoints, &all);
     let now = Instant::now();
@@ -302,7 +305,8 @@ async fn an_ejected_address_gets_the_requests_that_no_other_can_take() {
     let endpoints = endpoints(2);
     let all = endpoints.known.read().all.clone();
     silence(&endpoints, &all[0], 5);
-    let next = |tried: &[Arc<Address>]| endpoints.pick(tried, true).map(|address| address.socket);
+    let next =
+        |tried: &[Arc<Address>]| endpoints.pick(tried, true, None).map(|address| address.socket);
     assert_eq!(next(&[]), Some(all[1].socket));
     assert_eq!(next(&all[1..]), Some(all[0].socket));
     all[1].health.checked(false);
