@@ -48,6 +48,11 @@ async fn duplicates_run_and_are_counted() {
     let counts = [("requests", 7), ("duplicates", 2), ("mismatches", 1)];
     counted(&gateway, &counts).await;
     counted(&gateway, &[("without_key", 1), ("without_scope", 1)]).await;
+    for (index, kind) in [(5, "without_key"), (6, "without_scope")] {
+        let line = gateway.logged_where(kind, |event| event["kind"] == kind).await;
+        assert_eq!(line["request_id"].as_str(), upstream.all()[index].header("x-request-id"));
+        assert_eq!(line["client"], "127.0.0.1");
+    }
     for received in upstream.all() {
         assert_eq!(received.header("idempotency-attempt"), None);
         assert_eq!(received.header("idempotency-fencing-token"), None);

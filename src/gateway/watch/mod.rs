@@ -21,9 +21,9 @@ use oncegate_tower::{
     watch::Tally,
 };
 
+pub(super) use self::response::Comparison;
 use self::{
     copy::BodyCopy,
-    response::Comparison,
     run::{Caller, Counted, Run, WatchedResult},
 };
 use super::proxy::RequestBody;
@@ -41,6 +41,13 @@ pub(super) struct Watched {
     by_bytes: ByteCounter,
     /// How long protection would wait for a whole response.
     timeout: Duration,
+}
+
+/// What a request lacks, so that protection would refuse it.
+#[derive(Clone, Copy)]
+enum Missing {
+    Key,
+    Scope,
 }
 
 // === impl Watched ===
@@ -86,7 +93,7 @@ impl Watched {
         }
         let key = in_header(headers, settings);
         if let Err(lack) = &key {
-            self.count(|counts| counts.without_key += 1);
+            self.lacks(Missing::Key, request_id, client);
             counted = (lack.reason == Reason::KeyMissing).then_some(Counted::WithoutKey)?;
         }
         let caller = if settings.verifier.is_some() {
@@ -96,7 +103,7 @@ impl Watched {
             Caller::Known(Payer::with_claims(headers, request.extensions(), claims, settings))
         };
         if matches!(caller, Caller::Known(Err(_))) && counted == Counted::Request {
-            self.count(|counts| counts.without_scope += 1);
+            self.lacks(Missing::Scope, request_id, client);
             return None;
         }
         // Protected requests need the memory more.
@@ -125,6 +132,30 @@ impl Watched {
         let (route, request_id) = (&*self.settings.route, request_id.as_str());
         self.tally.note(route, Observed::WouldRefuse);
         tracing::info!(route, request_id, reason, "protection would have refused a request");
+    }
+
+    /// Counts such a request, and logs it so that an operator can find its client.
+    fn lacks(&self, missing: Missing, request_id: &RequestId, client: Option<IpAddr>) {
+        let kind = match missing {
+            Missing::Key => {
+                self.count(|counts| counts.without_key += 1);
+                "without_key"
+            }
+            Missing::Scope => {
+                self.count(|counts| counts.without_scope += 1);
+                "without_scope"
+            }
+        };
+        let route = &*self.settings.route;
+        if self.tally.log_limit(route, kind).allows_line() {
+            tracing::info!(
+                route,
+                request_id = request_id.as_str(),
+                client = client.map(display),
+                kind,
+                "a request ran without a valid key or caller; protection would have refused it"
+            );
+        }
     }
 
     fn count(&self, add: impl FnOnce(&mut RouteCounts)) {

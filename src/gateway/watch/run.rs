@@ -19,7 +19,7 @@ use oncegate_tower::{
 use tokio::time::Instant;
 use tracing::field::display;
 
-use super::{TARGET, Watched, copy::BodyCopy};
+use super::{Missing, TARGET, Watched, copy::BodyCopy};
 
 /// A request that was forwarded.
 pub(super) struct Run {
@@ -170,7 +170,7 @@ impl Run {
             return Ok(key);
         }
         if reason == Some(Reason::Unverified) {
-            self.watched.count(|counts| counts.without_scope += 1);
+            self.watched.lacks(Missing::Scope, &self.request_id, self.client);
             return Err(Stopped);
         }
         if self.counted == Counted::Not {
@@ -178,7 +178,7 @@ impl Run {
         }
         self.counted = Counted::Request;
         if let Some(reason) = reason {
-            self.watched.count(|counts| counts.without_key += 1);
+            self.watched.lacks(Missing::Key, &self.request_id, self.client);
             self.counted =
                 (reason == Reason::KeyMissing).then_some(Counted::WithoutKey).ok_or(Stopped)?;
         }
@@ -188,7 +188,7 @@ impl Run {
     /// `None` for a request without a key that names no caller.
     fn count_caller(&self, payer: Result<Payer, Lack>) -> Result<Option<Payer>, Stopped> {
         if payer.is_err() && self.counted == Counted::Request {
-            self.watched.count(|counts| counts.without_scope += 1);
+            self.watched.lacks(Missing::Scope, &self.request_id, self.client);
             return Err(Stopped);
         }
         Ok(payer.ok())

@@ -7,12 +7,15 @@ use oncegate_ledger::Observed;
 use super::keyed_route::KeyedRoute;
 use crate::{
     arbiter::{Attempt, Disposition, Execution, KeyedCall, Refusal, Verdict},
-    watch::{Asked, AskedDigest, RunDigest},
+    watch::{Asked, AskedDigest, RunDigest, Tally},
 };
+
+const TARGET: &str = "oncegate::gateway::watch";
 
 /// Reports a run when dropped, because an attempt that is aborted may have run, too.
 pub(super) struct Running<'a> {
     digest: Option<Digests>,
+    call: &'a KeyedCall,
     route: &'a KeyedRoute,
 }
 
@@ -53,10 +56,10 @@ pub(super) fn count_if_stopped<L>(verdict: &Verdict<L>, route: &KeyedRoute) {
 // === impl Running ===
 
 impl<'a> Running<'a> {
-    pub(super) fn new(call: &KeyedCall, attempt: &Attempt, route: &'a KeyedRoute) -> Self {
+    pub(super) fn new(call: &'a KeyedCall, attempt: &Attempt, route: &'a KeyedRoute) -> Self {
         // The first attempt has reported the key of a later one.
         let is_new = attempt.number == 1 && !call.key.is_keyless();
-        Self { digest: is_new.then(|| digest(call, route)).flatten(), route }
+        Self { digest: is_new.then(|| digest(call, route)).flatten(), call, route }
     }
 
     pub(super) fn end<L>(mut self, execution: Execution<L>) -> Execution<L> {
@@ -71,6 +74,25 @@ impl<'a> Running<'a> {
         self.digest = self.digest.filter(|_| ran);
         execution
     }
+
+    /// Counts and names a request that repeats an equal one with another key. Its id leads an operator to the
+    /// order, which must not be in the log.
+    fn report_repeated(&self, tally: &Tally) {
+        let (route, kind) = (&*self.route.settings.route, Observed::EqualWithOtherKey);
+        let new = || (tally.counter(route, kind), tally.log_limit(route, kind.member()));
+        let (counter, log_limit) = self.route.repeated.get_or_init(new);
+        counter.fetch_add(1, Ordering::Relaxed);
+        if log_limit.allows_line() {
+            tracing::info!(
+                target: TARGET,
+                route,
+                request_id = &*self.call.origin.request_id,
+                key_id = %self.call.used_previous().unwrap_or(self.call).key,
+                kind = kind.member(),
+                "an equal request of this caller ran in the minute before"
+            );
+        }
+    }
 }
 
 impl Drop for Running<'_> {
@@ -81,8 +103,7 @@ impl Drop for Running<'_> {
                 tally.ran(route, run);
             }
             if digest.asked.is_some_and(|asked| tally.repeats(asked)) {
-                let counter = || tally.counter(route, Observed::EqualWithOtherKey);
-                self.route.repeated.get_or_init(counter).fetch_add(1, Ordering::Relaxed);
+                self.report_repeated(tally);
             }
         }
     }

@@ -10,6 +10,7 @@ use oncegate_core::{domain::NextHop, telemetry::RouteMetrics};
 use super::{
     Attempts, ByteCounter, Protection, Recovery, Shared, graphql::GraphqlNotice, held_back,
 };
+use crate::watch::LogLimit;
 
 /// What all requests of a route need. Behind one pointer, because each request clones the service.
 #[derive(Debug)]
@@ -24,8 +25,8 @@ pub(super) struct KeyedRoute {
     pub(super) graphql: GraphqlNotice,
     /// The tally's counter of stopped duplicates, from the first one on.
     pub(super) stopped: OnceLock<Arc<AtomicU64>>,
-    /// The same for requests that repeat an equal one with another key.
-    pub(super) repeated: OnceLock<Arc<AtomicU64>>,
+    /// The same for requests that repeat an equal one with another key, with the limit on their log lines.
+    pub(super) repeated: OnceLock<(Arc<AtomicU64>, Arc<LogLimit>)>,
     pub(super) held_back: held_back::Counters,
     /// `None` outside a gateway.
     pub(super) attempts: Option<Arc<Attempts>>,

@@ -3,6 +3,7 @@
 
 mod equal;
 mod held;
+mod log_limit;
 mod recent;
 mod results;
 mod rows;
@@ -11,6 +12,7 @@ mod tally;
 
 pub use self::{
     equal::Asked,
+    log_limit::LogLimit,
     rows::{Row, Table},
     summary::Summary,
     tally::Tally,

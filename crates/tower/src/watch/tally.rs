@@ -24,6 +24,7 @@ use tokio::{
 use super::{
     equal::{Asked, AskedDigest, EqualRuns},
     held::HeldBack,
+    log_limit::{LogLimit, LogLimits},
     recent::{RecentRuns, RunDigest, Unscoped},
     results::Results,
     rows::{DayCounts, Row},
@@ -51,6 +52,8 @@ struct Inner {
     held_back: Mutex<BTreeMap<String, Arc<HeldBack>>>,
     /// The same for successes and failures, also of watched routes.
     results: Mutex<BTreeMap<String, Arc<Results>>>,
+    /// They are renewed with each deferred write.
+    log_limits: LogLimits,
     /// Keeps older counts from replacing newer ones.
     storing: Semaphore,
 }
@@ -90,6 +93,7 @@ impl Tally {
             deferred: Mutex::default(),
             held_back: Mutex::default(),
             results: Mutex::default(),
+            log_limits: LogLimits::default(),
             storing: Semaphore::new(1),
         }));
         let (changed, counting) = (Arc::clone(&tally.0.changed), Arc::downgrade(&tally.0));
@@ -101,6 +105,7 @@ impl Tally {
                 if Instant::now() >= due {
                     due = Instant::now() + DEFERRED_INTERVAL;
                     tally.count_deferred();
+                    tally.0.log_limits.renew();
                 }
                 if !has_changed {
                     continue;
@@ -179,6 +184,12 @@ impl Tally {
         Arc::clone(self.0.deferred.lock().entry(entry).or_default())
     }
 
+    /// The limit on a route's log lines about the requests that the report counts as `kind`.
+    #[doc(hidden)]
+    pub fn log_limit(&self, route: &str, kind: &'static str) -> Arc<LogLimit> {
+        self.0.log_limits.of(route, kind)
+    }
+
     pub fn digest(&self, request: Unscoped<'_>, scope: Scope, id: KeyId) -> RunDigest {
         self.0.recent.digest(request, scope, id)
     }
@@ -224,6 +235,7 @@ impl Tally {
     #[doc(hidden)]
     pub async fn flush(&self) {
         self.count_deferred();
+        self.0.log_limits.report();
         timeout(FLUSH_TIMEOUT, self.store()).await.ok();
     }
 
