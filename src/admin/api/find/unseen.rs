@@ -42,7 +42,7 @@ impl Unseen {
         for (verdict, what) in [
             (
                 Verdict::Nameless,
-                "Some keys have no name, because they were erased or stored without `store_key: always`",
+                "Some keys have no name, because they were erased, stored in shadow mode, or stored without `store_key: always`",
             ),
             (Verdict::Encrypted, "Some keys are encrypted with a secret that this gateway lacks"),
             (

@@ -57,7 +57,7 @@ async fn a_search_lists_each_match_once_and_counts_the_keys_without_a_name() {
         "complete": true, "seen": 2, "unseen": [], "paid": 0, "redirected": 0, "near": [], "more_near": false,
         "groups": [{
             "reference": null, "value": "\"order-1\"", "ids": [id(1), id(2)],
-            "paid": 0, "redirected": 0, "may_have_run": 2,
+            "paid": 0, "redirected": 0, "may_have_run": 2, "successes": {},
         }],
     });
     assert_eq!(end, wanted);
