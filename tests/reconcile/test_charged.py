@@ -4,7 +4,7 @@ from script import charged
 from written import Written, at
 
 
-class Charged(Written):
+class WithList(Written):
     def compare(self, out: str = "result", **options: str) -> None:
         self.rows.sort(key=lambda row: row[2])
         self.run_script("", **{"out": out, "rows": str(len(self.rows))} | options)
@@ -13,6 +13,8 @@ class Charged(Written):
         rows = charged(self.folder, *folders or ["result"]).files["charged"]
         return {row["reference"].lstrip("'"): row["charged"] for row in rows}
 
+
+class Charged(WithList):
     def test_a_charge_that_only_the_provider_has_is_listed(self) -> None:
         self.key("0300", 2, status=500)
         self.key("never", 3, status=500)
@@ -94,3 +96,22 @@ class Charged(Written):
             result = charged(self.folder, "shop", other)
             self.assertEqual((result.code, result.files), (1, {}))
             self.assertIn(reason, result.output)
+
+    def test_slow_payments_do_not_extend_the_export_beyond_its_rows(self) -> None:
+        for n in range(5):
+            self.key(f"early{n}", -700 + n, status=201)
+            self.row(f"early{n}", -700 + n)
+            self.key(f"slow{n}", 700 + n, status=201)
+            self.row(f"slow{n}", 310 + n)
+        self.compare(**{"request-timeout": "600"})
+        self.assertEqual(self.listed(), {"0100": "yes", "0200": "maybe"})
+
+    def test_a_slow_payment_makes_no_402_after_the_export_look_filtered(self) -> None:
+        for n in range(5):
+            self.key(f"later{n}", 700 + n, status=201)
+            self.row(f"later{n}", 700 + n)
+        self.key("slow", 1100, status=201)
+        self.row("slow", 690)
+        self.key("refused", 900, status=402)
+        self.compare(**{"request-timeout": "600"})
+        self.assertEqual(self.listed(), {"0100": "yes"})

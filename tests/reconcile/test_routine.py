@@ -40,11 +40,14 @@ ERRORS = [
     Fate(500, provider="paid", pays_again=True),
     Fate(0, "paid", "paid"),
 ]
-# Exports one source's payments of the time that the routine asks for.
+# Exports one source's payments of the time that the routine asks for. Then the open transactions
+# commit, and it counts at the source.
 COMPARE = """#!/bin/sh
 set -e
-awk -F, 'NR == 1 || ($3 >= ENVIRON["EXPORT_FROM"] && $3 < ENVIRON["EXPORT_UNTIL"])' {0}.all >{0}.csv
-python3 -B {1} {0}.csv --rows $(($(wc -l <{0}.csv) - 1)) "$@"
+in_time='$3 >= ENVIRON["EXPORT_FROM"] && $3 < ENVIRON["EXPORT_UNTIL"]'
+awk -F, "NR == 1 || ($in_time)" {0}.all >{0}.csv
+cat uncommitted >>{0}.all
+python3 -B {1} {0}.csv --rows "$(awk -F, "$in_time" {0}.all | wc -l)" "$@"
 """
 
 
@@ -56,6 +59,10 @@ class Api(ThreadingHTTPServer):
         self.runs: Counter[str] = Counter()
         self.charged_behind_error: set[str] = set()
 
+    def row(self, key: str, order: str, status: str) -> str:
+        now = datetime.fromtimestamp(time.time() + self.seconds_ahead, UTC)
+        return f"pay-{key},{order},{now:%Y-%m-%dT%H:%M:%SZ},{status},"
+
 
 class Handler(BaseHTTPRequestHandler):
     server: Api
@@ -63,11 +70,10 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         api, fate, key = self.server, self.server.fate, self.headers["Idempotency-Key"]
         order = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["order"]
-        now = datetime.fromtimestamp(time.time() + api.seconds_ahead, UTC)
         api.runs[key] += 1
         for source, status in (("shop", fate.shop), ("provider", fate.provider)):
             if status:
-                api.rows[source].append(f"pay-{key},{order},{now:%Y-%m-%dT%H:%M:%SZ},{status},")
+                api.rows[source].append(api.row(key, order, status))
         if fate.provider == "paid" and fate != PAID:
             api.charged_behind_error.add(order)
         if fate.status:
@@ -79,7 +85,9 @@ class Handler(BaseHTTPRequestHandler):
         pass
 
 
-class Routine(WithGateway):
+class WithRoutine(WithGateway):
+    timeout_seconds = 30
+
     def setUp(self) -> None:
         super().setUp()
         self.api = self.enterContext(Api())
@@ -96,8 +104,10 @@ class Routine(WithGateway):
             "PATH": f"{self.folder}:{os.environ['PATH']}",
             "PYTHONDONTWRITEBYTECODE": "1",
         }
-        self.serve(self.api, CONFIG, timeout_seconds=30)
-        options = [f"--{name}={it}" for name, it in OPTIONS.items() if name not in ("keys", "out")]
+        self.serve(self.api, CONFIG, self.timeout_seconds)
+        (self.folder / "uncommitted").touch()
+        named = OPTIONS | {"request-timeout": str(self.timeout_seconds)}
+        options = [f"--{name}={it}" for name, it in named.items() if name not in ("keys", "out")]
         for source in self.api.rows:
             script = self.folder / f"{source}.sh"
             script.write_text(COMPARE.format(source, shlex.join([str(SCRIPT), *options])))
@@ -145,6 +155,14 @@ class Routine(WithGateway):
         rows = (row for path in self.lists() for row in table(path))
         return [row["reference"].lstrip("'") for row in rows if row["charged"] == charged]
 
+    def sell_quickly(self, count: int, seconds_apart: int) -> None:
+        for _ in range(count):
+            order = f"order-{len(self.api.runs)}"
+            self.pay(order, order, PAID)
+            self.advance(seconds_apart)
+
+
+class Routine(WithRoutine):
     def test_three_days_of_errors_give_each_hidden_charge_once_and_few_others(self) -> None:
         errors, self.fates = self.fates, cycle([PAID])
         self.sell(hours=1)
@@ -222,3 +240,42 @@ class Routine(WithGateway):
         self.assertEqual(self.routine().returncode, 0)
         [row] = table(self.lists()[0].with_name("shop") / "check.csv")
         self.assertEqual(row["why"], "no row, and this run had no --write-absent")
+
+    def test_a_payment_that_commits_between_the_export_and_its_count_lists_no_other(self) -> None:
+        self.sell_quickly(5, 60)
+        self.sell(hours=2)
+        self.sell_quickly(20, 60)
+        (self.folder / "uncommitted").write_text(self.api.row("open", "open", "paid") + "\n")
+        self.advance(2)
+        self.assertEqual(self.routine().returncode, 0)
+        self.assertCountEqual(self.listed("yes"), self.api.charged_behind_error)
+        self.assertEqual(self.listed("maybe"), [])
+
+
+class LongTimeout(WithRoutine):
+    timeout_seconds = 600
+
+    def test_a_charge_after_the_end_of_the_export_is_on_the_next_list(self) -> None:
+        self.sell_quickly(20, 60)
+        self.pay("stalled", "stalled", Fate(502))
+        self.advance(30)
+        self.sell_quickly(26, 30)
+        self.advance(60)
+        # The server charges after 14.5 minutes, and the routine runs one minute later.
+        self.api.rows["provider"].append(self.api.row("stalled", "stalled", "paid"))
+        self.advance(60)
+        for _ in range(2):
+            self.assertEqual(self.routine().returncode, 0)
+            self.sell_quickly(15, 60)
+        self.assertEqual(self.listed("yes") + self.listed("maybe"), ["stalled"])
+
+    def test_only_the_keys_that_the_export_does_not_cover_get_maybe(self) -> None:
+        self.sell_quickly(20, 60)
+        self.pay("charged", "charged", Fate(500, provider="paid"))
+        self.pay("unpaid", "unpaid", Fate(500))
+        self.sell_quickly(10, 60)
+        self.pay("uncovered", "uncovered", Fate(500))
+        self.sell_quickly(19, 60)
+        self.assertEqual(self.routine().returncode, 0)
+        self.assertCountEqual(self.listed("yes"), self.api.charged_behind_error)
+        self.assertEqual(self.listed("maybe"), ["uncovered"])
