@@ -44,6 +44,24 @@ class Charged(WithList):
             self.listed(), dict.fromkeys(("0100", "twice", "one-id", "soft-decline"), "yes")
         )
 
+    def test_the_fee_or_conversion_of_a_retry_is_no_certain_charge(self) -> None:
+        # The seconds of the retry's key, of its payment, and of its further rows.
+        retries = {"quick": (11, 10, 11), "slow": (35, 20, 34), "late-fee": (14, 13, 25)}
+        for order, (done, paid, further) in (retries | {"twice": (20, 19, 19)}).items():
+            self.key(order, 10, status=500)
+            self.key(order, done, status=201)
+            self.row(order, paid)
+            for currency in ("USD", "EUR"):
+                self.row(order, further, payment=f"{order}-{currency}")
+        self.row("twice", 9, payment="first")
+        self.key("stalled", 10)
+        self.row("stalled", 30, payment="stall")
+        self.key("stalled", 200, status=201)
+        self.row("stalled", 200)
+        self.compare()
+        certain = dict.fromkeys(("0100", "twice", "stalled"), "yes")
+        self.assertEqual(self.listed(), certain | dict.fromkeys(retries, "maybe"))
+
     def test_another_step_of_the_order_explains_no_payment(self) -> None:
         self.key("created", 8, status=201)
         self.key("cancelled", 12, status=200, request={"method": "POST", "path": "/cancel"})
