@@ -66,7 +66,7 @@ def remove(folder: Path) -> None:
 def write(
     folder: Path,
     verdicts: dict[Key, Verdict],
-    evidence: Evidence,
+    evidence: Evidence | None,
     response: Response,
     absent_files: list[str],
 ) -> None:
@@ -81,7 +81,8 @@ def write(
             case Absent():
                 absent[absent_file(key)].append(attempt)
             case Check(why):
-                rows = dict.fromkeys(f"{e.row.id} ({e.row.status})" for e in evidence.of(key))
+                events = evidence.of(key) if evidence else []
+                rows = dict.fromkeys(f"{e.row.id} ({e.row.status})" for e in events)
                 facts = [as_text(key.reference), as_text(" ".join(list(rows)[:10]))]
                 # `resolve` refuses this status, and `release` refuses a row with any status.
                 check.append([*attempt, "?", "", why, *facts, str(key.status or "")])

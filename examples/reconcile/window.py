@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from math import inf
 
 from errors import Refused
-from keys import Key, seconds, utc
+from keys import MARGIN_SECONDS, MIN_CONTROLS, Key, seconds, utc
 
 # That of `retention.completed`, for a list without a completed key.
 DEFAULT_RETENTION_SECONDS = 24 * 3600
@@ -22,12 +22,17 @@ class Window:
     def is_whole_list(self) -> bool:
         return (self.start, self.end) == (-inf, inf)
 
-    def select(self, keys: list[Key], route: str) -> list[Key]:
+    def select(self, keys: list[Key], route: str, source_rows: int | None) -> list[Key]:
         """The route's keys in this window."""
         own = [key for key in keys if key.route == route]
         if self.start > self.end:
             raise Refused(f"--from, {utc(self.start)}, is later than --until; check the clock")
         if not own:
+            # After a day without payments, all keys have expired. A mistyped route looks the same,
+            # so there must be no payment, and no key that the right route would have to judge.
+            open_keys = (key for key in keys if key.is_spoiled or key.state == "in_progress")
+            if source_rows == 0 and not any(self.start <= it.since < self.end for it in open_keys):
+                return []
             raise Refused(f"the list has no key of the route {route!r}; check --route")
         listed = min(key.listed for key in own)
         # An age is in whole seconds.
@@ -38,6 +43,14 @@ class Window:
             )
         return [key for key in own if self.start <= key.since < self.end]
 
+    def is_quiet(self, keys: list[Key], route: str) -> bool:
+        """Whether even a correct export of this time can have too few controls."""
+        own = [key for key in keys if key.route == route]
+        start, end = self.start - MARGIN_SECONDS, self.end + MARGIN_SECONDS
+        paid = {it.reference or it.id for it in own if it.has_succeeded and start <= it.since < end}
+        retried = {key.reference for key in own if not key.has_succeeded}
+        return self.end < inf and len(paid - retried) < MIN_CONTROLS
+
     def gap(self, keys: list[Key], route: str) -> str | None:
         """Describes the part of the window whose stored 5xx had expired before the list."""
         own = [key for key in keys if key.route == route]
@@ -46,7 +59,7 @@ class Window:
         retention = min((key.expires - key.since for key in samples), default=inf)
         if retention == inf:
             retention = DEFAULT_RETENTION_SECONDS
-        oldest = max(key.listed for key in own) - retention
+        oldest = max((key.listed for key in own), default=-inf) - retention
         if not -inf < self.start < oldest:
             return None
         return (

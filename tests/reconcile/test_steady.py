@@ -58,6 +58,34 @@ class Steady(Written):
         result = charged(self.folder, "result")
         self.assertEqual((result.code, result.files), (0, {"charged": []}))
 
+    def test_a_night_without_payments_gives_an_empty_list(self) -> None:
+        night = {"from": at(1000), "until": at(9000), "rows": "0"}
+        self.rows.clear()
+        # In the second round, the keys of the last payments have expired.
+        for _ in range(2):
+            self.assertEqual(self.run_script(**night).code, 0)
+            self.assertEqual(charged(self.folder, "result").files, {"charged": []})
+            self.keys.clear()
+        self.key("lost", 2000, status=500)
+        self.assert_refused(self.run_script(**night, route="chargse"), "no key of the route")
+
+    def test_each_error_of_a_quiet_night_gets_maybe(self) -> None:
+        night = {"from": at(1000), "until": at(9000)}
+        self.rows.clear()
+        lost = self.key("lost", 2000, status=500)
+        for n in range(5):
+            # Some programs write no header if there is no row.
+            result = self.run_script(self.export() if n else "\n", rows=str(n), **night)
+            self.assertEqual((result.code, set(result.files)), (3, {"ran", "check"}), result.output)
+            [row] = charged(self.folder, "result").files["charged"]
+            self.assertEqual((row["key_id"], row["charged"]), (lost, "maybe"))
+            self.key(f"night{n}", 3000 + n, status=201)
+            self.row(f"night{n}", 3000 + n)
+        # With five payments, it is the export that is wrong.
+        self.rows.clear()
+        self.assert_refused(self.run_script(rows="0", **night), "--rows must be above 0")
+        self.assert_refused(self.run_script(rows="5", **night), "a header, but no rows")
+
     def test_a_window_that_the_list_cannot_show_is_refused(self) -> None:
         for options, reason in (
             ({"until": at(LISTED + 60)}, "list the keys again"),
