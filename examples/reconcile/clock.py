@@ -47,25 +47,38 @@ class Clock:
         return {span for span in spans if span}
 
 
-def calibrate(controls: list[tuple[float, list[str]]]) -> Clock | None:
-    """Finds the clock on which most controls agree, from each key's time and those of its rows."""
-    votes: Counter[tuple[str, int]] = Counter()
-    for completed, texts in controls:
-        for order in ORDERS:
-            starts = [span.start for text in texts if (span := _parse(text, order, 0))]
-            if starts:
-                gap = min(starts) - completed
-                offset = round(gap / ZONE_STEP_SECONDS) * ZONE_STEP_SECONDS
-                if abs(offset) <= MAX_OFFSET_SECONDS and abs(gap - offset) <= MAX_GAP_SECONDS:
-                    votes[order, offset] += 1
-    offsets = {offset for (_, offset), count in votes.items() if count >= MIN_CONTROLS}
-    if len(offsets) > 1:
-        zones = " and ".join(map(zone_name, sorted(offsets)))
-        raise Refused(f"the controls fit the time zones {zones}; export the times in UTC")
-    if not offsets:
+def calibrate(controls: list[tuple[list[float], list[str]]]) -> Clock | None:
+    """Finds the clock on which most controls agree, from the times of their keys and their rows."""
+    ballots = Counter(_fitting_clocks(times, texts) for times, texts in controls)
+    votes = Counter(clock for ballot in ballots.elements() for clock in ballot)
+    most = max(votes.values(), default=0)
+    if most < MIN_CONTROLS:
         return None
-    offset, most = offsets.pop(), max(votes.values())
+    # If the steps of each order are an hour apart, two zones fit equally well.
+    offset = min((it for (_, it), count in votes.items() if count == most), key=abs)
+    dissent = Counter(
+        clock
+        for ballot in ballots.elements()
+        if all(it != offset for _, it in ballot)
+        for clock in ballot
+    )
+    if others := {it for (_, it), count in dissent.items() if count >= MIN_CONTROLS}:
+        zones = " and ".join(map(zone_name, sorted({offset, *others})))
+        raise Refused(f"the controls fit the time zones {zones}; export the times in UTC")
     return Clock(tuple(order for order in ORDERS if votes[order, offset] == most), offset)
+
+
+def _fitting_clocks(key_times: list[float], texts: list[str]) -> frozenset[tuple[str, int]]:
+    """Each date order and offset that puts a payment's first row at the time of one of its keys."""
+    clocks = set()
+    for order in ORDERS:
+        starts = [span.start for text in texts if (span := _parse(text, order, 0))]
+        for completed in key_times if starts else ():
+            gap = min(starts) - completed
+            offset = round(gap / ZONE_STEP_SECONDS) * ZONE_STEP_SECONDS
+            if abs(offset) <= MAX_OFFSET_SECONDS and abs(gap - offset) <= MAX_GAP_SECONDS:
+                clocks.add((order, offset))
+    return frozenset(clocks)
 
 
 def zone_name(offset_seconds: int) -> str:

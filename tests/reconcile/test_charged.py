@@ -1,17 +1,7 @@
 """Tests the list of the payments that charged although their client saw an error."""
 
 from script import charged
-from written import Written, at
-
-
-class WithList(Written):
-    def compare(self, out: str = "result", **options: str) -> None:
-        self.rows.sort(key=lambda row: row[2])
-        self.run_script("", **{"out": out, "rows": str(len(self.rows))} | options)
-
-    def listed(self, *folders: str) -> dict[str, str]:
-        rows = charged(self.folder, *folders or ["result"]).files["charged"]
-        return {row["reference"].lstrip("'"): row["charged"] for row in rows}
+from written import WithList, at
 
 
 class Charged(WithList):

@@ -118,12 +118,12 @@ class WithRoutine(WithGateway):
         (self.folder / "clock.new").write_text(f"+{self.api.seconds_ahead}\n")
         (self.folder / "clock.new").replace(self.folder / "clock")
 
-    def pay(self, order: str, key: str, fate: Fate) -> None:
+    def pay(self, order: str, key: str, fate: Fate, path: str = "/charges") -> None:
         self.api.fate = fate
         connection = HTTPConnection("127.0.0.1", self.port, timeout=60)
         headers = {"Idempotency-Key": key, "Content-Type": "application/json"}
-        connection.request("POST", "/charges", json.dumps({"order": order}), headers)
-        self.assertEqual(connection.getresponse().status == 201, fate == PAID)
+        connection.request("POST", path, json.dumps({"order": order}), headers)
+        self.assertEqual(connection.getresponse().status == 201, fate.status == 201)
         connection.close()
 
     def sell(self, hours: int) -> None:
@@ -250,6 +250,25 @@ class Routine(WithRoutine):
         self.assertEqual(self.routine().returncode, 0)
         self.assertCountEqual(self.listed("yes"), self.api.charged_behind_error)
         self.assertEqual(self.listed("maybe"), [])
+
+    def test_two_steps_of_an_order_lose_no_charge(self) -> None:
+        self.pay("old", "old", PAID)
+        self.advance(2 * HOUR)
+        self.assertEqual(self.routine().returncode, 0)
+        for n in range(40):
+            self.pay(f"o{n}", f"o{n}", PAID)
+            self.pay(f"o{n}", f"capture-{n}", Fate(201), "/capture")
+            self.advance(60)
+            if n == 15:
+                self.pay("unpaid", "unpaid", Fate(500))
+                self.pay("held", "held", Fate(500, "paid", "paid"))
+                # This capture charges, and changes a row that is older than the export.
+                self.pay("old", "capture-old", Fate(500), "/capture")
+                self.api.charged_behind_error.add("old")
+        done = self.routine()
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        listed = self.listed("yes") + self.listed("maybe")
+        self.assertCountEqual(listed, self.api.charged_behind_error)
 
 
 class LongTimeout(WithRoutine):

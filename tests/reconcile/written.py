@@ -9,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
-from script import HEADER, Result, reconcile
+from script import HEADER, Result, charged, reconcile
 
 # On this day, no control can show whether the day or the month comes first.
 START = datetime(2026, 5, 5, 13, 0, tzinfo=UTC)
@@ -94,3 +94,15 @@ class Written(unittest.TestCase):
         self.assertIn("Don't filter", result.output)
         self.assertEqual((result.code, set(result.files)), (3, {"ran", "check"}))
         self.assertIn(self.absent, [row["id"] for row in result.files["check"]])
+
+
+class WithList(Written):
+    """Also makes the list of charges."""
+
+    def compare(self, out: str = "result", **options: str) -> Result:
+        self.rows.sort(key=lambda row: row[2])
+        return self.run_script("", **{"out": out, "rows": str(len(self.rows))} | options)
+
+    def listed(self, *folders: str) -> dict[str, str]:
+        rows = charged(self.folder, *folders or ["result"]).files["charged"]
+        return {row["reference"].lstrip("'"): row["charged"] for row in rows}

@@ -1,0 +1,64 @@
+"""Decides what a missing row means if an order has several steps, like authorize and capture."""
+
+from collections import Counter
+
+from evidence import Evidence
+from keys import MARGIN_SECONDS, MIN_CONTROLS, Key
+
+# Even a first step sometimes follows another, as when a buyer pays again after a cancellation.
+MAX_LATER_SHARE = 0.1
+
+
+class Steps:
+    """An export often has one row for all steps, which only one of them has written."""
+
+    def __init__(self, evidence: Evidence) -> None:
+        self._evidence, self._incident = evidence, evidence.incident
+        incident, missing = evidence.incident, set(evidence.missing_controls)
+        steps = [key for key in incident.controls if incident.has_other_step(key)]
+        single = [key for key in incident.controls if incident.is_sole_owner(key)]
+        orders = len({key.reference for key in steps})
+        found = sum(key not in missing for key in single)
+        self._are_usual = orders > 0 and (found < MIN_CONTROLS or orders > found)
+
+        later = Counter(key.request for key in steps if self._follows_a_step(key))
+        self._has_later_steps = later.total() > MAX_LATER_SHARE * len(steps)
+        # A path can contain an id, so an unfamiliar one can be a later step.
+        self._first_steps = {
+            request
+            for request, count in Counter(key.request for key in steps).items()
+            if later[request] <= MAX_LATER_SHARE * count
+        }
+
+        # An authorization that failed for its client is never captured, so an export of captured
+        # payments lacks it. Only orders that have stopped after one step can show otherwise.
+        stopped = [
+            key
+            for key in single + incident.spoiled
+            if incident.is_sole_owner(key) and key.since < key.listed - MARGIN_SECONDS
+        ]
+        shown = sum(map(self._has_payment, stopped))
+        self._shows_first_steps = shown > len(missing.intersection(stopped))
+
+    def doubt(self, key: Key) -> str | None:
+        """Says why this key may have charged without a row of its own."""
+        if self._incident.has_other_step(key):
+            return "another step has its order, so its row can be older than the export"
+        if not self._are_usual:
+            return None
+        if self._has_later_steps and key.request not in self._first_steps:
+            # The key of the earlier step may have expired.
+            return "it may follow another step, so its row can be older than the export"
+        if not self._shows_first_steps:
+            return "the export may lack the orders that have only their first step"
+        return None
+
+    def _follows_a_step(self, key: Key) -> bool:
+        return any(
+            it.has_succeeded and it.step != key.step and it.since <= key.since
+            for it in self._incident.keys_of_order(key)
+        )
+
+    def _has_payment(self, key: Key) -> bool:
+        statuses = {event.row.status for event in self._evidence.of(key)}
+        return bool(statuses) and statuses.isdisjoint(self._evidence.layout.failed)
