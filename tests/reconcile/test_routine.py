@@ -275,17 +275,17 @@ class LongTimeout(WithRoutine):
     timeout_seconds = 600
 
     def test_a_charge_after_the_end_of_the_export_is_on_the_next_list(self) -> None:
-        self.sell_quickly(20, 60)
+        self.sell_quickly(6, 180)
         self.pay("stalled", "stalled", Fate(502))
-        self.advance(30)
-        self.sell_quickly(26, 30)
+        self.advance(630)
+        self.sell_quickly(6, 30)
         self.advance(60)
         # The server charges after 14.5 minutes, and the routine runs one minute later.
         self.api.rows["provider"].append(self.api.row("stalled", "stalled", "paid"))
         self.advance(60)
         for _ in range(2):
             self.assertEqual(self.routine().returncode, 0)
-            self.sell_quickly(15, 60)
+            self.sell_quickly(5, 180)
         self.assertEqual(self.listed("yes") + self.listed("maybe"), ["stalled"])
 
     def test_only_the_keys_that_the_export_does_not_cover_get_maybe(self) -> None:
