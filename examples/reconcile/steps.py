@@ -21,6 +21,11 @@ class Steps:
         found = sum(key not in missing for key in single)
         self._are_usual = orders > 0 and (found < MIN_CONTROLS or orders > found)
 
+        # If most payments have one path, a key with an unfamiliar one can be a later step.
+        requests = Counter(key.request for key in incident.controls if key not in missing)
+        self._has_usual_request = 2 * max(requests.values(), default=0) > requests.total()
+        self._familiar = set(requests)
+
         later = Counter(key.request for key in steps if self._follows_a_step(key))
         self._has_later_steps = later.total() > MAX_LATER_SHARE * len(steps)
         # A path can contain an id, so an unfamiliar one can be a later step.
@@ -44,6 +49,8 @@ class Steps:
         """Says why this key may have charged without a row of its own."""
         if self._incident.has_other_step(key):
             return "another step has its order, so its row can be older than the export"
+        if self._has_usual_request and key.request not in self._familiar:
+            return "no control has its path, so it may be a later step with an older row"
         if not self._are_usual:
             return None
         if self._has_later_steps and key.request not in self._first_steps:

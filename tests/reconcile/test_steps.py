@@ -45,8 +45,13 @@ class TwoSteps(WithList):
             self.key("o60", -50, status=200, route="cancellations")
             self.key("expired", 10, status=500, request={"method": "POST", "path": "/7/capture"})
             self.compare()
-            later = {} if capture is CAPTURE else {"expired": "maybe"}
-            self.assertEqual(self.listed(), {"held": "maybe"} | later)
+            self.assertEqual(self.listed(), {"held": "maybe", "expired": "maybe"})
+
+    def test_a_rare_capture_is_listed_although_its_authorization_has_expired(self) -> None:
+        self.key("rare", 10, status=500, request={"method": "POST", "path": "/7/capture"})
+        result = self.compare()
+        self.assertEqual(self.listed(), {"0100": "yes", "rare": "maybe"})
+        self.assertEqual(result.files.get("absent-5xx", []), [])
 
     def test_a_402_with_another_step_still_reveals_a_filter_and_a_wrong_status(self) -> None:
         self.sell()
