@@ -34,6 +34,11 @@ const WATCHED: Question<'_> = Question {
     ..Question::PATH
 };
 
+const BEFORE_PROTECTION: &str = "before `mode: protect`, add what `--recipe keys` writes: \
+    `request_timeout: 80s` to the upstream, `drain_timeout: 90s` to the file, and `circuit_breaker: true`, \
+    `fingerprint: { body: json }` and `responses: { \"428\": release }` to each `idempotency` \
+    (docs/operations/shadow-mode.md)";
+
 const ORDER: Question<'_> = Question {
     text: "\
 If a response is lost, an operator must find the payment. Where does a request name its order?
@@ -82,6 +87,7 @@ impl Draft<'_> {
             if self.caller()?.contains("cookie:") {
                 self.recipe.show_pages();
             }
+            self.note(BEFORE_PROTECTION);
         } else {
             self.plain(upstream, kind == Kind::Webhook)?;
         }

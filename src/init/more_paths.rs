@@ -58,6 +58,12 @@ pub(super) fn add(draft: &mut Draft<'_>) -> Result<(), InitError> {
             "an order can run once in each `namespace`; if two of these paths both pay it, give their \
              routes the same one before the first start",
         );
+    } else if first.reference("order").is_some() {
+        draft.note(
+            "each route looks for the order in the same place; if the requests of a path name something \
+             else, as refunds often name the charge, give its route a reference of its own, like \
+             `references: { charge: /charge }`, or each search is incomplete",
+        );
     }
     draft.recipe.set_routes(&routes);
     Ok(())

@@ -1,7 +1,7 @@
 //! Finishes a new file for production, so that nobody needs to edit it.
 
 use super::{
-    Init,
+    ADD_A_PATH, Init,
     draft::Draft,
     error::InitError,
     files::{NewFiles, random},
@@ -72,8 +72,13 @@ pub(super) fn finish(draft: &mut Draft<'_>, text: &str) -> String {
              write `store_key: always` (docs/guide/find-a-payment.md)",
         );
     }
+    let mut text = keys::with_names(draft, text);
+    // With `create: false`, nobody needs the ledger's id.
+    if text.contains(AUTH) {
+        text = text.replace(FirstStore::NO_ID, "");
+    }
     let mut finished = String::new();
-    for line in keys::with_names(draft, text).split_inclusive('\n') {
+    for line in text.split_inclusive('\n') {
         if line.starts_with(AUTH) {
             finished.extend([ROOT, CREATE]);
         }
@@ -123,7 +128,9 @@ fn note_order(draft: &mut Draft<'_>, text: &str) {
 
 fn lines_to_add(arguments: &Init) -> String {
     format!(
-        "{} exists, and `init` changes no file; name a new one with --config, or add those of these \
+        "{} exists, and `init` changes no file. {ADD_A_PATH}
+
+If the file was written without --production, name a new one with --config, or add those of these \
          lines that it lacks.
 
 With ZooKeeper, below `ledger.zookeeper`. If the file has a `root`, keep it:
@@ -137,7 +144,7 @@ In each `idempotency`, unless keys are secrets:
 
       store_key: always
 
-Then restart the gateways. To add a route, leave out --production.",
+Then restart the gateways.",
         arguments.config.display(),
         operators()
     )

@@ -53,20 +53,41 @@ pub(super) fn trusted(
         answer = Question { text, flag: FLAG, grammar: grammar::any, example: "" }
             .answer_or("", None, draft.ask, mistake)?;
     }
-    let listen = draft.arguments.addresses.listen;
-    let is_on_loopback = remote.is_none() && listen.is_none_or(|it| it.ip().is_loopback());
     if answer.is_empty() {
-        return Ok(unanswered(draft, is_on_loopback));
+        return Ok(unanswered(draft, is_on_loopback(draft, remote)));
     }
     let networks = networks(&answer);
-    let is_elsewhere = |network: &String| !network.split('/').next().is_some_and(is_local);
-    if is_on_loopback && networks.iter().any(is_elsewhere) {
-        draft.note("for a proxy on another machine, write 0.0.0.0 in `listen.address`");
-    }
     if !networks.is_empty() {
         note_duty(draft);
     }
     Ok(networks)
+}
+
+/// Says what a proxy on another machine still needs, if the file trusts these `networks`.
+pub(super) fn note_other_machine(
+    draft: &mut Draft<'_>,
+    networks: &[String],
+    remote: Option<Target>,
+    is_production: bool,
+) {
+    let is_elsewhere = |network: &String| !network.split('/').next().is_some_and(is_local);
+    if is_production {
+        // The steps for production open the address with `LISTEN`.
+        if draft.arguments.behind.is_none() && networks == LOOPBACK {
+            draft.note(
+                "the file trusts no load balancer on another machine, so behind one the API sees \
+                 HTTP in place of HTTPS, and one address for all clients; `--behind ADDRESS` cures \
+                 that, or write the address into `listen.trusted_proxies` \
+                 (docs/operations/load-balancers.md)",
+            );
+        }
+    } else if is_on_loopback(draft, remote) && networks.iter().any(is_elsewhere) {
+        draft.note("for a proxy on another machine, write 0.0.0.0 in `listen.address`");
+    }
+}
+
+fn is_on_loopback(draft: &Draft<'_>, remote: Option<Target>) -> bool {
+    remote.is_none() && draft.arguments.addresses.listen.is_none_or(|it| it.ip().is_loopback())
 }
 
 /// The notes for a recipe that is added to a file, whose `listen` stays as it is.
@@ -74,7 +95,7 @@ pub(super) fn note_existing(draft: &mut Draft<'_>, has_proxies: bool) {
     if has_proxies {
         note_duty(draft);
     } else {
-        note_untrusted(draft);
+        note_untrusted(draft, "write that proxy's addresses");
     }
 }
 
@@ -83,16 +104,16 @@ fn unanswered(draft: &mut Draft<'_>, is_on_loopback: bool) -> Vec<String> {
     if is_on_loopback && naming_the_caller(draft).is_none() {
         return LOOPBACK.map(str::to_owned).into();
     }
-    note_untrusted(draft);
+    note_untrusted(draft, "name that proxy's addresses with `--behind`, or write them");
     Vec::new()
 }
 
-fn note_untrusted(draft: &mut Draft<'_>) {
-    draft.note(
+fn note_untrusted(draft: &mut Draft<'_>, remedy: &str) {
+    draft.note(&format!(
         "the file trusts no proxy, so the gateway removes X-Forwarded-* headers, and an API behind a \
-         TLS proxy sees HTTP; write that proxy's addresses into `listen.trusted_proxies` \
-         (docs/reference/init-command.md)",
-    );
+         TLS proxy sees HTTP, and one address for all clients; {remedy} into \
+         `listen.trusted_proxies` (docs/reference/init-command.md)",
+    ));
     note_duty(draft);
 }
 

@@ -227,6 +227,8 @@ impl FirstStore {
     pub(crate) const KEY_SECRET: &str = "key-secret";
     pub(crate) const ANSWER_SECRET: &str = "answers-1";
     pub(crate) const URL: &str = "ledger-url";
+    pub(crate) const NO_ID: &str = "  # With the id that `oncegate ledger init` prints, no gateway \
+                                    starts on an empty or wrong ledger.\n  # id: ID\n";
     pub(crate) const LOGIN: &str = "zookeeper-login";
     pub(crate) const PASSWORD: &str = "ledger-password";
     /// The chart also gives this key of its Secret to `oncegate keys`, as an environment variable.
@@ -301,11 +303,10 @@ impl FirstStore {
             "\
 ledger:
   kind: {kind}
-  # With the id that `oncegate ledger init` prints, no gateway starts on an empty or wrong ledger.
-  # id: ID
-  {kind}:
+{}  {kind}:
     {access}
-{login}{more}"
+{login}{more}",
+            Self::NO_ID
         )
     }
 }

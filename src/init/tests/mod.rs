@@ -5,6 +5,7 @@ mod answers;
 mod flags;
 mod grammar;
 mod heap;
+mod live_day;
 mod openapi;
 mod outage;
 mod paths;

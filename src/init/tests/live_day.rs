@@ -1,0 +1,81 @@
+//! What `init` says about a load balancer, shadow mode, refunds and a path that comes later.
+
+use std::fs;
+
+use super::{
+    answers::assert_has,
+    recipes::{load, talk},
+};
+
+const KEYS: &str = "--recipe keys --path /pay --caller X-Id";
+const API: &str = "--upstream http://api.test";
+const PRODUCTION: &str = "--production --ledger zookeeper --store a:1,b:1,c:1 --heap 1GiB";
+const UNTRUSTED: &str = "trusts no load balancer on another machine";
+
+/// Returns what `init` has printed, and its file.
+fn init(flags: &str) -> (String, String) {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("new.yaml");
+    let printed = talk(&file, &format!("{API} {flags}"), &[]).1.unwrap();
+    (printed, fs::read_to_string(file).unwrap())
+}
+
+#[test]
+fn production_names_the_load_balancer_unless_behind_does() {
+    let (printed, file) = init(&format!("{KEYS} {PRODUCTION}"));
+    assert_has(&printed, &[UNTRUSTED, "sees HTTP in place of HTTPS", "`--behind ADDRESS`"]);
+    assert_has(&file, &["127.0.0.1", "::1"]);
+    for behind in ["10.0.0.7", "127.0.0.1,::1", "none"] {
+        let (printed, _) = init(&format!("{KEYS} {PRODUCTION} --behind {behind}"));
+        assert!(!printed.contains(UNTRUSTED) && !printed.contains("listen.address"), "{printed}");
+    }
+    let (printed, _) = init(&format!("{KEYS} {PRODUCTION} --listen 0.0.0.0:8080"));
+    assert_has(&printed, &["one address for all clients", "`--behind`"]);
+    assert!(!init(KEYS).0.contains(UNTRUSTED));
+}
+
+#[test]
+fn only_a_file_without_create_false_mentions_the_id() {
+    assert!(!init(&format!("{KEYS} {PRODUCTION}")).1.contains("# id"));
+    assert!(init(&format!("{KEYS} --ledger zookeeper --store a:1")).1.contains("\n  # id: ID\n"));
+}
+
+#[test]
+fn the_note_of_shadow_mode_names_each_setting_that_only_the_recipe_keys_has() {
+    let (printed, watching) = init(&KEYS.replace("keys", "watch"));
+    let (_, protecting) = init(KEYS);
+    let settings = protecting.lines().flat_map(|line| line.split(" #").next().unwrap().split(", "));
+    let names = settings.filter_map(|setting| Some(setting.trim().split_once(": ")?.0));
+    let lacking: Vec<_> = names.filter(|name| !watching.contains(&format!("{name}:"))).collect();
+    assert!(lacking.len() >= 5, "{lacking:?}");
+    for name in lacking {
+        assert!(printed.contains(&format!("`{name}: ")), "{name}: {printed}");
+    }
+}
+
+#[test]
+fn several_paths_with_an_order_come_with_the_note_about_refunds() {
+    for (flags, has_note) in [
+        ("--path /refund --order /order", true),
+        ("--path /refund", false),
+        ("--order /order", false),
+    ] {
+        let (printed, _) = init(&format!("{KEYS} {flags}"));
+        assert_eq!(printed.contains("refunds often name the charge"), has_note, "{printed}");
+    }
+}
+
+#[test]
+fn a_repeated_command_first_says_how_to_add_a_path_and_that_works() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("new.yaml");
+    let command = format!("{API} {KEYS} {PRODUCTION} --behind 10.0.0.7");
+    talk(&file, &command, &[]).1.unwrap();
+
+    let error = talk(&file, &format!("{command} --path /payouts"), &[]).1.unwrap_err();
+
+    assert!(error.lines().next().unwrap().contains("To add a path, give `init` only"), "{error}");
+    let steps = talk(&file, &KEYS.replace("/pay", "/payouts"), &[]).1.unwrap();
+    assert_has(&steps, &["path_prefix: /payouts", "store_key: always"]);
+    assert_eq!(load(&file).routes.len(), 2);
+}
