@@ -165,6 +165,8 @@ impl Running {
         self.rules.set_retention(config.plan().unknown_retention());
         self.rules.set_heap(backend.rules().heap());
         config.config.ledger.hand_passwords_to(&self.config.ledger);
+        warnings
+            .extend(self.rules.sealing.warning_about(&config.answer_secrets).map(str::to_owned));
         self.rules.sealing.set(&config.answer_secrets);
         self.upstreams = upstreams;
         self.shared.secret = config.key_secret.clone().map(Arc::new);

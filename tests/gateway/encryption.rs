@@ -74,6 +74,27 @@ async fn the_file_shows_no_encrypted_response_and_clear_ones_stay_readable() {
 }
 
 #[tokio::test]
+async fn a_reload_that_drops_a_secret_succeeds_and_warns() {
+    let upstream = upstream();
+    let config = Config::to(upstream.address).top(&format!("answer_secrets: ['{OLD}']"));
+    let (gateway, home) = Gateway::start(&config).await;
+    let both = format!("{NEW}', '{OLD}");
+    for (from, to, warning) in [
+        (OLD, &*both, None),
+        (&*both, NEW, Some("has lost an earlier secret")),
+        (NEW, OLD, Some("lacks the secret that has encrypted until now")),
+    ] {
+        home.change(from, to);
+
+        let reloaded = run(&["reload", "--admin", &format!("http://{}", gateway.admin)]).await;
+
+        let said = String::from_utf8(reloaded.stderr).unwrap();
+        assert!(reloaded.status.success() && said.contains(warning.unwrap_or_default()), "{said}");
+        assert_eq!(said.contains("retries of its keys get 503"), warning.is_some(), "{said}");
+    }
+}
+
+#[tokio::test]
 async fn a_key_whose_secret_is_missing_is_refused_until_the_secret_is_back() {
     let upstream = upstream();
     let config = Config::to(upstream.address).top(&format!("answer_secrets: ['{OLD}']"));

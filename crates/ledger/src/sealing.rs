@@ -25,6 +25,12 @@ const TARGET: &str = "oncegate::ledger::sealing";
 #[derive(Clone, Debug, Default)]
 pub struct Sealing(Arc<Shared>);
 
+const LACKS_CURRENT: &str = "`answer_secrets` lacks the secret that has encrypted until now, so \
+                             retries of its keys get 503; add it again in second place, and reload";
+
+const LACKS_EARLIER: &str = "`answer_secrets` has lost an earlier secret, so retries of its keys get \
+                             503; unless those keys have expired, add it again, and reload";
+
 #[derive(Debug, Default)]
 struct Shared {
     secrets: RwLock<AnswerSecrets>,
@@ -44,14 +50,19 @@ impl Sealing {
     pub fn set(&self, secrets: &AnswerSecrets) {
         let mut current = self.0.secrets.write();
         if !secrets.follows(&current) {
-            tracing::error!(
-                target: TARGET,
-                "`answer_secrets` lacks the secret that has encrypted until now, so retries of its \
-                 keys get 503; add it again in second place, and reload"
-            );
+            tracing::error!(target: TARGET, "{LACKS_CURRENT}");
         }
         self.0.removals.fetch_add(u64::from(!secrets.covers(&current)), Ordering::SeqCst);
         current.clone_from(secrets);
+    }
+
+    /// Says what retries would lose if these `secrets` were set.
+    pub fn warning_about(&self, secrets: &AnswerSecrets) -> Option<&'static str> {
+        let current = self.0.secrets.read();
+        if !secrets.follows(&current) {
+            return Some(LACKS_CURRENT);
+        }
+        (!secrets.covers(&current)).then_some(LACKS_EARLIER)
     }
 
     pub fn has_secrets(&self) -> bool {
