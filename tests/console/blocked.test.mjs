@@ -62,7 +62,7 @@ test("an operator sees a blocked order, looks it up and releases it, and the buy
 
   await page.locator("#blocked").getByRole("button").click();
   await page.locator("#key").getByText("Look the payment up at the provider").waitFor();
-  await page.getByRole("button", { name: "Let it run again…" }).click();
+  await page.getByRole("button", { name: "Release it…" }).click();
   await page.getByLabel("Reason").fill("the provider has no payment");
   await page.getByLabel("I have checked at the provider").check();
   await page.getByRole("button", { name: "Release the key" }).click();

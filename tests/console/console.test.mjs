@@ -59,11 +59,11 @@ test("a key is freed only by somebody who has checked, and then the retry runs",
 
   await page.getByRole("button", { name: "It did not run: order-7" }).click();
   await page.getByLabel("Reason").fill("not in the API");
-  await page.getByRole("button", { name: "Free the key" }).click();
+  await page.getByRole("button", { name: "Release the key" }).click();
   assert.equal((await gateway.pay("order-7")).status, 409);
 
   await page.getByLabel("I have checked at the API").check();
-  await page.getByRole("button", { name: "Free the key" }).click();
+  await page.getByRole("button", { name: "Release the key" }).click();
   await page.getByText("Decided.").waitFor();
   // The dialog goes on to follow the key, which is absent until its retry.
   await page.waitForResponse((response) => response.status() === 404);
@@ -86,7 +86,7 @@ test("a decision about an attempt that is over changes nothing, and shows what h
   await gateway.cut("order-8");
   // The page may have noticed the change already. Then the button is gone.
   await page
-    .getByRole("button", { name: "Free the key" })
+    .getByRole("button", { name: "Release the key" })
     .or(page.getByText("This key has changed"))
     .first()
     .click();
@@ -114,9 +114,9 @@ test("many keys with one cause are decided with one reason", async () => {
   await gateway.ask(`keys/${id}/resolve`, { reason: "it ran", fencing_token, status: 201 });
   await page.getByLabel("Reason").fill("the API was down");
   await page.getByLabel("I have checked at the API").check();
-  await page.getByRole("button", { name: "Free 12 keys" }).click();
+  await page.getByRole("button", { name: "Release 12 keys" }).click();
 
-  await page.getByText("Freed 11 keys. 1 did not change").waitFor();
+  await page.getByText("Released 11 keys. 1 did not change").waitFor();
   const refused = page.locator("#bulk li[data-mood=bad]");
   assert.match(await refused.textContent(), new RegExp(`${request.key}.*completed`));
   await page.getByRole("button", { name: "Close" }).click();
@@ -146,9 +146,9 @@ test("decisions about many keys do not wait for each other", async () => {
   await page.getByRole("button", { name: "They did not run…" }).click();
   await page.getByLabel("Reason").fill("the API was down");
   await page.getByLabel("I have checked at the API").check();
-  await page.getByRole("button", { name: "Free 8 keys" }).click();
+  await page.getByRole("button", { name: "Release 8 keys" }).click();
 
-  await page.getByText("Freed 8 keys.").waitFor();
+  await page.getByText("Released 8 keys.").waitFor();
 });
 
 test("a decision may take longer than the session of a lost gateway", async () => {
@@ -166,7 +166,7 @@ test("a decision may take longer than the session of a lost gateway", async () =
       return start(limit);
     };
   });
-  await page.getByRole("button", { name: "Free the key" }).click();
+  await page.getByRole("button", { name: "Release the key" }).click();
   await page.getByText("Decided.").waitFor();
 
   // The defaults: 15.5 seconds until a session has certainly expired, and 5 for the ledger.
@@ -189,9 +189,9 @@ test("payments that appear at the API before the decision are not freed", async 
   await page.getByRole("button", { name: "They did not run…" }).click();
   await page.getByLabel("Reason").fill("the API does not know them");
   await page.getByLabel("I have checked at the API").check();
-  await page.getByRole("button", { name: "Free 2 keys" }).click();
+  await page.getByRole("button", { name: "Release 2 keys" }).click();
 
-  await page.getByText("Freed 0 keys. 2 did not change").waitFor();
+  await page.getByText("Released 0 keys. 2 did not change").waitFor();
   assert.equal((await gateway.pay("order-1")).status, 409);
   assert.equal(upstream.count(), 2);
 });
@@ -358,7 +358,7 @@ test("the demo with traffic fills the page", async () => {
   const demo = await Gateway.demo();
   const page = await open(demo);
   await page.getByText(/payments? may have run/).waitFor();
-  await page.locator("#rows tr", { hasText: /amount \d+.*order-\d+.*no error/ }).first().waitFor();
+  await page.locator("#rows tr", { hasText: /amount \d+.*order-\d+.*201\s*$/ }).first().waitFor();
   await page.getByText("executed").first().waitFor();
   await page.getByText("replayed").first().waitFor();
 });

@@ -46,7 +46,7 @@ async function prepareRelease(page) {
   await page.getByRole("button", { name: "Stored 5xx" }).click();
   await page.locator("#rows").getByText("201", { exact: true }).waitFor({ state: "detached" });
   await page.locator("#rows").getByRole("button").click();
-  await page.getByRole("button", { name: "Let it run again…" }).click();
+  await page.getByRole("button", { name: "Release it…" }).click();
   await page.getByLabel("Reason").fill("the database was down");
   await page.getByLabel("I have checked").check();
 }
@@ -102,8 +102,8 @@ test("keys that await a retry call for no action, and are left out of bulk decis
   await page.getByRole("button", { name: "They did not run…" }).click();
   await page.getByLabel("Reason").fill("not in the API");
   await page.getByLabel("I have checked at the API").check();
-  await page.getByRole("button", { name: "Free 2 keys" }).click();
-  await page.getByText("Freed 2 keys.").waitFor();
+  await page.getByRole("button", { name: "Release 2 keys" }).click();
+  await page.getByText("Released 2 keys.").waitFor();
   assert.equal((await gateway.ask("status")).keys_awaiting_retry, 1);
 
   assert.equal((await transfer("transfer-1")).status, 201);
@@ -165,8 +165,8 @@ test("the page shows what release_after lacks, and a question can then free a ke
   await page.getByRole("button", { name: "They did not run…" }).click();
   await page.getByLabel("Reason").fill("not in the API");
   await page.getByLabel("I have checked at the API").check();
-  await page.getByRole("button", { name: "Free 2 keys" }).click();
-  await page.getByText("Freed 2 keys.", { exact: true }).waitFor();
+  await page.getByRole("button", { name: "Release 2 keys" }).click();
+  await page.getByText("Released 2 keys.", { exact: true }).waitFor();
   assert.equal(await page.getByText("Already free").count(), 2);
 });
 
@@ -178,7 +178,7 @@ test("a stored 5xx is found and released after a warning, and a 201 is not", asy
   const page = await open(gateway, { expected: REFUSALS });
   await page.locator("#rows tr", { hasNotText: "A-17" }).getByRole("button").click();
   await page.getByText("201, with a body").waitFor();
-  assert.equal(await page.getByRole("button", { name: "Let it run again…" }).count(), 0);
+  assert.equal(await page.getByRole("button", { name: "Release it…" }).count(), 0);
   await page.keyboard.press("Escape");
 
   await prepareRelease(page);
@@ -203,7 +203,7 @@ test("a stored 404 is released as a failure", async () => {
   const page = await open(gateway, { expected: REFUSALS });
   await page.locator("#rows").getByRole("button").click();
 
-  await page.getByRole("button", { name: "Let it run again…" }).click();
+  await page.getByRole("button", { name: "Release it…" }).click();
   await page.getByLabel("Reason").fill("the deploy lacked the path");
   await page.getByLabel("this request changed nothing").check();
   await page.getByRole("button", { name: "Release the key" }).click();
@@ -275,10 +275,10 @@ test("only a decider can release the event of a webhook", async () => {
 
   const viewed = await openEvent(viewer);
   await viewed.getByText("Only a decider can release it").waitFor();
-  assert.equal(await viewed.getByRole("button", { name: "Let it run again…" }).count(), 0);
+  assert.equal(await viewed.getByRole("button", { name: "Release it…" }).count(), 0);
 
   const page = await openEvent(decider);
-  await page.getByRole("button", { name: "Let it run again…" }).click();
+  await page.getByRole("button", { name: "Release it…" }).click();
   await page.getByLabel("Reason").fill("the handler dropped it");
   await page.getByLabel("this event may be handled again").check();
   await page.getByRole("button", { name: "Release the key" }).click();

@@ -107,6 +107,28 @@ test("other orders with the same amount get no warning, and a decision outdates 
   await page.getByText("2 of these may have paid").waitFor();
 });
 
+test("a charge with its refund gets a calm note, and two charges stay an alarm beside it", async () => {
+  const refunds = ROUTES.replace("charges", "refunds").replace("path_prefix: /", "path_prefix: /refunds");
+  const gateway = await Gateway.start({ upstream: (await startUpstream()).address, routes: refunds + ROUTES });
+  await gateway.pay("first", { "X-Order": "17" });
+  await gateway.pay("first", { "X-Order": "17" });
+  await gateway.pay("first", { "X-Order": "17" }, "/refunds");
+  const page = await open(gateway);
+  await page.getByText("1 duplicate stopped").waitFor();
+  assert.equal(await page.getByText("Held back by").count(), 0);
+
+  await search(page, "17");
+  await page.getByText(/each of these routes has one success: charges, refunds.*before a refund/).waitFor();
+  assert.equal(await page.locator(".twice").textContent(), "");
+  assert.deepEqual(await findings(page), []);
+
+  await gateway.pay("second", { "X-Order": "17" });
+  await search(page, "17");
+  await page.locator(".twice", { hasText: "(2 on charges, 1 on refunds)" }).waitFor();
+  assert.equal(await page.locator(".several-routes").textContent(), "");
+  await page.getByText("search the gateways’ logs for equal_with_other_key").waitFor();
+});
+
 test("a key without a stored name is found by its caller or its id", async () => {
   const gateway = await Gateway.start({ upstream: (await startUpstream()).address });
   await gateway.pay("order-9");
@@ -182,7 +204,7 @@ test("a stored 4xx is released after a lookup, and a paid order is never offered
   await gateway.pay("unused", { "X-Test": "303" }, "/orders/moved");
   const page = await open(gateway, { expected: /status of 404/ });
   const dialog = page.getByRole("dialog");
-  const offer = dialog.getByRole("button", { name: "Let it run again…" });
+  const offer = dialog.getByRole("button", { name: "Release it…" });
   const show = (/** @type {string} */ name) =>
     page.locator("#rows").getByRole("button", { name }).click();
 

@@ -117,13 +117,15 @@ function advice(status) {
 function ofRoute(route, { responses, held_back: held, would_hold_back: watched }) {
   const own = (/** @type {object} */ byRoute) => Object.hasOwn(byRoute, route);
   const { stored, released } = own(responses) ? responses[route] : { stored: 0, released: 0 };
+  // A 201 has paid, but a stored redirect or a 200 can keep a buyer from paying.
+  const isWorthATable = own(held) && held[route].some(({ cause }) => cause !== "201");
   return element(
     "li",
     {},
     element("h3", {}, `Route ${route}`),
     own(responses) &&
       element("p.note", {}, `${several(stored, "response")} stored, ${number(released)} released`),
-    own(held) && table(["Held back by", "Blocked", "Requests#"], held[route].map(cells)),
+    isWorthATable && table(["Held back by", "Blocked", "Requests#"], held[route].map(cells)),
     own(watched) && [
       table(["In shadow mode, the API responded", "Would block", "Requests#"], watched[route].map(cells)),
       element(

@@ -41,8 +41,8 @@ const ACTIONS = {
   },
   release: {
     title: (count) => `These ${several(count, "payment")} did not run`,
-    button: (count) => `Free ${several(count, "key")}`,
-    result: (count) => `Freed ${several(count, "key")}.`,
+    button: (count) => `Release ${several(count, "key")}`,
+    result: (count) => `Released ${several(count, "key")}.`,
     fields: () => [
       consequence(
         "The next retry of each runs the payment.",
@@ -169,7 +169,7 @@ class Row {
       this.#show("bad", `${capital(error.message)}.`);
       return false;
     }
-    this.#show("good", this.action === "release" ? "Free" : "Stored");
+    this.#show("good", this.action === "release" ? "Released" : "Stored");
     return true;
   }
 

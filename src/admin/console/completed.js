@@ -91,7 +91,7 @@ export function releaseOfCompleted(key, end) {
     place.querySelector("input").focus();
   };
   const properties = { type: "button", click: showForm };
-  fill(place, element("button.release", properties, "Let it run again…"));
+  fill(place, element("button.release", properties, "Release it…"));
   // A form's confirmation is a redirect, too.
   const isFolded = order && status < 400;
   const summary = element("summary", {}, "The redirect was no confirmation");

@@ -77,7 +77,7 @@ export class Form {
   /** @type {() => string[]} */
   options = () => [];
   /** Checks the fields, and returns what the button says. */
-  check = () => "Free the key";
+  check = () => "Release the key";
   #signed = reasonAndName();
   #command = element("code");
   #problem = element("p.problem", { role: "alert" });

@@ -4,7 +4,7 @@
 import { Refused, get } from "./api.js";
 import * as blocked from "./blocked.js";
 import { element, fill, find, withCode, write } from "./dom.js";
-import { reasonOf } from "./gateway.js";
+import { reasonOf, unprotectedNames } from "./gateway.js";
 import { firstDay } from "./time.js";
 import { setReports } from "./verdict.js";
 
@@ -54,8 +54,11 @@ export async function refresh() {
 function show(report) {
   const since = firstDay(report.days);
   write(find("did-span"), `All gateways, in the last ${report.days} days (since ${since}).`);
-  if (shown === JSON.stringify(report)) return;
-  shown = JSON.stringify(report);
+  // The report has a route for a week after its switch to protection.
+  const stillWatched = unprotectedNames().filter((route) => Object.hasOwn(report.routes, route));
+  const state = JSON.stringify([report, stillWatched]);
+  if (shown === state) return;
+  shown = state;
   blocked.show(report);
   const watched = Object.entries(report.routes).map(([name, it]) => [name, it.duplicates]);
   const byRoute = (/** @type {keyof Sums} */ member) =>
@@ -98,8 +101,12 @@ function show(report) {
       count(
         report.equal_with_other_key,
         ["equal request ran under another key", "equal requests ran under different keys"],
-        `A caller who sends the same request with a new key can pay twice. ${OWN_REQUESTS}`,
-        "To stop that, name the order in `key.from`, with `client_key: ignore`.",
+        "A caller who sends the same request with a new key can pay twice. " +
+          "Each gateway compares only its own requests of one minute, so there can be more.",
+        "To find the orders, search the gateways’ logs for `equal_with_other_key`, and paste each `key_id` into the search above. " +
+          "In shadow mode, look the `request_id` up at the API. " +
+          "Check at the API before a refund, because the first request may have failed. " +
+          "To stop such requests, name the order in `key.from`, with `client_key: ignore`.",
       ),
     sum(report.possible_duplicates) > 0 &&
       count(
@@ -112,8 +119,10 @@ function show(report) {
       count(
         Object.fromEntries(watched),
         ["duplicate ran on a watched route", "duplicates ran on watched routes"],
-        "These routes only count.",
-        "To stop them, write `mode: protect`.",
+        "Shadow mode only counts them.",
+        stillWatched.length > 0
+          ? `To stop them, write \`mode: protect\` for ${stillWatched.join(", ")}.`
+          : "No route is in shadow mode now.",
       ),
   );
 }

@@ -89,9 +89,10 @@ function result(key) {
     element("span.note", {}, " ", note),
   ];
   if (state === "unknown") return cell(awaitsRetry(key) ? name : "outcome-unknown", cause(key.cause));
-  if (state === "absent") return cell("a new run", "freed, or expired");
+  if (state === "absent") return cell("a new run", "released, or expired");
   if (!response) return cell(name, "for ", age(since), waiters > 0 && `, ${waiters} waiting`);
   const { status, erased, replayable } = response;
   if (erased || !replayable) return cell("not-replayable", `its ${status} was ${erased ? "erased" : "too large"}`);
+  if (status === 201) return cell(status);
   return cell(status, CLASSES[Math.floor(status / 100)]);
 }
