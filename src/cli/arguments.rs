@@ -21,21 +21,14 @@ pub(super) struct Arguments {
     pub(super) command: Command,
 }
 
+// `--help` lists them in this order, in which a new user needs them.
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Run the gateway. SIGTERM drains and stops it, SIGHUP reloads the file, and SIGUSR2 replaces the
-    /// process without closing its port.
+    /// Run a gateway with a sample payment API, and print commands to try.
     ///
-    /// Exits with 0 after it was stopped, 2 if the configuration has errors, 1 if it can't start.
-    Serve {
-        /// The configuration file.
-        #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
-        config: PathBuf,
-        /// Create a shared ledger if it is missing at the start. A wiped store then looks like a new
-        /// one, so leave this flag out after the first start, or set `ledger.id`.
-        #[arg(long)]
-        init: bool,
-    },
+    /// Needs no configuration file and no other server. Without `--zookeeper`, everything stays in memory
+    /// and on loopback.
+    Demo(Demo),
     /// Write a first configuration file. Asks a few questions, unless the options answer them.
     ///
     /// With `--openapi`, protects the operations that declare a key.
@@ -45,11 +38,6 @@ pub(super) enum Command {
     /// Exits with 0 if it wrote the file or printed the edits, 1 if the file can't be written, and 2 if an
     /// answer is wrong, or the file exists and no recipe can be added.
     Init(Box<Init>),
-    /// Run a gateway with a sample payment API, and print commands to try.
-    ///
-    /// Needs no configuration file and no other server. Without `--zookeeper`, everything stays in memory
-    /// and on loopback.
-    Demo(Demo),
     /// Check a configuration file. Prints all errors, or all warnings.
     ///
     /// With `--openapi`, also lists the operations whose key is not protected, and those that need a key
@@ -76,6 +64,12 @@ pub(super) enum Command {
     /// Exits with 0 if `retry`, `at_once`, `hang_up` and `again` each run exactly once, 1 if one doesn't, 2
     /// if the configuration or a request has errors.
     Try(Try),
+    /// Create a ledger, move its keys to another one, or continue after a loss.
+    ///
+    /// Exits with 0 on success, 1 if the change is refused, 2 if the configuration or the command line
+    /// has errors.
+    #[command(subcommand)]
+    Ledger(Ledger),
     /// Examine the ledger, the APIs and the verifiers of a configuration.
     ///
     /// Connects to each server like the gateway and prints the results: `ok`, `warn` if something
@@ -95,6 +89,30 @@ pub(super) enum Command {
         #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
         config: PathBuf,
     },
+    /// Run the gateway. SIGTERM drains and stops it, SIGHUP reloads the file, and SIGUSR2 replaces the
+    /// process without closing its port.
+    ///
+    /// Exits with 0 after it was stopped, 2 if the configuration has errors, 1 if it can't start.
+    Serve {
+        /// The configuration file.
+        #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
+        config: PathBuf,
+        /// Create a shared ledger if it is missing at the start. A wiped store then looks like a new
+        /// one, so leave this flag out after the first start, or set `ledger.id`.
+        #[arg(long)]
+        init: bool,
+    },
+    /// Ask a running gateway whether it is ready, for a container's HEALTHCHECK.
+    ///
+    /// Exits with 0 if it is ready, 1 if it isn't or doesn't respond.
+    Health {
+        #[command(flatten)]
+        address: AdminAddress,
+        /// Succeed also while the ledger is unavailable. Use it if a failure replaces the gateway, which
+        /// then can't write back what a failover has lost.
+        #[arg(long)]
+        exclude_ledger: bool,
+    },
     /// Let a running gateway reload its configuration file, and print its verdict.
     ///
     /// Needs the role `decider`. Takes the token from the environment variable `ONCEGATE_ADMIN_TOKEN`,
@@ -103,8 +121,6 @@ pub(super) enum Command {
     /// Exits with 0 if the file is in effect, 1 if the gateway refuses it or doesn't respond, 2 if
     /// the command line is wrong.
     Reload(Reload),
-    /// Print the JSON Schema of the configuration file, for editors.
-    Schema,
     /// List and show keys, and decide about keys with an unknown outcome.
     ///
     /// All commands except `path` call the API on a gateway's admin address. They take an operator's
@@ -115,6 +131,12 @@ pub(super) enum Command {
     /// the command line is wrong. `find` has exit codes of its own.
     #[command(subcommand)]
     Keys(Keys),
+    /// Show whether requests succeed, which were held back, and what `mode: watch` has counted.
+    ///
+    /// Adds up the counts of all gateways that share the ledger.
+    ///
+    /// Exits with 0 on success, 1 if the gateway doesn't respond, 2 if the command line is wrong.
+    Report(Report),
     /// Try the `probe` of a route with a key, and print what it would conclude.
     ///
     /// Asks the API like the gateway, and changes nothing. With `--scope-from`, it also checks whose
@@ -135,38 +157,17 @@ pub(super) enum Command {
     /// Test an API for `idempotency.receipts`.
     #[command(subcommand)]
     Receipts(Receipts),
-    /// Show whether requests succeed, which were held back, and what `mode: watch` has counted.
-    ///
-    /// Adds up the counts of all gateways that share the ledger.
-    ///
-    /// Exits with 0 on success, 1 if the gateway doesn't respond, 2 if the command line is wrong.
-    Report(Report),
-    /// Create a ledger, move its keys to another one, or continue after a loss.
-    ///
-    /// Exits with 0 on success, 1 if the change is refused, 2 if the configuration or the command line
-    /// has errors.
-    #[command(subcommand)]
-    Ledger(Ledger),
     /// Set up the record store in PostgreSQL, or stop using it.
     ///
     /// Exits with 0 on success, 1 if the change is refused, 2 if the configuration has errors.
     #[command(subcommand)]
     Records(Records),
+    /// Print the JSON Schema of the configuration file, for editors.
+    Schema,
     /// Print a script that completes commands and options in a shell.
     Completions { shell: Shell },
     /// Print the manual page.
     Man,
-    /// Ask a running gateway whether it is ready, for a container's HEALTHCHECK.
-    ///
-    /// Exits with 0 if it is ready, 1 if it isn't or doesn't respond.
-    Health {
-        #[command(flatten)]
-        address: AdminAddress,
-        /// Succeed also while the ledger is unavailable. Use it if a failure replaces the gateway, which
-        /// then can't write back what a failover has lost.
-        #[arg(long)]
-        exclude_ledger: bool,
-    },
 }
 
 #[derive(Args, Debug)]

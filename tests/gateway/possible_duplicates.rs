@@ -54,7 +54,7 @@ async fn a_retry_with_a_renewed_credential_is_reported_also_after_a_reload() {
     }
     let text = report(&gateway, 1).await;
     assert!(text.ends_with("ROUTE    POSSIBLE DUPLICATES\ncharges  1\n"), "{text}");
-    assert!(text.contains("no request came to a route with `mode: watch`"), "{text}");
+    assert!(!text.contains("`mode: watch`"), "{text}");
 }
 
 #[tokio::test]

@@ -11,7 +11,7 @@ use crate::{admin::check_id_to_decide, cli::address::AdminAddress};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Keys {
-    /// List keys: first those in progress, then those that expire last.
+    /// List keys. Their order depends on the ledger.
     ///
     /// A list that fails exits with 1. It leaves JSON unfinished, and prints no table or CSV. While it
     /// reads a long table or CSV, it keeps the rows in a temporary file, in the folder that `TMPDIR` names.

@@ -3,9 +3,13 @@
 use serde_json::Value;
 
 use super::{
+    columns::NOTHING,
     counts::{members, minute, several, sum},
     table::{aligned, word},
 };
+
+/// The only column whose zeros are news.
+const SUCCEEDED: &str = "SUCCEEDED";
 
 const LOOK_UP: &str = "A blocked buyer may have been charged. Look the payment up at the provider \
     before you release its key.";
@@ -26,7 +30,7 @@ pub(super) fn headlines(report: &Value, days: &str) -> impl Iterator<Item = Stri
     refused.into_iter().chain(blocked)
 }
 
-/// Leaves out the tables that have no rows.
+/// Leaves out the tables and the columns that have nothing to say.
 pub(super) fn tables(report: &Value) -> String {
     let responses = members(&report["responses"]).map(|(route, it)| {
         [
@@ -49,10 +53,15 @@ pub(super) fn tables(report: &Value) -> String {
     let refusals = members(&report["attempts"]).flat_map(|(route, it)| {
         members(&it["refused"]).map(move |(code, count)| [route.clone(), word(count), code.clone()])
     });
+    let mut held_back: Vec<_> = rows(&report["held_back"]).collect();
+    // The headline counts these. Any other response can keep a buyer from paying.
+    if held_back.iter().all(|[.., cause]| cause == "201") {
+        held_back.clear();
+    }
     [
         section(
             "How requests ended, without replayed successes:",
-            ["ROUTE", "SUCCEEDED", "FAILED", "LAST SUCCESS", "FAILED SINCE", "LATELY WITH"],
+            ["ROUTE", SUCCEEDED, "FAILED", "LAST SUCCESS", "FAILED SINCE", "LATELY WITH"],
             attempts,
         ),
         section("The gateway's own errors:", ["ROUTE", "REFUSED", "WITH"], refusals),
@@ -64,7 +73,7 @@ pub(super) fn tables(report: &Value) -> String {
         section(
             "Requests that a stored response kept from the API:",
             ["ROUTE", "HELD BACK", "BLOCKED", "BY"],
-            rows(&report["held_back"]),
+            held_back.into_iter(),
         ),
         section(LOOK_UP, ["ROUTE", "LAST BLOCKED", "BY", "STORED", "ID"], keys),
         section(
@@ -93,13 +102,49 @@ fn section<const N: usize>(
     titles: [&str; N],
     rows: impl Iterator<Item = [String; N]>,
 ) -> String {
-    let rows: Vec<_> = std::iter::once(titles.map(str::to_owned)).chain(rows).collect();
-    if rows.len() == 1 {
+    let rows: Vec<_> = rows.collect();
+    let has_news = |column: usize| {
+        let mut cells = rows.iter().map(|row| row[column].as_str());
+        cells.any(|cell| titles[column] == SUCCEEDED || !["0", NOTHING].contains(&cell))
+    };
+    let columns: Vec<usize> = (0..N).filter(|column| has_news(*column)).collect();
+    // The first column only names the route.
+    if columns.len() <= 1 {
         return String::new();
     }
-    format!("\n{text}\n\n{}\n", aligned(&rows).join("\n"))
+    let shown = |row: &[String; N]| columns.iter().map(|column| row[*column].clone()).collect();
+    let lines: Vec<Vec<String>> =
+        [titles.map(str::to_owned)].iter().chain(&rows).map(shown).collect();
+    format!("\n{text}\n\n{}\n", aligned(&lines).join("\n"))
 }
 
 fn items(array: &Value) -> impl Iterator<Item = &Value> {
     array.as_array().into_iter().flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_healthy_shop_gets_no_column_of_zeros_and_no_table_of_201s() {
+        let attempts =
+            |succeeded| json!({ "succeeded": succeeded, "failed": 0, "failed_since_success": 0 });
+        let mut report = json!({
+            "attempts": { "charges": attempts(9), "refunds": attempts(0) },
+            "responses": { "charges": { "stored": 9, "released": 0 } },
+            "stored_5xx": { "charges": 0 },
+            "held_back": { "charges": [{ "cause": "201", "count": 2, "blocked": false }] },
+        });
+        let text = tables(&report);
+        assert!(text.contains("ROUTE    SUCCEEDED\ncharges  9\nrefunds  0\n"), "{text}");
+        assert!(text.ends_with("ROUTE    STORED\ncharges  9\n"), "{text}");
+
+        report["attempts"]["charges"] = attempts(0);
+        report["held_back"]["refunds"] = json!([{ "cause": "200", "count": 1, "blocked": false }]);
+        let text = tables(&report);
+        assert!(text.contains("SUCCEEDED") && text.contains("HELD BACK"), "{text}");
+    }
 }

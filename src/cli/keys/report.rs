@@ -47,7 +47,7 @@ const FINDINGS: [(Observed, &str, &str); 6] = [
         Observed::EqualWithOtherKey,
         "request",
         "ran within a minute of an equal one with another key; to stop such requests, name the \
-         order in `key.from`, with `client_key: ignore`",
+         order in `key.from`, with `client_key: ignore`; the log names them as `equal_with_other_key`",
     ),
     (
         Observed::WouldRefuse,
@@ -130,7 +130,10 @@ fn duplicates<'a>(
 fn watched(report: &Value) -> String {
     let routes: Vec<_> = members(&report["routes"]).collect();
     if routes.is_empty() {
-        return "no request came to a route with `mode: watch`\n".to_owned();
+        // A user with only protected routes doesn't expect this table.
+        let is_idle = members(&report["attempts"]).next().is_none();
+        let text = if is_idle { "no request came to a route with `mode: watch`\n" } else { "" };
+        return text.to_owned();
     }
     let titles = std::iter::once("ROUTE").chain(COLUMNS.map(|(title, _)| title));
     let mut rows = vec![titles.map(str::to_owned).collect::<Vec<_>>()];
