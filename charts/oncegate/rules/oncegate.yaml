@@ -151,7 +151,7 @@ groups:
         # A team that reconciles daily can make this a ticket. No other alert waits for it.
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.job }} has {{ $value }} keys with an unknown outcome'
+          summary: '{{ $labels.job }} has keys with an unknown outcome: {{ $value }}'
           description: >-
             These payments may have run, but no response was stored. Their retries get 409
             outcome-unknown.
@@ -186,7 +186,7 @@ groups:
         for: 10s
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.instance }} reaches only {{ $value }} ZooKeeper servers, less than a majority'
+          summary: '{{ $labels.instance }} reaches only {{ $value }} of the ZooKeeper servers, less than a majority'
           description: >-
             The gateway refuses protected requests. After a few seconds the keys of running requests
             become unknown. Other gateways can have the same fault.
@@ -410,7 +410,7 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: 'Almost no protected request succeeds on {{ $value }} routes of {{ $labels.job }}'
+          summary: 'Almost no protected request succeeds on {{ $value }} of the routes of {{ $labels.job }}'
           description: >-
             Requests arrive, but the API or the gateway refuses nearly all of them. These routes usually
             have successes.
@@ -954,7 +954,7 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: '{{ $labels.instance }} reaches only {{ $value }} ZooKeeper servers'
+          summary: '{{ $labels.instance }} reaches only {{ $value }} of the ZooKeeper servers'
           description: >-
             The others still have a majority. The next failure can stop all protected requests.
           steps: >-
@@ -1002,7 +1002,7 @@ groups:
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: '{{ $labels.instance }} has {{ $value }} lock nodes but runs no request'
+          summary: '{{ $labels.instance }} runs no request, but has lock nodes: {{ $value }}'
           description: >-
             A lock should end with its request. Retries of these keys wait, or get 409 in-progress.
           steps: >-
