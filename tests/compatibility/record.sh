@@ -18,6 +18,7 @@ binary=$(realpath -e "$1")
 folder=$(realpath -e "$2")
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
+tests/servers/install.sh kazoo
 . tests/servers/ports.sh
 
 started=()

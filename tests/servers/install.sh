@@ -9,7 +9,8 @@ set -euo pipefail
 
 java=/usr/share/java python=/usr/lib/python3/dist-packages
 declare -A groups=(
-  [zookeeper]="zookeeper=$java/zookeeper.jar libslf4j-java=$java/slf4j-simple.jar python3-kazoo=$python/kazoo"
+  [zookeeper]="zookeeper=$java/zookeeper.jar libslf4j-java=$java/slf4j-simple.jar"
+  [kazoo]="python3-kazoo=$python/kazoo"
   [postgres]="postgresql=/usr/lib/postgresql/*/bin/initdb pgbouncer=/usr/sbin/pgbouncer procps=ps"
   [redis]="redis-server redis-tools=redis-cli procps=ps"
   [etcd]="etcd-server=etcd etcd-client=etcdctl procps=ps"
