@@ -39,6 +39,7 @@ mod queried;
 mod queue;
 mod record_store;
 mod records;
+mod road;
 mod secrets;
 mod security;
 mod servers;
