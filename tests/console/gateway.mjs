@@ -2,7 +2,7 @@
 
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -65,6 +65,13 @@ export class Gateway {
     const exited = once(this.#process, "exit");
     this.#process.kill("SIGKILL");
     await exited;
+  }
+
+  /** Replaces a text in the configuration, and reloads it. */
+  async edit(before, replacement) {
+    const file = join(this.#folder, "oncegate.yaml");
+    writeFileSync(file, readFileSync(file, "utf8").replace(before, replacement));
+    await promisify(execFile)(PROGRAM, ["reload", "--admin", `http://${this.admin}`]);
   }
 
   #configuration() {

@@ -129,6 +129,20 @@ test("a charge with its refund gets a calm note, and two charges stay an alarm b
   await page.getByText("search the gateways’ logs for equal_with_other_key").waitFor();
 });
 
+test("the advice to protect a route ends when the route is protected", async () => {
+  const routes = `${ROUTES}\n      mode: watch`;
+  const gateway = await Gateway.start({ upstream: (await startUpstream()).address, routes });
+  await gateway.pay("first", { "X-Order": "17" });
+  await gateway.pay("first", { "X-Order": "17" });
+  const page = await open(gateway);
+  const card = page.locator("#counts li", { hasText: "1 duplicate ran on a watched route" });
+  await card.getByText("write mode: protect for charges").waitFor();
+
+  await gateway.edit("mode: watch", "mode: protect");
+  await card.getByText("No route is in shadow mode now.").waitFor();
+  assert.doesNotMatch(await card.innerText(), /mode: protect/);
+});
+
 test("a key without a stored name is found by its caller or its id", async () => {
   const gateway = await Gateway.start({ upstream: (await startUpstream()).address });
   await gateway.pay("order-9");

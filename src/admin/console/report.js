@@ -101,12 +101,9 @@ function show(report) {
       count(
         report.equal_with_other_key,
         ["equal request ran under another key", "equal requests ran under different keys"],
-        "A caller who sends the same request with a new key can pay twice. " +
-          "Each gateway compares only its own requests of one minute, so there can be more.",
-        "To find the orders, search the gateways’ logs for `equal_with_other_key`, and paste each `key_id` into the search above. " +
-          "In shadow mode, look the `request_id` up at the API. " +
-          "Check at the API before a refund, because the first request may have failed. " +
-          "To stop such requests, name the order in `key.from`, with `client_key: ignore`.",
+        "A retry with a new key can pay twice. Each gateway compares only its own requests of one minute.",
+        "To find the orders, search the gateways’ logs for `equal_with_other_key`, and paste each `key_id` above. " +
+          "The first request may have failed, so check at the API before a refund.",
       ),
     sum(report.possible_duplicates) > 0 &&
       count(
