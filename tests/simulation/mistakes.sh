@@ -113,11 +113,13 @@ build() {
   program=$(sed -n 's/.*Executable .*(\(.*\))$/\1/p' "$work/build")
 }
 
-# failure PROTOCOL MISTAKE SEEDS: prints the first broken promise, if there is one.
+# failure PROTOCOL MISTAKE SEEDS: prints the violations of the first seed that fails, if there is one.
 failure() {
+  local first
   ONCEGATE_MISTAKE=$2 ONCEGATE_SEEDS=$3 ONCEGATE_FAILURES=1 "$program" \
-    --exact "$1::seeds_keep_the_promises" --nocapture >"$work/log" 2>&1 ||
-    grep -o -m 1 'seed [0-9]* fails .*' "$work/log" || true
+    --exact "$1::seeds_keep_the_promises" --nocapture >"$work/log" 2>&1 && return
+  first=$(grep -o -m 1 'seed [0-9]* fails ' "$work/log") || return 0
+  grep -o "$first.*" "$work/log"
 }
 
 # must_find PROTOCOL MISTAKE [WORDS]: a seed must fail, and with these words.
@@ -128,13 +130,13 @@ must_find() {
   if [[ -z $found ]]; then
     echo "FAIL  $1 $2: no seed finds it" && code=1
   elif [[ $found != *"${3:-}"* ]]; then
-    echo "FAIL  $1 $2: its assertion does not come first: $found" && code=1
+    echo "FAIL  $1 $2: its assertion does not find it: $found" && code=1
   elif [[ $(failure "$1" "$2" "$seed") != "$found" ]]; then
     echo "FAIL  $1 $2: seed $seed does not repeat it" && code=1
   elif [[ -n $(failure "$1" none "$seed") ]]; then
     echo "FAIL  $1 $2: seed $seed also fails without it" && code=1
   else
-    echo "ok    $1 $2: $found"
+    echo "ok    $1 $2: ${found%%$'\n'*}"
   fi
 }
 

@@ -17,6 +17,7 @@ mod runtime;
 mod seeds;
 mod store;
 mod totals;
+mod violation;
 mod world;
 
 use std::{
@@ -39,8 +40,9 @@ use tokio_util::sync::CancellationToken;
 pub(crate) use self::{
     aim::{Aim, Cues},
     limits::Limit,
-    seeds::Protocol,
+    seeds::{KnownFailure, Protocol},
     store::{Cause, Excuse, NewStore, Stop, Store, Written},
+    violation::Harm,
     world::{Acceptance, Life, World},
 };
 use self::{

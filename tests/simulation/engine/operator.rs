@@ -17,6 +17,7 @@ use super::{
     clients::USUAL_AMOUNT,
     gateways::Gateway,
     plan::{Change, File},
+    violation::Harm,
 };
 
 /// Between two looks at the health of the gateways.
@@ -71,7 +72,7 @@ impl Simulation {
             });
             if let Some((id, reason)) = outage {
                 let what = format!("g{id} needs a person: {reason}");
-                self.world.judge(self.store.excuse_person(), what);
+                self.world.judge(Harm::BrokenRule, self.store.excuse_person(), what);
                 sleep(random.millis(0..=2000)).await;
                 self.accept_loss().await;
                 sleep(2 * ALERT_INTERVAL).await;

@@ -10,6 +10,7 @@ use super::{
     panics::Panics,
     seeds::Protocol,
     simulate,
+    violation::{Harm, Violation},
     world::{Report, World},
 };
 
@@ -45,7 +46,8 @@ pub(super) fn run(protocol: &Protocol, seed: u64, is_traced: bool) -> Report {
     };
     let mut report = thread::scope(|scope| scope.spawn(simulation).join()).unwrap_or_default();
     if let Some(panic) = panics.first() {
-        report.violations.insert(0, format!("because a task {panic}"));
+        let text = format!("because a task {panic}");
+        report.violations.push(Violation { harm: Harm::Panic, text });
     }
     report
 }

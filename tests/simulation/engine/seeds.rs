@@ -11,11 +11,15 @@ use super::{
     runtime,
     store::NewStore,
     totals::Totals,
-    world::{Count, Report},
+    violation::{Harm, Violation},
+    world::{Count, Report, is_lossy},
 };
 
 /// One seed, whose trace is then printed, or a range like `0..10000`.
 const SEEDS: &str = "ONCEGATE_SEEDS";
+
+/// Picks the `lossy` or the `lossless` seeds from that range. By default, all of them run.
+const ONLY: &str = "ONCEGATE_ONLY";
 
 const USUAL_SEEDS: Range<u64> = 0..4;
 
@@ -43,6 +47,14 @@ const RARE: &[&str] = &[
     "lost lock: drain_timeout has passed",
 ];
 
+/// A lossy one of the fixed seeds that fails for a reason that is understood, and won't be mended.
+pub(crate) struct KnownFailure {
+    pub(crate) seed: u64,
+    pub(crate) reason: &'static str,
+}
+
+const MAX_KNOWN_FAILURES: usize = 5;
+
 pub(crate) struct Protocol {
     /// Its module, which has a test named `seeds_keep_the_promises`.
     pub(crate) name: &'static str,
@@ -57,6 +69,8 @@ pub(crate) struct Protocol {
     pub(crate) aims: &'static [(Aim, usize)],
     /// The seeds that tests name for a course that they take without an aim.
     pub(crate) unaimed: &'static [&'static [u64]],
+    /// These fail no run of a range. A test that names such a seed still fails.
+    pub(crate) known_failures: &'static [KnownFailure],
 }
 
 fn chosen_seeds() -> Range<u64> {
@@ -69,23 +83,56 @@ fn chosen_seeds() -> Range<u64> {
     seeds.expect("ONCEGATE_SEEDS is a seed like `7`, or a range like `0..100`")
 }
 
+fn is_chosen(seed: u64) -> bool {
+    match env::var(ONLY).as_deref() {
+        Err(_) => true,
+        Ok("lossy") => is_lossy(seed),
+        Ok("lossless") => !is_lossy(seed),
+        Ok(other) => unreachable!("ONCEGATE_ONLY is `lossy` or `lossless`, and not `{other}`"),
+    }
+}
+
 // === impl Protocol ===
 
 impl Protocol {
     /// Checks the seeds that the environment names, or else the usual ones.
     pub(crate) fn check_chosen_seeds(&self) {
         let seeds = chosen_seeds();
-        self.check(seeds.clone(), seeds.end - seeds.start == 1);
+        if seeds.end - seeds.start == 1 {
+            self.check(seeds, true, &[]);
+        } else {
+            self.check_range(seeds.filter(|seed| is_chosen(*seed)).collect());
+        }
+    }
+
+    /// Checks these seeds, and allows the known failures among them.
+    pub(crate) fn check_range(&self, seeds: Vec<u64>) {
+        let known: Vec<_> =
+            self.known_failures.iter().filter(|known| seeds.contains(&known.seed)).collect();
+        self.check(seeds.into_iter(), false, &known);
+    }
+
+    /// Checks that the list of known failures stays within its limits.
+    pub(crate) fn check_known_failures(&self) {
+        assert!(self.known_failures.len() <= MAX_KNOWN_FAILURES, "too many known failures");
+        for KnownFailure { seed, .. } in self.known_failures {
+            assert!(
+                is_lossy(*seed) && *seed < LONG_RUN,
+                "{seed} is no lossy one of the fixed seeds"
+            );
+            let is_named = self.unaimed.iter().any(|seeds| seeds.contains(seed));
+            assert!(!is_named, "seed {seed} has found a mistake, or a test names it");
+        }
     }
 
     /// Checks seeds that have once found a mistake.
     pub(crate) fn check_seeds(&self, seeds: &[u64]) {
-        self.check(seeds.iter().copied(), false);
+        self.check(seeds.iter().copied(), false, &[]);
     }
 
     /// Checks seeds that must reach these branches.
     pub(crate) fn check_reached(&self, seeds: &[u64], branches: &[&str]) {
-        let reached = self.check(seeds.iter().copied(), false);
+        let reached = self.check(seeds.iter().copied(), false, &[]);
         for branch in branches {
             assert!(reached.has_reached(branch), "none of the seeds {seeds:?} reaches: {branch}");
         }
@@ -100,8 +147,14 @@ impl Protocol {
         }
     }
 
-    pub(crate) fn first_violation(&self, seed: u64) -> Option<String> {
-        self.run(seed, false).violations.into_iter().next()
+    /// What a run prints about the violations of a seed.
+    pub(crate) fn violations(&self, seed: u64) -> String {
+        self.describe(seed, &self.run(seed, false))
+    }
+
+    fn describe(&self, seed: u64, report: &Report) -> String {
+        let line = |it: &Violation| format!("{}: seed {seed} fails {}\n", self.name, it.text);
+        report.violations.iter().map(line).collect()
     }
 
     pub(super) fn aims_of(&self, seed: u64) -> &'static [(Aim, usize)] {
@@ -116,9 +169,12 @@ impl Protocol {
         let mut report = runtime::run(self, seed, is_traced);
         for (kind, what) in report.counts.keys() {
             if *kind == Count::Excused && self.limits().all(|limit| limit.excuse != *what) {
-                report.violations.push(format!("because an excuse names no limit: {what}"));
+                let text = format!("because an excuse names no limit: {what}");
+                report.violations.push(Violation { harm: Harm::BrokenRule, text });
             }
         }
+        // Violations of the same harm stay in the order of their time.
+        report.violations.sort_by_key(|violation| violation.harm);
         report
     }
 
@@ -136,9 +192,7 @@ impl Protocol {
                 for line in &report.trace {
                     println!("| {line}");
                 }
-                if let Some(violation) = report.violations.first() {
-                    println!("{}: seed {seed} fails {violation}", self.name);
-                }
+                print!("{}", self.describe(seed, &report));
             }
         };
         thread::scope(|scope| {
@@ -149,7 +203,12 @@ impl Protocol {
         totals.into_inner()
     }
 
-    fn check(&self, seeds: impl Iterator<Item = u64> + Send, is_traced: bool) -> Totals {
+    fn check(
+        &self,
+        seeds: impl Iterator<Item = u64> + Send,
+        is_traced: bool,
+        known: &[&KnownFailure],
+    ) -> Totals {
         let (name, clock) = (self.name, Clock::system());
         let started = clock.boot();
         let mut totals = self.run_all(seeds, is_traced);
@@ -158,18 +217,27 @@ impl Protocol {
         let rare = [RARE, self.rare].concat();
         // In one piece, because the other protocol can run at the same time.
         println!(
-            "{name}: {} seeds, {} simulated seconds in {real:.1} real ones\n{}",
+            "{name}: {} of {} seeds fail, {} simulated seconds in {real:.1} real ones\n{}",
+            totals.failures.len(),
             totals.seeds,
             totals.simulated.as_secs(),
             totals.table(&rare, &self.limits().collect::<Vec<_>>()),
         );
-        let failures = &totals.failures;
+        let is_known = |seed: &u64| known.iter().any(|known| known.seed == *seed);
+        let failures: Vec<_> = totals.failures.iter().filter(|seed| !is_known(seed)).collect();
         assert!(
             failures.is_empty(),
             "the seeds {failures:?} break a promise; to see the trace of the first, run\n\
              {SEEDS}={} cargo test --locked --test simulation {name}::seeds_keep -- --nocapture",
             failures[0]
         );
+        for KnownFailure { seed, reason } in known {
+            assert!(
+                totals.failures.contains(seed),
+                "seed {seed} passes, so it is no known failure"
+            );
+            println!("{name}: seed {seed} is a KNOWN FAILURE: {reason}");
+        }
         if totals.seeds >= LONG_RUN {
             let missed: Vec<_> = rare.iter().filter(|rare| !totals.has_reached(rare)).collect();
             assert!(missed.is_empty(), "no seed of {name} reaches {missed:?}");

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use super::{
     aim::Aim,
     store::{Cause, Excuse},
+    violation::{Harm, Violation},
 };
 
 pub(crate) struct World {
@@ -60,7 +61,7 @@ pub(crate) struct Report {
     pub(crate) trace: Vec<String>,
     pub(crate) counts: BTreeMap<(Count, &'static str), u64>,
     /// The promises that were broken.
-    pub(crate) violations: Vec<String>,
+    pub(super) violations: Vec<Violation>,
     pub(crate) simulated: Duration,
 }
 
@@ -152,10 +153,16 @@ impl World {
         self.count(Count::Event, name);
     }
 
+    /// Reports a broken rule that has not itself caused a second run or a wrong response.
     pub(crate) fn violation(&self, text: impl Display) {
+        self.harm(Harm::BrokenRule, text);
+    }
+
+    /// Reports a violation that nothing can excuse.
+    pub(crate) fn harm(&self, harm: Harm, text: impl Display) {
         self.trace(format_args!("VIOLATION {text}"));
-        let line = format!("after {:.3?}: {text}", self.elapsed());
-        self.report.lock().violations.push(line);
+        let text = format!("after {:.3?}: {text}", self.elapsed());
+        self.report.lock().violations.push(Violation { harm, text });
     }
 
     pub(super) fn has_failed(&self) -> bool {
@@ -163,10 +170,10 @@ impl World {
     }
 
     /// Reports a broken promise as a violation, unless the seed is lossy and there is an excuse.
-    pub(crate) fn judge(&self, excuse: Option<Excuse>, what: impl Display) {
-        let Some(excuse) = excuse else { return self.violation(what) };
+    pub(crate) fn judge(&self, harm: Harm, excuse: Option<Excuse>, what: impl Display) {
+        let Some(excuse) = excuse else { return self.harm(harm, what) };
         if !self.is_lossy {
-            return self.violation(format_args!("{what}, in a seed without losses ({excuse})"));
+            return self.harm(harm, format_args!("{what}, in a seed without losses ({excuse})"));
         }
         self.count(Count::Excused, excuse);
         self.trace(format_args!("EXCUSED {what}: {excuse}"));

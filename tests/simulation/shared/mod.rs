@@ -4,6 +4,7 @@ mod aimed;
 mod excuses;
 mod faults;
 mod found;
+mod reports;
 
 use std::{sync::Arc, time::Duration};
 
@@ -17,7 +18,9 @@ use oncegate_tower::{
 use tokio::{sync::Mutex, time::Instant};
 
 use self::{faults::Fault, found::FOUND_MISTAKES};
-use crate::engine::{Aim, Cause, Cues, Excuse, NewStore, Protocol, Stop, Store, World, Written};
+use crate::engine::{
+    Aim, Cause, Cues, Excuse, KnownFailure, Protocol, Stop, Store, World, Written,
+};
 
 const PROTOCOL: Protocol = Protocol {
     name: "shared",
@@ -33,7 +36,11 @@ const PROTOCOL: Protocol = Protocol {
         (Aim::Defaults, 12),
     ],
     unaimed: &[FOUND_MISTAKES, WITH_OUTAGE],
+    known_failures: KNOWN_FAILURES,
 };
+
+/// `docs/internals/testing.md` says which seeds may stand here.
+const KNOWN_FAILURES: &[KnownFailure] = &[];
 
 const WITH_OUTAGE: &[u64] = &[86];
 
@@ -259,30 +266,6 @@ fn seeds_that_have_found_mistakes_pass() {
 }
 
 #[test]
-fn a_panic_that_nobody_awaits_fails_its_seed() {
-    struct Bomb;
-    impl Drop for Bomb {
-        fn drop(&mut self) {
-            unreachable!("planted");
-        }
-    }
-    let in_task: NewStore = |world, random| {
-        tokio::spawn(async { drop(Bomb) });
-        new_store(world, random)
-    };
-    let on_other_thread: NewStore = |world, random| {
-        tokio::task::spawn_blocking(|| drop(Bomb));
-        new_store(world, random)
-    };
-    let at_the_end: NewStore = |world, random| {
-        tokio::spawn(async {
-            let _bomb = Bomb;
-            std::future::pending::<()>().await;
-        });
-        new_store(world, random)
-    };
-    for new_store in [in_task, on_other_thread, at_the_end] {
-        let violation = Protocol { new_store, ..PROTOCOL }.first_violation(0);
-        assert!(violation.as_ref().is_some_and(|it| it.contains("planted")), "{violation:?}");
-    }
+fn the_known_failures_are_few_and_lossy_and_have_found_no_mistake() {
+    PROTOCOL.check_known_failures();
 }

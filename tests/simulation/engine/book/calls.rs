@@ -10,6 +10,7 @@ use super::{
 use crate::engine::{
     plan::{Change, Keys, Recovery},
     store::{Cause, Excuse},
+    violation::Harm,
 };
 
 // === impl Book ===
@@ -118,8 +119,11 @@ impl Book {
                 lost.or_else(|| self.excuse_overtaking(call.request, earlier.request))
             };
             if earlier.token >= call.token {
-                self.world
-                    .judge(lost(), format_args!("k{key} runs with a token that has not risen"));
+                self.world.judge(
+                    Harm::BrokenRule,
+                    lost(),
+                    format_args!("k{key} runs with a token that has not risen"),
+                );
             }
             let is_frozen = || self.world.life(self.requests[earlier.request].process).is_frozen();
             if self.is_open(earlier) && !(is_frozen() && self.is_void(earlier)) {
@@ -129,7 +133,11 @@ impl Book {
                 let excuse = excuse.or_else(|| self.excuse_stray(call.request)).or_else(lost);
                 let excuse =
                     excuse.or_else(|| self.lost_merge(earlier.request).map(|(_, why)| why));
-                self.world.judge(excuse, format_args!("two attempts of k{key} overlap"));
+                self.world.judge(
+                    Harm::BrokenRule,
+                    excuse,
+                    format_args!("two attempts of k{key} overlap"),
+                );
             }
         }
     }
@@ -186,7 +194,7 @@ impl Book {
         let worst = excuses.into_iter().min();
         if let Some(worst) = worst {
             self.world.event("second runs that need an excuse");
-            self.world.judge(worst, format_args!("k{key} runs again"));
+            self.world.judge(Harm::SecondRun, worst, format_args!("k{key} runs again"));
         } else if !runs.is_empty() {
             self.world.event("resends");
         }
@@ -223,7 +231,11 @@ impl Book {
                 for run in earlier.filter(|run| !expired.contains(&run.request)) {
                     let excuse = self.excuse_lost_attempt(run.request, since);
                     let excuse = excuse.or_else(|| self.excuse_stray(request));
-                    self.world.judge(excuse, format_args!("`retire` forwards the stored k{key}"));
+                    self.world.judge(
+                        Harm::SecondRun,
+                        excuse,
+                        format_args!("`retire` forwards the stored k{key}"),
+                    );
                 }
             }
         }
@@ -241,7 +253,7 @@ impl Book {
             let calls = self.keys[key].calls.iter().map(|earlier| &self.calls[*earlier]);
             let mut equal = calls.filter(|earlier| self.requests[earlier.request].amount == amount);
             if equal.any(|earlier| earlier.mark != call.mark) {
-                self.world.violation(format_args!("k{key} runs with another receipt"));
+                self.world.harm(Harm::SecondRun, format_args!("k{key} runs with another receipt"));
             }
         }
     }

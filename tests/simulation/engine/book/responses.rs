@@ -3,7 +3,7 @@
 use tokio::time::Instant;
 
 use super::{Book, Reply, Request, journal::State};
-use crate::engine::store::Cause;
+use crate::engine::{store::Cause, violation::Harm};
 
 // === impl Book ===
 
@@ -15,14 +15,16 @@ impl Book {
         let own = &self.keys[key];
         // No loss excuses these.
         if !own.made.iter().any(|made| made.0 == body && made.1 == amount) {
-            return self.world.violation(format_args!("k{key} gets another's response: {body}"));
+            let what = format_args!("k{key} gets another's response: {body}");
+            return self.world.harm(Harm::WrongResponse, what);
         }
         if is_forwarded {
             return;
         }
         let stored = own.writes.iter().rfind(|write| write.has_body(body));
         let Some(origin) = stored.and_then(|write| write.request) else {
-            return self.world.violation(format_args!("k{key} gets `{body}`, which is not stored"));
+            let what = format_args!("k{key} gets `{body}`, which is not stored");
+            return self.world.harm(Harm::WrongResponse, what);
         };
         if own.answers.iter().any(|(known, _)| known == body) {
             return;
@@ -37,7 +39,7 @@ impl Book {
             let lost = |body| Some((self.excuse_lost_response(key, body, since)?, body));
             let (excuse, lost) = lost(other.as_str()).or_else(|| lost(body)).unzip();
             let what = format!("k{key} has changed its response from `{other}` to `{body}`");
-            self.world.judge(excuse, what);
+            self.world.judge(Harm::WrongResponse, excuse, what);
             self.keys[key].forgotten.extend(lost.map(str::to_owned));
         }
     }
@@ -87,7 +89,8 @@ impl Book {
         for (body, _) in self.live_answers(key).iter().filter(|(_, at)| *at < since) {
             let excuse = self.excuse_lost_response(key, body, since);
             let excuse = excuse.or_else(|| self.excuse_stray(request));
-            self.world.judge(excuse, format_args!("k{key} is unknown although it had a response"));
+            let what = format_args!("k{key} is unknown although it had a response");
+            self.world.judge(Harm::WrongResponse, excuse, what);
         }
         self.was_unknown(key, self.requests[request].process, since);
     }
@@ -103,7 +106,7 @@ impl Book {
         let mut writes = self.keys[key].writes.iter();
         let lost = writes.find_map(|write| self.store.excuse_loss(write.number, since));
         match lost.or_else(|| self.store.excuse_stray_read(process, since)) {
-            excuse @ Some(_) if cause.is_none() => self.world.judge(excuse, what),
+            excuse @ Some(_) if cause.is_none() => self.world.judge(Harm::BrokenRule, excuse, what),
             Some(_) | None => self.world.explain(cause, what),
         }
     }
@@ -154,7 +157,7 @@ impl Book {
             let excuse = excuse.or_else(|| self.lost_merge(last?.request).map(|(_, why)| why));
             let what =
                 format_args!("k{key} stays unknown although its gateway has got the response");
-            self.world.judge(excuse, what);
+            self.world.judge(Harm::WrongResponse, excuse, what);
         }
     }
 }
