@@ -139,6 +139,7 @@ test("the advice to protect a route ends when the route is protected", async () 
   await card.getByText("write mode: protect for charges").waitFor();
 
   await gateway.edit("mode: watch", "mode: protect");
+  await page.reload();
   await card.getByText("No route is in shadow mode now.").waitFor();
   assert.doesNotMatch(await card.innerText(), /mode: protect/);
 });
