@@ -96,7 +96,8 @@ def command_section(command: list[str], text: str, shared: dict[str, str]) -> It
             is_indented = re.search(r"^ ", paragraph, re.MULTILINE)
             yield f"```text\n{paragraph}\n```" if is_indented else paragraph
     children = subcommands(text)
-    if children:
+    # The sections of a group's commands follow at once, and each begins with its summary.
+    if children and len(command) == 1:
         rows = [[link_to(" ".join([*command, name])), what] for name, what in children.items()]
         yield table(["command", "what it does"], rows)
     usage = re.sub(r"\nCommands:\n(.+\n)+", "", usage)
