@@ -73,7 +73,7 @@ pub(super) fn finish(draft: &mut Draft<'_>, text: &str) -> String {
         );
     }
     let mut text = keys::with_names(draft, text);
-    // With `create: false`, nobody needs the ledger's id.
+    // With `create: false`, the ledger's id is optional.
     if text.contains(AUTH) {
         text = text.replace(FirstStore::NO_ID, "");
     }

@@ -1,4 +1,4 @@
-//! The log names a double charge, and a search tells it apart from a charge with its refund.
+//! The log names a double charge, and a search distinguishes it from a charge with its refund.
 
 use oncegate_testing::{Config, Gateway, Step, Upstream, answer, eventually, post};
 use serde_json::Value;

@@ -33,7 +33,7 @@ pub struct Gate {
     caller: CallerTag,
 }
 
-/// Tells callers apart, for the choice of a server. The default stands for a route with only one caller.
+/// Identifies a caller, for the choice of a server. A route with only one caller uses the default.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CallerTag(pub u64);

@@ -69,7 +69,7 @@ impl Errors {
         }
     }
 
-    /// How many requests in flight the errors stand for, for a payment of this caller. That is the square of their
+    /// How many requests in flight the errors count as, for a payment of this caller. That is the square of their
     /// number, so a stray error weighs little, and a few in a row outweigh a busy server.
     pub(super) fn weight(&self, caller: CallerTag, now: Instant) -> usize {
         if !self.has_any.load(Ordering::Relaxed) {
