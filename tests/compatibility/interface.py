@@ -26,6 +26,8 @@ MESSAGES = (
     "upstream request",
     "lock changed",
     "circuit breaker",
+    "an equal request of this caller",
+    "a request ran without a valid key",
 )
 
 # The changelog announces these. With ZooKeeper, this default is `pause` where that is safe.
@@ -120,7 +122,8 @@ def admin(gateway):
                 yield from (name for name in names if ".upstreams.latency." not in name)
     if "/api/v1/keys/find" in paths:
         # Only a slow search reports its progress.
-        lines = [line for line in gateway.find("broken") if "progress" not in line]
+        found = gateway.find("broken") + gateway.find("paid")
+        lines = [line for line in found if "progress" not in line]
         yield from members(lines, "admin found ")
     decision = {"reason": "not paid", "fencing_token": entry["fencing_token"]}
     _, body = gateway.operate(f"/api/v1/keys/{entry['id']}/release", decision)
@@ -139,6 +142,15 @@ def outage(gateway: Gateway) -> Iterator[str]:
     until("a refusal", lambda: pay("failed") in (502, 503))
     yield from members(gateway.operate("/api/v1/status")[1], "admin GET /api/v1/status ")
     until("a trial", lambda: pay("paid") == 201)
+
+
+def careless_client(gateway: Gateway) -> None:
+    """Sends a payment without a key in shadow mode, and retries a protected one with a new key."""
+    caller = {"X-Api-Key": "careless"}
+    ask(gateway.address, "POST", "/unkeyed", caller, "{}")
+    for key in ("first", "second"):
+        headers = caller | {"Idempotency-Key": key, "X-Order": "paid"}
+        ask(gateway.address, "POST", "/raw", headers, "{}")
 
 
 def columns(binary: str, gateway: Gateway) -> Iterator[str]:
@@ -173,6 +185,8 @@ def observe(binary, folder, expected):
             for key in ["paid", "too-large", "broken", "x" * 300] * 2:
                 gateway.pay("raw", key)
             names.update(columns(binary, gateway), admin(gateway))
+            if "name: unkeyed" in ledger.config.read_text():
+                careless_client(gateway)
             if "circuit_breaker: true" in ledger.config.read_text():
                 names.update(outage(gateway))
             late = {n for n in expected if n.startswith(("metric", "label", "log"))}
