@@ -39,7 +39,7 @@ const PROTOCOL: Protocol = Protocol {
     known_failures: KNOWN_FAILURES,
 };
 
-/// `docs/internals/testing.md` says which seeds may stand here.
+/// `docs/internals/testing.md` says which seeds you may add.
 const KNOWN_FAILURES: &[KnownFailure] = &[];
 
 const WITH_OUTAGE: &[u64] = &[86];
