@@ -75,8 +75,8 @@ const HERE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compatibility");
 /// How many folders a test checks at once. A check mostly waits for sessions and roll calls.
 const WORKERS: usize = 3;
 
-/// The two oldest releases. Their ledgers in ZooKeeper have a test of their own, which is in `tests/long.txt`.
-const FIRST_RELEASES: [&str; 2] = ["fa8de1b", "8764fb8"];
+/// What these releases stored in servers has tests of its own, which are in `tests/long.txt`.
+const FIRST_RELEASES: [&str; 5] = ["fa8de1b", "8764fb8", "e9ff9d30", "0.2.0", "0.3.0"];
 
 fn entries(folder: &Path) -> Vec<PathBuf> {
     folder.read_dir().unwrap().map(|entry| entry.unwrap().path()).collect()
@@ -146,7 +146,16 @@ fn zookeeper_nodes_of_the_first_releases_open_whole_and_no_key_runs_again() {
 
 #[test]
 fn ledgers_of_releases_in_postgresql_redis_and_etcd_open_whole_and_no_key_runs_again() {
-    check_with("ledgers.py", "check", "rows.gz");
+    let mut folders = folders_with("rows.gz");
+    folders.retain(|folder| !is_of_first_releases(folder));
+    check_each("ledgers.py", "check", folders);
+}
+
+#[test]
+fn ledgers_of_the_first_releases_in_postgresql_redis_and_etcd_open_whole_and_no_key_runs_again() {
+    let mut folders = folders_with("rows.gz");
+    folders.retain(|folder| is_of_first_releases(folder));
+    check_each("ledgers.py", "check", folders);
 }
 
 #[test]
