@@ -6,6 +6,7 @@
 #   tests/week.sh --faults 100                  the long week, with 100 faults for each row
 #   tests/week.sh --seed 7 --rows probe         another week, for some rows
 #   tests/week.sh middlewares [-k PATTERN]      only the middlewares; the arguments go to unittest
+#   tests/week.sh sample                        each middleware either with or without guards, and one daily routine
 #
 # Without further arguments, it also tests examples/reconcile.
 #
@@ -27,6 +28,14 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tests/week/install.sh
 # shellcheck source=tests/servers/ports.sh
 . tests/servers/ports.sh
+
+needs_reconcile='' of_reconcile=()
+[[ $# != 0 && $* != middlewares ]] || needs_reconcile=yes
+if [[ $* == sample ]]; then
+  # The first pattern matches all files except test_routine.py.
+  needs_reconcile=yes of_reconcile=(-k 'test_[!r]*' -k a_failed_run_loses_no_key)
+  set -- middlewares GuardedDjango Express GuardedAxum Checkout WithSharedPool WithoutMiddleware sql_files verifying
+fi
 
 # Only the tests of the middlewares need the example.
 [[ $# != 0 && $1 != middlewares ]] && needs_example= || needs_example=yes
@@ -57,9 +66,9 @@ clean_up() {
 }
 trap clean_up EXIT
 
-if [[ $# == 0 || $* == middlewares ]]; then
+if [[ -n $needs_reconcile ]]; then
   tests/tools/apt.sh faketime
-  "$python" -m unittest discover --start-directory tests/reconcile
+  "$python" -m unittest discover --start-directory tests/reconcile "${of_reconcile[@]}"
 fi
 tests/servers/postgres.sh start
 if [[ -n $needs_example ]]; then
