@@ -9,6 +9,9 @@ x-ensemble: &ensemble
   ZOO_SERVERS: server.1=zk1:2888:3888;2181 server.2=zk2:2888:3888;2181 server.3=zk3:2888:3888;2181
   ZOO_TICK_TIME: 2000
   ZOO_SYNC_LIMIT: 5
+  # With the image's defaults, a large ledger can make elections repeat without end.
+  ZOO_INIT_LIMIT: 60
+  ZOO_CFG_EXTRA: txnLogSizeLimitInKb=262144
   # Without it, the old snapshots and logs fill the disk.
   ZOO_AUTOPURGE_PURGEINTERVAL: 1
   # Lets `oncegate doctor` check the settings, the disk and the heap.
