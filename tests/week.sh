@@ -6,7 +6,7 @@
 #   tests/week.sh --faults 100                  the long week, with 100 faults for each row
 #   tests/week.sh --seed 7 --rows probe         another week, for some rows
 #   tests/week.sh middlewares [-k PATTERN]      only the middlewares; the arguments go to unittest
-#   tests/week.sh sample                        each middleware either with or without guards, and one daily routine
+#   tests/week.sh sample                        the same, without the tests that are marked `not_in_sample`
 #
 # Without further arguments, it also tests examples/reconcile.
 #
@@ -29,12 +29,10 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # shellcheck source=tests/servers/ports.sh
 . tests/servers/ports.sh
 
-needs_reconcile='' of_reconcile=()
-[[ $# != 0 && $* != middlewares ]] || needs_reconcile=yes
+export ONCEGATE_WEEK_SAMPLE=
 if [[ $* == sample ]]; then
-  # The first pattern matches all files except test_routine.py.
-  needs_reconcile=yes of_reconcile=(-k 'test_[!r]*' -k a_failed_run_loses_no_key)
-  set -- middlewares GuardedDjango Express GuardedAxum Checkout WithSharedPool WithoutMiddleware sql_files verifying
+  ONCEGATE_WEEK_SAMPLE=yes
+  set -- middlewares
 fi
 
 # Only the tests of the middlewares need the example.
@@ -66,9 +64,9 @@ clean_up() {
 }
 trap clean_up EXIT
 
-if [[ -n $needs_reconcile ]]; then
+if [[ $# == 0 || $* == middlewares ]]; then
   tests/tools/apt.sh faketime
-  "$python" -m unittest discover --start-directory tests/reconcile "${of_reconcile[@]}"
+  "$python" -m unittest discover --start-directory tests/reconcile
 fi
 tests/servers/postgres.sh start
 if [[ -n $needs_example ]]; then

@@ -5,6 +5,7 @@ import os
 import shlex
 import subprocess
 import time
+import unittest
 from collections import Counter
 from datetime import UTC, datetime
 from http.client import HTTPConnection
@@ -18,6 +19,9 @@ from script import HEADER, OPTIONS, SCRIPT, table
 
 HOUR = 3600
 SECONDS_BETWEEN_ORDERS = 180
+
+# These tests are slow, so `tests/week.sh sample` runs only one.
+not_in_sample = unittest.skipIf(os.environ.get("ONCEGATE_WEEK_SAMPLE"), "not in the sample")
 
 
 class Fate(NamedTuple):
@@ -163,6 +167,7 @@ class WithRoutine(WithGateway):
 
 
 class Routine(WithRoutine):
+    @not_in_sample
     def test_three_days_of_errors_give_each_hidden_charge_once_and_few_others(self) -> None:
         errors, self.fates = self.fates, cycle([PAID])
         self.sell(hours=1)
@@ -220,6 +225,7 @@ class Routine(WithRoutine):
         self.assertNotIn("expires", self.listed("yes"))
         self.assertEqual(self.routine().returncode, 0)
 
+    @not_in_sample
     def test_the_run_after_a_failed_first_run_judges_its_keys(self) -> None:
         self.sell(hours=1)
         self.pay("early", "early", Fate(502, "paid", "paid"))
@@ -232,6 +238,7 @@ class Routine(WithRoutine):
         # The stored 5xx of the first hour have expired meanwhile.
         self.assertEqual(done.returncode, 4, done.stdout + done.stderr)
 
+    @not_in_sample
     def test_a_whole_export_is_not_called_incomplete(self) -> None:
         self.fates = cycle([PAID])
         self.sell(hours=1)
@@ -241,6 +248,7 @@ class Routine(WithRoutine):
         [row] = table(self.lists()[0].with_name("shop") / "check.csv")
         self.assertEqual(row["why"], "no row, and this run had no --write-absent")
 
+    @not_in_sample
     def test_a_payment_that_commits_between_the_export_and_its_count_lists_no_other(self) -> None:
         self.sell_quickly(5, 60)
         self.sell(hours=2)
@@ -251,6 +259,7 @@ class Routine(WithRoutine):
         self.assertCountEqual(self.listed("yes"), self.api.charged_behind_error)
         self.assertEqual(self.listed("maybe"), [])
 
+    @not_in_sample
     def test_two_steps_of_an_order_lose_no_charge(self) -> None:
         self.pay("old", "old", PAID)
         self.advance(2 * HOUR)
@@ -274,6 +283,7 @@ class Routine(WithRoutine):
 class LongTimeout(WithRoutine):
     timeout_seconds = 600
 
+    @not_in_sample
     def test_a_charge_after_the_end_of_the_export_is_on_the_next_list(self) -> None:
         self.sell_quickly(6, 180)
         self.pay("stalled", "stalled", Fate(502))
@@ -288,6 +298,7 @@ class LongTimeout(WithRoutine):
             self.sell_quickly(5, 180)
         self.assertEqual(self.listed("yes") + self.listed("maybe"), ["stalled"])
 
+    @not_in_sample
     def test_only_the_keys_that_the_export_does_not_cover_get_maybe(self) -> None:
         self.sell_quickly(20, 60)
         self.pay("charged", "charged", Fate(500, provider="paid"))

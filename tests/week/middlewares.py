@@ -1,5 +1,6 @@
 """Tests the middlewares in examples/receipts. The oracle is the application's table of payments."""
 
+import os
 import secrets
 import socket
 import subprocess
@@ -26,6 +27,9 @@ from wire import Response, send
 BLOCKED = """pg_locks JOIN pg_stat_activity USING (pid)
     WHERE NOT granted AND datname = current_database()"""
 WAITING = f"SELECT count(*) FROM {BLOCKED} AND locktype = 'transactionid'"
+
+# `tests/week.sh sample` tests each middleware either with or without guards.
+not_in_sample = unittest.skipIf(os.environ.get("ONCEGATE_WEEK_SAMPLE"), "not in the sample")
 
 
 class Application(unittest.TestCase):
@@ -242,6 +246,7 @@ class Guarded(Middleware):
         self.assertEqual(len(self.payments()), 44)
 
 
+@not_in_sample
 class Django(Unguarded):
     kind = "Django"
 
@@ -250,6 +255,7 @@ class Express(Unguarded):
     kind = "Express"
 
 
+@not_in_sample
 class Axum(Unguarded):
     kind = "axum"
 
@@ -258,6 +264,7 @@ class GuardedDjango(Guarded):
     kind = "Django"
 
 
+@not_in_sample
 class GuardedExpress(Guarded):
     kind = "Express"
 
