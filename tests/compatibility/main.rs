@@ -97,8 +97,20 @@ fn run(command: &mut Command) -> (bool, String) {
     (output.status.success(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }
 
-fn is_of_first_releases(folder: &Path) -> bool {
-    FIRST_RELEASES.iter().any(|name| folder.parent().unwrap().ends_with(name))
+enum Releases {
+    First,
+    Later,
+}
+
+fn check_ledgers_in_servers(releases: Releases, file: &str) {
+    let (first, later) = folders_with(file).into_iter().partition(|folder| {
+        FIRST_RELEASES.iter().any(|name| folder.parent().unwrap().ends_with(name))
+    });
+    let folders = match releases {
+        Releases::First => first,
+        Releases::Later => later,
+    };
+    check_each("ledgers.py", "check", folders);
 }
 
 fn check_with(script: &str, action: &str, file: &str) {
@@ -132,30 +144,22 @@ fn ledger_files_of_releases_open_whole_and_no_key_runs_again() {
 
 #[test]
 fn zookeeper_nodes_and_postgresql_rows_of_releases_open_whole_and_no_key_runs_again() {
-    let mut folders = folders_with("nodes.json.gz");
-    folders.retain(|folder| !is_of_first_releases(folder));
-    check_each("ledgers.py", "check", folders);
+    check_ledgers_in_servers(Releases::Later, "nodes.json.gz");
 }
 
 #[test]
 fn zookeeper_nodes_of_the_first_releases_open_whole_and_no_key_runs_again() {
-    let mut folders = folders_with("nodes.json.gz");
-    folders.retain(|folder| is_of_first_releases(folder));
-    check_each("ledgers.py", "check", folders);
+    check_ledgers_in_servers(Releases::First, "nodes.json.gz");
 }
 
 #[test]
 fn ledgers_of_releases_in_postgresql_redis_and_etcd_open_whole_and_no_key_runs_again() {
-    let mut folders = folders_with("rows.gz");
-    folders.retain(|folder| !is_of_first_releases(folder));
-    check_each("ledgers.py", "check", folders);
+    check_ledgers_in_servers(Releases::Later, "rows.gz");
 }
 
 #[test]
 fn ledgers_of_the_first_releases_in_postgresql_redis_and_etcd_open_whole_and_no_key_runs_again() {
-    let mut folders = folders_with("rows.gz");
-    folders.retain(|folder| is_of_first_releases(folder));
-    check_each("ledgers.py", "check", folders);
+    check_ledgers_in_servers(Releases::First, "rows.gz");
 }
 
 #[test]
