@@ -97,6 +97,7 @@ fn run(command: &mut Command) -> (bool, String) {
     (output.status.success(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }
 
+#[derive(Clone, Copy)]
 enum Releases {
     First,
     Later,
