@@ -59,9 +59,6 @@ impl Ensemble {
 
     /// The end of the last time that faults have left it without a lease, or now if that goes on. A write
     /// renews the lease once a later one proves that the leader has heard of the session.
-    ///
-    /// This is stricter than a gateway, which doesn't count a transaction whose reply comes after
-    /// `REQUEST_TIMEOUT`. So a rare seed with such replies fails with an aborted call, as 1799062873552 does.
     fn lapsed_until(&self, story: &Story) -> Option<Duration> {
         let (timeout, tick) = (self.options.session_timeout, self.options.tick);
         let length = timeout.saturating_sub(tick / 2 + Duration::from_secs(1));
