@@ -161,8 +161,9 @@ groups:
             request even later, so restart it, or let it finish.
             3. Look each payment up in the API and at your providers, including pending ones. If you find
             nothing, test your search on a payment that did run.
-            4. If it ran, use `oncegate keys resolve`. Only if you are sure that it did not, use `oncegate keys
-            release`.
+            4. If it ran, use `oncegate keys resolve`. If a provider has a charge that your database lacks, don't
+            release the key, not even after a refund. Resolve it before you refund, as the runbook says under
+            OncegateRetryOverdue. Only if you are sure that nothing was charged, use `oncegate keys release`.
             5. Decide before the key expires, after 7 days by default, because a retry then runs.
           runbook_url: docs/runbook.md#oncegatekeysunknown
 
@@ -667,8 +668,8 @@ groups:
             1. `oncegate keys list --status 5xx` lists them.
             2. Look each payment up, in the API and at the provider, because a 500 can follow a commit.
             3. Only if it did not run, use `oncegate keys release --completed`.
-            4. If it ran, leave its key. Tell the caller not to retry, because a retry pays again once the key
-            has expired.
+            4. If it ran, leave its key, also after a refund. Tell the caller not to retry, because a retry pays
+            again once the key has expired.
           runbook_url: docs/runbook.md#oncegatefailuresstored
 
       - alert: OncegateControlsMissed
