@@ -1173,8 +1173,7 @@ groups:
             one of the servers, or refuse protected requests. A gateway that can't reach both could
             run a key again.
           steps: >-
-            1. Keep the gateways running, because they write their keys back. During an upgrade, stop only the
-            older gateways on the old primary.
+            1. Keep the gateways running, because they write their keys back.
             2. Search the logs for `two primaries have both served`. If you find it, stop the server that has
             served fewer payments. Run `oncegate doctor`, and accept the loss on the other. Then look for
             duplicates in the API since the failover.
