@@ -122,6 +122,15 @@ pub(super) fn note_names(draft: &mut Draft<'_>, text: &str) {
     }
 }
 
+/// For a user who may have chosen the recipe `keys` without knowing the others.
+pub(super) fn note_other_clients(draft: &mut Draft<'_>, is_shadow: bool) {
+    let when = if is_shadow { "after the switch, " } else { "" };
+    draft.note(&format!(
+        "{when}a payment without a key gets 400, and one with a new key runs again; for such clients, \
+         choose `--recipe order`"
+    ));
+}
+
 /// Writes the header that `--key` names. Any other value gets only a note, because scripts may pass one.
 pub(super) fn set_header(draft: &mut Draft<'_>) {
     let Some(name) = draft.arguments.key_header(Kind::Keys) else { return };

@@ -61,7 +61,7 @@ pub(super) fn add(draft: &mut Draft<'_>) -> Result<(), InitError> {
     } else if first.reference("order").is_some() {
         draft.note(
             "each route looks for the order in the same place; if the requests of a path name something \
-             else, as refunds often name the charge, give its route a reference of its own, like \
+             else, as captures and refunds often name the charge, give its route a reference of its own, like \
              `references: { charge: /charge }`, or each search is incomplete",
         );
     }

@@ -7,6 +7,7 @@ use std::{
 };
 
 use super::{
+    Init,
     draft::Draft,
     login,
     menu::Kind,
@@ -14,25 +15,25 @@ use super::{
     platform::Target,
     printout::Printout,
     recipe::{Addition, FirstSite, FirstStore, FirstVerifier},
+    shadow,
     shell::shell_word,
 };
 use crate::config::Setup;
 
 const TEST_HEALTH: &str = "the health check, because a failing one refuses all payments";
 
-const WATCH_NEW_FILE: &str = "\
-if your API already takes payments, start no gateway until you have added `mode: watch` to each `idempotency`,
-because a protected route can't go back to shadow mode (docs/guide/production-checklist.md)
-
-";
-
-const WATCH_NEW_PATH: &str = "\
-If the path already has clients that you haven't watched, begin in shadow mode. A protected route refuses
-   some requests at once, like those without a key, and it can't go back. Add this line below each new `idempotency:`.
-   Change it to `mode: protect` once you have checked the clients with `oncegate report` (docs/guide/production-checklist.md):
-
-      mode: watch
-";
+/// What the new routes do at first.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Start {
+    /// They protect the user's own API, whose clients may not be ready for that.
+    OwnApi,
+    /// They protect the calls to a provider.
+    Provider,
+    /// They only watch, and have all settings for protection.
+    Shadow,
+    /// They are those of the recipe `watch`, which lacks some of these settings.
+    Watch,
+}
 
 pub(super) struct Next {
     /// This and `file` are quoted for a shell.
@@ -40,37 +41,42 @@ pub(super) struct Next {
     file: String,
     /// The folder of the secrets.
     private: PathBuf,
-    is_watching: bool,
-    /// The new routes protect the user's own API, whose clients may not be ready for that.
-    may_refuse_clients: bool,
+    /// The file on this machine, also if the gateway runs in a container.
+    written: String,
+    start: Start,
     /// The option that names another admin address than the usual one, or nothing.
     admin: String,
-    /// A container sees no file of the host.
-    is_in_container: bool,
+    target: Option<Target>,
 }
 
 // === impl Next ===
 
 impl Next {
-    pub(super) fn new(
-        file: &Path,
-        target: Option<Target>,
-        kind: Option<Kind>,
-        admin: Option<SocketAddr>,
-    ) -> Self {
-        let is_watching = kind == Some(Kind::Watch);
+    pub(super) fn new(arguments: &Init, kind: Option<Kind>) -> Self {
+        let (file, target) = (arguments.config.as_path(), arguments.target);
+        let admin = arguments.addresses.admin;
+        let start = match kind {
+            _ if shadow::applies(arguments, kind) => Start::Shadow,
+            Some(Kind::Watch) => Start::Watch,
+            Some(kind) if kind.is_provider() => Start::Provider,
+            Some(_) | None => Start::OwnApi,
+        };
         Self {
             program: target.map_or_else(|| shell_word(&program()), |it| it.program().to_owned()),
             file: shell_word(&target.map_or(file, |_| Path::new(Target::FILE)).to_string_lossy()),
             private: file.with_file_name(FirstStore::PRIVATE),
-            is_watching,
-            may_refuse_clients: !is_watching && !kind.is_some_and(Kind::is_provider),
+            written: shell_word(&file.to_string_lossy()),
+            start,
             admin: admin
                 .map(on_this_machine)
                 .map(|it| format!(" --admin {}", shell_word(&format!("http://{it}"))))
                 .unwrap_or_default(),
-            is_in_container: target.is_some(),
+            target,
         }
+    }
+
+    pub(super) fn is_shadow(&self) -> bool {
+        self.start == Start::Shadow
     }
 
     /// The warnings and notes that come before the steps.
@@ -96,7 +102,7 @@ impl Next {
 
     /// The first step for a file of `--production`. Empty if the file needs no shadow mode.
     pub(super) fn watch_step(&self) -> &'static str {
-        if self.may_refuse_clients { WATCH_NEW_FILE } else { "" }
+        if self.start == Start::OwnApi { shadow::FOR_LIVE_API } else { "" }
     }
 
     /// The steps for any other file on this machine. Their first sentence has the result.
@@ -207,9 +213,6 @@ create the ledger, write the id that this prints into `ledger.id`, and start the
     ) -> String {
         let Self { program, file, .. } = self;
         let mut steps = addition.edits.clone();
-        if self.may_refuse_clients {
-            steps.push(WATCH_NEW_PATH.to_owned());
-        }
         let word = |path: &Path| shell_word(&path.to_string_lossy());
         let secrets = addition.secrets.iter().map(|name| self.private.join(name));
         let commands: Vec<_> = secrets
@@ -235,23 +238,36 @@ create the ledger, write the id that this prints into `ledger.id`, and start the
         for (usual, free) in &addition.variables {
             notes = notes.replace(usual, free);
         }
+        if self.start == Start::OwnApi {
+            notes += shadow::FOR_LIVE_PATH;
+        }
+        let last =
+            if self.is_shadow() { shadow::steps_for_routes(&self.report()) } else { self.last() };
         let steps = steps.iter().zip(1..).map(|(step, number)| format!("{number}. {step}\n"));
         format!(
-            "{}{notes}{file} exists, and was not changed; to add the recipe, take these steps in order:\n\n{}{}",
+            "{}{notes}{file} exists, and was not changed; to add the recipe, take these steps in order:\n\n{}{last}",
             addition.notes,
             steps.collect::<Vec<_>>().concat(),
-            self.last()
         )
     }
 
+    fn report(&self) -> String {
+        format!("{} report{}", self.program, self.admin)
+    }
+
     pub(super) fn last(&self) -> String {
-        let Self { program, file, admin, .. } = self;
-        if self.is_watching {
+        let Self { program, file, .. } = self;
+        if self.is_shadow() {
+            return shadow::steps_for_file(&self.report(), &self.written, self.target);
+        }
+        if self.start == Start::Watch {
             return format!(
-                "this protects nothing yet; after some days of traffic, see what repeats:\n\n  {program} report{admin}\n"
+                "this protects nothing yet; after some days of traffic, see what repeats:\n\n  {}\n",
+                self.report()
             );
         }
-        let input = if self.is_in_container { "- <" } else { "" };
+        // A container sees no file of the host.
+        let input = if self.target.is_some() { "- <" } else { "" };
         format!(
             "to see which duplicates it stops, save a real request or its curl command as pay.http, and run:
 

@@ -28,6 +28,15 @@ enum Mismatch {
 impl Api {
     /// Passes if each declared key is protected, and no other operation needs a key.
     pub(crate) fn audit(&self, model: &Model) -> Report {
+        self.compare(model, false)
+    }
+
+    /// The findings for a file in shadow mode, which will be the `model` after the switch to protection.
+    pub(crate) fn audit_before_switch(&self, model: &Model) -> String {
+        self.compare(model, true).text
+    }
+
+    fn compare(&self, model: &Model, is_shadow: bool) -> Report {
         let (finder, hosts) = (model.finder(), self.hosts_in(model));
         let routed = self.operations.values().map(|operation| {
             let path = operation.example();
@@ -92,12 +101,19 @@ impl Api {
         notes.extend(notes::shared_keys(&protected));
         notes.extend(notes::ignored_headers(&protected));
         notes.extend(notes::forwarded(&forwarded));
+        let with_key = if is_shadow {
+            let watched = protected.len();
+            format!(
+                "0 protected, {} unprotected ({watched} in shadow mode)",
+                watched + unprotected.len()
+            )
+        } else {
+            format!("{} protected, {} unprotected", protected.len(), unprotected.len())
+        };
         let summary = format!(
-            "operations: {} in all, {} protected, {} unprotected, {} refused, {skipped} skipped, \
+            "operations: {} in all, {with_key}, {} refused, {skipped} skipped, \
              {} writes without a key, {others} others",
             routed.len() + self.unreadable.len(),
-            protected.len(),
-            unprotected.len(),
             refused.len(),
             forwarded.len(),
         );

@@ -44,6 +44,7 @@ mod ignored_keys;
 mod init;
 mod init_answers;
 mod init_proxy;
+mod init_shadow;
 mod invisible;
 mod issuers;
 mod jwt;

@@ -9,12 +9,13 @@ use oncegate_core::{
     },
     text,
 };
-use oncegate_tower::routing::Matcher;
 
 use super::{
     edit::Edit,
+    mode,
     names::{free, names},
     outage,
+    place::{ELSEWHERE, place_of},
     site::{self, FirstSite, FirstStore, KEEP},
     text::{Recipe, STAND_IN_SECRET, indented},
     value::{literal, quoted},
@@ -52,8 +53,6 @@ pub(crate) struct Addition {
 
 const UNUSUAL: &str = "the layout of the file is unusual, so there is no place to name; write the \
                        recipe into a new file with --config, and copy it from there";
-
-const ELSEWHERE: &str = "or write a file for another gateway with --config";
 
 const LONGER_STOP: &str = "note: this provider needs a longer `drain_timeout`, so first raise the stop \
                            timeout of systemd, Docker or Kubernetes (docs/operations/reloads-and-restarts.md)\n";
@@ -103,12 +102,14 @@ impl<'a> Existing<'a> {
     }
 
     /// `upstream` names one of the file, in place of the recipe's. The new routes only match a `host`.
+    /// If `is_shadow`, they are watched, and the notes also cover the time after the switch.
     pub(crate) fn addition(
         &self,
         mut recipe: Recipe,
         site: FirstSite<'_>,
         upstream: Option<&str>,
         host: Option<&str>,
+        is_shadow: bool,
     ) -> Result<Addition, String> {
         let mut addition = Addition::default();
         recipe.remove_others();
@@ -130,12 +131,13 @@ impl<'a> Existing<'a> {
             recipe.remove_rest();
             new.config.routes.pop();
         }
-        let index = self.place_of(&new.routes, upstream, &mut addition.notes)?;
+        let index = place_of(&self.setup, &new.routes, upstream, &mut addition.notes)?;
         let has_json = |it: &RouteModel| it.idempotency.is_none() && !it.has_error_pages;
         if new.routes[0].has_error_pages && self.setup.routes.iter().any(has_json) {
             addition.notes += "note: add `errors: html` to the other routes of your shop, or buyers \
                                get JSON while it is down\n";
         }
+        addition.notes.extend(self.note_watched_orders(&new.routes[0], upstream));
         self.rename(&mut recipe, &new, upstream);
         for variable in [FirstVerifier::CLIENT_SECRET, FirstVerifier::WEBHOOK_SECRET] {
             let free = free(variable, '_', |name| self.text.contains(name));
@@ -157,9 +159,18 @@ impl<'a> Existing<'a> {
                 Some(entry) => edits.extend(Edit::replace(&self.text, &self.tree, entry, drain)),
             }
         }
-        edits.extend(self.edits(&recipe, index, upstream.is_none(), top).ok_or(UNUSUAL)?);
-        edits.sort_by_key(|edit| Reverse(edit.place));
+        let edits_for = |recipe: &Recipe| -> Result<Vec<Edit>, String> {
+            let mut all = edits.clone();
+            all.extend(self.edits(recipe, index, upstream.is_none(), top.clone()).ok_or(UNUSUAL)?);
+            all.sort_by_key(|edit| Reverse(edit.place));
+            Ok(all)
+        };
+        let mut edits = edits_for(&recipe)?;
         let edited = self.edited(&edits, &addition.secrets)?;
+        if is_shadow {
+            edits = edits_for(&Recipe::new(mode::watched(&recipe.text)))?;
+            self.check_modes(&self.edited(&edits, &addition.secrets)?)?;
+        }
         addition.notes += &self.new_warnings(&edited);
         let is_new = |new: &RouteModel| self.setup.routes.iter().all(|old| old.name != new.name);
         addition.refused = edited.note_refused(is_new);
@@ -175,70 +186,38 @@ impl<'a> Existing<'a> {
         new.name == "rest" && new.idempotency.is_none() && self.setup.routes.iter().any(is_same)
     }
 
-    /// Whether the `new` route pays the same invoices as one of the file, under the same namespace.
-    fn shares_orders(&self, new: &RouteModel, upstream: Option<&str>) -> bool {
+    /// The routes of the file that pay the same orders as the `new` one, under the same namespace.
+    fn order_routes(&self, new: &RouteModel, upstream: Option<&str>) -> Vec<&RouteModel> {
         let Some(rules) = new.idempotency.as_ref().filter(|it| it.order.replaces_key) else {
-            return false;
+            return Vec::new();
         };
-        self.setup.routes.iter().any(|old| {
-            let has_same_keys = old
-                .idempotency
-                .as_ref()
+        let is_same = |old: &&RouteModel| {
+            let old_rules = old.idempotency.as_ref().or(old.watched.as_ref());
+            let has_same_keys = old_rules
                 .is_some_and(|old| old.namespace == rules.namespace && old.order.replaces_key);
             let is_same_api = Some(&*self.setup.upstream_of(old).name) == upstream;
             has_same_keys && is_same_api && old.matching.host == new.matching.host
-        })
+        };
+        self.setup.routes.iter().filter(is_same).collect()
     }
 
-    /// The index of the route before which the `new` ones belong.
-    fn place_of(
-        &self,
-        new: &[RouteModel],
-        upstream: Option<&str>,
-        notes: &mut String,
-    ) -> Result<usize, String> {
-        let overlaps = |old: &Matcher| new.iter().any(|new| new.matching.overlaps(old));
-        let has_host = new.iter().any(|new| new.matching.host.is_some());
-        let is_of_other_api = |old: &RouteModel| {
-            let is_same = Some(&*self.setup.upstream_of(old).name) == upstream;
-            old.matching.host.is_some() && !has_host && !is_same
-        };
-        let is_covered = |old: &Matcher| new.iter().any(|new| new.matching.covers(old));
-        // A route for some of the new paths is an exception, and stays in front.
-        let is_exception =
-            |old: &Matcher| is_covered(old) && new.iter().all(|new| !old.covers(&new.matching));
-        let all = || self.setup.routes.iter().map(|route| &route.matching);
-        let index = self.setup.routes.iter().position(|old| {
-            overlaps(&old.matching) && !is_exception(&old.matching) && !is_of_other_api(old)
-        });
-        let index = index.or_else(|| all().position(overlaps)).unwrap_or_default();
-        // Nobody sends requests to a host that the file doesn't have yet.
-        let is_new_host = new.iter().all(|new| {
-            new.matching.host.is_some() && all().all(|old| old.host != new.matching.host)
-        });
-        for (at, old) in self.setup.routes.iter().enumerate() {
-            let name = &old.name;
-            let mut note = |start, end| notes.extend(["note: ", start, " `", name, "`", end, "\n"]);
-            let methods = Some(old.keyed_methods().to_vec());
-            let is_protected =
-                old.idempotency.is_some() && overlaps(&Matcher { methods, ..old.matching.clone() });
-            if at >= index && is_protected && !is_new_host {
-                return Err(format!(
-                    "the route `{name}` already protects some of these requests, and their retries \
-                     would run again under a new route; change that route as docs/use-cases/pay-each-order-once.md#move-a-running-route describes, {ELSEWHERE}"
-                ));
-            } else if at >= index && is_covered(&old.matching) {
-                note("delete the route", ", which gets no more requests");
-            } else if at < index && overlaps(&old.matching) && !is_of_other_api(old) {
-                note("the route", " comes first, and keeps its requests");
-            } else if at >= index && overlaps(&old.matching) && !is_new_host {
-                note(
-                    "the recipe takes requests from the route",
-                    ", but not its settings, like `upstream` and `cors_origins`",
-                );
-            }
+    /// Whether the `new` route keeps its namespace, because a protected route pays the same orders.
+    fn shares_orders(&self, new: &RouteModel, upstream: Option<&str>) -> bool {
+        self.order_routes(new, upstream).iter().any(|old| old.idempotency.is_some())
+    }
+
+    /// Beside a watched route, the `new` one gets another namespace, and scripts rely on that.
+    fn note_watched_orders(&self, new: &RouteModel, upstream: Option<&str>) -> Option<String> {
+        if self.shares_orders(new, upstream) {
+            return None;
         }
-        Ok(index)
+        let old = *self.order_routes(new, upstream).first()?;
+        Some(format!(
+            "warning: the route `{}` pays the same orders, so write `namespace: {}` into the new route; \
+             otherwise each of the two can pay an order once\n",
+            old.name,
+            old.watched.as_ref()?.namespace
+        ))
     }
 
     /// Gives the parts of the recipe names that the file doesn't have.
@@ -346,6 +325,27 @@ impl<'a> Existing<'a> {
                 .chain(errors)
                 .collect::<String>()
         })
+    }
+
+    /// Checks that the `edited` file watches all new routes, and none that was protected.
+    ///
+    /// A route of the file can merge an anchor whose name the recipe uses, too. It would then get the mode
+    /// of the new route.
+    fn check_modes(&self, edited: &Setup) -> Result<(), String> {
+        for route in &edited.routes {
+            let name = &route.name;
+            match self.setup.routes.iter().find(|old| old.name == *name) {
+                Some(old) if old.idempotency.is_some() && route.idempotency.is_none() => {
+                    return Err(format!(
+                        "the route `{name}` would lose its protection, because it uses a YAML anchor \
+                         that the recipe also defines; rename that anchor in the file"
+                    ));
+                }
+                None if route.idempotency.is_some() => return Err(UNUSUAL.to_owned()),
+                Some(_) | None => {}
+            }
+        }
+        Ok(())
     }
 
     fn new_warnings(&self, edited: &Setup) -> String {

@@ -86,7 +86,7 @@ fn production_prints_the_result_then_the_changes_then_the_steps_then_the_rest() 
     for target in ["", " --for docker", " --for helm"] {
         let (printed, _) = init(&format!("{KEYS} {PRODUCTION}{target}"));
         let parts =
-            ["wrote ", "needs the order", "`mode: watch`", "keys list", "this heap", "autopurge"];
+            ["wrote ", "needs the order", "`--shadow`", "keys list", "this heap", "autopurge"];
         let places = parts.map(|part| printed.find(part));
         assert!(places[0] == Some(0) && places.is_sorted(), "{printed}");
     }
@@ -112,8 +112,9 @@ fn a_later_path_of_your_api_can_begin_in_shadow_mode_as_its_steps_say() {
         let step = printed.find("begin in shadow mode");
         assert_eq!(step.is_some(), has_step, "{printed}");
         if has_step {
-            assert!(step < printed.find("Check the file"), "{printed}");
-            follow(&file, &printed.replace("idempotency:\n", "idempotency:\n      mode: watch\n"));
+            assert!(step < printed.find("Before line"), "{printed}");
+            assert_has(&printed, &["again with `--shadow`"]);
+            follow(&file, &talk(&file, &format!("--recipe {recipe} --shadow"), &[]).1.unwrap());
             let setup = load(&file);
             let route = setup.routes.iter().find(|route| route.watched.is_some());
             assert!(route.is_some_and(|route| route.name != "pay"), "{printed}");

@@ -13,6 +13,7 @@ mod production;
 mod proxies;
 mod recipes;
 mod resend_500;
+mod shadow;
 mod stores;
 mod targets;
 mod undeclared_keys;
