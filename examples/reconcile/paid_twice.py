@@ -13,16 +13,18 @@ from results import as_text, remove_file, write_table
 from words import several
 
 EXIT_REFUSED, EXIT_INCOMPLETE = 1, 4
-COLUMNS = ["route", "order", "time", "result", "key_id"]
+COLUMNS = ["route", "order", "time", "result", "key_id", "request"]
 
 
 class Payment(NamedTuple):
-    """One of these stays in memory for each key, so it leaves the request to `keys show`."""
+    """One of these stays in memory for each key."""
 
     time: str
     # The stored status, or the state of a key that has none.
     result: str
     key_id: str
+    # The method and the path, which tell a charge from its capture or its refund.
+    request: str
 
 
 # The route and the order.
@@ -35,9 +37,15 @@ def may_have_paid(key: dict[str, Any]) -> bool:
     return not is_refused or bool(key["earlier_attempt_may_have_run"])
 
 
+def request_of(key: dict[str, Any]) -> str:
+    """Empty if the route doesn't store the method and the path."""
+    request = key["request"]
+    return f"{request['method']} {request['path']}" if request["path"] else ""
+
+
 def payment_of(key: dict[str, Any]) -> Payment:
     result = str(key["response"]["status"]) if key["response"] else key["state"]
-    return Payment(key["since"], sys.intern(result), key["id"])
+    return Payment(key["since"], sys.intern(result), key["id"], sys.intern(request_of(key)))
 
 
 def read_orders(path: Path, reference: str) -> tuple[dict[Order, list[Payment]], Counter[str]]:
@@ -76,7 +84,7 @@ def write_list(keys: Path, reference: str, path: Path) -> int:
         )
     found = paid_twice(orders)
     rows = [
-        [route, as_text(order), it.time, it.result, it.key_id]
+        [route, as_text(order), it.time, it.result, it.key_id, as_text(it.request)]
         for (route, order), payments in sorted(found.items())
         for it in payments
     ]

@@ -94,6 +94,14 @@ class RealKeys(WithGateway):
         self.assertIn("fencing_token", release.stderr)
         self.assertEqual(self.search().files, result.files)
 
+    def test_the_last_column_tells_a_capture_from_its_charge(self) -> None:
+        self.pay("17", 201)
+        self.pay("17", 200, path="/charges/ch_1/capture?token=secret")
+        rows = self.search().files["twice"]
+        self.assertEqual(list(rows[0]), ["route", "order", "time", "result", "key_id", "request"])
+        requests = {row["result"]: row["request"] for row in rows}
+        self.assertEqual(requests, {"201": "'POST /charges", "200": "'POST /charges/ch_1/capture"})
+
     def test_a_resolved_key_counts_as_its_response_says(self) -> None:
         for order, status in (("paid", 201), ("declined", 402)):
             self.pay(order, 504, 201)
@@ -143,6 +151,13 @@ class WrittenKeys(Written):
         self.key("0100", state="in_progress")
         self.key("0200", status=409, earlier_attempt_may_have_run=True)
         self.assertEqual(keys_by_order(self.search()), {"'0100": 2, "'0200": 2})
+
+    def test_a_request_stays_text_and_is_empty_if_it_is_not_stored(self) -> None:
+        self.keys.clear()
+        self.key("7", 1, request={"method": "=1", "path": '/a;=1,"\n'})
+        self.key("7", 2, request={"method": None, "path": None})
+        requests = [row["request"] for row in self.search().files["twice"]]
+        self.assertEqual(requests, ["'=1 /a;'=1,\" ", ""])
 
     def test_one_order_and_one_key_are_named_in_the_singular(self) -> None:
         del self.keys[1:]
