@@ -355,7 +355,8 @@ impl Gateway {
             let detail = "Too many requests are in flight.";
             Problem::new(Code::Overloaded, KnownOutcome::NotSent, detail).without_key()
         })?;
-        let is_refused = self.0.routes.count_if_refused(request, request_id);
+        let is_refused =
+            self.0.routes.count_if_refused(request, request_id, || self.client(request));
         let comparison = route.watched.as_ref().and_then(|route| {
             let client = self.client(request);
             route.look(request, request_id, client, is_refused)

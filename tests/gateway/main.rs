@@ -114,5 +114,6 @@ mod verified_callers;
 mod verifier_calls;
 mod watch;
 mod watch_costs;
+mod watch_log;
 mod webhook_senders;
 mod webhooks;

@@ -6,7 +6,7 @@ mod shadow;
 mod slashes;
 mod spellings;
 
-use std::sync::Arc;
+use std::{net::IpAddr, sync::Arc};
 
 use http::{HeaderName, Method, Request, Version, header};
 use oncegate_core::{
@@ -21,7 +21,7 @@ use oncegate_tower::{
 
 pub(crate) use self::router::Router;
 use self::{router::refusal, shadow::ShadowRouter};
-use super::Route;
+use super::{Route, watch::Logged};
 
 /// The routes of a gateway. The first one that matches a request takes it.
 #[derive(Debug)]
@@ -123,10 +123,15 @@ impl Routes {
     }
 
     /// Counts a forwarded request if the protection of a watched route would refuse its path.
-    pub(super) fn count_if_refused<B>(&self, request: &Request<B>, id: &RequestId) -> bool {
+    pub(super) fn count_if_refused<B>(
+        &self,
+        request: &Request<B>,
+        id: &RequestId,
+        client: impl FnOnce() -> Option<IpAddr>,
+    ) -> bool {
         let index = self.shadow.as_ref().and_then(|shadow| shadow.refusing(&self.all, request));
         let watched = index.and_then(|index| self.all[index].watched.as_ref());
-        watched.inspect(|watched| watched.would_refuse("path", id)).is_some()
+        watched.inspect(|it| it.would_refuse("path", &Logged::of(request, id, client()))).is_some()
     }
 
     /// Counts and logs a request if a keyed route would protect it under another host.

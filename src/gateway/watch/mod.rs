@@ -9,8 +9,11 @@ mod run;
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
-use http::{HeaderName, Request, request::Parts};
-use oncegate_core::domain::{ClaimValues, Connection};
+use http::{HeaderName, Method, Request, request::Parts};
+use oncegate_core::{
+    domain::{ClaimValues, Connection},
+    telemetry::{logged_method, logged_path},
+};
 use oncegate_ledger::{Observed, RouteCounts};
 use oncegate_tower::{
     idempotency::{
@@ -48,6 +51,15 @@ pub(super) struct Watched {
 enum Missing {
     Key,
     Scope,
+}
+
+/// What the log says about a request that protection would refuse.
+pub(super) struct Logged<'a> {
+    method: &'a Method,
+    /// As the client sent it, without the query.
+    path: &'a str,
+    request_id: &'a RequestId,
+    client: Option<IpAddr>,
 }
 
 // === impl Watched ===
@@ -93,7 +105,7 @@ impl Watched {
         }
         let key = in_header(headers, settings);
         if let Err(lack) = &key {
-            self.lacks(Missing::Key, request_id, client);
+            self.lacks(Missing::Key, &Logged::of(request, request_id, client));
             counted = (lack.reason == Reason::KeyMissing).then_some(Counted::WithoutKey)?;
         }
         let caller = if settings.verifier.is_some() {
@@ -103,7 +115,7 @@ impl Watched {
             Caller::Known(Payer::with_claims(headers, request.extensions(), claims, settings))
         };
         if matches!(caller, Caller::Known(Err(_))) && counted == Counted::Request {
-            self.lacks(Missing::Scope, request_id, client);
+            self.lacks(Missing::Scope, &Logged::of(request, request_id, client));
             return None;
         }
         // Protected requests need the memory more.
@@ -129,14 +141,22 @@ impl Watched {
         }))
     }
 
-    pub(super) fn would_refuse(&self, reason: &str, request_id: &RequestId) {
-        let (route, request_id) = (&*self.settings.route, request_id.as_str());
+    pub(super) fn would_refuse(&self, reason: &str, request: &Logged<'_>) {
+        let route = &*self.settings.route;
         self.tally.note(route, Observed::WouldRefuse);
-        tracing::info!(route, request_id, reason, "protection would have refused a request");
+        tracing::info!(
+            route,
+            method = &*logged_method(request.method.as_str()),
+            path = &*logged_path(request.path),
+            request_id = request.request_id.as_str(),
+            client = request.client.map(display),
+            reason,
+            "protection would have refused a request"
+        );
     }
 
     /// Counts such a request, and logs it so that an operator can find its client.
-    fn lacks(&self, missing: Missing, request_id: &RequestId, client: Option<IpAddr>) {
+    fn lacks(&self, missing: Missing, request: &Logged<'_>) {
         let kind = match missing {
             Missing::Key => {
                 self.count(|counts| counts.without_key += 1);
@@ -151,8 +171,10 @@ impl Watched {
         if self.tally.log_limit(route, kind).allows_line() {
             tracing::info!(
                 route,
-                request_id = request_id.as_str(),
-                client = client.map(display),
+                method = &*logged_method(request.method.as_str()),
+                path = &*logged_path(request.path),
+                request_id = request.request_id.as_str(),
+                client = request.client.map(display),
                 kind,
                 "a request ran without a valid key or caller; protection would have refused it"
             );
@@ -161,6 +183,18 @@ impl Watched {
 
     fn count(&self, add: impl FnOnce(&mut RouteCounts)) {
         self.tally.count(&self.settings.route, add);
+    }
+}
+
+// === impl Logged ===
+
+impl<'a> Logged<'a> {
+    pub(super) fn of<B>(
+        request: &'a Request<B>,
+        request_id: &'a RequestId,
+        client: Option<IpAddr>,
+    ) -> Self {
+        Self { method: request.method(), path: request.uri().path(), request_id, client }
     }
 }
 

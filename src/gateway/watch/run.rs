@@ -5,7 +5,7 @@ use std::{mem, net::IpAddr, sync::Arc, time::Duration};
 use http::{StatusCode, request::Parts};
 use oncegate_core::{
     domain::{Fingerprint, IdempotencyKey, KeyId, Origin, Part, Subject},
-    telemetry::Chain,
+    telemetry::{Chain, logged_method, logged_path},
 };
 use oncegate_ledger::{Earlier, Observed, WatchedRequest};
 use oncegate_tower::{
@@ -19,7 +19,7 @@ use oncegate_tower::{
 use tokio::time::Instant;
 use tracing::field::display;
 
-use super::{Missing, TARGET, Watched, copy::BodyCopy};
+use super::{Logged, Missing, TARGET, Watched, copy::BodyCopy};
 
 /// A request that was forwarded.
 pub(super) struct Run {
@@ -98,7 +98,7 @@ impl Run {
         let Watched { tally, shared, settings, namespace, by_bytes, .. } = &*watched;
         if self.body.length() > settings.max_request_body {
             if !self.is_refused && settings.expects_key(&self.subject.headers) {
-                watched.would_refuse("max_request_body", &self.request_id);
+                watched.would_refuse("max_request_body", &self.logged());
             }
             return Err(Stopped);
         }
@@ -120,8 +120,8 @@ impl Run {
             // Nothing is stopped here, so the plain spelling alone will do.
             let Id { id, key, subject, fingerprint } =
                 ids.plain.map_or(ids.sent, |plain| *plain).current;
-            self.subject = subject;
-            self.remember(id, &fingerprint, self.retention(kind)).await?;
+            let sent = mem::replace(&mut self.subject, subject);
+            self.remember(id, &fingerprint, self.retention(kind), &sent).await?;
             if kind != KeyKind::Content {
                 tally
                     .ran(&settings.route, tally.digest((namespace, &key, &fingerprint), scope, id));
@@ -155,6 +155,11 @@ impl Run {
         Ok(())
     }
 
+    fn logged(&self) -> Logged<'_> {
+        let Subject { method, path, .. } = &*self.subject;
+        Logged { method, path, request_id: &self.request_id, client: self.client }
+    }
+
     /// Identifies the request as protection does.
     async fn identify(&mut self) -> Found {
         let Watched { shared, settings, .. } = &*self.watched;
@@ -177,7 +182,7 @@ impl Run {
             return Ok(key);
         }
         if reason == Some(Reason::Unverified) {
-            self.watched.lacks(Missing::Scope, &self.request_id, self.client);
+            self.watched.lacks(Missing::Scope, &self.logged());
             return Err(Stopped);
         }
         if self.counted == Counted::Not {
@@ -185,7 +190,7 @@ impl Run {
         }
         self.counted = Counted::Request;
         if let Some(reason) = reason {
-            self.watched.lacks(Missing::Key, &self.request_id, self.client);
+            self.watched.lacks(Missing::Key, &self.logged());
             self.counted =
                 (reason == Reason::KeyMissing).then_some(Counted::WithoutKey).ok_or(Stopped)?;
         }
@@ -195,7 +200,7 @@ impl Run {
     /// `None` for a request without a key that names no caller.
     fn count_caller(&self, payer: Result<Payer, Lack>) -> Result<Option<Payer>, Stopped> {
         if payer.is_err() && self.counted == Counted::Request {
-            self.watched.lacks(Missing::Scope, &self.request_id, self.client);
+            self.watched.lacks(Missing::Scope, &self.logged());
             return Err(Stopped);
         }
         Ok(payer.ok())
@@ -228,11 +233,14 @@ impl Run {
     }
 
     /// Stores the request, or compares it with an earlier one that had its key.
+    ///
+    /// The log shows the request as it was `sent`, because its plain spelling can have another path.
     async fn remember(
         &self,
         id: KeyId,
         fingerprint: &Fingerprint,
         retention: Duration,
+        sent: &Subject,
     ) -> Result<(), Stopped> {
         let Watched { tally, shared, settings, .. } = &*self.watched;
         let (route, request_id) = (&*settings.route, self.request_id.as_str());
@@ -270,6 +278,8 @@ impl Run {
                 tracing::info!(
                     target: TARGET,
                     route,
+                    method = &*logged_method(sent.method.as_str()),
+                    path = &*logged_path(&sent.path),
                     request_id,
                     key_id,
                     client,

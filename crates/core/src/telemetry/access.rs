@@ -50,7 +50,7 @@ const TARGET: &str = "access";
 const MAX_METHOD: usize = 32;
 
 /// Bytes of a path that are logged.
-pub(super) const MAX_PATH: usize = 1024;
+const MAX_PATH: usize = 1024;
 
 // === impl Access ===
 
@@ -72,8 +72,8 @@ impl Access<'_> {
         let differs = keyed.and_then(|keyed| keyed.differs.get());
         tracing::info!(
             target: TARGET,
-            method = &*cut(self.method.as_str(), MAX_METHOD),
-            path = &*cut(self.path, MAX_PATH),
+            method = &*logged_method(self.method.as_str()),
+            path = &*logged_path(self.path),
             status = self.status.map(|status| status.as_u16()),
             outcome,
             duration = self.duration.as_secs_f64(),
@@ -116,6 +116,16 @@ impl KeyedAccess {
     pub fn set_difference(&self, part: Part) {
         self.0.differs.get_or_init(|| part);
     }
+}
+
+/// Cuts a long method, as the access log does.
+pub fn logged_method(method: &str) -> Cow<'_, str> {
+    cut(method, MAX_METHOD)
+}
+
+/// Cuts a long path, as the access log does. It must have no query.
+pub fn logged_path(path: &str) -> Cow<'_, str> {
+    cut(path, MAX_PATH)
 }
 
 /// The text, or its first `max_bytes` and an ellipsis.

@@ -7,7 +7,7 @@ use metrics::{Counter, counter};
 use tokio::time::Instant;
 
 use super::{
-    access::{MAX_PATH, cut},
+    access::{cut, logged_method, logged_path},
     names,
     sampler::LogSampler,
 };
@@ -86,8 +86,8 @@ impl IgnoredKeys {
         tracing::warn!(
             target: TARGET,
             route,
-            method = request.method().as_str(),
-            path = &*cut(request.uri().path(), MAX_PATH),
+            method = &*logged_method(request.method().as_str()),
+            path = &*logged_path(request.uri().path()),
             request_id = id,
             requests,
             "request has an idempotency key, but its route does not protect it"

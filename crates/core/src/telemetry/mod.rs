@@ -34,7 +34,7 @@ mod upstream;
 mod verification;
 
 pub use self::{
-    access::{Access, KeyedAccess},
+    access::{Access, KeyedAccess, logged_method, logged_path},
     attempts::AttemptMetrics,
     audit::Forbidden,
     blocked::BlockedRequests,
