@@ -1,8 +1,11 @@
-//! Takes a live API through the guide's rehearsal, shadow mode and protection, with the guide's own commands.
+//! Takes a live API through shadow mode, the rehearsal and the switch, and a new API straight to protection,
+//! with the guide's own commands.
 //!
 //! The API accepts only HTTPS, as Django can. nginx connects to the gateways from another address.
 
-use oncegate_testing::{Balancer, Gateway, Home, Upstream, answer, ask, eventually, post};
+use std::fs;
+
+use oncegate_testing::{Balancer, Gateway, Home, Request, Upstream, answer, ask, eventually, post};
 
 use crate::{
     production::{serve, succeeds},
@@ -11,7 +14,13 @@ use crate::{
 
 const SET_UP: &str = include_str!("../../docs/guide/set-up-zookeeper.md");
 const CHECKLIST: &str = include_str!("../../docs/guide/production-checklist.md");
+const FIND: &str = include_str!("../../docs/guide/find-a-payment.md");
 const BALANCER: &str = "127.0.0.2";
+const CLIENT: &str = "127.0.0.1";
+const CAPTURE: &str = "/v1/charges/{id}/capture";
+
+/// The references that `init` writes into each route.
+const ORDER: &str = "references: { order: /order, amount: /amount }";
 
 struct Shop {
     api: Upstream,
@@ -24,9 +33,47 @@ fn block(page: &'static str, words: &str) -> &'static str {
     found.unwrap_or_else(|| panic!("no block has `{words}`")).split_once('\n').unwrap().1
 }
 
+/// The lines of a text, without the padding of `uniq`.
+fn rows(text: &str) -> Vec<String> {
+    text.trim().lines().map(|line| line.trim().to_owned()).collect()
+}
+
+fn capture_option() -> String {
+    let option = format!("--path '{CAPTURE}'");
+    assert!(FIND.contains(&option), "the guide has another option");
+    option
+}
+
+fn capture_references() -> &'static str {
+    block(FIND, "path:id").trim()
+}
+
+fn capture(key: &str) -> Request {
+    post(key).to("/v1/charges/ch_1/capture")
+}
+
+/// A payment without a key.
+fn job() -> Request {
+    post("none").without("Idempotency-Key")
+}
+
+fn search() -> Request {
+    job().to("/v1/charges/search?customer=7")
+}
+
 // === impl Shop ===
 
 impl Shop {
+    async fn open() -> Self {
+        let api = Upstream::scripted(|received| match received.header("x-forwarded-proto") {
+            Some("https") => answer("201 Created", "", "paid"),
+            Some(_) | None => {
+                answer("301 Moved Permanently", "Location: https://api.test/\r\n", "")
+            }
+        });
+        Self { api, ensemble: Ensemble::single("tickTime=2000").await }
+    }
+
     /// Runs commands of the guide, as if on the load balancer's machine.
     async fn run(&self, home: &Home, commands: &str) -> String {
         let server = self.ensemble.servers()[0].to_string();
@@ -42,10 +89,22 @@ impl Shop {
         succeeds(home, &script).await
     }
 
-    /// Takes steps 1 to 3, with this text after the servers.
-    async fn set_up(&self, chroot: &str) -> Home {
+    /// Runs an operator's command at the first gateway. The output ends with the exit code, unless that is 0.
+    async fn operate(&self, home: &Home, [first, _]: &[Gateway; 2], command: &str) -> String {
+        let commands = format!(
+            "export ONCEGATE_ADMIN_TOKEN_FILE=private/admin-token\n\
+             oncegate {command} --admin http://{} || echo \"exit $?\"",
+            first.admin
+        );
+        self.run(home, &commands).await
+    }
+
+    /// Takes steps 1 to 3, with this text after the servers, and with these options before the guide's.
+    async fn set_up(&self, chroot: &str, options: &str) -> Home {
         let home = Home::new();
-        let init = block(SET_UP, "oncegate init").replace("zk3:2181", &format!("zk3:2181{chroot}"));
+        let init = block(SET_UP, "oncegate init")
+            .replace("zk3:2181", &format!("zk3:2181{chroot}"))
+            .replace("oncegate init", &format!("oncegate init {options}"));
         for commands in [&init, block(SET_UP, "ledger init"), block(SET_UP, "oncegate doctor\n")] {
             self.run(&home, commands).await;
         }
@@ -72,7 +131,7 @@ impl Shop {
                 assert_eq!(gateway.reload().await["message"], "configuration reloaded");
                 let before = self.api.count();
                 for _ in gateways {
-                    let keyless = payout("none").without("Idempotency-Key");
+                    let keyless = job().to("/v1/payouts");
                     assert_eq!(ask(balancer.address, &keyless).await.status, 201);
                 }
                 assert_eq!(self.api.count() - before, gateways.len());
@@ -81,11 +140,10 @@ impl Shop {
 
         let printed = self.run(home, block(CHECKLIST, "--path /v1/payouts")).await;
         let route = printed.split("\n\n").find(|part| part.contains("- name: payouts")).unwrap();
-        let route = route.replace("idempotency:\n", "idempotency:\n      mode: watch\n");
         home.change("  # All other requests", &format!("{route}\n  # All other requests"));
         reload_without_a_loss().await;
 
-        home.change("mode: watch\n", "mode: watch\n      required: false\n");
+        home.change("namespace: payouts", "required: false\n      namespace: payouts");
         self.run(home, block(CHECKLIST, "mode: protect/")).await;
         reload_without_a_loss().await;
         assert_eq!(ask(balancer.address, &payout("payout")).await.status, 201);
@@ -103,6 +161,12 @@ async fn two_gateways(home: &Home) -> [Gateway; 2] {
     gateways
 }
 
+async fn reload(gateways: &[Gateway; 2]) {
+    for gateway in gateways {
+        assert_eq!(gateway.reload().await["message"], "configuration reloaded");
+    }
+}
+
 fn nginx([first, second]: &[Gateway; 2]) -> Balancer {
     let changes = [
         ("10.0.0.11:8080", first.address.to_string()),
@@ -112,55 +176,146 @@ fn nginx([first, second]: &[Gateway; 2]) -> Balancer {
     Balancer::nginx(include_str!("../../config/nginx.conf"), "80", &changes)
 }
 
+/// Sends the requests that protection would refuse, and counts their lines with the guide's command.
+async fn find_refusals(shop: &Shop, home: &Home, gateways: &[Gateway; 2]) {
+    let balancer = nginx(gateways);
+    let count = async || {
+        home.save("gateway.log", gateways.each_ref().map(Gateway::log_text).join("\n"));
+        rows(&shop.run(home, block(CHECKLIST, "would have refused")).await)
+    };
+
+    let before = shop.api.count();
+    for (request, times) in [(job(), 2), (search(), 5)] {
+        for _ in 0..times {
+            assert_eq!(ask(balancer.address, &request).await.status, 201);
+        }
+    }
+    assert_eq!(shop.api.count() - before, 7);
+    let shown = block(CHECKLIST, "\"without_key\"]");
+    let shown = rows(&shown.replace("10.0.3.7", CLIENT).replace("10.0.2.4", CLIENT));
+    eventually("the guide's two rows", async || count().await == shown).await;
+
+    // The other two lines of the log have their reason in other fields.
+    for request in [post("reused"), post("reused").body("amount=6"), post("k").to("/v1/Charges")] {
+        assert_eq!(ask(balancer.address, &request).await.status, 201);
+    }
+    for (path, reason) in [("/v1/charges", "body"), ("/v1/Charges", "path")] {
+        let row = format!(r#"1 ["POST","{path}","{CLIENT}","{reason}"]"#);
+        eventually(&row, async || count().await.contains(&row)).await;
+    }
+}
+
+/// Retires the routes, which have stored the key `paid`.
+async fn go_back(shop: &Shop, home: &Home, gateways: &[Gateway; 2]) {
+    let balancer = nginx(gateways);
+    shop.run(home, "sed -i 's/mode: protect/mode: retire/' oncegate.yaml").await;
+    reload(gateways).await;
+    for key in ["paid", "new", "new"] {
+        assert_eq!(ask(balancer.address, &post(key)).await.status, 201);
+    }
+    assert_eq!((shop.api.executions("paid"), shop.api.executions("new")), (1, 2));
+
+    shop.run(home, "sed -i 's/mode: retire/mode: protect/' oncegate.yaml").await;
+    reload(gateways).await;
+    assert_eq!(ask(balancer.address, &post("new")).await.status, 201);
+    assert_eq!(shop.api.executions("new"), 3);
+}
+
 #[tokio::test]
 async fn each_result_on_the_road_through_shadow_mode_is_what_the_guide_says() {
-    let api = Upstream::scripted(|received| match received.header("x-forwarded-proto") {
-        Some("https") => answer("201 Created", "", "paid"),
-        Some(_) | None => answer("301 Moved Permanently", "Location: https://api.test/\r\n", ""),
-    });
-    let shop = Shop { api, ensemble: Ensemble::single("tickTime=2000").await };
-    let real = shop.set_up("").await;
+    let shop = Shop::open().await;
+    let real = shop.set_up("", &format!("--shadow {}", capture_option())).await;
+    real.change(ORDER, capture_references());
+    let gateways = two_gateways(&real).await;
+    let balancer = nginx(&gateways);
+    assert_eq!(shop.test_charge(&real, &gateways).await, (2, 0));
+    eventually("the duplicate in the report", async || {
+        let report = shop.operate(&real, &gateways, "report").await;
+        report.contains("1 duplicate would have been stopped")
+    })
+    .await;
+    find_refusals(&shop, &real, &gateways).await;
 
-    let rehearsal = shop.set_up("/oncegate-rehearsal").await;
-    let gateways = two_gateways(&rehearsal).await;
-    assert_eq!(shop.test_charge(&rehearsal, &gateways).await, (1, 1));
-    gateways.into_iter().for_each(Gateway::kill);
+    let rehearsal = shop.set_up("/oncegate-rehearsal", "").await;
+    let rehearsing = two_gateways(&rehearsal).await;
+    assert_eq!(shop.test_charge(&rehearsal, &rehearsing).await, (1, 1));
+    rehearsing.into_iter().for_each(Gateway::kill);
     shop.run(&rehearsal, block(CHECKLIST, "deleteall")).await;
     assert!(KazooClient::of(&shop.ensemble).get("/oncegate-rehearsal").await.is_err());
     assert_eq!(serve(&rehearsal).exit_code().await, 1, "a forgotten file starts no gateway");
 
-    shop.run(&real, block(SET_UP, "mode: watch/")).await;
-    let gateways = two_gateways(&real).await;
-    let balancer = nginx(&gateways);
-    assert_eq!(shop.test_charge(&real, &gateways).await, (2, 0));
-    let keyless = post("k").without("Idempotency-Key");
-    assert_eq!(ask(balancer.address, &keyless).await.status, 201);
-    let operator = format!(
-        "export ONCEGATE_ADMIN_TOKEN_FILE=private/admin-token\noncegate report --admin http://{}",
-        gateways[0].admin
-    );
-    eventually("the duplicate in the report", async || {
-        shop.run(&real, &operator).await.contains("1 duplicate would have been stopped")
-    })
-    .await;
-    let search = block(CHECKLIST, "without_key").replace("<gateway.log", "<both.log");
-    eventually("the request without a key in a log", async || {
-        real.save("both.log", gateways.each_ref().map(Gateway::log_text).join("\n"));
-        shop.run(&real, &search).await.contains("127.0.0.1")
-    })
-    .await;
-
+    let unprotected = block(CHECKLIST, "name: search").replace("\n  ", "\n");
+    real.change("routes:\n", unprotected.trim_start());
+    real.change("namespace: charges", "required: false\n      namespace: charges");
+    reload(&gateways).await;
     shop.run(&real, block(CHECKLIST, "mode: protect/")).await;
-    for gateway in &gateways {
-        assert_eq!(gateway.reload().await["message"], "configuration reloaded");
+    reload(&gateways).await;
+    assert_eq!(shop.test_charge(&real, &gateways).await, (1, 1), "a watched key runs once more");
+    for (request, runs) in [(post("paid"), 1), (capture("first"), 1), (search(), 2), (job(), 2)] {
+        let before = shop.api.count();
+        for _ in &gateways {
+            assert_eq!(ask(balancer.address, &request).await.status, 201);
+        }
+        assert_eq!(shop.api.count() - before, runs);
     }
-    assert_eq!(shop.test_charge(&real, &gateways).await, (1, 1));
-    assert_eq!(ask(balancer.address, &post("paid")).await.status, 201);
-    assert!(ask(balancer.address, &post("paid")).await.is_replay());
-    assert_eq!(ask(balancer.address, &keyless).await.code(), "key-missing");
-    assert_eq!(shop.api.executions("paid"), 1);
-    let found = shop.run(&real, &operator.replace("report", "keys find 17")).await;
+    assert_eq!(ask(balancer.address, &job().to("/v1/refunds")).await.code(), "key-missing");
+    let found = shop.operate(&real, &gateways, "keys find 17").await;
     assert!(found.contains("Matches: 1.") && found.contains("in shadow mode"), "{found}");
 
     shop.add_a_path(&real, &gateways).await;
+    go_back(&shop, &real, &gateways).await;
+}
+
+#[tokio::test]
+async fn without_shadow_the_guides_commands_protect_from_the_first_payment() {
+    let shop = Shop::open().await;
+    let home = shop.set_up("", &capture_option()).await;
+    home.change(ORDER, capture_references());
+    let gateways = two_gateways(&home).await;
+    let balancer = nginx(&gateways);
+
+    assert_eq!(shop.test_charge(&home, &gateways).await, (1, 1));
+    assert_eq!(ask(balancer.address, &job()).await.code(), "key-missing");
+    assert_eq!(ask(balancer.address, &capture("first")).await.status, 201);
+    assert_eq!(shop.api.count(), 2);
+    let absent = shop.operate(&home, &gateways, "keys find 99").await;
+    assert!(absent.contains("exit 3"), "a capture leaves the search complete: {absent}");
+
+    shop.run(&home, block(SET_UP, "ledger init")).await;
+    assert_eq!(shop.test_charge(&home, &gateways).await, (0, 2), "the ledger keeps its keys");
+}
+
+#[tokio::test]
+async fn a_capture_that_gets_its_route_after_the_switch_does_not_run_again() {
+    let shop = Shop::open().await;
+    let home = shop.set_up("", "").await;
+    let gateways = two_gateways(&home).await;
+    let balancer = nginx(&gateways);
+    assert_eq!(ask(balancer.address, &capture("early")).await.status, 201);
+
+    let file = fs::read_to_string(home.file()).unwrap();
+    let [start, end] = ["  - name: charges", "  - name: refunds"].map(|it| file.find(it).unwrap());
+    let copy = file[start..end]
+        .replace("name: charges", "name: capture")
+        .replace("path_prefix: /v1/charges", &format!("path: '{CAPTURE}'"))
+        .replace(ORDER, capture_references());
+    home.change("routes:\n", &format!("routes:\n{copy}"));
+    reload(&gateways).await;
+
+    assert!(ask(balancer.address, &capture("early")).await.is_replay());
+    assert_eq!(ask(balancer.address, &capture("late")).await.status, 201);
+    assert_eq!(shop.api.count(), 2);
+    let found = shop.operate(&home, &gateways, "keys find ch_1").await;
+    assert!(found.contains("Matches: 1.") && found.contains("incomplete"), "{found}");
+}
+
+#[tokio::test]
+async fn the_guides_command_for_helm_watches_only_with_shadow() {
+    for (options, watched) in [("", 0), (" --shadow", 2)] {
+        let (home, program) = (Home::new(), format!("\"$PROGRAM\" init{options}"));
+        succeeds(&home, &block(SET_UP, "--for helm").replace("oncegate init", &program)).await;
+        let values = fs::read_to_string(home.path().join("values.yaml")).unwrap();
+        let modes = values.lines().filter(|line| line.trim_start().starts_with("mode: watch"));
+        assert_eq!(modes.count(), watched, "{values}");
+    }
 }
