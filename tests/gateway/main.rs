@@ -64,6 +64,7 @@ mod lookups;
 mod many_keys;
 mod mistakes;
 mod modes;
+mod not_replayed;
 mod nothing_paid;
 mod numbers;
 mod oauth;

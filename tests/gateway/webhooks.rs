@@ -85,18 +85,22 @@ async fn an_event_whose_handler_fails_once_is_handled_on_its_redelivery_and_neve
     }
 }
 
-/// It signs without a sender's library, so that plain `cargo test` holds the promise.
-#[tokio::test]
-async fn an_event_runs_one_attempt_at_a_time_until_its_success_is_stored() {
+/// Signs without a sender's library, so that plain `cargo test` can use it.
+pub(crate) fn standard_event() -> Request {
     let (now, body) = (oncegate::domain::Clock::system().wall().as_millis() / 1000, "{}");
     let secret = BASE64_STANDARD.decode(SECRET.strip_prefix("whsec_").unwrap()).unwrap();
     let mac = Hmac::<Sha256>::new_from_slice(&secret).unwrap();
     let signature = mac.chain_update(format!("evt_1.{now}.{body}")).finalize().into_bytes();
-    let event = unsigned()
+    unsigned()
         .header("Webhook-Id", "evt_1")
         .header("Webhook-Timestamp", now.to_string())
         .header("Webhook-Signature", format!("v1,{}", BASE64_STANDARD.encode(signature)))
-        .body(body);
+        .body(body)
+}
+
+#[tokio::test]
+async fn an_event_runs_one_attempt_at_a_time_until_its_success_is_stored() {
+    let event = standard_event();
     let (handler, gateway, _home) = start("standard", "in_progress: { wait: 60s }").await;
 
     handler.now(|_| answer("500 Error", "", ""));

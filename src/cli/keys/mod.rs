@@ -1,5 +1,6 @@
 //! Runs `oncegate keys`.
 
+mod advice;
 mod arguments;
 mod batch;
 mod bulk;
@@ -204,11 +205,11 @@ impl Output {
         if api.json {
             return Self::json(key);
         }
-        Self::text(table::key(key) + table::advice(key))
+        Self::text(table::key(key) + &advice::advice(key))
     }
 
     fn decided(api: &ApiArguments, key: &Value) -> Self {
-        if api.json { Self::json(key) } else { Self::text(table::decided(key)) }
+        if api.json { Self::json(key) } else { Self::text(advice::decided(key)) }
     }
 }
 

@@ -44,30 +44,6 @@ const MATCH_COLUMNS: [Column; 9] = [
 
 pub(super) const NO_KEYS: &str = "no keys";
 
-const ADVICE: &str = "
-The request may have run. Look it up at the API, by its key, its request id or a reference. Then decide:
-
-  oncegate keys resolve --help    if it ran: retries get the response that you store
-  oncegate keys release --help    if it did not run: the next retry runs
-";
-
-const AWAITS_RETRY: &str = "
-The client's next retry is sent with the same receipt or key, and settles the key. You need not decide.
-";
-
-const AWAITS_PROBE: &str = "
-The probe keeps asking. It stores the response or frees the key, so decide only if you can't wait.
-";
-
-const RELEASABLE: &str = "
-Each retry gets this response. If the request must run again: oncegate keys release --completed
-";
-
-const BLOCKED: &str = "
-Each retry gets this response, but the buyer may have been charged. Look the payment up at the provider.
-If nothing was paid and the request must run again: oncegate keys release --completed
-";
-
 /// Formats a list of keys.
 pub(super) fn keys(page: &Value) -> String {
     let keys = page["keys"].as_array().map(Vec::as_slice).unwrap_or_default();
@@ -232,7 +208,10 @@ pub(super) fn key(key: &Value) -> String {
     if response["erased"] == true {
         line("", &"an operator has erased it".into());
     } else if response["replayable"] == false {
-        line("", &"its body was too large to keep".into());
+        line(
+            "",
+            &"its body was too large to keep, or a limit on stored responses was reached".into(),
+        );
     }
     if response["encrypted"] == true {
         line("", &"it is stored encrypted".into());
@@ -246,41 +225,6 @@ pub(super) fn key(key: &Value) -> String {
         line("headers", &names.into());
     }
     lines.concat()
-}
-
-/// Says what to do about a key, if a person must decide.
-pub(super) fn advice(key: &Value) -> &'static str {
-    match (key["state"].as_str(), key["awaits_retry_until"].as_str()) {
-        (Some("unknown"), None) => match key["release_after"]["missing"].as_str() {
-            Some("time" | "control") => AWAITS_PROBE,
-            Some(_) | None => ADVICE,
-        },
-        (_, Some(_)) => AWAITS_RETRY,
-        (_, None) if is_releasable(key) => match key["response"]["status"].as_u64() {
-            Some(..300) if key["response"]["order"] == true => "",
-            Some(..300) => RELEASABLE,
-            Some(_) | None => BLOCKED,
-        },
-        (_, None) => "",
-    }
-}
-
-/// Formats the result of a decision, and its consequence.
-pub(super) fn decided(key: &Value) -> String {
-    let (id, state) = (word(&key["id"]), word(&key["state"]));
-    match &*state {
-        "completed" if key["response"]["erased"] == true => format!(
-            "the response of {id} is erased: retries get 409 until {}\n",
-            word(&key["expires_at"]),
-        ),
-        "completed" => format!(
-            "{id} is completed: retries get {} until {}\n",
-            word(&key["response"]["status"]),
-            word(&key["expires_at"]),
-        ),
-        "absent" => format!("{id} is free: the next request with this key runs\n"),
-        _ => format!("{id} is {state}\n"),
-    }
 }
 
 /// Formats a value without quotes, and replaces control characters.
