@@ -197,10 +197,12 @@ test("near matches are listed apart, and a key without its order is never ruled 
   await page.getByText(/^2 payments with order ORD-1234 got a redirect, which can also/).waitFor();
   assert.deepEqual(await names("#near"), []);
 
-  await gateway.pay("third");
+  await gateway.pay("third", {}, `/v1/charges/&lt;b&gt;/${"x".repeat(10_000)}`);
   await search(page, "A-17");
   await page.getByText("The search for “A-17” is incomplete").waitFor();
-  await page.getByText(/without a reference for their order.*: 1 on charges/).waitFor();
+  await page.getByText(/without a reference for their order.*: 1 on charges.*such as a capture/).waitFor();
+  assert.match(await page.locator(".unseen code").nth(1).innerText(), /^POST \/v1\/charges\/&lt;b&gt;\/x{1002}…$/);
+  assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth), 0);
 });
 
 test("a stored 4xx is released after a lookup, and a paid order is never offered", async () => {

@@ -173,6 +173,29 @@ async fn keys_that_lack_the_reference_for_their_order_make_a_search_incomplete()
 }
 
 #[tokio::test]
+async fn an_incomplete_search_names_a_request_that_has_no_order() {
+    let long = format!("/v1/charges/\"\u{9b}2J\u{2028}\u{202e}{}", "x".repeat(30_000));
+    for (path, start, end) in [
+        ("/v1/charges/ch_1/capture", "`POST /v1/charges/ch_1/capture", "capture` on charges"),
+        (&*long, "`POST /v1/charges/\"%C2%9B2J%E2%80%A8%E2%80%AExx", "x…` on charges"),
+    ] {
+        let upstream = Upstream::always(answer("201 Created", "", "paid"));
+        let (gateway, _home) = Gateway::start(&Config::to(upstream.address).rules(ALWAYS)).await;
+        gateway.ask(&post("charge").body(r#"{"order": "B-2"}"#)).await;
+        let capture = post("capture").to(&format!("{path}?token=in-the-query")).body("{}");
+        assert_eq!(gateway.ask(&capture).await.status, 201);
+
+        let found = keys(&gateway, &["find", "A-17"], "").await;
+
+        assert_eq!(found.code, 4, "{found:?}");
+        let line = found.error.lines().find(|line| line.contains("such as a capture")).unwrap();
+        assert!(line.contains(start) && line.contains(end), "{line}");
+        assert!(line.len() < 1500 && !line.contains("in-the-query"), "{line}");
+        assert_eq!(find(&gateway, "A-17").await.1["unseen"].as_array().unwrap().len(), 1);
+    }
+}
+
+#[tokio::test]
 async fn another_spelling_or_an_id_is_a_near_match_and_never_a_match() {
     let upstream = Upstream::always(answer("201 Created", "", "paid"));
     let config = Config::to(upstream.address).rules(ALWAYS).top(SECRET);

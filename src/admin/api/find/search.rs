@@ -188,7 +188,7 @@ impl<'a> Search<'a> {
             for entry in entries {
                 let (verdict, likeness) = criteria.judge(&entry);
                 if counts && !matches!(verdict, Verdict::Match | Verdict::Other) {
-                    unseen.count(verdict, Arc::clone(&entry.origin.route));
+                    unseen.count(verdict, &entry);
                 }
                 if verdict == Verdict::Match || likeness.is_some() {
                     matches.push((likeness, entry));
