@@ -59,6 +59,7 @@ test("the first screen counts the requests of a client without a key, until the 
   await page.locator(".verdict[data-mood=unseen]").getByText("Shadow mode doesn’t stop duplicates").waitFor();
   const text = await page.locator(".verdict").first().innerText();
   assert.match(text, /On route charges, 3 had no valid key\.\nCheck those clients before you write mode: protect/);
+  assert.match(text, /can’t return to shadow mode while it has keys\. The way back is mode: retire\./);
   assert.match(text, /logs for would have refused\. Requests of strangers/);
   const { y, height } = await page.locator(".verdict").first().boundingBox();
   assert.ok(y + height < 740, "the line is on the first screen");

@@ -22,7 +22,8 @@ const REASONS = {
 };
 
 const ADVICE =
-  "Check those clients before you write `mode: protect`, because that switch can’t be undone. " +
+  "Check those clients before you write `mode: protect`, because a route can’t return to shadow mode while it has keys. " +
+  "The way back is `mode: retire`. " +
   "To find them, search the gateways’ logs for `would have refused`. " +
   "Requests of strangers, such as scanners, count too.";
 

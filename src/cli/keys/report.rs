@@ -238,7 +238,8 @@ mod tests {
             "Protection would have refused 6 requests in 7 days, 0 of them today (UTC).\n\
              On `charges`, 1 named no valid caller, 2 reused the key of a different request.\n\
              On `refunds`, 1 named no valid caller, 2 reused the key of a different request.\n\
-             Check those clients before you write `mode: protect`, because that switch can't be undone.\n\
+             Check those clients before you write `mode: protect`, because a route can't return to \
+             shadow mode while it has keys. The way back is `mode: retire`.\n\
              To find them, search the gateways' logs for `would have refused`. Requests of strangers, \
              such as scanners, count too.\n\
              31 duplicates would have been stopped in 7 days\n\

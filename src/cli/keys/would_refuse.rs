@@ -15,7 +15,8 @@ const REASONS: [(&str, &str); 4] = [
 const COUNTED_TWICE: &str = "A request with two of these reasons counts twice.";
 
 const ADVICE: [&str; 2] = [
-    "Check those clients before you write `mode: protect`, because that switch can't be undone.",
+    "Check those clients before you write `mode: protect`, because a route can't return to shadow \
+     mode while it has keys. The way back is `mode: retire`.",
     "To find them, search the gateways' logs for `would have refused`. Requests of strangers, such \
      as scanners, count too.",
 ];
