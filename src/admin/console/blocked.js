@@ -4,7 +4,7 @@
 import { element, fill, find, list, table } from "./dom.js";
 import { referencesInLine } from "./references.js";
 import { age } from "./time.js";
-import { nameOf, requestOf, several } from "./words.js";
+import { nameOf, requestOf, retriesGet, several } from "./words.js";
 
 /**
  * @typedef {object} Key
@@ -13,7 +13,7 @@ import { nameOf, requestOf, several } from "./words.js";
  * @property {string} state
  * @property {object} request
  * @property {Record<string, string>} references
- * @property {{ status: number } | null} response
+ * @property {import("./words.js").Stored | null} response
  *
  * @typedef {{ id: string, order: boolean, at: string, cause: string, key: Key | null, own_decline?: boolean }} Blocked
  * @typedef {{ cause: string, then?: string, count: number, blocked: boolean | null, own_decline?: boolean }} Row
@@ -106,10 +106,16 @@ function row({ id, at, cause, key }) {
       "div",
       {},
       stored ? `Stored ${stored}` : "No stored response",
-      element("small", {}, isReused ? "A different request got key-reused" : "A retry got it, too"),
+      element("small", {}, isReused ? "A different request got key-reused" : aboutRetries(key)),
     ),
     element("div.note", {}, advice(stored)),
   );
+}
+
+/** @param {Key | null} key `null` if it could not be read */
+function aboutRetries(key) {
+  if (!key?.response) return "A retry did not run";
+  return key.response.replayable ? "A retry got it, too" : `Retries get ${retriesGet(key.response)}`;
 }
 
 /** @param {number} [status] */

@@ -7,7 +7,7 @@ import * as forms from "./forms.js";
 import { hasProbe } from "./gateway.js";
 import { referencesToCopy } from "./references.js";
 import { day, moment, now, span } from "./time.js";
-import { STATES, awaitsRetry, capital, found, nameOf } from "./words.js";
+import { STATES, awaitsRetry, capital, found, nameOf, retriesGet } from "./words.js";
 
 /**
  * What a person needs to find out whether the payment ran, and the two decisions. `action` opens the form
@@ -94,7 +94,7 @@ function answerOfApi(key, end) {
 export function decided(key, { wasCompleted, next, show, close }) {
   const text =
     key.state === "completed"
-      ? `Each retry gets ${key.response.status} until ${day(key.expires_at)}.`
+      ? `Each retry gets ${retriesGet(key.response)} until ${day(key.expires_at)}.`
       : `The next retry runs ${wasCompleted ? "again" : "the payment"}.`;
   const goOn = () => {
     const waited = span((now() - Date.parse(next.since)) / 1000);

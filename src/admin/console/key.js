@@ -15,6 +15,7 @@ import {
   nameOf,
   releaseCondition,
   requestOf,
+  retriesGet,
   several,
 } from "./words.js";
 
@@ -22,6 +23,8 @@ import {
 const REFRESH = 3000;
 
 const HASH = "#key=";
+
+const NOT_STORED = "The body was too large to store, or a limit on stored responses was reached.";
 
 const dialog = find("key");
 let current = null;
@@ -176,7 +179,7 @@ class Sheet {
     const { since, state } = key;
     const past = await get(`keys/${this.id}/events`);
     fill(this.#badge, element("span.badge", ...badgeOf(key)), since && [" for ", age(since)]);
-    fill(this.#story, story(past));
+    fill(this.#story, story(past, key.response?.replayable === true));
     write(this.#cause, state === "unknown" ? `${causeInFull(key.cause)} ${outlook(key)}` : "");
     write(this.#condition, releaseCondition(key));
     // Only its story is left of a key that somebody has freed.
@@ -213,6 +216,7 @@ function details(key, path) {
     ["Request id", copied(key.request_id)],
     ["Trace id", key.trace_id && copied(key.trace_id)],
     ["Stored response", response && answer(response)],
+    ["Each retry gets", response && !response.replayable && retriesGet(response)],
     ["Its headers", response?.headers.length > 0 && response.headers.join(", ")],
     ["Decided by", key.decided_by],
     ["Erased by", key.erased_by],
@@ -229,4 +233,4 @@ function details(key, path) {
 const answer = ({ status, body_bytes: bytes, replayable, erased }) =>
   replayable
     ? `${status}, with a body of ${several(bytes, "byte")}`
-    : `${status}. ${erased ? "An operator has erased it." : "The body was too large to store."}`;
+    : `${status}. ${erased ? "An operator has erased it." : NOT_STORED}`;

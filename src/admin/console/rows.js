@@ -4,7 +4,7 @@
 import { element, list } from "./dom.js";
 import { referencesInLine } from "./references.js";
 import { age, moment } from "./time.js";
-import { awaitsRetry, badgeOf, cause, nameOf, requestOf } from "./words.js";
+import { awaitsRetry, badgeOf, cause, nameOf, requestOf, retriesGet } from "./words.js";
 
 /**
  * @typedef {object} Key
@@ -18,7 +18,7 @@ import { awaitsRetry, badgeOf, cause, nameOf, requestOf } from "./words.js";
  * @property {number} waiters
  * @property {{ key: string | null, path: string | null, keyless?: boolean }} request
  * @property {Record<string, string>} references
- * @property {{ status: number, erased: boolean, replayable: boolean } | null} response
+ * @property {(import("./words.js").Stored & { erased: boolean }) | null} response
  */
 
 const TITLES = ["Time (UTC)", "References", "Key", "Route", "The client gets"];
@@ -92,7 +92,7 @@ function result(key) {
   if (state === "absent") return cell("a new run", "released, or expired");
   if (!response) return cell(name, "for ", age(since), waiters > 0 && `, ${waiters} waiting`);
   const { status, erased, replayable } = response;
-  if (erased || !replayable) return cell("not-replayable", `its ${status} was ${erased ? "erased" : "too large"}`);
+  if (erased || !replayable) return cell(retriesGet(response), `its ${status} was ${erased ? "erased" : "not kept"}`);
   if (status === 201) return cell(status);
   return cell(status, CLASSES[Math.floor(status / 100)]);
 }

@@ -27,7 +27,9 @@ const EVENTS = {
       ? `${who(event)} had the gateway ask the API`
       : `The gateway asked the API ${several(event.times, "time")}: ${event.detail}`,
   ],
-  replayed: ({ times }) => [`${several(times, "retry", "retries")} got the stored response`],
+  replayed: ({ times }, _, isReplayable) => [
+    `${several(times, "retry", "retries")} ${isReplayable ? "got the stored response" : "did not run"}`,
+  ],
   resolved: (event) =>
     isByProbe(event)
       ? ["The gateway found the payment at the API", "good"]
@@ -58,12 +60,16 @@ function who({ operator, actor }) {
   return operator ?? actor ?? "Somebody";
 }
 
-export function story({ since, events }) {
+/**
+ * @param {{ since: string, events: any[] }} past
+ * @param {boolean} isReplayable whether the key's response is stored with its body
+ */
+export function story({ since, events }, isReplayable) {
   let today = "";
   const items = events.map((event) => {
     const isNewDay = today !== event.at.slice(0, 10);
     today = event.at.slice(0, 10);
-    return item(event, events, isNewDay);
+    return item(event, events, isNewDay, isReplayable);
   });
   const isWhole = events[0]?.event === "begun" && events[0].attempt === 1;
   return element(
@@ -74,9 +80,10 @@ export function story({ since, events }) {
   );
 }
 
-function item(event, events, isNewDay) {
+function item(event, events, isNewDay, isReplayable) {
   const { at, attempt, fencing_token: token, gateway, request_id: request, reason } = event;
-  const [text, mood = "plain"] = (EVENTS[event.event] ?? (() => [event.event]))(event, events);
+  const describe = EVENTS[event.event] ?? (() => [event.event]);
+  const [text, mood = "plain"] = describe(event, events, isReplayable);
   const isStart = ["begun", "taken_over"].includes(event.event);
   const origin = isStart && [
     `attempt ${attempt}`,

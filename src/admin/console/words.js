@@ -21,6 +21,26 @@ export function badgeOf(key) {
   return [{ "data-state": key.state }, STATES[key.state]];
 }
 
+/**
+ * @typedef {object} Stored
+ * @property {number} status
+ * @property {boolean} [replayable]
+ * @property {boolean} [releasable]
+ * @property {boolean} [order]
+ */
+
+/**
+ * What each retry gets. The sender of a webhook gets its success, also if the body is not stored.
+ * @param {Stored} response
+ * @returns {string}
+ */
+export function retriesGet({ status, replayable, releasable, order }) {
+  if (replayable) return String(status);
+  // Only an order and the event of a webhook can be released after a success.
+  const isHandledEvent = status < 300 && releasable && !order;
+  return isHandledEvent ? `${status} without a body` : "409 not-replayable";
+}
+
 const CAUSES = {
   interrupted: [
     "The connection to the API broke",
