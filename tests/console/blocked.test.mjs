@@ -53,7 +53,7 @@ test("an operator sees a blocked order, looks it up and releases it, and the buy
   await page.getByRole("heading", { name: "An order is blocked" }).waitFor();
   assert.equal(await page.getByText("No payment with a lost response is waiting for your decision").count(), 0);
   const counts = await page.locator("#counts p:first-child").allTextContents();
-  assert.deepEqual(counts.slice(0, 2), ["1 duplicate stopped", "2 requests blocked"]);
+  assert.deepEqual(counts.slice(0, 2), ["1 duplicate stopped", "2 requests blocked by a stored error or a reused order"]);
   const rows = await page.locator("#held-back tbody tr").allInnerTexts();
   assert.deepEqual(rows, ["400\tyes\t2", "302 /thanks/…/…\tno\t1"]);
   await page.locator("#held-back").getByText("2 responses stored, 0 released").waitFor();

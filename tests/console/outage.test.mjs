@@ -47,8 +47,50 @@ test("stored 5xx are in the headline, and only a replayed success is a stopped d
   await page.getByText("retries refused").waitFor();
   await page.getByRole("heading", { name: "1 unknown payment and 1 with a 5xx may have run" }).waitFor();
   const counts = await page.locator("#counts p:first-child").allTextContents();
-  assert.deepEqual(counts.slice(0, 3), ["1 duplicate stopped", "2 retries refused", "1 request blocked"]);
+  assert.deepEqual(counts.slice(0, 3), [
+    "1 duplicate stopped",
+    "2 retries refused after a lost response or a decline",
+    "1 request blocked by a stored error or a reused order",
+  ]);
   assert.equal(upstream.count(), 4);
+});
+
+test("money at risk comes before the stored 5xx, and the unknown keys don’t pass for their list", async () => {
+  const { gateway, pay } = await start();
+  await pay("A-1", "502");
+  const page = await open(gateway);
+  const listTitle = page.getByRole("heading", { name: "Unknown payments that need your decision" });
+  await page.getByRole("heading", { name: "Money at risk" }).waitFor();
+  assert.equal(await listTitle.count(), 0);
+
+  await pay("A-2", "500");
+  await page.reload();
+
+  await page.getByRole("heading", { name: "1 unknown payment and 1 with a 5xx" }).waitFor();
+  const titles = await page.locator("#decisions").getByRole("heading").allInnerTexts();
+  assert.deepEqual(titles, [
+    "Money at risk: 1 unknown payment and 1 with a 5xx may have run",
+    "1 payment got a 5xx today or yesterday, which you may have dealt with already",
+    "Unknown payments that need your decision",
+  ]);
+  const text = await page.locator(".verdict[data-mood=warn] p").innerText();
+  assert.match(text, /^[^.]*before you release its key[^.]*expires[^.]*\.$/);
+  assert.deepEqual(await findings(page), []);
+});
+
+test("no text says that retries get a response whose body is not stored", async () => {
+  const { gateway, pay } = await start(`${ROUTES}\n      max_stored_body: 1B`);
+  for (const status of [500, 409, 409]) assert.equal((await pay("A-1", "500")).status, status);
+  const page = await open(gateway);
+
+  await page.locator("#blocked").getByText("Retries get 409 not-replayable").waitFor();
+  await page.locator("#rows").getByText("409 not-replayable its 500 was not kept").waitFor();
+  await page.locator("#rows").getByRole("button").click();
+
+  const details = page.locator("#key .details");
+  await details.waitFor();
+  assert.match(await details.innerText(), /Each retry gets\s+409 not-replayable/);
+  assert.match(await page.locator("#key .story").innerText(), /retr(y|ies) did not run/);
 });
 
 test("a 5xx stays in the headline after midnight", async () => {

@@ -75,28 +75,28 @@ function show(report) {
     count(
       stopped,
       ["duplicate stopped", "duplicates stopped"],
-      "Such a request repeats a success, and gets its response without running again.",
+      "The first request had succeeded, so its repeats did not run.",
     ),
     sum(equal) > 0 &&
       count(
         equal,
         ["equal request held back", "equal requests held back"],
-        "Such a request had no key, and equalled an earlier one.",
+        "These requests had no key, and looked the same as an earlier one.",
         "Some may have been meant as a second purchase.",
       ),
     sum(refused) > 0 &&
       count(
         refused,
-        ["retry refused", "retries refused"],
-        "Such a request did not run, because its key had an error or an unknown outcome.",
-        "Its payment may never have run.",
+        ["retry refused after a lost response or a decline", "retries refused after a lost response or a decline"],
+        "The first attempt had no known result, or the API declined it with a 4xx.",
+        "The payment may never have run.",
       ),
     sum(blockedRequests) > 0 &&
       count(
         blockedRequests,
-        ["request blocked", "requests blocked"],
-        "Such a request got a stored 4xx or 5xx, or its order had a different request.",
-        "It may have been a good payment.",
+        ["request blocked by a stored error or a reused order", "requests blocked by a stored error or a reused order"],
+        "An earlier error of the API was stored, or the order already had a different request.",
+        "A buyer may be unable to pay.",
       ),
     // A zero would prove nothing, because two gateways can each have had one of the requests.
     sum(report.equal_with_other_key) > 0 && newKeys(report.equal_with_other_key),

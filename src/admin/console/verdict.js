@@ -7,7 +7,7 @@ import * as errors from "./errors.js";
 import { showFailed } from "./keys.js";
 import * as shadow from "./shadow.js";
 import { firstDay, minute } from "./time.js";
-import { csvCommand, several } from "./words.js";
+import { several } from "./words.js";
 
 /**
  * @typedef {object} Attempts
@@ -58,9 +58,9 @@ export function setAway(next) {
 export function render() {
   const { days, today, recent } = reports;
   const failures = recent ? count5xx(recent) : 0;
-  const reported = days ? [...failing(days), ...blockedOrders(days)] : [];
-  // The unknown keys follow these lines, and must not look like the list of the stored 5xx.
-  const news = [...storedFailures(failures), ...atRisk(failures), ...reported, ...unseen()];
+  const alarms = [...atRisk(failures), ...(days ? failing(days) : [])];
+  const warnings = [...storedFailures(failures), ...(days ? blockedOrders(days) : []), ...unseen()];
+  const news = [...alarms, ...warnings];
   const refusals = days && today ? shadow.refusals(days, today) : [];
   const hasRefusalsToday = refusals.some(({ mood }) => mood === "warn");
   const calm = news.length ? [] : [otherwise(hasRefusalsToday)];
@@ -76,6 +76,8 @@ export function render() {
     write(heading, title);
     if (!before.isEqualNode(after)) before.replaceWith(after);
   });
+  // The unknown keys follow these lines, and must not look like the list of another one.
+  find("unknown-title")?.toggleAttribute("hidden", !unknown?.count || lines.at(-1)?.id === "risk");
   document.title = unknown?.count ? `(${unknown.count}) oncegate` : "oncegate";
   const worst = Object.entries(COLOURS).find(([mood]) => lines.some((it) => it.mood === mood));
   showIcon(worst?.[1]);
@@ -103,18 +105,14 @@ function storedFailures(failures) {
   if (!failures) return [];
   const settled = failures === 1 ? "which you may have dealt with already" : "including any that you have dealt with";
   const title = `${several(failures, "payment")} got a 5xx today or yesterday, ${settled}`;
-  const text = sentences(
-    "The gateway has stored that response. Such a payment may have run, so look it up at the API before you release its key.",
-    "By default, the key expires after 24 hours, and a retry then runs.",
-    "The runbook has the steps, under “Settle the keys of an outage”.",
-    "The number doesn’t fall when a key is released or expires. The days are those of UTC.",
-    `For a file, run \`${csvCommand("--status 5xx")}\`.`,
-  );
-  return [{ id: "5xx", mood: "warn", title, text: withCode(text) }];
+  const text =
+    "Such a payment may have run, so look it up at the API before you release its key, " +
+    "and before the key expires (after 24 hours by default).";
+  return [{ id: "5xx", mood: "warn", title, text }];
 }
 
 /**
- * @param {number} failures the stored 5xx of the line above, which may have run, too
+ * @param {number} failures the stored 5xx, which may have run, too
  * @returns {Line[]}
  */
 function atRisk(failures) {
