@@ -9,6 +9,7 @@ use oncegate_core::{
     },
     text,
 };
+use oncegate_tower::idempotency::Mode;
 
 use super::{
     edit::Edit,
@@ -88,11 +89,14 @@ impl<'a> Existing<'a> {
     }
 
     /// Whether the file has routes with keys, and each has `store_key: always`.
+    ///
+    /// Retired routes store no new keys, so they only count if there are no others.
     pub(crate) fn keeps_names(&self) -> bool {
         let routes = self.setup.routes.iter();
-        let mut rules =
-            routes.filter_map(|it| it.idempotency.as_ref().or(it.watched.as_ref())).peekable();
-        rules.peek().is_some() && rules.all(|it| it.keeps_name)
+        let rules = routes.filter_map(|it| it.idempotency.as_ref().or(it.watched.as_ref()));
+        let (retired, others): (Vec<_>, Vec<_>) = rules.partition(|it| it.mode == Mode::Retire);
+        let examples = if others.is_empty() { retired } else { others };
+        !examples.is_empty() && examples.iter().all(|it| it.keeps_name)
     }
 
     /// Whether the file has another upstream than that of the `recipe`.

@@ -191,3 +191,31 @@ fn a_new_route_keeps_names_if_the_other_routes_do_and_nobody_says_no() {
         assert_eq!(printed.contains("will find no completed"), wanted == "true", "{printed}");
     }
 }
+
+#[test]
+fn a_retired_route_only_decides_about_names_if_each_route_is_retired() {
+    for (old, wanted) in [
+        (["mode: retire, store_key: true", "store_key: always"], "always"),
+        (["mode: retire, store_key: true", "mode: watch, store_key: always"], "always"),
+        (["mode: retire, store_key: always", "store_key: true"], "true"),
+        (["mode: retire, store_key: always", "mode: retire, store_key: always"], "always"),
+        (["mode: retire, store_key: true", "mode: retire, store_key: always"], "true"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("old.yaml");
+        talk(&file, KEYS, &[]).1.unwrap();
+        let text = fs::read_to_string(&file).unwrap();
+        let routes = ["a", "b"].into_iter().zip(old).map(|(name, rules)| {
+            format!(
+                "  - {{ name: {name}, match: {{ path: /{name} }}, upstream: api, \
+                 idempotency: {{ scope: [A], {rules} }} }}\n"
+            )
+        });
+        let (top, _) = text.split_once("routes:\n").unwrap();
+        fs::write(&file, format!("{top}routes:\n{}", routes.collect::<Vec<_>>().concat())).unwrap();
+
+        let printed = talk(&file, "--recipe keys --path /new --caller A", &[]).1.unwrap();
+
+        assert!(printed.contains(&format!("      store_key: {wanted} ")), "{old:?}: {printed}");
+    }
+}
