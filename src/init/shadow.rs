@@ -24,8 +24,8 @@ const UNVERIFIED: &str = "shadow mode also forwards the requests that fail the v
                           API must keep its own check until the switch";
 
 const BEFORE_THE_SWITCH: &str = "\
-a route can't return to shadow mode while it has keys, and the way back is `mode: retire`;
-so read docs/guide/production-checklist.md#switch-to-protection first
+before that, read docs/guide/production-checklist.md#switch-to-protection, because a route
+can't return to shadow mode while it has keys; the way back is `mode: retire`
 ";
 
 /// Whether `--shadow` applies. The recipe `watch` has no route that it could change.
