@@ -9,7 +9,11 @@ use uuid::Uuid;
 pub(super) enum Ledger {
     /// Create the ledger unless it exists, and print its id.
     ///
-    /// It is safe to run again, also while gateways are working. With `ledger.id`, it creates nothing.
+    /// It changes nothing if the ledger exists, so you can repeat it after a timeout, also while gateways
+    /// are working. With `ledger.id`, it creates nothing.
+    ///
+    /// But if a ledger that had keys is missing, it creates an empty one, and each retry runs again. In that
+    /// case, follow the runbook's steps after a wipe (docs/runbook.md#after-a-wipe-of-zookeeper).
     Init {
         /// The configuration file.
         #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]

@@ -121,6 +121,10 @@ pub(crate) enum Keys {
     ///
     /// First look up at the API what happened. If the operation ran after all, it will run twice.
     /// Shows the key and asks before it releases it.
+    ///
+    /// If the provider has a charge that your database lacks, don't release the key, not even after a refund.
+    /// The provider would replay the refunded charge as a success. Use `keys resolve` instead, as
+    /// docs/runbook.md#oncegateretryoverdue describes.
     Release {
         #[command(flatten)]
         api: ApiArguments,
