@@ -92,6 +92,7 @@ mod references;
 mod release;
 mod release_after;
 mod reload;
+mod repeated_lines;
 mod replay;
 mod resends;
 mod response_rules;

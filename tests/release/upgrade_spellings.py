@@ -23,6 +23,7 @@ from upgrade import UNEQUAL_HEADERS, Api, Gateway
 
 ORDER = "key: { from: /id, client_key: ignore }"
 ROUTES = {
+    "keyed": "required: true",
     "raw": "keyless: { window: 1h }",
     "brief": "keyless: { window: 3s }",
     "json": "keyless: { window: 1h }, fingerprint: { body: json, ignore: [/at] }",
@@ -61,6 +62,11 @@ def document(name: str, at: bytes, headers: dict[str, str]) -> Payment:
     return Payment(name, "/json", headers, b'{"at":"%b","name":"%b"}' % (at, name.encode()))
 
 
+def two_lines(name: str) -> Payment:
+    """Each request has the caller's header, so this spelling of its name adds a second line."""
+    return Payment(name, "/keyed", {"Idempotency-Key": name, "x-api-key": "shop-1"}, b"{}")
+
+
 def odd_payments() -> list[Payment]:
     """A new payment for each spelling that has an alias."""
     spellings: list[Callable[[str], Payment]] = [
@@ -75,6 +81,7 @@ def odd_payments() -> list[Payment]:
         lambda name: document(name, b"\xe9", {}),
         lambda name: document(name, rb"\ud83d", {}),
         lambda name: order(name, " "),
+        two_lines,
         lambda name: Payment(name, "/form", {}, f"id={name}+".encode()),
         lambda name: Payment(name, f"/query?id={name}%20", {}, b""),
     ]

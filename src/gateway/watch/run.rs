@@ -109,7 +109,7 @@ impl Run {
         let Some(payer) = payer.filter(|_| self.ending != WatchedResult::Released) else {
             return Ok(());
         };
-        let (scope, mut keyed) = (payer.scope, None);
+        let (scope, mut keyed) = (payer.plain_scope(), None);
         if let Some(key) = key {
             let (kind, subject) = (key.kind, Arc::clone(&self.subject));
             let ids =

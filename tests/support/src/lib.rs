@@ -24,6 +24,7 @@ mod payments;
 pub mod ports;
 mod receipts;
 mod recipe;
+pub mod repeated_lines;
 pub mod script;
 pub mod service;
 pub mod spellings;

@@ -1,9 +1,10 @@
 //! Takes the alias of a request before its key, and ends the alias after the key.
 //!
 //! Two tries of one request can be spelled differently, for example with and without white space around the order
-//! number, and so get different key ids. The *alias* of a request is the id of its plain, normalised spelling. A
-//! request that is spelled otherwise locks its alias as well as its key, so that only one spelling runs. [`Link`]
-//! records in the ledger that the two belong together.
+//! number, or with one and with two equal lines of their caller's header. They then get different key ids. The
+//! *alias* of a request is the id of its plain, normalised spelling. A request that is spelled otherwise locks its
+//! alias as well as its key, so that only one spelling runs. [`Link`] records in the ledger that the two belong
+//! together.
 //!
 //! All of this runs in the attempt's task. If the task is dropped before anything can have been sent, the alias is
 //! freed. If the task is dropped later, the alias becomes unknown. Whenever `Operator::show` reads an unknown
@@ -48,11 +49,16 @@ impl Taken {
 // === impl Arbiter ===
 
 impl Arbiter {
+    /// Whether an alias follows its key, also after a decision of an operator.
+    pub(crate) fn can_settle_aliases(&self) -> bool {
+        self.0.operator.is_some()
+    }
+
     /// Like [`begin_or_inquire`](Self::begin_or_inquire), for a request that can have an alias.
     pub(super) async fn begin_all(&self, current: &Arc<KeyedCall>) -> Began {
         if let Some(alias) = &current.alias {
             // Boxed, so that the futures of all other requests stay small.
-            return Box::pin(self.begin_with_alias(current, alias)).await;
+            return Box::pin(self.begin_with_alias(current, &alias.call)).await;
         }
         let (answered, is_asking) = self.begin_or_inquire(current).await;
         (answered, is_asking, None)
@@ -82,9 +88,10 @@ impl Arbiter {
             let ((call, begun), _) = self.begin_past_alias(alias).await;
             let hold = match begun {
                 // The alias has the same id as the key. This happens with `previous_key`, where the previous id of
-                // both spellings comes from the key header. The request would wait for its own lock, so it frees
-                // the alias and goes on without one.
-                Ok(Begun::Owner(hold)) if call.key == current.first_id() => {
+                // both spellings comes from the key header. It also happens if only one of the two scopes has a
+                // repeated header. The request would wait for its own lock, so it frees the alias and goes on
+                // without one.
+                Ok(Begun::Owner(hold)) if current.has_id(call.key) => {
                     drop(hold.release().await);
                     let (answered, is_asking) = self.begin_or_inquire(current).await;
                     return (answered, is_asking, None);

@@ -67,7 +67,7 @@ pub(crate) struct KeyedCall {
     pub(crate) previous: Option<PreviousCall>,
     /// The same request in its plain spelling, for example without white space around its order number. Only set if
     /// that spelling has another id, which is the request's alias.
-    pub(crate) alias: Option<Arc<KeyedCall>>,
+    pub(crate) alias: Option<Arc<Alias>>,
 
     pub(crate) key_naming: KeyNaming,
     pub(crate) metrics: RouteMetrics,
@@ -80,6 +80,14 @@ pub(crate) struct PreviousCall {
     call: Arc<KeyedCall>,
     /// Whether the ledger stores the key under the previous id. Clones share this flag.
     is_used: Arc<AtomicBool>,
+}
+
+/// The same request in its plain spelling.
+#[derive(Debug)]
+pub(crate) struct Alias {
+    pub(super) call: Arc<KeyedCall>,
+    /// Whether the request got its verdict from the alias. The ledger then has nothing under its own ids.
+    has_decided: AtomicBool,
 }
 
 /// Whether the client of a call has left before its verdict. A clone doesn't share the flag, and starts as `false`.
@@ -146,7 +154,7 @@ impl KeyedCall {
         let mut keys = vec![self.first_id(), self.key];
         keys.dedup();
         plain.link = Some(Arc::new(Link::AliasOf(keys)));
-        self.alias = Some(Arc::new(plain));
+        self.alias = Some(Arc::new(Alias { call: Arc::new(plain), has_decided: false.into() }));
     }
 
     /// Changes the call under its previous id, and under its current one.
@@ -181,6 +189,22 @@ impl KeyedCall {
         is_used.load(Ordering::SeqCst).then_some(call)
     }
 
+    /// The call under whose id the arbiter has found or created the key, if that is not this one. Operators can
+    /// look up only that id.
+    pub(crate) fn used_other(&self) -> Option<&Self> {
+        match self.alias.as_deref() {
+            Some(Alias { call, has_decided }) if has_decided.load(Ordering::SeqCst) => {
+                Some(call.used_previous().unwrap_or(call))
+            }
+            Some(_) | None => self.used_previous(),
+        }
+    }
+
+    /// Whether `id` is the current or the previous id of this spelling.
+    pub(super) fn has_id(&self, id: KeyId) -> bool {
+        id == self.key || id == self.first_id()
+    }
+
     /// Returns the previous id if the request has one, and otherwise the current id. If the ledger has a key under
     /// both ids, this id takes precedence. The cache is only asked about this id, because a record under the other
     /// id counts only if this id has no key, and only the ledger knows that.
@@ -200,11 +224,15 @@ impl KeyedCall {
         KeyId::from_bytes(array::from_fn(|at| halves[at % 2][at]))
     }
 
-    /// Records that the ledger has the key under the id `stored`, so that `used_previous` can report it. Returns
-    /// the previous call if `stored` is the id of that call, and otherwise `self`.
+    /// Records that the ledger has the key under the id `stored`, so that `used_previous` and `used_other` can
+    /// report it. Returns the previous call if `stored` is the id of that call, and otherwise `self`.
     pub(super) fn select(&self, stored: KeyId) -> &Self {
+        if let Some(alias) = &self.alias {
+            alias.call.select(stored);
+            alias.has_decided.store(!self.has_id(stored), Ordering::SeqCst);
+        }
         let Some(PreviousCall { call, is_used }) = &self.previous else { return self };
-        let of_alias = self.alias.as_ref().and_then(|alias| alias.previous());
+        let of_alias = self.alias.as_ref().and_then(|alias| alias.call.previous());
         let is_of_alias = of_alias.is_some_and(|previous| previous.key == stored);
         is_used.store(call.key == stored || is_of_alias, Ordering::SeqCst);
         if call.key == stored { call } else { self }

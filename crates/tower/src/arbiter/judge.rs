@@ -127,7 +127,7 @@ impl Arbiter {
         }
         let is_stored = self.is_stored(call).await.map_err(failed)?;
         match &call.alias {
-            Some(alias) if !is_stored => self.is_stored(alias).await.map_err(failed),
+            Some(alias) if !is_stored => self.is_stored(&alias.call).await.map_err(failed),
             _ => Ok(is_stored),
         }
     }
@@ -153,7 +153,9 @@ impl Arbiter {
         }
         for call in call.previous().map(Arc::as_ref).into_iter().chain([call]) {
             if let Some(entry) = operator.show(call.key).await.ok()? {
-                return call.matches(&entry.fingerprint).then_some(entry);
+                // An alias shows its key, whose fingerprint can be the same.
+                let is_own = entry.key == call.key && call.matches(&entry.fingerprint);
+                return is_own.then_some(entry);
             }
         }
         None

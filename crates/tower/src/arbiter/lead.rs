@@ -77,7 +77,7 @@ impl Arbiter {
     {
         let generation = self.generation();
         let ((call, begun), is_asking, alias) = self.begin_all(&current).await;
-        if current.previous.is_some() {
+        if current.previous.is_some() || current.alias.is_some() {
             leader.stored_under(call.key);
         }
         let mut fingerprint = call.fingerprint.clone();

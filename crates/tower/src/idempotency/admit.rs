@@ -42,7 +42,7 @@ pub(super) async fn admit(
     parts: &Parts,
     headers: HeaderMap,
     body: Bytes,
-    Named { key, payer }: Named,
+    Named { key, mut payer }: Named,
     request_id: &RequestId,
     route @ KeyedRoute { shared, settings, .. }: &KeyedRoute,
 ) -> Result<Admitted, Problem> {
@@ -56,6 +56,10 @@ pub(super) async fn admit(
     let stored_key = stored_key(&key, &headers, settings);
     if kind == KeyKind::Content {
         route.graphql.look_at(&headers, &body, &settings.route, request_id.as_str());
+    }
+    // An alias that can't follow its key would stay blocked after a release, and outlive an erasure.
+    if payer.plain.is_some() && !shared.arbiter.can_settle_aliases() {
+        payer.plain = None;
     }
     let subject = Arc::new(subject(&parts.method, &parts.uri, headers, body, shared));
     let Identity { sent, plain, is_by_bytes, is_read } =

@@ -88,7 +88,7 @@ impl Counters {
     fn count_blocked(&self, status: Option<StatusCode>, call: &KeyedCall, hop: usize) {
         self.metric.count();
         if let Some(report) = &self.report {
-            let key = hop_id(call.used_previous().unwrap_or(call).key, hop);
+            let key = hop_id(call.used_other().unwrap_or(call).key, hop);
             report.blocked(Blocked {
                 key,
                 status,

@@ -48,9 +48,8 @@ where
     let waiting = call.client.wait();
     let Judged { mut verdict, returned, mut may_heal } =
         route.shared.arbiter.judge_or_return(call, send).await;
-    if let (Some(previous), Some(access)) = (call.used_previous(), &access) {
-        let name = previous.key_naming.name(&previous.idempotency_key, &previous.key);
-        access.set_previous_key(previous.key, name);
+    if let (Some(used), Some(access)) = (call.used_other(), &access) {
+        access.set_previous_key(used.key, used.key_naming.name(&used.idempotency_key, &used.key));
     }
     let mut hop = 0;
     if let Some(send) = returned {

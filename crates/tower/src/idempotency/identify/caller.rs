@@ -18,6 +18,8 @@ pub struct Payer {
     /// Its scope by the previous rules, if the request has all their parts.
     pub(super) previous: Option<Scope>,
     pub(in crate::idempotency) claims: ClaimValues,
+    /// The caller that the request has [`without_repeats`], if that is another one. It gives the request an alias.
+    pub(in crate::idempotency) plain: Option<Box<Self>>,
 }
 
 // === impl Payer ===
@@ -44,8 +46,50 @@ impl Payer {
         let scope = rule.identify(caller, &claims).map_err(|why| unidentified(&why, rule))?;
         let previous = settings.previous.as_ref();
         let previous = previous.and_then(|rules| rules.scope.identify(caller, &claims).ok());
-        Ok(Self { scope, previous, claims })
+        let mut payer = Self { scope, previous, claims, plain: None };
+        if let Some(headers) = without_repeats(headers, settings) {
+            payer.plain = payer.by_plain_headers(&headers, extensions, settings);
+        }
+        Ok(payer)
     }
+
+    /// `None` if `headers` name the same caller, as empty lines do.
+    #[cold]
+    fn by_plain_headers(
+        &self,
+        headers: &HeaderMap,
+        extensions: &Extensions,
+        settings: &Protection,
+    ) -> Option<Box<Self>> {
+        let plain = Self::with_claims(headers, extensions, self.claims.clone(), settings).ok()?;
+        let is_other = plain.scope != self.scope || plain.previous != self.previous;
+        is_other.then(|| Box::new(plain))
+    }
+
+    /// The scope that is the same for all spellings of the request.
+    pub fn plain_scope(&self) -> Scope {
+        self.plain.as_ref().map_or(self.scope, |plain| plain.scope)
+    }
+}
+
+/// Keeps one line of each header of a scope whose lines are all equal. `None` if that changes nothing.
+///
+/// Some clients append their credential again with each try, and many APIs read only the first line.
+pub(super) fn without_repeats(headers: &HeaderMap, settings: &Protection) -> Option<HeaderMap> {
+    if headers.len() == headers.keys_len() {
+        return None;
+    }
+    let mut plain = None;
+    for name in settings.all_ids(None).flat_map(|rules| rules.scope.headers()) {
+        let mut lines = headers.get_all(name).iter();
+        if let (Some(first), Some(second)) = (lines.next(), lines.next())
+            && second == first
+            && lines.all(|line| line == first)
+        {
+            plain.get_or_insert_with(|| headers.clone()).insert(name, first.clone());
+        }
+    }
+    plain
 }
 
 /// Returns the claims that the route needs.

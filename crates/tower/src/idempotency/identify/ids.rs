@@ -14,7 +14,11 @@ use oncegate_core::{
     header_value,
 };
 
-use super::{caller::Payer, key::Key, kind::KeyKind};
+use super::{
+    caller::{Payer, without_repeats},
+    key::Key,
+    kind::KeyKind,
+};
 use crate::idempotency::{
     FairSemaphore, Keyless, Protection, Shared,
     fingerprint::{fingerprint, fingerprint_or_bytes, rewrite},
@@ -136,6 +140,9 @@ impl Identity {
     ) -> Self {
         let sources = Sources { payer, namespace, settings, threads };
         // All but the usual case are boxed, so that the futures of other requests stay small.
+        if let Some(plain) = &payer.plain {
+            return Box::pin(sources.of_repeated(key, subject, plain)).await;
+        }
         if let (KeyKind::Content, Some(keyless)) = (key.kind, &settings.keyless) {
             return Box::pin(sources.of_content(keyless, subject)).await;
         }
@@ -185,6 +192,22 @@ impl Sources<'_> {
             fingerprint_or_bytes(&subject, recipe, Some(scope), self.threads).await;
         let id = self.rules(rule, &subject).id_of_content(&scope, &subject, &fingerprint);
         (Id { id, key: IdempotencyKey::absent(), subject, fingerprint }, is_by_bytes)
+    }
+
+    /// For a request that repeats a line of its caller's header. `plain` is the caller with only one.
+    async fn of_repeated(&self, key: Key, subject: Arc<Subject>, plain: &Payer) -> Identity {
+        let Self { payer, namespace, settings, threads } = *self;
+        let mut plain_subject = Arc::clone(&subject);
+        if let Some(headers) = without_repeats(&subject.headers, settings) {
+            Arc::make_mut(&mut plain_subject).headers = headers;
+        }
+        let as_sent = Payer { plain: None, ..payer.clone() };
+        let sent = Identity::of(key.clone(), &as_sent, subject, namespace, settings, threads).await;
+        let once = Identity::of(key, plain, plain_subject, namespace, settings, threads).await;
+        // A request has only one alias. If its order or its content is oddly spelled, too, that is the id
+        // of the spelling that is plain in both ways.
+        let plain = once.plain.unwrap_or_else(|| Box::new(once.sent));
+        Identity { plain: Some(plain), ..sent }
     }
 
     async fn of_content(&self, keyless: &Keyless, subject: Arc<Subject>) -> Identity {

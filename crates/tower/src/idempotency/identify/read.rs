@@ -108,9 +108,13 @@ fn log_key(
 ) {
     let Some(access) = parts.extensions.get::<KeyedAccess>() else { return };
     // Nothing is stored there, so one id for all spellings shows best which orders ran twice.
-    let trimmed = (settings.mode == Mode::Bypass).then(|| settings.trimmed_order(key)).flatten();
+    let (scope, trimmed) = if settings.mode == Mode::Bypass {
+        (payer.plain_scope(), settings.trimmed_order(key))
+    } else {
+        (payer.scope, None)
+    };
     let key = trimmed.as_ref().unwrap_or(key);
-    let id = settings.current_ids(shared.secret.as_deref()).id(&payer.scope, key);
+    let id = settings.current_ids(shared.secret.as_deref()).id(&scope, key);
     access.set_key(id, shared.key_naming.name(key, &id));
 }
 

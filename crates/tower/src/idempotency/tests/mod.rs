@@ -9,6 +9,7 @@ mod floods;
 mod memory;
 mod new_key;
 mod redirects;
+mod repeated_lines;
 mod resends;
 mod retries;
 
