@@ -70,7 +70,8 @@ pub trait Directory: fmt::Debug + Send + Sync + 'static {
         false
     }
 
-    /// Whether the ledger's count of unknown keys can be too high, because a route resends or has aliases.
+    /// Whether the ledger's count of unknown keys is often too high, because a route resends, or makes its ids from
+    /// orders or contents. The metrics then don't wait for that count.
     #[doc(hidden)]
     fn needs_census(&self) -> bool {
         self.has_resends()

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use oncegate_core::{
     domain::Clock,
-    telemetry::{Census, record_census},
+    telemetry::{Census, ledger_count, record_census},
 };
 use oncegate_ledger::{KeyState, ListError, Query};
 use tokio::time::{Instant, sleep};
@@ -27,11 +27,11 @@ const SHARE: u32 = 20;
 // === impl Api ===
 
 impl Api {
-    /// Reads the keys only if a route resends or has aliases, and then up to `max_pages` of them.
+    /// Reads up to `max_pages` of the unknown keys, if there are any. On almost any route, some can be aliases.
     pub(super) async fn census(&self, max_pages: usize) -> Result<Census, ListError> {
         let total = self.operator.count_unknown().await?;
-        if total == 0 || !self.directory.needs_census() {
-            return Ok(Census { unknown: total, ..Census::default() });
+        if total == 0 {
+            return Ok(Census::default());
         }
         let mut query = Query { state: Some(KeyState::Unknown), limit: PAGE, ..Query::default() };
         let mut census = Census::default();
@@ -57,26 +57,38 @@ impl Api {
         Ok(Census { unknown: total.saturating_sub(census.awaiting_retry), ..census })
     }
 
-    /// Keeps the metrics current while a route resends or has aliases. Runs until its future is dropped.
+    /// Keeps the metrics current. Runs until its future is dropped.
     pub(crate) async fn report_census(self) {
         // Start with zeros. Otherwise the metric would show the ledger's count until the first census. That
         // includes keys which only await a retry, and would raise an alert.
-        record_census(self.directory.needs_census().then(Census::default));
+        record_census(Some(Census::default()));
         loop {
-            let (started, was_in_doubt) = (Instant::now(), self.operator.is_duty_in_doubt());
-            if !self.directory.needs_census() {
-                record_census(None);
-            } else if let Ok(keys) = self.operator.unsettled().await {
-                // Only the elected gateway has any, so the sum over all gateways is right.
-                if keys.is_empty() {
-                    if !was_in_doubt && !self.operator.is_duty_in_doubt() {
-                        record_census(Some(Census::default()));
-                    }
-                } else if let Ok(census) = self.census(MAX_PAGES).await {
-                    record_census(Some(census));
-                }
+            let started = Instant::now();
+            if let Some(census) = self.census_for_metrics().await {
+                record_census(Some(census));
             }
             sleep(INTERVAL.max(started.elapsed() * SHARE)).await;
         }
+    }
+
+    /// `None` if the metrics should keep their values.
+    async fn census_for_metrics(&self) -> Option<Census> {
+        // Where the ledger's count is usually right, a gateway without unknown keys reads nothing.
+        let by_ledger = (!self.directory.needs_census()).then(ledger_count);
+        if by_ledger == Some(0) {
+            return Some(Census::default());
+        }
+        // There, a count that is too high is also better than one that stays at zero.
+        let fallback = by_ledger.map(|unknown| Census { unknown, ..Census::default() });
+        let was_in_doubt = self.operator.is_duty_in_doubt();
+        let Ok(keys) = self.operator.unsettled().await else { return fallback };
+        // Only the elected gateway has any, so the sum over all gateways is right.
+        if !keys.is_empty() {
+            return self.census(MAX_PAGES).await.ok().or(fallback);
+        }
+        if was_in_doubt || self.operator.is_duty_in_doubt() {
+            return None;
+        }
+        Some(Census::default())
     }
 }

@@ -1,7 +1,7 @@
 //! Reports keys whose outcome is unknown.
 
 use std::{
-    sync::atomic::{AtomicBool, Ordering},
+    sync::atomic::{AtomicBool, AtomicU64, Ordering},
     time::Duration,
 };
 
@@ -25,12 +25,21 @@ pub struct Census {
 /// Set while a [`Census`] replaces the ledger's count, which can't tell these keys apart.
 static HAS_CENSUS: AtomicBool = AtomicBool::new(false);
 
+/// The ledger's latest count. It includes aliases, and the keys that await a retry.
+static LEDGER_COUNT: AtomicU64 = AtomicU64::new(0);
+
 /// Records how many keys are unknown. If gateways share a ledger, only one of them calls this.
 #[expect(clippy::cast_precision_loss, reason = "a gauge is a double, exact up to 2^53 keys")]
 pub fn keys_unknown(count: u64) {
+    LEDGER_COUNT.store(count, Ordering::SeqCst);
     if !HAS_CENSUS.load(Ordering::SeqCst) {
         gauge!(names::KEYS_UNKNOWN).set(count as f64);
     }
+}
+
+/// The number that the ledger has last passed to [`keys_unknown`].
+pub fn ledger_count() -> u64 {
+    LEDGER_COUNT.load(Ordering::SeqCst)
 }
 
 /// With `None`, the ledger's own count applies again.
