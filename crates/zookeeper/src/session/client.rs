@@ -17,6 +17,7 @@ use super::{
     reads::{self, Content, Read, Rounds},
     request_error::{Overdue, RequestError, ServerError},
     requests::{CLOSED, Requests},
+    standing::SharedStanding,
     witness::{Fence, Witness},
 };
 pub(crate) use super::{op::Op, reads::Node};
@@ -242,11 +243,12 @@ impl Client {
         path: &str,
         data: &[u8],
         fence: &Arc<Fence>,
+        standing: &Arc<SharedStanding>,
     ) -> Result<Stat, RequestError> {
         let started = Instant::now();
         let op =
             Op::SetData { path: path.to_owned(), data: data.to_vec(), version: op::ANY_VERSION };
-        let results = self.servers(fence)?.apply(vec![Arc::from([op])]).await?;
+        let results = self.servers(fence, standing)?.apply(vec![Arc::from([op])]).await?;
         let Some(&MultiWriteResult::SetData { stat }) = results.first() else {
             return Err(Error::UnexpectedError("a heartbeat has no result".to_owned()).into());
         };
@@ -261,11 +263,12 @@ impl Client {
         operation: Operation,
         ops: Vec<Op>,
         fence: &Arc<Fence>,
+        standing: &Arc<SharedStanding>,
     ) -> Result<Vec<MultiWriteResult>, RequestError> {
         if op::size(&ops) > MAX_BYTES {
             return Err(RequestError::NotSent("the request is too large for a packet"));
         }
-        let servers = self.servers(fence)?;
+        let servers = self.servers(fence, standing)?;
         let started = Instant::now();
         let reply = self.transactions.apply(operation, ops, servers, &fence.lost).await;
         if !matches!(reply, Err(RequestError::NotSent(_))) {
@@ -288,12 +291,17 @@ impl Client {
         Ok(())
     }
 
-    fn servers(&self, fence: &Arc<Fence>) -> Result<Servers, RequestError> {
+    fn servers(
+        &self,
+        fence: &Arc<Fence>,
+        standing: &Arc<SharedStanding>,
+    ) -> Result<Servers, RequestError> {
         self.ensure_open()?;
         Ok(Servers {
             link: self.link.clone(),
             acls: Arc::clone(&self.acls),
             fence: Arc::clone(fence),
+            standing: Arc::clone(standing),
             order: Arc::clone(&self.order),
         })
     }

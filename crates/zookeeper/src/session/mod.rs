@@ -63,7 +63,7 @@ use self::{
     client::{Client, Op},
     lease::Terms,
     request_error::RequestError,
-    standing::Standing,
+    standing::{SharedStanding, Standing},
     time::ServerTime,
     witness::Fence,
 };
@@ -87,7 +87,7 @@ pub(crate) struct Session {
     fence: Arc<Fence>,
     clock: Clock,
     time: Arc<ServerTime>,
-    standing: Mutex<Standing>,
+    standing: Arc<SharedStanding>,
     /// The rules of a reload that the servers have not accepted yet.
     unchecked: Mutex<Option<Arc<dyn KeyRules>>>,
     attempts: Mutex<HashMap<AttemptId, Attempt>>,
@@ -162,6 +162,7 @@ impl Session {
             time,
         } = opened;
         let standing = Standing::new(terms, requested_at, clock.boot(), fence.lost.clone());
+        let standing = Arc::new(SharedStanding::new(standing, clock.clone()));
         Self {
             id,
             slot,
@@ -175,7 +176,7 @@ impl Session {
             terms,
             clock,
             time,
-            standing: Mutex::new(standing),
+            standing,
             unchecked: Mutex::default(),
             attempts: Mutex::default(),
             batched: AtomicUsize::new(0),
@@ -193,10 +194,7 @@ impl Session {
     }
 
     pub(crate) fn lease_left(&self) -> Duration {
-        // Reads the clock under the mutex, like `record_write`. So once this has returned zero, a write that
-        // is recorded later sees that the lease has ended, and can't extend it.
-        let standing = self.standing.lock();
-        standing.lease_left(self.clock.boot())
+        self.standing.lease_left()
     }
 
     /// How long its last writes took, if that shortens its lease or prevents one.
@@ -257,9 +255,8 @@ impl Session {
     /// Sends a heartbeat, which renews the lease.
     pub(super) async fn beat(&self) -> Result<(), RequestError> {
         let number = self.sent.fetch_add(1, Ordering::SeqCst) + 1;
-        let sent = self.clock.boot();
-        let stat = self.client.beat(&self.heartbeat_path, &self.heartbeat, &self.fence).await?;
-        self.record_write(sent);
+        let (path, data) = (&self.heartbeat_path, &self.heartbeat);
+        let stat = self.client.beat(path, data, &self.fence, &self.standing).await?;
         self.time.observe(stat.mtime);
         self.time.observe_zxid(stat.mzxid);
         self.acknowledged.send_if_modified(|newest| {
@@ -277,10 +274,7 @@ impl Session {
         ops: Vec<Op>,
     ) -> Result<Vec<MultiWriteResult>, RequestError> {
         debug_assert_eq!(invariants::flaw(operation, &ops), None);
-        let sent = self.clock.boot();
-        let results = self.client.transact(operation, ops, &self.fence).await?;
-        self.record_write(sent);
-        Ok(results)
+        self.client.transact(operation, ops, &self.fence, &self.standing).await
     }
 
     /// Waits until a heartbeat is acknowledged that was sent after this call. From then on, reads
@@ -363,11 +357,6 @@ impl Session {
             }
             left.await;
         }
-    }
-
-    fn record_write(&self, sent: BootInstant) {
-        let mut standing = self.standing.lock();
-        standing.acknowledged(sent, self.clock.boot());
     }
 }
 

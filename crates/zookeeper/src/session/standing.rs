@@ -5,7 +5,8 @@
 
 use std::time::Duration;
 
-use oncegate_core::domain::BootInstant;
+use oncegate_core::domain::{BootInstant, Clock};
+use parking_lot::{Mutex, MutexGuard};
 use tokio_util::sync::CancellationToken;
 
 use super::lease::{Beats, Terms};
@@ -25,6 +26,42 @@ pub(super) struct Standing {
     trying_since: Option<BootInstant>,
     /// Whether the session gets no lease, because the servers have not accepted the key rules of a reload.
     is_outdated: bool,
+}
+
+/// The standing of one session, which that session shares with the task that gets the replies to its writes.
+#[derive(Debug)]
+pub(super) struct SharedStanding {
+    standing: Mutex<Standing>,
+    clock: Clock,
+}
+
+// === impl SharedStanding ===
+
+impl SharedStanding {
+    pub(super) fn new(standing: Standing, clock: Clock) -> Self {
+        Self { standing: Mutex::new(standing), clock }
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, Standing> {
+        self.standing.lock()
+    }
+
+    pub(super) fn now(&self) -> BootInstant {
+        self.clock.boot()
+    }
+
+    pub(super) fn lease_left(&self) -> Duration {
+        // Reads the clock under the mutex, like `record_write`. So once this has returned zero, a write that
+        // is recorded later sees that the lease has ended, and can't extend it.
+        let standing = self.lock();
+        standing.lease_left(self.now())
+    }
+
+    /// Records that the servers have just acknowledged a write, which was not sent before `sent`.
+    pub(super) fn record_write(&self, sent: BootInstant) {
+        let mut standing = self.lock();
+        standing.acknowledged(sent, self.now());
+    }
 }
 
 // === impl Standing ===

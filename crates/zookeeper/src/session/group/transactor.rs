@@ -9,6 +9,7 @@ use super::{Ops, Reply, merged::Merged};
 use crate::session::{
     link::Link,
     request_error::{Closed, RequestError},
+    standing::SharedStanding,
     witness::Fence,
 };
 
@@ -22,6 +23,7 @@ pub(in super::super) struct Servers {
     pub(in super::super) link: Link,
     pub(in super::super) acls: Arc<[Acl]>,
     pub(in super::super) fence: Arc<Fence>,
+    pub(in super::super) standing: Arc<SharedStanding>,
     /// Keeps transactions and heartbeats in order while they wait for a connection. Barriers rely on
     /// that order.
     pub(in super::super) order: Arc<Mutex<()>>,
@@ -36,7 +38,7 @@ impl Transactor for Servers {
         }
         let merged = Merged::new(&steps);
         let reply = async {
-            let fence = self.fence.ops();
+            let (fence, sent) = (self.fence.ops(), self.standing.now());
             let turn = self.order.lock().await;
             let wire = self.link.wire().await.ok_or(RequestError::InDoubt(Arc::new(Closed)))?;
             let before = self.fence.witness.newest();
@@ -45,7 +47,10 @@ impl Transactor for Servers {
             drop(turn);
             let count = merged.ops().count();
             let reply = reply.await.map_err(RequestError::from);
-            self.fence.verify(before, count, reply, || self.link.server())
+            let results = self.fence.verify(before, count, reply, || self.link.server())?;
+            // Here a write counts for the lease even if its reply is late, or its caller has left.
+            self.standing.record_write(sent);
+            Ok(results)
         };
         let reply = self.link.closed.run_until_cancelled(reply).await;
         merged.spread(reply.unwrap_or_else(|| Err(RequestError::InDoubt(Arc::new(Closed)))))

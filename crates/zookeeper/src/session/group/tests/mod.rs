@@ -1,5 +1,6 @@
 //! Steps share transactions, but not their fate.
 
+mod leases;
 mod sizes;
 
 use std::{
