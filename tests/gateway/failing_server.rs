@@ -1,6 +1,6 @@
 //! One server of the API fails, and no good payment is lost because of the gateway.
 
-use oncegate_testing::{Config, Gateway, Refusing, Upstream, answer, get, post};
+use oncegate_testing::{Config, Gateway, Refusing, Step, Upstream, answer, eventually, get, post};
 
 const PAYMENTS: usize = 40;
 
@@ -24,6 +24,45 @@ async fn payments_avoid_a_server_that_fails_also_in_shadow_mode_and_with_one_cal
         assert!((1..10).contains(&bad.count()), "{scope}{rules}: {}", bad.count());
         assert_eq!(bad.count() + good.count(), PAYMENTS);
     }
+}
+
+#[tokio::test]
+async fn after_a_burst_of_errors_at_one_server_few_payments_meet_another_that_hangs() {
+    let held = |status| Upstream::always([vec![Step::Wait], answer(status, "", "")].concat());
+    let (recovers, hangs) = (held("500 Internal Server Error"), held("201 Created"));
+    let (gateway, _home) = Gateway::start(&Config::to_all([recovers.address, hangs.address])).await;
+    let send = async |key: String| {
+        let client = gateway.send(&post(&key)).await;
+        let has_arrived = async || recovers.executions(&key) + hangs.executions(&key) == 1;
+        eventually("the payment's arrival", has_arrived).await;
+        client
+    };
+    let mut burst = Vec::new();
+    for number in 0..12 {
+        burst.push(send(format!("burst-{number}")).await);
+    }
+    assert_eq!((recovers.count(), hangs.count()), (6, 6));
+    for _ in 0..6 {
+        recovers.go();
+        hangs.go();
+    }
+    for mut client in burst {
+        client.answer().await;
+    }
+
+    recovers.now(|_| answer("201 Created", "", "paid"));
+    hangs.now(|_| vec![Step::UntilAborted]);
+    let mut waiting = Vec::new();
+    for number in 0..20 {
+        let key = format!("later-{number}");
+        let mut client = send(key.clone()).await;
+        if hangs.executions(&key) == 1 {
+            waiting.push(client);
+        } else {
+            assert_eq!(client.answer().await.status, 201);
+        }
+    }
+    assert!(waiting.len() <= 2, "{} payments have met the server that hangs", waiting.len());
 }
 
 #[tokio::test]

@@ -10,6 +10,9 @@
 //! Only a success ends the errors. A penalty that ends by the clock would be too short for a quiet shop, and too
 //! long for a busy one.
 //!
+//! A 5xx counts only if the streak has not grown since its request was sent, so requests that fail together are one
+//! error. Otherwise a short fault could outweigh many requests at another server that hangs later.
+//!
 //! A request has a `payer` if it is protected or in shadow mode. All other requests share a streak of their own,
 //! because a server can fail its payments and still serve its pages.
 
@@ -47,6 +50,13 @@ struct Callers {
     changes: u32,
 }
 
+/// The streak for which the response to a request counts, and its length when the request was sent.
+#[derive(Clone, Copy, Debug)]
+pub(in super::super) struct Streak {
+    pub(super) payer: Option<CallerTag>,
+    length: u32,
+}
+
 /// What a response means for the other addresses.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Counted {
@@ -57,18 +67,23 @@ pub(super) enum Counted {
 // === impl Errors ===
 
 impl Errors {
-    /// Counts the status of a response.
-    pub(super) fn count(&self, payer: Option<CallerTag>, status: StatusCode) -> Counted {
+    pub(super) fn streak(&self, payer: Option<CallerTag>) -> Streak {
+        Streak { payer, length: self.length(payer).load(Ordering::Relaxed) }
+    }
+
+    /// Counts the status of a response, whose request was sent at the streak `before`.
+    pub(super) fn count(&self, before: Streak, status: StatusCode) -> Counted {
+        let payer = before.payer;
         let seen = self.seen_by(payer);
         if shows_success(status) {
             self.clear(payer);
             if seen >= LONG_STREAK {
                 return Counted::EndsLongStreak;
             }
-        } else if status.is_server_error()
-            || matches!(status.as_u16(), 401 | 403 | 404 | 429) && seen < MAX_REFUSALS
-        {
-            self.add(payer);
+        } else if status.is_server_error() {
+            self.add_unless_longer(payer, before.length);
+        } else if matches!(status.as_u16(), 401 | 403 | 404 | 429) && seen < MAX_REFUSALS {
+            self.add_unless_longer(payer, u32::MAX);
         }
         Counted::OnlyHere
     }
@@ -119,16 +134,20 @@ impl Errors {
         }
     }
 
-    fn add(&self, payer: Option<CallerTag>) {
+    /// Adds an error, unless the streak is longer than `max_length`. The lock makes that one step for all threads.
+    fn add_unless_longer(&self, payer: Option<CallerTag>, max_length: u32) {
         let mut callers = self.callers.lock();
+        let length = self.length(payer).load(Ordering::Relaxed);
+        if length > max_length {
+            return;
+        }
         if payer.is_some() {
             if callers.last.is_some() && callers.last != payer {
                 callers.changes = callers.changes.saturating_add(1);
             }
             callers.last = payer;
         }
-        let length = self.length(payer);
-        length.store(length.load(Ordering::Relaxed).saturating_add(1), Ordering::Relaxed);
+        self.length(payer).store(length.saturating_add(1), Ordering::Relaxed);
     }
 
     fn length(&self, payer: Option<CallerTag>) -> &AtomicU32 {

@@ -26,7 +26,8 @@ impl Two {
     fn respond(&self, server: usize, payer: Option<CallerTag>, status: u16, times: u32) {
         for _ in 0..times {
             let status = StatusCode::from_u16(status).unwrap();
-            self.endpoints.responded(&self.addresses[server], payer, status);
+            let address = &self.addresses[server];
+            self.endpoints.responded(address, address.streak(payer), status);
         }
     }
 
@@ -116,4 +117,29 @@ async fn if_all_fail_fewer_errors_come_first_and_a_refused_connection_last() {
     assert_eq!(two.share(SHOP, 10), 0);
     two.addresses[1].refused();
     assert_eq!(two.share(SHOP, 10), 10);
+}
+
+#[tokio::test(start_paused = true)]
+async fn requests_that_fail_together_are_one_error_and_bursts_in_a_row_add_up() {
+    for payer in [SHOP, None] {
+        for (bursts, one_in) in [(1, 2), (2, 22), (3, 74)] {
+            let two = Two::new();
+            let address = &two.addresses[0];
+            for _ in 0..bursts {
+                for streak in [address.streak(payer); 6] {
+                    two.endpoints.responded(address, streak, StatusCode::BAD_GATEWAY);
+                }
+            }
+            assert_eq!(two.share(payer, 10 * one_in), 10, "{bursts}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_success_ends_errors_that_came_while_its_request_ran() {
+    let two = Two::new();
+    let streak = two.addresses[0].streak(SHOP);
+    two.respond(0, SHOP, 500, 3);
+    two.endpoints.responded(&two.addresses[0], streak, StatusCode::CREATED);
+    assert_eq!(two.share(SHOP, 10), 5);
 }

@@ -6,7 +6,10 @@ use http::StatusCode;
 use oncegate_core::simulation::Random;
 use oncegate_ledger::CallerTag;
 
-use super::super::{super::InFlight, *};
+use super::super::{
+    super::{InFlight, errors::Streak},
+    *,
+};
 
 /// The seconds that a server needs to refuse a request.
 pub(super) const FAST: f64 = 0.005;
@@ -34,6 +37,7 @@ pub(super) struct Request {
     pub(super) payer: Option<u64>,
     pub(super) server: usize,
     pub(super) sent_at: f64,
+    streak: Streak,
 }
 
 pub(super) struct Response {
@@ -124,7 +128,8 @@ impl Run<'_> {
         let address = self.endpoints.pick(&[], payer.is_some(), payer.map(CallerTag)).unwrap();
         let is_chosen = |other: &Arc<Address>| Arc::ptr_eq(other, &address);
         let server = self.endpoints.known.read().all.iter().position(is_chosen).unwrap();
-        let request = Request { payer, server, sent_at: now };
+        let streak = address.streak(payer.map(CallerTag));
+        let request = Request { payer, server, sent_at: now, streak };
         let in_flight = InFlight::new(&address, payer.is_some());
         if self.servers[server].busy < shop.workers {
             self.work(request, in_flight, now);
@@ -153,7 +158,7 @@ impl Run<'_> {
                 next.remove_entry();
             self.wait_until(time).await;
             let (now, code) = (time.as_secs_f64(), StatusCode::from_u16(status).unwrap());
-            self.endpoints.responded(in_flight.address(), request.payer.map(CallerTag), code);
+            self.endpoints.responded(in_flight.address(), request.streak, code);
             self.responses.push(Response { request, status, seconds: now - request.sent_at });
             if has_worker {
                 let server = &mut self.servers[request.server];
