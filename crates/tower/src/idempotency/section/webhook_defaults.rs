@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use oncegate_core::{
-    domain::ScopePart,
+    domain::{KeyPart, KeySource},
     settings::{
         References,
         source::Span,
@@ -69,14 +69,18 @@ pub(super) fn is_id_signed(is_standard: bool, header: &str, from: &[String]) -> 
     if from.is_empty() {
         return is_standard && header.eq_ignore_ascii_case(Scheme::STANDARD_ID);
     }
-    let has = |place| {
-        from.iter().any(|part| part.trim_start_matches(ScopePart::OPTIONAL).starts_with(place))
-    };
-    let needs_body = from
-        .iter()
-        .any(|part| !part.starts_with(ScopePart::OPTIONAL) && !part.starts_with("path:"));
-    // No sender signs its URL. A path can still qualify an id from the body, like the name of a shop.
-    !has("query:") && (!has("path:") || needs_body)
+    let (mut has_path, mut needs_body) = (false, false);
+    for text in from {
+        let Some(KeyPart { source, is_optional }) = KeyPart::parse(text) else { return false };
+        // No sender signs its URL.
+        match source {
+            KeySource::Json(_) | KeySource::Form(_) => needs_body |= !is_optional,
+            KeySource::Path(_) => has_path = true,
+            KeySource::Query(_) => return false,
+        }
+    }
+    // A path can still qualify an id from the body, like the name of a shop.
+    !has_path || needs_body
 }
 
 /// Sets the field at `path`, unless the file has it.
@@ -122,6 +126,10 @@ mod tests {
             ("path:event", false),
             ("path:event optional:/version", false),
             ("/id query:shop", false),
+            ("/id optional:query:shop", false),
+            ("optional:path:shop form:id", true),
+            ("header:id", false),
+            ("/id header:id", false),
         ] {
             let parts: Vec<_> = from.split(' ').map(str::to_owned).collect();
             assert_eq!(is_id_signed(false, "", &parts), is_signed, "{from}");
