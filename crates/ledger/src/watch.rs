@@ -251,11 +251,6 @@ impl Counts {
     #[doc(hidden)]
     pub const ROW: char = '\t';
 
-    /// The name of the entry whose `requests` are the possible duplicates of `route`.
-    pub fn possible_duplicates_of(route: &str) -> String {
-        Observed::PossibleDuplicates.entry(route)
-    }
-
     /// Removes these entries, and returns their counts by route.
     pub fn take_possible_duplicates(&mut self) -> BTreeMap<String, u64> {
         Observed::PossibleDuplicates.take(self)

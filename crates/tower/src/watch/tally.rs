@@ -11,7 +11,7 @@ use std::{
 };
 
 use oncegate_core::{
-    domain::{Clock, Fingerprint, KeyId, Scope},
+    domain::{Clock, KeyId, Scope},
     telemetry::{Chain, possible_duplicates},
 };
 use oncegate_ledger::{Day, Earlier, LedgerError, Observed, RouteCounts, Watch, WatchedRequest};
@@ -213,13 +213,6 @@ impl Tally {
     /// `None` if the ledger is already asked about many requests.
     pub fn lookup(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.0.lookups).try_acquire_owned().ok()
-    }
-
-    pub async fn remember(
-        &self,
-        request: WatchedRequest,
-    ) -> Result<Option<Fingerprint>, LedgerError> {
-        self.0.ledger.remember(request).await
     }
 
     #[doc(hidden)]
