@@ -40,6 +40,8 @@ const PROTOCOL: Protocol = Protocol {
 };
 
 /// `docs/internals/testing.md` says which seeds you may add.
+///
+/// The seeds 414565 and 409113 show its two known faults after failovers. No run has them, so they aren't listed.
 const KNOWN_FAILURES: &[KnownFailure] = &[KnownFailure {
     seed: 9763,
     reason: "The oracle lacks the rule that, while a clock is ahead, a late gateway's unknown outcome \
