@@ -25,7 +25,7 @@ ledger:
     servers: [zk1:2181, zk2:2181, zk3:2181]
     # Gateways with the same root share their keys.
     root: /dedup
-    # In production, run `oncegate ledger init` once, and set this. Then no gateway creates a ledger.
+    # In production, run `oncegate ledger init` first, and set this. Then no gateway creates a ledger.
     # create: false
     # The smallest server's heap, less what its other users need. Without it, the keys can fill the heap.
     # heap: 512MiB
