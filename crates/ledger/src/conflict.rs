@@ -15,9 +15,9 @@ pub const NOW_WATCHES: &str = "has `mode: watch`";
 pub const NOW_UNPROTECTED: &str = "no longer has `idempotency`";
 
 const NO_WAY_BACK: &str = "a protected path can't go back to shadow mode or to no protection while \
-    it has keys, because their retries would run again. Add or restore the protected route. There are two \
-    ways to let more requests through it. `required: false` forwards requests without a key, whose retries \
-    then run again. `mode: retire` also forwards those without a caller, and protects no new key";
+    it may have keys, because their retries would run again. Add or restore the protected route. There are \
+    two ways to let more requests through it. `required: false` forwards requests without a key, whose \
+    retries then run again. `mode: retire` also forwards those without a caller, and protects no new key";
 
 /// Whether `conflict` is only about an issuer, which is no part of a key id.
 pub fn is_about_issuer(conflict: &str) -> bool {
