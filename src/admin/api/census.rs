@@ -24,6 +24,8 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// The part of the time that goes into counting.
 const SHARE: u32 = 20;
 
+const MAX_PAUSE_PER_KEY: Duration = Duration::from_millis(10);
+
 // === impl Api ===
 
 impl Api {
@@ -61,25 +63,28 @@ impl Api {
     pub(crate) async fn report_census(self) {
         // Start with zeros. Otherwise the metric would show the ledger's count until the first census. That
         // includes keys which only await a retry, and would raise an alert.
-        record_census(Some(Census::default()));
+        let mut shown = Census::default();
+        record_census(Some(shown));
         loop {
             let started = Instant::now();
-            if let Some(census) = self.census_for_metrics().await {
-                record_census(Some(census));
+            if let Some(census) = self.census_for_metrics(shown).await {
+                shown = census;
+                record_census(Some(shown));
             }
-            sleep(INTERVAL.max(started.elapsed() * SHARE)).await;
+            sleep(pause(started.elapsed(), ledger_count())).await;
         }
     }
 
-    /// `None` if the metrics should keep their values.
-    async fn census_for_metrics(&self) -> Option<Census> {
+    /// `None` if the metrics should keep their values, which are `shown`.
+    async fn census_for_metrics(&self, shown: Census) -> Option<Census> {
         // Where the ledger's count is usually right, a gateway without unknown keys reads nothing.
         let by_ledger = (!self.directory.needs_census()).then(ledger_count);
         if by_ledger == Some(0) {
             return Some(Census::default());
         }
-        // There, a count that is too high is also better than one that stays at zero.
-        let fallback = by_ledger.map(|unknown| Census { unknown, ..Census::default() });
+        // If the keys can't be read there, a count with aliases is still better than zero.
+        let fallback = by_ledger.filter(|_| shown.unknown == 0);
+        let fallback = fallback.map(|unknown| Census { unknown, ..Census::default() });
         let was_in_doubt = self.operator.is_duty_in_doubt();
         let Ok(keys) = self.operator.unsettled().await else { return fallback };
         // Only the elected gateway has any, so the sum over all gateways is right.
@@ -90,5 +95,27 @@ impl Api {
             return None;
         }
         Some(Census::default())
+    }
+}
+
+/// The time until the next census, after one that `took` this long for the `keys` that the ledger counts.
+fn pause(took: Duration, keys: u64) -> Duration {
+    let mut pause = took * SHARE;
+    // If a few keys took long, the ledger has hung. That can leave more unknown keys, which must not stay hidden.
+    if let Ok(keys @ 1..) = u32::try_from(keys) {
+        pause = pause.min(MAX_PAUSE_PER_KEY * keys);
+    }
+    pause.max(INTERVAL)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_many_unknown_keys_delay_their_next_count_and_a_ledger_that_hung_does_not() {
+        let seconds = Duration::from_secs;
+        assert_eq!(pause(seconds(4), 5), INTERVAL);
+        assert_eq!(pause(seconds(4), 50_000), seconds(80));
     }
 }
