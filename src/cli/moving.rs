@@ -115,7 +115,7 @@ fn show(bar: &ProgressBar, tally: &Tally) {
         bar.set_length(expected);
         bar.set_style(style("{prefix} {wide_bar} {human_pos}/{human_len} keys, {eta} left"));
     }
-    bar.set_position(tally.keys());
+    bar.set_position(tally.keys() + tally.aliases);
 }
 
 fn style(template: &str) -> ProgressStyle {

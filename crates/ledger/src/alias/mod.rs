@@ -19,7 +19,7 @@
 //! itself, because each resend makes its key last longer.
 //!
 //! The admin API shows the key in place of its alias, and applies each decision to both. Counts of stored keys
-//! include aliases, but `oncegate_keys_unknown` doesn't.
+//! include aliases, but `oncegate_keys_unknown` and the messages of a move don't.
 
 mod operator;
 

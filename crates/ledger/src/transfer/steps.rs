@@ -20,15 +20,17 @@ use super::{
     sides::{Opening, Transfer},
     stream::{Header, Next, Reader, StreamError, Writer},
 };
-use crate::{CurrentRules, codec::Stored};
+use crate::{CurrentRules, Link, codec::Stored};
 
 /// What has moved so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// About how many keys there are in all.
+    /// About how many keys and aliases there are in all.
     pub expected: Option<u64>,
     pub completed: u64,
     pub unknown: u64,
+    /// They move like keys, but no list shows them.
+    pub aliases: u64,
     /// Completed keys that have lost their bodies.
     pub dropped: u64,
 }
@@ -119,7 +121,8 @@ pub async fn import(
             Next::Item(item) => item,
             Next::End(token) => break token,
         };
-        tally.dropped += u64::from(fit(&mut item, target.max_body(), large_bodies)?);
+        let is_dropped = fit(&mut item, target.max_body(), large_bodies)?;
+        tally.dropped += u64::from(is_dropped && !is_alias(&item));
         tally.count(&item);
         bytes += item.body_size();
         page.push(item);
@@ -174,8 +177,17 @@ impl Tally {
     fn count(&mut self, item: &Item) {
         let Item::Key(key) = item else { return };
         match key.stored {
+            _ if is_alias(item) => self.aliases += 1,
             Stored::Completed(_) => self.completed += 1,
             Stored::Intent { .. } => self.unknown += 1,
         }
     }
+}
+
+fn is_alias(item: &Item) -> bool {
+    let Item::Key(key) = item else { return false };
+    Link::is_alias(match &key.stored {
+        Stored::Completed(record) => &record.origin,
+        Stored::Intent { intent, .. } => &intent.origin,
+    })
 }
