@@ -25,6 +25,13 @@ pub trait Directory: fmt::Debug + Send + Sync + 'static {
         None
     }
 
+    /// The name in its plain spelling, if that is another one: a trimmed order, or one line for equal lines of a
+    /// caller's header.
+    #[doc(hidden)]
+    fn plain_name(&self, name: &KeyName) -> Option<KeyName> {
+        self.trimmed_order(name)
+    }
+
     /// The key as its client sent it. `None` if it was encrypted with another secret.
     fn client_key(&self, id: &KeyId, stored: &StoredKey) -> Option<String>;
 

@@ -9,7 +9,10 @@ use oncegate_core::domain::{
 use oncegate_ledger::{BoxFuture, Entry, KeyState};
 use oncegate_tower::{
     arbiter::{Arbiter, Disposition, Inquired, Replays, Responses},
-    idempotency::{Mode, Protection, Recovery, identify::KeyKind},
+    idempotency::{
+        Mode, Protection, Recovery,
+        identify::{KeyKind, without_repeats},
+    },
     watch::Tally,
 };
 use tokio::sync::{mpsc, oneshot, watch};
@@ -98,6 +101,16 @@ impl admin::Directory for Directory {
         let key = IdempotencyKey::from_written(name.key.as_bytes(), KeyRules::ANY).ok()?;
         let key = route.idempotency.as_ref()?.trimmed_order(&key)?.to_header();
         Some(KeyName { key, ..name.clone() })
+    }
+
+    fn plain_name(&self, name: &KeyName) -> Option<KeyName> {
+        let trimmed = self.trimmed_order(name);
+        let config = self.config.borrow();
+        let route = config.routes.iter().find(|route| route.name == name.route)?;
+        match without_repeats(&name.scope, route.idempotency.as_ref()?) {
+            Some(scope) => Some(KeyName { scope, ..trimmed.unwrap_or_else(|| name.clone()) }),
+            None => trimmed,
+        }
     }
 
     fn client_key(&self, id: &KeyId, stored: &StoredKey) -> Option<String> {

@@ -2,11 +2,14 @@
 
 use oncegate::IdempotencyLayer;
 use oncegate_testing::{
-    Config, Gateway, Request, Step, Upstream, answer, ask, eventually, post,
+    Config, Gateway, Home, Request, Step, Upstream, answer, ask, eventually, post,
     repeated_lines::{self, pay},
+    run,
     service::Service,
     spellings::{self, order},
 };
+use rustix::process::Signal;
+use serde_json::json;
 
 const UNKNOWN: &str = "oncegate_keys_unknown";
 
@@ -199,4 +202,54 @@ async fn a_layer_of_the_builder_runs_all_tries_once_and_releases_them_as_one_key
         assert_eq!(ask(address, &pay("k", lines)).await.is_replay(), lines > 1);
     }
     assert_eq!(service.count(), 2);
+}
+
+#[tokio::test]
+async fn a_lookup_finds_the_key_with_the_lines_of_any_try() {
+    let upstream = Upstream::start();
+    let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
+    for (key, first) in [("one", 1), ("two", 2)] {
+        gateway.ask(&pay(key, first)).await;
+        let id = gateway.look_up(key).await["id"].as_str().unwrap().to_owned();
+        for lines in [2, 3] {
+            let scope = json!({ "X-Api-Key": vec!["alice-secret"; lines] });
+            let name = json!({ "route": "charges", "key": key, "scope": scope });
+            let request = Request::new("POST", "/api/v1/keys/lookup").without("Host");
+            let request =
+                request.header("Host", "localhost").header("Content-Type", "application/json");
+            let found = ask(gateway.admin, &request.body(name.to_string())).await.json();
+            assert_eq!(found["id"], id, "{key}, {lines}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_move_takes_the_aliases_along_and_counts_only_keys() {
+    let upstream = Upstream::start();
+    let config = Config::to(upstream.address).durable();
+    let ((gateway, old), new) = (Gateway::start(&config).await, Home::new());
+    gateway.ask(&pay("paid", 2)).await;
+    upstream.now(|_| vec![Step::Close]);
+    gateway.ask(&pay("lost", 2)).await;
+    gateway.signal(Signal::TERM);
+    assert_eq!(gateway.exit_code().await, 0);
+
+    new.write(&config);
+    let created =
+        run(&["ledger", "init", "--importing", "--config", new.file().to_str().unwrap()]).await;
+    let id = String::from_utf8(created.stdout).unwrap();
+    let script =
+        r#""$0" ledger export --seal-for "$1" --config "$2" | "$0" ledger import --config "$3""#;
+    let mut command = tokio::process::Command::new("bash");
+    command.args(["-c", script, env!("CARGO_BIN_EXE_oncegate"), id.trim()]);
+    let moved = command.args([old.file(), new.file()]).output().await.unwrap();
+    let text = String::from_utf8([moved.stdout, moved.stderr].concat()).unwrap();
+    assert_eq!(text.matches("ported 2 keys (1 completed, 1 unknown)").count(), 2, "{text}");
+
+    let gateway = new.start(&config).await;
+    for lines in 1..=3 {
+        assert!(gateway.ask(&pay("paid", lines)).await.is_replay());
+        assert_eq!(gateway.ask(&pay("lost", lines)).await.code(), "outcome-unknown");
+    }
+    assert_eq!(upstream.count(), 2);
 }

@@ -127,11 +127,11 @@ pub(super) async fn lookup(State(api): State<Api>, request: Request) -> Answered
     let (scope, certificate) = caller(scope)?;
     let name = KeyName { route, key, scope, certificate };
     let (key, mut entry) = find(&api, &name).await?;
-    // An order may have run in another spelling.
+    // The request may have run in another spelling.
     if entry.is_none()
-        && let Some(trimmed) = api.directory.trimmed_order(&name)
+        && let Some(plain) = api.directory.plain_name(&name)
     {
-        entry = find(&api, &trimmed).await?.1;
+        entry = find(&api, &plain).await?.1;
     }
     Ok(answer(view::entry(&entry.ok_or_else(|| absent(&key))?, &*api.directory)))
 }

@@ -75,7 +75,7 @@ impl Payer {
 /// Keeps one line of each header of a scope whose lines are all equal. `None` if that changes nothing.
 ///
 /// Some clients append their credential again with each try, and many APIs read only the first line.
-pub(super) fn without_repeats(headers: &HeaderMap, settings: &Protection) -> Option<HeaderMap> {
+pub fn without_repeats(headers: &HeaderMap, settings: &Protection) -> Option<HeaderMap> {
     if headers.len() == headers.keys_len() {
         return None;
     }

@@ -14,7 +14,7 @@ mod receive;
 mod signature;
 
 pub use self::{
-    caller::Payer,
+    caller::{Payer, without_repeats},
     found::{Found, Head},
     ids::{Id, IdRules, Identity, Spelling, subject},
     key::{Key, Received, in_header},
