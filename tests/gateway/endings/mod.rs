@@ -67,6 +67,8 @@ enum Step {
     /// The same, but the client first sends a body of the second size.
     ReturnsAfter(usize, usize),
     ApiEnds(End),
+    /// The same, and the gateway's kernel has seen it. Before that, the gateway could send another request there.
+    ApiEndsIdle(End),
     /// The call is still open after the gateway has looked for hang-ups.
     CallGoesOn,
     /// The gateway begins to stop, and serves on during its `drain_delay`.
@@ -141,8 +143,8 @@ fn clients_that_end() -> Vec<Row> {
 #[rustfmt::skip]
 fn apis_that_end() -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
-    for end in [Close, HalfClose, Reset] {
-        let end = ApiEnds(end);
+    for how in [Close, HalfClose, Reset] {
+        let end = ApiEnds(how);
         rows.extend([
             ("in the body", STREAMED, vec![SMALL_HEAD, SendsBody(1000), ApiGetsHead, end, GetsLast(502), SendsBody(1000), GetsRest("")]),
             ("after the body", ALL, paid(&[end, Gets(502)])),
@@ -150,7 +152,7 @@ fn apis_that_end() -> Vec<Row> {
             ("a byte early", STREAMED, paid(&[TOO_SHORT, end, GetsHead(201), GetsRest("ok")])),
             ("before the last chunk", STREAMED, paid(&[ONE_CHUNK, end, GetsHead(201), GetsRest("2\r\nok\r\n")])),
             ("a byte early", &[Protected], paid(&[TOO_SHORT, end, Gets(502)])),
-            ("when idle", ALL, paid(&[CREATED, Gets(201), end])),
+            ("when idle", ALL, paid(&[CREATED, Gets(201), ApiEndsIdle(how)])),
         ]);
     }
     let (close, long) = (ApiEnds(Close), ApiSends("HTTP/1.1 201 Created\r\nContent-Length: 1000001\r\n\r\n"));

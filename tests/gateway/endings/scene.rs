@@ -7,7 +7,7 @@ use rustix::process::Signal;
 
 use super::{
     End, Route, Step,
-    sockets::{Api, connect, end, is_quiet, was_reset},
+    sockets::{Api, connect, end, end_until_seen, is_quiet, was_reset},
 };
 
 const CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -149,6 +149,10 @@ impl Scene<'_> {
             Step::ReturnsAfter(length, first) => self.returns(length, first).await,
             Step::ApiEnds(how) => {
                 end(&mut self.call, how).await;
+                self.half_closed = self.call.take();
+            }
+            Step::ApiEndsIdle(how) => {
+                end_until_seen(&mut self.call, how).await;
                 self.half_closed = self.call.take();
             }
             Step::CallGoesOn => {

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use oncegate_testing::{Client, soon};
+use oncegate_testing::{Client, poll_interval, soon};
 use socket2::SockRef;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -41,6 +41,22 @@ pub(super) async fn end(side: &mut Option<Client>, end: End) {
         End::Close => {}
     }
     *side = None;
+}
+
+/// Also waits until the peer's kernel has seen the end. That can take a moment even on loopback: while another test
+/// starts a gateway, the child process holds a copy of each socket.
+pub(super) async fn end_until_seen(side: &mut Option<Client>, how: End) {
+    const ESTABLISHED: &str = "01";
+    let stream = &side.as_ref().unwrap().stream;
+    let (ours, theirs) = (stream.local_addr().unwrap().port(), stream.peer_addr().unwrap().port());
+    let peer = format!(":{theirs:04X} 0100007F:{ours:04X} {ESTABLISHED}");
+    end(side, how).await;
+    let seen = async {
+        while std::fs::read_to_string("/proc/net/tcp").unwrap().contains(&peer) {
+            poll_interval().await;
+        }
+    };
+    soon("the end of the peer's side", seen).await;
 }
 
 /// Whether a connection that has ended was reset. After a normal close, it still has its peer.
