@@ -86,12 +86,18 @@ impl Ensemble {
 
     /// The sessions in which the process could begin something from `since` on.
     fn sessions(&self, process: usize, since: Duration) -> Vec<Story> {
-        let mut stories = self.servers.stories(process);
-        stories.retain(|story| {
-            story.writes.last().is_some_and(|(at, _)| *at + self.options.session_timeout >= since)
-                && story.closed_at.is_none_or(|at| at >= since)
-        });
-        stories
+        self.servers.history(|changes, all| {
+            let could_begin = |(id, story): &(&i64, &Story)| {
+                // The first lease counts from the opening, so a session can store an intent and never get a reply.
+                let has_stored = || changes.iter().any(|change| change.session == **id);
+                let last_write = story.writes.last().map(|(at, _)| *at);
+                let renewed_at = last_write.or_else(|| has_stored().then_some(story.opened_at));
+                renewed_at.is_some_and(|at| at + self.options.session_timeout >= since)
+                    && story.closed_at.is_none_or(|at| at >= since)
+            };
+            let own = all.iter().filter(|(_, story)| story.host == process);
+            own.filter(could_begin).map(|(_, story)| story.clone()).collect()
+        })
     }
 
     pub(super) fn lost_lease(&self, process: usize, since: Duration) -> Option<Cause> {
