@@ -3,8 +3,7 @@
 #
 # The compiler arranges the program by a profile, which says how often each part runs under load. This makes
 # it faster. If there is no oncegate.profdata, the script first builds a program that counts, and runs the
-# benchmarks with it. Each of the two builds takes about 20 minutes on two processors. A profile is only useful
-# for the compiler that made it, and for similar code.
+# benchmarks with it. A profile is only useful for the compiler that made it, and for similar code.
 #
 # Needs libkrb5-dev, libclang-dev and llvm-profdata (`rustup component add llvm-tools`). As root on Debian, the
 # script installs them.
