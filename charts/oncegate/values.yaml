@@ -206,7 +206,8 @@ resources:
 # With an empty list, Kubernetes spreads the pods over nodes and zones by itself. Any entry switches
 # that built-in spreading off. The pods are then spread only over these node labels, if possible.
 # List only labels that every node has: nodes that lack one are left out of all spreading.
-# If all nodes are in one zone, write [kubernetes.io/hostname]. Otherwise the pods can share one node.
+# If all nodes are in one zone, write [kubernetes.io/hostname]. Otherwise the pods can share one
+# node.
 topologySpread: []
 
 # On OpenShift, which assigns the ids itself, set runAsUser, runAsGroup and fsGroup to null.
