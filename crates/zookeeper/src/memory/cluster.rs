@@ -22,6 +22,8 @@ pub(super) struct Cluster {
     pub(super) sessions: BTreeMap<i64, Story>,
     pub(super) writes: Vec<Written>,
     sockets: u64,
+    #[cfg(test)]
+    pub(super) traps: super::traps::Traps,
 }
 
 // === impl Cluster ===
@@ -36,6 +38,8 @@ impl Cluster {
             sessions: BTreeMap::new(),
             writes: Vec::new(),
             sockets: 0,
+            #[cfg(test)]
+            traps: super::traps::Traps::default(),
         }
     }
 
@@ -86,7 +90,11 @@ impl Cluster {
     pub(super) fn run(&mut self) {
         while let Some((turn, event)) = self.network.pop_due() {
             match self.can_pass(&event) {
-                Some(true) => self.handle(event),
+                Some(true) => {
+                    #[cfg(test)]
+                    let Some(event) = self.pass_traps(turn, event) else { continue };
+                    self.handle(event);
+                }
                 Some(false) => self.network.hold(turn, event),
                 None => {}
             }

@@ -13,6 +13,8 @@ mod server;
 mod story;
 #[cfg(test)]
 pub(crate) mod tests;
+#[cfg(test)]
+pub(crate) mod traps;
 pub(crate) mod wire;
 
 use std::{

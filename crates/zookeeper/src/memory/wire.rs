@@ -69,6 +69,8 @@ macro_rules! expected {
         Box::pin(async move {
             match reply.await {
                 Ok($pattern) => Ok($value),
+                // Only a trap replies to a read like this.
+                Ok(network::Reply::Written(Err(refusal))) => Err(refusal.into()),
                 Ok(network::Reply::NoNode) => Err(Error::NoNode),
                 Ok(network::Reply::Expired) => Err(Error::SessionExpired),
                 _ => Err(Error::ConnectionLoss),

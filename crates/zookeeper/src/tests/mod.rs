@@ -20,6 +20,7 @@ mod outages;
 mod queue;
 mod records;
 mod retention;
+pub(crate) mod rig;
 mod sweeper;
 mod values;
 mod windows;

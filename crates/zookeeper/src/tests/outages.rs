@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_core::domain::{Cause, Clock, Timestamp};
+use oncegate_core::domain::Cause;
 use oncegate_ledger::{
     Begun, Ledger,
     suite::{
@@ -12,9 +12,12 @@ use oncegate_ledger::{
 };
 use tokio::time::{Instant, sleep};
 
-use super::harness::{TICK, poll_interval, settings_with, stamped};
+use super::{
+    harness::{TICK, poll_interval, stamped},
+    rig::{ROOT, Rig, open},
+};
 use crate::{
-    Settings, ZooKeeper,
+    Settings,
     memory::{Fault, Servers},
 };
 
@@ -25,15 +28,11 @@ const OUTAGE: Duration = Duration::from_secs(25);
 
 /// The servers, and the ledgers of the hosts 0 and 1.
 async fn start() -> (Servers, Arc<dyn Ledger>, Arc<dyn Ledger>) {
-    let clock = Clock::following_tokio(Timestamp::from_millis(1_800_000_000_000));
-    let servers = Servers::start(1, clock.clone(), TICK, Duration::ZERO);
-    let open = async |host| {
-        let settings = settings_with("/dedup", Servers::addresses(host), clock.clone());
-        // Shorter than the wait for a new lease.
-        let settings = Settings { timeout: Duration::from_millis(500), ..settings };
-        Arc::new(ZooKeeper::open(settings).await.unwrap())
-    };
-    (servers, open(0).await, open(1).await)
+    let rig = Rig::start();
+    // Shorter than the wait for a new lease.
+    let settings = |host| Settings { timeout: Duration::from_millis(500), ..rig.settings(host) };
+    let (first, second) = (open(settings(0)).await, open(settings(1)).await);
+    (rig.servers, first, second)
 }
 
 #[tokio::test(start_paused = true)]
@@ -118,22 +117,18 @@ async fn after_an_outage_a_gateway_runs_its_unsent_key_and_soon_reports_the_sent
 
 #[tokio::test(start_paused = true)]
 async fn a_new_gateway_keeps_a_late_response_whose_writer_is_still_cut_off() {
-    let clock = Clock::following_tokio(Timestamp::from_millis(1_800_000_000_000));
-    let servers = Servers::start(1, clock.clone(), TICK, Duration::ZERO);
-    let open = async |host| {
-        let settings = settings_with("/dedup", Servers::addresses(host), clock.clone());
-        Arc::new(ZooKeeper::open(settings).await.unwrap()) as Arc<dyn Ledger>
-    };
-    let writer = open(0).await;
+    let rig = Rig::start();
+    let servers = &rig.servers;
+    let writer = rig.gateway(0).await;
     let hold = executing(&writer, brief(1)).await;
     let stall = async {
-        stamped(&servers, "/dedup").await;
+        stamped(servers, ROOT).await;
         servers.cause(Fault::CutOff { host: 0 });
         sleep(STALL).await;
     };
     tokio::join!(biased; stall, hold.commit(answer("paid"))).1.unwrap_err();
 
-    let newcomer = open(1).await;
+    let newcomer = rig.gateway(1).await;
 
     completed(begin(&newcomer, brief(1)).await);
     sleep(WINDOW + STALL).await;
@@ -145,7 +140,7 @@ async fn a_late_response_is_kept_for_its_window_although_its_gateway_never_retur
     let (servers, first, second) = start().await;
     let hold = executing(&first, brief(1)).await;
     let stall = async {
-        stamped(&servers, "/dedup").await;
+        stamped(&servers, ROOT).await;
         (0..2).for_each(|host| servers.cause(Fault::CutOff { host }));
         sleep(STALL).await;
         servers.heal(Fault::CutOff { host: 1 });

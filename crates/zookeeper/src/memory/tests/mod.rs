@@ -2,6 +2,7 @@
 
 mod faults;
 mod operations;
+mod traps;
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,0 +1,290 @@
+//! Faults that hit one chosen request, for tests that need an exact order of events.
+
+use std::{collections::BTreeMap, fmt, sync::Arc};
+
+use tokio::sync::watch;
+use zookeeper_client::{Error, MultiWriteError};
+
+use super::{
+    Servers, Shared,
+    cluster::Cluster,
+    log::Write,
+    network::{Event, Packet, Reply, Request, Socket, Turn},
+};
+use crate::session::reads::Read;
+
+/// What happens to a request that a trap catches.
+#[derive(Clone, Debug)]
+pub(crate) enum Mishap {
+    /// The connection is reset, and the request never arrives.
+    LoseRequest,
+    /// The servers handle the request, but the connection is reset before the reply.
+    LoseReply,
+    /// The request waits until the trap is dropped, and so do all later ones of its connection.
+    HoldRequest,
+    /// The servers handle the request. Its reply and all later ones wait until the trap is dropped.
+    HoldReply,
+    /// The servers change nothing, and reply with this error.
+    Refuse(Error),
+}
+
+/// What a request does with one node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verb {
+    Get,
+    Watch,
+    List,
+    Check,
+    Create,
+    Set,
+    Delete,
+}
+
+/// The operations of a request, each with its path.
+#[derive(Debug)]
+pub(crate) struct Operations<'a>(Vec<(Verb, &'a str)>);
+
+/// Dropping it removes the trap, and lets pass what it holds.
+#[derive(Debug)]
+#[must_use]
+pub(crate) struct Trap {
+    shared: Arc<Shared>,
+    number: usize,
+    caught: watch::Receiver<usize>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Traps {
+    count: usize,
+    set: BTreeMap<usize, Set>,
+    lines: BTreeMap<Socket, Line>,
+}
+
+struct Set {
+    host: usize,
+    mishap: Mishap,
+    catches: Box<dyn FnMut(&Operations<'_>) -> bool + Send>,
+    caught: watch::Sender<usize>,
+}
+
+/// One connection. Each request gets one reply, in the same order, so their numbers match.
+#[derive(Debug, Default)]
+struct Line {
+    requests: u64,
+    replies: u64,
+    /// By the number of the request: its trap, and what happens to its reply.
+    awaited: BTreeMap<u64, (usize, Mishap)>,
+    requests_held_by: Option<usize>,
+    replies_held_by: Option<usize>,
+    is_reset: bool,
+}
+
+// === impl Servers ===
+
+impl Servers {
+    /// Catches the first request of `host` that `catches` accepts.
+    pub(crate) fn trap(
+        &self,
+        host: usize,
+        mishap: Mishap,
+        mut catches: impl FnMut(&Operations<'_>) -> bool + Send + 'static,
+    ) -> Trap {
+        let mut has_caught = false;
+        self.trap_each(host, mishap, move |operations| {
+            if has_caught {
+                return false;
+            }
+            has_caught = catches(operations);
+            has_caught
+        })
+    }
+
+    /// Catches each request of `host` that `catches` accepts.
+    pub(crate) fn trap_each(
+        &self,
+        host: usize,
+        mishap: Mishap,
+        catches: impl FnMut(&Operations<'_>) -> bool + Send + 'static,
+    ) -> Trap {
+        let (sender, caught) = watch::channel(0);
+        let set = Set { host, mishap, catches: Box::new(catches), caught: sender };
+        let number = self.shared.with(|Cluster { traps, .. }| {
+            traps.count += 1;
+            traps.set.insert(traps.count, set);
+            traps.count
+        });
+        Trap { shared: Arc::clone(&self.shared), number, caught }
+    }
+}
+
+// === impl Trap ===
+
+impl Trap {
+    /// Returns once the first mishap has happened.
+    pub(crate) async fn sprung(&self) {
+        self.caught.clone().wait_for(|caught| *caught > 0).await.unwrap();
+    }
+
+    /// How many mishaps have happened.
+    pub(crate) fn caught(&self) -> usize {
+        *self.caught.borrow()
+    }
+}
+
+impl Drop for Trap {
+    fn drop(&mut self) {
+        self.shared.with(|cluster| {
+            cluster.traps.set.remove(&self.number);
+            cluster.network.release();
+        });
+    }
+}
+
+// === impl Operations ===
+
+impl<'a> Operations<'a> {
+    fn of(request: &'a Request) -> Self {
+        let of_read = |read: &'a Read| match read {
+            Read::Data(path) => (Verb::Get, path.as_str()),
+            Read::Children(path) => (Verb::List, path.as_str()),
+        };
+        let of_write = |write: &'a Write| match write {
+            Write::Check { path, .. } => (Verb::Check, path.as_str()),
+            Write::Create { path, .. } => (Verb::Create, path.as_str()),
+            Write::SetData { path, .. } => (Verb::Set, path.as_str()),
+            Write::Delete { path, .. } => (Verb::Delete, path.as_str()),
+        };
+        Self(match request {
+            Request::Get { path, watch: false } => vec![(Verb::Get, path)],
+            Request::Get { path, watch: true } => vec![(Verb::Watch, path)],
+            Request::Children { path } | Request::Ephemerals { prefix: path } => {
+                vec![(Verb::List, path)]
+            }
+            Request::Reads(reads) => reads.iter().map(of_read).collect(),
+            Request::Write(writes) => writes.iter().map(of_write).collect(),
+            Request::Connect { .. } | Request::Ping | Request::CloseSession => Vec::new(),
+        })
+    }
+
+    /// Whether one of them does `verb` with a path that contains `part`.
+    pub(crate) fn has(&self, verb: Verb, part: &str) -> bool {
+        self.0.iter().any(|(it, path)| *it == verb && path.contains(part))
+    }
+
+    /// Whether one of them has a path that contains `part`.
+    pub(crate) fn touch(&self, part: &str) -> bool {
+        self.0.iter().any(|(_, path)| path.contains(part))
+    }
+}
+
+// === impl Traps ===
+
+impl Traps {
+    fn is_set(&self, number: Option<usize>) -> bool {
+        number.is_some_and(|number| self.set.contains_key(&number))
+    }
+
+    /// The oldest trap that catches this request.
+    fn catch(&mut self, host: usize, request: &Request) -> Option<(usize, Mishap)> {
+        let operations = Operations::of(request);
+        self.set.iter_mut().filter(|(_, set)| set.host == host).find_map(|(number, set)| {
+            (set.catches)(&operations).then(|| (*number, set.mishap.clone()))
+        })
+    }
+
+    fn count_mishap(&self, number: usize) {
+        if let Some(set) = self.set.get(&number) {
+            set.caught.send_modify(|caught| *caught += 1);
+        }
+    }
+
+    fn line(&mut self, socket: Socket) -> &mut Line {
+        self.lines.entry(socket).or_default()
+    }
+}
+
+// === impl Cluster ===
+
+impl Cluster {
+    /// Returns what arrives of the event. `None` if a trap holds or loses it.
+    pub(super) fn pass_traps(&mut self, turn: Turn, event: Event) -> Option<Event> {
+        let holder = match event {
+            Event::ToServer(socket, _) => self.traps.line(socket).requests_held_by,
+            Event::ToClient(socket, _) => self.traps.line(socket).replies_held_by,
+            _ => None,
+        };
+        if self.traps.is_set(holder) {
+            self.network.hold(turn, event);
+            return None;
+        }
+        match event {
+            Event::ToServer(socket, Some(request)) => self.pass_request(turn, socket, request),
+            Event::ToClient(socket, Packet::Reply(reply)) => self.pass_reply(turn, socket, reply),
+            other => Some(other),
+        }
+    }
+
+    fn pass_request(&mut self, turn: Turn, socket: Socket, mut request: Request) -> Option<Event> {
+        if self.traps.line(socket).is_reset {
+            return None;
+        }
+        let caught = self.traps.catch(socket.host, &request);
+        let line = self.traps.line(socket);
+        match caught {
+            None => {}
+            Some((number, Mishap::LoseRequest)) => {
+                line.is_reset = true;
+                self.traps.count_mishap(number);
+                self.hang_up(socket);
+                return None;
+            }
+            Some((number, Mishap::HoldRequest)) => {
+                line.requests_held_by = Some(number);
+                self.traps.count_mishap(number);
+                self.network.hold(turn, Event::ToServer(socket, Some(request)));
+                return None;
+            }
+            Some((number, mishap)) => {
+                // A ping changes nothing, and its reply keeps the place in the order.
+                if matches!(mishap, Mishap::Refuse(_)) {
+                    request = Request::Ping;
+                }
+                line.awaited.insert(line.requests, (number, mishap));
+            }
+        }
+        line.requests += 1;
+        Some(Event::ToServer(socket, Some(request)))
+    }
+
+    fn pass_reply(&mut self, turn: Turn, socket: Socket, mut reply: Reply) -> Option<Event> {
+        let line = self.traps.line(socket);
+        if let Some((number, mishap)) = line.awaited.remove(&line.replies) {
+            self.traps.count_mishap(number);
+            match mishap {
+                Mishap::Refuse(source) => {
+                    let error = MultiWriteError::OperationFailed { index: 0, source };
+                    reply = Reply::Written(Err(error));
+                }
+                Mishap::HoldReply => {
+                    self.traps.line(socket).replies_held_by = Some(number);
+                    self.network.hold(turn, Event::ToClient(socket, Packet::Reply(reply)));
+                    // The trap may be gone already, and then nobody else would let the reply pass.
+                    self.network.release();
+                    return None;
+                }
+                Mishap::LoseReply | Mishap::LoseRequest | Mishap::HoldRequest => {
+                    self.hang_up(socket);
+                    return None;
+                }
+            }
+        }
+        self.traps.line(socket).replies += 1;
+        Some(Event::ToClient(socket, Packet::Reply(reply)))
+    }
+}
+
+impl fmt::Debug for Set {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.mishap.fmt(f)
+    }
+}
