@@ -1,9 +1,15 @@
 //! The memory that the replay cache takes, counted by the allocator, and what it forgets.
 
 use oncegate_core::domain::{AttemptId, FencingToken, Fingerprint, KeyId, Record};
-use oncegate_ledger::codec::{Codec, Stored};
+use oncegate_ledger::{
+    Operator,
+    codec::{Codec, Stored},
+};
 
-use super::*;
+use super::{
+    tampered::{Quirks, gateway, keyed, paid, send},
+    *,
+};
 use crate::arbiter::cache::ReplayCache;
 
 /// A record as an execution leaves it: each part in memory of its own.
@@ -107,4 +113,49 @@ async fn an_expired_response_leaves_the_cache_although_no_request_comes() {
 
     assert_eq!(world.arbiter.cached_bytes(), 0);
     assert_eq!(world.executions(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_erased_response_leaves_the_cache_although_no_request_comes() {
+    let world = World::new();
+    send(&world, keyed(&world, "erased"), paid).await;
+
+    world.ledger.erase(keyed(&world, "erased").key).await.unwrap();
+
+    assert_eq!(world.arbiter.cached_bytes(), 0);
+    send(&world, keyed(&world, "later"), paid).await;
+    assert!(world.arbiter.cached_bytes() > 0, "later responses are cached again");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lower_limit_shrinks_the_cache_and_loses_no_response() {
+    const LOWER: u64 = 4096;
+    let world = World::new();
+    let pay = |number: u32| send(&world, keyed(&world, &format!("key-{number}")), paid);
+    for number in 1..=20 {
+        pay(number).await;
+    }
+    assert!(world.arbiter.cached_bytes() > LOWER);
+
+    let stored = StoredLimits::default();
+    world.arbiter.resize(Limits { max_waiters_per_key: 1, replay_cache: LOWER, stored });
+
+    for number in 1..=20 {
+        assert_eq!(answer_of(&pay(number).await), number);
+        assert!(world.arbiter.cached_bytes() <= LOWER);
+    }
+}
+
+/// The layer makes this look-up to find out whether a request follows a stored redirect.
+#[tokio::test(start_paused = true)]
+async fn a_retry_gets_its_whole_response_after_a_look_up_that_left_out_the_body() {
+    let world = World::new();
+    send(&world, keyed(&world, "k"), paid).await;
+    let other = gateway(&world, Quirks { omits_bodies: true, ..Quirks::default() });
+    let call = keyed(&other, "k");
+    assert!(other.arbiter.completed(call.key, &call).await.unwrap().is_some());
+
+    let retry = send(&other, call, paid).await;
+
+    assert_eq!(answer_of(&retry), 1);
 }

@@ -121,3 +121,16 @@ async fn a_new_alias_keeps_no_retry_out_and_stays_free_if_its_key_is_refused() {
     assert_eq!((refusal_of(&refused), world.executions()), (Refusal::LedgerOverloaded, 4));
     assert!(!world.ledger.may_have(call(&world, "plain").key).await.unwrap());
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_alias_costs_as_much_as_its_key() {
+    let world = nearly_full();
+
+    for number in 0..10 {
+        let mut odd = call(&world, &format!("odd-{number}"));
+        odd.set_alias(call(&world, &format!("plain-{number}")));
+        drop(send(&world, odd, declined).await);
+    }
+
+    assert_eq!(world.executions(), 2);
+}

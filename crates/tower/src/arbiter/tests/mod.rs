@@ -3,15 +3,22 @@
 mod aliases;
 mod cache;
 mod caller_limit;
+mod changing_ids;
 mod clocks;
 mod endings;
+mod following;
 mod healing;
 mod holds;
 mod inquiry;
 mod joining;
 mod leases;
+mod limited_resends;
+mod newest;
 mod opening;
+mod quotas;
+mod spellings;
 mod sweeps;
+mod tampered;
 mod windows;
 
 use std::{

@@ -50,6 +50,19 @@ async fn a_request_waits_until_the_ledger_opens() {
     assert!(waiting.ledger.health().is_ok());
 }
 
+/// A retired route asks this before it forwards a request.
+#[tokio::test]
+async fn a_look_up_waits_until_the_ledger_opens() {
+    let waiting = Waiting::start();
+    let call = waiting.world.call("k", "a").into();
+    let mut look_up = task::spawn(waiting.world.arbiter.may_have(&call));
+    assert_pending!(look_up.poll());
+
+    waiting.old_ends().await;
+
+    assert_eq!(look_up.await, Ok(false));
+}
+
 #[tokio::test]
 async fn a_request_whose_client_leaves_before_the_ledger_opens_never_runs() {
     let waiting = Waiting::start();
