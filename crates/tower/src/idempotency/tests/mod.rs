@@ -1,5 +1,6 @@
 //! What the layer promises around any service. The one here counts its calls.
 
+mod abandoned;
 mod arrival;
 mod breaker;
 mod checks;
