@@ -1,5 +1,7 @@
 //! What resends count for, and which of them an open breaker holds back.
 
+use oncegate_ledger::Aliases;
+
 use super::*;
 use crate::{call::Guarantee, idempotency::section::resend::ResendLimits};
 
@@ -128,6 +130,34 @@ async fn replays_conflicts_and_reused_keys_are_not_held() {
     assert_eq!([shop.retry("a", paid, 500).await, shop.retry("c", used_up, 201).await], [201, 409]);
     assert_eq!(shop.send("a", ("/?other", 2), 201, SECOND).await.status(), 422);
     assert_eq!(shop.world.calls(), calls);
+}
+
+/// Only the spelling of the first attempt is resent, so the other one would be asked to retry in vain.
+#[tokio::test(start_paused = true)]
+async fn another_spelling_of_an_unknown_key_is_not_held_like_its_resend() {
+    const KEY: u32 = 100;
+    let mut shop = Shop::resending(true, DAY, 2);
+    let clock = shop.world.shared.arbiter.clock().clone();
+    let settings = embedded::Settings { clock: clock.clone(), ..embedded::Settings::memory() };
+    let ledger = Arc::new(Embedded::with_latency(&settings, Duration::from_millis(1)));
+    let aliases = Arc::new(Aliases::new(ledger.clone(), ledger.clone(), Sealing::default()));
+    let limits =
+        Limits { max_waiters_per_key: 1, replay_cache: 0, stored: StoredLimits::default() };
+    shop.world.shared.arbiter =
+        Arbiter::sealing((ledger, Some(aliases)), Sealing::default(), limits, clock);
+    let send_with_two_lines = async || {
+        let request = Request::post("/").header("host", "api").header("idempotency-key", KEY);
+        let request = request.header("x-api-key", "c").header("x-api-key", "c");
+        let request = request.body(Full::default()).unwrap();
+        status_of(shop.world.send_to(request, |_| Err("broken".into())).await).await
+    };
+    assert_eq!(send_with_two_lines().await, 502);
+    shop.spoil_ten().await;
+    let calls = shop.world.calls();
+
+    let statuses = [send_with_two_lines().await, shop.retry("c", KEY, 201).await];
+
+    assert_eq!((statuses, shop.world.calls()), ([REFUSED, 409], calls));
 }
 
 #[tokio::test(start_paused = true)]
