@@ -115,7 +115,11 @@ async fn an_order_behind_a_script_is_refused_unless_a_route_protects_that_path()
     }
 }
 
-async fn logged_id(gateway: &Gateway, request: &Request, name: &str) -> serde_json::Value {
+pub(crate) async fn logged_id(
+    gateway: &Gateway,
+    request: &Request,
+    name: &str,
+) -> serde_json::Value {
     assert_eq!(gateway.ask(&request.clone().header("X-Request-Id", name)).await.status, 201);
     let is_meant = |it: &serde_json::Value| it["target"] == "access" && it["request_id"] == name;
     gateway.logged_where("the request", is_meant).await["key_id"].take()

@@ -11,6 +11,8 @@ use oncegate_testing::{
 use rustix::process::Signal;
 use serde_json::json;
 
+use crate::order_keys::logged_id;
+
 const UNKNOWN: &str = "oncegate_keys_unknown";
 
 fn twice(request: Request) -> Request {
@@ -172,6 +174,32 @@ async fn the_access_log_and_the_report_name_the_stored_key_for_each_retry() {
     let id = gateway.look_up("k").await["id"].clone();
     assert_eq!(logged(), vec![id.clone(); 3]);
     assert_eq!(gateway.ask_api("/api/v1/report").await["blocked_keys"][0]["id"], id);
+}
+
+/// After a bypass, operators find the payments that ran twice by the ids that the log has twice.
+#[tokio::test]
+async fn a_bypassed_request_is_logged_with_one_id_for_any_number_of_lines() {
+    let upstream = Upstream::start();
+    let config = Config::to(upstream.address).rules("mode: bypass");
+    let (gateway, _home) = Gateway::start(&config).await;
+
+    let once = logged_id(&gateway, &pay("k", 1), "once").await;
+    let repeated = logged_id(&gateway, &pay("k", 2), "repeated").await;
+    let of_bob = logged_id(&gateway, &post("k").caller("bob"), "of-bob").await;
+
+    assert!(once.is_string());
+    assert_eq!(repeated, once);
+    assert_ne!(of_bob, once);
+}
+
+#[tokio::test]
+async fn a_protected_request_with_two_lines_is_logged_with_the_id_of_its_key() {
+    let upstream = Upstream::start();
+    let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
+
+    let logged = logged_id(&gateway, &pay("k", 2), "repeated").await;
+
+    assert_eq!(logged, gateway.look_up("k").await["id"]);
 }
 
 #[tokio::test]
