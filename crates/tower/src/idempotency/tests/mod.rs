@@ -9,6 +9,8 @@ mod error_pages;
 mod floods;
 mod memory;
 mod new_key;
+mod pieces;
+mod receipts;
 mod redirects;
 mod repeated_lines;
 mod resends;
