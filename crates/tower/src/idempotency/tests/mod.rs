@@ -7,6 +7,7 @@ mod checks;
 mod cookies;
 mod error_pages;
 mod floods;
+mod large_responses;
 mod memory;
 mod new_key;
 mod pieces;

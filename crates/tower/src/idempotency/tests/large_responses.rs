@@ -1,0 +1,77 @@
+//! A response that is too large to store waits for the end of its request, and no longer.
+
+use parking_lot::Mutex;
+
+use super::{
+    pieces::{Piece, Pieces},
+    *,
+};
+use crate::call::{Sending, UpstreamError};
+
+/// More than `max_stored_body`.
+const LARGE: usize = 100_000;
+
+fn large() -> Piece {
+    Piece::Data(vec![b'r'; LARGE].into())
+}
+
+/// Sends a payment to an API that responds with 201 before it has read the request. `script` gets the piece
+/// with which the request ends.
+async fn pay<const N: usize>(
+    world: &World,
+    script: impl FnOnce(Piece) -> [Piece; N],
+) -> Response<ResponseBody<Pieces>> {
+    let (sending, still_sends) = Sending::new();
+    let body = Pieces::new(script(Piece::EndOfRequest(still_sends)));
+    let response = Response::builder().status(201).extension(sending).body(body).unwrap();
+    let response = Arc::new(Mutex::new(Some(response)));
+    let api = service_fn(move |_: Request<Full<Bytes>>| {
+        std::future::ready(response.lock().take().ok_or("the API was called twice"))
+    });
+    let layer = IdempotencyLayer::protecting(world.shared.clone(), world.settings.clone());
+    layer.layer(api).oneshot(keyed("k", "")).await.unwrap()
+}
+
+/// What the error of a retry says about the payment.
+async fn outcome_of_retry(world: &World) -> Value {
+    problem(world.send(keyed("k", "")).await).await.1["outcome"].take()
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_client_gets_all_bytes_from_before_and_after_the_end_of_its_request() {
+    let world = World::new();
+    let data = |text: &'static str| Piece::Data(text.into());
+
+    let response =
+        pay(&world, |end| [data("a"), large(), Piece::Pause, data("b"), end, data("c"), data("d")])
+            .await;
+
+    let body = response.into_body().collect().await.unwrap().to_bytes();
+    assert!(body == format!("a{}bcd", "r".repeat(LARGE)), "{} bytes", body.len());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_body_that_stalls_makes_its_key_unknown_only_while_the_request_is_still_sent() {
+    let (before, after) = (World::new(), World::new());
+    let timeout = || Piece::Error(UpstreamError::TimedOut);
+
+    let early = pay(&before, |end| [large(), Piece::Pause, timeout(), end]).await;
+    let late = pay(&after, |end| [large(), end, Piece::Pause, timeout()]).await;
+
+    assert_eq!(early.status(), StatusCode::GATEWAY_TIMEOUT);
+    assert_eq!(outcome_of_retry(&before).await, "unknown");
+    assert_eq!(late.status(), StatusCode::CREATED);
+    assert_eq!(outcome_of_retry(&after).await, "completed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_response_whose_request_has_left_needs_no_more_memory_than_was_reserved() {
+    let mut world = World::new();
+    let reserved = world.settings.max_stored_body;
+    world.shared.buffered = Quota::new(reserved, reserved);
+
+    let response = pay(&world, |end| [end, large()]).await;
+
+    assert_eq!(response.status(), StatusCode::CREATED);
+    assert_eq!(response.into_body().collect().await.unwrap().to_bytes().len(), LARGE);
+}
