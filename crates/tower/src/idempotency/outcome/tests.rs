@@ -55,6 +55,7 @@ fn each_ending_has_its_outcome_and_its_advice() {
         (PLAIN, "refused settles", Fate::Lost, Some(true)),
         // Under `retry.within`, each attempt that reached the API counts. Only a decline frees the key.
         (KEY, "429 release", RELEASE, None),
+        (KEY, "503 release", RELEASE, None),
         (KEY, "429 release retry", UNKNOWN, None),
         (KEY, "503 unknown retry unsent", RELEASE, None),
         (KEY, "402 release retry decline", Fate::Declined, None),
@@ -83,6 +84,7 @@ fn each_ending_has_its_outcome_and_its_advice() {
         (RECEIPT, "refused", Fate::Lost, Some(false)),
         // With limits, a handler that may have called its provider uses up an attempt.
         (LIMITED, "503 release echoed", UNKNOWN, Some(true)),
+        (LIMITED, "503 release", RELEASE, Some(true)),
         (LIMITED, "429 release echoed", RELEASE, Some(true)),
         (LIMITED, "402 release retry decline", UNKNOWN, Some(true)),
         (LIMITED, "refused marked", Fate::Lost, Some(false)),

@@ -1,10 +1,11 @@
-//! No resend leaves after `within`, however late its first byte is.
+//! No resend leaves after `within`, however late its first byte is, or after `attempts`.
 
 use oncegate_ledger::Gate;
 use tokio::time::sleep;
 
 use super::*;
 use crate::{
+    arbiter::{Disposition, Responses},
     call::{Guarantee, UpstreamError},
     idempotency::section::resend::ResendLimits,
 };
@@ -79,4 +80,25 @@ async fn a_handler_that_says_it_is_busy_uses_up_its_attempts() {
         world.send_to(keyed("k", ""), busy).await;
     }
     assert_eq!(world.calls(), 9);
+}
+
+/// Only under `forward_key: replace` does a decline show that no earlier attempt has paid.
+#[tokio::test(start_paused = true)]
+async fn a_declined_retry_uses_up_an_attempt_unless_the_gateway_has_made_the_key() {
+    for (replaces_key, calls, status) in [(false, 9, 409), (true, 14, 201)] {
+        let mut world = limited(false);
+        world.settings.order.replaces_key = replaces_key;
+        let responses =
+            Responses::default().status(StatusCode::PAYMENT_REQUIRED, Disposition::Release);
+        Arc::make_mut(&mut world.settings.policy).responses = Arc::new(responses);
+        lose(&world).await;
+
+        for _ in 0..12 {
+            let decline = |_| Ok(Response::builder().status(402).body(Full::default()).unwrap());
+            world.send_to(keyed("k", ""), decline).await;
+        }
+        let last = world.send(keyed("k", "")).await;
+
+        assert_eq!((world.calls(), last.status().as_u16()), (calls, status), "{replaces_key}");
+    }
 }
