@@ -2,6 +2,7 @@
 
 mod operations;
 mod resends;
+mod servers;
 
 use tokio::time::{sleep, timeout};
 
