@@ -10,6 +10,7 @@ mod race;
 mod rewrite;
 mod rig;
 mod sending_on;
+mod socket;
 mod streaming;
 mod support;
 mod upgrade;

@@ -117,6 +117,20 @@ async fn the_head_of_a_refusal_drops_the_clients_body() {
     assert_eq!(api.rest().await.0, b"");
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_head_of_a_refusal_stops_a_body_that_is_in_memory() {
+    let mut rig = Rig::in_memory(Kind::Protected, |_| {});
+    let (client, mut api) = rig.send(payment(bytes(LARGE))).await;
+
+    api.write("HTTP/1.1 429 Too Many Requests\r\ncontent-length: 2\r\n\r\nn").await;
+
+    sleep(MOMENT).await;
+    let read = timeout(SECOND, api.0.read_exact(&mut vec![0; LARGE])).await;
+    assert!(read.is_err(), "the API got the body of a request whose key becomes free");
+    api.write("o").await;
+    assert_eq!(within(client).await.unwrap(), (429, "no".into()));
+}
+
 /// It may need the body for its response.
 #[tokio::test(start_paused = true)]
 async fn an_api_that_will_close_gets_the_body_while_its_success_is_incomplete() {
