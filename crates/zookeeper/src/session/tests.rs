@@ -5,11 +5,12 @@ use std::time::Duration;
 use oncegate_core::domain::{BootInstant, Clock, Timestamp};
 use proptest::prelude::*;
 use tokio_util::sync::CancellationToken;
-use zookeeper_client::{MultiWriteResult, Stat};
+use zookeeper_client::{Error, MultiWriteResult, Stat};
 
 use super::{
     lease::{Beats, Terms},
     op::Op,
+    request_error::{RequestError, ServerError},
     standing::Standing,
     witness::{Fence, Witness},
 };
@@ -130,6 +131,21 @@ fn no_lease_begins_that_would_lapse_at_the_measured_delay() {
     assert_eq!(standing.lease_left(at(19_800)), Duration::ZERO);
 }
 
+// A busy session proves its writes sooner, but the lease must also last once only heartbeats are left.
+#[test]
+fn frequent_writes_begin_a_lease_only_if_heartbeats_alone_would_sustain_it() {
+    for (delay, expected) in [(1_900, true), (2_200, false)] {
+        let mut standing = opened(0);
+
+        let gets_a_lease = (11_000..30_000).step_by(100).any(|sent| {
+            write(&mut standing, sent, sent + delay);
+            !standing.lease_left(at(sent + delay)).is_zero()
+        });
+
+        assert_eq!(gets_a_lease, expected, "{delay}");
+    }
+}
+
 #[test]
 fn a_session_is_given_up_a_whole_timeout_after_its_connection_was_lost() {
     let mut standing = opened(0);
@@ -171,10 +187,11 @@ fn in_normal_operation_most_of_the_lease_is_left() {
     assert!(left(&beats, now) + latency >= TERMS.shortest_lease());
 }
 
-#[test]
-fn a_session_ends_if_its_witness_went_back_whatever_the_transaction_id() {
-    const NEXT_EPOCH: i64 = 2 << 32;
-    let stat = |version, mzxid| Stat {
+/// The first transaction id after an election.
+const NEXT_EPOCH: i64 = 2 << 32;
+
+fn stat(version: i32, mzxid: i64) -> Stat {
+    Stat {
         czxid: 1,
         mzxid,
         ctime: 0,
@@ -186,7 +203,15 @@ fn a_session_ends_if_its_witness_went_back_whatever_the_transaction_id() {
         data_length: 0,
         num_children: 0,
         pzxid: 1,
-    };
+    }
+}
+
+fn fence(witness: Witness) -> Fence {
+    Fence::new(witness.into(), Op::Check { path: "/".to_owned() })
+}
+
+#[test]
+fn a_session_ends_if_its_witness_went_back_whatever_the_transaction_id() {
     for (before, after, is_lost) in [
         (7, 8, false),
         (7, 20, false),
@@ -196,12 +221,75 @@ fn a_session_ends_if_its_witness_went_back_whatever_the_transaction_id() {
     ] {
         let witness = Witness::new("/witness".to_owned(), 0);
         witness.record(&stat(before, 100));
-        let fence = Fence::new(witness.into(), Op::Check { path: "/".to_owned() });
+        let fence = fence(witness);
         let written = MultiWriteResult::SetData { stat: stat(after, NEXT_EPOCH) };
         let reply = fence.verify(fence.witness.newest(), 0, Ok(vec![written]), || "zk".to_owned());
         assert_eq!([reply.is_err(), fence.lost.is_cancelled()], [is_lost; 2], "{before}, {after}");
         let sighting = fence.witness.went_back().map(|it| (&*it.server, it.acknowledged, it.found));
         assert_eq!(sighting, is_lost.then_some(("zk", Some(before), Some(after.wrapping_sub(1)))));
+    }
+}
+
+/// Whether a transaction fails and ends its session, although its own reply shows no loss.
+fn stops_payments(witness: Witness) -> bool {
+    let fence = fence(witness);
+    let written = MultiWriteResult::SetData { stat: stat(1, NEXT_EPOCH) };
+    let reply = fence.verify(None, 0, Ok(vec![written]), || "zk".to_owned());
+    reply.is_err() && fence.lost.is_cancelled()
+}
+
+#[test]
+fn a_new_connection_notices_a_restore_however_old_the_backup_is() {
+    // The version has wrapped around since the gateway started.
+    const NEWEST: i32 = i32::MIN + 10;
+    for (found, is_lost) in [
+        (Some(stat(NEWEST, 100)), false),
+        (Some(stat(NEWEST + 1, 101)), false),
+        (Some(stat(NEWEST - 1, 99)), true),
+        // This version is so old that it seems to be a later one.
+        (Some(stat(7, 8)), true),
+        (None, true),
+    ] {
+        let witness = Witness::new("/witness".to_owned(), 0);
+        witness.record(&stat(NEWEST, 100));
+
+        witness.compare(witness.newest().unwrap(), found, "zk");
+
+        assert_eq!(stops_payments(witness), is_lost, "{found:?}");
+    }
+}
+
+#[test]
+fn the_loss_of_the_newest_write_is_noticed_in_whichever_order_two_sessions_got_their_replies() {
+    let (kept, lost) = (stat(7, 100), stat(8, 101));
+    for replies in [[kept, lost], [lost, kept]] {
+        let witness = Witness::new("/witness".to_owned(), 0);
+        for reply in &replies {
+            witness.record(reply);
+        }
+
+        witness.compare(witness.newest().unwrap(), Some(kept), "zk");
+
+        assert!(stops_payments(witness), "{replies:?}");
+    }
+}
+
+#[test]
+fn a_refusal_ends_the_session_only_if_the_history_has_changed_or_the_witness_is_gone() {
+    // The transaction has two operations of its own. The history and the witness follow them.
+    for (index, error, is_lost) in [
+        (1, ServerError::BadVersion, false),
+        (2, ServerError::BadVersion, true),
+        (3, ServerError::NoNode, true),
+        (3, ServerError::Other(Error::QuotaExceeded), false),
+    ] {
+        let fence = fence(Witness::new("/witness".to_owned(), 0));
+        let refusal = RequestError::Refused { index, error: error.clone() };
+
+        let reply = fence.verify(None, 2, Err(refusal), || "zk".to_owned());
+
+        assert_eq!(fence.lost.is_cancelled(), is_lost, "{index}, {error}");
+        assert_eq!(reply.unwrap_err().is_refused_with(&error), !is_lost, "{index}, {error}");
     }
 }
 
