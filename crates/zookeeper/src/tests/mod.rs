@@ -21,6 +21,7 @@ mod queue;
 mod records;
 mod retention;
 pub(crate) mod rig;
+mod sessions;
 mod sweeper;
 mod values;
 mod windows;
