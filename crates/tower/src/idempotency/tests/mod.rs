@@ -8,6 +8,7 @@ mod cookies;
 mod error_pages;
 mod floods;
 mod large_responses;
+mod meanwhile;
 mod memory;
 mod new_key;
 mod pieces;
