@@ -1,5 +1,8 @@
 //! The rules allow the transitions in `docs/internals/protocol.md`, and no others.
 
+mod doubts;
+mod holds;
+
 use std::{collections::BTreeSet, time::Duration};
 
 use super::{
@@ -254,7 +257,7 @@ impl Key {
 
 /// The rows of the table, once for each state that they start from.
 fn documented() -> BTreeSet<[&'static str; 4]> {
-    let page = include_str!("../../../../docs/internals/protocol.md");
+    let page = include_str!("../../../../../docs/internals/protocol.md");
     let lines = page.lines().skip_while(|line| !line.starts_with("| from | to |")).skip(2);
     let rows = lines.take_while(|line| line.starts_with('|')).flat_map(|line| {
         let cells: Vec<_> = line.trim_matches('|').split('|').map(str::trim).collect();
