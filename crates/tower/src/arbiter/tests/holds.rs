@@ -15,6 +15,23 @@ use crate::arbiter::{Arbiter, Limits, StoredLimits};
 #[derive(Debug)]
 struct Holds(fn(&Intent) -> Hold);
 
+/// The intent of the first attempt of a request.
+pub(super) fn first_intent(begin: Begin) -> Intent {
+    Intent {
+        attempt_id: AttemptId::random(),
+        attempt: 1,
+        token: FencingToken::new(1),
+        may_have_run: false,
+        fingerprint: begin.fingerprint,
+        retention: begin.retention,
+        settles_within: begin.settles_within,
+        origin: begin.origin,
+        request: begin.client_request,
+        begun_at: super::START,
+        cause: None,
+    }
+}
+
 // === impl World ===
 
 impl World {
@@ -29,19 +46,7 @@ impl World {
 
 impl Ledger for Holds {
     fn begin(&self, begin: Begin) -> BoxFuture<'_, Result<Begun, LedgerError>> {
-        let intent = Intent {
-            attempt_id: AttemptId::random(),
-            attempt: 1,
-            token: FencingToken::new(1),
-            may_have_run: false,
-            fingerprint: begin.fingerprint,
-            retention: begin.retention,
-            settles_within: begin.settles_within,
-            origin: begin.origin,
-            request: begin.client_request,
-            begun_at: super::START,
-            cause: None,
-        };
+        let intent = first_intent(begin);
         Box::pin(std::future::ready(Ok(Begun::Owner((self.0)(&intent)))))
     }
 
