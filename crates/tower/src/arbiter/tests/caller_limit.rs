@@ -106,6 +106,19 @@ async fn unknown_keys_count_but_freed_ones_do_not() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_unknown_key_counts_once_however_often_it_is_resent() {
+    let mut world = nearly_full();
+    world.policy.takeover = Takeover::UpTo(10);
+    for _ in 0..10 {
+        drop(send(&world, call(&world, "resent"), |_| Execution::Interrupted).await);
+    }
+
+    let new_key = send(&world, call(&world, "new"), declined).await;
+
+    assert_eq!(answer_of(&new_key), 11);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_new_alias_keeps_no_retry_out_and_stays_free_if_its_key_is_refused() {
     let world = nearly_full();
     run_loop(&world, declined).await;

@@ -92,6 +92,46 @@ async fn a_retry_waits_for_the_upstream_no_longer_than_for_another_request() {
     assert_eq!(world.executions(), 1);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_stop_does_not_wait_until_the_api_has_been_asked() {
+    let (world, upstream) = lost(2 * WAIT, Some("7")).await;
+    let started = Instant::now();
+    let stop = async {
+        sleep(WAIT / 2).await;
+        world.arbiter.abort();
+    };
+
+    let (verdict, ()) = tokio::join!(retry(&world, &upstream), stop);
+
+    assert_eq!((refusal_of(&verdict), started.elapsed()), (Refusal::AskingUpstream, WAIT / 2));
+}
+
+/// Always has the same result, and changes no key.
+#[derive(Debug)]
+pub(super) struct Always(pub(super) Inquired);
+
+impl Inquiry for Always {
+    fn inquire(&self, _key: KeyId, _caller: &HeaderMap) -> BoxFuture<'_, Inquired> {
+        Box::pin(std::future::ready(self.0))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retry_is_told_to_come_back_only_if_the_api_can_be_asked_about_its_key() {
+    for (inquired, expected) in [
+        (Inquired::Never, Refusal::OutcomeUnknown),
+        // The key was freed, and another attempt has left it unknown again.
+        (Inquired::Settled, Refusal::AskingUpstream),
+    ] {
+        let (world, _) = lost(WORK, None).await;
+        let call = Call { inquiry: Some(Arc::new(Always(inquired))), ..world.call("k", "a") };
+
+        let verdict = world.arbiter.judge(call, |_| async { answered(2, 201) }).await;
+
+        assert_eq!(refusal_of(&verdict), expected, "{inquired:?}");
+    }
+}
+
 /// Its first attempt began before the route had a probe.
 #[tokio::test(start_paused = true)]
 async fn nobody_asks_about_a_key_that_is_not_stored() {

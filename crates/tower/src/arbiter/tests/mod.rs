@@ -16,6 +16,7 @@ mod limited_resends;
 mod newest;
 mod opening;
 mod quotas;
+mod resend_limits;
 mod scripted;
 mod session;
 mod session_loss;
