@@ -15,6 +15,7 @@ mod leases;
 mod limited_resends;
 mod newest;
 mod opening;
+mod queueing;
 mod quotas;
 mod resend_limits;
 mod scripted;
