@@ -22,6 +22,7 @@ mod scripted;
 mod session;
 mod session_loss;
 mod spellings;
+mod storing;
 mod sweeps;
 mod tampered;
 mod windows;
