@@ -25,6 +25,7 @@ mod spellings;
 mod storing;
 mod sweeps;
 mod tampered;
+mod visible;
 mod windows;
 
 use std::{

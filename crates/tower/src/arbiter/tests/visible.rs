@@ -1,0 +1,144 @@
+//! What an operator can see of a key: whether it runs, under which id, and what has happened to it.
+
+use oncegate_core::{
+    domain::{Annex, Cause},
+    telemetry::{Happened, remembered},
+};
+use oncegate_ledger::{Ledger, Operator, Side};
+use tokio::task::JoinSet;
+
+use super::{session::Standing, *};
+use crate::arbiter::{Granted, KeyedCall, PreviousCall};
+
+fn call(world: &World, key: &str) -> KeyedCall {
+    world.call(key, "a").into()
+}
+
+/// Sends a request that takes `WAIT / 2` in the API.
+async fn send(world: &World, call: &Arc<KeyedCall>, ends: Execution<u32>) {
+    let execute = |granted: Granted| async move {
+        if !matches!(ends, Execution::NotSent) {
+            granted.attempt.gate.open().unwrap();
+        }
+        sleep(WAIT / 2).await;
+        ends
+    };
+    drop(world.arbiter.judge_or_return(call, execute).await);
+}
+
+/// The id that the response names, by which an operator looks the key up.
+fn named_id(call: &KeyedCall) -> KeyId {
+    call.used_other().unwrap_or(call).key
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_keys_in_flight_are_listed_with_the_longest_running_first() {
+    let world = World::new();
+    let (mut requests, mut keys) = (JoinSet::new(), Vec::new());
+    for number in 0..10 {
+        let (world, call) = (world.clone(), Arc::new(call(&world, &format!("key-{number}"))));
+        keys.push(call.key);
+        requests.spawn(async move { send(&world, &call, answered(number, 201)).await });
+        sleep(WAIT / 100).await;
+    }
+
+    assert_eq!(world.arbiter.executing(), keys);
+    requests.join_all().await;
+    assert_eq!(world.arbiter.executing(), []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_under_its_previous_id_is_listed_and_named_by_that_id() {
+    let world = World::new().with_begin(|ledger, ids| {
+        Box::pin(async move { Ok((Side::Previous, ledger.begin(ids.previous.unwrap()).await?)) })
+    });
+    let [first, duplicate] = [(); 2].map(|()| {
+        let previous = Some(PreviousCall::new(call(&world, "previous")));
+        Arc::new(KeyedCall { previous, ..call(&world, "k") })
+    });
+    let listing = async {
+        sleep(WAIT / 4).await;
+        world.arbiter.executing()
+    };
+
+    let ((), (), listed) = tokio::join!(
+        send(&world, &first, answered(1, 201)),
+        send(&world, &duplicate, answered(2, 201)),
+        listing,
+    );
+
+    let stored = call(&world, "previous").key;
+    assert_eq!(listed, [stored]);
+    assert_eq!([named_id(&first), named_id(&duplicate)], [stored; 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn duplicates_that_are_refused_because_of_another_spelling_name_its_id() {
+    let world = World::new();
+    let plain = Arc::new(call(&world, "k"));
+    send(&world, &plain, answered(1, 201)).await;
+    let [first, duplicate] = [(); 2].map(|()| {
+        let mut spelled = KeyedCall::from(world.call("spelled", "b"));
+        spelled.set_alias(world.call("k", "b").into());
+        Arc::new(spelled)
+    });
+
+    tokio::join!(
+        send(&world, &first, answered(2, 201)),
+        send(&world, &duplicate, answered(3, 201)),
+    );
+
+    assert_eq!([named_id(&first), named_id(&duplicate)], [plain.key; 2]);
+}
+
+/// A path can contain personal data.
+#[tokio::test(start_paused = true)]
+async fn the_path_of_a_request_without_a_stored_key_is_stored_only_if_its_route_keeps_names() {
+    for keeps_name in [false, true] {
+        let world = World::new();
+        let annex = Annex { keeps_name, is_client_key: true, ..Annex::default() };
+        let lost = Arc::new(KeyedCall { annex: Some(Arc::new(annex)), ..call(&world, "k") });
+
+        send(&world, &lost, Execution::Interrupted).await;
+
+        let entry = world.ledger.show(lost.key).await.unwrap().unwrap();
+        let expected = keeps_name.then(|| ("POST".into(), "/v1/charges".into()));
+        assert_eq!(entry.request.unwrap().target(), expected);
+    }
+}
+
+/// An operator who reads that nothing was executed may release a key whose payment has run.
+#[tokio::test(start_paused = true)]
+async fn the_history_of_a_key_says_what_each_attempt_has_done() {
+    let mut world = World::new().with_session(&[(100, Standing::Lost), (110, Standing::Leased)]);
+    world.policy.takeover = Takeover::UpTo(4);
+    let request = Arc::new(call(&world, "with-a-history"));
+    let started = Instant::now();
+
+    send(&world, &request, Execution::NotSent).await;
+    send(&world, &request, Execution::TimedOut).await;
+    send(&world, &request, Execution::NotSent).await;
+    tokio::time::sleep_until(started + Duration::from_secs(98)).await;
+    send(&world, &request, answered(1, 201)).await;
+    sleep(2 * WAIT).await;
+    send(&world, &request, answered(2, 201)).await;
+
+    let events = remembered(&request.key).events;
+    let history: Vec<_> = events.into_iter().map(|it| (it.attempt.unwrap(), it.what)).collect();
+    let expected = [
+        (1, Happened::Begun),
+        (1, Happened::Freed),
+        (1, Happened::Begun),
+        (1, Happened::Sent),
+        (1, Happened::Unknown(Cause::TimedOut)),
+        (2, Happened::Begun),
+        (3, Happened::Begun),
+        (3, Happened::Sent),
+        (3, Happened::Unknown(Cause::SessionLost)),
+        (3, Happened::SessionLost),
+        (4, Happened::Begun),
+        (4, Happened::Sent),
+        (4, Happened::Answered(StatusCode::CREATED)),
+    ];
+    assert_eq!(history, expected);
+}
