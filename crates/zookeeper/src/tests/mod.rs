@@ -19,6 +19,7 @@ mod moved;
 mod outages;
 mod queue;
 mod records;
+mod recovery;
 mod retention;
 pub(crate) mod rig;
 mod sessions;

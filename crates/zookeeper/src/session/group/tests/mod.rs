@@ -2,6 +2,7 @@
 
 mod leases;
 mod sizes;
+mod unsent;
 
 use std::{
     collections::HashSet,

@@ -1,0 +1,181 @@
+//! An attempt whose lock is gone finds out what has become of its key, and changes nothing that isn't its own.
+
+use oncegate_core::domain::{Cause, FencingToken};
+use oncegate_ledger::{
+    EndError, Ended,
+    suite::requests::{answer, begin, completed, executing, owner, request, takeover},
+};
+use tokio::time::{sleep, timeout};
+
+use super::{ACCIDENTS, BUSY, Gateways, MOMENT, SOON, soon};
+use crate::{
+    memory::traps::{Mishap, Trap, Verb},
+    tests::rig::paths,
+};
+
+/// What happens to a key while its first attempt has no lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Meanwhile {
+    Resolved,
+    /// An operator releases it, and the retry is sent, but loses its lock, too.
+    ReleasedAndSent,
+    ResentAndAbandoned,
+    ResentAndCompleted,
+}
+
+// === impl Meanwhile ===
+
+impl Meanwhile {
+    const ALL: [Self; 4] =
+        [Self::Resolved, Self::ReleasedAndSent, Self::ResentAndAbandoned, Self::ResentAndCompleted];
+
+    async fn happen(self, gateways: &Gateways, key: u8, token: FencingToken) {
+        let Gateways { second, operator, .. } = gateways;
+        match self {
+            Self::Resolved => {
+                operator.resolve(request(key).key, token, answer("by hand")).await.unwrap();
+            }
+            Self::ReleasedAndSent => {
+                operator.release(request(key).key, token).await.unwrap();
+                gateways.delete_lock(&executing(second, request(key)).await).await;
+            }
+            Self::ResentAndAbandoned => {
+                executing(second, takeover(key, 2)).await.abandon(Cause::TimedOut).await.unwrap();
+            }
+            Self::ResentAndCompleted => {
+                executing(second, takeover(key, 2)).await.commit(answer("resent")).await.unwrap();
+            }
+        }
+    }
+}
+
+/// Loses the reply to the transaction that ends the attempt of `key`.
+fn lose_reply_to_end(gateways: &Gateways, key: u8) -> Trap {
+    let record = paths(key).record;
+    gateways.servers.trap(0, Mishap::LoseReply, move |request| {
+        request.has(Verb::Set, &record) || request.has(Verb::Delete, &record)
+    })
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_end_changes_nothing_that_an_operator_or_another_attempt_has_stored() {
+    for has_session_survived in [true, false] {
+        for meanwhile in Meanwhile::ALL {
+            let case = format!("{meanwhile:?}, session has survived: {has_session_survived}");
+            let gateways = Gateways::start().await;
+            let answered = executing(&gateways.first, request(1)).await;
+            let unanswered = executing(&gateways.first, request(2)).await;
+            let unsent = owner(begin(&gateways.first, request(3)).await);
+            if has_session_survived {
+                for hold in [&answered, &unanswered, &unsent] {
+                    gateways.delete_lock(hold).await;
+                }
+            } else {
+                gateways.expire(&answered).await;
+            }
+            tokio::join!(
+                meanwhile.happen(&gateways, 1, answered.token()),
+                meanwhile.happen(&gateways, 2, unanswered.token()),
+                meanwhile.happen(&gateways, 3, unsent.token()),
+            );
+            let show_all =
+                async || [gateways.show(1).await, gateways.show(2).await, gateways.show(3).await];
+            let before = show_all().await;
+
+            let committed = answered.commit(answer("late")).await;
+            let abandoned = unanswered.abandon(Cause::SessionLost).await;
+            drop(unsent.release().await);
+            sleep(MOMENT).await;
+
+            assert_eq!(show_all().await, before, "{case}");
+            if meanwhile == Meanwhile::Resolved {
+                let Ok(Ended::Decided(record)) = committed else { panic!("{case}: {committed:?}") };
+                assert_eq!(record.response, answer("by hand"), "{case}");
+            } else {
+                assert_eq!(committed.err(), Some(EndError::LockLost), "{case}");
+                assert_eq!(abandoned.err(), Some(EndError::LockLost), "{case}");
+            }
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_end_waits_for_an_operator_who_has_the_lock() {
+    for is_sent in [true, false] {
+        let gateways = Gateways::start().await;
+        let hold = owner(begin(&gateways.first, request(1)).await);
+        gateways.expire(&hold).await;
+        let decision = gateways
+            .servers
+            .trap(1, Mishap::HoldRequest, |request| request.has(Verb::Set, "/record"));
+        let resolving = gateways.operator.resolve(request(1).key, hold.token(), answer("by hand"));
+        let late_end = async {
+            decision.sprung().await;
+            let end = if is_sent {
+                tokio::spawn(hold.commit(answer("late")))
+            } else {
+                tokio::spawn(hold.release())
+            };
+            sleep(MOMENT).await;
+            drop(decision);
+            drop(end.await.unwrap());
+        };
+
+        let both = timeout(3 * SOON, async { tokio::join!(resolving, late_end) });
+        let (resolved, ()) = both.await.expect("the operator writes the record");
+
+        resolved.unwrap();
+        let replay = completed(begin(&gateways.second, request(1)).await);
+        assert_eq!(replay.response, answer("by hand"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_gets_its_response_although_the_reply_to_its_commit_and_the_next_read_fail() {
+    let gateways = Gateways::start().await;
+    for (key, accident) in (1..).zip(ACCIDENTS) {
+        let hold = executing(&gateways.first, request(key)).await;
+        let (_commit, record) = (lose_reply_to_end(&gateways, key), paths(key).record);
+        let read = gateways
+            .servers
+            .trap(0, accident.mishap.clone(), move |request| request.has(Verb::Get, &record));
+
+        let ended = gateways.suffer(&accident, &read, hold.commit(answer("paid"))).await;
+
+        assert_eq!(read.caught(), 1);
+        let Ok(Ended::Completed(record)) = ended else { panic!("{accident:?}: {ended:?}") };
+        assert_eq!(record.response, answer("paid"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_end_without_a_response_counts_as_stored_although_its_reply_is_lost() {
+    let gateways = Gateways::start().await;
+    let sent = executing(&gateways.first, request(1)).await;
+    let unsent = owner(begin(&gateways.first, request(2)).await);
+    let traps = [1, 2].map(|key| lose_reply_to_end(&gateways, key));
+
+    let abandoned = sent.abandon(Cause::TimedOut).await;
+    let released = unsent.release().await;
+
+    assert_eq!(traps.map(|trap| trap.caught()), [1, 1]);
+    assert!(matches!(abandoned, Ok(Ended::Unknown)), "{abandoned:?}");
+    assert!(matches!(released, Ok(Ended::Released)), "{released:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_release_whose_reply_is_lost_counts_as_stored_although_a_retry_has_the_key_by_now() {
+    let gateways = Gateways::start().await;
+    let hold = owner(begin(&gateways.first, request(1)).await);
+    let _release = lose_reply_to_end(&gateways, 1);
+    let read = gateways.servers.trap_each(0, BUSY, |request| request.has(Verb::Get, "/record"));
+    let releasing = tokio::spawn(hold.release());
+    soon(read.sprung()).await;
+    let retry = executing(&gateways.second, request(1)).await;
+
+    drop(read);
+    let released = soon(releasing).await.unwrap();
+
+    assert!(matches!(released, Ok(Ended::Released)), "{released:?}");
+    retry.commit(answer("paid")).await.unwrap();
+}
