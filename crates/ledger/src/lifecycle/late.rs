@@ -311,4 +311,52 @@ mod tests {
         assert_eq!(arrivals.ticks.len(), MAX_TICKS);
         assert!(at(10_000).since(arrivals.ticks[0].at) > REMEMBERED);
     }
+
+    #[test]
+    fn a_write_is_late_after_a_twentieth_of_its_retention_or_after_ten_seconds() {
+        for (retention, limit) in [(60, 3), (86_400, 10)] {
+            let term = Term::new(at(100), Duration::from_secs(retention));
+            assert!(!term.is_late(at(100 + limit)), "{retention}");
+            assert!(term.is_late(at(101 + limit)), "{retention}");
+        }
+    }
+
+    #[test]
+    fn a_value_that_appears_within_two_seconds_is_not_late() {
+        let seen = [(10, 100), (20, 110)];
+        assert_eq!(expiry(&seen, 20, 108), None);
+        assert_eq!(expiry(&seen, 20, 107), Some(140));
+    }
+
+    #[test]
+    fn a_start_prolongs_no_retention_of_more_than_an_hour() {
+        let expiry = |seconds| {
+            let term = Term::new(at(100), Duration::from_secs(seconds));
+            Arrivals::joining().late_expiry(term, 1, at(200))
+        };
+        assert_eq!(expiry(3600), Some(at(3800)));
+        assert_eq!(expiry(3601), None);
+    }
+
+    #[test]
+    fn a_late_value_is_recognized_although_its_version_was_seen_before_a_restore() {
+        let before = (10..100).map(|version| (version, version));
+        let seen: Vec<_> = before.chain([(20, 200), (30, 240)]).collect();
+        assert_eq!(expiry(&seen, 30, 200), Some(270));
+    }
+
+    #[test]
+    fn a_late_value_is_remembered_however_many_writes_follow_within_its_window() {
+        let mut arrivals = Arrivals::default();
+        arrivals.observe(1, at(0));
+        arrivals.observe(2, at(100));
+
+        for version in 3..20_000 {
+            arrivals.observe(version, at(100).after(Duration::from_millis(version)));
+        }
+
+        let term = Term::new(at(0), Duration::from_secs(30));
+        assert_eq!(arrivals.late_expiry(term, 2, at(120)), Some(at(130)));
+        assert!(arrivals.ticks.len() <= MAX_TICKS);
+    }
 }
