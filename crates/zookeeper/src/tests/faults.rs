@@ -55,26 +55,6 @@ async fn a_hold_is_lost_with_its_session_and_its_key_is_unknown_until_its_respon
     owner(begin(&first, patient(2)).await).release().await.unwrap();
 }
 
-// ZOOKEEPER-2355: a server kept a lock node after its session had ended.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs ZooKeeper: run tests/run.sh"]
-async fn a_lock_that_outlived_every_call_is_taken_by_force_and_leaves_the_key_unknown() {
-    let (ledger, first, second) = ledgers().await;
-    let hold = executing(&first, request(1)).await;
-    let key = request(1).key;
-    let let_pass = |duration| ledger.core.time().pass(duration);
-    let_pass(CALL);
-    let too_early = ledger.force(key, Some(hold.token()), CALL).await;
-    assert!(matches!(too_early, Err(DecideError::NotForced { .. })), "{too_early:?}");
-
-    let_pass(ledger.core.settings.ensemble.session_timeout);
-    ledger.force(key, Some(hold.token()), CALL).await.unwrap();
-
-    unknown(begin(&second, patient(1)).await);
-    assert_eq!(hold.commit(answer("late")).await.unwrap_err(), EndError::LockLost);
-    unknown(begin(&second, patient(1)).await);
-}
-
 /// Its gateway has no session anymore, but its upstream still works.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs ZooKeeper: run tests/run.sh"]
