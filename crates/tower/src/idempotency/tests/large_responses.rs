@@ -1,4 +1,4 @@
-//! A response that is too large to store waits for the end of its request, and no longer.
+//! A response that is too large to store passes unstored. It waits for the end of its request, and no longer.
 
 use parking_lot::Mutex;
 
@@ -74,4 +74,21 @@ async fn a_response_whose_request_has_left_needs_no_more_memory_than_was_reserve
 
     assert_eq!(response.status(), StatusCode::CREATED);
     assert_eq!(response.into_body().collect().await.unwrap().to_bytes().len(), LARGE);
+}
+
+/// The body of a 422 is read whole, because it may say that an earlier copy of the request still runs.
+#[tokio::test(start_paused = true)]
+async fn a_body_that_is_read_for_its_meaning_is_not_stored_beyond_max_stored_body() {
+    const BODY: &str = r#"{"error":"amount"}"#;
+    for (missing, retry_status) in [(0, 422), (1, 409)] {
+        let mut world = World::new();
+        world.settings.max_stored_body = BODY.len() as u64 - missing;
+        let refuse = |_| Ok(Response::builder().status(422).body(Full::from(BODY)).unwrap());
+
+        let (first, body) = read(world.send_to(keyed("k", ""), refuse).await).await;
+        let retry = world.send(keyed("k", "")).await;
+
+        assert_eq!((first.status.as_u16(), &*body), (422, BODY.as_bytes()));
+        assert_eq!((retry.status().as_u16(), world.calls()), (retry_status, 1));
+    }
 }

@@ -103,6 +103,13 @@ fn with_receipts() -> World {
     world
 }
 
+fn within(limit: Duration) -> World {
+    let mut world = with_receipts();
+    world.settings.resend_limits =
+        Some(ResendLimits { within: Some(limit), attempts: 9, destination: "api".into() });
+    world
+}
+
 /// Makes the route trust its receipts, whatever the API has done so far.
 fn reload(world: &mut World) {
     world.settings.receipts = Some(Guarantee::new("charges", "receipts"));
@@ -156,15 +163,22 @@ async fn a_service_that_is_not_the_proxy_gets_no_resend() {
 
 #[tokio::test(start_paused = true)]
 async fn a_resend_leaves_only_if_it_has_connected_before_the_end_of_within() {
-    for (within, status, calls) in [(2 * SLOW_CONNECT, 201, 2), (SLOW_CONNECT / 2, 502, 1)] {
-        let mut world = with_receipts();
-        world.settings.resend_limits =
-            Some(ResendLimits { within: Some(within), attempts: 9, destination: "api".into() });
+    for (limit, status, calls) in [(2 * SLOW_CONNECT, 201, 2), (SLOW_CONNECT / 2, 502, 1)] {
+        let world = within(limit);
 
         let response = pay(&world, "k", &[Call::Breaks, Call::ConnectsSlowly]).await;
 
-        assert_eq!((response.status().as_u16(), world.calls()), (status, calls), "{within:?}");
+        assert_eq!((response.status().as_u16(), world.calls()), (status, calls), "{limit:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn within_does_not_limit_the_first_send_of_a_payment() {
+    let world = within(SLOW_CONNECT / 2);
+
+    let response = pay(&world, "k", &[Call::ConnectsSlowly]).await;
+
+    assert_eq!((response.status(), world.calls()), (StatusCode::CREATED, 1));
 }
 
 #[tokio::test(start_paused = true)]
