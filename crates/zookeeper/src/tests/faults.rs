@@ -13,15 +13,7 @@ use oncegate_ledger::{
 use tokio::time::timeout;
 
 use super::harness::{new_root, open, poll_interval};
-use crate::{
-    ZooKeeper,
-    attempt::{
-        lock::{self, Search},
-        reconcile::reconcile,
-    },
-    paths,
-    session::Session,
-};
+use crate::{ZooKeeper, attempt::reconcile::reconcile, paths, session::Session};
 
 /// Longer than a session.
 const SOON: Duration = Duration::from_secs(20);
@@ -168,38 +160,6 @@ async fn a_waiter_fails_when_its_session_is_lost() {
     let begun = timeout(SOON, waiter).await.expect("the waiter returns").unwrap();
     assert!(matches!(begun, Err(LedgerError::SessionLost)), "{begun:?}");
     hold.commit(answer("receipt")).await.unwrap();
-}
-
-// CURATOR-498: a client found its own node of a session that was about to end.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs ZooKeeper: run tests/run.sh"]
-async fn a_lock_node_of_another_session_is_not_found_as_our_own() {
-    let (ledger, _first, second) = ledgers().await;
-    let former = owner(begin(&second, request(1)).await);
-    let place = former.place().expect("a lock of an ensemble has a place");
-    let (key, _) = place.path.rsplit_once('/').expect("a path");
-    let session = session_of(&ledger, 1);
-    let guard = session.register(AttemptId::random());
-    let paths = ledger.core.layout.key(&request(1).key);
-    assert_eq!(paths.node, key);
-    let third = open(ledger.core.layout.root()).await;
-    let other = session_of(&third, 1);
-    let prefix = paths.lock_prefix(guard.attempt());
-    let mode = zookeeper_client::CreateMode::EphemeralSequential;
-    other.client.create(&prefix, b"", mode).await.unwrap();
-
-    assert_eq!(lock::find(&guard, &paths).await, Search::Absent);
-    // A node of the attempt's own session is found.
-    let (own, _) = session.client.create(&prefix, b"", mode).await.unwrap();
-    drop(other.client.close());
-    let own = Search::Found(own);
-    let found = async {
-        while lock::find(&guard, &paths).await != own {
-            poll_interval().await;
-        }
-    };
-    timeout(SOON, found).await.expect("the node of the own session is found");
-    former.release().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -28,4 +28,5 @@ pub(crate) mod rig;
 mod sessions;
 mod sweeper;
 mod values;
+mod waiters;
 mod windows;

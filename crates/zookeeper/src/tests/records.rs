@@ -2,18 +2,15 @@
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_core::domain::{AttemptId, KeyId, StoredBody, StoredResponse};
+use oncegate_core::domain::{KeyId, StoredBody, StoredResponse};
 use oncegate_ledger::{
     Begin, Begun, Ended, Ledger, LedgerError, Operator, Query, Watch, WatchedRequest,
-    suite::requests::{
-        COMPLETED, answer, begin, completed, executing, other, owner, patient, request,
-    },
+    suite::requests::{COMPLETED, answer, begin, completed, executing, other, owner, request},
 };
 
-use super::harness::{new_root, open, poll_interval, settings, with_records};
+use super::harness::{new_root, open, settings, with_records};
 use crate::{
     OpenError, RecordsError, Settings, ZooKeeper, accept_loss,
-    attempt::lock::Lock,
     record_store::{Pace, memory::Memory},
     records::{Records, moved::MovedNode, mover::Mover},
     session::Session,
@@ -131,33 +128,6 @@ async fn a_request_that_was_paused_while_its_answer_left_gets_the_answer() {
     assert!(!other.has_record(1).await);
     drop(release);
     completed(retry.await.unwrap());
-}
-
-/// The answer leaves while a request waits in the queue, so the request finds nothing in ZooKeeper.
-/// The servers that it asks first lag behind.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs ZooKeeper: run tests/run.sh"]
-async fn a_waiter_whose_answer_left_gets_the_answer() {
-    let store = Arc::new(Memory::new());
-    let mut gateway = start(with_records(&new_root(), &store, BY_HAND)).await;
-    let hold = executing(&gateway.any, request(1)).await;
-    let (session, paths) = (gateway.session(), gateway.ledger.core.layout.key(&request(1).key));
-    let before = Lock::enqueue(&session, &paths, AttemptId::random(), b"test").await.unwrap();
-    let ledger = Arc::clone(&gateway.any);
-    let waiter = tokio::spawn(async move { begin(&ledger, patient(1)).await });
-    while session.client.children(&paths.node).await.unwrap().unwrap().len() < 4 {
-        poll_interval().await;
-    }
-
-    hold.commit(answer("receipt")).await.unwrap();
-    gateway.round().await;
-    assert!(!gateway.has_record(1).await);
-    store.show(0);
-    let looks = store.looks();
-    before.leave(&gateway.ledger.core).await;
-    store.answered(looks + 2).await;
-    store.show(usize::MAX);
-    completed(waiter.await.unwrap());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
