@@ -277,7 +277,10 @@ impl BeginRequest<'_> {
                     );
                     return if is_ours { Next::Own(opening, node.stat) } else { Next::Retry };
                 }
-                Ok(None) | Err(RequestError::Refused { .. }) => return Next::Retry,
+                Ok(None) => return Next::Retry,
+                Err(error) if error.is_final() => return Next::Retry,
+                // The intent may be ours. After `Retry`, the request would take it for that of another
+                // attempt, and leave the key unknown. So a read that is only throttled is repeated, too.
                 Err(_) => sleep(jitter(MAX_PAUSE)).await,
             }
         }

@@ -1,5 +1,6 @@
 //! Requests that wait in the queue for a key's lock, on servers in memory.
 
+mod failures;
 mod leaving;
 mod observed;
 mod old_ids;
