@@ -124,11 +124,13 @@ fn no_lease_begins_that_would_lapse_at_the_measured_delay() {
     assert_eq!(first_lease(|number| if number % 3 == 0 { 2_900 } else { 1_500 }), None);
 
     // The process froze, so the writes that would renew the lease are missing.
-    let mut standing = opened(0);
-    for sent in [11_000, 12_500, 19_000] {
-        write(&mut standing, sent, sent + 800);
+    for (woken, is_in_time) in [(17_800, true), (18_000, false), (19_000, false)] {
+        let mut standing = opened(0);
+        for sent in [11_000, 12_500, woken] {
+            write(&mut standing, sent, sent + 800);
+        }
+        assert_eq!(!standing.lease_left(at(woken + 800)).is_zero(), is_in_time, "{woken}");
     }
-    assert_eq!(standing.lease_left(at(19_800)), Duration::ZERO);
 }
 
 // A busy session proves its writes sooner, but the lease must also last once only heartbeats are left.

@@ -1,9 +1,9 @@
 //! The end of a session or of a lock costs no more than it must.
 
-use std::{pin::pin, sync::Arc};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use oncegate_ledger::{
-    Begin, Begun, Ended, Ledger, Takeover,
+    Begin, Begun, Ended, Hold, Ledger, Takeover,
     suite::requests::{answer, begin, completed, executing, owner, patient, request, unknown},
 };
 use tokio::time::{sleep, timeout};
@@ -13,12 +13,18 @@ use super::{
     rig_with, settings, within,
 };
 use crate::{
+    Settings, accept_ledger_loss,
+    attempt::reconcile::reconcile,
     memory::{
         Fault,
         traps::{Mishap, Verb},
     },
     paths::Layout,
-    tests::rig::{ROOT, Rig, paths},
+    record_store::memory::Memory,
+    tests::{
+        harness::AT_ONCE,
+        rig::{ROOT, Rig, open, paths},
+    },
 };
 
 /// What a gateway has just gone through. Other gateways may have gone through worse.
@@ -151,6 +157,51 @@ async fn a_lock_that_its_own_commit_has_deleted_does_not_cost_the_client_its_res
     let ((), ended) = timeout(TIMEOUT, both).await.unwrap();
 
     assert!(matches!(ended, Ok(Ended::Completed(_))), "{ended:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_payment_that_gets_its_lock_during_the_search_for_vanished_ones_is_not_aborted() {
+    let rig = rig_with(TICK);
+    let zookeeper = open(settings(&rig, 0)).await;
+    let (core, ledger) = (&zookeeper.core, Arc::clone(&zookeeper) as Arc<dyn Ledger>);
+    let session = core.sessions.any().unwrap();
+    let mut first = pin!(executing(&ledger, request(1)));
+    let mut second = pin!(executing(&ledger, request(2)));
+    let mut search = pin!(reconcile(core, &session));
+    let record = paths(1).record;
+    let held = rig.servers.trap(0, Mishap::HoldReply, move |it| it.has(Verb::Create, &record));
+    // Both keys are read. Then the second transaction waits for the reply to the first, so the search
+    // overtakes it.
+    timeout(Duration::ZERO, &mut second).await.unwrap_err();
+    timeout(STEP, &mut first).await.unwrap_err();
+    timeout(STEP, &mut second).await.unwrap_err();
+    timeout(STEP, &mut search).await.unwrap_err();
+
+    drop(held);
+    let holds = timeout(TIMEOUT, async { [first.await, second.await] }).await.unwrap();
+    timeout(TIMEOUT, search).await.unwrap().unwrap();
+
+    assert!(holds.iter().all(Hold::may_go_on));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_with_a_record_store_takes_keys_again_once_a_wiped_ledger_is_accepted() {
+    let rig = rig_with(TICK);
+    let empty = rig.servers.backup();
+    let records = Some((Arc::new(Memory::new()) as _, AT_ONCE));
+    let settings = Settings { records, ..settings(&rig, 0) };
+    let (ledger, _) = gateway(settings.clone()).await;
+    executing(&ledger, request(1)).await.commit(answer("paid")).await.unwrap();
+    sleep(SECOND).await;
+    rig.servers.restore(empty);
+    sleep(TIMEOUT).await;
+    ledger.begin(request(2)).await.unwrap_err();
+
+    accept_ledger_loss(&settings, "the disks are gone").await.unwrap();
+
+    assert!(within(TIMEOUT, || ledger.health().is_ok()).await, "no session");
+    owner(begin(&ledger, request(2)).await);
+    assert_eq!(completed(begin(&ledger, request(1)).await).response, answer("paid"));
 }
 
 /// After a lost reply, a request relies on this to know that its write is no longer on its way.
