@@ -96,6 +96,26 @@ async fn a_request_in_the_queue_counts_as_a_waiter_and_not_as_a_slow_ledger() {
     assert!(value(&recorder, SECONDS, "\"begin\"").unwrap() < WORK.as_secs_f64());
 }
 
+/// `oncegate try` lets the API respond only once its duplicate waits.
+#[tokio::test(start_paused = true)]
+async fn a_request_that_runs_has_waiters_only_after_a_duplicate_has_come() {
+    let world = World::new();
+    let key = world.call("k", "a").key;
+    let waiters_after = async |time| {
+        sleep(time).await;
+        (world.arbiter.has_waiters(), world.arbiter.waiters(&key))
+    };
+    let duplicate = async {
+        sleep(WORK / 2).await;
+        world.request("a").await
+    };
+
+    let (_, _, before, after) =
+        tokio::join!(world.request("a"), duplicate, waiters_after(STEP), waiters_after(WORK));
+
+    assert_eq!((before, after), ((false, 0), (true, 1)));
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_duplicate_whose_client_has_left_makes_room_for_the_next_one() {
     let world = World::with_waiters(1);
