@@ -184,6 +184,35 @@ async fn a_record_that_was_changed_by_hand_is_not_overwritten_and_loses_its_lock
     unknown(begin(&ledger, request(1)).await);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_key_whose_response_cannot_be_stored_is_listed_as_unknown() {
+    for loses_session in [false, true] {
+        let (rig, zookeeper, ledger) = start().await;
+        let hold = executing(&ledger, request(1)).await;
+        // Taking the lock again also writes the record, but deletes no lock.
+        let refusal = rig.servers.trap_each(0, Mishap::Refuse(Error::Throttled), |operations| {
+            is_end(operations) && operations.has(Verb::Delete, "-lock-")
+        });
+        let change_by_hand = async {
+            if loses_session {
+                rig.servers.expire(0);
+            }
+            // The search that follows a lost session finds the key in progress.
+            sleep(Duration::from_secs(15)).await;
+            let session = zookeeper.core.sessions.any().unwrap();
+            let (data, stat) = rig.servers.node(&paths(1).record).unwrap();
+            session.client.replace(&paths(1).record, &data, stat.version).await.unwrap();
+            drop(refusal);
+        };
+
+        let (ended, ()) = join!(biased; soon(hold.commit(answer("paid"))), change_by_hand);
+        sleep(Duration::from_secs(3)).await;
+
+        ended.unwrap_err();
+        assert_eq!(zookeeper.unsettled().await.unwrap(), [request(1).key], "{loses_session}");
+    }
+}
+
 // ZOOKEEPER-2355: a server kept a lock node after its session had ended.
 #[tokio::test(start_paused = true)]
 async fn a_lock_that_outlived_every_call_is_taken_by_force_and_leaves_the_key_unknown() {

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use oncegate_ledger::{
-    Begin, Effect, EndError, Ended, Hold, Ledger,
+    Begin, Effect, EndError, Ended, Hold, Ledger, Operator,
     suite::requests::{answer, begin, completed, executing, owner, patient, request},
 };
 use tokio::{
@@ -33,7 +33,8 @@ async fn settling(ledger: &Arc<dyn Ledger>, key: u8, call: Duration) -> Hold {
 #[tokio::test(start_paused = true)]
 async fn a_release_whose_reply_is_lost_with_the_session_may_have_been_stored() {
     let rig = Rig::start();
-    let ledger = rig.gateway(0).await;
+    let zookeeper = open(rig.settings(0)).await;
+    let ledger: Arc<dyn Ledger> = Arc::clone(&zookeeper) as _;
     let hold = owner(begin(&ledger, request(1)).await);
     let loss = rig.servers.trap(0, Mishap::LoseReply, is_end);
     let expiry = async {
@@ -44,6 +45,8 @@ async fn a_release_whose_reply_is_lost_with_the_session_may_have_been_stored() {
     let (ended, ()) = join!(biased; soon(hold.release()), expiry);
 
     assert_eq!(ended.unwrap_err().effect(), Effect::Possible);
+    sleep(4 * TICK).await;
+    assert_eq!(zookeeper.unsettled().await.unwrap(), []);
     assert_eq!(owner(begin(&ledger, patient(1)).await).attempt(), 1);
 }
 
@@ -101,7 +104,8 @@ async fn a_release_without_a_reply_reports_a_lost_lock_only_if_it_began_without_
 async fn only_a_response_or_an_attempt_that_pauses_keeps_its_caller_waiting_without_a_lease() {
     let rig = Rig::start();
     let ledger = rig.gateway(0).await;
-    let aborting = settling(&ledger, 1, Duration::from_mins(1)).await;
+    let mut aborting = settling(&ledger, 1, Duration::from_mins(1)).await;
+    aborting.set_pausing(false);
     let mut pausing = settling(&ledger, 2, Duration::from_mins(1)).await;
     pausing.set_pausing(true);
     let paid = executing(&ledger, request(3)).await;
@@ -160,6 +164,19 @@ async fn a_response_is_stored_although_its_session_has_closed_just_before() {
     soon(hold.commit(answer("paid"))).await.unwrap();
 
     assert_eq!(completed(begin(&ledger, request(1)).await).response, answer("paid"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_attempt_stops_waiting_for_a_new_lock_when_its_gateway_stops() {
+    let rig = Rig::start();
+    let ledger = rig.gateway(0).await;
+    let hold = executing(&ledger, request(1)).await;
+    rig.servers.cause(CUT_OFF);
+    soon(hold.lost()).await;
+
+    let (reacquired, ()) = join!(biased; soon(hold.reacquire()), ledger.close());
+
+    assert_eq!(reacquired.unwrap_err(), EndError::LockLost);
 }
 
 /// Other gateways take the call for ended after the time in its intent, and their clocks may be ahead.
