@@ -54,10 +54,10 @@ fn read(lines: usize, body: usize) -> Record {
     record
 }
 
-/// Fills a cache and returns the bytes that this allocated.
-fn fill(bound: u64, record: impl Fn() -> Record) -> u64 {
-    // Three times as much as fits, so that it has dropped records of every age.
-    let count = 3 * bound / record().memory() as u64;
+/// Inserts `times` as much as fits into a cache, so that it has dropped records of every age. Returns the bytes
+/// that this allocated.
+fn fill(bound: u64, times: u64, record: impl Fn() -> Record) -> u64 {
+    let count = times * bound / record().memory() as u64;
     let mut filled = None;
     let measured = allocation_counter::measure(|| {
         let cache = ReplayCache::new(bound, Clock::system());
@@ -77,8 +77,8 @@ fn a_full_cache_uses_its_whole_limit_and_not_more() {
     const BOUND: u64 = 4 << 20;
     for (lines, body) in [(0, 0), (2, 50), (10, 300), (40, 0), (5, 2_000), (5, 60_000)] {
         for (origin, taken) in [
-            ("executed", fill(BOUND, || executed(lines, body))),
-            ("read", fill(BOUND, || read(lines, body))),
+            ("executed", fill(BOUND, 3, || executed(lines, body))),
+            ("read", fill(BOUND, 3, || read(lines, body))),
         ] {
             let share = taken * 100 / BOUND;
             assert!(
@@ -86,6 +86,16 @@ fn a_full_cache_uses_its_whole_limit_and_not_more() {
                 "{share} %: {lines} lines, {body} bytes, {origin}"
             );
         }
+    }
+}
+
+/// A quick sample of the test above. It drops more records, because the cache also remembers some dropped keys.
+#[test]
+fn a_small_cache_stays_within_its_limit_with_empty_and_with_large_responses() {
+    const BOUND: u64 = 512 << 10;
+    for (lines, body) in [(0, 0), (5, 20_000)] {
+        let share = fill(BOUND, 20, || executed(lines, body)) * 100 / BOUND;
+        assert!((50..=100).contains(&share), "{share} %: {lines} lines, {body} bytes");
     }
 }
 

@@ -97,6 +97,30 @@ async fn a_loop_is_stopped_by_the_cost_of_its_keys_and_loses_no_response() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_key_counts_after_a_502_but_not_if_the_api_was_unreachable() {
+    let world = nearly_full();
+    run_loop(&world, |_| Execution::NotSent).await;
+    assert_eq!(world.executions(), 10);
+    run_loop(&world, |number| answered(number, 502)).await;
+    assert_eq!(world.executions(), 14);
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_responses_use_up_the_limit_sooner() {
+    let world = nearly_full();
+    let large = |live| {
+        let body = StoredBody::Kept(vec![b'x'; 1500].into());
+        let headers = HeaderMap::new();
+        let stored = StoredResponse { status: StatusCode::CREATED, reason: None, headers, body };
+        Execution::Answered { stored, disposition: Disposition::Store, live }
+    };
+
+    run_loop(&world, large).await;
+
+    assert_eq!(world.executions(), 2);
+}
+
+#[tokio::test(start_paused = true)]
 async fn unknown_keys_count_but_freed_ones_do_not() {
     let world = nearly_full();
     run_loop(&world, |number| answered(number, 429)).await;

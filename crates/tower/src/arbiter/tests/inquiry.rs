@@ -84,6 +84,20 @@ async fn a_retry_is_told_to_come_back_if_the_upstream_does_not_know_yet() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_client_whose_call_panics_is_told_to_come_back() {
+    let (world, upstream) = lost(WORK, None).await;
+    let call = Call { inquiry: Some(upstream), ..world.call("panics", "a") };
+    let execute = async |attempt: Attempt| -> Execution<u32> {
+        attempt.gate.open().unwrap();
+        panic!("a bug in the handler")
+    };
+
+    let refusal = refusal_of(&world.arbiter.judge(call, execute).await);
+
+    assert_eq!(refusal, Refusal::Unanswered { reason: Unanswered::Interrupted, can_settle: true });
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_retry_waits_for_the_upstream_no_longer_than_for_another_request() {
     let (world, upstream) = lost(2 * WAIT, Some("7")).await;
     let started = Instant::now();

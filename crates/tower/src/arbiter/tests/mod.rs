@@ -11,6 +11,7 @@ mod healing;
 mod holds;
 mod inquiry;
 mod joining;
+mod last_read;
 mod leases;
 mod limited_resends;
 mod newest;

@@ -54,3 +54,35 @@ fn the_last_quarter_stays_reserved_while_a_caller_is_above_a_lowered_bound() {
     assert!(quota.take_spare(1).is_ok());
     assert_eq!(quota.take_spare(2).unwrap_err(), Full::Total);
 }
+
+#[test]
+fn a_caller_gets_back_the_room_of_a_request_while_another_one_runs() {
+    let quota = Quota::new(100, 10);
+    let running = quota.take(Some(caller("a")), 4).unwrap();
+
+    drop(running.another(6).unwrap());
+
+    assert!(running.another(6).is_ok());
+}
+
+#[test]
+fn at_most_half_of_the_capacity_is_kept_from_loans() {
+    let quota = Quota::new(0, 0);
+    quota.set(Bounds::fixed(100, 20).lending(100, 0));
+
+    let flood = quota.take(Some(caller("a")), 20 + 50).unwrap();
+
+    assert_eq!(flood.grow_to(20 + 51), Err(Full::Scope));
+}
+
+#[test]
+fn requests_of_low_priority_may_fill_three_quarters_of_what_is_not_lent() {
+    let quota = Quota::new(0, 0);
+    quota.set(Bounds::fixed(100, 10).lending(100, 0));
+
+    // 20 of these are a loan. Of the other 80, the first 60 are open to all, and this caller has 10 of them.
+    let _flood = quota.take(Some(caller("a")), 30).unwrap();
+
+    assert!(quota.take_spare(50).is_ok());
+    assert_eq!(quota.take_spare(51).unwrap_err(), Full::Total);
+}

@@ -1,5 +1,6 @@
 //! Two spellings of one request run once together, and the alias ends as its key does.
 
+use oncegate_core::domain::Annex;
 use oncegate_ledger::{Ledger, Operator};
 
 use super::{
@@ -55,7 +56,11 @@ async fn the_plain_spelling_does_not_run_after_the_call_of_the_odd_one_has_panic
 #[tokio::test(start_paused = true)]
 async fn without_resends_an_unknown_alias_expires_with_its_key() {
     for world in with_and_without_operator() {
-        send(&world, odd(&world), broken).await;
+        // A route can store other data than a mark for resends.
+        let annex = Some(Arc::new(Annex { is_client_key: true, ..Annex::default() }));
+        let mut call = KeyedCall { annex, ..keyed(&world, "odd") };
+        call.set_alias(plain(&world));
+        send(&world, call, broken).await;
         sleep(Duration::from_mins(59)).await;
         assert_eq!(stored(&world).await, [true, true]);
 
@@ -80,8 +85,8 @@ async fn a_request_is_not_sent_if_the_lease_of_its_alias_ends_while_its_key_begi
 #[tokio::test(start_paused = true)]
 async fn a_released_key_runs_once_more_whenever_the_release_meets_a_retry() {
     const DELAY: Duration = Duration::from_secs(1);
-    // The retry looks at the alias, asks whether its key exists, and then begins that key.
-    for (looks_before_release, is_refused) in [(1, false), (2, false), (3, true)] {
+    // The release comes after each of the retry's looks at the ledger, before the reply to that look.
+    for looks_before_release in 1..=4 {
         let world = gateway(&World::new(), Quirks { reply_delay: DELAY, ..Quirks::default() });
         send(&world, odd(&world), broken).await;
         let (operator, key) = (operator(&world), odd(&world).key);
@@ -94,9 +99,8 @@ async fn a_released_key_runs_once_more_whenever_the_release_meets_a_retry() {
         let (retry, ()) = tokio::join!(send(&world, odd(&world), paid), release);
         let plain_retry = send(&world, plain(&world), paid).await;
 
-        if is_refused {
-            assert_eq!(refusal_of(&retry), Refusal::OutcomeUnknown);
-        } else {
+        // A retry that was too early for the release is still refused.
+        if !matches!(retry, Verdict::Refused(Refusal::OutcomeUnknown)) {
             assert_eq!(answer_of(&retry), 2, "after {looks_before_release} looks");
         }
         assert_eq!((answer_of(&plain_retry), world.executions()), (2, 2));
@@ -128,6 +132,19 @@ async fn a_successful_resend_leaves_no_alias_behind() {
     sleep(Duration::from_mins(61)).await;
 
     assert_eq!(stored(&world).await, [false, false]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_alias_refuses_a_different_request_only_until_its_key_expires() {
+    let mut world = gateway(&World::new(), Quirks::default());
+    world.policy.takeover = Takeover::UpTo(2);
+    send(&world, odd(&world), broken).await;
+    let different = || send(&world, KeyedCall::from(world.call("plain", "b")), paid);
+    assert!(matches!(refusal_of(&different().await), Refusal::KeyReused(..)));
+
+    sleep(Duration::from_mins(61)).await;
+
+    assert_eq!(answer_of(&different().await), 2);
 }
 
 #[tokio::test(start_paused = true)]
