@@ -3,7 +3,7 @@
 use oncegate_core::domain::Cause;
 use oncegate_ledger::{
     Begin, Begun, Hold, LedgerError, Takeover,
-    suite::requests::{answer, begin, completed, executing, owner, patient, request, takeover},
+    suite::requests::{answer, begin, completed, executing, owner, patient, request},
 };
 use tokio::time::sleep;
 use zookeeper_client::Error;
@@ -65,7 +65,7 @@ async fn whichever_of_its_requests_fails_a_waiter_makes_the_next_attempt_and_kee
                 let Begun::Owner(hold) = begun else { panic!("{case}: {begun:?}") };
                 assert_eq!(hold.attempt(), attempt, "{case}");
                 hold.gate().open().expect(&case);
-                let duplicate = begin(&scene.holder, takeover(key, 9)).await;
+                let duplicate = begin(&scene.holder, request(key)).await;
                 assert!(matches!(duplicate, Begun::InProgress), "{case}: {duplicate:?}");
                 hold.commit(answer("paid")).await.expect(&case);
                 scene.queue_reaches(key, 0).await;

@@ -42,7 +42,7 @@ async fn whenever_a_waiter_loses_its_session_its_client_is_told_and_the_key_beco
         let scene = Scene::start().await;
         let hold = executing(&scene.holder, request(1)).await;
         let trap = scene.rig.servers.trap(WAITER, mishap, last_of(1, actions));
-        let sent = scene.send(patient(1));
+        let sent = scene.send(pausing(1));
 
         let release = async {
             sleep(MOMENT / 10).await;
