@@ -149,6 +149,25 @@ async fn a_client_gets_its_response_although_the_reply_to_its_commit_and_the_nex
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_client_gets_its_response_although_the_session_that_looks_for_it_is_lost_too() {
+    let gateways = Gateways::start().await;
+    let hold = executing(&gateways.first, request(1)).await;
+    let commit = lose_reply_to_end(&gateways, 1);
+    let committing = tokio::spawn(hold.commit(answer("paid")));
+    soon(commit.sprung()).await;
+    gateways.servers.expire(0);
+    let leave =
+        gateways.servers.trap(0, Mishap::HoldReply, |request| request.has(Verb::Delete, "lock-"));
+    soon(leave.sprung()).await;
+
+    gateways.give_up();
+    drop(leave);
+    let ended = committing.await.unwrap();
+
+    assert!(matches!(ended, Ok(Ended::Completed(_))), "{ended:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_end_without_a_response_counts_as_stored_although_its_reply_is_lost() {
     let gateways = Gateways::start().await;
     let sent = executing(&gateways.first, request(1)).await;

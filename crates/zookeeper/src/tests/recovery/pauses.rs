@@ -69,12 +69,13 @@ async fn after_the_time_for_its_pause_a_call_goes_on_for_as_long_as_its_session_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_retry_that_has_waited_through_a_lapse_is_sent_and_has_its_whole_pause() {
+async fn a_retry_that_gets_its_lock_without_a_lease_is_sent_under_the_next_with_its_whole_pause() {
     let gateways = Gateways::start().await;
     let holder = owner(begin(&gateways.second, request(1)).await);
     let (retry, ()) = tokio::join!(biased; begin(&gateways.first, pausing(1, 4)), async {
-        gateways.interrupt_lease().await;
+        let _no_lease = gateways.withhold_lease().await;
         holder.release().await.unwrap();
+        sleep(MOMENT).await;
     });
     let retry = paused(owner(retry));
 

@@ -1,6 +1,7 @@
 //! Steps share transactions, but not their fate.
 
 mod leases;
+mod refusals;
 mod sizes;
 mod unsent;
 
