@@ -102,10 +102,15 @@ async fn find_stored(
     let Some(session) = core.sessions.usable_until(key, until).await else {
         return Err(reply_lost());
     };
-    let stored = match session.client.get(&paths.record).await {
-        Ok(Some(node)) => Found::read(key, node, core).ok().map(|found| found.stored),
-        Ok(None) => records::find(core, *key).await,
-        Err(_) => None,
+    let stored = loop {
+        match session.client.get(&paths.record).await {
+            Ok(Some(node)) => break Found::read(key, node, core).ok().map(|found| found.stored),
+            Ok(None) => break records::find(core, *key).await,
+            Err(_) if session.lost.is_cancelled() || Instant::now() >= until => {
+                return Err(reply_lost());
+            }
+            Err(_) => sleep(jitter(MAX_PAUSE)).await,
+        }
     };
     match stored {
         Some(Stored::Completed(stored)) if stored.attempt_id == record.attempt_id => {

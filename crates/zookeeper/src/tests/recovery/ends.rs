@@ -149,6 +149,36 @@ async fn a_client_gets_its_response_although_the_reply_to_its_commit_and_the_nex
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_response_that_a_lost_session_has_stored_is_found_whichever_request_of_the_next_fails() {
+    let gateways = Gateways::start().await;
+    let mut key = 0;
+    for accident in ACCIDENTS {
+        for spared in 0.. {
+            key += 1;
+            let hold = executing(&gateways.first, request(key)).await;
+            let commit = lose_reply_to_end(&gateways, key);
+            let committing = tokio::spawn(hold.commit(answer("paid")));
+            soon(commit.sprung()).await;
+            gateways.servers.expire(0);
+            let trap = gateways.trap_after(spared, &accident, vec![paths(key).node]);
+
+            let ended = gateways.suffer(&accident, &trap, committing).await.unwrap();
+
+            // If the next session ends, too, the gateway may be left in doubt. But it must say so.
+            let is_in_doubt = matches!(ended, Err(EndError::NotStored { .. }));
+            assert!(
+                matches!(ended, Ok(Ended::Completed(_))) || accident.ends_session && is_in_doubt,
+                "{accident:?} after {spared} requests: {ended:?}"
+            );
+            if trap.caught() == 0 {
+                assert!(spared > 0, "the trap catches nothing");
+                break;
+            }
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_client_gets_its_response_although_the_session_that_looks_for_it_is_lost_too() {
     let gateways = Gateways::start().await;
     let hold = executing(&gateways.first, request(1)).await;
