@@ -2,6 +2,7 @@
 //!
 //! `ONCEGATE_TEST_ZK` lists the servers. `tests/run.sh` starts some and sets it.
 
+mod beginning;
 mod blocked;
 mod caller_limit;
 mod clocks;

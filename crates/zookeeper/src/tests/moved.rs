@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use oncegate_ledger::{
-    Begun, DecideError, Ledger as _, Operator as _,
+    DecideError, Ledger as _, Operator as _,
     suite::{
         Harness as _,
         operator::OperatorHarness as _,
@@ -80,36 +80,6 @@ async fn a_gateway_does_not_start_if_it_cannot_read_what_has_moved() {
     let refused = timeout(Duration::from_secs(20), ZooKeeper::open(settings(&root))).await.unwrap();
     let refused = refused.expect_err("records may have moved");
     assert!(matches!(*refused, OpenError::RecordsMoved), "{refused}");
-}
-
-/// A large backlog leaves in many transactions, which follow each other faster than a request can try again.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs ZooKeeper: run tests/run.sh"]
-async fn a_new_key_runs_once_although_a_record_leaves_during_each_of_its_looks() {
-    // With 2, the request's own key runs elsewhere, and leaves during its second look.
-    for key in [2, 100] {
-        let (root, store) = (new_root(), Arc::new(Memory::new()));
-        let settings = with_records(&root, &store, BY_HAND);
-        let gateway = start(Settings { timeout: Duration::from_mins(1), ..settings.clone() }).await;
-        let mut other = start(settings).await;
-        let (mut looks, mut paused) = (store.looks(), store.pause_next_look());
-        let ledger = Arc::clone(&gateway.any);
-        let mut beginning = tokio::spawn(async move { begin(&ledger, request(key)).await });
-        let mut leaving = 1..=3;
-        let begun = loop {
-            tokio::select! {
-                begun = &mut beginning => break begun.unwrap(),
-                () = store.answered(looks + 1) => {}
-            }
-            other.complete(leaving.next().expect("three looks are enough")).await;
-            other.round().await;
-            looks = store.looks();
-            drop(std::mem::replace(&mut paused, store.pause_next_look()));
-        };
-        drop(paused);
-        assert_eq!(matches!(begun, Begun::Owner(_)), key == 100, "{begun:?}");
-        assert_eq!(matches!(begun, Begun::Completed(_)), key != 100, "{begun:?}");
-    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -110,26 +110,6 @@ async fn an_answer_that_left_zookeeper_is_replayed_until_its_retention_ends() {
     owner(begin(&gateway.any, request(1)).await).release().await.unwrap();
 }
 
-/// The request must notice that the answer came and went after it asked the store.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs ZooKeeper: run tests/run.sh"]
-async fn a_request_that_was_paused_while_its_answer_left_gets_the_answer() {
-    let (root, store) = (new_root(), Arc::new(Memory::new()));
-    let paused = start(with_records(&root, &store, BY_HAND)).await;
-    let mut other = start(with_records(&root, &store, BY_HAND)).await;
-    let looks = store.looks();
-    let release = store.pause_next_look();
-    let ledger = Arc::clone(&paused.any);
-    let retry = tokio::spawn(async move { begin(&ledger, request(1)).await });
-    store.answered(looks + 1).await;
-
-    other.complete(1).await;
-    other.round().await;
-    assert!(!other.has_record(1).await);
-    drop(release);
-    completed(retry.await.unwrap());
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs ZooKeeper: run tests/run.sh"]
 async fn copies_that_a_failover_lost_are_made_again() {
@@ -256,18 +236,6 @@ async fn without_the_store_only_keys_that_zookeeper_knows_are_answered() {
     assert!(error.to_string().contains("record store"), "{error}");
     store.refuses_looks.store(false, std::sync::atomic::Ordering::SeqCst);
     owner(begin(&gateway.any, request(3)).await).release().await.unwrap();
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs ZooKeeper: run tests/run.sh"]
-async fn answers_that_left_are_replayed_without_a_session() {
-    let store = Arc::new(Memory::new());
-    let mut gateway = start(with_records(&new_root(), &store, BY_HAND)).await;
-    gateway.complete(1).await;
-    gateway.round().await;
-    gateway.ledger.core.sessions.close().await;
-    assert!(gateway.ledger.core.sessions.any().is_none());
-    completed(begin(&gateway.any, request(1)).await);
 }
 
 /// A mover that was paused must not delete the next life of a key.
