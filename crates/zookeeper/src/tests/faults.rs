@@ -179,23 +179,6 @@ async fn a_stray_lock_node_is_deleted() {
     hold.commit(answer("receipt")).await.expect("the lock of a guard attempt stays");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs ZooKeeper: run tests/run.sh"]
-async fn a_vanished_lock_ends_its_own_hold_only() {
-    let (ledger, first, _second) = ledgers().await;
-    let hold = executing(&first, request(1)).await;
-    let session = session_of(&ledger, 1);
-    let place = hold.place().expect("a lock of an ensemble has a place");
-    session.client.delete(&place.path).await.unwrap();
-
-    reconcile(&ledger.core, &session).await.unwrap();
-
-    timeout(SOON, hold.lost()).await.expect("the hold is lost");
-    assert!(session.is_leased());
-    assert_eq!(hold.commit(answer("late")).await.unwrap_err(), EndError::LockLost);
-    unknown(begin(&first, patient(1)).await);
-}
-
 // CURATOR-180: the parent was reaped before the lock node was created.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs ZooKeeper: run tests/run.sh"]

@@ -27,6 +27,7 @@ mod renewals;
 mod retention;
 pub(crate) mod rig;
 mod sessions;
+mod stray_locks;
 mod sweeper;
 mod values;
 mod waiters;
