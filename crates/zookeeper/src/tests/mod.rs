@@ -16,6 +16,7 @@ pub(crate) mod harness;
 mod heap;
 mod hints;
 mod history;
+mod imports;
 mod lists;
 mod lost_ends;
 mod moved;

@@ -14,7 +14,10 @@ use oncegate_ledger::{
     },
 };
 
-use super::harness::{new_root, open, resign, settings};
+use super::{
+    harness::{new_root, open, resign, settings},
+    rig::{self, Rig},
+};
 use crate::{Settings, ZooKeeper, sweep};
 
 async fn pass(ledger: &ZooKeeper) -> sweep::Pass {
@@ -64,10 +67,10 @@ async fn expired_keys_are_swept_after_their_grace_and_leave_no_node() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs ZooKeeper: run tests/run.sh"]
+#[tokio::test(start_paused = true)]
 async fn a_raised_retention_keeps_an_unknown_key_from_retries_and_the_sweeper() {
-    let ledger = open(&new_root()).await;
+    let rig = Rig::start();
+    let ledger = rig::open(rig.settings(0)).await;
     let any = std::sync::Arc::clone(&ledger) as std::sync::Arc<dyn Ledger>;
     left_unknown(&any, 1).await;
 
@@ -80,16 +83,15 @@ async fn a_raised_retention_keeps_an_unknown_key_from_retries_and_the_sweeper() 
     assert_eq!(ledger.show(request(1).key).await.unwrap().unwrap().expires_at, None);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs ZooKeeper: run tests/run.sh"]
+#[tokio::test(start_paused = true)]
 async fn the_session_of_a_killed_holder_does_not_count_against_the_retention() {
-    let root = new_root();
-    let killed = open(&root).await;
+    let rig = Rig::start();
+    let killed = rig::open(rig.settings(0)).await;
     let any = std::sync::Arc::clone(&killed) as std::sync::Arc<dyn Ledger>;
     let _never_ended = executing(&any, request(1)).await;
     killed.kill().await;
 
-    let ledger = open(&root).await;
+    let ledger = rig::open(rig.settings(1)).await;
     unknown(ledger.begin(patient(1)).await.unwrap());
 
     let entry = ledger.show(request(1).key).await.unwrap().unwrap();
