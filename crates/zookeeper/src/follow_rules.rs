@@ -31,8 +31,9 @@ pub(super) async fn change(core: &Core, rules: Arc<dyn KeyRules>) -> Result<(), 
             session.outdate(&rules);
         }
     }
-    core.settings.key_rules.set(rules);
+    core.settings.key_rules.set(Arc::clone(&rules));
     for session in core.sessions.all() {
+        session.await_instead(&rules);
         session.root.forget_if(|_| true);
     }
     Ok(())

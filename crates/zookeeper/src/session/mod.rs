@@ -222,6 +222,14 @@ impl Session {
         self.standing.lock().outdate();
     }
 
+    /// If the session still waits for the check of an earlier reload, it now waits for that of `rules`. Only
+    /// the rules in effect are checked, so it would otherwise wait until it is given up.
+    pub(crate) fn await_instead(&self, rules: &Arc<dyn KeyRules>) {
+        if let Some(unchecked) = &mut *self.unchecked.lock() {
+            *unchecked = Arc::clone(rules);
+        }
+    }
+
     /// Whether it gets no lease until the servers have accepted `rules`.
     pub(crate) fn awaits(&self, rules: &Arc<dyn KeyRules>) -> bool {
         self.unchecked.lock().as_ref().is_some_and(|own| Arc::ptr_eq(own, rules))

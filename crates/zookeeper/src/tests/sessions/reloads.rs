@@ -107,3 +107,27 @@ async fn the_check_of_an_earlier_reload_lets_no_key_begin_under_the_rules_of_a_l
 
     ledger.begin(request(2)).await.unwrap_err();
 }
+
+/// The idle session is replaced at once, so the second reload has a session that can check its rules.
+#[tokio::test(start_paused = true)]
+async fn a_paused_call_survives_two_reloads_in_a_row() {
+    // Paused sessions are checked once a second. With one of these delays, both reloads come before that.
+    for delay in [SECOND / 2, SECOND] {
+        let rig = rig_with(TICK);
+        let key_rules = CurrentRules::new(Arc::new(Rules::Fitting));
+        let mut settings = Settings { key_rules, ..settings(&rig, 0) };
+        settings.ensemble.sessions = 2;
+        let (ledger, _) = gateway(settings).await;
+        let hold = pausing_call(&ledger, 1).await;
+        let refusal = lapse(&rig, 0, &ledger).await;
+        sleep(delay).await;
+
+        ledger.change_rules(Arc::new(Rules::Fitting)).await.unwrap();
+        drop(refusal);
+        assert!(within(TIMEOUT, || ledger.health().is_ok()).await, "a session has a lease");
+        ledger.change_rules(Arc::new(Rules::Fitting)).await.unwrap();
+
+        assert!(timeout(3 * TIMEOUT, hold.lost()).await.is_err(), "the call was aborted");
+        hold.commit(answer("paid")).await.unwrap();
+    }
+}
