@@ -8,7 +8,7 @@ use super::state::{State, Unknown};
 use crate::{DecideError, EraseError};
 
 /// Fails unless the key is unknown. `looked_at` is the token of the attempt that the operator or the probe
-/// has examined. If it is given, the key must still have that attempt.
+/// has examined. The key must still have that attempt, so `None` always fails.
 pub fn decidable(state: State, looked_at: Option<FencingToken>) -> Result<Unknown, DecideError> {
     let (token, result) = match state {
         State::Absent => return Err(DecideError::Absent),

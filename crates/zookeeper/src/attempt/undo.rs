@@ -118,7 +118,7 @@ async fn try_once(
     let tried = match wait_until_alone(session, paths, &lock, former).await {
         Ok(()) => match read_intent(core, session, paths, attempt).await {
             Ok(Some(version)) => {
-                if erase(session, paths, &lock, version, None).await {
+                if erase(session, paths, &lock, version).await {
                     return Tried::Done;
                 }
                 Tried::Again
@@ -171,21 +171,13 @@ async fn read_intent(
 }
 
 /// Deletes the lock, the record and, if nobody waits, the key's node, in one transaction. Call it only with
-/// the lock. A completed record also needs `departure`, the write that tells readers of the record store to
-/// look again.
-pub(crate) async fn erase(
-    session: &Session,
-    paths: &KeyPaths,
-    lock: &Lock,
-    version: i32,
-    departure: Option<Op>,
-) -> bool {
+/// the lock.
+async fn erase(session: &Session, paths: &KeyPaths, lock: &Lock, version: i32) -> bool {
     let mut ops = vec![
         Op::Delete { path: lock.path.clone(), version: None },
         Op::Delete { path: paths.record.clone(), version: Some(version) },
+        Op::Delete { path: paths.node.clone(), version: None },
     ];
-    ops.extend(departure);
-    ops.push(Op::Delete { path: paths.node.clone(), version: None });
     match session.transact(Operation::MultiExpire, ops.clone()).await {
         Ok(_) => true,
         Err(error) if error.is_refused_with(&ServerError::NotEmpty) => {
