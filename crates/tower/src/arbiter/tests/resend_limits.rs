@@ -2,7 +2,7 @@
 
 use oncegate_core::domain::{Annex, AttemptLimit, Forwarded, ResendMark};
 
-use super::{inquiry::Always, session::Standing, *};
+use super::{inquiry::Always, session::Standing, tampered::keyed, *};
 use crate::arbiter::{Granted, Inquired, Inquiry, KeyedCall, NotSent, Unanswered};
 
 const WITHIN: Duration = Duration::from_mins(1);
@@ -10,6 +10,10 @@ const ATTEMPTS: u32 = 2;
 
 /// A request that arrives now.
 fn limited(world: &World) -> KeyedCall {
+    limited_with_key(world, "k")
+}
+
+fn limited_with_key(world: &World, key: &str) -> KeyedCall {
     let mark = ResendMark {
         since: world.clock.wall(),
         length: WITHIN,
@@ -17,7 +21,7 @@ fn limited(world: &World) -> KeyedCall {
         limit: Some(AttemptLimit { max: ATTEMPTS, unsent: 0 }),
     };
     let annex = Annex { resend: Some(mark), ..Annex::default() };
-    KeyedCall { annex: Some(Arc::new(annex)), ..world.call("k", "a").into() }
+    KeyedCall { annex: Some(Arc::new(annex)), ..keyed(world, key) }
 }
 
 /// Sends a request whose response is lost. Like the proxy, it connects and writes in a task of its own.
@@ -152,4 +156,20 @@ async fn a_last_attempt_that_loses_its_lease_while_it_ends_asks_for_no_retry() {
     let judged = world.arbiter.judge_or_return(&Arc::new(limited(&world)), execute).await;
 
     assert_eq!(refusal_of(&judged.verdict), Unanswered::SessionLost.into());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_limited_resend_never_outlives_the_alias() {
+    let mut world = World::new();
+    world.policy.retention.unknown = Some(WITHIN);
+    for _ in 0..ATTEMPTS {
+        let mut odd = limited_with_key(&world, "odd");
+        odd.set_alias(keyed(&world, "plain"));
+        lose(&world, odd).await;
+        sleep(WITHIN * 2 / 3).await;
+    }
+
+    let plain = lose(&world, limited_with_key(&world, "plain")).await;
+
+    assert_eq!((plain, world.executions()), (Refusal::OutcomeUnknown, ATTEMPTS));
 }

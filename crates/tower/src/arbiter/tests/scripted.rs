@@ -2,9 +2,12 @@
 
 use std::{fmt, future::ready};
 
-use oncegate_core::{BoxError, domain::Record};
+use oncegate_core::{
+    BoxError,
+    domain::{AttemptId, FencingToken, Intent, Record},
+};
 use oncegate_ledger::{
-    Begin, Begun, BoxFuture, Candidates, KeyRules, Ledger, LedgerError, Sealing, Side,
+    Begin, Begun, BoxFuture, Candidates, Hold, KeyRules, Ledger, LedgerError, Sealing, Side,
 };
 
 use super::*;
@@ -16,6 +19,23 @@ struct Scripted {
     begin: Box<dyn Fn(Arc<Embedded>, Candidates) -> Beginning + Send + Sync>,
 }
 
+/// The intent of the first attempt of a request.
+pub(super) fn first_intent(begin: Begin) -> Intent {
+    Intent {
+        attempt_id: AttemptId::random(),
+        attempt: 1,
+        token: FencingToken::new(1),
+        may_have_run: false,
+        fingerprint: begin.fingerprint,
+        retention: begin.retention,
+        settles_within: begin.settles_within,
+        origin: begin.origin,
+        request: begin.client_request,
+        begun_at: START,
+        cause: None,
+    }
+}
+
 // === impl World ===
 
 impl World {
@@ -25,6 +45,14 @@ impl World {
         begin: impl Fn(Arc<Embedded>, Candidates) -> Beginning + Send + Sync + 'static,
     ) -> Self {
         self.with_sealed_begin(Sealing::default(), begin)
+    }
+
+    /// Gives each request the hold that `hold` makes of its intent.
+    pub(super) fn with_holds(self, hold: fn(&Intent) -> Hold) -> Self {
+        self.with_begin(move |_, ids| {
+            let begun = Begun::Owner(hold(&first_intent(ids.current)));
+            Box::pin(ready(Ok((Side::Current, begun))))
+        })
     }
 
     /// Like `with_begin`, for a gateway that may encrypt its responses.

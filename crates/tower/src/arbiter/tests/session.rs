@@ -6,7 +6,7 @@ use oncegate_ledger::{
 };
 use tokio::{sync::watch, time::sleep_until};
 
-use super::{holds::first_intent, *};
+use super::{scripted::first_intent, *};
 
 /// How many seconds it takes to write the end of an attempt.
 pub(super) const WRITE_SECONDS: u64 = 2;

@@ -11,6 +11,7 @@ use super::{
         Standing::{Lapsed, Leased, Lost, Overruled},
         WRITE_SECONDS,
     },
+    tampered::paid,
     *,
 };
 use crate::arbiter::{Granted, KeyedCall, NotSent, Unanswered};
@@ -92,10 +93,6 @@ async fn pay(world: &World, on_loss: OnSessionLoss, ends: fn(u32) -> Execution<u
     Outcome { client, second, runs: world.executions(), key: entry.map(|entry| entry.state) }
 }
 
-fn created(number: u32) -> Execution<u32> {
-    answered(number, 201)
-}
-
 fn session_lost(can_settle: bool) -> Refusal {
     Refusal::Unanswered { reason: Unanswered::SessionLost, can_settle }
 }
@@ -103,7 +100,7 @@ fn session_lost(can_settle: bool) -> Refusal {
 #[tokio::test(start_paused = true)]
 async fn a_call_that_keeps_its_lease_gets_its_response() {
     for on_loss in [Abort, Pause, Settle] {
-        let outcome = pay(&world(on_loss, &[]), on_loss, created).await;
+        let outcome = pay(&world(on_loss, &[]), on_loss, paid).await;
 
         let second = 30 + WRITE_SECONDS;
         let expected = Outcome { client: Ok(1), second, runs: 1, key: COMPLETED };
@@ -116,7 +113,7 @@ async fn a_lease_that_lapses_before_the_first_byte_frees_the_key() {
     for on_loss in [Abort, Pause, Settle] {
         let world = world(on_loss, &[(5, Lapsed), (40, Leased)]);
 
-        let outcome = pay(&world, on_loss, created).await;
+        let outcome = pay(&world, on_loss, paid).await;
 
         let client = Err(NotSent::SessionLost.into());
         assert_eq!(outcome, Outcome { client, second: 5, runs: 0, key: FREE }, "{on_loss:?}");
@@ -135,7 +132,7 @@ async fn with_abort_a_lapse_refuses_the_client_at_once_and_nothing_more_is_sent(
             let mut world = world(Abort, script);
             world.policy.takeover = takeover;
 
-            let outcome = pay(&world, Abort, created).await;
+            let outcome = pay(&world, Abort, paid).await;
 
             let client = Err(session_lost(can_settle));
             assert_eq!(outcome, Outcome { client, second, runs, key }, "{script:?}, {takeover:?}");
@@ -155,7 +152,7 @@ async fn with_pause_the_client_gets_its_response_if_the_session_survives() {
         (&[(31, Lapsed), (40, Leased)], 40),
     ];
     for (script, second) in cases {
-        for (ends, key) in [(created as fn(u32) -> Execution<u32>, COMPLETED), (in_use, UNKNOWN)] {
+        for (ends, key) in [(paid as fn(u32) -> Execution<u32>, COMPLETED), (in_use, UNKNOWN)] {
             let outcome = pay(&world(Pause, script), Pause, ends).await;
 
             assert_eq!(outcome, Outcome { client: Ok(1), second, runs: 1, key }, "{script:?}");
@@ -167,7 +164,7 @@ async fn with_pause_the_client_gets_its_response_if_the_session_survives() {
 async fn with_pause_a_lost_session_aborts_the_call() {
     let world = world(Pause, &[(15, Lapsed), (17, Lost), (40, Leased)]);
 
-    let outcome = pay(&world, Pause, created).await;
+    let outcome = pay(&world, Pause, paid).await;
 
     let client = Err(session_lost(false));
     assert_eq!(outcome, Outcome { client, second: 17, runs: 0, key: UNKNOWN });
@@ -178,7 +175,7 @@ async fn with_pause_a_lost_session_aborts_the_call() {
 async fn with_pause_a_client_is_asked_to_retry_for_a_response_that_is_stored_later() {
     let world = world(Pause, &[(15, Lapsed), (35, Lost), (40, Leased)]);
 
-    let outcome = pay(&world, Pause, created).await;
+    let outcome = pay(&world, Pause, paid).await;
 
     let client = Err(session_lost(true));
     assert_eq!(outcome, Outcome { client, second: 35, runs: 1, key: COMPLETED });
@@ -203,7 +200,7 @@ async fn with_settle_the_response_is_stored_whenever_the_key_is_taken_back() {
         &[(12, Lost), (100, Leased)],
     ];
     for script in scripts {
-        let outcome = pay(&world(Settle, script), Settle, created).await;
+        let outcome = pay(&world(Settle, script), Settle, paid).await;
 
         let client = Err(session_lost(true));
         assert_eq!(outcome, Outcome { client, second: 12, runs: 1, key: COMPLETED }, "{script:?}");
@@ -217,7 +214,7 @@ async fn with_settle_nothing_more_is_sent_once_the_key_cannot_be_taken_back() {
     for script in scripts {
         let world = world(Settle, script);
 
-        let outcome = pay(&world, Settle, created).await;
+        let outcome = pay(&world, Settle, paid).await;
 
         let client = Err(session_lost(true));
         assert_eq!(outcome, Outcome { client, second: 12, runs: 0, key: UNKNOWN }, "{script:?}");
@@ -243,7 +240,7 @@ async fn a_stop_aborts_each_call_and_frees_its_key_only_before_the_first_byte() 
             world.arbiter.abort();
         };
 
-        let (outcome, ()) = tokio::join!(pay(&world, on_loss, created), stopping);
+        let (outcome, ()) = tokio::join!(pay(&world, on_loss, paid), stopping);
 
         let case = format!("{on_loss:?}, {script:?}, stop at second {stop}");
         assert_eq!(outcome, Outcome { client: Err(refusal), second, runs: 0, key }, "{case}");

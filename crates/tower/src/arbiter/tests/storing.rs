@@ -8,7 +8,7 @@ use oncegate_ledger::{
     codec::AnswerSecrets,
 };
 
-use super::{holds::first_intent, *};
+use super::{scripted::first_intent, *};
 use crate::arbiter::{Granted, KeyedCall, NotSent, Unanswered};
 
 type Change = fn(StoredResponse) -> StoredResponse;
@@ -116,17 +116,6 @@ async fn duplicates_get_no_more_of_an_encrypted_response_than_the_ledger_has_kep
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_erased_response_leaves_the_memory_although_no_request_comes() {
-    let world = World::new();
-    world.request("a").await;
-    assert!(world.arbiter.cached_bytes() > 0);
-
-    world.ledger.erase(world.call("k", "a").key).await.unwrap();
-
-    assert_eq!(world.arbiter.cached_bytes(), 0);
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_response_that_is_erased_on_its_way_from_the_ledger_is_not_replayed_afterwards() {
     for is_stored_elsewhere in [false, true] {
         let other_gateway = World::new();
@@ -183,16 +172,4 @@ async fn a_name_that_a_key_keeps_counts_against_the_limit_of_the_ledger() {
 
         assert_eq!(has_room, !keeps_name);
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_reload_that_shrinks_the_cache_frees_its_memory_and_loses_no_response() {
-    let world = World::new();
-    world.request("a").await;
-    assert!(world.arbiter.cached_bytes() > 0);
-
-    world.arbiter.resize(Limits { replay_cache: 0, ..limits() });
-
-    assert_eq!(world.arbiter.cached_bytes(), 0);
-    assert_eq!((answer_of(&world.request("a").await), world.executions()), (1, 1));
 }

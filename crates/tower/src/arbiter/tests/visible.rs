@@ -7,12 +7,8 @@ use oncegate_core::{
 use oncegate_ledger::{Ledger, Operator, Side};
 use tokio::task::JoinSet;
 
-use super::{session::Standing, *};
+use super::{session::Standing, tampered::keyed, *};
 use crate::arbiter::{Granted, KeyedCall, PreviousCall};
-
-fn call(world: &World, key: &str) -> KeyedCall {
-    world.call(key, "a").into()
-}
 
 /// Sends a request that takes `WAIT / 2` in the API.
 async fn send(world: &World, call: &Arc<KeyedCall>, ends: Execution<u32>) {
@@ -36,7 +32,7 @@ async fn the_keys_in_flight_are_listed_with_the_longest_running_first() {
     let world = World::new();
     let (mut requests, mut keys) = (JoinSet::new(), Vec::new());
     for number in 0..10 {
-        let (world, call) = (world.clone(), Arc::new(call(&world, &format!("key-{number}"))));
+        let (world, call) = (world.clone(), Arc::new(keyed(&world, &format!("key-{number}"))));
         keys.push(call.key);
         requests.spawn(async move { send(&world, &call, answered(number, 201)).await });
         sleep(WAIT / 100).await;
@@ -53,8 +49,8 @@ async fn a_key_under_its_previous_id_is_listed_and_named_by_that_id() {
         Box::pin(async move { Ok((Side::Previous, ledger.begin(ids.previous.unwrap()).await?)) })
     });
     let [first, duplicate] = [(); 2].map(|()| {
-        let previous = Some(PreviousCall::new(call(&world, "previous")));
-        Arc::new(KeyedCall { previous, ..call(&world, "k") })
+        let previous = Some(PreviousCall::new(keyed(&world, "previous")));
+        Arc::new(KeyedCall { previous, ..keyed(&world, "k") })
     });
     let listing = async {
         sleep(WAIT / 4).await;
@@ -67,7 +63,7 @@ async fn a_key_under_its_previous_id_is_listed_and_named_by_that_id() {
         listing,
     );
 
-    let stored = call(&world, "previous").key;
+    let stored = keyed(&world, "previous").key;
     assert_eq!(listed, [stored]);
     assert_eq!([named_id(&first), named_id(&duplicate)], [stored; 2]);
 }
@@ -75,7 +71,7 @@ async fn a_key_under_its_previous_id_is_listed_and_named_by_that_id() {
 #[tokio::test(start_paused = true)]
 async fn duplicates_that_are_refused_because_of_another_spelling_name_its_id() {
     let world = World::new();
-    let plain = Arc::new(call(&world, "k"));
+    let plain = Arc::new(keyed(&world, "k"));
     send(&world, &plain, answered(1, 201)).await;
     let [first, duplicate] = [(); 2].map(|()| {
         let mut spelled = KeyedCall::from(world.call("spelled", "b"));
@@ -97,7 +93,7 @@ async fn the_path_of_a_request_without_a_stored_key_is_stored_only_if_its_route_
     for keeps_name in [false, true] {
         let world = World::new();
         let annex = Annex { keeps_name, is_client_key: true, ..Annex::default() };
-        let lost = Arc::new(KeyedCall { annex: Some(Arc::new(annex)), ..call(&world, "k") });
+        let lost = Arc::new(KeyedCall { annex: Some(Arc::new(annex)), ..keyed(&world, "k") });
 
         send(&world, &lost, Execution::Interrupted).await;
 
@@ -112,7 +108,7 @@ async fn the_path_of_a_request_without_a_stored_key_is_stored_only_if_its_route_
 async fn the_history_of_a_key_says_what_each_attempt_has_done() {
     let mut world = World::new().with_session(&[(100, Standing::Lost), (110, Standing::Leased)]);
     world.policy.takeover = Takeover::UpTo(4);
-    let request = Arc::new(call(&world, "with-a-history"));
+    let request = Arc::new(keyed(&world, "with-a-history"));
     let started = Instant::now();
 
     send(&world, &request, Execution::NotSent).await;
