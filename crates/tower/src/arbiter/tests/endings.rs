@@ -212,7 +212,7 @@ async fn an_operators_answer_replaces_whatever_the_upstream_answers() {
     let world = World::new().with_holds(resolved);
     for status in [201, 429, 504] {
         let verdict = world.request_ending("a", move |number| answered(number, status)).await;
-        assert!(matches!(verdict, Verdict::Replay { .. }), "{status}: {verdict:?}");
+        assert!(matches!(verdict, Verdict::Replay { joined: false, .. }), "{status}: {verdict:?}");
         assert_eq!(answer_of(&verdict), 7);
     }
 }

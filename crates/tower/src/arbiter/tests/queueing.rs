@@ -3,19 +3,18 @@
 use std::future::pending;
 
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusRecorder};
-use oncegate_ledger::{Begin, Ledger, LockPlace, Side};
+use oncegate_ledger::{Begin, Ledger, Side};
 use tokio::time::timeout;
 
 use super::*;
 use crate::arbiter::{Granted, KeyedCall, NotSent, PreviousCall};
 
 fn join_queue(request: &Begin) {
-    let place = LockPlace { path: "/locks/k".into(), session: 1, queued: true };
-    request.observer.as_ref().unwrap().queued(&place);
+    request.observer.as_ref().unwrap().queued(&session::place(true));
 }
 
 /// The value of the series that has this name, and this text among its labels.
-fn value(recorder: &PrometheusRecorder, name: &str, label: &str) -> Option<f64> {
+pub(super) fn value(recorder: &PrometheusRecorder, name: &str, label: &str) -> Option<f64> {
     let text = recorder.handle().render();
     let line = text.lines().find(|line| line.starts_with(name) && line.contains(label))?;
     line.rsplit_once(' ')?.1.parse().ok()

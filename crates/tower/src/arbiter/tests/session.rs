@@ -2,7 +2,7 @@
 
 use oncegate_core::domain::{Cause, Intent};
 use oncegate_ledger::{
-    Begun, BoxFuture, End, EndError, Ended, Gate, Held, Hold, Lease, Ledger, Side,
+    Begun, BoxFuture, End, EndError, Ended, Gate, Held, Hold, Lease, Ledger, LockPlace, Side,
 };
 use tokio::{sync::watch, time::sleep_until};
 
@@ -33,6 +33,11 @@ struct Lock {
     /// The hold of the embedded ledger.
     stored: Hold,
     pauses: bool,
+}
+
+/// Where the lock of each request is.
+pub(super) fn place(queued: bool) -> LockPlace {
+    LockPlace { path: "/locks/k".into(), session: 0x1f, queued }
 }
 
 // === impl World ===
@@ -134,6 +139,10 @@ impl Held for Lock {
             self.stored.abandon(Cause::HolderGone).await?;
             Err(EndError::LockLost)
         })
+    }
+
+    fn place(&self) -> Option<LockPlace> {
+        Some(place(false))
     }
 
     /// A call may only outlive its lease if its intent has warned the other gateways.

@@ -2,6 +2,7 @@
 
 use std::future::{pending, ready};
 
+use metrics_exporter_prometheus::PrometheusBuilder;
 use oncegate_core::domain::{Annex, Intent};
 use oncegate_ledger::{
     Begun, BoxFuture, End, EndError, Ended, Gate, Held, Hold, Ledger, Operator, Sealing, Side,
@@ -172,4 +173,19 @@ async fn a_name_that_a_key_keeps_counts_against_the_limit_of_the_ledger() {
 
         assert_eq!(has_room, !keeps_name);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_count_of_a_response_that_was_too_large_names_the_setting_to_raise() {
+    let recorder = PrometheusBuilder::new().build_recorder();
+    let _local = metrics::set_default_local_recorder(&recorder);
+    let too_large = |live| {
+        let Execution::Answered { stored, disposition, .. } = answered(live, 201) else { panic!() };
+        Execution::Answered { stored: stored.into_tombstone(), disposition, live }
+    };
+
+    World::new().request_ending("a", too_large).await;
+
+    let dropped = queueing::value(&recorder, "oncegate_answers_dropped_total", "max_stored_body");
+    assert_eq!(dropped, Some(1.0));
 }

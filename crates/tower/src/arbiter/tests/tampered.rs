@@ -27,6 +27,8 @@ pub(super) struct Quirks {
     pub(super) is_before_switch: bool,
     /// Whether `completed` leaves the body out, as it may for a large one.
     pub(super) omits_bodies: bool,
+    /// Whether `completed` and `may_have` fail, as they do if an outage begins after the last write.
+    pub(super) fails_look_ups: bool,
 }
 
 #[derive(Debug)]
@@ -84,6 +86,10 @@ pub(super) fn broken(_number: u32) -> Execution<u32> {
     Execution::Interrupted
 }
 
+pub(super) fn unavailable() -> LedgerError {
+    LedgerError::Unavailable { reason: "no server responds".to_owned(), source: None }
+}
+
 fn without_lease(begin: &Begin, hold: Hold) -> Hold {
     let stamp = Stamp {
         attempt_id: AttemptId::random(),
@@ -97,6 +103,12 @@ fn without_lease(begin: &Begin, hold: Hold) -> Hold {
 }
 
 // === impl Tampered ===
+
+impl Tampered {
+    fn look_up(&self) -> Result<(), LedgerError> {
+        if self.1.fails_look_ups { Err(unavailable()) } else { Ok(()) }
+    }
+}
 
 impl Ledger for Tampered {
     fn begin(&self, begin: Begin) -> BoxFuture<'_, Result<Begun, LedgerError>> {
@@ -128,6 +140,7 @@ impl Ledger for Tampered {
 
     fn completed(&self, key: KeyId) -> BoxFuture<'_, Result<Option<Arc<Record>>, LedgerError>> {
         Box::pin(async move {
+            self.look_up()?;
             let mut record = self.0.completed(key).await?;
             if let Some(record) = record.as_mut().filter(|_| self.1.omits_bodies) {
                 Arc::make_mut(record).response.body = StoredBody::Dropped;
@@ -138,6 +151,7 @@ impl Ledger for Tampered {
 
     fn may_have(&self, key: KeyId) -> BoxFuture<'_, Result<bool, LedgerError>> {
         Box::pin(async move {
+            self.look_up()?;
             let is_stored = self.0.may_have(key).await;
             sleep(self.1.reply_delay).await;
             is_stored
