@@ -7,7 +7,8 @@ use oncegate_ledger::suite::requests::{answer, begin, completed, executing, requ
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
-    SECOND, STEP, TICK, TIMEOUT, gateway, is_open, lapse, pausing_call, rig_with, settings, within,
+    SECOND, STEP, TICK, TIMEOUT, gateway, is_open, lapse, pausing_call, refuse_heartbeats,
+    rig_with, settings, within,
 };
 use crate::{memory::Fault, tests::rig::Rig};
 
@@ -143,4 +144,17 @@ async fn a_session_is_reported_as_connected_only_with_a_lease_and_a_connection()
     rig.servers.disconnect(0);
     sleep(SECOND).await;
     assert!(is("suspended") && ledger.health().is_ok());
+}
+
+/// Servers that throttle their clients are overloaded already.
+#[tokio::test(start_paused = true)]
+async fn refused_heartbeats_are_repeated_soon_but_do_not_flood_the_servers() {
+    let rig = rig_with(TICK);
+    let (_ledger, _) = gateway(settings(&rig, 0)).await;
+    let refusal = refuse_heartbeats(&rig, 0);
+    timeout(TIMEOUT, refusal.sprung()).await.unwrap();
+
+    sleep(2 * SECOND).await;
+
+    assert!((5..=50).contains(&refusal.caught()), "{} heartbeats", refusal.caught());
 }
