@@ -2,6 +2,7 @@
 
 use std::future::pending;
 
+use metrics_exporter_prometheus::PrometheusBuilder;
 use oncegate_core::domain::Receipt;
 use oncegate_ledger::Gate;
 use tokio::time::{Instant, sleep, timeout};
@@ -36,6 +37,10 @@ enum Call {
     Breaks,
     /// The connection breaks when `request_timeout` is over.
     BreaksLate,
+    /// The connection breaks after as long as a slow connect takes.
+    BreaksSlowly,
+    /// The connection breaks after the attempt has been told to send nothing more.
+    BreaksWhenShut,
     /// The API turns the head of the request away, and that response breaks.
     BreaksBeforeBody,
     TimesOut,
@@ -82,6 +87,14 @@ impl Call {
             Self::Breaks | Self::BreaksBeforeBody => return Err(reset()),
             Self::BreaksLate => {
                 tokio::time::sleep_until(deadline).await;
+                return Err(reset());
+            }
+            Self::BreaksSlowly => {
+                sleep(SLOW_CONNECT).await;
+                return Err(reset());
+            }
+            Self::BreaksWhenShut => {
+                gate.shut();
                 return Err(reset());
             }
             Self::TimesOut => return Err(UpstreamError::TimedOut),
@@ -147,6 +160,24 @@ async fn only_a_broken_connection_is_resent_at_most_twice_and_within_one_request
         let response = pay(&world, "k", script).await;
 
         assert_eq!((response.status().as_u16(), world.calls()), (status, calls), "{script:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_resend_that_is_not_allowed_is_not_counted() {
+    let cases: [(&[Call], u32); 4] =
+        [(&[Call::Breaks], 1), (LOST, 2), (&[Call::BreaksSlowly], 0), (&[Call::BreaksWhenShut], 0)];
+    for (script, resends) in cases {
+        let recorder = PrometheusBuilder::new().build_recorder();
+        let _local = metrics::set_default_local_recorder(&recorder);
+        let world = within(SLOW_CONNECT / 2);
+
+        pay(&world, "k", script).await;
+
+        let shown = recorder.handle().render();
+        let name = "oncegate_resends_total{route=\"charges\"} ";
+        let counted = shown.lines().find_map(|line| line.strip_prefix(name)).unwrap_or("0");
+        assert_eq!((counted.parse(), world.calls()), (Ok(resends), resends + 1), "{script:?}");
     }
 }
 
