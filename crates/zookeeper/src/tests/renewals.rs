@@ -227,29 +227,31 @@ async fn a_form_whose_caller_has_left_outlasts_its_window_even_if_its_second_wri
 
 #[tokio::test(start_paused = true)]
 async fn a_form_outlasts_its_window_only_if_a_lost_session_has_cost_its_client_the_response() {
-    let mut errors = 0;
-    // After the loss, the gateway reads what became of its response. Each round fails another such read.
-    for failing_read in 1..=3 {
+    for loses_next_session in [false, true] {
         let rig = Rig::start();
         let ledger = rig.gateway(0).await;
         let hold = executing(&ledger, form_blocking(2 * WINDOW)).await;
         let loss = rig.servers.trap(0, Mishap::LoseReply, is_end);
-        let mut reads = 0;
-        let _refusal = rig.servers.trap(0, Mishap::Refuse(Error::Throttled), move |it| {
-            reads += u8::from(it.has(Verb::Get, "/record"));
-            reads == failing_read
+        // The next session finds no intent, gives its lock up, and then reads what became of the response.
+        let mut has_left = false;
+        let search = rig.servers.trap(0, Mishap::LoseRequest, move |it| {
+            has_left |= it.has(Verb::Delete, "-lock-");
+            has_left && it.has(Verb::Get, "/record")
         });
-        let expiry = async {
+        let expiries = async {
             soon(loss.sprung()).await;
             rig.servers.expire(0);
+            soon(search.sprung()).await;
+            if loses_next_session {
+                rig.servers.expire(0);
+            }
         };
 
-        let (ended, ()) = join!(biased; soon(hold.commit(answer("paid"))), expiry);
+        let (ended, ()) = join!(biased; soon(hold.commit(answer("paid"))), expiries);
 
-        errors += u8::from(ended.is_err());
-        is_replayed_for(&ledger, if ended.is_err() { 2 * WINDOW } else { WINDOW }).await;
+        assert_eq!(ended.is_err(), loses_next_session, "{ended:?}");
+        is_replayed_for(&ledger, if loses_next_session { 2 * WINDOW } else { WINDOW }).await;
     }
-    assert!(errors > 0, "no client got an error");
 }
 
 #[tokio::test(start_paused = true)]
