@@ -59,7 +59,7 @@ impl HeldKey {
                 Ok(None) => match change {
                     Ending::Free => return Ok(Ended::Released),
                     Ending::Complete(_) | Ending::Abandon(_) => {
-                        break records::find(&self.core, self.key).await;
+                        break records::find(&self.core, self.lock.session(), self.key).await?;
                     }
                 },
                 Err(_) if self.lock.guard.is_lost() => return Err(reply_lost()),
@@ -105,7 +105,7 @@ async fn find_stored(
     let stored = loop {
         match session.client.get(&paths.record).await {
             Ok(Some(node)) => break Found::read(key, node, core).ok().map(|found| found.stored),
-            Ok(None) => break records::find(core, *key).await,
+            Ok(None) => break records::find(core, &session, *key).await?,
             Err(_) if session.lost.is_cancelled() || Instant::now() >= until => {
                 return Err(reply_lost());
             }

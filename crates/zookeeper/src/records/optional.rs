@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use oncegate_core::domain::KeyId;
-use oncegate_ledger::{Entry, LedgerError, codec::Stored};
+use oncegate_ledger::{EndError, Entry, LedgerError, codec::Stored};
 use tokio::time::Instant;
 
 use super::Found;
@@ -12,9 +12,20 @@ use crate::{
     session::{Session, client::Op},
 };
 
-/// Finds a record that has left ZooKeeper.
-pub(crate) async fn find(core: &Core, key: KeyId) -> Option<Stored> {
-    core.records.as_ref()?.find(key).await.map(Stored::Completed)
+/// Finds a record that has left ZooKeeper, for an attempt that may have stored it. Repeats failed looks within
+/// the ledger's timeout. After that, the attempt's end is in doubt.
+pub(crate) async fn find(
+    core: &Core,
+    session: &Session,
+    key: KeyId,
+) -> Result<Option<Stored>, EndError> {
+    let Some(records) = &core.records else { return Ok(None) };
+    let until = Instant::now() + core.settings.timeout;
+    match records.look(session, (key, Duration::ZERO), until).await {
+        Ok(Found::Completed(record)) => Ok(Some(Stored::Completed(*record))),
+        Ok(Found::Absent { .. }) => Ok(None),
+        Err(error) => Err(EndError::NotStored { reason: error.to_string() }),
+    }
 }
 
 /// A key that ZooKeeper doesn't know, for an operator.

@@ -46,7 +46,7 @@ pub(super) fn is_end(operations: &Operations<'_>) -> bool {
 }
 
 /// A response whose body has this many bytes.
-fn large(bytes: usize) -> StoredResponse {
+pub(super) fn large(bytes: usize) -> StoredResponse {
     StoredResponse { body: StoredBody::Kept(vec![b'a'; bytes].into()), ..answer("") }
 }
 

@@ -3,6 +3,7 @@
 mod ends;
 mod pauses;
 mod reacquire;
+mod record_store;
 mod undo;
 
 use std::{future::pending, sync::Arc, time::Duration};
