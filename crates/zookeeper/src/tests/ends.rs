@@ -111,6 +111,9 @@ async fn a_long_refusal_is_reported_in_time_and_the_response_is_still_stored_aft
     assert!((patience..patience + TICK).contains(&waited), "{waited:?}");
     // With its pauses, the gateway sends about 40 tries. Without them, it would flood the servers.
     assert!(refusal.caught() < 200, "{} tries", refusal.caught());
+    // From now on, it tries about once a second.
+    sleep(Duration::from_secs(30)).await;
+    assert!(refusal.caught() < 300, "{} tries", refusal.caught());
 
     drop(refusal);
     sleep(2 * patience).await;

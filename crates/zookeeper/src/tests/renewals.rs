@@ -2,7 +2,7 @@
 
 use std::{future::ready, sync::Arc, time::Duration};
 
-use oncegate_core::domain::{AttemptId, Record, Retention};
+use oncegate_core::domain::{AttemptId, FencingToken, Record, Retention};
 use oncegate_ledger::{
     Begin, Ended, Hold, Ledger,
     suite::{
@@ -11,7 +11,7 @@ use oncegate_ledger::{
     },
 };
 use tokio::{join, time::sleep};
-use zookeeper_client::Error;
+use zookeeper_client::{CreateMode, Error};
 
 use super::{
     ends::{is_end, soon},
@@ -127,8 +127,8 @@ async fn a_renewal_is_repeated_until_the_servers_accept_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_renewal_outlasts_minutes_without_a_session() {
-    const OUTAGE: Duration = Duration::from_secs(150);
+async fn a_renewal_outlasts_most_of_an_hour_without_a_session() {
+    const OUTAGE: Duration = Duration::from_mins(50);
     let rig = Rig::start();
     let ledger = rig.gateway(0).await;
     let hold = executing(&ledger, brief(1)).await;
@@ -161,6 +161,30 @@ async fn a_renewal_waits_for_the_lock_of_its_key() {
     sleep(TICK).await;
 
     assert!(extension(&ledger, brief(1), &sent).await > SETTLED);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_renewal_does_not_overwrite_a_response_that_was_stored_during_its_wait() {
+    let rig = Rig::start();
+    let zookeeper = open(rig.settings(0)).await;
+    let ledger: Arc<dyn Ledger> = Arc::clone(&zookeeper) as _;
+    let hold = executing(&ledger, brief(1)).await;
+    let (session, paths) = (zookeeper.core.sessions.any().unwrap(), paths(1));
+    let next = Lock::enqueue(&session, &paths, AttemptId::random(), b"").await.unwrap();
+    let sent = commit_slowly(&rig, hold, LATE).await;
+    sleep(TICK).await;
+
+    // A new node with an intent and then a response has the same version as the old one.
+    let token = FencingToken::new(sent.token.get() + 1);
+    let later = Record { token, response: answer("paid again"), ..Record::clone(&sent) };
+    let data = zookeeper.core.codec.encode_record(&paths.key, &later);
+    session.client.delete(&paths.record).await.unwrap();
+    session.client.create(&paths.record, b"", CreateMode::Persistent).await.unwrap();
+    session.client.replace(&paths.record, &data, 0).await.unwrap();
+    next.leave(&zookeeper.core).await;
+    sleep(TICK).await;
+
+    assert_eq!(completed(begin(&ledger, brief(1)).await).response, answer("paid again"));
 }
 
 #[tokio::test(start_paused = true)]

@@ -2,10 +2,10 @@
 
 use oncegate_core::domain::{Cause, FencingToken};
 use oncegate_ledger::{
-    EndError, Ended,
+    EndError, Ended, KeyState,
     suite::requests::{answer, begin, completed, executing, owner, request, takeover},
 };
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{ACCIDENTS, BUSY, Gateways, MOMENT, SOON, soon};
 use crate::{
@@ -227,4 +227,65 @@ async fn a_release_whose_reply_is_lost_counts_as_stored_although_a_retry_has_the
 
     assert!(matches!(released, Ok(Ended::Released)), "{released:?}");
     retry.commit(answer("paid")).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_that_stops_uses_its_whole_time_to_store_a_response_or_to_free_an_unsent_key() {
+    for is_sent in [true, false] {
+        let gateways = Gateways::start().await;
+        let patience = gateways.ledger.core.settings.timeout;
+        let hold = owner(begin(&gateways.first, request(1)).await);
+        gateways.expire(&hold).await;
+        let refusal =
+            gateways.servers.trap_each(0, BUSY, |request| request.has(Verb::Create, "-lock-"));
+        let _end = if is_sent {
+            tokio::spawn(hold.commit(answer("paid")))
+        } else {
+            tokio::spawn(hold.release())
+        };
+        soon(refusal.sprung()).await;
+
+        let stop = gateways.first.close_by(SOON, Instant::now() + 2 * patience + SOON);
+        let (has_stored_all, ()) = tokio::join!(biased; stop, async {
+            sleep(patience + MOMENT).await;
+            drop(refusal);
+        });
+
+        assert!(has_stored_all);
+        let state = gateways.show(1).await.map(|entry| entry.state);
+        assert_eq!(state, is_sent.then_some(KeyState::Completed));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_end_does_not_flood_servers_that_throttle_one_of_its_requests() {
+    const FLOOD: usize = 200;
+    let requests = [
+        (Verb::Create, "-lock-"),
+        (Verb::Get, "/record"),
+        (Verb::Set, "/record"),
+        (Verb::Delete, "/record"),
+        (Verb::Get, "/gateways/"),
+    ];
+    let gateways = Gateways::start().await;
+    for (key, (verb, part)) in (1..).zip(requests) {
+        let sent = executing(&gateways.first, request(key)).await;
+        let unsent = owner(begin(&gateways.first, request(100 + key)).await);
+        gateways.expire(&sent).await;
+        // A flood gets through at last, so that the test fails and doesn't hang.
+        let mut tries = 0;
+        let refusal = gateways.servers.trap_each(0, BUSY, move |request| {
+            tries += usize::from(request.has(verb, part));
+            request.has(verb, part) && tries <= FLOOD
+        });
+
+        let committing = tokio::spawn(sent.commit(answer("paid")));
+        unsent.release().await.unwrap_err();
+        soon(refusal.sprung()).await;
+        sleep(MOMENT).await;
+
+        assert!(refusal.caught() < FLOOD, "{verb:?} {part}");
+        drop(refusal);
+        soon(committing).await.unwrap().unwrap();
+    }
 }

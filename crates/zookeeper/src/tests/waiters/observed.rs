@@ -43,6 +43,7 @@ async fn the_metrics_count_each_node_and_each_lock_that_passes_to_a_waiter() {
     third.commit(answer("paid")).await.unwrap();
 
     shows(r#"zk_lock_releases_total{route="charges",waiters="yes"} 1"#);
+    shows(r#"zk_lock_releases_total{route="charges",waiters="no"} 3"#);
     shows(r#"zk_watch_notifications_total{prefix="/dedup"} 1"#);
     shows(r#"zk_ephemeral_nodes_total{route="charges"} 0"#);
 }
