@@ -35,6 +35,11 @@ pub(super) struct Gateway {
     mover: Mover,
 }
 
+/// Lets a gateway with these `settings` move its records to `store`.
+pub(super) fn with_store(settings: Settings, store: &Arc<Memory>, pace: Pace) -> Settings {
+    Settings { records: Some((Arc::clone(store) as _, pace)), ..settings }
+}
+
 pub(super) async fn start(settings: Settings) -> Gateway {
     let ledger = Arc::new(ZooKeeper::open(settings).await.expect("the ensemble gives a session"));
     ledger.core.sessions.all_open().await;

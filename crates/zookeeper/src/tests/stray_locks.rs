@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 use zookeeper_client::CreateMode;
 
 use super::rig::{Rig, open, paths};
-use crate::{ZooKeeper, attempt::reconcile::reconcile, session::Session};
+use crate::{ZooKeeper, attempt::reconcile::reconcile, memory::Fault, session::Session};
 
 /// A little longer than the time between two comparisons.
 const INTERVAL: Duration = Duration::from_secs(31);
@@ -70,4 +70,24 @@ async fn an_attempt_that_begins_after_the_nodes_were_listed_keeps_its_hold() {
     comparison.await.unwrap();
 
     timeout(Duration::ZERO, hold.lost()).await.expect_err("the hold goes on");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_attempt_that_begins_just_before_the_nodes_are_listed_keeps_its_lock() {
+    let rig = Rig::start();
+    let (zookeeper, ledger, session) = start(&rig).await;
+    rig.servers.cause(Fault::CutOff { host: 0 });
+    rig.servers.disconnect(0);
+    sleep(Duration::from_millis(100)).await;
+    let mut comparison = pin!(reconcile(&zookeeper.core, &session));
+    // The comparison waits for a connection, and asks for the list only after the attempt has begun.
+    timeout(Duration::ZERO, &mut comparison).await.unwrap_err();
+    rig.servers.heal(Fault::CutOff { host: 0 });
+    sleep(Duration::from_secs(2)).await;
+    let hold = executing(&ledger, request(1)).await;
+    assert_eq!(hold.place().unwrap().session, session.id);
+
+    comparison.await.unwrap();
+
+    hold.commit(answer("receipt")).await.expect("the lock is still there");
 }

@@ -8,12 +8,11 @@ use oncegate_ledger::{
 };
 use tokio::time::sleep;
 
-use super::with_store;
 use crate::{
     memory::Fault,
     record_store::memory::Memory,
     tests::{
-        records::{BY_HAND, start},
+        records::{BY_HAND, start, with_store},
         rig::{Rig, paths},
     },
 };
@@ -22,8 +21,8 @@ use crate::{
 #[tokio::test(start_paused = true)]
 async fn a_request_that_was_paused_while_its_answer_left_gets_the_answer() {
     let (rig, store) = (Rig::start(), Arc::new(Memory::new()));
-    let paused = start(with_store(&rig, 0, &store, BY_HAND)).await;
-    let mut other = start(with_store(&rig, 1, &store, BY_HAND)).await;
+    let paused = start(with_store(rig.settings(0), &store, BY_HAND)).await;
+    let mut other = start(with_store(rig.settings(1), &store, BY_HAND)).await;
     let looks = store.looks();
     let release = store.pause_next_look();
     let ledger = Arc::clone(&paused.any);
@@ -44,8 +43,8 @@ async fn a_new_key_runs_once_although_a_record_leaves_during_each_of_its_looks()
     // With 2, the request's own key runs elsewhere, and leaves during its second look.
     for key in [2, 100] {
         let (rig, store) = (Rig::start(), Arc::new(Memory::new()));
-        let gateway = start(with_store(&rig, 0, &store, BY_HAND)).await;
-        let mut other = start(with_store(&rig, 1, &store, BY_HAND)).await;
+        let gateway = start(with_store(rig.settings(0), &store, BY_HAND)).await;
+        let mut other = start(with_store(rig.settings(1), &store, BY_HAND)).await;
         let (mut looks, mut paused) = (store.looks(), store.pause_next_look());
         let ledger = Arc::clone(&gateway.any);
         let mut beginning = tokio::spawn(async move { begin(&ledger, request(key)).await });
@@ -72,7 +71,7 @@ async fn a_new_key_runs_once_although_a_record_leaves_during_each_of_its_looks()
 #[tokio::test(start_paused = true)]
 async fn answers_that_left_are_replayed_without_a_session() {
     let (rig, store) = (Rig::start(), Arc::new(Memory::new()));
-    let mut gateway = start(with_store(&rig, 0, &store, BY_HAND)).await;
+    let mut gateway = start(with_store(rig.settings(0), &store, BY_HAND)).await;
     gateway.complete(1).await;
     gateway.round().await;
 

@@ -9,6 +9,7 @@ use oncegate_ledger::{
     suite::requests::{owner, request},
 };
 use tokio::join;
+use zookeeper_client::CreateMode;
 
 use super::{at_own_server, losing_sessions, sprung};
 use crate::{
@@ -67,22 +68,31 @@ fn both(key: u8) -> Candidates {
 
 #[tokio::test(start_paused = true)]
 async fn a_key_runs_once_although_its_id_is_switched_while_it_begins() {
-    let rig = Rig::start();
-    let (late, other) = (gateway(rig.settings(0)).await, gateway(rig.settings(1)).await);
-    let under_old_id = rig
-        .servers
-        .trap(0, Mishap::HoldRequest, |request| request.has(Verb::Create, &paths(1).record));
+    for is_queued in [false, true] {
+        let rig = Rig::start();
+        let (late, other) = (gateway(rig.settings(0)).await, gateway(rig.settings(1)).await);
+        if is_queued {
+            // A request queues for the lock if the key's node exists.
+            let session = other.core.sessions.any().expect("a session");
+            session.client.create(&paths(1).node, b"", CreateMode::Container).await.unwrap();
+        }
+        let under_old_id = rig.servers.trap(0, Mishap::HoldRequest, move |request| {
+            request.has(Verb::Create, &paths(1).record)
+                && request.has(Verb::Check, "-lock-") == is_queued
+        });
 
-    let (first, duplicate) = join!(late.begin_either(both(1)), async {
-        sprung(&under_old_id).await;
-        activate(&other, NEW).await;
-        let duplicate = other.begin_either(both(1)).await;
-        drop(under_old_id);
-        duplicate
-    });
+        let (first, (duplicate, _newest)) = join!(late.begin_either(both(1)), async {
+            sprung(&under_old_id).await;
+            activate(&other, NEW).await;
+            let newest = gateway(rig.settings(2)).await;
+            let duplicate = newest.begin_either(both(1)).await;
+            drop(under_old_id);
+            (duplicate, newest)
+        });
 
-    assert!(matches!(duplicate, Ok((Side::Current, Begun::Owner(_)))), "{duplicate:?}");
-    assert!(matches!(first, Ok((Side::Current, Begun::InProgress))), "{first:?}");
+        assert!(matches!(duplicate, Ok((Side::Current, Begun::Owner(_)))), "{duplicate:?}");
+        assert!(matches!(first, Ok((Side::Current, Begun::InProgress))), "{first:?}");
+    }
 }
 
 /// A gateway also looks at the rules once a second, but these requests can't wait for that.

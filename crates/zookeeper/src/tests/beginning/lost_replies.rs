@@ -140,3 +140,22 @@ async fn a_new_key_that_the_servers_refuse_fails_with_their_reason_and_stays_fre
     drop(quota);
     assert_eq!(owner(begin(&ledger, request(1)).await).attempt(), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_key_becomes_free_if_its_gateway_stops_before_the_reply() {
+    let rig = Rig::start();
+    let (other, ledger) = (rig.gateway(1).await, rig.gateway(0).await);
+    let late_reply = rig.servers.trap(0, Mishap::HoldReply, begins_key);
+    let stop = async {
+        sprung(&late_reply).await;
+        join!(ledger.close(), async {
+            sleep(Duration::from_secs(2)).await;
+            drop(late_reply);
+        })
+    };
+
+    let (begun, _) = join!(ledger.begin(request(1)), stop);
+
+    begun.expect_err("the gateway stops");
+    assert_eq!(owner(begin(&other, request(1)).await).attempt(), 1);
+}

@@ -7,8 +7,10 @@ mod lost_replies;
 mod other_locks;
 mod patience;
 mod replays;
+mod unreadable;
+mod wrong_clocks;
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use oncegate_core::domain::AttemptId;
 use tokio::{join, time::timeout};
@@ -17,7 +19,6 @@ use super::rig::Rig;
 use crate::{
     Settings, ZooKeeper,
     memory::traps::{Mishap, Trap, Verb},
-    record_store::{Pace, memory::Memory},
 };
 
 /// Waits until `trap` has caught a request.
@@ -46,9 +47,4 @@ fn at_own_server(rig: &Rig, host: usize) -> Settings {
     let mut settings = rig.settings(host);
     settings.ensemble.servers = vec![settings.ensemble.servers[host].clone()];
     settings
-}
-
-/// The settings of a gateway on `host` that moves its records to `store`.
-fn with_store(rig: &Rig, host: usize, store: &Arc<Memory>, pace: Pace) -> Settings {
-    Settings { records: Some((Arc::clone(store) as _, pace)), ..rig.settings(host) }
 }

@@ -37,6 +37,7 @@ async fn a_request_runs_if_its_reads_work_again_within_the_timeout_of_the_ledger
 
     let (begun, ()) = join!(ledger.begin(request(1)), async {
         sleep(limit.saturating_sub(SECOND)).await;
+        assert!(failing.caught() < 1_000, "tries without pauses would flood the servers");
         drop(failing);
     });
 

@@ -15,14 +15,13 @@ use oncegate_ledger::{
 use tokio::time::sleep;
 use zookeeper_client::Error;
 
-use super::with_store;
 use crate::{
     Settings,
     memory::traps::{Mishap, Verb},
     record_store::{Pace, memory::Memory},
     session::MANY_STEPS,
     tests::{
-        records::{BY_HAND, Gateway, begin_failed, start},
+        records::{BY_HAND, Gateway, begin_failed, start, with_store},
         rig::Rig,
     },
 };
@@ -70,7 +69,7 @@ async fn a_response_is_replayed_while_the_heap_is_full() {
 #[tokio::test(start_paused = true)]
 async fn a_response_is_replayed_while_the_record_store_is_down() {
     let (rig, store) = (Rig::start(), Arc::new(Memory::new()));
-    let gateway = after_many_new_keys(with_store(&rig, 0, &store, BY_HAND)).await;
+    let gateway = after_many_new_keys(with_store(rig.settings(0), &store, BY_HAND)).await;
 
     store.refuses_looks.store(true, Ordering::SeqCst);
 
@@ -82,7 +81,7 @@ async fn a_response_is_replayed_while_the_record_store_is_down() {
 #[tokio::test(start_paused = true)]
 async fn a_response_is_replayed_while_the_record_store_hangs() {
     let (rig, store) = (Rig::start(), Arc::new(Memory::new()));
-    let gateway = after_many_new_keys(with_store(&rig, 0, &store, BY_HAND)).await;
+    let gateway = after_many_new_keys(with_store(rig.settings(0), &store, BY_HAND)).await;
 
     let _hanging = store.pause_next_look();
 
@@ -93,7 +92,7 @@ async fn a_response_is_replayed_while_the_record_store_hangs() {
 async fn a_response_is_replayed_while_too_many_wait_for_the_record_store() {
     let (rig, store) = (Rig::start(), Arc::new(Memory::new()));
     let pace = Pace { max_waiting: 1, overlap: Duration::from_hours(1), ..BY_HAND };
-    let mut gateway = after_many_new_keys(with_store(&rig, 0, &store, pace)).await;
+    let mut gateway = after_many_new_keys(with_store(rig.settings(0), &store, pace)).await;
     // This response comes after the round, so the store has no copy of it.
     let hold = executing(&gateway.any, request(NEW_KEY - 1)).await;
 

@@ -1,6 +1,12 @@
 //! Who gets a key's lock, and who lets others go first.
 
-use std::time::Duration;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
 
 use oncegate_core::domain::Cause;
 use oncegate_ledger::{
@@ -10,7 +16,8 @@ use oncegate_ledger::{
 use tokio::time::{sleep, timeout};
 
 use super::{
-    CREATE_INTENT, HOLDER, LIST, MAX_WATCHED_BYTES, MOMENT, Scene, THROTTLED, WAITER, last_of, soon,
+    CREATE_INTENT, HOLDER, JOIN, LIST, MAX_WATCHED_BYTES, MOMENT, Scene, THROTTLED, WAITER,
+    last_of, soon,
 };
 use crate::{
     attempt::lock::SWEEPER,
@@ -57,6 +64,21 @@ async fn a_waiter_lets_a_holder_that_lost_its_session_free_its_unsent_key_first(
     assert_eq!(owner(soon(waiting).await.unwrap()).attempt(), 1);
 }
 
+/// If the first gave up its place, both requests of a double click could be told that the key is in progress.
+#[tokio::test(start_paused = true)]
+async fn a_resend_lets_nobody_go_first_if_the_earlier_attempt_has_ended() {
+    let scene = Scene::start().await;
+    executing(&scene.holder, request(1)).await.abandon(Cause::TimedOut).await.unwrap();
+    let list = scene.rig.servers.trap(WAITER, Mishap::HoldRequest, last_of(1, &[JOIN, LIST]));
+    let resend = scene.send(takeover(1, 2));
+    soon(list.sprung()).await;
+
+    scene.stranger_joins(1, b"a payment").await;
+    drop(list);
+
+    assert_eq!(owner(soon(resend).await.unwrap()).attempt(), 2);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_holder_that_queues_again_stores_its_response_although_it_can_watch_no_node() {
     let scene = Scene::start().await;
@@ -68,6 +90,12 @@ async fn a_holder_that_queues_again_stores_its_response_although_it_can_watch_no
     let all = sessions.all();
     let _watches: Vec<_> = all.iter().map(fill).collect();
     drop(sessions.usable(&request(1).key).unwrap().client.close());
+    let (mut is_list, lists) = (last_of(1, &[LIST]), Arc::new(AtomicUsize::new(0)));
+    let counted = Arc::clone(&lists);
+    let _counter = scene.rig.servers.trap_each(WAITER, THROTTLED, move |request| {
+        counted.fetch_add(usize::from(is_list(request)), Ordering::Relaxed);
+        false
+    });
 
     let (ended, ()) = tokio::join!(hold.commit(answer("paid")), async {
         sleep(MOMENT).await;
@@ -75,6 +103,7 @@ async fn a_holder_that_queues_again_stores_its_response_although_it_can_watch_no
     });
 
     ended.unwrap();
+    assert!(lists.load(Ordering::Relaxed) < 50, "reads without pauses would flood the servers");
     assert_eq!(completed(scene.send(request(1)).await.unwrap()).response, answer("paid"));
 }
 

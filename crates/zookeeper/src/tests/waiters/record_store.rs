@@ -12,19 +12,18 @@ use tokio::{
 };
 
 use super::{
-    MOMENT, Scene, WAITER, last_of,
+    MOMENT, Scene, THROTTLED, WAITER, last_of,
     old_ids::{self, Switched},
     soon,
 };
 use crate::{
-    Settings,
     memory::{
         Fault,
-        traps::{Mishap, Verb},
+        traps::{Mishap, Trap, Verb},
     },
-    record_store::memory::Memory,
+    record_store::{Pace, memory::Memory},
     tests::{
-        records::{self, BY_HAND},
+        records::{self, BY_HAND, with_store},
         rig::paths,
     },
 };
@@ -32,13 +31,9 @@ use crate::{
 /// The host of a gateway that moves records to the store when the test says so.
 const MOVER: usize = 3;
 
-fn with_store(settings: Settings, store: &Arc<Memory>) -> Settings {
-    Settings { records: Some((Arc::clone(store) as _, BY_HAND)), ..settings }
-}
-
 async fn start() -> (Scene, Arc<Memory>) {
     let store = Arc::new(Memory::new());
-    (Scene::start_with(|settings| with_store(settings, &store)).await, store)
+    (Scene::start_with(|settings| with_store(settings, &store, BY_HAND)).await, store)
 }
 
 /// Lets a waiter get the lock of a free key. It asks the store, and writes its intent only after the sender
@@ -56,16 +51,22 @@ async fn about_to_write(
     (waiting, paused)
 }
 
+/// The waiter's gateway learns that records have left only if a request asks for that.
+fn miss_departures(scene: &Scene) -> Trap {
+    scene.rig.servers.trap_each(WAITER, THROTTLED, |request| request.has(Verb::Watch, "/moved"))
+}
+
 /// The response leaves while a request waits in the queue, so the request finds nothing in ZooKeeper. It has
 /// waited for longer than the ledger's timeout, and the servers of the store that it asks first lag behind.
 #[tokio::test(start_paused = true)]
 async fn a_waiter_whose_answer_left_gets_the_answer() {
     let (scene, store) = start().await;
-    let mut mover = records::start(with_store(scene.rig.settings(MOVER), &store)).await;
+    let mut mover = records::start(with_store(scene.rig.settings(MOVER), &store, BY_HAND)).await;
     let hold = executing(&scene.holder, request(1)).await;
     let ahead = scene.stranger_joins(1, b"").await;
     let waiting = scene.send(patient(1));
     sleep(scene.rig.settings(WAITER).timeout + MOMENT).await;
+    let _unaware = miss_departures(&scene);
 
     hold.commit(answer("paid")).await.unwrap();
     mover.round().await;
@@ -76,6 +77,47 @@ async fn a_waiter_whose_answer_left_gets_the_answer() {
     store.show(usize::MAX);
 
     assert_eq!(completed(soon(waiting).await.unwrap()).response, answer("paid"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_response_that_has_just_left_is_found_under_its_old_id_although_the_store_lags() {
+    let (scene, store) = start().await;
+    let mut mover = records::start(with_store(scene.rig.settings(MOVER), &store, BY_HAND)).await;
+    mover.complete(1).await;
+    scene.waiter.change_rules(Arc::new(Switched)).await.unwrap();
+    sleep(2 * MOMENT).await;
+    let _unaware = miss_departures(&scene);
+    mover.round().await;
+    assert!(scene.rig.servers.node(&paths(1).record).is_none());
+    store.show(0);
+
+    let (begun, ()) = tokio::join!(scene.waiter.begin_either(old_ids::ids()), async {
+        sleep(MOMENT / 10).await;
+        store.show(usize::MAX);
+    });
+
+    assert_eq!(completed(begun.unwrap().1).response, answer("receipt"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_waiter_begins_no_freed_key_while_too_many_responses_wait_for_the_store() {
+    let (scene, store) = start().await;
+    let pace = Pace { max_waiting: 1, overlap: Duration::from_hours(1), ..BY_HAND };
+    let mut mover = records::start(with_store(scene.rig.settings(MOVER), &store, pace)).await;
+    let hold = executing(&scene.holder, request(1)).await;
+    let waiting = scene.send(patient(1));
+    scene.queue_reaches(1, 2).await;
+    for key in 2..=4 {
+        mover.complete(key).await;
+    }
+    mover.round().await;
+
+    hold.release().await.unwrap();
+
+    let begun = soon(waiting).await;
+    assert!(matches!(begun, Err(LedgerError::Overloaded { .. })), "{begun:?}");
+    assert!(scene.rig.servers.node(&paths(1).record).is_none());
+    scene.queue_reaches(1, 0).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -131,7 +173,8 @@ async fn a_new_response_does_not_leave_zookeeper_in_place_of_an_expired_one() {
     // The expired response is replaced by an intent, or deleted because it has the request's old id.
     for ids in [Candidates::only(request(1)), old_ids::ids()] {
         let (scene, store) = start().await;
-        let mut mover = records::start(with_store(scene.rig.settings(MOVER), &store)).await;
+        let mut mover =
+            records::start(with_store(scene.rig.settings(MOVER), &store, BY_HAND)).await;
         mover.complete(1).await;
         scene.waiter.change_rules(Arc::new(Switched)).await.unwrap();
         sleep(MOMENT).await;
