@@ -1,6 +1,8 @@
 //! What the root node says: the gateways' [`KeyRules`], and which ledger this is. A gateway with
 //! conflicting rules gets no first session.
 
+use std::sync::Arc;
+
 use oncegate_ledger::{
     Inventory, KEYS_WITHOUT_RULES, KeyRules, MAX_RULES_BYTES, stored_rules::Amendment,
     transfer::marked,
@@ -9,6 +11,7 @@ use oncegate_ledger::{
 use super::{
     paths::Layout,
     session::{
+        Session,
         client::{Client, Node},
         creation::visit_existing,
         error::OpenError,
@@ -67,6 +70,25 @@ pub(super) async fn agree(
         rules.follow(&text, time.last_expiry());
         return Ok(());
     }
+}
+
+/// Stores the rules of any reload that came while `session` was opening with the rules `agreed`. A reload only
+/// pauses the sessions that are open, so this one would give out keys under rules that nobody has checked.
+pub(super) async fn agree_reloaded(
+    session: &Session,
+    layout: &Layout,
+    settings: &Settings,
+    mut agreed: Option<Arc<dyn KeyRules>>,
+    time: &ServerTime,
+) -> Result<(), OpenError> {
+    while let Some(rules) = settings.key_rules.get()
+        && !agreed.is_some_and(|agreed| Arc::ptr_eq(&agreed, &rules))
+    {
+        agree(&session.client, layout, &*rules, time).await?;
+        session.root.forget_if(|_| true);
+        agreed = Some(rules);
+    }
+    Ok(())
 }
 
 /// Reads the stored rules. Fails if this gateway can't use a ledger with them.

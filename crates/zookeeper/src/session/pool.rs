@@ -34,7 +34,7 @@ use super::{
     timeouts::ShortestTimeout,
 };
 use crate::{
-    agreement::{agree, ensure_open, renewal},
+    agreement::{agree, agree_reloaded, ensure_open, renewal},
     paths::Layout,
     pause::backoff,
     records::moved,
@@ -310,8 +310,8 @@ impl SessionPool {
         let (_, stat) = created.map_err(|error| OpenError::root(&self.layout, &error))?;
         self.time.observe(stat.mtime);
         // Old key rules expire by the servers' time, which may have been unknown before the write above.
-        if let Some(rules) = rules
-            && let Err(error) = agree(&client, &self.layout, &*rules, &self.time).await
+        if let Some(rules) = &rules
+            && let Err(error) = agree(&client, &self.layout, &**rules, &self.time).await
         {
             // Otherwise this gateway would seem to run until its session expires.
             drop(client.delete(&path).await);
@@ -347,6 +347,7 @@ impl SessionPool {
         });
         // Saves the first request a read. If this fails, that request reads the root itself.
         drop(session.root.get(&session.client, &self.layout, &settings.key_rules).await);
+        agree_reloaded(&session, &self.layout, settings, rules, &self.time).await?;
         Ok((Arc::new(session), password))
     }
 

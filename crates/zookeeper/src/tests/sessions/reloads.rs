@@ -13,7 +13,11 @@ use zookeeper_client::Error;
 use super::{SECOND, TICK, TIMEOUT, gateway, lapse, pausing_call, rig_with, settings, within};
 use crate::{
     Settings,
-    memory::traps::{Mishap, Operations, Verb},
+    memory::{
+        Fault,
+        traps::{Mishap, Operations, Verb},
+    },
+    paths::Layout,
     tests::rig::{ROOT, Rig},
 };
 
@@ -129,5 +133,28 @@ async fn a_paused_call_survives_two_reloads_in_a_row() {
 
         assert!(timeout(3 * TIMEOUT, hold.lost()).await.is_err(), "the call was aborted");
         hold.commit(answer("paid")).await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_session_that_opens_during_a_reload_takes_keys_only_if_the_new_rules_fit() {
+    for rules in [Rules::Conflicting, Rules::Fitting] {
+        let (rig, ledger, _other) = start().await;
+        rig.servers.cause(Fault::CutOff { host: 0 });
+        sleep(4 * TIMEOUT).await;
+        // A new session checks the rules, joins the election, and then reads the rules as its last step.
+        let (election, mut has_joined) = (Layout::new(ROOT).election(), false);
+        let opening = rig.servers.trap(0, Mishap::HoldReply, move |operations| {
+            has_joined |= operations.has(Verb::Create, &election);
+            has_joined && reads_the_rules(operations)
+        });
+        rig.servers.heal(Fault::CutOff { host: 0 });
+        timeout(2 * TIMEOUT, opening.sprung()).await.expect("a session opens");
+
+        ledger.change_rules(Arc::new(rules)).await.unwrap();
+        drop(opening);
+
+        let begun = ledger.begin(request(2)).await;
+        assert_eq!(begun.is_ok(), rules == Rules::Fitting, "{rules:?}: {begun:?}");
     }
 }
