@@ -232,12 +232,13 @@ fn a_session_ends_if_its_witness_went_back_whatever_the_transaction_id() {
     }
 }
 
-/// Whether a transaction fails and ends its session, although its own reply shows no loss.
+/// Whether a transaction ends its session, although its own reply shows no loss. The servers have applied it, so
+/// it must then fail as in doubt, and not as unsent.
 fn stops_payments(witness: Witness) -> bool {
     let fence = fence(witness);
     let written = MultiWriteResult::SetData { stat: stat(1, NEXT_EPOCH) };
     let reply = fence.verify(None, 0, Ok(vec![written]), || "zk".to_owned());
-    reply.is_err() && fence.lost.is_cancelled()
+    matches!(reply, Err(RequestError::InDoubt(_))) && fence.lost.is_cancelled()
 }
 
 #[test]
