@@ -154,6 +154,24 @@ async fn a_connection_is_checked_again_if_the_write_after_its_check_sent_nothing
     assert!(!connection.close());
 }
 
+#[tokio::test]
+async fn an_aborted_request_whose_head_has_left_counts_as_sent_unless_the_api_turned_it_away() {
+    let is_silent: fn(&Exchange) = |_| {};
+    for (api, reaction, may_have_run) in [
+        ("is silent", is_silent, true),
+        ("declines the body", Exchange::declined, false),
+        ("refuses the certificate", Exchange::refused, false),
+    ] {
+        let mut connection = Connection::open(true).await;
+        connection.exchange.begin(Some(connection.gate.clone()), true);
+        connection.write(b"head").await.unwrap();
+
+        reaction(&connection.exchange);
+
+        assert_eq!(connection.close(), may_have_run, "the API {api}");
+    }
+}
+
 /// The API may take those bytes for the start of the next payment.
 #[tokio::test]
 async fn no_request_follows_one_that_was_still_written_after_its_response_began() {
