@@ -76,6 +76,18 @@ async fn a_response_whose_request_has_left_needs_no_more_memory_than_was_reserve
     assert_eq!(response.into_body().collect().await.unwrap().to_bytes().len(), LARGE);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_request_counts_as_in_flight_while_its_large_response_is_passed_on() {
+    let world = World::new();
+
+    let response = pay(&world, |end| [end, large(), Piece::Pause, large()]).await;
+    world.shared.arbiter.idle().await;
+
+    assert_eq!(world.shared.in_flight.held(), 1);
+    drop(response);
+    assert_eq!(world.shared.in_flight.held(), 0);
+}
+
 /// The body of a 422 is read whole, because it may say that an earlier copy of the request still runs.
 #[tokio::test(start_paused = true)]
 async fn a_body_that_is_read_for_its_meaning_is_not_stored_beyond_max_stored_body() {

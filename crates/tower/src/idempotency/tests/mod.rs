@@ -6,6 +6,7 @@ mod breaker;
 mod checks;
 mod cookies;
 mod error_pages;
+mod failures;
 mod floods;
 mod large_responses;
 mod meanwhile;

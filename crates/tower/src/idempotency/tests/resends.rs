@@ -102,3 +102,22 @@ async fn a_declined_retry_uses_up_an_attempt_unless_the_gateway_has_made_the_key
         assert_eq!((world.calls(), last.status().as_u16()), (calls, status), "{replaces_key}");
     }
 }
+
+/// An API that got both keys could choose the client's, and would not know a retry that has another one.
+#[tokio::test(start_paused = true)]
+async fn the_api_gets_only_the_key_that_the_gateway_has_made() {
+    let mut world = limited(false);
+    world.settings.order.replaces_key = true;
+    let echo_keys = |request: Request<Full<Bytes>>| {
+        let mut response = created();
+        for key in request.headers().get_all("idempotency-key") {
+            response.headers_mut().append("x-key", key.clone());
+        }
+        Ok(response)
+    };
+
+    let response = world.send_to(keyed("k", ""), echo_keys).await;
+
+    let keys: Vec<_> = response.headers().get_all("x-key").iter().collect();
+    assert!(keys.len() == 1 && keys[0] != "k", "{keys:?}");
+}
