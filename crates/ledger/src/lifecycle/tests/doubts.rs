@@ -1,7 +1,9 @@
 //! The rules for a ledger that can lag, lose a reply, or lose the holder of a key.
 
+use oncegate_core::domain::{Annex, AttemptLimit, Forwarded, ResendMark};
+
 use super::*;
-use crate::{Ended, lifecycle::end::found_completed};
+use crate::{Ended, lifecycle::end::found_completed, suite::requests::annexed};
 
 fn status(key: &Key, request: &Begin) -> KeyStatus {
     judge(request, key.state(), |_| key.age())
@@ -111,4 +113,33 @@ fn an_operator_who_waits_as_long_as_a_refusal_says_can_release_the_key() {
 
     let Err(DecideError::CallOpen { left }) = refused else { panic!("{refused:?}") };
     assert!(ensure_releasable(&unknown, MOMENT + left).is_ok());
+}
+
+/// The API forgets a key by its own clock, and the ledger can't know which of its clocks is right.
+#[test]
+fn clocks_that_differ_shorten_the_time_for_resends_but_not_the_life_of_the_key() {
+    let behind = Timestamp::from_millis(0);
+    let (own, ahead) = (behind.after(CALL), behind.after(2 * CALL));
+    let limit = Some(AttemptLimit { max: 2, unsent: 0 });
+    let mark = ResendMark { since: own, length: 2 * CALL, forwarded: Forwarded::Receipt, limit };
+    let request = annexed(1, &Annex { resend: Some(mark), ..Annex::default() });
+    let begin = |state| {
+        let status = judge(&request, state, |_| Duration::ZERO);
+        let KeyStatus::Open(opening) = status else { panic!("{status:?}") };
+        let stamp = Stamp {
+            attempt_id: AttemptId::random(),
+            token: FencingToken::new(1),
+            now: ahead,
+            earliest: behind,
+            longest_lease: None,
+        };
+        opening.intent(&request, stamp)
+    };
+
+    let first = begin(State::Absent);
+    let lost = Stored::Intent { intent: first.clone(), ended_at: None };
+    let second = begin(State::of(lost, Seen { is_held: false, is_expired: false }));
+
+    assert_eq!((first.limited_mark().unwrap().since, first.begun_at), (behind, ahead));
+    assert_eq!(second.limited_mark().unwrap().length, Duration::ZERO);
 }

@@ -20,7 +20,7 @@ use crate::{
     suite::requests::{COMPLETED, UNKNOWN, answer, other, request, takeover, unseen, with_receipt},
 };
 use Event::{
-    Abandon, Commit, Die, Fail, Force, Free, Other, Receipted, Release, ReleaseCompleted,
+    Abandon, Commit, Die, Fail, Force, Free, Other, Receipted, Reject, Release, ReleaseCompleted,
     ReleaseUnseen, Request, Resolve, Retry, Sight, Tracked, Wait,
 };
 use oncegate_core::domain::{AttemptId, Cause, FencingToken, Intent, StoredResponse, Timestamp};
@@ -45,6 +45,8 @@ enum Event {
     Commit,
     /// Stores a 500.
     Fail,
+    /// Stores a 400.
+    Reject,
     /// The attempt ends, and did not run.
     Free,
     Abandon,
@@ -112,6 +114,7 @@ const REFUSALS: &[(&[Event], &[Event], &str)] = &[
     ),
     (&[Request, Abandon, Tracked, Abandon, Wait(RELEASE_AFTER)], &[ReleaseUnseen], "key-changed"),
     (&[Request, Commit], &[ReleaseCompleted], "final"),
+    (&[Request, Abandon, Retry, Reject], &[ReleaseCompleted], "final"),
     (&[Request, Abandon], &[ReleaseCompleted], "final"),
 ];
 
@@ -180,6 +183,10 @@ impl Key {
             Fail => {
                 let status = http::StatusCode::INTERNAL_SERVER_ERROR;
                 self.end(End::Commit(StoredResponse { status, ..answer("oops") }));
+            }
+            Reject => {
+                let status = http::StatusCode::BAD_REQUEST;
+                self.end(End::Commit(StoredResponse { status, ..answer("invalid") }));
             }
             Sight => {
                 let unknown = unknown?;

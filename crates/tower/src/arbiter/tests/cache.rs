@@ -119,7 +119,8 @@ async fn an_expired_response_leaves_the_cache_although_no_request_comes() {
 
     sleep(world.policy.retention.completed.saturating_sub(minute)).await;
     assert!(world.arbiter.cached_bytes() > 0);
-    sleep(2 * minute).await;
+    // The manual says that it leaves within 30 seconds.
+    sleep(minute + Duration::from_secs(31)).await;
 
     assert_eq!(world.arbiter.cached_bytes(), 0);
     assert_eq!(world.executions(), 1);

@@ -1,9 +1,10 @@
 //! While key rules change, a request finds its key under each of its ids.
 
 use oncegate_core::domain::Secret;
+use oncegate_ledger::Operator;
 
 use super::{
-    tampered::{Quirks, gateway, keyed, paid, send},
+    tampered::{Quirks, broken, gateway, keyed, paid, send},
     *,
 };
 use crate::arbiter::{KeyedCall, PreviousCall};
@@ -90,4 +91,66 @@ async fn a_duplicate_joins_the_first_request_while_the_key_secret_changes() {
 
         assert_eq!([answer_of(&first), answer_of(&duplicate), world.executions()], [1; 3]);
     }
+}
+
+/// Otherwise a retry would get another response from each gateway.
+#[tokio::test(start_paused = true)]
+async fn the_previous_id_takes_precedence_over_a_cached_response_of_the_current_one() {
+    let world = after_a_payment_under("old").await;
+    send(&world, keyed(&world, "new"), paid).await;
+
+    let retry = send(&world, changing(&world, "new", "old"), paid).await;
+
+    assert_eq!(answer_of(&retry), 1);
+}
+
+/// The old or the new scope can be the same for two callers, who must not get each other's response.
+#[tokio::test(start_paused = true)]
+async fn two_payments_that_share_only_their_unused_id_both_run() {
+    for (is_before_switch, ids) in [
+        (true, [("shared", "one"), ("shared", "two")]),
+        (false, [("one", "shared"), ("two", "shared")]),
+    ] {
+        let world = gateway(&World::new(), Quirks { is_before_switch, ..Quirks::default() });
+        let [one, two] = ids.map(|(current, previous)| changing(&world, current, previous));
+
+        let (one, two) = tokio::join!(send(&world, one, paid), send(&world, two, paid));
+
+        assert_ne!(answer_of(&one), answer_of(&two), "{ids:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_alias_stops_the_plain_spelling_under_either_id_for_as_long_as_its_key_is_resent() {
+    for is_before_switch in [true, false] {
+        let mut world = gateway(&World::new(), Quirks { is_before_switch, ..Quirks::default() });
+        world.policy.takeover = Takeover::UpTo(3);
+        for _ in 0..2 {
+            send(&world, with_all_ids(&world), broken).await;
+            sleep(world.policy.retention.unknown.unwrap() * 2 / 3).await;
+        }
+
+        let plain = send(&world, changing(&world, "plain", "old plain"), paid).await;
+
+        assert_eq!((refusal_of(&plain), world.executions()), (Refusal::OutcomeUnknown, 2));
+    }
+}
+
+/// The probe asks the API with that key.
+#[tokio::test(start_paused = true)]
+async fn a_key_under_its_previous_id_is_stored_with_the_previous_secret() {
+    let world = gateway(&World::new(), Quirks { is_before_switch: true, ..Quirks::default() });
+    let with_secret = |id: &str| {
+        let call = keyed(&world, id);
+        let secret = Some(Arc::new(Secret::new(format!("the {id} secret").into_bytes())));
+        let subject = Arc::new(Subject { secret, ..Subject::clone(&call.subject) });
+        KeyedCall { subject, stored_key: Some(HeaderValue::from_static("k")), ..call }
+    };
+    let old = with_secret("old");
+    let previous = Some(PreviousCall::new(old.clone()));
+
+    send(&world, KeyedCall { previous, ..with_secret("new") }, broken).await;
+
+    let request = world.ledger.show(old.key).await.unwrap().unwrap().request.unwrap();
+    assert_eq!(request.key.open(&old.key, old.subject.secret.as_deref()).unwrap(), b"k");
 }

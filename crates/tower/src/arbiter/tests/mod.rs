@@ -5,6 +5,7 @@ mod cache;
 mod caller_limit;
 mod changing_ids;
 mod clocks;
+mod encrypted;
 mod endings;
 mod following;
 mod healing;

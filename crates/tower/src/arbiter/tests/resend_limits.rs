@@ -89,15 +89,22 @@ async fn a_retry_that_has_waited_beyond_its_time_is_asked_to_return_only_if_the_
 
 #[tokio::test(start_paused = true)]
 async fn a_clock_that_is_behind_gives_a_resend_no_more_time_than_the_route_allows() {
-    for (connecting, runs) in [(WITHIN / 2, 2), (WITHIN, 1)] {
+    let reason = NotSent::SessionLost;
+    let too_late = Refusal::NotSent { reason, may_have_run: true, can_settle: true };
+    for (connecting, expected, runs) in [(WITHIN / 2, interrupted(false), 2), (WITHIN, too_late, 1)]
+    {
         let (clock, control) = Clock::with_steps(START);
         let world = World::at(clock, 1);
         lose(&world, limited(&world)).await;
         control.step_wall(START.before(2 * WITHIN));
 
-        lose_after(&world, limited(&world), connecting).await;
+        let refusal = lose_after(&world, limited(&world), connecting).await;
 
-        assert_eq!(world.executions(), runs, "connects after {connecting:?}");
+        assert_eq!(
+            (refusal, world.executions()),
+            (expected, runs),
+            "connects after {connecting:?}"
+        );
     }
 }
 

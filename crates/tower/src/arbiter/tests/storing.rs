@@ -5,11 +5,10 @@ use std::future::{pending, ready};
 use metrics_exporter_prometheus::PrometheusBuilder;
 use oncegate_core::domain::{Annex, Intent};
 use oncegate_ledger::{
-    Begun, BoxFuture, End, EndError, Ended, Gate, Held, Hold, Ledger, Operator, Sealing, Side,
-    codec::AnswerSecrets,
+    Begun, BoxFuture, End, EndError, Ended, Gate, Held, Hold, Ledger, Operator, Side,
 };
 
-use super::{scripted::first_intent, *};
+use super::{encrypted::with_secret, scripted::first_intent, *};
 use crate::arbiter::{Granted, KeyedCall, NotSent, Unanswered};
 
 type Change = fn(StoredResponse) -> StoredResponse;
@@ -94,9 +93,7 @@ async fn duplicates_get_no_more_of_an_encrypted_response_than_the_ledger_has_kep
         (|response| response.erased(), None, true),
     ];
     for (change, body_length, is_erased) in changes {
-        let sealing = Sealing::default();
-        sealing.set(&AnswerSecrets::new(&[Some([7; AnswerSecrets::LENGTH])]));
-        let world = World::new().with_sealed_begin(sealing, move |_, ids| {
+        let world = World::new().with_sealed_begin(with_secret(), move |_, ids| {
             let intent = first_intent(ids.current);
             let stored = intent.clone();
             let held = EndedBy(move |end: End| {
@@ -188,4 +185,19 @@ async fn the_count_of_a_response_that_was_too_large_names_the_setting_to_raise()
 
     let dropped = queueing::value(&recorder, "oncegate_answers_dropped_total", "max_stored_body");
     assert_eq!(dropped, Some(1.0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_gets_the_encrypted_response_of_an_operator_in_clear_text() {
+    let world = World::new().with_sealed_begin(with_secret(), |_, ids| {
+        let (key, intent) = (ids.current.key, first_intent(ids.current));
+        let Execution::Answered { stored, .. } = answered(7, 200) else { panic!() };
+        let sealed = with_secret().seal(&key, intent.token, &stored).unwrap();
+        let decided = Ended::Decided(Arc::new(intent.clone().complete(sealed, START)));
+        Box::pin(ready(Ok(owner(&intent, EndedBy(move |_: End| ready(Ok(decided)))))))
+    });
+
+    let verdict = world.request("a").await;
+
+    assert_eq!(answer_of(&verdict), 7);
 }

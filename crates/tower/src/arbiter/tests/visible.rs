@@ -138,3 +138,31 @@ async fn the_history_of_a_key_says_what_each_attempt_has_done() {
     ];
     assert_eq!(history, expected);
 }
+
+/// Only a key whose holder is gone may still get its response, so the cause also decides the advice to retry.
+#[tokio::test(start_paused = true)]
+async fn an_unknown_key_says_why_it_is_unknown() {
+    type Ends = fn(u32) -> Execution<u32>;
+    let cases: [(Ends, _, _); 5] = [
+        (|_| Execution::Interrupted, false, Cause::Interrupted),
+        (|_| Execution::TimedOut, false, Cause::TimedOut),
+        (|number| answered(number, 502), false, Cause::Status(502)),
+        (|_| panic!("a bug in the handler"), false, Cause::Stopped),
+        (|number| answered(number, 201), true, Cause::Stopped),
+    ];
+    for (ends, is_stopped, cause) in cases {
+        let world = World::new();
+        let stop = async {
+            sleep(WORK).await;
+            if is_stopped {
+                world.arbiter.abort();
+            }
+        };
+
+        tokio::join!(world.request_ending("a", ends), stop);
+        sleep(WAIT).await;
+
+        let entry = world.ledger.show(keyed(&world, "k").key).await.unwrap().unwrap();
+        assert_eq!(entry.cause, Some(cause));
+    }
+}
