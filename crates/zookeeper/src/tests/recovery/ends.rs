@@ -99,6 +99,34 @@ async fn a_late_end_changes_nothing_that_an_operator_or_another_attempt_has_stor
     }
 }
 
+/// After an operator's release, the intent of a retry has the same version as the one that the undo has read.
+#[tokio::test(start_paused = true)]
+async fn an_undo_does_not_free_a_key_that_was_sent_just_before_it_joined_the_queue() {
+    let gateways = Gateways::start().await;
+    let hold = owner(begin(&gateways.first, request(1)).await);
+    gateways.expire(&hold).await;
+    let decision =
+        gateways.servers.trap(1, Mishap::HoldRequest, |it| it.has(Verb::Delete, "/record"));
+    let released_and_sent = Meanwhile::ReleasedAndSent.happen(&gateways, 1, hold.token());
+    let undo = async {
+        decision.sprung().await;
+        let join = gateways.servers.trap(0, Mishap::HoldRequest, |it| {
+            it.has(Verb::Create, "-lock-") && it.touch(&paths(1).node)
+        });
+        hold.release().await.unwrap_err();
+        join.sprung().await;
+        drop(decision);
+        join
+    };
+    let both = timeout(3 * SOON, async { tokio::join!(biased; released_and_sent, undo) });
+    let ((), join) = both.await.expect("the undo tries to join the queue");
+
+    drop(join);
+    sleep(MOMENT).await;
+
+    assert_eq!(gateways.show(1).await.map(|entry| entry.state), Some(KeyState::Unknown));
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_late_end_waits_for_an_operator_who_has_the_lock() {
     for is_sent in [true, false] {

@@ -17,6 +17,7 @@ use crate::{
     ZooKeeper,
     memory::{
         Servers,
+        tests::dial,
         traps::{Mishap, Trap, Verb},
     },
     session::Session,
@@ -106,7 +107,8 @@ impl Gateways {
 
     /// Somebody deletes the lock of `hold` by hand.
     async fn delete_lock(&self, hold: &Hold) {
-        self.session().client.delete(&hold.place().unwrap().path).await.unwrap();
+        let stranger = dial(&Servers::addresses(2)[0]).await;
+        stranger.delete(&hold.place().unwrap().path).await.unwrap();
     }
 
     /// Ends the lease of the first gateway, but not its session. It gets no other while the trap is set.
