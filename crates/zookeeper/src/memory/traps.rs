@@ -207,6 +207,10 @@ impl Traps {
 
 impl Cluster {
     /// Returns what arrives of the event. `None` if a trap holds or loses it.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "traps only lie between clients and servers"
+    )]
     pub(super) fn pass_traps(&mut self, turn: Turn, event: Event) -> Option<Event> {
         let holder = match event {
             Event::ToServer(socket, _) => self.traps.line(socket).requests_held_by,

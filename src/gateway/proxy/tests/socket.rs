@@ -225,7 +225,7 @@ async fn a_connection_that_frees_its_port_ends_only_when_it_is_dropped() {
     socket.shutdown().await.unwrap();
 
     let read = recv(&api, &mut [0], RecvFlags::DONTWAIT);
-    assert_eq!(read.err().map(|error| error.kind()), Some(ErrorKind::WouldBlock));
+    assert_eq!(read.err().map(rustix::io::Errno::kind), Some(ErrorKind::WouldBlock));
     drop(socket);
     assert_eq!(within(api.read(&mut [0])).await.unwrap(), 0);
 }

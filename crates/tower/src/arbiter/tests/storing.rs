@@ -128,12 +128,12 @@ async fn a_response_that_is_erased_on_its_way_from_the_ledger_is_not_replayed_af
                     ledger.erase(key).await.unwrap();
                     return Ok((Side::Current, begun));
                 };
-                let held = EndedBy(move |end: End| async move {
+                let erasing = EndedBy(move |end: End| async move {
                     let ended = hold.commit(response_of(end)).await;
                     ledger.erase(key).await.unwrap();
                     ended
                 });
-                Ok(owner(&intent, held))
+                Ok(owner(&intent, erasing))
             })
         });
         world.arbiter.resize(limits());

@@ -113,14 +113,14 @@ impl Tampered {
 impl Ledger for Tampered {
     fn begin(&self, begin: Begin) -> BoxFuture<'_, Result<Begun, LedgerError>> {
         Box::pin(async move {
-            let begun = match self.0.begin(begin.clone()).await? {
-                Begun::Owner(hold) if self.1.lapsed == Some(begin.key) => {
-                    Begun::Owner(without_lease(&begin, hold))
-                }
-                begun => begun,
-            };
+            let mut reply = self.0.begin(begin.clone()).await?;
+            if self.1.lapsed == Some(begin.key)
+                && let Begun::Owner(hold) = reply
+            {
+                reply = Begun::Owner(without_lease(&begin, hold));
+            }
             sleep(self.1.reply_delay).await;
-            Ok(begun)
+            Ok(reply)
         })
     }
 

@@ -78,8 +78,8 @@ fn with_lease(checks: u32) -> (World, Arc<Checks>) {
 impl<F: Fn(Begin, Begun) -> Begun + Send + Sync + 'static> Ledger for Intercepted<F> {
     fn begin(&self, begin: Begin) -> BoxFuture<'_, Result<Begun, LedgerError>> {
         Box::pin(async move {
-            let begun = self.0.begin(begin.clone()).await?;
-            Ok((self.1)(begin, begun))
+            let reply = self.0.begin(begin.clone()).await?;
+            Ok((self.1)(begin, reply))
         })
     }
 
