@@ -359,4 +359,31 @@ mod tests {
         assert_eq!(arrivals.late_expiry(term, 2, at(120)), Some(at(130)));
         assert!(arrivals.ticks.len() <= MAX_TICKS);
     }
+
+    #[test]
+    fn a_late_value_is_remembered_for_the_longest_window_by_a_busy_gateway_and_by_an_idle_one() {
+        let term = Term::new(at(0), Duration::from_hours(1));
+        for is_busy in [true, false] {
+            let mut arrivals = Arrivals::default();
+            arrivals.observe(1, at(0));
+            arrivals.observe(2, at(100));
+
+            for tenth in 1..36_000 {
+                let version = if is_busy { 2 + tenth } else { 2 };
+                arrivals.observe(version, at(100).after(Duration::from_millis(100 * tenth)));
+            }
+
+            assert_eq!(arrivals.late_expiry(term, 2, at(3699)), Some(at(3700)), "busy: {is_busy}");
+        }
+    }
+
+    #[test]
+    fn a_refused_response_is_kept_like_an_unknown_key_but_between_its_window_and_an_hour() {
+        let cases = [(Some(10), 30), (Some(600), 600), (Some(86_400), 3600), (None, 3600)];
+        for (unknown, kept) in cases {
+            let completed = Duration::from_secs(30);
+            let retention = Retention { completed, unknown: unknown.map(Duration::from_secs) };
+            assert_eq!(longest_window(retention).as_secs(), kept, "{unknown:?}");
+        }
+    }
 }
