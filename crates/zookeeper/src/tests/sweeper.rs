@@ -245,6 +245,20 @@ async fn the_locks_of_a_batch_are_counted_and_leave_room_for_payments() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_small_batch_gets_all_its_locks_and_gives_all_its_room_back() {
+    let (_servers, ledger) = start(None).await;
+    let session = ledger.core.sessions.any().unwrap();
+    let room = session.room();
+
+    for keys in 1..=3 {
+        let mut batch = session.register(AttemptId::random());
+        assert_eq!(batch.count_locks(keys), keys);
+        drop(batch);
+        assert_eq!(session.room(), room, "after a batch of {keys} keys");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 #[ignore = "is slow: run tests/run.sh"]
 async fn an_erasure_shows_in_the_gauges_within_five_minutes_also_after_an_early_pass() {
     let recorder = PrometheusBuilder::new().build_recorder();

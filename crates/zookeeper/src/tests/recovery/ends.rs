@@ -1,5 +1,7 @@
 //! An attempt whose lock is gone finds out what has become of its key, and changes nothing that isn't its own.
 
+use std::time::Duration;
+
 use oncegate_core::domain::{Cause, FencingToken};
 use oncegate_ledger::{
     EndError, Ended, KeyState,
@@ -9,7 +11,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{ACCIDENTS, BUSY, Gateways, MOMENT, SOON, soon};
 use crate::{
-    memory::traps::{Mishap, Trap, Verb},
+    memory::{
+        Fault,
+        traps::{Mishap, Trap, Verb},
+    },
     tests::rig::paths,
 };
 
@@ -316,4 +321,22 @@ async fn a_late_end_does_not_flood_servers_that_throttle_one_of_its_requests() {
         drop(refusal);
         soon(committing).await.unwrap().unwrap();
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_response_is_stored_and_an_unsent_key_is_freed_after_minutes_without_a_session() {
+    const CUT_OFF: Fault = Fault::CutOff { host: 0 };
+    let gateways = Gateways::start().await;
+    let sent = executing(&gateways.first, request(1)).await;
+    let unsent = owner(begin(&gateways.first, request(2)).await);
+    gateways.servers.cause(CUT_OFF);
+    let _ends = [tokio::spawn(sent.commit(answer("paid"))), tokio::spawn(unsent.release())];
+    sleep(Duration::from_mins(3)).await;
+    assert_eq!(gateways.show(2).await.map(|entry| entry.state), Some(KeyState::Unknown));
+
+    gateways.servers.heal(CUT_OFF);
+    sleep(3 * SOON).await;
+
+    assert_eq!(completed(begin(&gateways.second, request(1)).await).response, answer("paid"));
+    assert_eq!(owner(begin(&gateways.second, request(2)).await).attempt(), 1);
 }

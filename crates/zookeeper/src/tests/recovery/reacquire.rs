@@ -3,14 +3,18 @@
 use metrics_exporter_prometheus::PrometheusBuilder;
 use oncegate_core::domain::{Cause, Sighting};
 use oncegate_ledger::{
-    Amendment, Ended, KeyState,
+    Amendment, EndError, Ended, KeyState,
     suite::requests::{answer, begin, completed, executing, patient, request},
 };
 use tokio::time::sleep;
 
 use super::{ACCIDENTS, BUSY, Gateways, MOMENT, soon};
 use crate::{
-    memory::traps::{Mishap, Verb},
+    memory::{
+        Servers,
+        tests::dial,
+        traps::{Mishap, Verb},
+    },
     tests::rig::paths,
 };
 
@@ -131,4 +135,18 @@ async fn a_key_that_is_taken_back_keeps_what_the_probe_has_seen_meanwhile() {
     hold.abandon(Cause::TimedOut).await.unwrap();
 
     assert_eq!(gateways.show(1).await.unwrap().annex().sighting, Some(Sighting::Seen));
+}
+
+/// Each further try would put a lock into the key's node, so the servers might never delete that node.
+#[tokio::test(start_paused = true)]
+async fn a_key_whose_record_is_gone_is_given_up_at_once() {
+    let gateways = Gateways::start().await;
+    let hold = executing(&gateways.first, request(1)).await;
+    gateways.expire(&hold).await;
+    let stranger = dial(&Servers::addresses(2)[0]).await;
+    stranger.delete(&paths(1).record).await.unwrap();
+
+    let reacquired = soon(hold.reacquire()).await;
+
+    assert_eq!(reacquired.err(), Some(EndError::LockLost));
 }

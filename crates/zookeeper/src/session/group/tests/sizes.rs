@@ -41,10 +41,22 @@ async fn transactions_grow_with_the_queue() {
 
 #[tokio::test(start_paused = true)]
 async fn servers_that_have_not_proven_more_lose_no_transaction_to_their_lower_limit() {
-    let session = Session::new();
-    session.servers.state.lock().unwrap().max_bytes = Some(300 * 1024);
-    let _first = session.busy().await;
-    assert_eq!(begin_all(&session, 1000, 3000).await, 1000);
+    // Each of these operations has its own queue.
+    for operation in [Operation::MultiBegin, Operation::MultiCommit, Operation::MultiExpire] {
+        let session = Session::new();
+        session.servers.state.lock().unwrap().max_bytes = Some(300 * 1024);
+        let step = |key| {
+            let node = Op::CreateContainer { path: format!("/n{key}") };
+            let record = Op::Create { path: format!("/n{key}/record"), data: vec![b'x'; 3000] };
+            session.apply(operation, vec![node, record])
+        };
+
+        let steps: Vec<_> = (0..300).map(step).collect();
+
+        for step in steps {
+            assert!(step.await.unwrap().is_ok(), "{operation:?}");
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]
