@@ -1,6 +1,7 @@
 //! Tests the arbiter with an embedded ledger, in paused time and with virtual latencies.
 
 mod aliases;
+mod alone;
 mod cache;
 mod caller_limit;
 mod changing_ids;
