@@ -143,3 +143,15 @@ fn clocks_that_differ_shorten_the_time_for_resends_but_not_the_life_of_the_key()
     assert_eq!((first.limited_mark().unwrap().since, first.begun_at), (behind, ahead));
     assert_eq!(second.limited_mark().unwrap().length, Duration::ZERO);
 }
+
+/// Only with this cause is the client asked to retry for the response that the other attempt may still store.
+#[test]
+fn an_unsent_first_attempt_that_knows_of_another_one_says_that_its_holder_is_gone() {
+    let merged = Intent { may_have_run: true, ..Key::after(&[Request]).intent() };
+    let now = merged.begun_at;
+
+    let ending = Ending::of(End::Release, merged, None, now);
+
+    let Ending::Abandon(intent) = ending else { panic!("{ending:?}") };
+    assert_eq!(intent.cause, Some(Cause::HolderGone));
+}

@@ -127,6 +127,17 @@ async fn no_retry_is_asked_for_that_could_find_its_key_expired() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_clock_that_is_a_little_behind_that_of_the_holder_still_asks_for_retries() {
+    let (clock, control) = Clock::manual(START);
+    let world = World::at(clock, 100);
+    lose(&world, Cause::HolderGone).await;
+
+    control.step_wall(START.before(Duration::from_mins(4)));
+
+    assert!(is_asked_to_retry(&world, retry(&world)).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_clock_that_is_far_behind_does_not_prolong_the_advice() {
     let (clock, control) = Clock::manual(START);
     let world = World::at(clock, 100);

@@ -1,6 +1,6 @@
 //! Requests that wait: for the ledger, in its queue behind another gateway, or for an equal request.
 
-use std::future::pending;
+use std::{future::pending, sync::OnceLock};
 
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusRecorder};
 use oncegate_ledger::{Begin, Ledger, Side};
@@ -46,6 +46,8 @@ async fn a_stop_tells_a_queued_request_that_its_key_is_in_progress() {
 
         let judged = judged.expect("the stop ends the wait");
         assert_eq!(refusal_of(&judged.verdict), expected, "{queues_under:?}");
+        let names_previous_id = call.used_other().is_some();
+        assert_eq!(names_previous_id, queues_under == Some(Side::Previous), "{queues_under:?}");
     }
 }
 
@@ -66,6 +68,65 @@ async fn a_gateway_that_stops_begins_no_further_key() {
         assert!(!world.ledger.may_have(world.call("k", "a").key).await.unwrap());
         assert_eq!(world.executions(), 0);
     }
+}
+
+/// Otherwise steady traffic could keep the gateway from ever stopping.
+#[tokio::test(start_paused = true)]
+async fn a_gateway_that_waits_for_its_last_attempt_begins_no_further_key() {
+    let world = World::new();
+    let finish = async {
+        sleep(WORK / 4).await;
+        world.arbiter.finish().await;
+    };
+    let late = async {
+        sleep(WORK / 2).await;
+        tampered::send(&world, tampered::keyed(&world, "late"), tampered::paid).await
+    };
+
+    let (running, (), late) = tokio::join!(world.request("a"), finish, late);
+
+    assert_eq!(refusal_of(&late), NotSent::LedgerUnavailable.into());
+    assert_eq!((answer_of(&running), world.executions()), (1, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_while_the_intent_is_written_frees_the_key_and_does_not_blame_the_api() {
+    let arbiter = Arc::new(OnceLock::<Arbiter>::new());
+    let stopping = Arc::clone(&arbiter);
+    let world = World::new().with_begin(move |ledger, ids| {
+        let stopping = stopping.get().unwrap().clone();
+        Box::pin(async move {
+            let begun = ledger.begin_either(ids).await;
+            stopping.abort();
+            begun
+        })
+    });
+    arbiter.set(world.arbiter.clone()).unwrap();
+
+    let refusal = refusal_of(&world.request("a").await);
+
+    assert_eq!((refusal, world.executions()), (NotSent::SessionLost.into(), 0));
+    assert!(!world.ledger.may_have(world.call("k", "a").key).await.unwrap());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_metrics_show_a_key_while_it_runs_and_how_long_its_duplicate_has_waited() {
+    let recorder = PrometheusBuilder::new().build_recorder();
+    let _local = metrics::set_default_local_recorder(&recorder);
+    let world = World::new();
+    let in_flight = || value(&recorder, "oncegate_keys_in_flight", "charges");
+    let meanwhile = async {
+        sleep(WORK).await;
+        in_flight()
+    };
+
+    let (_, _, in_flight_meanwhile) =
+        tokio::join!(world.request("a"), world.request("a"), meanwhile);
+
+    assert_eq!((in_flight_meanwhile, in_flight()), (Some(1.0), Some(0.0)));
+    assert_eq!(world.arbiter.waiters(&world.call("k", "a").key), 0);
+    let waited = value(&recorder, "oncegate_ledger_duration_seconds_sum", "\"wait\"");
+    assert!(waited >= Some(WORK.as_secs_f64()), "{waited:?}");
 }
 
 /// Otherwise a slow API would fire the alerts about a slow ledger, and about locks that stay.

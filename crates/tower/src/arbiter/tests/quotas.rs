@@ -86,3 +86,14 @@ fn requests_of_low_priority_may_fill_three_quarters_of_what_is_not_lent() {
     assert!(quota.take_spare(50).is_ok());
     assert_eq!(quota.take_spare(51).unwrap_err(), Full::Total);
 }
+
+#[test]
+fn a_caller_gets_its_whole_bound_although_a_flood_has_borrowed_all_spare_memory() {
+    let quota = Quota::new(0, 0);
+    quota.set(Bounds::fixed(100, 10).lending(40, 0));
+    let _flood = quota.take(Some(caller("a")), 40).unwrap();
+
+    let other = quota.take(Some(caller("b")), 10).unwrap();
+
+    assert_eq!(other.grow_to(11), Err(Full::Scope));
+}

@@ -247,3 +247,15 @@ async fn a_stop_aborts_each_call_and_frees_its_key_only_before_the_first_byte() 
         assert_eq!(world.arbiter.lost_responses(), usize::from(key == UNKNOWN), "{case}");
     }
 }
+
+/// The API may have run the request, so a retry must not find the key free.
+#[tokio::test(start_paused = true)]
+async fn with_settle_a_call_that_is_aborted_at_its_time_limit_leaves_its_key_unknown() {
+    let mut world = world(Settle, &[(12, Lost), (14, Leased)]);
+    world.policy.settles_within = Some(Duration::from_secs(25));
+
+    let outcome = pay(&world, Settle, paid).await;
+
+    let client = Err(session_lost(true));
+    assert_eq!(outcome, Outcome { client, second: 12, runs: 1, key: UNKNOWN });
+}

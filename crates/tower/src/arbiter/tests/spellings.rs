@@ -185,3 +185,21 @@ async fn the_copy_under_an_alias_counts_for_the_stored_bytes_of_its_caller() {
         assert_eq!(record.response.is_tombstone(), is_dropped);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_odd_spelling_runs_if_the_unknown_plain_one_is_released_during_its_look_at_the_ledger()
+{
+    const DELAY: Duration = Duration::from_secs(1);
+    let world = gateway(&World::new(), Quirks { reply_delay: DELAY, ..Quirks::default() });
+    send(&world, plain(&world), broken).await;
+    let entry = world.ledger.show(plain(&world).key).await.unwrap().unwrap();
+    let release = async {
+        sleep(DELAY / 2).await;
+        world.ledger.release(entry.key, entry.token).await.unwrap();
+    };
+
+    let (retry, ()) = tokio::join!(send(&world, odd(&world), paid), release);
+
+    assert_eq!(answer_of(&retry), 2);
+    assert_eq!(answer_of(&send(&world, plain(&world), paid).await), 2);
+}

@@ -142,6 +142,42 @@ async fn the_history_of_a_key_says_what_each_attempt_has_done() {
     assert_eq!(history, expected);
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_history_of_a_key_shows_a_wait_for_another_gateway_and_one_for_this_gateway() {
+    if alone::has_passed_alone() {
+        return;
+    }
+    let world = World::new().with_begin(|ledger, ids| {
+        ids.current.observer.as_ref().unwrap().queued(&session::place(true));
+        Box::pin(async move { ledger.begin_either(ids).await })
+    });
+
+    tokio::join!(world.request("a"), world.request("a"));
+
+    let events = remembered(&keyed(&world, "k").key).events;
+    let history: Vec<_> = events.into_iter().map(|it| it.what).collect();
+    let expected = [
+        Happened::Waited,
+        Happened::Begun,
+        Happened::Sent,
+        Happened::Waited,
+        Happened::Answered(StatusCode::CREATED),
+    ];
+    assert_eq!(history, expected);
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_replay_from_memory_is_counted_for_its_key() {
+    let world = World::new();
+    let key = keyed(&world, "k").key;
+
+    for expected in [None, Some(1), Some(2)] {
+        world.request("a").await;
+
+        assert_eq!(world.arbiter.replays(&key).map(|it| it.times), expected);
+    }
+}
+
 /// Only a key whose holder is gone may still get its response, so the cause also decides the advice to retry.
 #[tokio::test(start_paused = true)]
 async fn an_unknown_key_says_why_it_is_unknown() {
