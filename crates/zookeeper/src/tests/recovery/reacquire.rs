@@ -69,16 +69,27 @@ async fn a_client_gets_a_stored_response_although_its_gateway_has_lost_its_last_
 
 #[tokio::test(start_paused = true)]
 async fn a_retry_that_waits_while_the_session_is_given_up_gets_the_response() {
-    let gateways = Gateways::start().await;
-    let hold = executing(&gateways.first, request(1)).await;
+    // If the next session left the queue after a refused read, the retry would find the key unknown.
+    for is_read_refused in [false, true] {
+        let gateways = Gateways::start().await;
+        let hold = executing(&gateways.first, request(1)).await;
+        let refusal = is_read_refused.then(|| {
+            gateways.servers.trap_each(0, BUSY, |request| request.has(Verb::Get, "/record"))
+        });
 
-    let (retry, ()) = tokio::join!(biased; begin(&gateways.second, patient(1)), async {
-        sleep(MOMENT).await;
-        gateways.give_up();
-        hold.commit(answer("paid")).await.unwrap();
-    });
+        let (retry, ()) = tokio::join!(biased; begin(&gateways.second, patient(1)), async {
+            sleep(MOMENT).await;
+            gateways.give_up();
+            let committing = tokio::spawn(hold.commit(answer("paid")));
+            if let Some(refusal) = refusal {
+                soon(refusal.sprung()).await;
+                sleep(MOMENT).await;
+            }
+            committing.await.unwrap().unwrap();
+        });
 
-    assert_eq!(completed(retry).response, answer("paid"));
+        assert_eq!(completed(retry).response, answer("paid"));
+    }
 }
 
 #[tokio::test(start_paused = true)]
