@@ -2,7 +2,7 @@
 
 use oncegate_core::domain::{AttemptId, FencingToken, Fingerprint, KeyId, Record};
 use oncegate_ledger::{
-    Operator,
+    Ledger, Operator,
     codec::{Codec, Stored},
 };
 
@@ -136,6 +136,34 @@ async fn an_erased_response_leaves_the_cache_although_no_request_comes() {
     assert_eq!(world.arbiter.cached_bytes(), 0);
     send(&world, keyed(&world, "later"), paid).await;
     assert!(world.arbiter.cached_bytes() > 0, "later responses are cached again");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_response_that_is_erased_while_a_retry_reads_it_is_not_replayed_to_the_next_retry() {
+    let world = World::new();
+    let key = keyed(&world, "k").key;
+    world.request("a").await;
+    let other = world.clone().with_begin(|ledger, ids| {
+        Box::pin(async move {
+            let read = ledger.begin_either(ids).await;
+            sleep(WAIT).await;
+            read
+        })
+    });
+    let stored = StoredLimits::default();
+    other.arbiter.resize(Limits { max_waiters_per_key: 1, replay_cache: 1 << 20, stored });
+    let erase = async {
+        sleep(WAIT / 2).await;
+        world.ledger.erase(key).await.unwrap();
+        // This request lets the cache notice the erasure before the old response reaches it.
+        send(&other, keyed(&other, "unrelated"), paid).await;
+    };
+    tokio::join!(other.request("a"), erase);
+
+    let retry = other.request("a").await;
+
+    let Verdict::Replay { record, .. } = retry else { panic!("{retry:?}") };
+    assert!(record.response.is_tombstone(), "{record:?}");
 }
 
 #[tokio::test(start_paused = true)]
