@@ -1,16 +1,25 @@
 //! A lease is as long as the manual says, also while writes are slow or the session's timeout changes.
 
-use std::time::Duration;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
+    time::Duration,
+};
 
 use metrics_exporter_prometheus::PrometheusBuilder;
 use oncegate_ledger::suite::requests::{answer, begin, completed, executing, request};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
-    SECOND, STEP, TICK, TIMEOUT, gateway, is_open, lapse, pausing_call, refuse_heartbeats,
-    rig_with, settings, within,
+    SECOND, STEP, TICK, TIMEOUT, gateway, is_heartbeat, is_open, lapse, pausing_call,
+    refuse_heartbeats, rig_with, settings, within,
 };
-use crate::{memory::Fault, tests::rig::Rig};
+use crate::{
+    memory::{Fault, traps::Mishap},
+    tests::rig::Rig,
+};
 
 fn slow(millis: u64) -> Fault {
     Fault::Slow { host: 0, by: Duration::from_millis(millis) }
@@ -138,7 +147,7 @@ async fn a_session_is_reported_as_connected_only_with_a_lease_and_a_connection()
 
     drop(refusal);
     sleep(TIMEOUT / 2).await;
-    assert!(is("connected"));
+    assert!(is("connected") && shows("zk_lease_lapses_total 1"));
 
     rig.servers.cause(Fault::CutOff { host: 0 });
     rig.servers.disconnect(0);
@@ -157,4 +166,27 @@ async fn refused_heartbeats_are_repeated_soon_but_do_not_flood_the_servers() {
     sleep(2 * SECOND).await;
 
     assert!((5..=50).contains(&refusal.caught()), "{} heartbeats", refusal.caught());
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_session_writes_every_one_and_a_half_seconds_also_with_a_short_tick() {
+    for tick in [TICK, SECOND] {
+        let rig = rig_with(tick);
+        let mut settings = settings(&rig, 0);
+        settings.ensemble.tick_time = tick;
+        let (_ledger, _) = gateway(settings).await;
+        sleep(TIMEOUT / 2).await;
+        let heartbeats = Arc::new(AtomicU32::new(0));
+        let counter = Arc::clone(&heartbeats);
+        // This trap only counts, and catches nothing.
+        let _trap = rig.servers.trap_each(0, Mishap::LoseRequest, move |operations| {
+            counter.fetch_add(is_heartbeat(operations).into(), Ordering::SeqCst);
+            false
+        });
+
+        sleep(15 * SECOND).await;
+
+        let count = heartbeats.load(Ordering::SeqCst);
+        assert!((9..=11).contains(&count), "{count} heartbeats with {tick:?}");
+    }
 }
