@@ -27,7 +27,7 @@ async fn start(rig: &Rig) -> (Arc<ZooKeeper>, Arc<dyn Ledger>, Arc<Session>) {
 async fn a_stray_lock_node_of_any_session_is_deleted_within_half_a_minute() {
     let rig = Rig::start();
     let (zookeeper, ledger, _) = start(&rig).await;
-    let hold = executing(&ledger, request(1)).await;
+    let holds = [executing(&ledger, request(1)).await, executing(&ledger, request(2)).await];
     for session in zookeeper.core.sessions.all() {
         let prefix = paths(1).lock_prefix(AttemptId::random());
         let created = session.client.create(&prefix, b"", CreateMode::EphemeralSequential).await;
@@ -37,8 +37,10 @@ async fn a_stray_lock_node_of_any_session_is_deleted_within_half_a_minute() {
 
         assert!(rig.servers.node(&stray).is_none());
     }
-    timeout(Duration::ZERO, hold.lost()).await.expect_err("the lock of a live attempt stays");
-    hold.commit(answer("receipt")).await.unwrap();
+    for hold in holds {
+        timeout(Duration::ZERO, hold.lost()).await.expect_err("the lock of a live attempt stays");
+        hold.commit(answer("receipt")).await.unwrap();
+    }
 }
 
 #[tokio::test(start_paused = true)]

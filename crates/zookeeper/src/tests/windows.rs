@@ -185,3 +185,28 @@ async fn a_form_is_judged_by_its_arrival() {
         stalls::a_form_is_judged_by_its_arrival(&world.first().await).await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_response_that_appears_late_is_kept_from_then_on_although_its_intent_came_in_time() {
+    let (world, lag) = (World::new(), 5 * TICK);
+    let (first, second) = (world.first().await, world.second().await);
+    let hold = executing(&first, stalls::brief(1)).await;
+    sleep(WINDOW / 6).await;
+    let lags = [0, 1, 2].map(|server| Fault::Lagging { server, by: lag });
+    for fault in lags {
+        world.servers.cause(fault);
+    }
+
+    let _commit = tokio::spawn(hold.commit(answer("paid")));
+    sleep(TICK / 5).await;
+    // The writer learns nothing of its write, so it can't renew the stamp.
+    world.servers.cause(Fault::CutOff { host: 0 });
+    for fault in lags {
+        world.servers.heal(fault);
+    }
+    sleep(WINDOW + lag / 2).await;
+
+    completed(begin(&second, stalls::brief(1)).await);
+    sleep(WINDOW / 2).await;
+    owner(begin(&second, stalls::brief(1)).await);
+}

@@ -2,11 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_core::domain::Timestamp;
+use oncegate_core::domain::{Cause, Timestamp};
 use oncegate_ledger::{
     Basis, Begin, Begun, Candidates, CurrentRules, Generation, KeyRules, Ledger as _, Side,
+    Takeover,
     stored_rules::lacks_active_id,
-    suite::requests::{owner, request},
+    suite::requests::{owner, request, unknown},
 };
 use tokio::join;
 use zookeeper_client::CreateMode;
@@ -133,6 +134,39 @@ async fn a_request_is_refused_for_its_id_only_by_the_newest_rules() {
 
         owner(begun.unwrap().1);
     }
+}
+
+/// Leaves key 1 unknown under its old id, and then switches the ids. Returns a gateway that knows of both.
+async fn with_unknown_old_id(rig: &Rig) -> Arc<ZooKeeper> {
+    let earlier = gateway(rig.settings(1)).await;
+    let hold = owner(earlier.begin_either(both(1)).await.unwrap().1);
+    hold.gate().open().unwrap();
+    hold.abandon(Cause::TimedOut).await.unwrap();
+    activate(&earlier, NEW).await;
+    gateway(rig.settings(0)).await
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_resend_without_the_active_id_is_refused_for_that_reason() {
+    let rig = Rig::start();
+    let ledger = with_unknown_old_id(&rig).await;
+    let mut resend = ids(1, OLD, None);
+    resend.current.takeover = Takeover::UpTo(2);
+
+    let refused = ledger.begin_either(resend).await.unwrap_err();
+
+    assert_eq!(refused.to_string(), lacks_active_id().to_string());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retry_that_loses_its_session_does_not_overlook_an_unknown_key_under_its_old_id() {
+    let rig = Rig::start();
+    let ledger = with_unknown_old_id(&rig).await;
+
+    let retry = losing_sessions(&rig, &ledger, ledger.begin_either(both(1))).await;
+
+    unknown(retry.unwrap().1);
+    assert!(rig.servers.node(&paths(1 + DISTANCE).record).is_none());
 }
 
 // === impl Rules ===

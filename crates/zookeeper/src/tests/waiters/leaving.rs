@@ -19,6 +19,10 @@ fn hurried(key: u8) -> Begin {
     Begin { wait_until: Some(Instant::now() + MOMENT / 2), ..request(key) }
 }
 
+fn with_one_session(settings: Settings) -> Settings {
+    Settings { ensemble: Ensemble { sessions: 1, ..settings.ensemble }, ..settings }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_waiter_whose_client_hangs_up_leaves_the_queue() {
     let scene = Scene::start().await;
@@ -47,6 +51,21 @@ async fn a_waiter_whose_time_is_over_leaves_the_queue_as_soon_as_the_servers_all
     scene.queue_reaches(1, 1).await;
     // A stop would wait if the tries went on.
     soon(scene.waiter.close()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_waiter_stops_deleting_a_node_that_is_gone_although_the_reply_was_lost() {
+    let scene = Scene::start().await;
+    let _hold = executing(&scene.holder, request(1)).await;
+    let loss = scene.rig.servers.trap(WAITER, Mishap::LoseReply, last_of(1, &[LEAVE]));
+
+    soon(scene.send(hurried(1))).await.unwrap();
+    sleep(2 * MOMENT).await;
+
+    assert_eq!(loss.caught(), 1);
+    let further = scene.rig.servers.trap_each(WAITER, THROTTLED, last_of(1, &[LEAVE]));
+    sleep(2 * MOMENT).await;
+    assert_eq!(further.caught(), 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -90,8 +109,6 @@ async fn a_waiter_without_access_rights_says_so_at_once_and_leaves_the_key_free(
 
 #[tokio::test(start_paused = true)]
 async fn a_request_does_not_wait_in_a_session_with_too_many_locks_or_watches() {
-    let with_one_session =
-        |it: Settings| Settings { ensemble: Ensemble { sessions: 1, ..it.ensemble }, ..it };
     let scene = Scene::start_with(with_one_session).await;
     let _hold = executing(&scene.holder, request(1)).await;
     let session = scene.waiter.core.sessions.any().unwrap();
@@ -110,4 +127,23 @@ async fn a_request_does_not_wait_in_a_session_with_too_many_locks_or_watches() {
         }
         scene.queue_reaches(1, 1).await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_waiter_takes_room_for_its_watch_until_it_leaves() {
+    let scene = Scene::start_with(with_one_session).await;
+    let hold = executing(&scene.holder, request(1)).await;
+    let one_watch = hold.place().expect("a lock of an ensemble has a place").path.len();
+    let session = scene.waiter.core.sessions.any().unwrap();
+    let _watches = session.count_watch(&"x".repeat(MAX_WATCHED_BYTES - one_watch)).unwrap();
+    let first = scene.send(patient(1));
+    scene.queue_reaches(1, 2).await;
+
+    let second = soon(scene.send(hurried(1))).await;
+    drop(first);
+    scene.queue_reaches(1, 1).await;
+    let third = soon(scene.send(hurried(1))).await;
+
+    assert!(matches!(second, Err(LedgerError::Overloaded { .. })), "{second:?}");
+    assert!(matches!(third, Ok(Begun::InProgress)), "{third:?}");
 }

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use oncegate_core::domain::{Cause, Timestamp};
 use oncegate_ledger::{
     Basis, Candidates, Generation, KeyRules, Ledger as _, Side,
-    suite::requests::{UNKNOWN, executing, owner, request, takeover},
+    suite::requests::{UNKNOWN, answer, completed, executing, owner, request, takeover},
 };
 use tokio::time::{sleep, timeout};
 use zookeeper_client::Error;
@@ -120,6 +120,41 @@ async fn an_expired_unknown_key_leaves_nothing_under_its_old_id() {
     assert!(scene.rig.servers.node(&paths(1).record).is_none());
     assert!(scene.rig.servers.node(&hint).is_none());
     scene.queue_reaches(1, 0).await;
+}
+
+/// The version of the record is no defence, because it starts again with each new node.
+#[tokio::test(start_paused = true)]
+async fn a_retry_that_has_lost_the_lock_of_its_old_id_deletes_no_newer_response() {
+    let scene = start(Retry::Clears).await;
+    let deletion = scene.rig.servers.trap(WAITER, Mishap::HoldRequest, is_first_write);
+    let other_gateway = async {
+        soon(deletion.sprung()).await;
+        scene.delete_last_node(1).await;
+        scene.stranger.delete(&paths(1).record).await.unwrap();
+        executing(&scene.holder, request(1)).await.commit(answer("paid")).await.unwrap();
+        drop(deletion);
+    };
+
+    let (begun, ()) = tokio::join!(soon(scene.waiter.begin_either(ids())), other_gateway);
+
+    assert_eq!(completed(begun.unwrap().1).response, answer("paid"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_resend_that_loses_its_lock_while_it_writes_its_intent_keeps_its_old_id() {
+    let scene = start(Retry::Prolongs).await;
+    let is_intent = |request: &Operations<'_>| request.has(Verb::Set, &paths(1).record);
+    let write = scene.rig.servers.trap(WAITER, Mishap::HoldRequest, is_intent);
+    let person = async {
+        soon(write.sprung()).await;
+        scene.delete_last_node(1).await;
+        drop(write);
+    };
+
+    let (begun, ()) = tokio::join!(soon(scene.waiter.begin_either(ids())), person);
+
+    let (side, begun) = begun.unwrap();
+    assert_eq!((side, owner(begun).attempt()), (Side::Previous, 2));
 }
 
 // === impl Switched ===
