@@ -14,7 +14,11 @@ use super::lock::{Lock, NotLowest, NotQueued};
 use crate::{
     core::Core,
     paths::KeyPaths,
-    session::{Session, client::Op, request_error::RequestError},
+    session::{
+        Session,
+        client::Op,
+        request_error::{RequestError, ServerError},
+    },
 };
 
 /// The lock, and the intent that now names it.
@@ -148,7 +152,10 @@ async fn write(
                     return Ok((renamed, stat.version));
                 }
             }
-            Err(RequestError::Refused { index: 0, .. }) => return Err(Failed::Retry),
+            // Our lock is gone. The refusal of a whole transaction also has this index, but another error.
+            Err(RequestError::Refused { index: 0, error: ServerError::NoNode }) => {
+                return Err(Failed::Retry);
+            }
             Err(RequestError::InDoubt(_)) => {
                 session.barrier().await;
             }

@@ -69,12 +69,12 @@ async fn a_client_gets_a_stored_response_although_its_gateway_has_lost_its_last_
 
 #[tokio::test(start_paused = true)]
 async fn a_retry_that_waits_while_the_session_is_given_up_gets_the_response() {
-    // If the next session left the queue after a refused read, the retry would find the key unknown.
-    for is_read_refused in [false, true] {
+    // If the next session left the queue after a refusal, the retry would find the key unknown.
+    for refused in [None, Some(Verb::Get), Some(Verb::Set)] {
         let gateways = Gateways::start().await;
         let hold = executing(&gateways.first, request(1)).await;
-        let refusal = is_read_refused.then(|| {
-            gateways.servers.trap_each(0, BUSY, |request| request.has(Verb::Get, "/record"))
+        let refusal = refused.map(|verb| {
+            gateways.servers.trap_each(0, BUSY, move |request| request.has(verb, "/record"))
         });
 
         let (retry, ()) = tokio::join!(biased; begin(&gateways.second, patient(1)), async {
