@@ -1,7 +1,11 @@
-//! The counts behind the alert `OncegateNothingSucceeds` include the requests whose client has left.
+//! A request whose client has left still counts: for the alert `OncegateNothingSucceeds`, and for its connection.
 
+use oncegate_core::domain::RequestPermit;
 use oncegate_ledger::Operator;
-use tokio::time::timeout;
+use tokio::{
+    sync::Semaphore,
+    time::{sleep, timeout},
+};
 
 use super::*;
 use crate::watch::{Row, Tally};
@@ -28,4 +32,26 @@ async fn the_layer_counts_a_success_only_if_no_client_gets_it() {
         let succeeded = rows.find(|row| row.label == Row::SUCCEEDED).map(|row| row.number);
         assert_eq!((succeeded, world.calls()), (expected, 1));
     }
+}
+
+/// Otherwise an HTTP/2 client that cancels its streams could run more payments at once than its connection allows.
+#[tokio::test(start_paused = true)]
+async fn a_call_keeps_its_place_on_the_connection_until_it_ends() {
+    const CALL: Duration = Duration::from_secs(10);
+    let (world, places) = (World::new(), Arc::new(Semaphore::new(1)));
+    let mut request = keyed("k", "{}");
+    let place = Arc::clone(&places).try_acquire_owned().unwrap();
+    request.extensions_mut().insert(RequestPermit::new(place));
+    // Like the proxy, this service drops the request long before the response arrives.
+    let api = service_fn(|_: Request<Full<Bytes>>| async {
+        sleep(CALL).await;
+        Ok::<_, Infallible>(created())
+    });
+    let layer = IdempotencyLayer::protecting(world.shared.clone(), world.settings.clone());
+
+    assert!(timeout(CALL / 2, layer.layer(api).oneshot(request)).await.is_err());
+
+    assert_eq!(places.available_permits(), 0);
+    timeout(CALL, world.shared.arbiter.idle()).await.unwrap();
+    assert_eq!(places.available_permits(), 1);
 }

@@ -1,12 +1,12 @@
 //! A request without a key is judged by its arrival, however slow the ledger is.
 
-use oncegate_core::domain::{KeyId, KeyPart, KeySources, Retention};
+use oncegate_core::domain::{KeyId, KeyPart, KeySources, Record, Retention};
 use oncegate_ledger::{Begin, Begun, BoxFuture, Candidates, KeyRules, Ledger, LedgerError, Side};
 use tokio::time::{Instant, sleep};
 
 use super::*;
 
-/// Each look-up takes two windows.
+/// Each look-up of a request takes two windows.
 #[derive(Debug)]
 struct Slow(Embedded);
 
@@ -26,6 +26,14 @@ impl Ledger for Slow {
                 None => (Side::Current, self.0.begin(ids.current).await?),
             })
         })
+    }
+
+    fn completed(&self, key: KeyId) -> BoxFuture<'_, Result<Option<Arc<Record>>, LedgerError>> {
+        self.0.completed(key)
+    }
+
+    fn remaining(&self, record: &Record) -> Duration {
+        self.0.remaining(record)
     }
 
     fn may_have_since(
@@ -52,8 +60,8 @@ impl Ledger for Slow {
     }
 }
 
-/// A route that has just run this form.
-async fn after_a_form() -> (World, Request<Full<Bytes>>) {
+/// A route whose ledger is slow, and still gives new keys their previous ids.
+pub(super) fn before_the_switch() -> World {
     let mut world = World::new();
     let clock = Clock::following_tokio(Timestamp::from_millis(1_700_000_000_000));
     let settings = embedded::Settings { clock: clock.clone(), ..embedded::Settings::memory() };
@@ -61,6 +69,12 @@ async fn after_a_form() -> (World, Request<Full<Bytes>>) {
     let limits =
         Limits { max_waiters_per_key: 1, replay_cache: 0, stored: StoredLimits::default() };
     world.shared.arbiter = Arbiter::new(Arc::new(ledger), limits, clock);
+    world
+}
+
+/// A route that has just run this form.
+async fn after_a_form() -> (World, Request<Full<Bytes>>) {
+    let mut world = before_the_switch();
     let retention = Retention { completed: WINDOW, unknown: Some(WINDOW) };
     let recipe = Recipe::clone(&world.settings.recipe);
     world.settings.keyless = Some(Keyless::new(retention, &world.settings.policy, recipe));

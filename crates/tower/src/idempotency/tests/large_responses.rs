@@ -1,12 +1,13 @@
 //! A response that is too large to store passes unstored. It waits for the end of its request, and no longer.
 
+use oncegate_core::domain::Receipt;
 use parking_lot::Mutex;
 
 use super::{
     pieces::{Piece, Pieces},
     *,
 };
-use crate::call::{Sending, UpstreamError};
+use crate::call::{Guarantee, Sending, UpstreamError};
 
 /// More than `max_stored_body`.
 const LARGE: usize = 100_000;
@@ -25,8 +26,14 @@ async fn pay<const N: usize>(
     let body = Pieces::new(script(Piece::EndOfRequest(still_sends)));
     let response = Response::builder().status(201).extension(sending).body(body).unwrap();
     let response = Arc::new(Mutex::new(Some(response)));
-    let api = service_fn(move |_: Request<Full<Bytes>>| {
-        std::future::ready(response.lock().take().ok_or("the API was called twice"))
+    let api = service_fn(move |request: Request<Full<Bytes>>| {
+        let mut response = response.lock().take();
+        if let Some((response, receipt)) =
+            response.as_mut().zip(request.headers().get(Receipt::HEADER))
+        {
+            response.headers_mut().insert(Receipt::HEADER, receipt.clone());
+        }
+        std::future::ready(response.ok_or("the API was called twice"))
     });
     let layer = IdempotencyLayer::protecting(world.shared.clone(), world.settings.clone());
     layer.layer(api).oneshot(keyed("k", "")).await.unwrap()
@@ -62,6 +69,30 @@ async fn a_body_that_stalls_makes_its_key_unknown_only_while_the_request_is_stil
     assert_eq!(outcome_of_retry(&before).await, "unknown");
     assert_eq!(late.status(), StatusCode::CREATED);
     assert_eq!(outcome_of_retry(&after).await, "completed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_response_of_megabytes_can_wait_for_the_end_of_its_request() {
+    const LENGTH: usize = 4 << 20;
+    let world = World::new();
+
+    let response =
+        pay(&world, |end| [Piece::Data(vec![b'r'; LENGTH].into()), Piece::Pause, end]).await;
+
+    assert_eq!(response.status(), StatusCode::CREATED);
+    assert_eq!(response.into_body().collect().await.unwrap().to_bytes().len(), LENGTH);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retry_with_a_receipt_is_sent_after_a_body_that_broke_while_it_waited_for_its_request() {
+    let mut world = World::new();
+    world.settings.receipts = Some(Guarantee::new("charges", "receipts"));
+    let reset = Piece::Error(UpstreamError::Interrupted("reset".into()));
+    let first = pay(&world, |end| [large(), Piece::Pause, reset, end]).await;
+
+    let retry = pay(&world, |end| [end, Piece::Data("paid".into())]).await;
+
+    assert_eq!([first.status(), retry.status()], [StatusCode::BAD_GATEWAY, StatusCode::CREATED]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -200,6 +200,7 @@ async fn a_retry_is_not_sent_if_receipts_are_suspended_while_it_takes_its_key() 
     let (_, error) = problem(retry).await;
     assert_eq!(error["outcome"], "unknown");
     assert_eq!(error["retry_same_key"], false);
+    assert_ne!(error["code"], "session-lost", "the ledger is not to blame");
 }
 
 /// Until then, another gateway would forward its retry without looking for the key.

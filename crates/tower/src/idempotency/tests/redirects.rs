@@ -1,8 +1,9 @@
 //! Clients that follow redirects with the same key.
 
+use oncegate_core::domain::Secret;
 use tokio::time::advance;
 
-use super::*;
+use super::{arrival::before_the_switch, *};
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -132,4 +133,18 @@ async fn a_redirect_can_be_followed_when_the_ledger_has_no_room_for_its_body() {
     world.redirect(to("/a"), 307, "/b").await;
     assert_eq!(world.status("/b").await, 201);
     assert_eq!((world.status("/b").await.as_u16(), world.calls()), (409, 2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_redirect_that_is_stored_under_the_previous_key_secret_can_be_followed() {
+    let mut world = before_the_switch();
+    let secret = |text: &str| Some(Arc::new(Secret::new(text.as_bytes())));
+    let scope = world.settings.scope.clone();
+    world.shared.secret = secret("the new secret");
+    world.settings.previous = Some(PreviousRules { scope, secret: secret("the old secret") });
+    world.redirect(to("/a"), 307, "/b").await;
+
+    let statuses = [world.status("/b").await, world.status("/b").await];
+
+    assert_eq!((statuses, world.calls()), ([StatusCode::CREATED; 2], 2));
 }
