@@ -1,4 +1,4 @@
-//! Tests of the ledger with a real ensemble, and of the parts that need none.
+//! Tests of the ledger: in paused time on servers in memory, and with a real ensemble.
 //!
 //! `ONCEGATE_TEST_ZK` lists the servers. `tests/run.sh` starts some and sets it.
 
