@@ -153,7 +153,10 @@ async fn all_that_expired_is_swept_although_two_clocks_differ_by_an_hour() {
     let sweeping = deployment.plan().under(&wrong_clock).start().await;
     let swept = sweeping.logged("swept").await;
 
-    assert!(swept.to_string().contains(&format!("deleted: {KEYS}")), "{swept}");
+    // The line counts only its own pass, and a server that stalls can have interrupted an earlier one.
+    if !sweeping.log_text().contains("sweep interrupted") {
+        assert!(swept.to_string().contains(&format!("deleted: {KEYS}")), "{swept}");
+    }
     let left = deployment.key_nodes(&mut peer).await;
     assert!(left.is_empty(), "{left:?}");
     eventually("the end of all hints", async || deployment.hints(&mut peer).await == 0).await;
