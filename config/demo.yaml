@@ -1,8 +1,8 @@
 # For a first try on one machine: a gateway on port 8080 in front of a payment API on port 9000.
 # `oncegate check --config FILE` explains mistakes in a configuration file.
 
-# In production, write a `key_secret` instead.
-allow: [receipts-guessable]
+# In production, write `admin.token` and a `key_secret` instead.
+allow: [admin-without-token, receipts-guessable]
 
 listen:
   address: 127.0.0.1:8080
@@ -41,7 +41,7 @@ routes:
       # A retry waits this long if the first request is still running.
       in_progress: { wait: 10s }
       # How long responses are replayed, and how long an unknown outcome is remembered.
-      retention: { completed: 24h, unknown: 7d }
+      retention: { completed: 24h, unknown: never }
 
   # The API can look up payments by their key. If a connection breaks, the gateway asks what happened,
   # and the retry gets the payment.

@@ -1,5 +1,8 @@
 # For trying several gateways on one machine: `tests/ensemble.sh start` starts the ZooKeeper
-# servers.
+# servers. Run `oncegate ledger init --config FILE` before the first gateway starts.
+
+# In production, write `admin.token` instead.
+allow: [admin-without-token]
 
 listen:
   address: ${LISTEN:-127.0.0.1:8080}

@@ -2,7 +2,11 @@
 # `scope`, then run:
 #
 #   oncegate check --config /etc/oncegate/oncegate.yaml
+#   systemd-run --pipe -p User=oncegate -p DynamicUser=yes -p StateDirectory=oncegate \
+#     -p EnvironmentFile=-/etc/oncegate/secrets oncegate ledger init --config /etc/oncegate/oncegate.yaml
 #   systemctl enable --now oncegate
+#
+# The second command creates the ledger. Run it only before the very first start.
 #
 # The manual begins at /usr/share/doc/oncegate/docs/README.md. It describes all settings, and
 # lists those that you need in production.
@@ -17,12 +21,13 @@ listen:
 
 admin:
   address: 127.0.0.1:9090 # metrics and health checks, for operators only
+  token: ${file:private/admin-token} # the Debian package creates this file
 
 ledger:
   # Stores keys and responses in a local file. Only one gateway can use it.
   kind: embedded
-  # After the first start, set this to `ledger_id` from the log. Then no gateway starts with an
-  # empty or wrong ledger, where retries would run again.
+  # Set this to the id that `oncegate ledger init` prints. Then no gateway starts with another
+  # ledger, where retries would run again.
   # id: 6f1c2a9e-4b7d-4e0a-9c35-d81f0b62a7e4
   embedded:
     path: /var/lib/oncegate/oncegate.redb
@@ -31,6 +36,7 @@ upstreams:
   api:
     endpoints: [http://127.0.0.1:9000]
     forwarded_headers: keep # the API gets these headers as the proxy sent them
+    keyed_connections: fresh # a server that stops leaves no key unknown whose payment it never got
     request_timeout: 80s # a slower call leaves its key unknown
 
 drain_timeout: 90s # lets the slowest call finish; keep it 10s below the unit's TimeoutStopSec

@@ -15,17 +15,18 @@ listen:
   max_connections: 10000
 
 admin:
-  # Prometheus reaches loopback through a sidecar. Any other address needs tokens or SSO, and should
-  # have TLS: see docs/operations/console-and-roles.md.
+  # Prometheus reaches loopback through a sidecar. Any other address should have TLS: see
+  # docs/operations/console-and-roles.md.
   address: 127.0.0.1:9090
+  token: ${ONCEGATE_ADMIN_TOKEN} # make one with `openssl rand -hex 32`
 
 # Names this gateway in records and logs. In Kubernetes, HOSTNAME is the name of the pod.
 gateway_id: ${HOSTNAME:-gateway}
 
 ledger:
   kind: embedded
-  # After the first start, set this to `ledger_id` from the log. Then no gateway starts with an
-  # empty or wrong ledger, where retries would run again.
+  # Set this to the id that `oncegate ledger init` prints. Then no gateway starts with another
+  # ledger, where retries would run again.
   # id: 6f1c2a9e-4b7d-4e0a-9c35-d81f0b62a7e4
   # If the ledger fails, a request waits this long for it. Then the gateway refuses the request.
   timeout: 5s
@@ -93,7 +94,7 @@ routes:
       # If a response is lost, a person decides whether the payment runs again. With a `probe`, the
       # gateway first asks the API what happened: see docs/guide/lost-responses.md.
       unknown_outcome: reject
-      retention: { completed: 24h, unknown: 7d }
+      retention: { completed: 24h, unknown: never }
       max_request_body: 256KiB
       max_stored_body: 64KiB
       # This API returns 404 before it does anything, so a retry may run.

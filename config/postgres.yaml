@@ -3,6 +3,7 @@
 # Create the ledger once, and then start any number of gateways:
 #
 #   export DATABASE_URL='postgres://oncegate:PASSWORD@db.example.com/oncegate?sslmode=verify-full'
+#   export ONCEGATE_ADMIN_TOKEN=$(openssl rand -hex 32)
 #   oncegate ledger init --config config/postgres.yaml
 #   oncegate serve --config config/postgres.yaml
 
@@ -11,6 +12,7 @@ listen:
 
 admin:
   address: ${ADMIN:-127.0.0.1:9090}
+  token: ${ONCEGATE_ADMIN_TOKEN}
 
 ledger:
   kind: postgres

@@ -6,17 +6,18 @@ listen:
   trusted_proxies: [10.0.0.0/8]
 
 admin:
-  # Prometheus reaches loopback through a sidecar. Any other address needs tokens or SSO, and should
-  # have TLS: see docs/operations/console-and-roles.md.
+  # Prometheus reaches loopback through a sidecar. Any other address should have TLS: see
+  # docs/operations/console-and-roles.md.
   address: 127.0.0.1:9090
+  token: ${ONCEGATE_ADMIN_TOKEN} # make one with `openssl rand -hex 32`
 
 # Names this gateway in records and logs. In Kubernetes, HOSTNAME is the name of the pod.
 gateway_id: ${HOSTNAME:-gateway}
 
 ledger:
   kind: zookeeper
-  # After the first start, set this to `ledger_id` from the log. Then no gateway starts with an
-  # empty or wrong ledger, where retries would run again.
+  # Set this to the id that `oncegate ledger init` prints. Then no gateway starts with another
+  # ledger, where retries would run again.
   # id: 6f1c2a9e-4b7d-4e0a-9c35-d81f0b62a7e4
   # If ZooKeeper fails, a request waits this long for it. Then the gateway refuses the request.
   timeout: 5s
@@ -25,8 +26,6 @@ ledger:
     servers: [zk1:2181, zk2:2181, zk3:2181]
     # Gateways with the same root share their keys.
     root: /dedup
-    # In production, run `oncegate ledger init` first, and set this. Then no gateway creates a ledger.
-    # create: false
     # The smallest server's heap, less what its other users need. Without it, the keys can fill the heap.
     # heap: 512MiB
     # When a gateway dies, its keys stay locked for this long. A longer timeout survives longer
@@ -38,7 +37,7 @@ ledger:
     # Without credentials, anybody who can reach the servers can read and change stored responses.
     # Prefer `credentials: "${file:private/zookeeper}"`. docs/stores/zookeeper-reference.md also explains logins with
     # SASL, Kerberos and client certificates.
-    auth: [{ scheme: digest, credentials: "${ZK_AUTH:-oncegate:change-me}" }]
+    auth: [{ scheme: digest, credentials: "${ZK_AUTH}" }] # USER:PASSWORD
     # For an encrypted connection, write the servers' secureClientPort into `servers`. `certificate`
     # and `private_key` are only for servers that ask for a client certificate.
     # tls:
@@ -79,7 +78,7 @@ routes:
       # If a response is lost, a person decides whether the payment runs again. With a `probe`, the
       # gateway first asks the API what happened: see docs/guide/lost-responses.md.
       unknown_outcome: reject
-      retention: { completed: 24h, unknown: 7d }
+      retention: { completed: 24h, unknown: never }
       # ZooKeeper can store responses of up to 512KiB.
       max_stored_body: 64KiB
 

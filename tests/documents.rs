@@ -20,7 +20,7 @@ use std::{
     process::Command,
 };
 
-use oncegate::telemetry::Outcome;
+use oncegate_core::telemetry::Outcome;
 
 fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
@@ -134,6 +134,7 @@ fn each_complete_configuration_in_the_documentation_is_valid() {
         for file in fenced(&text, "yaml").into_iter().filter(|block| block.starts_with("listen:")) {
             fs::write(&shown, file).unwrap();
             let mut check = Command::new(env!("CARGO_BIN_EXE_oncegate"));
+            check.env("ONCEGATE_ADMIN_TOKEN", "only-for-this-test");
             let output = check.args(["check", "--config"]).arg(&shown).output().unwrap();
             assert!(output.status.success(), "{}: {output:?}", path.display());
             checked += 1;

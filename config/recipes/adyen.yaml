@@ -1,5 +1,5 @@
 # Calls to Adyen's Checkout API. Pass an idempotency key with each payment, or it gets 400.
-allow: [scope-authorization]
+allow: [scope-authorization/adyen]
 upstreams:
   adyen:
     # For live payments, name PREFIX-checkout-live.adyenpayments.com. Regions don't share their keys.

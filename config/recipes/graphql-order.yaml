@@ -11,8 +11,8 @@ routes:
       namespace: graphql-orders
       store_key: always
       references: { order: /variables/orderToPay, amount: /variables/amount }
-      # Your own proxy must set this header. With a token here, a second login would pay again.
-      scope: [X-Account-Id]
+      # After you replace an API key, its orders can be paid again. A verified claim avoids that.
+      scope: [X-Api-Key]
       # Only the payment may use this variable. A query that used it would block the order.
       key: { from: /variables/orderToPay, client_key: ignore }
       # Other operations lack the variable, and pass.

@@ -1,6 +1,6 @@
 # Calls to your API, from clients that repeat an Idempotency-Key in each retry.
 upstreams:
-  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, request_timeout: 80s }
+  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, keyed_connections: fresh, request_timeout: 80s }
 drain_timeout: 90s # lets the slowest call finish; docs/operations/reloads-and-restarts.md has the stop timeout for it
 
 routes:

@@ -1,16 +1,16 @@
 # Requests that name an order: each order is paid once, with any key or none.
 # Never release a response that can follow a timeout, or a payment that the buyer can still finish (3-D Secure).
 upstreams:
-  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, request_timeout: 80s }
+  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, keyed_connections: fresh, request_timeout: 80s }
 drain_timeout: 90s # lets the slowest call finish; docs/operations/reloads-and-restarts.md has the stop timeout for it
 
 routes:
-  # Pays each order once for each caller, so the scope must be an account. See docs/use-cases/pay-each-order-once.md.
+  # Pays each order once for each caller, so the scope must never change. See docs/use-cases/pay-each-order-once.md.
   - name: complete
     match: { path: "/carts/{cart}/complete" }
     upstream: api
     idempotency:
-      scope: [X-Account-Id] # each caller has keys of its own
+      scope: [X-Api-Key] # each caller has keys of its own
       namespace: complete # stays the same if you rename the route
       # While the API fails, new keys are refused and stay free. With only one caller, a bad batch can block everybody.
       circuit_breaker: true

@@ -1,6 +1,6 @@
 # Calls to Square, whose key is `idempotency_key` in the body.
 # Square doesn't say how long it keeps a key. This recipe assumes at least one minute.
-allow: [scope-authorization, runs-again]
+allow: [scope-authorization/square, runs-again]
 upstreams:
   square:
     endpoints: ["https://connect.squareup.com"]

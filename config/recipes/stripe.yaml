@@ -1,6 +1,6 @@
 # Calls to Stripe, also with Connect, from code that passes its own idempotency key.
 # Without one, the SDK sends a new key with each call, or none. For such code, use the recipe stripe-order.
-allow: [scope-authorization]
+allow: [scope-authorization/stripe]
 upstreams:
   stripe:
     endpoints: ["https://api.stripe.com"]

@@ -5,7 +5,8 @@
 use std::env::VarError;
 
 use libfuzzer_sys::fuzz_target;
-use oncegate::config::{self, Environment};
+use oncegate::fuzz::read_config;
+use oncegate_core::settings::Environment;
 
 /// The value of every environment variable.
 const SECRET: &str = "known-to-the-operator";
@@ -19,24 +20,25 @@ impl Environment for Secrets {
 }
 
 fuzz_target!(|file: &[u8]| {
-    let parse = |file: &[u8]| config::parse("oncegate.yaml", file, &Secrets);
-    let shown = match parse(file) {
+    let shown = match read_config(file, &Secrets) {
         Err(errors) => {
             assert!(!errors.is_empty(), "refused without an error");
             let lines = file.iter().filter(|byte| matches!(byte, b'\n' | b'\r')).count() + 1;
-            // A valid file that `Config` can't hold is refused as a whole.
-            for error in errors.iter().filter(|it| !it.to_string().contains("program would lose")) {
+            for error in &errors {
                 let (line, column) = error.place().expect("the file could be read");
                 assert!((1..=lines + 1).contains(&line) && column > 0, "{error}");
             }
-            config::render_errors(&errors)
+            errors.iter().map(ToString::to_string).collect()
         }
-        Ok(loaded) => {
-            let written = loaded.config.to_masked_json();
-            let again = parse(written.to_string().as_bytes())
-                .unwrap_or_else(|errors| panic!("{}", config::render_errors(&errors)));
-            assert_eq!(again.config.to_masked_json(), written);
-            config::render_warnings(&loaded.warnings)
+        Ok((effective, warnings)) => {
+            // A hidden value no longer has the form that its setting needs.
+            let written = effective.to_string();
+            if !written.contains("<hidden>") {
+                let (again, _) =
+                    read_config(written.as_bytes(), &Secrets).expect("it was read before");
+                assert_eq!(again, effective);
+            }
+            warnings
         }
     };
     let is_in_file = file.windows(SECRET.len()).any(|window| window == SECRET.as_bytes());

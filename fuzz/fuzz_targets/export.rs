@@ -5,5 +5,5 @@
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
-    oncegate::check_export(bytes);
+    oncegate_ledger::transfer::fuzz::check_export(bytes);
 });

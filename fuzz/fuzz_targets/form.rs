@@ -8,7 +8,7 @@
 use std::{borrow::Cow, collections::BTreeMap};
 
 use libfuzzer_sys::fuzz_target;
-use oncegate::domain::BodyMode;
+use oncegate_core::domain::BodyMode;
 use oncegate_fuzz::{is_same, with_insertion};
 use percent_encoding::percent_decode;
 

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, fmt::Write};
 
 use json_event_parser::{JsonEvent, SliceJsonParser};
 use libfuzzer_sys::fuzz_target;
-use oncegate::domain::BodyMode;
+use oncegate_core::domain::BodyMode;
 use oncegate_fuzz::{is_same, with_insertion};
 
 #[derive(Clone, Debug, PartialEq)]

@@ -4,7 +4,7 @@
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use libfuzzer_sys::fuzz_target;
-use oncegate::domain::{IdempotencyKey, KeyFormat, KeyRules};
+use oncegate_core::domain::{IdempotencyKey, KeyFormat, KeyRules};
 
 const NAME: HeaderName = HeaderName::from_static("idempotency-key");
 const MAX_LENGTH: usize = 40;

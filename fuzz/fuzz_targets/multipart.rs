@@ -11,7 +11,7 @@ use bytes::Bytes;
 use http::HeaderMap;
 use libfuzzer_sys::fuzz_target;
 use multer::Multipart;
-use oncegate::domain::BodyMode;
+use oncegate_core::domain::BodyMode;
 use oncegate_fuzz::{is_same, with_insertion};
 
 const CONTENT_TYPE: &str = "multipart/form-data; boundary=B";

@@ -5,28 +5,15 @@
 
 #![no_main]
 
-use std::{
-    sync::{Arc, LazyLock},
-    time::Duration,
-};
+use std::sync::LazyLock;
 
 use bytes::Bytes;
-use http::{HeaderName, Request};
+use http::Request;
 use http_body_util::Full;
 use libfuzzer_sys::fuzz_target;
-use oncegate::{
-    domain::ScopeRule,
-    gateway::{
-        ErrorFormat, Gateway, Match, Route,
-        headers::TrustedProxies,
-        idempotency::{Settings, Shared},
-        proxy::{self, Balance, Upstream},
-    },
-    ledger::embedded::{self, Embedded},
-};
+use oncegate::fuzz::Gateway;
 use percent_encoding::percent_decode_str;
 use tokio::runtime::{Builder, Runtime};
-use tower::ServiceExt;
 
 type Habit = fn(&str) -> String;
 
@@ -56,6 +43,16 @@ const HABITS: [(char, Habit); 10] = [
 const MAX_HABITS: usize = 5;
 
 const KEYED: &str = "/v1/charges";
+
+const FILE: &str = "
+listen: { address: '127.0.0.1:0' }
+admin: { address: '127.0.0.1:0', token: fuzzing-needs-no-secret }
+ledger: { kind: embedded, embedded: { durability: memory } }
+upstreams: { api: { endpoints: ['http://127.0.0.1:1'] } }
+routes:
+  - { name: charges, match: { path_prefix: /v1/charges }, upstream: api, idempotency: { scope: [X-Api-Key] } }
+  - { name: rest, match: { path_prefix: / }, upstream: api }
+";
 
 fn each_segment(path: &str, change: fn(&str) -> &str) -> String {
     path.split('/').map(change).collect::<Vec<_>>().join("/")
@@ -106,47 +103,15 @@ fn is_keyed(path: &str) -> bool {
 /// A gateway whose upstream has no endpoint: what is forwarded fails.
 static GATEWAY: LazyLock<(Runtime, Gateway)> = LazyLock::new(|| {
     let runtime = Builder::new_current_thread().enable_time().build().unwrap();
-    let gateway = runtime.block_on(async { gateway() });
+    let gateway = runtime.block_on(Gateway::start(FILE));
     (runtime, gateway)
 });
-
-fn gateway() -> Gateway {
-    let second = Duration::from_secs(1);
-    let upstream = Arc::new(
-        Upstream::new(proxy::Settings {
-            name: "payments".into(),
-            endpoints: Vec::new(),
-            balance: Balance::RoundRobin,
-            connect_timeout: second,
-            request_timeout: second,
-            idle_timeout: second,
-            stream_timeout: second,
-            max_answer_head: 1,
-            max_idle: 1,
-            tls: None,
-            keyed_connections: proxy::KeyedConnections::Reuse,
-            not_sent_header: None,
-            health: None,
-        })
-        .unwrap(),
-    );
-    let below = |path: &str| Match { host: None, path_prefix: path.into(), methods: None };
-    let ledger = Embedded::open(&embedded::Settings::memory()).unwrap();
-    let shared = Shared::new(Arc::new(ledger));
-    let scope = ScopeRule::headers([HeaderName::from_static("x-api-key")]);
-    let routes = vec![
-        Route::keyed(below(KEYED), &upstream, shared.clone(), Settings::new("charges", scope)),
-        Route::plain("rest", below("/"), &upstream, ErrorFormat::default()),
-    ];
-    Gateway::new(routes, shared, TrustedProxies::default())
-}
 
 /// Whether the gateway forwards a request without a key; `None` if no HTTP parser reads its path.
 fn is_forwarded(path: &str) -> Option<bool> {
     let request = Request::post(path).header("host", "a").body(Full::<Bytes>::default()).ok()?;
     let (runtime, gateway) = &*GATEWAY;
-    let answer = runtime.block_on(gateway.clone().oneshot(request)).unwrap();
-    Some(answer.status().is_server_error())
+    Some(runtime.block_on(gateway.status_of(request)).is_server_error())
 }
 
 fuzz_target!(|input: &str| {

@@ -5,5 +5,5 @@
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
-    oncegate::check_record(bytes);
+    oncegate_ledger::codec::fuzz::check_record(bytes);
 });

@@ -29,13 +29,13 @@ pub(super) fn starting(metrics: Metrics) -> Router {
 pub(super) fn router(
     readiness: Readiness,
     metrics: Metrics,
-    keys: Option<(Api, CurrentAccess)>,
+    api: Api,
+    access: CurrentAccess,
 ) -> Router {
-    let api =
-        keys.map(|(api, access)| api::router(api, access, readiness.clone(), metrics.clone()));
+    let api = api::router(api, access, readiness.clone(), metrics.clone());
     always(metrics)
         .route("/readyz", get(readyz).with_state(readiness))
-        .merge(api.unwrap_or_default())
+        .merge(api)
         .fallback(async || Problem::new(Code::NotFound, "there is nothing at this path"))
         .method_not_allowed_fallback(async || {
             Problem::new(Code::MethodNotAllowed, "this path accepts only the methods in `Allow`")

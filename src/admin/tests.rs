@@ -17,8 +17,10 @@ use tokio::net::TcpListener;
 use tower::{ServiceExt, make::Shared, service_fn};
 
 use super::{
-    Api, ApiClient, ApiError, AskError, Directory, HealthError, KeyName, NameError, Readiness,
-    RouteSummary, Starting, health_check,
+    Api, ApiClient, ApiError, Directory, KeyName, NameError, Readiness, RouteSummary, Starting,
+    access::{Access, Operators},
+    exchange::AskError,
+    health::{HealthError, check_health},
     routes::{self, router},
 };
 use crate::telemetry::{Metrics, log::DroppedLines};
@@ -108,7 +110,11 @@ impl Directory for NoRoutes {
 fn api() -> Api {
     let settings = Settings { timeout: SOON, ..Settings::memory() };
     let operator = Arc::new(Embedded::open(&settings).unwrap());
-    Api { operator, directory: Arc::new(NoRoutes), token: Some(Secret::new(*b"token")) }
+    Api { operator, directory: Arc::new(NoRoutes) }
+}
+
+fn access() -> Access {
+    Access { token: Some(Secret::new(*b"token")), operators: Operators::default() }
 }
 
 fn metrics() -> Metrics {
@@ -116,7 +122,7 @@ fn metrics() -> Metrics {
 }
 
 async fn ask(readiness: &Readiness, request: Request<Body>) -> (StatusCode, Response<String>) {
-    let response = router(readiness.clone(), metrics(), Some(api().with_its_token()))
+    let response = router(readiness.clone(), metrics(), api(), Arc::new(access))
         .oneshot(request)
         .await
         .unwrap();
@@ -208,14 +214,14 @@ async fn start() -> (String, Starting) {
 /// The URL of one that has started.
 async fn started(readiness: Readiness) -> String {
     let (url, starting) = start().await;
-    starting.end(readiness, Some(api()));
+    starting.end(readiness, api(), access);
     url
 }
 
 #[tokio::test]
 async fn until_the_ledger_is_open_it_is_alive_but_not_ready() {
     let (url, starting) = start().await;
-    let error = health_check(&url).await.unwrap_err().to_string();
+    let error = check_health(&url, None, false).await.unwrap_err().to_string();
     assert_eq!(error, "returned 503 Service Unavailable: not ready: starting");
     for (target, status) in [
         ("/livez", StatusCode::OK),
@@ -228,9 +234,9 @@ async fn until_the_ledger_is_open_it_is_alive_but_not_ready() {
         assert_eq!(response.status(), status, "{target}");
     }
 
-    starting.end(healthy(), None);
+    starting.end(healthy(), api(), access);
 
-    health_check(&url).await.unwrap();
+    check_health(&url, None, false).await.unwrap();
 }
 
 #[tokio::test]
@@ -239,9 +245,6 @@ async fn probes_and_metrics_need_no_token_and_the_api_does() {
         assert_eq!(get(&healthy(), target).await.0, StatusCode::OK);
     }
     assert_eq!(get(&healthy(), "/api/v1/keys").await.0, StatusCode::UNAUTHORIZED);
-    let request = Request::get("/api/v1/keys").body(Body::empty()).unwrap();
-    let without = router(healthy(), metrics(), None).oneshot(request).await.unwrap();
-    assert_eq!(without.status(), StatusCode::NOT_FOUND);
 }
 
 /// Over a real socket, like the commands.
@@ -260,11 +263,11 @@ async fn the_client_returns_the_answers_and_errors_of_the_api() {
 #[tokio::test]
 async fn the_health_check_reports_why_a_gateway_is_not_ready() {
     let url = started(healthy()).await;
-    health_check(&url).await.unwrap();
-    health_check(&format!("{url}/")).await.unwrap();
+    check_health(&url, None, false).await.unwrap();
+    check_health(&format!("{url}/"), None, false).await.unwrap();
 
     let url = started(ill()).await;
-    let error = health_check(&url).await.unwrap_err();
+    let error = check_health(&url, None, false).await.unwrap_err();
     let expected = "returned 503 Service Unavailable: not ready: ledger is unavailable: no session";
     assert_eq!(error.to_string(), expected);
 }
@@ -274,14 +277,14 @@ async fn the_health_check_reports_an_unreachable_gateway() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     drop(listener);
-    let error = health_check(&format!("http://{address}")).await.unwrap_err();
+    let error = check_health(&format!("http://{address}"), None, false).await.unwrap_err();
     assert!(matches!(&error, HealthError::NotAsked(AskError::Unreachable { .. })), "{error:?}");
 }
 
 #[tokio::test]
 async fn the_health_check_refuses_what_is_not_an_http_url() {
     for url in ["", "127.0.0.1:9090", "ftp://127.0.0.1:9090", "/readyz", "http://"] {
-        let error = health_check(url).await.unwrap_err();
+        let error = check_health(url, None, false).await.unwrap_err();
         assert!(matches!(&error, HealthError::NotAsked(AskError::Url { .. })), "{url}: {error:?}");
     }
 }

@@ -21,7 +21,7 @@ use crate::config::Setup;
 /// What a start does if there is no ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum IfMissing {
-    /// What the kind of ledger does by itself: it creates one, or waits for `oncegate ledger init`.
+    /// It fails, or waits for `oncegate ledger init`, unless the file has `create: true`.
     Default,
     Create,
 }
@@ -50,7 +50,8 @@ pub(super) async fn open(
             create(config).await;
         }
     }
-    let plan = Plan { ledger: &ledger, ..config.plan() };
+    let creates_file = if_missing == IfMissing::Create && !is_hot_restart;
+    let plan = Plan { ledger: &ledger, creates_file, ..config.plan() };
     plan.refuse_new(&config.invisible).await?;
     plan.open(gateway, if_in_use).await
 }
@@ -58,7 +59,7 @@ pub(super) async fn open(
 fn warn_about_init(config: &Setup) {
     if config.ledger_id.is_none() {
         tracing::warn!(
-            "with --init, a wiped store looks like a new one, and its keys run again; after the first \
+            "with --init, a lost ledger is replaced by an empty one, and its keys run again; after the first \
              start, write the ledger's id into ledger.id, or start without --init"
         );
     }

@@ -21,7 +21,6 @@ use super::{
     housekeeping::Housekeeping,
     init::{self, IfMissing},
     listen::{Listeners, cannot_listen, processors},
-    modes,
     reload::Running,
     signals::{Request, Signals, unless_stopped},
     spans,
@@ -103,7 +102,7 @@ pub(crate) async fn serve(
     background.push(tokio::spawn(running.prober.clone().run()));
     background.push(tokio::spawn(api.clone().report_census()));
     let changes = running.in_effect.subscribe();
-    starting.end_with(running.readiness.clone(), api, move || build::access(&changes.borrow()));
+    starting.end(running.readiness.clone(), api, move || build::access(&changes.borrow()));
     may_answer.cancel();
     tracing::info!(
         address = %addresses.public,
@@ -199,17 +198,16 @@ async fn until_stopped(
     file: Option<&Path>,
     mut reloads: mpsc::Receiver<oneshot::Sender<Verdict>>,
 ) -> bool {
-    let operator = &*Arc::clone(&running.operator);
     // Whether the successor may have read its files before a reload.
     let mut is_outdated = false;
-    let mut census = pin!(modes::census(operator, true));
+    let mut census = pin!(running.census(true));
     loop {
         let (request, reply) = tokio::select! {
             request = signals.next() => (request, None),
             Some(reply) = reloads.recv() => (Request::Reload, Some(reply)),
-            unknown = &mut census, if modes::needs_review(&running.config) => {
+            Some(unknown) = &mut census => {
                 running.review(unknown).await;
-                census.set(modes::census(operator, false));
+                census.set(running.census(false));
                 continue;
             }
             () = successor.is_ready() => {
@@ -224,10 +222,11 @@ async fn until_stopped(
             }
         };
         // A census that has begun can hold a connection that the ledger needs for this request.
-        census.set(modes::census(operator, true));
+        census.set(running.census(true));
         match request {
             Request::Reload => {
                 let verdict = running.reload(file).await;
+                census.set(running.census(true));
                 is_outdated = successor.is_starting();
                 if let Some(reply) = reply {
                     drop(reply.send(verdict));

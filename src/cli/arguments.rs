@@ -100,7 +100,7 @@ pub(super) enum Command {
         /// The configuration file.
         #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
         config: PathBuf,
-        /// Create a shared ledger if it is missing at the start. A wiped store then looks like a new
+        /// Create the ledger if it is missing at the start. A lost ledger then looks like a new
         /// one, so leave this flag out after the first start, or set `ledger.id`.
         #[arg(long)]
         init: bool,

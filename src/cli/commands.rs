@@ -4,7 +4,9 @@ use std::{
     env,
     error::Error,
     fmt::Display,
+    fs,
     io::{self, IsTerminal},
+    os::unix::fs::MetadataExt,
     path::Path,
 };
 
@@ -44,11 +46,14 @@ pub(super) fn init(arguments: &Init) -> Exit {
 }
 
 pub(super) fn check(file: &Path, api: &OpenApi) -> Exit {
-    let mut loaded = Setup::load(file, &ProcessEnvironment);
     // systemd sets this for `ExecReload`. The running gateway knows which invisible characters are new.
-    if env::var_os("MAINPID").is_none() {
-        loaded = loaded.and_then(Setup::strict);
-    }
+    let loaded =
+        Setup::load(file, &ProcessEnvironment).and_then(|setup| match env::var("MAINPID") {
+            Err(_unset) => setup.strict(),
+            Ok(gateway) if runs_this_binary(&gateway) => setup.without_dangers(),
+            // An older gateway accepts the dangers, and its reload may be an emergency.
+            Ok(_) => Ok(setup),
+        });
     say(io::stdout(), config::Report::of(file, &loaded).text);
     let Ok(loaded) = loaded else { return Exit::Usage };
     match api.load() {
@@ -56,6 +61,12 @@ pub(super) fn check(file: &Path, api: &OpenApi) -> Exit {
         Ok(Some(api)) => print_report(&api.audit(&loaded)),
         Err(error) => misused(error),
     }
+}
+
+/// False if that is unknown.
+fn runs_this_binary(pid: &str) -> bool {
+    let binary = |pid| fs::metadata(format!("/proc/{pid}/exe")).ok().map(|it| (it.dev(), it.ino()));
+    binary(pid).is_some_and(|other| Some(other) == binary("self"))
 }
 
 pub(super) fn request(file: &Path, request: &RequestLine) -> Exit {

@@ -1,6 +1,6 @@
 //! Runs the steps of a move to another ledger, shows their progress, and says how to go on.
 
-use std::io::{BufWriter, stdin, stdout};
+use std::io::{BufWriter, stderr, stdin, stdout};
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use oncegate_core::{domain::Clock, telemetry::Chain};
@@ -10,6 +10,8 @@ use oncegate_ledger::{
 };
 use rustix::fs::{FileType, fstat};
 use uuid::Uuid;
+
+use super::say;
 
 /// Why a step failed, and what that leaves behind.
 #[derive(Debug, thiserror::Error)]
@@ -22,9 +24,21 @@ pub(super) struct Failed {
 const OUTPUT_BUFFER_BYTES: usize = 64 * 1024;
 
 pub(super) async fn init(ledger: &dyn Backend, importing: bool) -> Result<String, MoveError> {
+    let lacked_file = ledger.lacks_file();
     let id = ledger.init(importing).await?;
+    if let Some(warning) = oncegate_zookeeper::unread_versions(ledger).await {
+        say(stderr(), format!("warning: {warning}\n"));
+    }
     if importing {
         ledger.standing().await?.ensure_importing(id)?;
+    } else if lacked_file {
+        // A volume that is not mounted looks like a first start.
+        let note = format!(
+            "note: created an empty ledger in {}. If a gateway has run before, first mount its \
+             volume or correct the path, or every retry runs again.\n",
+            ledger.place()
+        );
+        say(stderr(), &note);
     }
     Ok(format!("{id}\n"))
 }

@@ -25,7 +25,7 @@ use crate::{
 const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) fn serve(file: &Path, init: bool) -> Exit {
-    let config = match Setup::load(file, &ProcessEnvironment) {
+    let config = match Setup::load(file, &ProcessEnvironment).and_then(Setup::without_dangers) {
         Ok(config) => config,
         Err(errors) => {
             say_with_timeout(io::stderr, config::render_errors(&errors));

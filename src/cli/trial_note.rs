@@ -34,9 +34,9 @@ impl Trial {
             _ => return None,
         };
         Some(format!(
-            "note: if you are only trying oncegate, delete {} to start afresh. That forgets \
-             {forgotten}, so retries of earlier requests run again. Keep the file if it has a real \
-             payment.\n",
+            "note: if you are only trying oncegate, delete {} to start afresh, and run \
+             `oncegate ledger init`. That forgets {forgotten}, so retries of earlier requests run \
+             again. Keep the file if it has a real payment.\n",
             file.display()
         ))
     }

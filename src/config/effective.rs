@@ -1,7 +1,7 @@
 //! Writes a [`Model`] as JSON, with all defaults and without secrets.
 //!
-//! Programs can build a `Config` without a file, so this reads its fields. It never grows: newer
-//! settings are [derived from the field table](super::extra).
+//! This reads the model's fields, and never grows. All other settings are
+//! [derived from the field table](super::extra).
 
 use std::time::Duration;
 

@@ -48,9 +48,10 @@ pub(crate) enum EnsembleError {
 const CONFIG: &str = r#"
 listen: { address: 127.0.0.1:8080 }
 admin: { address: 127.0.0.1:9090 }
+allow: [zookeeper-version]
 ledger:
   kind: zookeeper
-  zookeeper: { servers: "${SERVERS}", root: "${ROOT}", session_timeout: 10s, heap: 64MiB }
+  zookeeper: { servers: "${SERVERS}", root: "${ROOT}", session_timeout: 10s, heap: 64MiB, create: true }
 upstreams: { api: { endpoints: ["http://127.0.0.1:9000"] } }
 routes: [{ name: all, match: { path_prefix: / }, upstream: api }]
 "#;

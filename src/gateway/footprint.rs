@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use http::{HeaderName, Method, Request};
 use http_body_util::{BodyExt, Full};
-use oncegate_core::domain::ScopeRule;
+use oncegate_core::domain::CallerRule;
 use oncegate_embedded::{self as embedded, Embedded};
 use oncegate_tower::{
     idempotency::{Protection, Shared},
@@ -53,10 +53,11 @@ fn gateway(api: InMemory) -> Gateway {
         health: None,
     };
     let upstream = Arc::new(Upstream::in_memory(settings, Rewrite::default(), api));
-    let shared = Shared::new(Arc::new(Embedded::open(&embedded::Settings::memory()).unwrap()));
+    let shared =
+        Shared::for_tests(Arc::new(Embedded::open(&embedded::Settings::memory()).unwrap()));
     let all = Matcher { host: None, paths: [PathPattern::prefix("/")].into(), methods: None };
-    let scope = ScopeRule::headers([HeaderName::from_static("x-api-key")]);
-    let protection = Protection::new("charges", scope);
+    let scope = CallerRule::of_headers([HeaderName::from_static("x-api-key")]);
+    let protection = Protection::for_tests("charges", scope);
     let route = Route::protecting(all, &upstream, shared.clone(), protection);
     Gateway::new(vec![route], shared, TrustedProxies::default())
 }

@@ -6,11 +6,11 @@ use super::{
     draft::Draft,
     error::InitError,
     form, grammar, keys,
-    menu::Kind,
+    kind::Kind,
     order, platform,
     question::{NONE, Question},
     recipe::{Existing, Recipe},
-    release, stripe,
+    stripe,
 };
 
 const PROVIDER: Question<'_> = Question {
@@ -88,11 +88,10 @@ impl Draft<'_> {
                 self.recipe.show_pages();
             }
             self.note(BEFORE_PROTECTION);
+        } else if kind == Kind::Webhook {
+            self.recipe = keys::webhook(self, upstream)?.webhook(self.arguments.site());
         } else {
-            self.plain(upstream, kind == Kind::Webhook)?;
-        }
-        if kind == Kind::Webhook {
-            self.recipe.keep_names();
+            self.with_keys(upstream)?;
         }
         // Few people ever look at a watched request or an event, so only the flags apply.
         let is_asked = !matches!(kind, Kind::Watch | Kind::Webhook);
@@ -103,31 +102,12 @@ impl Draft<'_> {
         self.reference("amount", &AMOUNT, flags.amount.as_deref(), is_asked)
     }
 
-    /// The questions for `keys`, `--key-from` and `--webhook`.
-    pub(super) fn plain(&mut self, upstream: String, is_webhook: bool) -> Result<(), InitError> {
-        let (arguments, site) = (self.arguments, self.arguments.site());
-        if is_webhook {
-            let answers = keys::webhook(self, upstream)?;
-            self.recipe = answers.webhook(site);
-            return Ok(());
-        }
+    /// Asks the required questions for clients that send keys.
+    pub(super) fn with_keys(&mut self, upstream: String) -> Result<(), InitError> {
         let methods = self.given_methods()?;
         let answers = keys::answers(self, upstream, None)?;
-        self.recipe = if arguments.key_from.is_empty() {
-            answers.keys_for(&methods, site, self.verifier.as_ref())
-        } else {
-            self.note(release::WITHOUT_RECIPE);
-            if let Err(doubt) = grammar::source(&arguments.key_from.join(",")) {
-                self.ask.warn("--key-from", &doubt);
-            }
-            for name in order::other_placeholders(&answers.path, &arguments.key_from) {
-                order::note_placeholder(self, &name, "--key-from");
-            }
-            order::note_payer(self, &arguments.key_from);
-            answers.order(site, self.verifier.as_ref(), &arguments.key_from)
-        };
-        keys::set_header(self);
-        Ok(())
+        self.recipe = answers.keys_for(&methods, self.arguments.site(), self.verifier.as_ref());
+        keys::set_header(self)
     }
 
     /// Returns the URL of the first server. In a file that exists, an upstream can also be named.

@@ -5,9 +5,9 @@ use oncegate_core::settings::Environment;
 use super::{
     Init,
     error::InitError,
-    grammar, login,
-    menu::Kind,
-    path,
+    grammar,
+    kind::Kind,
+    login, path,
     question::{Ask, NONE, Question},
     recipe::{self, FirstVerifier, Recipe},
     typed,
@@ -153,7 +153,7 @@ impl<'a> Draft<'a> {
             tried.mistake(environment)
         };
         let mut caller = arguments.caller.clone();
-        if !arguments.login.is_given() {
+        if arguments.login.first_flag().is_none() {
             caller = Some(CALLER.caller(caller.as_deref(), self.ask, |caller| {
                 if login::has_claim(caller) { None } else { mistake(caller, None) }
             })?);
@@ -199,7 +199,7 @@ impl<'a> Draft<'a> {
         let question = Question { example: &usual, ..*question };
         let answer = self.put_or_example(&question, given, |recipe, source| {
             if source != usual {
-                let source = typed::source(source, given.is_some())?;
+                let source = typed::source(source)?;
                 recipe.set_reference(name, Some(&*source).filter(|it| *it != NONE));
             }
             Ok(())

@@ -22,6 +22,8 @@ pub(crate) enum InitError {
     NoKeys(String),
     #[error("the new file would have errors; correct the options or the OpenAPI file\n{0}")]
     Invalid(String),
+    #[error("nothing was written, because the file could pay twice or leak a response\n\n{0}")]
+    Dangerous(String),
     #[error("{0} exists already; add to it with --recipe, or name another file with --config")]
     Exists(String),
     #[error(

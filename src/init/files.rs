@@ -18,13 +18,15 @@ pub(super) struct NewFiles<'a> {
     configuration: &'a Path,
     /// A folder comes before its files.
     created: Vec<PathBuf>,
+    /// The secrets of an earlier file that this one uses, too.
+    kept: Vec<PathBuf>,
 }
 
 // === impl NewFiles ===
 
 impl<'a> NewFiles<'a> {
     pub(super) fn next_to(configuration: &'a Path) -> Self {
-        Self { configuration, created: Vec::new() }
+        Self { configuration, created: Vec::new(), kept: Vec::new() }
     }
 
     pub(super) fn private(&self) -> PathBuf {
@@ -41,8 +43,24 @@ impl<'a> NewFiles<'a> {
 
     pub(super) fn secrets(&self) -> impl Iterator<Item = &Path> {
         let folder = self.private();
-        let created = self.created.iter().map(PathBuf::as_path);
+        let created = self.created.iter().chain(&self.kept).map(PathBuf::as_path);
         created.filter(move |path| path.parent() == Some(&*folder) && !path.ends_with(IGNORE))
+    }
+
+    /// Whether the folder of the secrets has no file beside ours.
+    pub(super) fn has_only_own_secrets(&self) -> bool {
+        let is_ours = |entry: fs::DirEntry| {
+            entry.file_name() == IGNORE || self.secrets().any(|secret| secret == entry.path())
+        };
+        self.private().read_dir().is_ok_and(|mut all| all.all(|entry| entry.is_ok_and(is_ours)))
+    }
+
+    /// Uses the secret of this `name`, and returns whether it exists.
+    pub(super) fn keep_secret(&mut self, name: &str) -> bool {
+        let path = self.private().join(name);
+        let exists = path.is_file();
+        self.kept.extend(exists.then_some(path));
+        exists
     }
 
     /// Only its owner can read it.

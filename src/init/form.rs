@@ -5,7 +5,7 @@ use super::{
     draft::Draft,
     error::InitError,
     grammar,
-    menu::Kind,
+    kind::Kind,
     question::{NONE, Question},
     recipe::{self, FirstVerifier, Recipe},
 };
@@ -20,9 +20,11 @@ const PATH: Question<'_> = Question {
 const COOKIE: Question<'_> = Question {
     text: "\
 Which cookie tells buyers apart? It must exist before they send the form, and stay the same.
-Usually that is sessionid, PHPSESSID or JSESSIONID. For guests without a session in Django, it is csrftoken.
+Usually that is sessionid, PHPSESSID or JSESSIONID.
 Without a cookie, name a header, like header:Authorization.",
-    flag: "--caller", grammar: grammar::cookie, example: "cookie:sessionid",
+    flag: "--caller",
+    grammar: grammar::cookie,
+    example: "cookie:sessionid",
 };
 
 const HIDDEN_FIELD: &str = "\
@@ -36,8 +38,10 @@ pub(super) fn complete(draft: &mut Draft<'_>) -> Result<(), InitError> {
     let methods = draft.given_methods()?;
     draft.path(&PATH, true, &methods)?;
     let given = draft.arguments.caller.as_deref();
-    let (caller, recipe) = COOKIE.read(given, draft.ask, |answer| {
-        // In the flag, a bare name is a header, as it is for other recipes.
+    // In the flag, a bare name is a header, as it is for other recipes.
+    let question =
+        if given.is_some() { Question { grammar: grammar::caller, ..COOKIE } } else { COOKIE };
+    let (caller, recipe) = question.read(given, draft.ask, |answer| {
         let caller =
             if given.is_some() { caller::read(answer) } else { caller::read_cookie(answer) }?;
         let recipe = with_caller(draft, draft.recipe.clone(), &caller, None)?;

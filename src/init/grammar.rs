@@ -1,8 +1,7 @@
 //! Describes the good answers for a decline, a place in a request, a caller and a path.
 //!
-//! The readers of these answers take almost any text literally, and scripts rely on that. A person who
-//! leaves a grammar is asked again, and a script gets a warning. No reason quotes a caller, because
-//! people paste credentials.
+//! The readers of these answers take almost any text literally, so a typo would never match. An answer
+//! outside its grammar is refused. No reason quotes a caller, because people paste credentials.
 
 use super::{
     caller,
@@ -57,7 +56,7 @@ pub(super) fn decline(answer: &str) -> Result<(), String> {
 /// `/NAME/NAME` or `KIND:NAME`, with commas between several.
 pub(super) fn source(answer: &str) -> Result<(), String> {
     for part in answer.split(',').filter(|_| answer != NONE) {
-        typed::source(part, false)?;
+        typed::source(part)?;
         let part = typed::optional(typed::unquoted(part)).1;
         let is_good = match (part.strip_prefix('/'), part.split_once(':')) {
             (Some(pointer), _) => is_pointer(&pointer.split('/').collect::<Vec<_>>()),

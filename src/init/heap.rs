@@ -61,7 +61,7 @@ pub(super) fn check(given: Option<&str>, ask: Ask<'_>) -> Result<(), InitError> 
     given.map_or(Ok(()), |_| HEAP.answer(given, ask, mistake).map(drop))
 }
 
-/// Sets `heap` in the `text` of a new file. Scripts aren't asked, because older ones have no answer.
+/// Sets `heap` in the `text` of a new file. Without a dialogue, only the flag sets it.
 pub(super) fn offer(
     given: Option<&str>,
     is_required: bool,
@@ -73,7 +73,7 @@ pub(super) fn offer(
     }
     let heap = match given {
         Some(_) => HEAP.answer(given, ask, mistake)?,
-        None if !ask.has_person() => NONE.to_owned(),
+        None if !ask.has_asked() => NONE.to_owned(),
         None if is_required => required(ask)?,
         None => HEAP.answer_or(NONE, None, ask, mistake)?,
     };

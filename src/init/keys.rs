@@ -1,11 +1,12 @@
 //! Asks for the API, the path and the caller of clients that send keys, and of webhooks.
 
+use http::HeaderName;
+
 use super::{
     caller,
     draft::Draft,
     error::InitError,
-    grammar, ignored, login,
-    menu::Kind,
+    grammar, login,
     outcome::Outcome,
     path, platform,
     question::{Ask, NONE, Question},
@@ -68,6 +69,10 @@ Which path has your API's health check? Write one like /healthz, or none.",
     example: NONE,
 };
 
+const NO_HEADER: &str = "is not the name of a header; write one like `X-Bank-Key`. For a key in the \
+                         body, the path or the query, leave the flag out, and write `key.from` into \
+                         the file";
+
 /// The start of the line with which a route forgets the key of a completed payment.
 const FORGETS_NAMES: &str = "      store_key: true";
 
@@ -76,8 +81,7 @@ const KEEPS_NAMES: &str = "      store_key: always # operators can find each pay
 
 /// Only the user knows what the clients put into their keys. Returns whether the file needs a `key_secret`.
 ///
-/// A new secret changes the id of each stored key. So a script gets the file that it has always got,
-/// and a ledger that `is_used` without a secret gets none.
+/// A new secret changes the id of each stored key. So a ledger that `is_used` without a secret gets none.
 ///
 /// If the names will be kept unless the user objects, `is_usual` makes that the default answer.
 pub(super) fn offer_to_keep_names(
@@ -89,7 +93,7 @@ pub(super) fn offer_to_keep_names(
         return Ok(false);
     }
     let has_order = draft.recipe.reference("order").is_some();
-    let adds_secret = has_order && !is_used && !draft.ask.was_piped();
+    let adds_secret = has_order && !is_used;
     let question = if adds_secret { KEEP_ORDERS } else { KEEP_NAMES };
     let question = if is_usual { Question { example: "yes", ..question } } else { question };
     let keeps_names = match question.read(None, draft.ask, typed::yes_or_no) {
@@ -131,20 +135,21 @@ pub(super) fn note_other_clients(draft: &mut Draft<'_>, is_shadow: bool) {
     ));
 }
 
-/// Writes the header that `--key` names. Any other value gets only a note, because scripts may pass one.
-pub(super) fn set_header(draft: &mut Draft<'_>) {
-    let Some(name) = draft.arguments.key_header(Kind::Keys) else { return };
+/// Writes the header that `--key` names.
+pub(super) fn set_header(draft: &mut Draft<'_>) -> Result<(), InitError> {
+    let Some(name) = draft.arguments.key_header() else { return Ok(()) };
     // A header can have a name that `--caller` refuses, like `sessionid`.
     let name = caller::read(name).unwrap_or_else(|_| name.to_owned());
     let question = Question { flag: "--key", ..Question::EXTRA };
     let answer = draft.put(&question, Some(&name), |recipe, name| {
+        if name == NONE || HeaderName::try_from(name).is_err() && !name.starts_with("${") {
+            return Err(NO_HEADER.to_owned());
+        }
         recipe.replace("needs an Idempotency-Key", "needs a key");
         recipe.add_after("namespace", &format!("header: {} # has the key", literal(name)));
         Ok(())
     });
-    if answer.is_err() {
-        ignored::print(ignored::NO_HEADER);
-    }
+    answer.map(drop)
 }
 
 /// Refuses to go on with a file that would protect nothing, or resend a request whose key the API ignores.
@@ -204,12 +209,12 @@ fn health_mistake(draft: &Draft<'_>, url: &str, site: FirstSite<'_>) -> Option<S
     first([url, Question::PATH.example, CALLER.example]).keys(site, None).mistake(draft.environment)
 }
 
-/// Asks for the path of a new file's health check. Scripts aren't asked, because older ones have no answer.
+/// Asks for the path of a new file's health check, if there is a dialogue.
 pub(super) fn offer_health(draft: &Draft<'_>) -> Result<Option<String>, InitError> {
     let site = FirstSite { more_upstreams: &[], ..draft.arguments.site() };
     if site.health.is_some()
         || !outage::has_timeouts(draft.recipe.finished()?)
-        || !draft.ask.has_person()
+        || !draft.ask.has_asked()
     {
         return Ok(None);
     }

@@ -93,8 +93,14 @@ impl Ledger {
         self.kind.as_deref() == Some(EMBEDDED)
     }
 
-    pub(super) fn is_given(&self) -> bool {
-        self.kind() != EMBEDDED || self.store.is_some() || self.synchronous_standby
+    /// One of the flags that were given.
+    pub(super) fn first_flag(&self) -> Option<&'static str> {
+        let flags = [
+            (KIND.flag, self.kind.is_some()),
+            ("--store", self.store.is_some()),
+            (STANDBY.flag, self.synchronous_standby),
+        ];
+        flags.into_iter().find_map(|(flag, is_given)| is_given.then_some(flag))
     }
 
     pub(super) fn heap(&self) -> Result<Option<&str>, InitError> {
@@ -141,7 +147,7 @@ impl Ledger {
         asked(store(&address), ask).map(Some)
     }
 
-    /// Asks a person who gave no `--ledger`. Scripts aren't asked, because older ones have no answer.
+    /// Asks in a dialogue, unless `--ledger` has answered.
     pub(super) fn offer(
         &self,
         target: Option<Target>,
@@ -149,7 +155,7 @@ impl Ledger {
         environment: &dyn Environment,
         ask: Ask<'_>,
     ) -> Result<Option<FirstStore>, InitError> {
-        if self.kind.is_some() || !ask.has_person() {
+        if self.kind.is_some() || !ask.has_asked() {
             return Ok(None);
         }
         let kinds: Vec<_> =

@@ -101,10 +101,19 @@ const FORWARD_AUTH: Question<'_> = Question {
 // === impl Login ===
 
 impl Login {
-    pub(super) fn is_given(&self) -> bool {
+    /// One of the flags that were given.
+    pub(super) fn first_flag(&self) -> Option<&'static str> {
         let Self { issuer, jwks, audience, introspection, client_id, forward_auth, require } = self;
-        let settings = [issuer, jwks, audience, introspection, client_id, forward_auth];
-        settings.into_iter().any(Option::is_some) || !require.is_empty()
+        let flags = [
+            (ISSUER.flag, issuer.is_some()),
+            (JWKS.flag, jwks.is_some()),
+            (AUDIENCE.flag, audience.is_some()),
+            (INTROSPECTION.flag, introspection.is_some()),
+            (CLIENT_ID.flag, client_id.is_some()),
+            (FORWARD_AUTH.flag, forward_auth.is_some()),
+            ("--require", !require.is_empty()),
+        ];
+        flags.into_iter().find_map(|(flag, is_given)| is_given.then_some(flag))
     }
 
     /// `None` if a header identifies callers. `suggested` is a kind of verifier.
@@ -126,8 +135,8 @@ impl Login {
         }
         for (index, (_, question, given)) in questions.into_iter().enumerate() {
             verifier.settings[index].1 = question.answer(given, ask, |answer| {
-                // One press of Enter must not send tokens to a stranger's host.
-                if given.is_none() && answer.starts_with(ISSUER.example) {
+                // A copied example, or one press of Enter, must not send tokens to a stranger's host.
+                if answer.starts_with(ISSUER.example) {
                     return Some("that is only an example; write your own URL".to_owned());
                 }
                 let mut tried = verifier.clone();

@@ -1,43 +1,14 @@
-//! Asks what gets paid twice, and knows which flags fit each recipe.
+//! Asks what gets paid twice, and so chooses the recipe.
 
 use clap::{Args, ValueEnum};
 
-use super::{
-    Init,
-    error::InitError,
-    question::{Ask, Question},
-    recipe::Recipe,
-    typed,
-};
+use super::{Init, error::InitError, fitting, kind::Kind, question::Ask, typed};
 
-/// A recipe. The menu shows these comments.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Kind {
-    /// Calls to your API, from clients that repeat an Idempotency-Key in each retry.
-    Keys,
-    /// Calls or forms that name an order, with a new key each time or with none.
-    Order,
-    /// A browser's form that names no order, after a double click.
-    Form,
-    /// Your calls to Stripe, if your code passes the same key in each retry.
-    Stripe,
-    /// Your calls to Stripe, from a job that may run again with new keys.
-    StripeOrder,
-    #[value(help = "Your calls to PayPal, if your code passes the same key in each retry")]
-    Paypal,
-    /// Your calls to Adyen, if your code passes the same key in each retry.
-    Adyen,
-    /// Your calls to Square, if your code passes the same key in each retry.
-    Square,
-    /// A provider's events, which reach your handler more than once.
-    Webhook,
-    /// I don't know: count the duplicates first, and protect nothing yet.
-    Watch,
-}
+const PROMPT: &str = "Type a number or a name [keys] ";
 
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Answers for --recipe")]
-#[group(id = "answers", requires = "recipe", conflicts_with = "openapi")]
+#[group(id = "answers", conflicts_with = "openapi")]
 pub(super) struct Flags {
     /// Where a request names its order: a JSON pointer like `/order_id`, `path:NAME`, `query:NAME`,
     /// `form:NAME` or `none`. Operators see it. With `order` and `stripe-order`, it is also the key.
@@ -53,9 +24,6 @@ pub(super) struct Flags {
     /// `none`. Commas separate several. The order can then be paid again. By default `402`.
     #[arg(long, value_name = "RESPONSES")]
     pub(super) decline: Option<String>,
-    /// Adds to `--decline`, for scripts of earlier releases. Prefer the header `Nothing-Paid`.
-    #[arg(long, value_name = "RESPONSES")]
-    pub(super) invalid: Option<String>,
     /// With `yes`, a 200 with HTML releases the order of a form. You guarantee that it never follows a call
     /// that may have charged, including a provider's timeout and 3-D Secure. Prefer the header `Nothing-Paid`.
     #[arg(long, value_name = "ANSWER", value_parser = ["yes", "no"])]
@@ -65,114 +33,58 @@ pub(super) struct Flags {
     pub(super) host: Option<String>,
 }
 
-/// What the first question has led to.
-pub(super) enum Choice {
-    Recipe(Kind),
-    /// The questions of releases without recipes, which scripts still answer.
-    Plain,
-    /// The same, and what was typed belongs to the first of them.
-    Typed(Option<String>),
-}
-
-// === impl Kind ===
-
-impl Kind {
-    pub(super) fn recipe(self) -> Recipe {
-        Recipe::new(match self {
-            Self::Keys => include_str!("../../config/recipes/keys.yaml"),
-            Self::Order => include_str!("../../config/recipes/order.yaml"),
-            Self::Form => include_str!("../../config/recipes/form.yaml"),
-            Self::Stripe => include_str!("../../config/recipes/stripe.yaml"),
-            Self::StripeOrder => include_str!("../../config/recipes/stripe-order.yaml"),
-            Self::Paypal => include_str!("../../config/recipes/paypal.yaml"),
-            Self::Adyen => include_str!("../../config/recipes/adyen.yaml"),
-            Self::Square => include_str!("../../config/recipes/square.yaml"),
-            Self::Webhook => include_str!("../../config/recipes/webhook.yaml"),
-            Self::Watch => include_str!("../../config/recipes/watch.yaml"),
-        })
-    }
-
-    pub(super) fn is_provider(self) -> bool {
-        matches!(self, Self::Stripe | Self::StripeOrder | Self::Paypal | Self::Adyen | Self::Square)
-    }
-
-    fn name(self) -> String {
-        self.to_possible_value().map(|it| it.get_name().to_owned()).unwrap_or_default()
-    }
-
-    /// By its name or its number.
-    fn typed(answer: &str) -> Option<Self> {
-        let numbered = answer.parse::<usize>().ok().and_then(|number| number.checked_sub(1));
-        let numbered = numbered.and_then(|index| Self::value_variants().get(index).copied());
-        numbered.or_else(|| Self::from_str(answer, true).ok())
-    }
-
-    /// Names a flag that would have no effect.
-    fn mistake(self, arguments: &Init, has_api: bool) -> Option<String> {
-        use Kind::{Form, Keys, Order, StripeOrder, Watch, Webhook};
-        let Init { flags, outcome, .. } = arguments;
-        let providers: Vec<_> =
-            Self::value_variants().iter().copied().filter(|it| it.is_provider()).collect();
-        let table: [(&str, bool, &[Self]); 14] = [
-            (
-                "--path",
-                !arguments.path.is_empty(),
-                &[Keys, Order, Form, StripeOrder, Webhook, Watch],
-            ),
-            ("--caller", arguments.caller.is_some(), &[Keys, Order, Form, Watch]),
-            ("a verifier", arguments.login.is_given(), &[Keys, Order, Watch]),
-            ("--webhook", arguments.webhook.is_some(), &[Webhook]),
-            ("--key-from", !arguments.key_from.is_empty(), &[Order, StripeOrder]),
-            ("--openapi", has_api, &[Keys]),
-            ("--receipts", outcome.receipts, &[Keys]),
-            ("--api-keeps-keys", outcome.api_keeps_keys.is_some(), &[Keys]),
-            ("--expect-continue", outcome.expect_continue, &[Keys, Order, Form]),
-            ("--method", flags.method.is_some(), &[Keys, Order, Form, Watch]),
-            ("--decline", flags.decline.is_some(), &[Order]),
-            ("--invalid", flags.invalid.is_some(), &[Order]),
-            ("--release-html", flags.release_html.is_some(), &[Order]),
-            ("--host", flags.host.is_some(), &providers),
-        ];
-        let (flag, _, fitting) = table.into_iter().find(|it| it.1 && !it.2.contains(&self))?;
-        let names: Vec<_> = fitting.iter().map(|it| it.name()).collect();
-        Some(format!("`{}` can't use {flag}, which is only for: {}", self.name(), names.join(", ")))
-    }
-}
-
-/// The menu takes the place of the question for the API or for the path, if one of them is the first.
-pub(super) fn choose(arguments: &Init, has_api: bool, ask: Ask<'_>) -> Result<Choice, InitError> {
-    if let Some(kind) = arguments.recipe {
-        let mistake = kind.mistake(arguments, has_api);
-        let error = |mistake| Err(InitError::Mistake { flag: "--recipe", mistake });
-        return mistake.map_or(Ok(Choice::Recipe(kind)), error);
-    }
-    let has_upstream = !arguments.upstream.is_empty();
-    let has_chosen = has_api || arguments.webhook.is_some() || !arguments.key_from.is_empty();
-    if has_chosen || has_upstream && !arguments.path.is_empty() {
-        return Ok(Choice::Plain);
-    }
-    let replaced = if has_upstream { Question::PATH } else { Question::UPSTREAM };
-    let prompt = format!("Type a number or a name [keys, for {}] ", replaced.example);
-    let is_for_replaced = |answer: &str| {
-        let fits = if has_upstream { answer.starts_with('/') } else { answer.contains("://") };
-        fits || answer.is_empty() || answer.starts_with("${")
-    };
-    let mut remark = menu();
-    loop {
-        let typed =
-            ask.line(&format!("{remark}{prompt}")).map(|it| typed::unquoted(&it).to_owned());
-        let Some(answer) = typed.as_deref().filter(|answer| !is_for_replaced(answer)) else {
-            return Ok(Choice::Typed(typed));
+/// Takes the recipe from the flags, or asks for it.
+///
+/// `None` for clients with keys, without the recipe's optional questions: an OpenAPI file has the routes,
+/// the flags name the API and its path, or nobody answers.
+pub(super) fn choose(
+    arguments: &Init,
+    has_api: bool,
+    ask: Ask<'_>,
+) -> Result<Option<Kind>, InitError> {
+    if let Some((flag, kind)) = named(arguments) {
+        return match fitting::mistake(kind, arguments, has_api) {
+            Some(mistake) => Err(InitError::Mistake { flag, mistake }),
+            None => Ok(Some(kind).filter(|_| !has_api)),
         };
-        let mistake = match Kind::typed(answer).map(|it| (it, it.mistake(arguments, has_api))) {
-            Some((kind, None)) => return Ok(Choice::Recipe(kind)),
-            Some((_, Some(mistake))) => mistake,
+    }
+    let has_routes = has_api || !arguments.upstream.is_empty() && !arguments.path.is_empty();
+    let kind = if has_routes { None } else { asked(arguments, ask)? };
+    if kind.is_none() {
+        fitting::check_without_recipe(arguments)?;
+    }
+    Ok(kind)
+}
+
+/// The recipe that a flag names or implies, after that flag.
+fn named(arguments: &Init) -> Option<(&'static str, Kind)> {
+    if let Some(kind) = arguments.recipe {
+        Some(("--recipe", kind))
+    } else if arguments.webhook.is_some() {
+        Some(("--webhook", Kind::Webhook))
+    } else if !arguments.key_from.is_empty() {
+        Some(("--key-from", Kind::Order))
+    } else {
+        None
+    }
+}
+
+/// `None` if nobody answers.
+fn asked(arguments: &Init, ask: Ask<'_>) -> Result<Option<Kind>, InitError> {
+    let mut remark = menu();
+    while let Some(line) = ask.line(&format!("{remark}{PROMPT}")) {
+        let answer = typed::answer(&line, "keys");
+        let kind = if answer.is_empty() { Some(Kind::Keys) } else { Kind::typed(&answer) };
+        let mistake = match kind.map(|kind| fitting::mistake(kind, arguments, false)) {
+            Some(None) => return Ok(kind),
+            Some(Some(mistake)) => mistake,
             None => {
                 "that is not in the list; write a number like `2`, or a name like `order`".into()
             }
         };
         remark = ask.refuse("--recipe", &mistake)?;
     }
+    Ok(None)
 }
 
 fn menu() -> String {

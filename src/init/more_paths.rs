@@ -4,7 +4,7 @@ use super::{
     Init,
     draft::Draft,
     error::InitError,
-    menu::Kind,
+    kind::Kind,
     order, path,
     question::Question,
     recipe::{Recipe, Routes, without_repeated_comments},
@@ -53,12 +53,12 @@ pub(super) fn add(draft: &mut Draft<'_>) -> Result<(), InitError> {
             }
         }
     }
-    if order_key.is_some() {
+    if order_key.is_some() && !routes.has_one_namespace() {
         draft.note(
             "an order can run once in each `namespace`; if two of these paths both pay it, give their \
              routes the same one before the first start",
         );
-    } else if first.reference("order").is_some() {
+    } else if order_key.is_none() && first.reference("order").is_some() {
         draft.note(
             "each route looks for the order in the same place; if the requests of a path name something \
              else, as captures and refunds often name the charge, give its route a reference of its own, like \

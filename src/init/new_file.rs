@@ -1,18 +1,20 @@
 //! Checks and creates a new file, and reports what is in it.
 
-use oncegate_core::settings::Environment;
+use std::path::Path;
+
+use oncegate_core::settings::{Environment, Name, Warning};
 
 use super::{
-    Init,
+    consent::{self, Findings},
+    draft::Draft,
     error::InitError,
     files::NewFiles,
     input::Input,
     ledger,
     next::Next,
     printout::Printout,
-    production,
-    recipe::{FirstConfig, FirstSite, mode},
-    shadow,
+    recipe::{FirstConfig, FirstSite, mode, with_allowed},
+    shadow, token,
 };
 use crate::{
     config::{self, Setup},
@@ -35,7 +37,7 @@ pub(super) fn report(
         } else {
             report += &api.audit(&loaded.config).text;
         }
-    } else if ask.was_typed() {
+    } else if ask.has_asked() {
         let note = loaded.note_refused(|_| true);
         report += &if is_shadow { shadow::after_the_switch(&note) } else { note };
     }
@@ -47,24 +49,29 @@ pub(super) fn report(
 /// In shadow mode, it returns what the file will say after the switch, because some errors and warnings
 /// only apply to protected routes.
 pub(super) fn write(
-    arguments: &Init,
+    draft: &Draft<'_>,
     text: &str,
     site: FirstSite<'_>,
     is_production: bool,
-    environment: &dyn Environment,
     next: &Next,
 ) -> Result<(Setup, Printout), InitError> {
+    let Draft { arguments, environment, ask, .. } = *draft;
     let file = &arguments.config;
-    let mut files = NewFiles::next_to(file);
-    ledger::create_secrets(site, &mut files)?;
-    if is_production {
-        production::create_token(arguments, &mut files)?;
-    }
-    let load = |text: &str| {
-        Setup::parse(&file.display().to_string(), text.as_bytes(), environment).map_err(|errors| {
-            InitError::Invalid(errors.iter().take(1).map(ToString::to_string).collect())
-        })
+    let create_secrets = || -> Result<NewFiles<'_>, InitError> {
+        let mut files = NewFiles::next_to(file);
+        ledger::create_secrets(site, &mut files)?;
+        token::create(arguments.target, &mut files)?;
+        Ok(files)
     };
+    let load = |text: &str| load(file, text, environment);
+    let text = &token::add(text, is_production, arguments.target);
+    // The file only loads with its secrets. But Ctrl-C at a question must leave none behind.
+    let trial_secrets = create_secrets()?;
+    let findings = findings(load(text)?, site);
+    drop(trial_secrets);
+    let consent = consent::get(&arguments.allow, &findings, next.is_shadow(), ask)?;
+    let files = create_secrets()?;
+    let text = &with_allowed(text, &consent.names);
     let (mut loaded, text) = if next.is_shadow() {
         let (switched, watched) = (load(&mode::switched(text))?, mode::watched(text));
         if load(&watched)?.routes.iter().any(|route| route.idempotency.is_some()) {
@@ -72,7 +79,7 @@ pub(super) fn write(
         }
         (switched, watched)
     } else {
-        (load(text)?, text.to_owned())
+        (load(text)?, text.clone())
     };
     let mut printout = if let Some(target) = arguments.target {
         let mut printout = target.write(&text, &loaded, is_production, &arguments.chart, files)?;
@@ -86,7 +93,24 @@ pub(super) fn write(
     if is_production {
         printout.steps.insert_str(0, next.watch_step());
     }
+    printout.changes.insert_str(0, &consent.warnings);
     // All routes have the same scope, and so the same warnings.
     loaded.warnings.dedup_by(|one, other| one.text() == other.text());
     Ok((loaded, printout))
+}
+
+fn load(file: &Path, text: &str, environment: &dyn Environment) -> Result<Setup, InitError> {
+    Setup::parse(&file.display().to_string(), text.as_bytes(), environment).map_err(|errors| {
+        InitError::Invalid(errors.iter().take(1).map(ToString::to_string).collect())
+    })
+}
+
+fn findings(loaded: Setup, site: FirstSite<'_>) -> Findings {
+    let mut warnings: Vec<_> = loaded.warnings.iter().filter_map(Warning::name).collect();
+    // Only `ledger init` can ask the servers for their version.
+    if site.store.is_some_and(|store| store.kind == "zookeeper") {
+        warnings.push(Name::ZooKeeperVersion.as_str());
+    }
+    let warnings = warnings.into_iter().map(str::to_owned).collect();
+    Findings { dangers: loaded.dangers, warnings }
 }

@@ -9,8 +9,8 @@ use std::{
 use super::{
     Init,
     draft::Draft,
+    kind::Kind,
     login,
-    menu::Kind,
     outcome::Outcome,
     platform::Target,
     printout::Printout,
@@ -22,13 +22,16 @@ use crate::config::Setup;
 
 const TEST_HEALTH: &str = "the health check, because a failing one refuses all payments";
 
+/// Another user's file would be closed to the gateway.
+const CREATE_LEDGER: &str = "create the ledger once, as the gateway's user";
+
 /// What the new routes do at first.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Start {
     /// They protect the user's own API, whose clients may not be ready for that.
     OwnApi,
-    /// They protect the calls to a provider.
-    Provider,
+    /// They protect the calls to a provider, or an API that has no clients yet.
+    Ready,
     /// They only watch, and have all settings for protection.
     Shadow,
     /// They are those of the recipe `watch`, which lacks some of these settings.
@@ -52,13 +55,14 @@ pub(super) struct Next {
 // === impl Next ===
 
 impl Next {
-    pub(super) fn new(arguments: &Init, kind: Option<Kind>) -> Self {
+    pub(super) fn new(arguments: &Init, kind: Option<Kind>, is_live: Option<bool>) -> Self {
         let (file, target) = (arguments.config.as_path(), arguments.target);
         let admin = arguments.addresses.admin;
         let start = match kind {
-            _ if shadow::applies(arguments, kind) => Start::Shadow,
+            _ if is_live == Some(true) => Start::Shadow,
+            _ if is_live == Some(false) => Start::Ready,
             Some(Kind::Watch) => Start::Watch,
-            Some(kind) if kind.is_provider() => Start::Provider,
+            Some(kind) if kind.is_provider() => Start::Ready,
             Some(_) | None => Start::OwnApi,
         };
         Self {
@@ -81,7 +85,7 @@ impl Next {
 
     /// The warnings and notes that come before the steps.
     pub(super) fn notes(draft: &Draft<'_>, outcome: Outcome) -> String {
-        let mut notes = draft.ask.warnings() + &draft.notes;
+        let mut notes = draft.notes.clone();
         notes.extend(draft.verifier.as_ref().and_then(login::warning));
         notes += &outcome.notes(&shell_word(&program()));
         if draft.verifier.as_ref().is_some_and(FirstVerifier::needs_secret) {
@@ -108,39 +112,39 @@ impl Next {
     /// The steps for any other file on this machine. Their first sentence has the result.
     pub(super) fn after_writing(&self, site: FirstSite<'_>) -> Printout {
         let (Self { program, file, .. }, private) = (self, self.private.display());
-        let steps = if site.store.is_some() {
-            format!(
-                "wrote {file}, and its secrets into {private}; back them up, and give each gateway a copy
-create the ledger, write the id that this prints into `ledger.id`, and start the gateways:
+        let secrets = if site.store.is_some() {
+            format!("its secrets into {private}; back them up, and give each gateway a copy")
+        } else if site.has_key_secret() {
+            format!("its secrets into {private}; back them up")
+        } else {
+            format!("a token for operators into {private}")
+        };
+        let (check, doctor) = match (site.health, site.store) {
+            (Some(_), _) => (format!("test {TEST_HEALTH}, "), format!("  {}\n", self.doctor())),
+            (None, Some(_)) => ("check the servers, ".to_owned(), format!("  {}\n", self.doctor())),
+            (None, None) => (String::new(), String::new()),
+        };
+        let steps = format!(
+            "wrote {file}, and {secrets}
+{CREATE_LEDGER}, {check}and start the gateway:
 
   {program} ledger init --config {file}
-  {program} doctor --config {file}
-"
-            )
-        } else {
-            let wrote = if site.has_answer_secret() {
-                format!("wrote {file}, and its secrets into {private}; back them up, and")
-            } else if site.has_key_secret() {
-                format!("wrote {file}, and its secret into {private}; back it up, and")
-            } else {
-                format!("wrote {file};")
-            };
-            match site.health {
-                Some(_) => format!(
-                    "{wrote} test {TEST_HEALTH}; then start the gateway:\n\n  {}\n",
-                    self.doctor()
-                ),
-                None => format!("{wrote} start the gateway:\n\n"),
-            }
-        };
-        let steps = format!("{steps}  {program} serve --config {file}\n\n{}", self.last());
+{doctor}  {program} serve --config {file}
+
+an operator's commands need the token:
+
+  {}
+
+{}",
+            self.export_token(),
+            self.last()
+        );
         Printout { steps, ..Printout::default() }
     }
 
     /// The steps for a file of `--production` on this machine, which says what `setup` has.
     pub(super) fn for_production(&self, setup: &Setup) -> Printout {
         let (Self { program, file, .. }, private) = (self, self.private.display());
-        let token = shell_word(&self.private.join(FirstStore::ADMIN_TOKEN).to_string_lossy());
         let mut variables = String::new();
         for (name, address) in [("LISTEN", setup.listen.address), ("ADMIN", setup.admin.address)] {
             if address.ip().is_loopback() {
@@ -166,10 +170,11 @@ create the ledger, write the id that this prints into `ledger.id`, and start the
 
 {open}Prometheus reads /metrics at the admin address without a token; an operator's commands need one:
 
-  export ONCEGATE_ADMIN_TOKEN_FILE={token}
+  {}
   {}
 
 {}",
+            self.export_token(),
             self.unknown_keys(),
             self.last()
         );
@@ -189,6 +194,11 @@ create the ledger, write the id that this prints into `ledger.id`, and start the
             self.doctor(),
             self.unknown_keys()
         )
+    }
+
+    fn export_token(&self) -> String {
+        let token = shell_word(&self.private.join(FirstStore::ADMIN_TOKEN).to_string_lossy());
+        format!("export ONCEGATE_ADMIN_TOKEN_FILE={token}")
     }
 
     fn unknown_keys(&self) -> String {
@@ -229,7 +239,10 @@ create the ledger, write the id that this prints into `ledger.id`, and start the
         if site.health.is_some() {
             steps.push(format!("Test {TEST_HEALTH}:\n\n  {}\n", self.doctor()));
         }
-        let check = format!("{program} check --config {file}");
+        let mut check = format!("{program} check --config {file}");
+        if addition.has_token {
+            check = format!("{}\n  {check}", self.export_token());
+        }
         steps.push(if addition.needs_restart {
             format!("Check the file. Then stop each gateway, and start it with the new variable:\n\n  {check}\n")
         } else {

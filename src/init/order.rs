@@ -117,7 +117,7 @@ fn offer_form(
 ) -> Result<Option<bool>, InitError> {
     let flags = &draft.arguments.flags;
     // That recipe couldn't use these flags.
-    if flags.decline.is_some() || flags.invalid.is_some() || flags.release_html.is_some() {
+    if flags.decline.is_some() || flags.release_html.is_some() {
         return Ok(None);
     }
     let choice = OFFER.offer(draft.ask, |answer| match &*answer.to_lowercase() {
@@ -159,7 +159,7 @@ Which applies?"
                 *parts = longer;
             }
             Some(false) => {}
-            None => note_placeholder(draft, &name, ORDER.flag),
+            None => note_placeholder(draft, &name, key_flag(draft.arguments)),
         }
     }
     Ok(())
@@ -237,15 +237,10 @@ pub(super) fn key(
 ) -> Result<Vec<String>, InitError> {
     let arguments = draft.arguments;
     let key_from = Some(arguments.key_from.join(",")).filter(|it| !it.is_empty());
-    let flag = if key_from.is_some() { "--key-from" } else { question.flag };
+    let flag = key_flag(arguments);
     let question = Question { flag, ..*question };
     let given = key_from.as_deref().or(arguments.flags.order.as_deref());
-    let parts = |answer: &str| {
-        answer
-            .split(',')
-            .map(|it| typed::source(it, given.is_some()))
-            .collect::<Result<Vec<_>, _>>()
-    };
+    let parts = |answer: &str| answer.split(',').map(typed::source).collect::<Result<Vec<_>, _>>();
     let change = |recipe: &mut Recipe, answer: &str| {
         let parts = parts(answer)?;
         let is_in_body =
@@ -275,6 +270,11 @@ pub(super) fn key(
         draft.recipe.set_reference("order", None);
     }
     Ok(parts)
+}
+
+/// The flag that names the key.
+fn key_flag(arguments: &Init) -> &'static str {
+    if arguments.key_from.is_empty() { ORDER.flag } else { "--key-from" }
 }
 
 fn required(part: &str) -> &str {

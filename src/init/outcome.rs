@@ -80,7 +80,7 @@ const MINUTE_MILLIS: u64 = 60_000;
 /// Longer than `request_timeout`, so that the last resend ends before the API forgets its key.
 const MIN_MARGIN_MINUTES: u64 = 2;
 
-/// `within` must be shorter than `retention.unknown`, which is seven days.
+/// `within` must be shorter than `retention.unknown`, which is seven days with receipts.
 const MAX_WITHIN_MINUTES: u64 = 6 * 24 * 60;
 
 /// Each protected route of a new file has a line that begins like this.
@@ -143,11 +143,9 @@ impl Outcome {
             }
         };
         let api_keeps_keys = if word == "keys" { KEPT.read(None, ask, kept)? } else { None };
-        // A script's next line belongs to another question.
-        let offers_500 = api_keeps_keys.is_some() && ask.has_person();
         Ok(Self {
             api_keeps_keys,
-            resend_500: offers_500 && RESEND_500.is_yes(None, ask)?,
+            resend_500: api_keeps_keys.is_some() && RESEND_500.is_yes(None, ask)?,
             receipts: word == "receipts",
             expect_continue: word == "body",
             wants_probe: word == "search",

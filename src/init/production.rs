@@ -4,17 +4,16 @@ use super::{
     ADD_A_PATH, Init,
     draft::Draft,
     error::InitError,
-    files::{NewFiles, random},
     keys,
-    platform::Target,
     question::{NONE, Question},
-    recipe::{FirstSite, FirstStore, private},
+    recipe::FirstSite,
+    token::operators,
 };
 
 const QUESTION: Question<'_> = Question {
     text: "\
 Is this file for production? (docs/reference/init-command.md)
-Then only you can create the ledger, and operators get a token.
+Then the token belongs to a named operator, who can find each payment.
 Finish it for production?",
     flag: "--production",
     example: "yes",
@@ -31,11 +30,6 @@ const AUTH: &str = "    auth: [{ scheme: digest,";
 const ROOT: &str =
     "    root: /dedup # the znode that has all keys; gateways with the same root share them\n";
 
-const CREATE: &str =
-    "    create: false # after a typo or a wipe, no gateway starts with an empty ledger\n";
-
-const ADMIN: &str = "admin: { address: ";
-
 /// Checks the flag before any question, so that no answer is lost.
 pub(super) fn check(arguments: &Init) -> Result<(), InitError> {
     if !arguments.production {
@@ -50,14 +44,14 @@ pub(super) fn check(arguments: &Init) -> Result<(), InitError> {
     Ok(())
 }
 
-/// Whether the new file is for production. Scripts aren't asked, because older ones have no answer.
+/// Whether the new file is for production. Without a dialogue, only the flag decides.
 pub(super) fn offer(draft: &Draft<'_>, site: FirstSite<'_>) -> Result<bool, InitError> {
     let arguments = draft.arguments;
     if arguments.production {
         return if site.store.is_some() { Ok(true) } else { Err(mistake(NEEDS_LEDGER.to_owned())) };
     }
     let has_refused_heap = arguments.ledger.heap()?.is_some_and(|it| it.eq_ignore_ascii_case(NONE));
-    if site.store.is_none() || has_refused_heap || !draft.ask.has_person() {
+    if site.store.is_none() || has_refused_heap || !draft.ask.has_asked() {
         return Ok(false);
     }
     QUESTION.is_yes(None, draft.ask)
@@ -72,45 +66,7 @@ pub(super) fn finish(draft: &mut Draft<'_>, text: &str) -> String {
              write `store_key: always` (docs/guide/find-a-payment.md)",
         );
     }
-    let mut text = keys::with_names(draft, text);
-    // With `create: false`, the ledger's id is optional.
-    if text.contains(AUTH) {
-        text = text.replace(FirstStore::NO_ID, "");
-    }
-    let mut finished = String::new();
-    for line in text.split_inclusive('\n') {
-        if line.starts_with(AUTH) {
-            finished.extend([ROOT, CREATE]);
-        }
-        let admin = line.strip_prefix(ADMIN).and_then(|rest| rest.split_once(" } # "));
-        match admin.filter(|_| has_operator(draft.arguments)) {
-            Some((address, comment)) => {
-                finished.extend(["admin: # ", comment, "  address: ", address, "\n", &operators()]);
-            }
-            None => finished += line,
-        }
-    }
-    finished
-}
-
-pub(super) fn create_token(arguments: &Init, files: &mut NewFiles<'_>) -> Result<(), InitError> {
-    if has_operator(arguments) {
-        files.secret(FirstStore::ADMIN_TOKEN, &random()?)?;
-    }
-    Ok(())
-}
-
-/// The chart's values have `admin.token` instead, which its commands read.
-fn has_operator(arguments: &Init) -> bool {
-    arguments.target != Some(Target::Helm)
-}
-
-fn operators() -> String {
-    format!(
-        "  operators: # /metrics, /livez and /readyz need no token
-    on-call: {{ token: {}, role: decider }}\n",
-        private(FirstStore::ADMIN_TOKEN)
-    )
+    keys::with_names(draft, text).replace(AUTH, &format!("{ROOT}{AUTH}"))
 }
 
 /// Events are no payments, and so need no order.
@@ -135,7 +91,7 @@ If the file was written without --production, name a new one with --config, or a
 
 With ZooKeeper, below `ledger.zookeeper`. If the file has a `root`, keep it:
 
-{ROOT}{CREATE}    heap: 512MiB # write the smallest server's heap, less what its other users need
+{ROOT}    heap: 512MiB # write the smallest server's heap, less what its other users need
 
 Below `admin`, with the output of `openssl rand -hex 32` in that file:
 

@@ -10,7 +10,7 @@ use super::{
     draft::Draft,
     error::InitError,
     grammar,
-    menu::Kind,
+    kind::Kind,
     platform::Target,
     question::{NONE, Question},
     recipe::FirstSite,

@@ -56,8 +56,6 @@ impl Question<'_> {
     }
 
     /// Like [`answer`](Self::answer), but returns what `read` makes of it.
-    ///
-    /// Only a person must keep to the grammar. A flag or a script gets a warning.
     pub(super) fn read<T>(
         &self,
         given: Option<&str>,
@@ -72,10 +70,6 @@ impl Question<'_> {
             let doubt = (self.grammar)(&answer).err().filter(|_| answer != self.example);
             let mistake = match (read(&answer), doubt) {
                 (Ok(value), None) => return Ok(value),
-                (Ok(value), Some(doubt)) if given.is_some() || ask.was_piped() => {
-                    ask.warn(self.flag, &doubt);
-                    return Ok(value);
-                }
                 (Err(mistake), _) | (Ok(_), Some(mistake)) => mistake,
             };
             if given.is_some() {
@@ -98,7 +92,7 @@ impl Question<'_> {
         })
     }
 
-    /// Asks a question that earlier releases didn't have. A script that doesn't answer it skips it.
+    /// Asks a question that has no flag. `None` without a dialogue, or if nobody answers.
     pub(super) fn offer<T>(
         &self,
         ask: Ask<'_>,
@@ -107,15 +101,8 @@ impl Question<'_> {
         if !ask.has_asked() {
             return Ok(None);
         }
-        let piped = ask.waiting(|line| read(line).ok());
-        if piped.is_some() || ask.is_ahead() {
-            return Ok(piped);
-        }
         match self.read(None, ask, read) {
-            Err(InitError::Unanswered(_)) => {
-                ask.put_back(None);
-                Ok(None)
-            }
+            Err(InitError::Unanswered(_)) => Ok(None),
             answer => answer.map(Some),
         }
     }

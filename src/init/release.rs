@@ -6,15 +6,10 @@ use super::{
     draft::Draft,
     error::InitError,
     grammar,
-    question::{Ask, Question},
+    question::Question,
     recipe::{Recipe, literal},
-    typed,
     unpaid::Unpaid,
 };
-
-pub(super) const WITHOUT_RECIPE: &str = "only a 402 frees an order, so invalid input blocks it; with \
-                                         `--recipe order`, your API can say that nothing was paid \
-                                         (docs/use-cases/pay-each-order-once.md)";
 
 const FOR_API: &str = "any other refusal of your handler blocks its order for 90 days, unless it has the \
                        header `Nothing-Paid: true`, which frees no 408 or 5xx; docs/use-cases/pay-each-order-once.md has a \
@@ -38,8 +33,6 @@ Which applies?",
     example: "402",
 };
 
-const INVALID: Question<'_> = Question { flag: "--invalid", ..STATUSES };
-
 /// The entry of the recipe's `responses` that the answer replaces.
 const DECLINE: &str = "\"402\": release";
 
@@ -54,48 +47,25 @@ pub(super) fn complete(
     is_form: bool,
     will_send_header: bool,
 ) -> Result<(), InitError> {
-    let (flags, input) = (&draft.arguments.flags, draft.ask);
+    let flags = &draft.arguments.flags;
     if !is_form && flags.release_html.is_some() {
         let mistake = "needs an order in a form, or a cookie as the caller".to_owned();
         return Err(InitError::Mistake { flag: "--release-html", mistake });
     }
-    let add = |unpaid: &Unpaid, answer: &str| {
-        let (unpaid, mut tried) = (unpaid.clone().with(answer)?, draft.recipe.clone());
+    let read = |answer: &str| {
+        let (unpaid, mut tried) = (Unpaid::default().with(answer)?, draft.recipe.clone());
         write(&unpaid, false, &mut tried);
         tried.mistake(draft.environment).map_or(Ok(unpaid), Err)
     };
-    let first = |answer: &str| add(&Unpaid::default(), answer);
-    let unpaid = match STATUSES.read(flags.decline.as_deref(), draft.ask, first) {
-        Err(InitError::Unanswered(_)) => STATUSES.read(Some(STATUSES.example), draft.ask, first),
+    let unpaid = match STATUSES.read(flags.decline.as_deref(), draft.ask, read) {
+        Err(InitError::Unanswered(_)) => STATUSES.read(Some(STATUSES.example), draft.ask, read),
         unpaid => unpaid,
     }?;
-    // Release 0.4.0 asked about invalid input here, and then about a form's 200. Scripts still answer both.
-    let with_invalid = match flags.invalid.as_deref() {
-        None => waiting_decline(input, |line| add(&unpaid, line))?,
-        given => Some(INVALID.read(given, input, |answer| add(&unpaid, answer))?),
-    };
-    let read_html =
-        |line: &str| if line.is_empty() { Some(false) } else { typed::yes_or_no(line).ok() };
-    let frees_html = match flags.release_html.as_deref() {
-        Some(answer) => answer == "yes",
-        None => is_form && with_invalid.is_some() && input.waiting(read_html) == Some(true),
-    };
-    let unpaid = with_invalid.unwrap_or(unpaid);
+    let frees_html = flags.release_html.as_deref() == Some("yes");
     write(&unpaid, frees_html, &mut draft.recipe);
     note(draft, &unpaid);
     draft.remark(if is_form && !frees_html && !will_send_header { FOR_FORM } else { FOR_API });
     Ok(())
-}
-
-/// Takes a waiting line if it names responses. A refused condition must not become the amount.
-fn waiting_decline(
-    ask: Ask<'_>,
-    read: impl Fn(&str) -> Result<Unpaid, String>,
-) -> Result<Option<Unpaid>, InitError> {
-    // The URL of a store can come next.
-    let is_condition = |line: &str| line.contains('=') && !line.contains("://");
-    let line = ask.waiting(|it| (is_condition(it) || read(it).is_ok()).then(|| it.to_owned()));
-    line.map(|line| INVALID.read(Some(&line), ask, read)).transpose()
 }
 
 fn note(draft: &mut Draft<'_>, unpaid: &Unpaid) {

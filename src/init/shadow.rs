@@ -1,6 +1,25 @@
 //! Says what `--shadow` means for the new routes, and how to switch to protection.
 
-use super::{Init, draft::Draft, menu::Kind, platform::Target};
+use super::{
+    Init,
+    draft::Draft,
+    error::InitError,
+    kind::Kind,
+    platform::Target,
+    question::{Ask, Question},
+    typed,
+};
+
+const LIVE: Question<'_> = Question {
+    text: "\
+A protected route refuses some requests that your API accepts today, such as those without a key.
+  yes  begin in shadow mode, which counts those requests, but stops no duplicate until you switch
+  no   protect at once
+Does your API already take payments?",
+    flag: "--shadow",
+    example: "no",
+    ..Question::EXTRA
+};
 
 /// The first step for a file of `--production` that protects at once.
 pub(super) const FOR_LIVE_API: &str = "\
@@ -28,9 +47,19 @@ before that, read docs/guide/production-checklist.md#switch-to-protection, becau
 can't return to shadow mode while it has keys; the way back is `mode: retire`
 ";
 
-/// Whether `--shadow` applies. The recipe `watch` has no route that it could change.
-pub(super) fn applies(arguments: &Init, kind: Option<Kind>) -> bool {
-    arguments.shadow && kind != Some(Kind::Watch)
+/// Whether the new routes already have clients, and so begin in shadow mode. `None` if nobody has said.
+pub(super) fn is_live(
+    arguments: &Init,
+    kind: Option<Kind>,
+    ask: Ask<'_>,
+) -> Result<Option<bool>, InitError> {
+    match kind {
+        // That recipe has no route that shadow mode could change.
+        Some(Kind::Watch) => Ok(None),
+        _ if arguments.shadow => Ok(Some(true)),
+        Some(kind) if kind.is_provider() => Ok(None),
+        Some(_) | None => LIVE.offer(ask, typed::yes_or_no),
+    }
 }
 
 /// For a `text` whose routes are watched.

@@ -85,11 +85,11 @@ pub(super) fn optional(part: &str) -> (&'static str, &str) {
     part.strip_prefix(ScopePart::OPTIONAL).map_or(("", part), |it| (ScopePart::OPTIONAL, it))
 }
 
-/// The place of a value in a request, like `form:order`. Only a flag or quotes can name a member
+/// The place of a value in a request, like `form:order`. Only quotes can name a member
 /// that has a dot, because a person usually means a nested one.
-pub(super) fn source(text: &str, is_flag: bool) -> Result<String, String> {
+pub(super) fn source(text: &str) -> Result<String, String> {
     let (optional, text) = optional(unquoted(text));
-    if text.starts_with('/') && is_dotted(text) && !is_flag {
+    if text.starts_with('/') && is_dotted(text) {
         return Err(nested(text));
     }
     let Some((kind, name)) = text.split_once(':').filter(|_| !text.starts_with(['/', '$'])) else {
@@ -126,7 +126,8 @@ fn is_dotted(pointer: &str) -> bool {
 fn nested(pointer: &str) -> String {
     let pointer = &visible(pointer);
     format!(
-        "`{pointer}` is compared literally, and finds no nested field; for that, write `{}`",
+        "`{pointer}` is compared literally, and finds no nested field; for that, write `{}`; \
+         if a name really has a dot, put quotes around it, or write it into the file",
         with_slashes(pointer)
     )
 }

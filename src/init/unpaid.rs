@@ -1,7 +1,7 @@
 //! Reads the responses that prove that nothing was paid, like `402` or `/status=declined`.
 //!
-//! A condition that never matches blocks each declined order. So an unclear answer is refused, even
-//! from a script. A typed one must also keep to the [grammar](super::grammar::decline).
+//! A condition that never matches blocks each declined order. So an unclear answer is refused.
+//! An answer must also keep to the [grammar](super::grammar::decline).
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use super::{
     typed::{self, NONE},
 };
 
-#[derive(Clone, Default)]
+#[derive(Default)]
 pub(super) struct Unpaid {
     pub(super) statuses: BTreeSet<u16>,
     /// Each is a JSON pointer into a 2xx, and its value.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use http::HeaderName;
+use oncegate_core::domain::Identity;
 
 use super::{document::Document, key::plain};
 
@@ -40,6 +41,8 @@ const ACCOUNT_WORDS: [&str; 13] = [
 
 const ID_WORDS: [&str; 6] = ["uuid", "guid", "id", "code", "name", "number"];
 
+const CONSTANT_ENDS: [&str; 4] = ["key", "passphrase", "password", "secret"];
+
 /// Whether the value of this header seems to say whose money moves.
 pub(super) fn is_account(header: &str) -> bool {
     let name = plain(header);
@@ -51,6 +54,12 @@ pub(super) fn is_account(header: &str) -> bool {
 /// Some files list it as a credential. A client that upgrades between two tries would be another caller.
 fn is_version(header: &str) -> bool {
     header.to_lowercase().contains("version")
+}
+
+/// Whether a credential of this name, in lower case, usually outlives a retry.
+fn is_constant(header: &str) -> bool {
+    let is_credential = header.parse().is_ok_and(|name| Identity::Header(name).is_credential());
+    is_credential && CONSTANT_ENDS.iter().any(|end| header.ends_with(end))
 }
 
 /// A suggestion gets pasted into a shell.
@@ -114,7 +123,8 @@ impl<'a> Callers<'a> {
     /// The kind of verifier that the API needs, if any.
     pub(crate) fn verifier(&self) -> Option<&'static str> {
         let with_id = self.id_and_secret().map(|_| "forward_auth");
-        self.credentials.has_tokens.then_some("jwt").or(with_id)
+        let needs_token = self.credentials.has_tokens && self.constant().is_empty();
+        needs_token.then_some("jwt").or(with_id)
     }
 
     /// A value for `--caller` that begins with `identity`.
@@ -124,10 +134,14 @@ impl<'a> Callers<'a> {
     }
 
     /// A value for `--caller` without a verifier. With several credentials, any of them is enough.
+    /// A token is left out if there is a constant one, because a renewed token would pay again.
     pub(crate) fn headers(&self) -> Option<String> {
-        let headers = &self.credentials.headers;
+        let mut headers = self.constant();
+        if headers.is_empty() {
+            headers.extend(self.credentials.headers.values().map(String::as_str));
+        }
         let prefix = if headers.len() > 1 { "optional:" } else { "" };
-        let parts: Vec<_> = headers.values().map(|name| format!("{prefix}{name}")).collect();
+        let parts: Vec<_> = headers.iter().map(|name| format!("{prefix}{name}")).collect();
         (!parts.is_empty()).then(|| self.with_accounts(&parts.join(",")))
     }
 
@@ -138,7 +152,7 @@ impl<'a> Callers<'a> {
             |flags, claim| format!("a verifier: `{flags} --caller {}`", self.with_accounts(claim));
         let options = if self.id_and_secret().is_some() {
             verified("--forward-auth URL", "claim:X-Account-Id")
-        } else if self.credentials.has_tokens && self.credentials.headers.len() == 1 {
+        } else if self.verifier().is_some() {
             verified("--issuer URL --audience NAME", "claim:sub")
         } else {
             format!("`--caller {headers}`")
@@ -166,6 +180,16 @@ impl<'a> Callers<'a> {
                 self.with_accounts("claim:sub")
             ));
         }
+        if self.credentials.has_tokens
+            && !has("authorization")
+            && !caller.contains("claim:")
+            && let Some(constant) = self.constant().into_iter().find(|it| has(it))
+        {
+            advice.push(format!(
+                "this API also takes tokens,{gap}but a caller that sends one without `{constant}` gets \
+                 400;{gap}if you have such callers, run `init` with `--issuer URL` or `--forward-auth URL`"
+            ));
+        }
         if let Some((id, secret)) = self.id_and_secret()
             && (has(secret) || has(id) && !caller.contains("claim:"))
         {
@@ -179,6 +203,12 @@ impl<'a> Callers<'a> {
             format!("`{version}` names no caller,{gap}so a retry with another version runs again;{gap}leave it out")
         }));
         advice
+    }
+
+    /// The credentials that are no tokens.
+    fn constant(&self) -> Vec<&'a str> {
+        let headers = self.credentials.headers.iter().filter(|(name, _)| is_constant(name));
+        headers.map(|(_, written)| written.as_str()).collect()
     }
 
     /// The headers of an API whose clients send their id beside a secret.

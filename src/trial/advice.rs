@@ -1,6 +1,6 @@
 //! Explains the result of a case, and names the setting or recipe that would help.
 
-use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
+use http::header::{AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE};
 use oncegate_core::domain::{Code, ErrorCode};
 use oncegate_tower::{
     arbiter::Disposition,
@@ -210,7 +210,7 @@ fn unknown(rules: &Protection, sent: &Routed<'_>) -> String {
 /// `None` if the route stores the response of the stand-in.
 fn not_stored(rules: &Protection) -> Option<String> {
     let (head, body) = api::response().into_parts();
-    let meaning = rules.response_head(head.status, &head.headers, 1).meaning(Ok(&body));
+    let meaning = rules.response_head(head.status, &head.headers, 1, true).meaning(Ok(&body));
     let effect = match meaning {
         Meaning::Answered(Disposition::Store) => return None,
         Meaning::Answered(Disposition::Release) => "frees the key",
@@ -311,6 +311,10 @@ fn content(sent: [&Routed<'_>; 2]) -> Option<String> {
     {
         "That tells a validation from a payment. If both are one click, let your script or proxy send the \
          same headers each time (docs/use-cases/requests-without-a-key.md#other-headers)."
+            .to_owned()
+    } else if parts == [Part::Header(AUTHORIZATION)] {
+        "That keeps one user from getting another's response. If both are one user with a renewed \
+         token, add a `verifier` (docs/guide/keys-and-callers.md#a-token-is-renewed-before-the-retry)."
             .to_owned()
     } else if parts == [Part::Host] {
         "If both hosts lead to one API, write `fingerprint.host: ignore`.".to_owned()

@@ -2,7 +2,7 @@
 
 use oncegate_core::{
     domain::{KeyCarrier, KeySource, ReferenceSource},
-    settings::{Name, Warning},
+    settings::Name,
 };
 use oncegate_tower::routing::{
     Target,
@@ -52,7 +52,7 @@ fn cross_site(sent: &Routed<'_>) -> Option<String> {
 pub(super) fn ids_in_paths(file: &Setup, sent: &Routed<'_>) -> Vec<String> {
     warnings(file, sent, Name::PathId)
         .take(MAX_LISTED)
-        .map(|it| format!("`oncegate check` warns about `{}`: {}", it.field(), it.text()))
+        .map(|(field, text)| format!("`oncegate check` objects to `{field}`: {text}"))
         .collect()
 }
 
@@ -60,17 +60,21 @@ pub(super) fn has_token_in_scope(file: &Setup, sent: &Routed<'_>) -> bool {
     sent.protected().is_some() && warnings(file, sent, Name::ScopeAuthorization).next().is_some()
 }
 
-/// The warnings with this name about the route that protects the request, or else about all routes.
+/// The field and the text of each danger or warning with this name, for the route that protects the
+/// request, or else for all routes.
 fn warnings<'a>(
     file: &'a Setup,
     sent: &Routed<'_>,
     name: Name,
-) -> impl Iterator<Item = &'a Warning> {
+) -> impl Iterator<Item = (&'a str, &'a str)> {
     let own = sent.enforced().and(sent.route);
     let index = own.and_then(|own| file.routes.iter().position(|it| it.name == own.name));
     let start = index.map_or_else(String::new, |index| format!("routes[{index}]."));
-    let name = Some(name.as_str());
-    file.warnings.iter().filter(move |it| it.name() == name && it.field().starts_with(&start))
+    let dangers = file.dangers.iter().filter(move |it| it.kind == name);
+    let warnings = file.warnings.iter().filter(move |it| it.name() == Some(name.as_str()));
+    let dangers = dangers.map(|it| (it.error.field(), it.error.text()));
+    let all = dangers.chain(warnings.map(|it| (it.field(), it.text())));
+    all.filter(move |(field, _)| field.starts_with(&start))
 }
 
 /// Finds the request's order among the fixed segments of its route's path. A short code doesn't look

@@ -7,7 +7,7 @@ use http::{Response, StatusCode};
 use oncegate_core::domain::Code;
 use oncegate_tower::{
     arbiter::Disposition,
-    idempotency::{Meaning, Protection, identify::KeyKind},
+    idempotency::{Meaning, Protection, ResponseHead, identify::KeyKind},
 };
 
 use super::{
@@ -30,8 +30,13 @@ pub(super) fn refusals() -> impl Iterator<Item = Response<Bytes>> {
     })
 }
 
-fn meaning(rules: &Protection, response: &Response<Bytes>) -> Meaning {
-    rules.response_head(response.status(), response.headers(), 1).meaning(Ok(response.body()))
+fn head<'a>(
+    rules: &'a Protection,
+    sent: &Routed<'_>,
+    response: &'a Response<Bytes>,
+) -> ResponseHead<'a> {
+    let has_key = sent.kind() != Some(KeyKind::Content);
+    rules.response_head(response.status(), response.headers(), 1, has_key)
 }
 
 /// What has become of the key, as the retry shows it. `None` unless a protected request got `response`.
@@ -41,7 +46,8 @@ pub(super) fn effect(
     seen: &Seen,
 ) -> Option<Disposition> {
     let rules = sent.protected().filter(|_| seen.runs > 0)?;
-    let is_released = meaning(rules, response) == Meaning::Answered(Disposition::Release);
+    let meaning = head(rules, sent, response).meaning(Ok(response.body()));
+    let is_released = meaning == Meaning::Answered(Disposition::Release);
     Some(match (seen.is_sent_again, last_code(seen)) {
         (true, _) if is_released => Disposition::Release,
         (false, None | Some(Code::NotReplayable)) => Disposition::Store,
@@ -60,7 +66,7 @@ pub(super) fn advice(
     seen: &Seen,
 ) -> Option<(Option<String>, Option<Mark>)> {
     let (rules, effect) = (sent.protected()?, effect(sent, response, seen)?);
-    let cause = cause(rules, response, effect, seen);
+    let cause = cause(rules, sent, response, effect, seen);
     let (text, mark) = match effect {
         Disposition::Store => (stored(sent, response, seen)?, None),
         Disposition::Release => (
@@ -89,15 +95,14 @@ pub(super) fn advice(
 /// The beginning of a sentence that names what has decided.
 fn cause(
     rules: &Protection,
+    sent: &Routed<'_>,
     response: &Response<Bytes>,
     effect: Disposition,
     seen: &Seen,
 ) -> String {
-    let (status, table) = (response.status(), &rules.policy.responses);
-    let rule = rules.response_head(status, response.headers(), 1).fitting_rule(response.body());
-    let is_stated = table.statuses.contains_key(&status)
-        || table.classes.contains_key(&(status.as_u16() / 100));
-    let cause = match (meaning(rules, response), rule) {
+    let (status, head) = (response.status(), head(rules, sent, response));
+    let is_stated = rules.policy.responses.stated(status).is_some();
+    let cause = match (head.meaning(Ok(response.body())), head.fitting_rule(response.body())) {
         _ if seen.answers.first().is_some_and(|it| it.problem.is_some()) => {
             "Because the gateway can't pass it on"
         }

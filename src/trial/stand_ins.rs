@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use oncegate_core::{domain::StatusRange, settings::Warning};
+use oncegate_core::{
+    domain::StatusRange,
+    settings::{Danger, Warning},
+};
 use oncegate_tower::{
     arbiter::Disposition,
     idempotency::{Protection, identify::KeyKind},
@@ -73,6 +76,15 @@ pub(super) fn of(
     let names: Vec<_> = names.collect::<BTreeSet<_>>().iter().map(|it| format!("`{it}`")).collect();
     if !names.is_empty() {
         notes.push(format!("No case tests what `oncegate check` warns about: {}.", listed(&names)));
+    }
+    let is_own = |it: &&Danger| !lacking.iter().any(|field| it.error.field().starts_with(field));
+    let names = config.dangers.iter().filter(is_own).map(|it| format!("`{}`", it.name));
+    let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
+    if !names.is_empty() {
+        notes.push(format!(
+            "A gateway doesn't start with this file, and `oncegate check` says why: {}.",
+            listed(&names)
+        ));
     }
     notes
 }

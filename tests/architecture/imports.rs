@@ -44,16 +44,6 @@ pub(crate) fn cycles(files: &[File]) -> Vec<String> {
     cycles.iter().map(describe).collect()
 }
 
-/// The files outside `folder` that use a name from it, each with that name.
-pub(crate) fn users<'a>(files: &'a [File], folder: &str) -> Vec<(&'a str, &'a str)> {
-    let mut users = Vec::new();
-    for (file, mut imports) in Crate::read(files).graph() {
-        imports.retain(|home, _| home.starts_with(folder) && !file.starts_with(folder));
-        users.extend(imports.into_values().flatten().map(|name| (file, name)));
-    }
-    users
-}
-
 /// The cycle begins with the file that sorts first, so that equal cycles compare equal.
 fn cycle_through<'a>(graph: &Graph<'a>, start: &'a str) -> Option<Vec<&'a str>> {
     let mut seen = BTreeSet::new();

@@ -178,11 +178,7 @@ fn no_room_uses_one_above_or_beside_it() {
         let Some(room) = file.room() else { continue };
         let own = floors[room];
         for used in file.uses() {
-            // Rooms re-export from `compat`. Another test checks that they use nothing of it.
-            if used != room
-                && used != "compat"
-                && floors.get(used).is_some_and(|floor| *floor <= own)
-            {
+            if used != room && floors.get(used).is_some_and(|floor| *floor <= own) {
                 offenders.push(format!("{}: {used} is not below {room}", file.path));
             }
         }
@@ -199,11 +195,6 @@ fn files_do_not_import_each_other_in_a_cycle() {
     fail_with(&cycles, "move what these files share into a file below them");
 }
 
-#[test]
-fn nothing_imports_compat() {
-    assert_eq!(imports::users(&sources(), "compat/"), []);
-}
-
 /// `protect` skips the checks of the layer's `Service`, which the gateway's tests must pass through.
 #[test]
 fn the_gateway_calls_the_layer_as_a_service() {
@@ -217,7 +208,7 @@ fn the_gateway_calls_the_layer_as_a_service() {
 fn the_program_only_starts_the_command_line() {
     let main = fs::read_to_string(root().join("src/main.rs")).unwrap();
     let used: Vec<&str> = main.match_indices("oncegate::").map(|(at, _)| &main[at..]).collect();
-    assert!(used.iter().all(|used| used.starts_with("oncegate::cli::")), "{main}");
+    assert!(used.iter().all(|used| used.starts_with("oncegate::main()")), "{main}");
 }
 
 /// Copies of a Rust project usually leave out each such folder.
@@ -304,26 +295,6 @@ fn the_wall_clock_is_read_in_one_file() {
     let readers = all_sources().into_iter().filter(|file| file.text.contains("SystemTime::now"));
     let readers: Vec<String> = readers.map(|file| file.path).collect();
     assert_eq!(readers, ["core/domain/clock.rs"]);
-}
-
-/// By default, the target would begin with the name of the crate, and change with each move.
-#[test]
-fn each_event_of_a_crate_names_its_target() {
-    let mut offenders = Vec::new();
-    for file in crates().into_values().flatten().filter(|file| !file.is_test()) {
-        for level in ["error", "warn", "info", "debug", "trace"] {
-            let start = format!("tracing::{level}!(");
-            if file
-                .code()
-                .split(&start)
-                .skip(1)
-                .any(|rest| !rest.trim_start().starts_with("target:"))
-            {
-                offenders.push(file.path.clone());
-            }
-        }
-    }
-    fail_with(&offenders, "write `target: TARGET`, with a text that begins with `oncegate::`");
 }
 
 /// Checks that the tests above find mistakes.

@@ -1,4 +1,4 @@
-//! A stored key's notes hide in the fields of public structs, and only a few files know where.
+//! A stored key's notes travel in other fields, and only a few files know where.
 
 use crate::{File, all_sources, fail_with};
 
@@ -12,9 +12,6 @@ const ELSEWHERE: [(&str, &str); 4] = [
     (" alias-of=", "ledger/alias/mod.rs"),
 ];
 
-/// Only users of the library need these.
-const RELEASED: [&str; 6] = ["SEALED", "ERASED", "ANNEX", "COOKIES_AT", "NAME", "CLIENT_KEY"];
-
 fn offenders(files: &[File]) -> Vec<String> {
     let table = files.iter().find(|file| file.path == TABLE).unwrap().code();
     let rows = table.split_once("table! {").unwrap().1.split_once("\n}").unwrap().0;
@@ -26,10 +23,8 @@ fn offenders(files: &[File]) -> Vec<String> {
     let mut offenders = Vec::new();
     for file in files.iter().filter(|file| !file.is_test()) {
         let foreign = homes.iter().filter(|(_, home)| file.path != *home);
-        let constants = RELEASED.map(|name| format!("StoredResponse::{name}"));
-        let refused = foreign.map(|(text, _)| (*text).to_owned()).chain(constants);
-        let found = refused.filter(|text| file.code().contains(text));
-        offenders.extend(found.map(|text| format!("{}: {text}", file.path)));
+        let found = foreign.filter(|(text, _)| file.code().contains(text));
+        offenders.extend(found.map(|(text, _)| format!("{}: {text}", file.path)));
     }
     offenders
 }
@@ -55,7 +50,7 @@ fn the_admin_api_reads_stored_headers_only_to_split_off_the_notes() {
 
 #[test]
 fn a_note_that_another_file_names_is_found() {
-    for text in ["oncegate-watched-", "StoredResponse::ERASED", " alias=", "path.split_once('?')"] {
+    for text in ["oncegate-watched-", " alias=", "path.split_once('?')"] {
         let mut files = all_sources();
         files.retain(|file| file.path == TABLE);
         files.push(File { path: "admin/new.rs".into(), text: text.into() });

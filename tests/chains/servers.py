@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
-from urllib.request import ProxyHandler, build_opener
+from urllib.request import ProxyHandler, Request, build_opener
 
 HERE = Path(__file__).resolve().parent
 WORK = Path(os.environ["ONCEGATE_CHAINS_DIR"])
@@ -126,6 +126,7 @@ class Target:
 @dataclass
 class Gateway(Target):
     admin: int = field(default_factory=lambda: next(ports))
+    token: str = ""
 
 
 class Application:
@@ -171,14 +172,18 @@ def start_gateway(
         assert f"127.0.0.1:{default}" in text, text
         text = text.replace(f"127.0.0.1:{default}", f"127.0.0.1:{port}")
     file.write_text(edit(text))
+    gateway.token = (folder / "private/admin-token").read_text().strip()
+    run(folder, BINARY, "ledger", "init")
     start(name, [BINARY, "serve"], folder)
     return gateway
 
 
 def ask_admin(gateway: Gateway, path: str) -> bytes:
     """Returns nothing if the gateway isn't ready."""
+    headers = {"Authorization": f"Bearer {gateway.token}"}
+    request = Request(f"http://127.0.0.1:{gateway.admin}{path}", headers=headers)
     try:
-        with build_opener(ProxyHandler({})).open(f"http://127.0.0.1:{gateway.admin}{path}") as got:
+        with build_opener(ProxyHandler({})).open(request) as got:
             return got.read()
     except OSError:
         return b""

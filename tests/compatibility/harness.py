@@ -6,6 +6,7 @@ import hashlib
 import http.client
 import http.server
 import json
+import re
 import subprocess
 import threading
 import time
@@ -26,6 +27,9 @@ FRESH_HEADERS = {"date", "x-request-id", "connection", "traceresponse"}
 # The API loses its responses to these keys. Its search then shows a payment in this state.
 FOUND = {"seen": "pending", "found": "succeeded"}
 
+# The line that `with_allow` writes.
+ALLOW = r"(?m)^allow: \[(.+)]\n"
+
 
 def until(what, condition):
     """Returns the first result of `condition` that is true."""
@@ -43,6 +47,29 @@ def run(*command):
     )
     assert done.returncode == 0, f"{command}: {done.stdout}{done.stderr}"
     return done.stdout
+
+
+def allowed_in(config: str) -> set[str]:
+    line = re.search(ALLOW, config)
+    return set(line[1].split(", ")) if line else set()
+
+
+def with_allow(config: str, names: set[str]) -> str:
+    """Replaces the names in `allow`. The first releases don't know that setting, so it is never empty."""
+    line = f"allow: [{', '.join(sorted(names))}]\n" if names else ""
+    return line + re.sub(ALLOW, "", config)
+
+
+def allow_errors(binary: str, file: Path, variables: dict[str, str] | None = None) -> set[str]:
+    """Writes the name at the end of each error of `check` into `allow`, and returns those names."""
+    command = [binary, "check", "--config", str(file)]
+    done = subprocess.run(command, capture_output=True, text=True, env=variables, check=False)
+    if done.returncode == 0:
+        return set()
+    names = set(re.findall(r"(?m)`allow` instead \[(\S+)]$", done.stdout + done.stderr))
+    config = file.read_text()
+    file.write_text(with_allow(config, allowed_in(config) | names))
+    return names
 
 
 def ask(address, method, path, headers=None, body=None):

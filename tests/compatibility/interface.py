@@ -1,18 +1,18 @@
-"""Records the names that a release offers, or checks that a binary has them all.
+"""Checks that a binary has each name of a baseline. `record` then adds the binary's new names to it.
 
 interface.py record|check BINARY FOLDER
 """
 
 import json
-import mmap
 import re
+import subprocess
 import sys
 import tempfile
 import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
-from harness import Api, Gateway, ask, run, until
+from harness import ROOT, Api, Gateway, ask, run, until, with_allow
 from ledgers import Ledger
 from stores import Embedded
 
@@ -30,14 +30,8 @@ MESSAGES = (
     "a request ran without a valid key",
 )
 
-# The changelog announces these. With ZooKeeper, this default is `pause` where that is safe.
-CHANGED = {'setting /routes/idempotency/on_session_loss defaults to "abort"'}
-
-# The releases from before 0.2.0, oldest first.
-COMMITS = ("fa8de1b", "8764fb8", "e9ff9d30")
-
-# Marks a name that the ledger's previous recording showed, and this one didn't.
-WITHOUT = "without "
+# The other targets are the paths of modules, which can change.
+TARGETS = ("access", "audit", "lock")
 
 
 def commands(binary, *words):
@@ -67,32 +61,29 @@ def settings(schema, path=""):
         yield from settings(inner, path)
 
 
-def targets(binary: str) -> Iterator[str]:
-    """The modules that write to the log. A line has the path of its module as its target."""
-    with Path(binary).open("rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as data:
-        # `tracing` names each event by its place in the source.
-        files = {name.decode() for name in re.findall(rb"event src/([\w/]+)\.rs:", data)}
-    for name in files:
-        yield "target oncegate::" + name.removesuffix("/mod").replace("/", "::")
-    # The other crates name their targets.
-    named = {
-        f"target {name}"
-        for source in Path(__file__).parents[2].glob("crates/*/src/**/*.rs")
-        for name in re.findall(r'TARGET: &str = "(oncegate::[\w:]+)"', source.read_text())
-    }
-    # The binary lacks the code that only the layer uses.
-    yield from present(binary, named)
+def warnings(ledger: Ledger) -> Iterator[str]:
+    """The warnings that a file can allow."""
+    table = (ROOT / "crates/core/src/settings/warnings/name.rs").read_text()
+    names = re.findall(r'^    \w+ +"([a-z-]+)"', table, re.MULTILINE)
+    # The made-up name shows that `check` would report one that the binary lacks.
+    file = ledger.with_config(with_allow(ledger.config.read_text(), {"made-up", *names})).config
+    command = [ledger.binary, "check", "--config", file]
+    done = subprocess.run(command, capture_output=True, text=True, env=ledger.variables, check=True)
+    strange = re.findall(r"`(\S+)` is not the name of a warning", done.stdout + done.stderr)
+    assert strange == ["made-up"], done
+    yield from (f"warning {name}" for name in names)
 
 
-def present(binary: str, expected: set[str]) -> Iterator[str]:
-    """The `expected` targets that the binary contains, wherever their source is now."""
-    with Path(binary).open("rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as data:
-        # Nothing marks the end of a text, so the next one can be a part of the match.
-        paths = b" ".join(set(re.findall(rb"oncegate::(?=([\w:]{1,80}))", data))).decode()
-    for name in expected:
-        path = name.removeprefix("target oncegate::")
-        if path != name and re.search(rf"(?<!\S){path}(?!::|_)", paths):
-            yield name
+def documented() -> Iterator[str]:
+    """All metrics and error codes, also rare ones. Tests generate these tables from the code."""
+    metrics = (ROOT / "docs/reference/metrics.md").read_text()
+    row = r"^\| `(\w+)` \| (counter|gauge|histogram) \|(.*?)\|"
+    for name, kind, labels in re.findall(row, metrics, re.MULTILINE):
+        yield f"documented metric {name} {kind}"
+        yield from (f"documented label {name} {it}" for it in re.findall(r"`(\w+)`", labels))
+    errors = (ROOT / "docs/reference/errors.md").read_text()
+    for status, code in re.findall(r"\| (\d{3}) \| `([a-z-]+)` \|", errors):
+        yield f"documented error {code} {status}"
 
 
 def members(value, path):
@@ -120,11 +111,9 @@ def admin(gateway):
                 names = members(body, f"admin {method.upper()} {path} ")
                 # A latency is null until the first sample.
                 yield from (name for name in names if ".upstreams.latency." not in name)
-    if "/api/v1/keys/find" in paths:
-        # Only a slow search reports its progress.
-        found = gateway.find("broken") + gateway.find("paid")
-        lines = [line for line in found if "progress" not in line]
-        yield from members(lines, "admin found ")
+    # Only a slow search reports its progress.
+    found = gateway.find("broken") + gateway.find("paid")
+    yield from members([line for line in found if "progress" not in line], "admin found ")
     decision = {"reason": "not paid", "fencing_token": entry["fencing_token"]}
     _, body = gateway.operate(f"/api/v1/keys/{entry['id']}/release", decision)
     yield from members(body, "admin released ")
@@ -138,8 +127,7 @@ def outage(gateway: Gateway) -> Iterator[str]:
         headers = {"Idempotency-Key": name, "X-Api-Key": name, "X-Order": ending}
         return ask(gateway.address, "POST", "/raw", headers, "{}")[0].status
 
-    # 0.7.0 refuses with 502, and later releases with 503.
-    until("a refusal", lambda: pay("failed") in (502, 503))
+    until("a refusal", lambda: pay("failed") == 503)
     yield from members(gateway.operate("/api/v1/status")[1], "admin GET /api/v1/status ")
     until("a trial", lambda: pay("paid") == 201)
 
@@ -154,9 +142,8 @@ def careless_client(gateway: Gateway) -> None:
 
 
 def columns(binary: str, gateway: Gateway) -> Iterator[str]:
-    if "--csv" in run(binary, "keys", "list", "--help"):
-        table = run(binary, "keys", "list", "--csv", "--admin", f"http://{gateway.admin}")
-        yield from (f"column {name}" for name in re.findall(r"\w+", table.partition("\n")[0]))
+    table = run(binary, "keys", "list", "--csv", "--admin", f"http://{gateway.admin}")
+    yield from (f"column {name}" for name in re.findall(r"\w+", table.partition("\n")[0]))
 
 
 def telemetry(gateway):
@@ -168,7 +155,8 @@ def telemetry(gateway):
     for event in gateway.events():
         if event["message"].startswith(MESSAGES):
             yield from members(event, f"log {event['message']} ")
-            yield f"log {event['message']} has the target {event['target']}"
+            if event["target"] in TARGETS:
+                yield f"log {event['message']} has the target {event['target']}"
 
 
 def observe(binary, folder, expected):
@@ -176,19 +164,19 @@ def observe(binary, folder, expected):
     names = set()
     with tempfile.TemporaryDirectory() as work:
         ledger = Ledger(binary, folder, Path(work), Api())
-        # These are the same with every ledger, so a release records them once.
-        if isinstance(ledger.store, Embedded) or "command oncegate" in expected:
+        routes = (folder.parent / "routes.yaml").read_text()
+        ledger = ledger.with_config(ledger.config.read_text() + routes)
+        # These are the same with every ledger, so only one baseline has them.
+        if isinstance(ledger.store, Embedded):
             names.update(commands(binary), settings(json.loads(run(binary, "schema"))))
-            names.update(present(binary, expected) if expected else targets(binary))
+            names.update(warnings(ledger), documented())
         ledger.create()
         with ledger.start(LOG="debug") as gateway:
             for key in ["paid", "too-large", "broken", "x" * 300] * 2:
                 gateway.pay("raw", key)
             names.update(columns(binary, gateway), admin(gateway))
-            if "name: unkeyed" in ledger.config.read_text():
-                careless_client(gateway)
-            if "circuit_breaker: true" in ledger.config.read_text():
-                names.update(outage(gateway))
+            careless_client(gateway)
+            names.update(outage(gateway))
             late = {n for n in expected if n.startswith(("metric", "label", "log"))}
 
             def are_there():
@@ -202,46 +190,15 @@ def observe(binary, folder, expected):
     return names
 
 
-def version(folder: Path) -> tuple[int, ...]:
-    """Sorts the folders of a ledger by the age of their releases."""
-    name = folder.parent.name
-    return (0, 0, COMMITS.index(name)) if name in COMMITS else tuple(map(int, name.split(".")))
-
-
-def earlier(folder: Path) -> list[Path]:
-    """The folders with an interface of the same ledger in earlier releases, oldest first."""
-    folders = (file.parent for file in folder.parents[1].glob(f"*/{folder.name}/interface.txt"))
-    return sorted((it for it in folders if version(it) < version(folder)), key=version)
-
-
-def added_up(folders: list[Path]) -> set[str]:
-    """All names that the last of these recordings showed."""
-    names: set[str] = set()
-    for folder in folders:
-        for line in (folder / "interface.txt").read_text().splitlines():
-            if line.startswith(WITHOUT):
-                names.remove(line.removeprefix(WITHOUT))
-            else:
-                names.add(line)
-    return names
-
-
-def record(folder: Path, names: set[str]) -> None:
-    file, known = folder / "interface.txt", added_up(earlier(folder))
-    file.unlink(missing_ok=True)
-    if new := names - known:
-        lines = sorted(new) + sorted(WITHOUT + name for name in known - names)
-        file.write_text("\n".join(lines) + "\n")
-
-
 def main(action, binary, name):
     folder = Path(name).resolve()
-    if action == "record":
-        record(folder, observe(binary, folder, set()))
-        return
-    expected = added_up([*earlier(folder), folder]) - CHANGED
-    missing = expected - observe(binary, folder, expected)
+    file = folder / "interface.txt"
+    expected = set(file.read_text().splitlines())
+    names = observe(binary, folder, expected)
+    missing = expected - names
     assert expected and not missing, "\n".join(["missing:", *sorted(missing)])
+    if action == "record":
+        file.write_text("\n".join(sorted(names)) + "\n")
 
 
 if __name__ == "__main__":

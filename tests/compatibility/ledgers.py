@@ -15,7 +15,7 @@ from pathlib import Path
 import counts
 import exports
 import rules
-from harness import PATIENCE, Api, Gateway, run, until
+from harness import PATIENCE, Api, Gateway, allow_errors, run, until
 from payments import AMOUNT, KEYLESS_ROUTES, ODD_SPELLINGS, ending
 from stores import Embedded, Postgres, RecordStore, ZooKeeper, store_of, unpack
 
@@ -32,16 +32,23 @@ IMPORTED = ["imported.paid", "imported.broken", "traced.resolved", "untraced.res
 # The last token of that ledger. No store and no clock gets this high by itself.
 IMPORTED_TOKEN = 2**52
 
+# The errors that a recorded file may have. The changelog has the upgrade step for each.
+KNOWN_ERRORS = {"admin-without-token", "authorization-not-compared", "keyless-bytes"}
+
 
 class Ledger:
     """A new store, for the configuration in `folder`."""
 
     def __init__(self, binary: str, folder: Path, work: Path, api: Api) -> None:
         self.binary, self.folder, self.api = binary, folder, api
-        self.config = folder / "oncegate.yaml"
         self.work = Path(tempfile.mkdtemp(dir=work))
         self.store = store_of(folder, self.work)
         self.variables = self.store.variables | {"API": api.url}
+        self.config = self.work / "recorded.yaml"
+        self.config.write_text((folder / "oncegate.yaml").read_text())
+        # Another scope or fingerprint would cure these errors, too, but change the ids of the keys.
+        errors = allow_errors(binary, self.config, self.variables)
+        assert errors <= KNOWN_ERRORS, errors
         # The release that added this setting also added erasures, moves and `oncegate ledger`.
         self.is_recent = "answer_secrets" in self.config.read_text()
         # The same release added `keyless`, `mode: retire` and limits for resends.
@@ -59,6 +66,7 @@ class Ledger:
         other = copy.copy(self)
         other.config = self.work / f"{uuid.uuid4()}.yaml"
         other.config.write_text(text)
+        allow_errors(self.binary, other.config, self.variables)
         return other
 
     def start(self, is_open: bool = True, **variables: str) -> Gateway:

@@ -1,64 +1,25 @@
 //! Checks this build against recordings of the releases. `README.md` says how they are made.
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
-#[rustfmt::skip]
-#[path = "releases/8764fb8/items.rs"]
-mod items;
-#[path = "releases/8764fb8/names.rs"]
-mod names;
-#[path = "releases/8764fb8/program.rs"]
-mod program;
+mod layer_settings;
 
 #[path = "releases/e9ff9d30"]
 mod e9ff9d30 {
-    #[rustfmt::skip]
-    mod items;
-    mod names;
     mod program;
 }
 
 #[path = "releases/0.2.0"]
 mod v0_2_0 {
-    #[rustfmt::skip]
-    mod items;
-    mod names;
     mod program;
 }
 
 #[path = "releases/0.3.0"]
 mod v0_3_0 {
-    #[rustfmt::skip]
-    mod items;
-    mod names;
     mod program;
 }
 
 #[path = "releases/0.4.0"]
 mod v0_4_0 {
-    #[rustfmt::skip]
-    mod items;
-    mod names;
-    mod program;
-}
-
-#[path = "releases/0.5.0"]
-mod v0_5_0 {
-    #[rustfmt::skip]
-    mod items;
-    mod names;
-    mod program;
-}
-
-#[path = "releases/0.6.0"]
-mod v0_6_0 {
-    #[rustfmt::skip]
-    mod items;
-    mod names;
-    mod program;
-}
-
-#[path = "releases/0.7.0"]
-mod v0_7_0 {
     mod program;
 }
 
@@ -204,33 +165,7 @@ fn an_idle_old_primary_that_a_release_fenced_stays_closed() {
 }
 
 #[test]
-fn flags_settings_admin_routes_metrics_and_log_fields_of_releases_are_still_there() {
-    check_with("interface.py", "check", "interface.txt");
-}
-
-#[test]
-fn configurations_of_releases_are_valid_unless_they_let_a_key_run_twice() {
-    const UNSAFE: [&str; 2] = ["fa8de1b/config/payments.yaml", "fa8de1b/config/zookeeper.yaml"];
-    let releases = entries(&Path::new(HERE).join("releases"));
-    let folders = releases.iter().map(|release| release.join("config")).filter(|it| it.exists());
-    let files: Vec<_> = folders.flat_map(|folder| entries(&folder)).collect();
-    assert!(UNSAFE.iter().all(|name| files.iter().any(|file| file.ends_with(name))), "{files:?}");
-    for file in files {
-        let (is_valid, printed) = run(Command::new(BINARY).args(["check", "--config"]).arg(&file));
-        if UNSAFE.iter().any(|name| file.ends_with(name)) {
-            assert!(!is_valid && printed.contains("one key can run twice"), "{printed}");
-        } else {
-            assert!(is_valid, "{printed}");
-        }
-    }
-}
-
-/// `items.rs` doesn't record auto traits. These types contain locks, which decide about them.
-#[test]
-fn released_types_can_cross_catch_unwind() {
-    use oncegate::{admin, arbiter, domain, gateway, ledger, telemetry};
-    fn crosses<T: std::panic::UnwindSafe + std::panic::RefUnwindSafe>() {}
-    crosses::<(admin::Starting, telemetry::Metrics, domain::Clock)>();
-    crosses::<(arbiter::Quota, arbiter::Share, gateway::idempotency::FairSemaphore)>();
-    crosses::<(ledger::CurrentRules, ledger::embedded::Settings, ledger::records::Postgres)>();
+fn flags_settings_admin_routes_metrics_and_log_fields_of_the_last_release_are_still_there() {
+    let baselines = entries(&Path::new(HERE).join("baseline"));
+    check_each("interface.py", "check", baselines.into_iter().filter(|it| it.is_dir()).collect());
 }

@@ -3,6 +3,7 @@ listen:
   address: 127.0.0.1:8080
 admin:
   address: 127.0.0.1:9090
+  token: only-for-this-test
 ledger:
   kind: embedded
   embedded: { path: ./oncegate.redb }

@@ -1,5 +1,5 @@
 listen: { address: 127.0.0.1:8080 }
-admin: { address: 127.0.0.1:9090 }
+admin: { address: 127.0.0.1:9090, token: only-for-this-test }
 ledger: { kind: embedded, embedded: { path: ledger.redb } }
 upstreams:
   payments: { endpoints: ["http://127.0.0.1:9000"] }
@@ -12,3 +12,4 @@ routes:
     match: { path_prefix: /v1/refunds }
     upstream: payments
     idempotency: { scope: [Cookie, X-Real-IP, Host], namespace: refunds }
+allow: [scope-authorization]

@@ -2,6 +2,7 @@ listen:
   address: 127.0.0.1:8080
 admin:
   address: 127.0.0.1:9090
+  token: only-for-this-test
 ledger:
   kind: zookeeper
   zookeeper:
@@ -20,3 +21,4 @@ routes:
     idempotency:
       scope: [X-Api-Key]
       namespace: charges
+allow: [zookeeper-auth]

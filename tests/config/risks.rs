@@ -1,16 +1,16 @@
 //! Settings that can let a key run twice get a warning, and similar safe ones don't.
 
-use crate::{environment, messages_about};
+use crate::check_text;
 
 fn warns(name: &str, path: &str, rules: &str) -> bool {
     let text = format!(
         "listen: {{ address: '127.0.0.1:8080' }}
-admin: {{ address: '127.0.0.1:9090' }}
+admin: {{ address: '127.0.0.1:9090', token: only-for-this-test }}
 ledger: {{ kind: embedded, embedded: {{ path: {path} }} }}
 upstreams: {{ api: {{ endpoints: ['http://127.0.0.1:9000'] }} }}
 routes: [{{ name: pay, match: {{ path_prefix: / }}, upstream: api, idempotency: {{ {rules} }} }}]"
     );
-    let messages = messages_about("risks.yaml", text.as_bytes(), &environment());
+    let messages = check_text(&text).messages;
     assert!(messages.contains("[ledger-embedded]"), "{messages}");
     messages.contains(&format!("[{name}]"))
 }
@@ -30,11 +30,4 @@ fn a_ledger_file_in_a_temporary_folder_gets_a_warning() {
     let is_risky = |path| warns("ledger-temporary", path, "scope: [X-Api-Key]");
     assert_eq!(["/dev/shm/a", "/run/a/b", "/var/run/a", "/tmp/a"].map(is_risky), [true; 4]);
     assert_eq!(["/runtime/a", "/data/run/a"].map(is_risky), [false; 2]);
-}
-
-#[test]
-fn a_renewed_token_as_the_scope_gets_a_warning() {
-    let is_risky = |name| warns("scope-authorization", "/data/keys", &format!("scope: [{name}]"));
-    assert_eq!(["X-Access-Token", "X-SessionId", "X-JWT", "Cookie"].map(is_risky), [true; 4]);
-    assert_eq!(["X-Api-Key", "X-Account-Id"].map(is_risky), [false; 2]);
 }

@@ -1,5 +1,5 @@
 listen: { address: '127.0.0.1:8080' }
-admin: { address: '127.0.0.1:9090' }
+admin: { address: '127.0.0.1:9090', token: only-for-this-test }
 ledger: { kind: embedded, embedded: { path: ledger.redb } }
 upstreams:
   payments: { endpoints: ['http://127.0.0.1:9000'] }

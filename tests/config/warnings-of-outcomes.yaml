@@ -1,6 +1,6 @@
 allow: [ledger-embedded, namespace-missing]
 listen: { address: 127.0.0.1:8080 }
-admin: { address: 127.0.0.1:9090 }
+admin: { address: 127.0.0.1:9090, token: only-for-this-test }
 ledger: { kind: embedded, embedded: { path: /data/oncegate.redb } }
 upstreams:
   api: { endpoints: [http://127.0.0.1:9000], request_timeout: 30s }

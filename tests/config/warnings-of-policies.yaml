@@ -3,7 +3,7 @@ listen:
   trusted_proxies: [10.0.0.0/8, 0.0.0.0/0, "::/0"]
 admin:
   address: 127.0.0.1:9090
-  token: $ONCEGATE_ADMIN_TOKEN
+  token: admin-$ONCEGATE_ADMIN_TOKEN
 key_secret: correct-horse$Battery-staple
 ledger:
   kind: embedded

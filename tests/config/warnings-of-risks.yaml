@@ -1,5 +1,5 @@
 listen: { address: '127.0.0.1:8080' }
-admin: { address: '127.0.0.1:9090' }
+admin: { address: '127.0.0.1:9090', token: only-for-this-test }
 ledger: { kind: embedded, embedded: { path: /dev/shm/a } }
 upstreams: { api: { endpoints: ['http://127.0.0.1:9000'] } }
 routes:
@@ -7,5 +7,6 @@ routes:
     match: { path_prefix: / }
     upstream: api
     idempotency:
-      scope: [X-Access-Token]
+      scope: [X-Api-Key]
+      previous_scope: [X-Access-Token]
       responses: { 3xx: release, '303': release }

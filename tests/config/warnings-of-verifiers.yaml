@@ -1,5 +1,5 @@
 listen: { address: 127.0.0.1:8080 }
-admin: { address: 127.0.0.1:9090 }
+admin: { address: 127.0.0.1:9090, token: only-for-this-test }
 ledger: { kind: embedded, embedded: { path: /var/lib/oncegate/ledger.redb } }
 upstreams: { payments: { endpoints: [http://127.0.0.1:9000] } }
 allow: [ledger-embedded]
@@ -9,14 +9,6 @@ verifiers:
     require: { verified: true, level: 2 }
   forgotten: { forward_auth: { url: "http://[::1]:9001/" } }
 routes:
-  - name: r0
-    match: { path_prefix: /r0 }
-    upstream: payments
-    idempotency: { namespace: r0, verifier: shops, scope: [X-Signed] }
-  - name: r1
-    match: { path_prefix: /r1 }
-    upstream: payments
-    idempotency: { namespace: r1, verifier: shops, scope: [X-Tenant] }
   - name: r2
     match: { path_prefix: /r2 }
     upstream: payments

@@ -21,7 +21,7 @@ routes:
     match: { path_prefix: /v1/charges }
     upstream: payments
     idempotency:
-      scope: [Authorization]
+      scope: [X-Api-Key]
       in_progress: { wait: 81s }
       responses: { "408": release, 4xx: release, 5xx: release, "503": release }
   - name: refunds

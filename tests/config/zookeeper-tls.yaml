@@ -7,7 +7,7 @@ ledger:
     auth: [ { scheme: digest, credentials: 'oncegate:pa55word-pa55word' } ]
     tls:
       ca: no/such/ca.pem
-      certificate: tests/config/zookeeper-tls.yaml
+      certificate: zookeeper-tls.yaml
       private_key: ${TEST_WORD}
 upstreams:
   payments: { endpoints: ['http://127.0.0.1:9000'] }

@@ -2,10 +2,11 @@ listen:
   address: 127.0.0.1:8080
 admin:
   address: 127.0.0.1:9090
+  token: only-for-this-test
 ledger:
   kind: zookeeper
   zookeeper:
-    servers: [zk1:2181, zk2:2181]
+    servers: [localhost:2181, localhost:2182]
     session_timeout: 6s
     tick_time: 200ms
 upstreams:

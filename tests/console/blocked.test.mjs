@@ -35,7 +35,7 @@ async function start(routes = ROUTES) {
   const { port } = /** @type {import("node:net").AddressInfo} */ (shop.address());
   const gateway = await Gateway.start({ upstream: `127.0.0.1:${port}`, routes });
   const pay = async (/** @type {string} */ cart, card = "good") => {
-    const headers = { "X-Account-Id": "7", "X-Card": card };
+    const headers = { "X-Api-Key": "shop-1", "X-Card": card };
     const address = `http://${gateway.address}/carts/${cart}/complete`;
     return (await fetch(address, { method: "POST", headers, body: "{}", redirect: "manual" })).status;
   };

@@ -22,7 +22,8 @@ export class Gateway {
 
   /**
    * `upstream` is an address, `token` the admin token. `access` has more fields of `admin`, `top` more
-   * sections, and `timeouts` more fields of the upstream.
+   * sections, and `timeouts` more fields of the upstream. `allow` is a list of names.
+   * Without `token` and `access`, the admin address is open.
    * With `durability: "memory"`, keys don't survive. `ledger` replaces that whole section.
    */
   static async start(settings) {
@@ -32,7 +33,7 @@ export class Gateway {
       await gateway.kill();
       rmSync(gateway.#folder, { recursive: true });
     });
-    await gateway.start();
+    await gateway.start(["--init"]);
     return gateway;
   }
 
@@ -50,10 +51,10 @@ export class Gateway {
   }
 
   /** Starts the program, after a `kill` at the same addresses and with the same keys. */
-  async start() {
+  async start(flags = []) {
     const file = join(this.#folder, "oncegate.yaml");
     writeFileSync(file, this.#configuration());
-    this.#process = spawn(PROGRAM, ["serve", "--config", file], {
+    this.#process = spawn(PROGRAM, ["serve", "--config", file, ...flags], {
       stdio: ["ignore", "ignore", "pipe"],
     });
     const started = await line(this.#process.stderr, (text) => text.includes('"gateway started"'));
@@ -77,7 +78,9 @@ export class Gateway {
   #configuration() {
     const { upstream, token, access, top, durability, routes, timeouts, ledger } = this.#settings;
     const embedded = `{ kind: embedded, embedded: ${durability === "memory" ? "{ durability: memory }" : `{ path: ${join(this.#folder, "ledger.redb")} }`} }`;
+    const { allow = [] } = this.#settings;
     return `
+allow: [${token || access ? allow : [...allow, "admin-without-token"]}]
 listen: { address: "${this.address ?? "127.0.0.1:0"}" }
 admin: { address: "${this.admin ?? "127.0.0.1:0"}"${token ? `, token: ${token}` : ""}, ${access ?? ""} }
 ${top ?? ""}

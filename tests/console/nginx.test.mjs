@@ -83,6 +83,7 @@ async function startGateway(recipe) {
   execFileSync(ONCEGATE, ["init", "--recipe", recipe, ...answers.split(" ")], { cwd, stdio: "pipe" });
   const file = join(cwd, "oncegate.yaml");
   writeFileSync(file, readFileSync(file, "utf8").replace(/:(8080|9090)\b/g, ":0"));
+  execFileSync(ONCEGATE, ["ledger", "init"], { cwd, stdio: "pipe" });
   const log = start(ONCEGATE, ["serve"], cwd).stderr;
   const { address, admin } = JSON.parse(
     await line(log, (/** @type {string} */ text) => text.includes('"gateway started"')),

@@ -289,7 +289,8 @@ test("a client can parse the response to a payment that ran, if nobody wrote a b
 test("a payment that is gone after its window is not taken for no payment", async () => {
   const upstream = await startUpstream();
   const routes = `${ROUTES}\n      keyless: { window: 1s }`;
-  const gateway = await Gateway.start({ upstream: upstream.address, routes });
+  const allow = ["keyless-bytes", "keyless-scope"];
+  const gateway = await Gateway.start({ upstream: upstream.address, routes, allow });
   const page = await open(gateway);
   await page.getByText("No new payments at this gateway.").waitFor();
 

@@ -120,3 +120,18 @@ test("the table of what would be blocked appears once a first response is no 201
   const rows = await page.locator("#held-back tbody tr").allInnerTexts();
   assert.deepEqual(rows.sort(), ["200, then 303\tmaybe\t1", "201, then 201\tno\t1"]);
 });
+
+test("only a success after a 403 brings the advice to release a 403", async () => {
+  const { gateway, payTwice } = await start();
+  await payTwice("refused", { "X-Test": "403" }, { "X-Test": "403" });
+  const page = await open(gateway);
+  const advice = page.getByText('"403": release');
+  await page.getByRole("rowheader", { name: "403, then 403" }).waitFor();
+  assert.equal(await advice.count(), 0);
+
+  await payTwice("cured", { "X-Test": "403" });
+  await page.reload();
+
+  await advice.waitFor();
+  assert.deepEqual(await findings(page), []);
+});

@@ -14,7 +14,7 @@ export async function startUpstream() {
       const isSearch = request.method === "GET";
       const answer = isSearch ? { data: found(request.url) } : { id: `ch_${charges.length}` };
       const { "x-test": fault, "idempotency-receipt": receipt } = request.headers;
-      const failed = ["200", "303", "400", "402", "404", "500", "502"].includes(fault) && Number(fault);
+      const failed = ["200", "303", "400", "402", "403", "404", "500", "502"].includes(fault) && Number(fault);
       if (receipt && fault !== "no-echo") response.setHeader("idempotency-receipt", receipt);
       response
         .writeHead(failed || (isSearch ? 200 : 201), { "content-type": "application/json" })

@@ -110,7 +110,7 @@ test("equal requests without keys are not called duplicates", async () => {
     match: { path_prefix: / }
     upstream: payments
     idempotency: { scope: [X-Api-Key], keyless: { window: 1m } }`;
-  const gateway = await start({ routes });
+  const gateway = await start({ routes, allow: ["keyless-bytes", "keyless-scope"] });
   const basket = { method: "POST", headers: { "X-Api-Key": "shop-1" }, body: "{}" };
   for (let sent = 0; sent < 3; sent += 1) await fetch(`http://${gateway.address}/buy`, basket);
 

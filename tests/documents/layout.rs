@@ -15,8 +15,8 @@ const MAX_WORDS: [(&str, usize); 9] = [
     ("docs/use-cases", 12_100),
     ("docs/lost-responses", 4_900),
     ("docs/stores", 10_050),
-    ("docs/operations", 19_400),
-    ("docs/reference", 14_200),
+    ("docs/operations", 14_600),
+    ("docs/reference", 14_150),
     ("docs/internals", 9_200),
 ];
 

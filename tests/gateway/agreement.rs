@@ -5,7 +5,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use oncegate_testing::{Config, Gateway, Home, Step, Upstream, post, run};
+use oncegate_testing::{Config, Gateway, Home, Step, Upstream, post, run, with_statements};
 use rustix::process::Signal;
 
 async fn stop(gateway: Gateway) {
@@ -21,7 +21,7 @@ async fn a_gateway_with_other_keys_does_not_start_until_an_operator_says_so() {
     assert_eq!(gateway.ask(&post("k")).await.status, 201);
     stop(gateway).await;
     let text = std::fs::read_to_string(home.file()).unwrap();
-    let changed = text.replacen("scope: [X-Api-Key]", "scope: [Host]", 1);
+    let changed = with_statements(&text.replacen("scope: [X-Api-Key]", "scope: [Host]", 1));
     let secret = format!("{text}\nkey_secret: correct-horse\n");
     for (text, conflict) in
         [(&changed, "route `charges` has another `scope`"), (&secret, "`key_secret` has changed")]
@@ -53,7 +53,8 @@ async fn only_a_file_that_looks_like_a_trial_is_offered_for_deletion() {
     let config = Config::to(upstream.address).durable();
     let refusal = async |home: &Home, config: &Config| {
         let text = config.text(home.ledger().to_str().unwrap());
-        let (code, log) = home.fail_with(&text.replacen("[X-Api-Key]", "[Host]", 1)).await;
+        let (code, log) =
+            home.fail_with(&with_statements(&text.replacen("[X-Api-Key]", "[Host]", 1))).await;
         assert!(code == 1 && log.contains("has another `scope`"), "{log}");
         log
     };
@@ -110,7 +111,7 @@ async fn a_route_that_comes_back_must_give_the_same_keys_as_before() {
     stop(first).await;
     let text = std::fs::read_to_string(home.file()).unwrap();
     // Without a route that takes the requests meanwhile.
-    let (text, _) = text.split_once("  - name: plain").unwrap();
+    let text = &with_statements(text.split_once("  - name: plain").unwrap().0);
     let gateway = home.start_with(text).await;
     assert_eq!(gateway.ask(&post("k")).await.status, 201);
     let reload = async |text: &str, result: &str, count: f64| {
@@ -121,7 +122,7 @@ async fn a_route_that_comes_back_must_give_the_same_keys_as_before() {
     reload(&text.replace("charges", "refunds"), "applied", 1.0).await;
     assert_eq!(gateway.ask(&post("k")).await.status, 404);
 
-    reload(&text.replace("[X-Api-Key]", "[Host]"), "refused", 1.0).await;
+    reload(&with_statements(&text.replace("[X-Api-Key]", "[Host]")), "refused", 1.0).await;
     gateway.signal(Signal::USR2);
     gateway.logged("no process replaces this one, because it would run retries again").await;
     reload(text, "applied", 2.0).await;

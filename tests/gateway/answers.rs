@@ -2,6 +2,7 @@
 
 use oncegate_testing::{
     Answer, Client, Config, Gateway, Home, Refusing, Request, Step, Upstream, answer, get, post,
+    with_statements,
 };
 
 /// What one answer must say.
@@ -173,7 +174,7 @@ async fn no_route() {
     let file = std::fs::read_to_string(home.file()).unwrap();
     gateway.kill();
     // Without the last route, which gets everything else.
-    let file = file.split("  - name: plain").next().unwrap();
+    let file = &with_statements(file.split("  - name: plain").next().unwrap());
     let gateway = home.start_with(file).await;
     let problem = gateway.ask(&get("/elsewhere")).await;
     row(404, "no-route", "not_sent", false).without_key().check(&problem);

@@ -162,8 +162,8 @@ async fn the_doctor_reports_a_file_in_use_and_the_upstreams() {
     let home = Home::new();
     home.write(&config);
     let (code, output) = examined(&home).await;
-    assert_eq!(code, Some(0), "{output}");
-    assert!(output.contains("does not exist yet") && !home.ledger().exists(), "{output}");
+    assert_eq!(code, Some(1), "{output}");
+    assert!(output.contains("is missing or empty") && !home.ledger().exists(), "{output}");
 
     let gateway = home.start(&config).await;
     let (code, output) = examined(&home).await;

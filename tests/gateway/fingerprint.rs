@@ -62,12 +62,13 @@ async fn the_absolute_form_of_a_target_is_the_same_request() {
 
 #[tokio::test]
 async fn headers_that_the_route_names_are_compared() {
-    let (upstream, gateway, _home) = start("fingerprint: { headers: [X-Currency] }").await;
+    let (upstream, gateway, _home) =
+        start("fingerprint: { headers: [X-Currency, Authorization] }").await;
     gateway.ask(&post("k").header("X-Currency", "EUR")).await;
     assert!(is_refused(&gateway.ask(&post("k").header("X-Currency", "USD")).await));
     let without = gateway.ask(&post("k")).await;
     assert!(is_refused(&without));
-    assert!(without.json()["detail"].as_str().unwrap().contains("with other headers."));
+    assert!(without.json()["detail"].as_str().unwrap().contains("with other headers"));
     assert!(gateway.ask(&post("k").header("X-Currency", "EUR")).await.is_replay());
     assert_eq!(upstream.count(), 1);
 }
@@ -218,8 +219,9 @@ async fn a_retry_is_compared_by_the_recipe_of_its_first_request() {
     let first = gateway.ask(&json("{\"a\":1,\"b\":2}")).await;
     gateway.kill();
 
-    let after =
-        Config::to(upstream.address).durable().rules("fingerprint: { headers: [X-Currency] }");
+    let after = Config::to(upstream.address)
+        .durable()
+        .rules("fingerprint: { headers: [X-Currency, Authorization] }");
     let gateway = home.start(&after).await;
 
     let honest = json("{\"b\":2.0, \"a\":1}").header("X-Currency", "EUR");

@@ -115,15 +115,15 @@ async fn only_the_browser_sees_its_stored_cookies_and_only_with_the_setting() {
 async fn a_previous_scope_replays_no_cookies_but_a_previous_secret_does() {
     let upstream = Upstream::always(answer("302 Found", COOKIES, ""));
     let before = replaying(&upstream);
-    let rules = "scope: ['cookie:new'], previous_scope: ['cookie:sid'], replay_cookies: true";
+    let rules = "scope: ['cookie:new.sid'], previous_scope: ['cookie:sid'], replay_cookies: true";
     let secret = "key_secret: 9f2c41d87be05a63c1d4e7f8092b3a5c\nprevious_key_secret: none";
     for (after, cookies) in
         [(Config { rules: rules.into(), ..before.clone() }, 0), (before.clone().top(secret), 2)]
     {
         let (gateway, home) = Gateway::start(&before).await;
-        gateway.ask(&click("sid=a; new=b")).await;
+        gateway.ask(&click("sid=a; new.sid=b")).await;
         gateway.kill();
-        let replay = home.start(&after).await.ask(&click("sid=a; new=b")).await;
+        let replay = home.start(&after).await.ask(&click("sid=a; new.sid=b")).await;
         assert_eq!((replay.is_replay(), replay.lines("set-cookie").len()), (true, cookies));
     }
     assert_eq!(upstream.count(), 2);
@@ -228,9 +228,9 @@ async fn the_id_that_a_cookie_makes_never_changes() {
 }
 
 #[tokio::test]
-async fn check_warns_if_a_form_can_pass_its_route_as_a_post() {
+async fn check_refuses_a_form_that_can_pass_its_route_as_a_post() {
     let (upstream, home) = (Upstream::start(), Home::new());
-    for (methods, errors, is_warned) in
+    for (methods, errors, is_refused) in
         [("PATCH", "html", true), ("POST, PATCH", "html", false), ("PATCH", "stripe", false)]
     {
         home.write(&config(&upstream, SCOPE).route(&format!(
@@ -239,7 +239,7 @@ async fn check_warns_if_a_form_can_pass_its_route_as_a_post() {
         )));
         let checked = run(&["check", "--config", home.file().to_str().unwrap()]).await;
         let report = String::from_utf8(checked.stdout).unwrap();
-        assert!(checked.status.success(), "{report}");
-        assert_eq!(report.contains("[form-method]"), is_warned, "{report}");
+        assert_eq!(checked.status.success(), !is_refused, "{report}");
+        assert_eq!(report.contains("[form-method]"), is_refused, "{report}");
     }
 }

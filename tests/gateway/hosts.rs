@@ -14,7 +14,12 @@ async fn the_example_of_a_payment_api_runs_a_key_once_under_every_host() {
         .replace("127.0.0.1:9090", "127.0.0.1:0")
         .replace(r#""https://payments.example.com""#, &format!("'http://{}'", upstream.address));
     let data = home.path().to_str().unwrap().to_owned();
-    let gateway = home.start_under(&text, &[("ONCEGATE_DATA", data)]).await;
+    let gateway = home
+        .start_under(
+            &text,
+            &[("ONCEGATE_DATA", data), ("ONCEGATE_ADMIN_TOKEN", "only-for-this-test".into())],
+        )
+        .await;
     let charge = post("k").without("Host");
 
     for host in OTHER_HOSTS {

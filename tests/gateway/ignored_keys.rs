@@ -12,7 +12,7 @@ fn with_pattern(upstream: &Upstream) -> Config {
 }
 
 #[tokio::test]
-async fn init_refuses_a_pattern_and_check_doctor_and_the_start_warn() {
+async fn init_and_check_refuse_a_pattern_and_doctor_warns() {
     let (upstream, home) = (Upstream::start(), Home::new());
     let (file, url) = (home.file(), format!("http://{}", upstream.address));
     let file = file.to_str().unwrap();
@@ -23,19 +23,18 @@ async fn init_refuses_a_pattern_and_check_doctor_and_the_start_warn() {
     assert!(!home.file().exists());
 
     home.write(&with_pattern(&upstream));
-    for command in ["check", "doctor"] {
+    for (command, code) in [("check", 2), ("doctor", 0)] {
         let output = run(&[command, "--config", file]).await;
         assert!(format!("{output:?}").contains("[path-pattern]"), "{output:?}");
-        assert_eq!(output.status.code(), Some(0), "{output:?}");
+        assert_eq!(output.status.code(), Some(code), "{output:?}");
     }
-    let (gateway, _home) = Gateway::start(&with_pattern(&upstream)).await;
-    gateway.logged_where("the warning", |event| event.to_string().contains("path-pattern")).await;
 }
 
 #[tokio::test]
 async fn keys_on_an_unprotected_route_are_counted_and_the_first_is_logged() {
     let upstream = Upstream::start();
-    let (gateway, _home) = Gateway::start(&with_pattern(&upstream).rules("mode: watch")).await;
+    let (gateway, _home) =
+        Gateway::start(&with_pattern(&upstream).allow("path-pattern").rules("mode: watch")).await;
     let refund = || post("k").to("/v1/payments/7/refund?card=secret-number");
     let unkeyed = || refund().without("Idempotency-Key");
     let counted = [refund(), refund().method("PATCH"), unkeyed().header("X-Refund-Key", "k")];

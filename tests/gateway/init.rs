@@ -29,7 +29,7 @@ pub(crate) async fn start_printing(flags: &str, servers: &[SocketAddr]) -> (Gate
     let text = std::fs::read_to_string(&file).unwrap();
     let text = text
         .replace(":8080 ", ":0 ")
-        .replace(":9090 ", ":0 ")
+        .replace(":9090,", ":0,")
         .replace(ledger.to_str().unwrap(), home.ledger().to_str().unwrap());
     (home.start_with(&text).await, home, String::from_utf8(output.stdout).unwrap())
 }
@@ -56,8 +56,8 @@ fn shop() -> Upstream {
 #[tokio::test]
 async fn an_order_is_paid_again_only_after_a_decline_or_invalid_input() {
     let upstream = Upstream::start();
-    let flags = "order --path /pay --method PUT --order /id --caller X-Account \
-                 --decline /state=declined --invalid 400";
+    let flags = "order --path /pay --method PUT --order /id --caller X-Secret \
+                 --decline /state=declined,400";
     let (gateway, _home) = start(flags, &upstream).await;
     for (order, (first, runs)) in [
         (answer("200 OK", "", r#"{"state":"declined"}"#), 2),
@@ -73,7 +73,7 @@ async fn an_order_is_paid_again_only_after_a_decline_or_invalid_input() {
     {
         let pay = |card: u8| {
             let body = format!(r#"{{"id":{order},"card":{card}}}"#);
-            Request::new("PUT", "/pay").header("X-Account", "1").body(body)
+            Request::new("PUT", "/pay").header("X-Secret", "1").body(body)
         };
         let before = upstream.count();
         upstream.now(move |_| first.clone());
@@ -88,12 +88,24 @@ async fn an_order_is_paid_again_only_after_a_decline_or_invalid_input() {
 }
 
 #[tokio::test]
+async fn an_order_is_paid_once_in_all_versions_of_its_path_and_blocks_no_invoice() {
+    let upstream = Upstream::start();
+    let flags =
+        "order --path /v1/pay --path /v2/pay --path /v2/invoices/pay --order /id --caller X-Auth";
+    let (gateway, _home) = start(flags, &upstream).await;
+    for (path, runs) in [("/v1/pay", 1), ("/v2/pay", 1), ("/v2/invoices/pay", 2)] {
+        gateway.ask(&Request::new("POST", path).header("X-Auth", "1").body(r#"{"id":7}"#)).await;
+        assert_eq!(upstream.count(), runs, "{path}");
+    }
+}
+
+#[tokio::test]
 async fn a_corrected_form_pays_its_order_and_a_timeout_never_frees_it() {
     for (html, after_page) in [("no", 1), ("yes", 2)] {
         let upstream = shop();
         let flags = format!(
-            "order --path /checkout/ --order form:order --caller cookie:sessionid --invalid 422 \
-             --release-html {html}"
+            "order --path /checkout/ --order form:order --caller cookie:sessionid --decline 402,422 \
+             --release-html {html} --allow order-scope"
         );
         let (gateway, _home) = start(&flags, &upstream).await;
         for (card, runs) in

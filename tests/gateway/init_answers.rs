@@ -10,7 +10,7 @@ use oncegate_testing::{Home, Request, Upstream, answer};
 
 use crate::init::start;
 
-const ORDER: &str = "--recipe order --upstream http://127.0.0.1:9000 --caller X-Id";
+const ORDER: &str = "--recipe order --upstream http://127.0.0.1:9000 --caller X-Auth";
 
 fn shell(home: &Home, script: &str) -> Output {
     let mut shell = Command::new("bash");
@@ -51,7 +51,7 @@ fn converse(home: &Home, flags: &str, talk: &[(&str, &str)]) -> (String, String)
     (rest, fs::read_to_string(home.path().join("oncegate.yaml")).unwrap())
 }
 
-const KEYS: &str = "--recipe keys --upstream http://api.test --path /pay --caller X-Id";
+const KEYS: &str = "--recipe keys --upstream http://api.test --path /pay --caller X-Auth";
 const NOT_FOUND: &str = "will find no completed, declined or resolved order";
 
 /// A person's answers for [`KEYS`].
@@ -60,13 +60,13 @@ fn keeping<'a>(order: &'a str, answer: &'a str) -> [(&'a str, &'a str); 4] {
 }
 
 #[test]
-fn only_a_person_with_an_order_is_offered_to_keep_it_with_a_new_secret() {
+fn only_a_dialogue_with_an_order_is_offered_to_keep_it_with_a_new_secret() {
     for (talk, keeps, has_secret, is_noted) in [
         (&keeping("/id\n", "\n")[..], true, true, false),
         (&keeping("/id\n", "no\n"), false, false, true),
         (&keeping("\n", "\n"), false, false, false),
-        (&[("", "/id\n\n\n\n")], false, false, true),
-        (&[("", "/id\n\n\nyes\n")], true, false, false),
+        (&[("", "/id\n\n\n\n")], true, true, false),
+        (&[("", "/id\n\n\nno\n")], false, false, true),
     ] {
         let home = Home::new();
         let (said, file) = converse(&home, KEYS, talk);
@@ -75,7 +75,8 @@ fn only_a_person_with_an_order_is_offered_to_keep_it_with_a_new_secret() {
         assert_eq!(home.path().join("private/key-secret").exists(), has_secret, "{talk:?}");
         assert_eq!(said.contains(NOT_FOUND), is_noted, "{said}");
     }
-    let (said, file) = with_flags("--recipe keys --path /a --caller A --order /id --amount /sum");
+    let (said, file) =
+        with_flags("--recipe keys --path /a --caller X-Secret --order /id --amount /sum");
     assert!(said.contains(NOT_FOUND), "{said}");
     assert!(file.contains("store_key: true") && !file.contains("key_secret"), "{file}");
 }
@@ -102,25 +103,24 @@ fn a_form_without_an_order_can_show_operators_its_buyer() {
 }
 
 #[test]
-fn a_person_gets_the_new_questions_and_a_script_of_release_0_4_0_does_not() {
-    let text = in_terminal(
-        ORDER,
-        &[
-            ("Which path pays", "/shops/3/orders/1234/pay\n"),
-            ("instead? [yes]", "\n"),
-            ("[POST]", "\n"),
-            ("[path:order]", "\n"),
-            ("their {shop} differs", "yes\n"),
-            ("nothing was paid?", "\n"),
-            ("Where is the amount", "/sum\n"),
-            ("health check?", "/up\n"),
-            ("[embedded]", "zookeeper\n"),
-            ("Where is the store?", "\n"),
-            ("for production? [yes]", "\n"),
-            ("-Xmx512m", "1GiB\n"),
-        ],
-    );
-    assert!(text.contains("\n    create: false"), "{text}");
+fn lines_that_wait_at_the_terminal_give_the_file_of_typed_ones() {
+    let talk = [
+        ("Which path pays", "/shops/3/orders/1234/pay\n"),
+        ("instead? [yes]", "\n"),
+        ("[POST]", "\n"),
+        ("[path:order]", "\n"),
+        ("their {shop} differs", "yes\n"),
+        ("nothing was paid?", "\n"),
+        ("Where is the amount", "/sum\n"),
+        ("health check?", "/up\n"),
+        ("[embedded]", "zookeeper\n"),
+        ("Where is the store?", "\n"),
+        ("for production? [yes]", "\n"),
+        ("-Xmx512m", "1GiB\n"),
+        ("already take payments? [no]", "yes\n"),
+    ];
+    let text = in_terminal(ORDER, &talk);
+    assert!(text.contains("on-call: ") && text.contains("mode: watch"), "{text}");
     assert!(text.contains("kind: zookeeper") && text.contains("\n    heap: 1GiB\n"), "{text}");
     assert!(text.contains("health: { path: /up }"), "{text}");
     assert!(
@@ -128,23 +128,23 @@ fn a_person_gets_the_new_questions_and_a_script_of_release_0_4_0_does_not() {
         "{text}"
     );
 
-    let text = in_terminal(ORDER, &[("", "/shops/3/orders/{id}/pay\n\n\n402\n400\n/sum\n")]);
-    for wanted in ["/shops/3/", r#"from: "path:id""#, r#""400": release"#, "amount: /sum"] {
-        assert!(text.contains(wanted), "{wanted}\n{text}");
-    }
+    assert_eq!(in_terminal(ORDER, &[("", &talk.map(|(_, line)| line).concat())]), text);
 }
 
 #[test]
 fn init_check_and_try_warn_about_an_id_and_the_commands_work_for_a_file_with_a_dash() {
     let home = Home::new();
-    home.save("pay.http", "curl http://shop.test/orders/1234/pay -H 'X-Id: 1' -d '{\"id\":1}'");
-    let init =
-        format!("\"$ONCEGATE\" init {ORDER} --path /orders/1234/pay --order /id --config=-x.yaml");
+    home.save("pay.http", "curl http://shop.test/orders/1234/pay -H 'X-Auth: 1' -d '{\"id\":1}'");
+    let init = format!(
+        "\"$ONCEGATE\" init {ORDER} --path /orders/1234/pay --order /id --shadow --config=-x.yaml"
+    );
     let by_init = String::from_utf8(shell(&home, &init).stdout).unwrap();
     let command = |name| by_init.lines().find(|line| line.contains(name)).unwrap();
     let check = command(" serve --config").replace(" serve ", " check ");
-    let [by_check, by_try] = [&*check, command(" try --config")].map(|it| {
-        let output = shell(&home, it);
+    let trial = check.replace(" check ", " try --request pay.http ");
+    assert!(shell(&home, command(" ledger init --config")).status.success());
+    let [by_check, by_try] = [check, trial].map(|it| {
+        let output = shell(&home, &it);
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
     });
     for said in [&by_init, &by_check, &by_try] {
@@ -162,20 +162,27 @@ fn with_flags(flags: &str) -> (String, String) {
 }
 
 #[test]
-fn an_ignored_flag_gets_a_note_on_stderr_and_changes_nothing() {
-    for (start, flags) in [
-        (KEYS, "--key=A --key=B --all-writes --base-path=/a"),
-        ("--recipe stripe --order form:id", "--key=A"),
-        ("--upstream http://api.test --path /pay --caller X-Id --key-from /id", "--key=A"),
+fn a_useless_flag_a_bad_answer_and_a_missing_one_are_named_and_leave_no_file() {
+    for (start, more, wanted) in [
+        (KEYS, "--key=A --key=B", "--key: "),
+        (KEYS, "--key=/request_id", "--key: "),
+        (KEYS, "--allow=path-id", "--allow: "),
+        (ORDER, "--path /pay/1234 --order /id", "`--allow path-id`"),
+        (KEYS, "--all-writes", "--all-writes: "),
+        (KEYS, "--base-path=/a", "--base-path: "),
+        ("--recipe stripe", "--key=A", "can't use --key"),
+        (ORDER, "--path /pay --order /id --invalid 400", "'--invalid'"),
+        (ORDER, "--path /pay --order /data.order", "--order: "),
+        (ORDER, "--path /pay --key-from /data.order", "--key-from: "),
+        (ORDER, "--path /pay", "--order is missing"),
+        (ORDER, "--order /id", "--path is missing"),
+        ("--path /pay", "--caller X-Auth", "--upstream is missing"),
     ] {
-        let init = format!("\"$ONCEGATE\" init {start}");
-        let output =
-            shell(&Home::new(), &format!("{init} --config a; {init} {flags} --config b; cmp a b"));
-        assert!(output.status.success(), "{output:?}");
+        let home = Home::new();
+        let output = shell(&home, &format!("yes | \"$ONCEGATE\" init {start} {more}"));
         let said = String::from_utf8(output.stderr).unwrap();
-        for flag in flags.split(' ').filter_map(|it| it.split('=').next()) {
-            assert!(said.contains(&format!("note: {flag} is ignored")), "{said}");
-        }
+        assert!(output.status.code() == Some(2) && said.contains(wanted), "{more}: {said}");
+        assert_eq!(fs::read_dir(home.path()).unwrap().count(), 0, "{more}");
     }
 }
 
@@ -183,8 +190,8 @@ fn an_ignored_flag_gets_a_note_on_stderr_and_changes_nothing() {
 #[test]
 fn a_refusal_says_what_to_type() {
     let only_path = "without a method or a host: `/v1/pay`\n";
-    let path = "--recipe order --order /id --caller X-Id --path";
-    let order = "--recipe order --path /pay --caller X-Id --order";
+    let path = "--recipe order --order /id --caller X-Auth --path";
+    let order = "--recipe order --path /pay --caller X-Auth --order";
     let reference = "--recipe form --path /pay --caller cookie:sid --order";
     for (flags, answer, wanted) in [
         (path, "POST /v1/pay", only_path),
@@ -192,7 +199,7 @@ fn a_refusal_says_what_to_type() {
         (path, "POST https://me:horse@shop.test/v1/pay HTTP/1.1", only_path),
         (path, "POST /v1/pay?step=2", "then write `/v1/pay`"),
         (path, "/my pay", "escape it"),
-        ("--caller X-Id --path", "PUT /v1/pay", "`/v1/pay`; afterwards, make sure"),
+        ("--caller X-Auth --path", "PUT /v1/pay", "`/v1/pay`; afterwards, make sure"),
         (order, "order_id", "`/order_id` for JSON, `form:order_id` for a form"),
         (order, "$.order.id", "`/order/id` for JSON"),
         (order, "json:order_id", "`/order_id` for JSON"),
@@ -210,12 +217,12 @@ fn a_refusal_says_what_to_type() {
 #[test]
 #[ignore = "is slow: run tests/run.sh"]
 fn a_key_that_only_names_the_payer_gets_a_note_and_the_usual_file() {
-    let order = "--recipe order --path /pay --caller X-Id --order";
+    let order = "--recipe order --path /pay --caller X-Auth --order";
     for (flags, is_noted) in [
         (&*format!("{order} form:customer"), true),
         (&format!("{order} /userId"), true),
         (&format!("{order} /account/id"), true),
-        ("--path /pay --caller X-Id --key-from query:account_id", true),
+        ("--path /pay --caller X-Auth --key-from query:account_id", true),
         ("--recipe stripe-order --order form:customer", true),
         ("--recipe stripe-order --path /v1/subscriptions --order form:customer", true),
         (&format!("{order} form:customer_order"), false),
@@ -231,9 +238,10 @@ fn a_key_that_only_names_the_payer_gets_a_note_and_the_usual_file() {
 
 #[test]
 fn a_path_of_trpc_gets_the_advice_to_send_no_batch() {
-    for flags in ["", "--recipe form", "--recipe order --order /id", "--recipe watch"] {
+    let order = "--recipe order --order /id --allow order-scope";
+    for flags in ["", "--recipe form", order, "--recipe watch"] {
         for (path, is_noted) in [("/api/trpc/order.pay", true), ("/api/order.pay", false)] {
-            let (said, file) = with_flags(&format!("{flags} --caller X-Id --path {path}"));
+            let (said, file) = with_flags(&format!("{flags} --caller cookie:auth --path {path}"));
             assert_eq!(said.contains("`httpLink`"), is_noted, "{flags}: {said}");
             assert!(file.contains(path), "{said}");
         }
@@ -268,7 +276,7 @@ async fn a_return_from_the_bank_needs_no_cookie_and_ends_its_payment_once() {
 async fn another_card_pays_after_a_decline_as_people_type_it() {
     let upstream = Upstream::start();
     let flags =
-        "order --path /pay --order /id --caller None --decline /paid==False,error.code='a'|'b'";
+        "order --path /pay --order /id --caller None --decline /paid==False,$.error.code='a'|'b'";
     let (gateway, _home) = start(flags, &upstream).await;
     for (order, (first, runs)) in [
         (answer("200 OK", "", r#"{"paid":false}"#), 2),
@@ -299,7 +307,7 @@ async fn another_card_pays_after_a_decline_as_people_type_it() {
 async fn a_form_with_a_header_and_put_pays_once_for_each_buyer_and_page() {
     let upstream = Upstream::start();
     let (gateway, _home) =
-        start("form --path /pay --method PUT --caller Authorization", &upstream).await;
+        start("form --path /pay --method PUT --caller Authorization --allow scope-authorization --allow keyless-scope --allow form-method", &upstream).await;
     for (buyer, page, runs) in [("a", 1, 1), ("a", 1, 1), ("b", 1, 2), ("a", 2, 3)] {
         let click = Request::new("PUT", "/pay")
             .header("Content-Type", "application/x-www-form-urlencoded")

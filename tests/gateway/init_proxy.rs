@@ -56,7 +56,9 @@ async fn a_forwarding_header_names_a_caller_only_behind_a_proxy_that_the_user_ha
         ("X-Forwarded-User", " --behind 127.0.0.1", 1),
     ] {
         let upstream = Upstream::start();
-        let flags = format!("keys --path /v1/charges --caller {name}{behind}");
+        let flags = format!(
+            "keys --path /v1/charges --caller header:{name}{behind} --allow scope-forgeable"
+        );
         let (gateway, _home) = start(&flags, &upstream).await;
         let status = gateway.ask(&post("k").header(name, "alice")).await.status;
         assert_eq!((upstream.count(), status == 400), (runs, runs == 0), "{flags}");
@@ -147,7 +149,7 @@ async fn while_the_shop_is_down_each_page_is_html() {
     let down = Refusing::new();
     for flags in [
         FORM,
-        "order --path /checkout/ --order form:order --caller cookie:sessionid",
+        "order --path /checkout/ --order form:order --caller cookie:sessionid --allow order-scope",
         "watch --path /checkout/ --caller cookie:sessionid",
     ] {
         let (gateway, _home, _) = start_printing(flags, &[down.address]).await;

@@ -66,7 +66,7 @@ async fn an_optional_claim_of_another_shape_is_not_taken_for_an_absent_one() {
 }
 
 #[tokio::test]
-async fn a_scope_that_does_not_tell_callers_apart_gets_a_warning() {
+async fn a_scope_that_does_not_tell_callers_apart_is_refused() {
     let (api, home) = (Upstream::start(), Home::new());
     for (scope, warning) in [
         ("'claim:aud'", "[scope-none]"),
@@ -82,7 +82,7 @@ async fn a_scope_that_does_not_tell_callers_apart_gets_a_warning() {
         let output = run(&["check", "--config", home.file().to_str().unwrap()]).await;
         let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert_eq!(text.matches("[scope-").count(), usize::from(!warning.is_empty()), "{text}");
-        assert!(output.status.success() && text.contains(warning), "{text}");
+        assert!(output.status.success() == warning.is_empty() && text.contains(warning), "{text}");
     }
 }
 

@@ -148,7 +148,8 @@ async fn each_combination_of_optional_parts_is_a_caller_of_its_own() {
     let either = "[\"optional:X-Api-Key\", \"optional:Stripe-Account\"]";
     for (scope, callers) in [(CONNECT, 3), (either, 4)] {
         let (upstream, home) = (Upstream::start(), Home::new());
-        let gateway = start_scoped(&home, &Config::to(upstream.address), scope).await;
+        let config = Config::to(upstream.address).allow("scope-forgeable");
+        let gateway = start_scoped(&home, &config, scope).await;
         let of = |account| post("k").header("Stripe-Account", account);
         for request in
             [post("k"), of(""), of("a"), of("b"), of("alice-secret").without("X-Api-Key")]
@@ -203,22 +204,4 @@ async fn the_layer_reads_the_same_sources_and_its_ledger_refuses_other_ones() {
         let error = changed.build().await.unwrap_err().to_string();
         assert!(error.contains(setting), "{error}");
     }
-}
-
-#[test]
-fn the_public_config_refuses_what_it_has_no_place_for() {
-    let config = || Config::to(([127, 0, 0, 1], 9).into());
-    let text = |rules| config().rules(rules).text("ledger");
-    let is_read = |text: String| {
-        oncegate::config::parse("", text.as_bytes(), &std::collections::BTreeMap::new()).is_ok()
-    };
-    assert!(is_read(text("key: { from: [/a] }")));
-    for rules in [
-        "key: { from: [/a, /b] }",
-        "key: { from: 'query:a' }",
-        "key: { from: /a }, required: false",
-    ] {
-        assert!(!is_read(text(rules)), "{rules}");
-    }
-    assert!(!is_read(config().text("ledger").replace("[X-Api-Key]", CONNECT)));
 }

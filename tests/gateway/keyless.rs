@@ -182,18 +182,15 @@ async fn settings_that_merge_or_repeat_payments_are_refused_or_get_a_warning() {
         assert!(!passes && said.contains(error), "{said}");
     }
     assert!(!check("window: 1h", "window: 61m").await.0);
-    for (scope, warns) in
-        [("A", true), ("A, 'optional:cookie:id'", true), ("A, 'cookie:id'", false)]
-    {
-        let (passes, said) = check("X-Api-Key", scope).await;
-        assert!(passes && said.contains("keyless-scope") == warns, "{said}");
-    }
 }
 
 #[tokio::test]
 async fn the_layer_runs_equal_requests_once() {
     let builder = IdempotencyLayer::builder("payments").scope(["x-api-key"]).memory();
-    let layer = builder.keyless(Duration::from_hours(1)).build().await.unwrap();
+    let builder = builder.keyless(Duration::from_hours(1));
+    let error = builder.clone().build().await.unwrap_err().to_string();
+    assert!(error.contains("[keyless-bytes]") && error.contains("[keyless-scope]"), "{error}");
+    let layer = builder.set("allow", ["keyless-bytes", "keyless-scope"]).build().await.unwrap();
     let service = Service::default();
     let server = service.with_axum(&layer).await;
     for (body, count) in [("7", 1), ("7", 1), ("8", 2)] {

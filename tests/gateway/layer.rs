@@ -70,6 +70,30 @@ async fn a_rebind_forgets_a_paid_order_only_by_force() {
 }
 
 #[tokio::test]
+async fn a_rebind_forgets_a_previous_secret_before_its_date_only_by_force() {
+    let (home, service) = (Home::new(), Service::default());
+    let old = payments().file(home.ledger());
+    let new = old.clone().set("key_secret", "correct-horse-battery");
+    let both = new.clone().set("previous_key_secret", "none");
+    let pay = async |builder: &Builder| {
+        let layer = builder.clone().build().await.unwrap();
+        assert_eq!(ask(service.with_axum(&layer).await, &post("k")).await.status, 200);
+        layer.shutdown().await.unwrap();
+    };
+    pay(&old).await;
+    pay(&both).await;
+
+    let error = new.rebind().await.unwrap_err().to_string();
+    assert!(error.contains("can have keys under its old ids until"), "{error}");
+    pay(&both).await;
+    assert_eq!(service.count(), 1);
+
+    new.force_rebind().await.unwrap();
+    pay(&new).await;
+    assert_eq!(service.count(), 2);
+}
+
+#[tokio::test]
 async fn shutdown_stores_a_running_request_or_leaves_it_unknown() {
     for (drain, finishes) in [("1h", true), ("1ms", false)] {
         let (home, service) = (Home::new(), Service::default());
@@ -103,7 +127,7 @@ async fn options_that_would_run_a_key_again_are_errors() {
         (payments(), "choose a ledger"),
         (renamed.clone(), "idempotency.scope: is missing"),
         (renamed.scope(["x-api-key"]), "another `namespace`"),
-        (stored().scope(["x-tenant"]), "another `scope`"),
+        (stored().scope(["x-tenant-key"]), "another `scope`"),
         (stored().methods(["PUT"]), "Builder::rebind"),
         (stored().set("key_secret", "correct-horse"), "`key_secret` has changed"),
         (stored().set("key_secret", "correct horse"), "contains a space"),
@@ -130,7 +154,7 @@ async fn options_that_would_run_a_key_again_are_errors() {
         assert!(error.contains(reason), "{reason}: {error}");
         assert!(!error.contains("horse") && !shown.contains("horse"));
     }
-    let changed = stored().scope(["x-tenant"]);
+    let changed = stored().scope(["x-tenant-key"]);
     changed.rebind().await.unwrap();
     tokio::spawn(changed.build()).await.unwrap().unwrap();
 }

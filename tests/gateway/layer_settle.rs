@@ -62,7 +62,7 @@ async fn a_decision_with_bad_arguments_or_about_another_attempt_changes_nothing(
     ask(address, &lost).await;
     let UnknownKey { id, fencing_token: token, attempt, .. } = unknown(&layer).await.remove(0);
     assert_eq!((first.attempt, attempt), (1, 1), "a released key begins again");
-    assert!(!first.earlier_attempt_may_have_run && first.expires_at > Some(first.since));
+    assert!(!first.earlier_attempt_may_have_run && first.expires_at.is_none());
 
     let with = |status, size| Response::builder().status(status).body(vec![b'x'; size]).unwrap();
     for (result, code) in [

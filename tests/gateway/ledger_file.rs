@@ -2,21 +2,64 @@
 
 use std::{fs, path::Path};
 
-use oncegate_testing::{Config, Gateway, Home, Upstream, post};
+use oncegate_testing::{Config, Gateway, Home, Upstream, post, run};
 use rustix::process::Signal;
 
-#[tokio::test]
-async fn a_start_warns_if_it_creates_a_ledger() {
-    let upstream = Upstream::start();
-    let (config, home) = (Config::to(upstream.address).durable(), Home::new());
-    let warns = async || home.start(&config).await.log_text().contains("created a new ledger");
+/// Runs a command with the home's file. Returns its exit code and all that it prints.
+async fn command(home: &Home, words: &str) -> (i32, String) {
+    let file = home.file();
+    let words: Vec<_> = words.split(' ').chain(["--config", file.to_str().unwrap()]).collect();
+    let done = run(&words).await;
+    (done.status.code().unwrap(), String::from_utf8([done.stdout, done.stderr].concat()).unwrap())
+}
 
-    let log = home.start(&config).await.log_text();
-    let first = log.lines().find(|line| line.contains("created a new ledger")).unwrap();
-    assert!(first.contains("normal at the first start") && !first.contains("run again"), "{first}");
-    assert!(!warns().await);
+#[tokio::test]
+async fn without_its_file_no_gateway_starts_and_no_command_creates_one() {
+    let upstream = Upstream::start();
+    let config = Config::to(upstream.address).durable();
+    let (gateway, home) = Gateway::start(&config).await;
+    assert_eq!(gateway.ask(&post("k")).await.status, 201);
+    gateway.kill();
+    let unmounted = home.path().join("unmounted");
+    fs::rename(home.ledger(), &unmounted).unwrap();
+
+    let refuses = async || {
+        let before = fs::read(home.ledger()).ok();
+        for words in ["serve", "doctor", "keys rebind"] {
+            let (code, said) = command(&home, words).await;
+            let causes = ["volume is mounted", "very first start"].map(|it| said.find(it));
+            assert!(code == 1 && causes[0].is_some() && causes[0] < causes[1], "{words}: {said}");
+        }
+        let (code, said) = command(&home, "ledger import").await;
+        assert!(code == 1 && fs::read(home.ledger()).ok() == before, "{said}");
+    };
+    refuses().await;
     fs::write(home.ledger(), "").unwrap();
-    assert!(warns().await);
+    refuses().await;
+
+    fs::rename(&unmounted, home.ledger()).unwrap();
+    assert!(home.start(&config).await.ask(&post("k")).await.is_replay());
+    assert_eq!(upstream.count(), 1);
+}
+
+#[tokio::test]
+async fn whatever_creates_a_file_says_so() {
+    let upstream = Upstream::start();
+    let home = Home::new();
+    home.write(&Config::to(upstream.address).durable());
+    for is_new in [true, false] {
+        let (code, said) = command(&home, "ledger init").await;
+        assert!(code == 0 && said.contains("created an empty ledger") == is_new, "{said}");
+    }
+
+    fs::write(home.ledger(), "").unwrap();
+    for is_new in [true, false] {
+        let mut gateway = home.spawn(&[("WITHOUT_INIT", "yes".into()), ("FLAGS", "--init".into())]);
+        gateway.learn_addresses().await;
+        assert_eq!(gateway.log_text().contains("created a new ledger"), is_new);
+        assert_eq!(gateway.ask(&post("k")).await.is_replay(), !is_new);
+    }
+    assert_eq!(upstream.count(), 1);
 }
 
 #[tokio::test]
@@ -85,7 +128,10 @@ async fn a_file_that_is_moved_away_and_back_loses_no_response() {
 #[tokio::test]
 async fn a_file_that_is_deleted_during_a_hot_restart_is_not_created_again() {
     let upstream = Upstream::holding();
-    let (gateway, home) = Gateway::start(&Config::to(upstream.address).durable()).await;
+    let home = Home::new();
+    let text = Config::to(upstream.address).durable().text(home.ledger().to_str().unwrap());
+    // The new process inherits the flag.
+    let gateway = home.start_under(&text, &[("FLAGS", "--init".into())]).await;
     let mut running = gateway.send(&post("k")).await;
     upstream.received(1).await;
     let _replacement = gateway.replace().await;

@@ -1,8 +1,7 @@
 //! A gateway with `ledger.id` uses that file and no other.
 
-use std::{collections::BTreeMap, fs};
+use std::fs;
 
-use oncegate::config;
 use oncegate_testing::{Config, Gateway, Home, Upstream, ask, get, post, run};
 use rustix::process::Signal;
 
@@ -75,16 +74,14 @@ async fn a_hot_restart_accepts_only_the_right_id() {
     assert_eq!(upstream.count(), 1);
 }
 
-#[test]
-fn an_id_that_would_guard_nothing_is_an_error() {
+#[tokio::test]
+async fn an_id_that_would_guard_nothing_is_an_error() {
     let memory = Config::to(([127, 0, 0, 1], 1).into()).ledger(&format!("id: {OTHER}"));
     for (file, reason) in [
-        (memory.clone().durable(), "would be ignored"),
         (memory.clone().durable().ledger("id: payments"), "is not a ledger id"),
         (memory, "in memory has no id"),
     ] {
-        let errors = config::parse("x.yaml", file.text("/a").as_bytes(), &BTreeMap::new());
-        let errors = config::render_errors(&errors.unwrap_err());
+        let (_, errors) = Home::new().fail(&file).await;
         assert!(errors.contains("ledger.id") && errors.contains(reason), "{errors}");
     }
 }

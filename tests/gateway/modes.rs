@@ -260,7 +260,7 @@ async fn an_upstream_at_the_own_address_is_refused_only_if_a_route_uses_it() {
     for (used, is_valid) in [("api", true), ("own", false)] {
         let text = format!(
             "listen: {{ address: '127.0.0.1:8080' }}\n\
-             admin: {{ address: '127.0.0.1:9090' }}\n\
+             admin: {{ address: '127.0.0.1:9090', token: only-for-this-test }}\n\
              ledger: {{ kind: embedded, embedded: {{ path: '{}' }} }}\n\
              upstreams: {{ api: {{ endpoints: ['http://127.0.0.1:9000'] }}, \
              own: {{ endpoints: ['http://127.0.0.1:8080'] }} }}\n\

@@ -22,7 +22,7 @@ async fn warnings(config: &Config) -> String {
 #[tokio::test]
 async fn the_recipe_frees_an_order_only_if_nothing_was_paid() {
     let upstream = Upstream::start();
-    let flags = "order --path /pay/{order} --order path:order --caller X-Account";
+    let flags = "order --path /pay/{order} --order path:order --caller X-Api-Key";
     let (gateway, _home) = start(flags, &upstream).await;
     let cases: [(&[u16], &str, &str, usize); 8] = [
         (&[200, 302, 303, 400, 404, 409, 422], UNPAID, "", 2),
@@ -37,7 +37,7 @@ async fn the_recipe_frees_an_order_only_if_nothing_was_paid() {
     for (case, (statuses, lines, body, runs)) in cases.into_iter().enumerate() {
         for &status in statuses {
             let path = format!("/pay/{case}-{status}");
-            let pay = |card| Request::new("POST", &path).header("X-Account", "1").body(card);
+            let pay = |card| Request::new("POST", &path).header("X-Api-Key", "1").body(card);
             let before = upstream.count();
             upstream.now(move |_| answer(&format!("{status} Status"), lines, body));
             assert_eq!(gateway.ask(&pay("first")).await.status, status);

@@ -18,7 +18,7 @@ async fn init_and_serve(upstream: &Upstream, flags: &str) -> (Gateway, Home) {
     assert!(written.status.success(), "{written:?}");
     let ledger = env::current_dir().unwrap().join("oncegate.redb");
     home.change(ledger.to_str().unwrap(), home.ledger().to_str().unwrap());
-    let text = fs::read_to_string(file).unwrap().replace(":8080 ", ":0 ").replace(":9090 ", ":0 ");
+    let text = fs::read_to_string(file).unwrap().replace(":8080 ", ":0 ").replace(":9090,", ":0,");
     (home.start_under(&text, &[(VARIABLE, SECRET.into())]).await, home)
 }
 

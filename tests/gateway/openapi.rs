@@ -27,7 +27,7 @@ async fn start(home: &Home, api: &str, upstream: &Upstream, options: &str) -> Ga
     }
     let ledger = std::env::current_dir().unwrap().join("oncegate.redb");
     let text =
-        fs::read_to_string(home.file()).unwrap().replace(":8080 ", ":0 ").replace(":9090 ", ":0 ");
+        fs::read_to_string(home.file()).unwrap().replace(":8080 ", ":0 ").replace(":9090,", ":0,");
     home.start_with(&text.replace(ledger.to_str().unwrap(), home.ledger().to_str().unwrap())).await
 }
 

@@ -67,10 +67,15 @@ async fn a_key_from_the_path_gets_the_warnings_of_an_order() {
         ("unknown_outcome: retry, fingerprint: { ignore: 'query:at' }", "resend of an order"),
     ] {
         for (from, is_order) in [("path:cart", true), ("query:cart", false)] {
-            home.write(&carts(&Upstream::start(), &format!("key: {{ from: '{from}' }}, {rules}")));
-            home.change("X-Api-Key", "Authorization");
+            home.write(
+                &carts(&Upstream::start(), &format!("key: {{ from: '{from}' }}, {rules}"))
+                    .allow("scope-authorization"),
+            );
+            if rules.is_empty() {
+                home.change("X-Api-Key", "Authorization");
+            }
             let output = run(&["check", "--config", home.file().to_str().unwrap()]).await;
-            assert!(output.status.success(), "{output:?}");
+            assert_eq!(output.status.success(), !(is_order && rules.is_empty()), "{output:?}");
             let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
             assert_eq!(said.contains(warning), is_order, "{said}");
         }
@@ -105,7 +110,7 @@ async fn an_order_behind_a_script_is_refused_unless_a_route_protects_that_path()
     let config = config.route(
         "name: late, match: { path: /index.php/pay/9 }, idempotency: { scope: [X-Api-Key] }",
     );
-    let (gateway, _home) = Gateway::start(&config).await;
+    let (gateway, _home) = Gateway::start(&config.allow("path-id")).await;
     for path in ["/index.php/pay/7", "/app.php/pay/7", "/carts/7/complete/index.php"] {
         assert_eq!(gateway.ask(&post("k").to(path)).await.status, 400, "{path}");
     }

@@ -33,7 +33,7 @@ async fn settings_that_could_pay_an_order_twice_are_refused() {
 }
 
 #[tokio::test]
-async fn an_order_for_each_token_or_cookie_gets_a_warning() {
+async fn an_order_for_each_token_or_cookie_is_refused() {
     let home = Home::new();
     for (scope, warns) in [("Authorization", true), ("'cookie:id'", true), ("X-Account", false)] {
         home.write(&carts(&Upstream::start(), ORDER));

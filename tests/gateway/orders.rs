@@ -1,7 +1,7 @@
 //! An order is paid once, whatever key its client sends.
 
 use oncegate_testing::{
-    Config, Gateway, Home, Request, Step, Upstream, answer, post, recipe_file, run,
+    Config, Gateway, Home, Request, Step, Upstream, answer, post, recipe_file, run, with_statements,
 };
 
 pub(crate) const ORDER: &str = "key: { from: 'path:cart', client_key: ignore }";
@@ -156,7 +156,7 @@ async fn the_recipe_and_init_let_another_card_follow_only_a_decline() {
     });
     let home = Home::new();
     let words = format!(
-        "init --upstream http://{} --path /carts/{{cart}}/complete --caller X-Account-Id \
+        "init --upstream http://{} --path /carts/{{cart}}/complete --caller X-Api-Key \
          --key-from path:cart --config {}",
         upstream.address,
         home.file().display()
@@ -168,9 +168,9 @@ async fn the_recipe_and_init_let_another_card_follow_only_a_decline() {
     let base = Config::to(upstream.address).text("");
     let head = base.split_once("upstreams:").unwrap().0;
     for routes in [&written[written.find("\nupstreams:").unwrap()..], &recipe] {
-        let gateway = home.start_with(&format!("{head}{routes}")).await;
+        let gateway = home.start_with(&with_statements(&format!("{head}{routes}"))).await;
         for (card, status) in [("empty", 402), ("good", 200), ("good", 200), ("other", 422)] {
-            let request = pay("7", card).header("X-Account-Id", "1").body(card);
+            let request = pay("7", card).body(card);
             assert_eq!(gateway.ask(&request).await.status, status);
         }
     }

@@ -1,7 +1,5 @@
 //! Calls to an API that has its own name and base path, and must not learn who calls it.
 
-use std::collections::BTreeMap;
-
 use oncegate_testing::{
     Config, Gateway, Home, PaymentApi, Refusing, Step, Upstream, answer, get, payments_found, post,
     run,
@@ -139,12 +137,4 @@ async fn a_route_that_repeats_the_base_path_draws_a_warning() {
     let route = "name: pay, match: { path: /v71/pay }, idempotency: { scope: [X-Api-Key] }";
     let (gateway, _home) = start(&Config::to(upstream.address).route(route)).await;
     gateway.logged_where("the warning", |it| it.to_string().contains("[base-path-twice]")).await;
-}
-
-#[test]
-fn a_program_that_would_lose_the_base_path_gets_an_error() {
-    let text = text(&Config::to(([127, 0, 0, 1], 9000).into()));
-    let environment = BTreeMap::<String, String>::new();
-    let errors = oncegate::config::parse("x.yaml", text.as_bytes(), &environment).unwrap_err();
-    assert!(errors[0].to_string().contains("would lose"), "{errors:?}");
 }

@@ -1,9 +1,9 @@
 //! `check` finds the mistakes of earlier recipes for providers, and their correction runs no key again.
 
-use oncegate_testing::{Gateway, Home, Request, Upstream, recipe_file, run};
+use oncegate_testing::{Gateway, Home, Request, Upstream, allowing, recipe_file, run};
 
-const OLD: &str = "tests/compatibility/releases/0.4.0/recipes";
-const LAST: &str = "tests/compatibility/releases/0.5.0/recipes";
+const OLD: &str = "tests/gateway/outdated_recipes/0.4.0";
+const LAST: &str = "tests/gateway/outdated_recipes/0.5.0";
 
 fn read(folder: &str, name: &str) -> String {
     let repository = env!("CARGO_MANIFEST_DIR");
@@ -11,11 +11,12 @@ fn read(folder: &str, name: &str) -> String {
 }
 
 fn file(home: &Home, recipe: &str) -> String {
-    format!(
+    let text = format!(
         "listen: {{ address: '127.0.0.1:0' }}\nadmin: {{ address: '127.0.0.1:0' }}\n\
          ledger: {{ kind: embedded, embedded: {{ path: '{}' }} }}\n{recipe}",
         home.ledger().display()
-    )
+    );
+    allowing(&text, "admin-without-token")
 }
 
 /// Puts the refunds into the route of the payments, as `try` once advised.

@@ -68,8 +68,7 @@ async fn check_tells_what_happens_to_a_request() {
     let protected = "route      pay\nupstream   payments\nprotected  yes\n\
                      key        header idempotency-key\ncaller     x-api-key\nnamespace  shop\n\
                      kind       the client's key\n\
-                     recovery   after a lost response, a retry is refused until an operator decides\n           \
-                     an undecided key expires after 7d, and can then run again\n";
+                     recovery   after a lost response, a retry is refused until an operator decides\n";
     for (request, code, text) in [
         ("POST /pay/p1/refund", 0, protected),
         ("post https://api.test/pay?a=b", 0, protected),

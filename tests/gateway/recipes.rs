@@ -283,7 +283,7 @@ async fn a_graphql_order_is_paid_once_and_only_an_error_without_a_charge_frees_i
     let graphql = Recipe::start("graphql-order").await;
     let send = |variables: Value| {
         let body = json!({ "query": "mutation { pay mail }", "variables": variables });
-        call("/graphql").header("X-Account-Id", "1").body(body.to_string())
+        call("/graphql").body(body.to_string())
     };
     let pay = |order: &str, card: &str| send(json!({ "orderToPay": order, "card": card }));
     let error = |field: &str, code: &str| json!({ "errors": [{ "path": [field], "extensions": { "code": code } }] });
@@ -311,7 +311,7 @@ async fn a_graphql_order_is_paid_once_and_only_an_error_without_a_charge_frees_i
 
 /// An event about this object, signed like Stripe's.
 fn event(id: &str, object: &Value) -> Request {
-    let now = oncegate::domain::Clock::system().wall().as_millis() / 1000;
+    let now = oncegate_core::domain::Clock::system().wall().as_millis() / 1000;
     let body = json!({ "id": id, "data": { "object": object } }).to_string();
     let mac = Hmac::<Sha256>::new_from_slice(b"whsec_test").unwrap();
     let signature = mac.chain_update(format!("{now}.{body}")).finalize().into_bytes();
@@ -347,15 +347,29 @@ async fn the_events_of_one_payment_take_turns_and_each_duplicate_runs() {
 }
 
 #[tokio::test]
-async fn a_challenge_is_not_stored_and_only_the_first_proof_pays() {
+async fn only_a_402_that_is_a_challenge_lets_a_proof_follow_and_only_the_first_one_pays() {
     let paid = Recipe::start("challenge").await;
-    paid.api.now(|request| match request.header("payment-signature") {
-        Some(_) => answer("200 OK", "", "the report"),
-        None => answer("402 Payment Required", "", "the price"),
-    });
-    assert_eq!(paid.runs(&post("k")).await, 2);
-    assert_eq!(paid.runs(&post("k").header("Payment-Signature", "first")).await, 1);
-    assert_eq!(paid.runs(&post("k").header("Payment-Signature", "second")).await, 0);
+    let problem = |kind: &str| {
+        let body = json!({ "type": format!("https://paymentauth.org/problems/{kind}") });
+        answer(
+            "402 Payment Required",
+            "Content-Type: application/problem+json\r\n",
+            body.to_string(),
+        )
+    };
+    for (key, first, runs) in [
+        ("challenge", problem("payment-required"), 1),
+        ("marked", answer("402 Payment Required", "Nothing-Paid: true\r\n", "the price"), 1),
+        ("failed", problem("verification-failed"), 0),
+        ("settled", answer("402 Payment Required", "", "the settlement timed out"), 0),
+    ] {
+        paid.api.now(move |_| first.clone());
+        assert_eq!(paid.gateway.ask(&post(key)).await.status, 402);
+        paid.api.now(|_| answer("200 OK", "", "the report"));
+        let proven = |proof| post(key).header("Authorization", proof);
+        assert_eq!(paid.runs(&proven("Payment first")).await, runs, "{key}");
+        assert_eq!(paid.runs(&proven("Payment second")).await, 0, "{key}");
+    }
 }
 
 #[tokio::test]

@@ -1,6 +1,8 @@
 //! SIGHUP applies the whole file or nothing.
 
-use oncegate_testing::{Client, Config, Gateway, Home, Upstream, answer, ask, get, post};
+use oncegate_testing::{
+    Client, Config, Gateway, Home, Upstream, answer, ask, get, post, with_statements,
+};
 use rustix::process::Signal;
 
 use crate::keys::command;
@@ -119,7 +121,7 @@ async fn a_change_of_keys_or_listeners_is_refused_with_its_reason() {
     ];
     for (count, (from, to, named)) in (1..).zip(changes) {
         assert!(file.contains(from), "{from} in {file}");
-        std::fs::write(home.file(), file.replacen(from, to, 1)).unwrap();
+        std::fs::write(home.file(), with_statements(&file.replacen(from, to, 1))).unwrap();
         gateway.signal(Signal::HUP);
         reloads(&gateway, "refused", count).await;
         let is_named = |event: &serde_json::Value| {
@@ -135,7 +137,7 @@ async fn a_change_of_keys_or_listeners_is_refused_with_its_reason() {
 async fn a_raised_retention_reaches_unknown_keys_after_a_reload_and_a_restart() {
     let upstream = Upstream::always(answer("502 Bad Gateway", "", ""));
     let config = || Config::to(upstream.address).durable();
-    let (gateway, home) = Gateway::start(&config()).await;
+    let (gateway, home) = Gateway::start(&config().rules("retention: { unknown: 7d }")).await;
     assert_eq!(gateway.ask(&post("k")).await.status, 502);
     let expires = async |gateway: &Gateway| {
         let list = get("/api/v1/keys?state=unknown").without("Host").header("Host", "localhost");
@@ -144,7 +146,7 @@ async fn a_raised_retention_reaches_unknown_keys_after_a_reload_and_a_restart() 
     };
     assert!(expires(&gateway).await);
 
-    let raised = config().rules("retention: { unknown: never }");
+    let raised = config();
     home.write(&raised);
     gateway.signal(Signal::HUP);
     reloads(&gateway, "applied", 1).await;

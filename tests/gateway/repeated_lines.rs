@@ -21,7 +21,7 @@ fn twice(request: Request) -> Request {
 
 #[tokio::test]
 async fn a_retry_that_repeats_its_credential_runs_once_in_any_order_and_at_once() {
-    for rules in ["required: true", "fingerprint: { headers: [X-Api-Key] }"] {
+    for rules in ["required: true", "fingerprint: { headers: [X-Api-Key, Authorization] }"] {
         let upstream = Upstream::start();
         let (gateway, _home) = Gateway::start(&Config::to(upstream.address).rules(rules)).await;
         repeated_lines::run_once([&gateway; 2], &upstream).await;

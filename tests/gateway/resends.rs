@@ -132,7 +132,7 @@ async fn check_notes_a_retry_that_may_have_other_bytes_and_still_passes() {
         let home = Home::new();
         let text = format!(
             "listen: {{ address: '127.0.0.1:0' }}
-admin: {{ address: '127.0.0.1:0' }}
+admin: {{ address: '127.0.0.1:0', token: only-for-this-test }}
 ledger: {{ kind: embedded, embedded: {{ path: /srv/keys.redb }} }}
 upstreams: {{ api: {{ endpoints: ['https://api.test']{upstream} }} }}
 routes:
@@ -140,7 +140,7 @@ routes:
     match: {{ path: /pay }}
     upstream: api
     errors: {errors}
-    idempotency: {{ scope: [X-Id], {outcome}, fingerprint: {{ {fingerprint} }} }}"
+    idempotency: {{ scope: [X-Key], {outcome}, fingerprint: {{ {fingerprint} }} }}"
         );
         home.save("oncegate.yaml", text);
         let checked = run(&["check", "--config", home.file().to_str().unwrap()]).await;

@@ -44,12 +44,20 @@ async fn key_state_with_body(rules: &str, status: &str, lines: &str, body: &[u8]
 
 #[tokio::test]
 async fn the_upstreams_status_decides_about_the_key() {
-    for status in
-        ["200 OK", "302 Found", "400 No", "404 No", "409 No", "422 No", "500 No", "501 No"]
-    {
+    for status in [
+        "200 OK",
+        "302 Found",
+        "400 No",
+        "403 No",
+        "404 No",
+        "409 No",
+        "422 No",
+        "500 No",
+        "501 No",
+    ] {
         assert_eq!(key_state("", status, "").await, "stored", "{status}");
     }
-    for status in ["401 No", "403 No", "425 No", "429 No"] {
+    for status in ["401 No", "425 No", "429 No"] {
         assert_eq!(key_state("", status, "").await, "released", "{status}");
     }
     assert_eq!(key_state("", "503 No", "Retry-After: 1\r\n").await, "released");
@@ -68,7 +76,7 @@ async fn the_routes_own_table_beats_the_defaults_and_a_status_beats_its_class() 
         ("504 No", "stored"),
         ("502 No", "unknown"),
         ("429 No", "stored"),
-        ("403 No", "released"),
+        ("401 No", "released"),
     ] {
         assert_eq!(key_state(rules, status, "").await, expected, "{status}");
     }

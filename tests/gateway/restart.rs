@@ -210,7 +210,7 @@ async fn a_process_with_another_ledger_never_takes_over() {
             std::fs::create_dir(in_folder(folder)).unwrap();
         }
         symlink("old", in_folder("current")).unwrap();
-        let text = |folder: &str| config.text(in_folder(folder).join("l").to_str().unwrap());
+        let text = |folder: &str| config.text(in_folder(folder).join("l.redb").to_str().unwrap());
         let gateway = home.start_with(&text("current")).await;
         assert_eq!(gateway.ask(&post(key)).await.status, 201);
 

@@ -1,11 +1,9 @@
 //! Values from `${file:PATH}`, at the start and at a reload.
 
-use std::{collections::BTreeMap, fs, os::unix::fs::symlink};
+use std::{fs, os::unix::fs::symlink};
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use oncegate::config;
 use oncegate_testing::{Config, Home, PaymentApi, Upstream, ask, get, json_answer, post};
-use rustix::fs::{CWD, Mode, mkfifoat};
 use serde_json::json;
 
 use crate::probe::lose;
@@ -13,85 +11,6 @@ use crate::probe::lose;
 const SECRET: &str = "correct-horse-battery-staple-0123456789";
 const FROM_FILE: &str = "key_secret: '${file:key}'";
 const APPLIED: &str = "configuration reloaded";
-
-/// Loads a configuration in `home`. Returns its `key_secret`, or its errors.
-fn key_secret(home: &Home, written: &str) -> Result<String, String> {
-    home.write(&Config::to(([127, 0, 0, 1], 1).into()).top(&format!("key_secret: '{written}'")));
-    let environment = BTreeMap::from([("NAME".to_owned(), "${file:key}".to_owned())]);
-    match config::load(&home.file(), &environment) {
-        Ok(loaded) => {
-            Ok(String::from_utf8_lossy(loaded.config.key_secret.unwrap().expose()).into())
-        }
-        Err(errors) => Err(config::render_errors(&errors)),
-    }
-}
-
-fn utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
-    text.encode_utf16().flat_map(bytes).collect()
-}
-
-#[test]
-fn editors_and_shells_save_the_same_secret() {
-    let (home, marked) = (Home::new(), format!("\u{feff}{SECRET}\r\n"));
-    for contents in [
-        SECRET.into(),
-        format!("{SECRET}\n").into(),
-        format!("{SECRET}\r\n").into(),
-        utf16(&marked, u16::to_le_bytes),
-        utf16(&marked, u16::to_be_bytes),
-        marked.clone().into_bytes(),
-    ] {
-        home.save("key", &contents);
-        assert_eq!(key_secret(&home, "${file:key}").unwrap(), SECRET, "{contents:?}");
-    }
-}
-
-#[test]
-fn a_file_is_inserted_as_it_is_and_the_older_forms_keep_their_meaning() {
-    let home = Home::new();
-    home.save("key", "[${NAME},${file:key},$${,'#]\n");
-    let absolute = format!("<${{file:{}/key}}>", home.path().display());
-    for (written, value) in [
-        (&*absolute, "<[${NAME},${file:key},$${,'#]>"),
-        ("${file:-key}", "key"),
-        ("$${file:key}", "${file:key}"),
-        ("${NAME}", "${file:key}"),
-    ] {
-        assert_eq!(key_secret(&home, written).unwrap(), value);
-    }
-}
-
-#[test]
-fn an_unusable_file_gets_an_error_with_its_name_and_without_its_contents() {
-    let home = Home::new();
-    let refused = |name: &str, wrong: &str| {
-        let error = key_secret(&home, &format!("${{file:{name}}}")).unwrap_err();
-        assert!(error.contains(&format!("{name}` {wrong}; ")), "{error}");
-        assert!(!error.contains("horse"), "{error}");
-    };
-    for (contents, wrong) in [
-        (Vec::new(), "is empty"),
-        ("\u{feff} \r\n".into(), "is empty"),
-        (format!("{SECRET}\n\n").into(), "has more than one line"),
-        (format!("{SECRET} \r\n").into(), "has a space at the start or the end of its line"),
-        (utf16(SECRET, u16::to_le_bytes), "is not text"),
-        (b"horse\xe9".to_vec(), "is not text"),
-        (b"\xff\xfeh\0o".to_vec(), "is not text"),
-        (SECRET.repeat(2000).into(), "is over 64 KiB"),
-    ] {
-        home.save("key", contents);
-        refused("key", wrong);
-    }
-    refused("missing", "does not exist");
-    mkfifoat(CWD, home.path().join("pipe"), Mode::RWXU).unwrap();
-    fs::create_dir(home.path().join("folder")).unwrap();
-    for name in ["pipe", "folder", "/dev/zero"] {
-        refused(name, "is a folder, a pipe or a device");
-    }
-    for written in ["${file:}", "${file:key:-default}", "${file:${NAME}}"] {
-        assert!(key_secret(&home, written).unwrap_err().contains("needs a plain path"));
-    }
-}
 
 #[tokio::test]
 async fn key_secret_moves_from_a_variable_to_a_file_which_then_cannot_change() {

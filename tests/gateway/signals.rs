@@ -11,7 +11,7 @@ async fn a_hot_restart_during_the_start_is_logged() {
     // The start waits for the name of its ledger.
     let dns = Dns::new(Duration::from_mins(10), "none");
     let ledger = "redis, redis: { hosts: ['store.test:1'] }";
-    let text = Config::to(upstream.address).text("");
+    let text = Config::to(upstream.address).allow("ledger-auth").text("");
     home.save("oncegate.yaml", text.replace("embedded, embedded: { durability: memory }", ledger));
     let gateway = home.spawn(&dns.environment());
     dns.asked().await;

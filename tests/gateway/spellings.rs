@@ -53,7 +53,10 @@ async fn an_alias_is_not_counted_as_an_unknown_key() {
 #[tokio::test]
 async fn each_spelling_keeps_the_id_and_the_fingerprint_of_earlier_releases() {
     let upstream = Upstream::start();
-    let (gateway, _home) = Gateway::start(&config(&upstream)).await;
+    let mut config = config(&upstream);
+    // Those releases compared no `Authorization` by default.
+    config.routes = config.routes.replace("key: {", "fingerprint: { headers: [] }, key: {");
+    let (gateway, _home) = Gateway::start(&config).await;
     // Each spelling gets a payment of its own, so that it is stored.
     for n in 0..9 {
         for request in spellings::all(n).iter().filter_map(|spellings| spellings.get(n)) {

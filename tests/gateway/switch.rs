@@ -155,8 +155,13 @@ async fn both_values_must_stay_until_an_operator_ends_the_wait() {
     let file = home.file().display().to_string();
     let doctor = command(&["doctor", "--config", &file], &[], "").await;
     assert!(doctor.text.contains("keep the previous value until"), "{doctor:?}");
-    let forget = ["keys", "rebind", "--forget-previous", "--config", &file, "--yes"];
+    let forget = ["keys", "rebind", "--forget-previous", "--config", &file, "--yes", "--force"];
     assert_eq!(command(&forget[..5], &[], "").await.code, 1);
+    let early = command(&forget[..6], &[], "").await;
+    assert!(
+        early.code == 1 && early.error.contains("can have keys under its old ids"),
+        "{early:?}"
+    );
     assert_eq!(command(&forget, &[], "").await.code, 0);
 
     assert!(home.start(&config(&upstream, NEW)).await.ask(&pay("new")).await.is_replay());

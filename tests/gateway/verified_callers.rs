@@ -119,7 +119,8 @@ async fn a_waiting_retry_runs_with_its_own_credentials_after_the_api_refused_the
     for (status, line) in [(401, "401 Unauthorized"), (403, "403 Forbidden")] {
         let api = Upstream::always([vec![Step::Wait], answer(line, "", "")].concat());
         let accounts = accounts();
-        let (gateway, _home) = Gateway::start(&by_account(&api, &accounts)).await;
+        let config = by_account(&api, &accounts).rules("responses: { '403': release }");
+        let (gateway, _home) = Gateway::start(&config).await;
         let mut first = gateway.send(&post("k").caller("alice-1")).await;
         api.received(1).await;
         let retry = post("k").caller("alice-2");
@@ -235,9 +236,7 @@ async fn check_warns_about_verifiers_that_protect_less_than_it_seems() {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/config/warnings-of-verifiers.yaml");
     let output = run(&["check", "--config", file]).await;
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    for name in
-        ["verifier-without-tls", "verifier-unused", "scope-authorization", "scope-forgeable"]
-    {
+    for name in ["verifier-without-tls", "verifier-unused"] {
         assert_eq!(text.matches(&format!("[{name}]")).count(), 1, "{name}: {text}");
     }
 }

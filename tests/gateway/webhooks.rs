@@ -87,7 +87,7 @@ async fn an_event_whose_handler_fails_once_is_handled_on_its_redelivery_and_neve
 
 /// Signs without a sender's library, so that plain `cargo test` can use it.
 pub(crate) fn standard_event() -> Request {
-    let (now, body) = (oncegate::domain::Clock::system().wall().as_millis() / 1000, "{}");
+    let (now, body) = (oncegate_core::domain::Clock::system().wall().as_millis() / 1000, "{}");
     let secret = BASE64_STANDARD.decode(SECRET.strip_prefix("whsec_").unwrap()).unwrap();
     let mac = Hmac::<Sha256>::new_from_slice(&secret).unwrap();
     let signature = mac.chain_update(format!("evt_1.{now}.{body}")).finalize().into_bytes();
@@ -272,7 +272,7 @@ async fn init_writes_a_route_that_handles_an_event_once_in_each_version() {
         .replace("${WEBHOOK_SECRET}", SECRET)
         .replace(folder.to_str().unwrap(), home.path().to_str().unwrap())
         .replace(":8080 ", ":0 ")
-        .replace(":9090 ", ":0 ");
+        .replace(":9090,", ":0,");
     let gateway = home.start_with(&text).await;
     let mut signer = Signer::start();
     for (version, executions) in
@@ -284,7 +284,9 @@ async fn init_writes_a_route_that_handles_an_event_once_in_each_version() {
         assert_eq!(gateway.ask(&event).await.status, 201);
         assert_eq!((gateway.ask(&event).await.is_replay(), handler.count()), (true, executions));
     }
-    let shown = gateway.ask_api("/api/v1/config").await;
+    let token = std::fs::read_to_string(home.path().join("private/admin-token")).unwrap();
+    let request = get("/api/v1/config").header("Authorization", format!("Bearer {}", token.trim()));
+    let shown = ask(gateway.admin, &request).await.json();
     assert_eq!(shown["routes"][0]["idempotency"]["retention"]["completed"], "30d");
 }
 

@@ -47,7 +47,7 @@ class Browser:
 class Buyer(Browser):
     def __init__(self, port: int, names_order: bool) -> None:
         # As docs/use-cases/browser-forms.md advises for frameworks whose session cookie changes.
-        super().__init__(port, {"browser": uuid.uuid4().hex})
+        super().__init__(port, {"browser_sid": uuid.uuid4().hex})
         self.names_order = names_order
         self.accounts: list[Account] = []
         # The payments that the buyer has meant.

@@ -20,7 +20,7 @@ GUNICORN = [sys.executable, *servers.GUNICORN.split()]
 @dataclass
 class Framework:
     command: list[str]
-    cookie: str = "browser"
+    cookie: str = "browser_sid"
     has_constant_token: bool = False
 
 
@@ -29,7 +29,9 @@ FRAMEWORKS = {
     "Flask": Framework([*GUNICORN, "flask_shop:application"]),
     "Express": Framework(["node", "express-shop.mjs", "{port}"], has_constant_token=True),
     "Rails": Framework("puma -e production -b tcp://127.0.0.1:{port} rails_shop.ru".split()),
-    "Laravel": Framework("php -S 127.0.0.1:{port} laravel_shop.php".split(), "browser", True),
+    "Laravel": Framework(
+        "php -S 127.0.0.1:{port} laravel_shop.php".split(), has_constant_token=True
+    ),
 }
 
 
@@ -42,6 +44,7 @@ class Site:
         caller = f"--caller cookie:{self.framework.cookie}"
         self.form = f"--recipe form --path /checkout {caller}"
         order = f"--recipe order --path /orders/{{order}}/pay --order path:order {caller}"
+        order += " --allow order-scope"
         with_field = self.changed if self.framework.has_constant_token else self.unchanged
         # The column, the port, and whether the form's path names the order.
         self.ways = [

@@ -1,5 +1,6 @@
 """Checks what the manual shows about forms and orders."""
 
+import os
 import re
 import subprocess
 from functools import partial
@@ -92,7 +93,6 @@ def start_old_gateways(port: int) -> dict[Path, servers.Gateway]:
     gateways = {}
     for name in ("first", "second"):
         gateways[servers.WORK / name] = servers.start_gateway(name, port, answers, edit)
-    servers.run(servers.WORK / "first", servers.BINARY, "ledger", "init")
     for gateway in gateways.values():
         servers.until("a ready gateway", partial(is_ready, gateway))
     return gateways
@@ -106,7 +106,10 @@ def is_ready(gateway: servers.Gateway) -> bool:
 
 def run(folder: Path, *words: str) -> str:
     output = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
-    return subprocess.run([servers.BINARY, *words], check=False, cwd=folder, **output).stdout
+    # Both gateways have the secrets of the first.
+    token = {"ONCEGATE_ADMIN_TOKEN_FILE": str(servers.WORK / "first/private/admin-token")}
+    command = [servers.BINARY, *words]
+    return subprocess.run(command, check=False, cwd=folder, env=os.environ | token, **output).stdout
 
 
 def check_correction(port: int) -> list[str]:

@@ -17,6 +17,7 @@ from harness import Gateway, ask, until
 SERVERS = {"Go": ["./api"], "Tomcat": ["java", "-XX:-UsePerfData", "Api"]}
 
 CONFIG = """\
+allow: [admin-without-token]
 listen: {{ address: "127.0.0.1:0" }}
 admin: {{ address: "127.0.0.1:0" }}
 ledger: {{ kind: embedded, embedded: {{ durability: memory }} }}

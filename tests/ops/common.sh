@@ -83,6 +83,7 @@ start_gateways() {
   background api "$program" demo --api "127.0.0.1:$api" --listen "127.0.0.1:$((base + 83))" \
     --admin "127.0.0.1:$((base + 84))"
   until_true "the sample API" answers "http://127.0.0.1:$api/executions"
+  "$program" ledger init --config "$work/gateway.yaml" &>"$work/init.log" || fail "ledger init: $(<"$work/init.log")"
   local port
   for port in "$first" "$second"; do
     LISTEN=127.0.0.1:$port ADMIN=127.0.0.1:$((port + 5)) UPSTREAM=http://127.0.0.1:$api \

@@ -78,7 +78,7 @@ check_groups() {
 
 # Checks the systemd unit. /bin/true replaces the program, which is not installed here.
 check_unit() {
-  sed 's|=oncegate |=/bin/true |' config/oncegate.service >"$work/oncegate.service"
+  sed -E 's|(=\+?)oncegate |\1/bin/true |' config/oncegate.service >"$work/oncegate.service"
   cp config/oncegate.socket "$work"
   systemd-analyze verify "$work"/oncegate.{service,socket}
   systemd-analyze security --offline=true --threshold=15 "$work/oncegate.service" | tail -1
@@ -143,7 +143,7 @@ ROUTE
   tests/servers/postgres.sh start
   tests/servers/postgres.sh sql 1 "CREATE ROLE oncegate LOGIN; CREATE DATABASE oncegate OWNER oncegate"
   DATABASE_URL=postgres://oncegate@127.0.0.1:$((base + 61))/oncegate LISTEN=127.0.0.1:$third \
-    ADMIN=127.0.0.1:$((third + 5)) UPSTREAM=http://127.0.0.1:$api \
+    ADMIN=127.0.0.1:$((third + 5)) UPSTREAM=http://127.0.0.1:$api ONCEGATE_ADMIN_TOKEN=a-token-for-this-test-only \
     background "gateway-$third" "$program" serve --init --config config/postgres.yaml
   until_true "the gateway with PostgreSQL" answers "http://127.0.0.1:$((third + 5))/readyz"
   hasten 20 "$rules" >"$work/rules.yaml"

@@ -27,6 +27,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 shops=(refused stripped declines bot lost hangs errors stuck batch)
 calm=600 deadline=240 trouble=300 # seconds
 step=15                           # seconds between scrapes, and between evaluations
+export ONCEGATE_ADMIN_TOKEN=a-token-for-this-test-only
 
 # The port of each shop's nginx. Its gateways have the next two ports, and their admin ports are 2 higher.
 declare -A front
@@ -37,7 +38,7 @@ start_shop() {
   cat >"$work/$shop.yaml" <<CONFIG
 listen: { address: "\${LISTEN}" }
 drain_timeout: 90s
-admin: { address: "\${ADMIN}" }
+admin: { address: "\${ADMIN}", token: $ONCEGATE_ADMIN_TOKEN }
 ledger:
   kind: zookeeper
   zookeeper: { servers: [$(tests/servers/ensemble.sh servers)], root: /$shop }
@@ -51,7 +52,7 @@ routes:
 CONFIG
   for port in $((front[$shop] + 1)) $((front[$shop] + 2)); do
     LISTEN=127.0.0.1:$port ADMIN=127.0.0.1:$((port + 2)) \
-      background "gateway-$port" "$program" serve --config "$work/$shop.yaml"
+      background "gateway-$port" "$program" serve --init --config "$work/$shop.yaml"
     until_true "a gateway of $shop" answers "http://127.0.0.1:$((port + 2))/readyz"
   done
 }

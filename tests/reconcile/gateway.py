@@ -38,6 +38,9 @@ class WithGateway(unittest.TestCase):
         (self.folder / "token").write_text(TOKEN)
         config = template % (self.port, self.port + 1, api.server_port, timeout_seconds)
         (self.folder / "oncegate.yaml").write_text(config)
+        command = [self.program, "ledger", "init"]
+        created = subprocess.run(command, cwd=self.folder, capture_output=True, text=True)
+        self.assertEqual(created.returncode, 0, created.stderr)
         self.start_gateway()
 
     def restart_gateway(self) -> None:

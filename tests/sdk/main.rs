@@ -13,7 +13,7 @@ mod stripe;
 
 use std::net::SocketAddr;
 
-use oncegate::domain::Code;
+use oncegate_core::domain::Code;
 use oncegate_testing::{Config, Gateway, Refusing, Script, Step, Upstream, answer};
 
 use self::{
@@ -24,6 +24,7 @@ use self::{
 /// A gateway that knows its callers by the credential that SDKs send.
 fn config(upstream: SocketAddr) -> Config {
     Config { rules: "scope: [Authorization]".into(), ..Config::to(upstream) }
+        .allow("scope-authorization")
 }
 
 /// The upstream's answer to a payment.

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use oncegate::domain::Code;
+use oncegate_core::domain::Code;
 use oncegate_testing::{Client, Config, Gateway, Home, Refusing, Script, Step, Upstream};
 use redb::{Database, ReadableTable, TableDefinition};
 use rustix::process::Signal;
@@ -40,9 +40,8 @@ pub(crate) async fn refused(sdk: &mut Sdk, code: Code) -> Outcome {
             once(sdk, &config.listen("max_header_size: 8KiB"), &payment).await
         }
         Code::NoRoute => {
-            let file = config.text("").replace("/v1/charges", "/v2");
-            let file = file.split("  - name: plain").next().unwrap();
-            let gateway = Home::new().start_with(file).await;
+            let file = config.text("").replace("path_prefix: /", "path_prefix: /other/");
+            let gateway = Home::new().start_with(&file).await;
             sdk.pay(gateway.address, &payment).await
         }
         Code::KeyReused => {

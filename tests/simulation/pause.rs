@@ -129,8 +129,10 @@ impl Site {
 }
 
 fn builder(host: usize) -> Builder {
-    let builder = IdempotencyLayer::builder("payments").scope(["caller"]);
-    builder.zookeeper(Servers::addresses(host), "/dedup")
+    let builder = IdempotencyLayer::builder("payments")
+        .scope(["caller"])
+        .set("allow", ["scope-forgeable", "zookeeper-auth", "zookeeper-version"]);
+    builder.zookeeper(Servers::addresses(host), "/dedup").set("ledger.zookeeper.create", true)
 }
 
 #[tokio::test(start_paused = true)]

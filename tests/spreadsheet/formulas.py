@@ -16,6 +16,7 @@ import uno
 from harness import ROOT, Api, Gateway, ask, run, until
 
 CONFIG = """\
+allow: [admin-without-token]
 listen: {{ address: "127.0.0.1:0" }}
 admin: {{ address: "127.0.0.1:0" }}
 ledger: {{ kind: embedded, embedded: {{ durability: memory }} }}

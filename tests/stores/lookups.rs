@@ -80,7 +80,8 @@ async fn a_record_store_with_slow_lookups_serves_the_first_payment() {
     let (database, upstream) = (store.client(&["SELECT current_database()"]).await, upstream());
     let url = format!("postgres://oncegate@{}/{database}", store.servers()[0]);
     let records = format!("records: {{ postgres: {{ url: '{url}' }} }}");
-    let plan = Plan::new(&ensemble, upstream.address).with(|config| config.ledger(&records));
+    let plan = Plan::initialized(&ensemble, upstream.address).await;
+    let plan = plan.with(|config| config.ledger(&records));
     let dns = Dns::new(Dns::SLOW, "127.0.0.1");
 
     let (gateway, _home) = start(&plan.text(), &store, &dns).await;

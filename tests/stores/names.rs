@@ -70,7 +70,7 @@ async fn a_record_store_takes_verify_ca_from_its_url() {
     with("verify-ca", another.ca()).doctor_finds(&["no trusted authority signed"]).await;
 
     let right = with("verify-ca", issued.ca());
-    pay(&*right.start().await, "k").await;
+    pay(&*right.start_with("--init").await, "k").await;
     assert!(right.command(&["doctor"]).await.1.contains("(primary)"));
     assert_eq!(upstream.count(), 1);
 }

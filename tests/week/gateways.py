@@ -4,7 +4,7 @@ import json
 import os
 from typing import Any
 
-from processes import STACKS, WORK, Server
+from processes import STACKS, WORK, Server, create_ledger
 from wire import send
 
 REQUEST_TIMEOUT_SECONDS = 3
@@ -67,6 +67,8 @@ class Gateway(Server):
             "idempotency": DEFAULTS | ROWS[row],
         }
         config = {
+            # The applications take `X-Account` for the caller's credential.
+            "allow": ["admin-without-token", "scope-forgeable"],
             "listen": {"address": f"127.0.0.1:{port}"},
             "admin": {"address": f"127.0.0.1:{self.admin_port}"},
             "key_secret": "a-secret-that-only-this-test-ever-uses",
@@ -76,6 +78,7 @@ class Gateway(Server):
         }
         file = WORK / f"{name}.yaml"
         file.write_text(json.dumps(config, indent=2))
+        create_ledger(file)
         super().__init__(
             name, port, [os.environ["ONCEGATE_BIN"], "serve", "--config", str(file)], {}
         )

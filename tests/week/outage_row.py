@@ -78,7 +78,7 @@ class Row:
                 await Payment("charge", 2 * UNCOUNTED + port, "first").pay([port])
             await self.send_payments()
             if gateways:
-                left = await asyncio.to_thread(left_to_a_person, gateways[0])
+                left = await asyncio.to_thread(left_to_a_person, self.name, gateways[0])
                 self.left = left & {it.order for it in self.payments}
         tries = Counter(result for it in self.payments for result in it.tries)
         print(f"{self.name}: {dict(tries)}, up to {self.lag_seconds:.1f} s late", file=sys.stderr)

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 from urllib.parse import quote
 
-from processes import ROOT, WORK, Server
+from processes import ROOT, WORK, Server, create_ledger
 from wire import send
 
 # What each set-up adds to the flags of `init`. The set-up `direct` has no gateway.
@@ -58,15 +58,23 @@ def gateway(row: str, setup: str, api_ports: list[int], ports: Iterator[int]) ->
         text, before = file.read_text(), "forwarded_headers: keep"
         separator = "\n    " if f"\n    {before}" in text else ", "
         file.write_text(replaced(text, before, f"not_sent_header: X-Not-Sent{separator}{before}"))
+    create_ledger(file)
     server = Server(f"{row}-{port}", port, [binary, "serve", f"--config={file}"], {})
     server.ready_port, server.ready_path, server.ready_status = admin_port, "/readyz", 200
     return server
 
 
-def listed_keys(server: Server, query: str) -> Iterator[dict[str, Any]]:
+def login(row: str) -> dict[str, str]:
+    """Returns an operator's headers. The `init` of an older release makes no token."""
+    file = WORK / row / "private/admin-token"
+    return {"Authorization": f"Bearer {file.read_text().strip()}"} if file.exists() else {}
+
+
+def listed_keys(row: str, server: Server, query: str) -> Iterator[dict[str, Any]]:
     after = ""
     while True:
-        response = send(server.ready_port, "GET", f"/api/v1/keys?limit=1000&{query}{after}")
+        path = f"/api/v1/keys?limit=1000&{query}{after}"
+        response = send(server.ready_port, "GET", path, login(row))
         if response.status != 200:
             raise RuntimeError(f"{server.name} can't list its keys: {response.body!r}")
         page = response.json()
@@ -76,10 +84,11 @@ def listed_keys(server: Server, query: str) -> Iterator[dict[str, Any]]:
         after = f"&after={quote(page['next'])}"
 
 
-def left_to_a_person(server: Server) -> set[str]:
+def left_to_a_person(row: str, server: Server) -> set[str]:
     """Returns the orders with a stored 5xx, and those of the unknown keys that await no retry."""
-    unknown = [it for it in listed_keys(server, "state=unknown") if not it["awaits_retry_until"]]
-    return {it["references"]["order"] for it in [*unknown, *listed_keys(server, "status=5xx")]}
+    unknown, failed = (listed_keys(row, server, query) for query in ["state=unknown", "status=5xx"])
+    undecided = [it for it in unknown if not it["awaits_retry_until"]]
+    return {it["references"]["order"] for it in [*undecided, *failed]}
 
 
 def nginx(row: str, setup: str, api_port: int, port: int) -> Server:

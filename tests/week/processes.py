@@ -37,6 +37,14 @@ def exit_on_sigterm() -> None:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
 
 
+def create_ledger(config: Path) -> None:
+    """Does nothing if the ledger exists."""
+    command = [os.environ["ONCEGATE_BIN"], "ledger", "init", f"--config={config}"]
+    ran = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    if ran.returncode != 0:
+        raise RuntimeError(f"`ledger init` failed for {config}:\n{ran.stderr}")
+
+
 class Server:
     """A program in its own process group. Signals reach its workers too, as under systemd."""
 

@@ -1,6 +1,6 @@
 //! Gateways that would give the same request different keys can't share a ledger.
 
-use oncegate_testing::{Gateway, Home, Upstream, post};
+use oncegate_testing::{Gateway, Home, Upstream, post, with_statements};
 use rustix::process::Signal;
 
 use crate::{
@@ -21,7 +21,7 @@ async fn a_gateway_with_other_keys_does_not_start_until_an_operator_says_so() {
         ("gateway_id: tested", "gateway_id: tested\nkey_secret: correct-horse", "`key_secret`"),
     ];
     for (from, to, conflict) in conflicts {
-        let (code, log) = Home::new().fail_with(&text.replace(from, to)).await;
+        let (code, log) = Home::new().fail_with(&with_statements(&text.replace(from, to))).await;
         assert_eq!(code, 1, "{log}");
         assert!(log.contains(conflict) && log.contains("oncegate keys rebind"), "{log}");
         assert!(log.contains("retries then run again"), "{log}");
@@ -33,7 +33,7 @@ async fn a_gateway_with_other_keys_does_not_start_until_an_operator_says_so() {
     let second = home.start_with(&longer).await;
     assert!(second.ask(&post("k")).await.is_replay());
 
-    let changed = text.replace("scope: [X-Api-Key]", "scope: [Host]");
+    let changed = with_statements(&text.replace("scope: [X-Api-Key]", "scope: [Host]"));
     std::fs::write(home.file(), &changed).unwrap();
     let (code, error) = home.rebind().await;
     assert!(code == 1 && error.contains("is still running; stop all gateways"), "{error}");
@@ -72,6 +72,7 @@ async fn a_refused_gateway_does_not_choose_the_record_store() {
     let _running = deployment.gateway().await;
     let records = "records: { postgres: { hosts: ['127.0.0.1:1'], database: other } }";
     let text = deployment.plan().ledger(records).text().replace("[X-Api-Key]", "[Host]");
+    let text = with_statements(&text);
     let (code, log) = Home::new().fail_with(&text).await;
     assert!(code == 1 && log.contains("route `charges` has another `scope`"), "{log}");
     let chosen =
@@ -97,7 +98,7 @@ async fn gateways_without_an_added_route_refuse_only_its_requests() {
     gateway.signal(Signal::HUP);
     gateway.logged("configuration reloaded").await;
 
-    let changed = new.replacen("scope: [X-Api-Key]", "scope: [Host]", 1);
+    let changed = with_statements(&new.replacen("scope: [X-Api-Key]", "scope: [Host]", 1));
     let (code, log) = Home::new().fail_with(&changed).await;
     assert!(code == 1 && log.contains("route `refunds`"), "{log}");
     examine(&changed).await.says("key rules", "FAIL", &["route `refunds`"]);

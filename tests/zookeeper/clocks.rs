@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate::domain::{Clock, Timestamp};
+use oncegate_core::domain::{Clock, Timestamp};
 use oncegate_testing::{Answer, Gateway, Upstream, answer, ask, eventually, keyless::click, post};
 use rustix::process::Signal;
 use tokio::{sync::Semaphore, task::JoinSet};

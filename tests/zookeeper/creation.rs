@@ -1,7 +1,7 @@
-//! With `create: false`, a wrong place or a wiped ensemble runs no key again.
+//! By default, a wrong place or a wiped ensemble runs no key again.
 
 use oncegate::IdempotencyLayer;
-use oncegate_testing::{Home, Upstream, post, run};
+use oncegate_testing::{Home, Upstream, post};
 use tokio::join;
 
 use crate::{
@@ -10,7 +10,6 @@ use crate::{
     support::{Deployment, Ensemble, KazooClient},
 };
 
-const NEVER: &str = "create: false";
 const INIT: &[&str] = &["ledger", "init"];
 const MISSING: &str = "there is no ledger";
 
@@ -24,7 +23,7 @@ async fn refuses_to_start(text: &str, words: &[&str]) {
 #[tokio::test]
 async fn a_typo_or_a_chroot_runs_no_key_again_and_creates_nothing() {
     let upstream = Upstream::start();
-    let deployment = Deployment::to(upstream.address).await.zookeeper(NEVER);
+    let deployment = Deployment::to(upstream.address).await.needing_init();
     let (right, root) = (deployment.plan().text(), &deployment.root);
     command(&deployment, INIT, 0, "-").await;
     pay(&deployment.gateway().await, "paid").await;
@@ -55,7 +54,7 @@ async fn another_ensemble_or_a_wipe_runs_no_key_again_and_the_runbook_reopens_th
     let upstream = Upstream::start();
     let (own, other) = join!(Ensemble::single(""), Ensemble::shared());
     let deployment =
-        Deployment::on(own, upstream.address).short_session().timeout("3s").zookeeper(NEVER);
+        Deployment::on(own, upstream.address).short_session().timeout("3s").needing_init();
     // A start must have the time to find out that the ledger is missing.
     let patient = || deployment.plan().timeout("20s");
     let home = Home::new();
@@ -93,28 +92,17 @@ async fn another_ensemble_or_a_wipe_runs_no_key_again_and_the_runbook_reopens_th
 #[tokio::test]
 async fn a_file_that_creates_ledgers_gets_advice_and_a_hot_restart_applies_it() {
     let upstream = Upstream::start();
-    let deployment = Deployment::to(upstream.address).await.zookeeper("create: true");
+    let deployment = Deployment::to(upstream.address).await;
     let (home, old) = (Home::new(), deployment.plan().text());
-    let has_note = async || {
-        let output = run(&["check", "--config", home.file().to_str().unwrap()]).await;
-        assert!(output.status.success(), "{output:?}");
-        String::from_utf8([output.stdout, output.stderr].concat()).unwrap().contains(NEVER)
-    };
     let gateway = home.start_with(&old).await;
     pay(&gateway, "paid").await;
-    assert!(has_note().await);
     let report = examine(&old).await;
-    report.says("create", "warn", &[NEVER]);
+    report.says("create", "warn", &["remove `create: true`"]);
     assert_eq!(report.code, Some(0));
 
-    let id = gateway.logged("ledger identified").await["ledger_id"].clone();
-    let pinned = deployment.plan().ledger(format!("id: {id}")).text();
-    std::fs::write(home.file(), pinned).unwrap();
-    assert!(!has_note().await);
-
-    std::fs::write(home.file(), deployment.plan().zookeeper(NEVER).text()).unwrap();
-    assert!(!has_note().await);
-    command(&deployment.zookeeper(NEVER), &["doctor"], 0, "no gateway starts without").await;
+    let deployment = deployment.needing_init();
+    std::fs::write(home.file(), deployment.plan().text()).unwrap();
+    command(&deployment, &["doctor"], 0, "no gateway starts without").await;
     let refusal = gateway.reload().await.to_string();
     assert!(refusal.contains("restart to apply"), "{refusal}");
     let _replacement = gateway.replace().await;
@@ -131,7 +119,6 @@ async fn a_layer_is_built_only_after_its_init() {
         .scope(["x-api-key"])
         .zookeeper(ensemble.servers().iter().map(ToString::to_string), &root)
         .set("ledger.timeout", "1m")
-        .set("ledger.zookeeper.create", false)
         .set("ledger.zookeeper.session_timeout", "30s")
         .set("ledger.zookeeper.tick_time", "500ms");
     let error = builder.clone().build().await.unwrap_err().to_string();

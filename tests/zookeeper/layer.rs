@@ -18,6 +18,7 @@ async fn a_key_runs_once_in_two_services_that_agree_on_their_rules() {
         .set("ledger.timeout", "1m")
         .set("ledger.zookeeper.session_timeout", "30s")
         .set("ledger.zookeeper.tick_time", "500ms");
+    builder.init().await.unwrap();
     let old = builder.clone().build().await.unwrap();
     let builder = builder.ledger_id(&old.ledger_id().unwrap()).methods(["POST", "PATCH", "PUT"]);
     let new = builder.clone().build().await.unwrap();
@@ -26,7 +27,7 @@ async fn a_key_runs_once_in_two_services_that_agree_on_their_rules() {
     let request = post("k");
     let (one, other) = tokio::join!(ask(axum, &request), ask(hyper, &request));
     assert_eq!((one.status, other.status, service.count()), (200, 200, 1));
-    let error = builder.scope(["x-tenant"]).build().await.unwrap_err().to_string();
+    let error = builder.scope(["x-tenant-key"]).build().await.unwrap_err().to_string();
     assert!(error.contains("another `scope`"), "{error}");
 
     soon("the old layer refuses what only the new one protects", async {

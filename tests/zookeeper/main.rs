@@ -53,6 +53,7 @@ mod strays;
 mod switch;
 mod tls;
 mod tooling;
+mod versions;
 mod watch;
 mod windows;
 mod words;

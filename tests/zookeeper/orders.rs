@@ -7,7 +7,7 @@ use std::{
 
 use oncegate_testing::{
     Gateway, Home, NodeScript, Received, Script, Step, Upstream, answer, eventually, post,
-    recipe_file,
+    recipe_file, with_statements,
 };
 use serde_json::json;
 
@@ -50,6 +50,7 @@ async fn a_billing_job_with_the_sdk_of_stripe_runs_twice_and_charges_each_invoic
     let deployment = Deployment::to(upstream.address).await;
     let text = deployment.plan().text().split_once("upstreams:").unwrap().0.to_owned()
         + &recipe_file("stripe-order", &upstream);
+    let text = with_statements(&text);
     let homes = [Home::new(), Home::new()];
     let gateways = [homes[0].start_with(&text).await, homes[1].start_with(&text).await];
     let mut job = NodeScript::start("billing.mjs");

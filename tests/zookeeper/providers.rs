@@ -64,7 +64,7 @@ async fn serve(plan: &Value) {
         || IdempotencyLayer::builder("payments").scope(["x-api-key"]).set("ledger.timeout", "1m");
     let zookeeper = |server: &str| {
         let builder = layer().zookeeper([text(server)], &format!("/{server}"));
-        builder.set("ledger.zookeeper.tick_time", "500ms")
+        builder.set("ledger.zookeeper.tick_time", "500ms").set("ledger.zookeeper.create", true)
     };
 
     pays_once(zookeeper("plain").build().await.unwrap()).await;

@@ -2,11 +2,14 @@
 
 use std::cell::Cell;
 
-use oncegate_testing::{Gateway, Home, Request, Upstream, eventually, poll_interval, post, run};
+use oncegate_testing::{
+    Config, Gateway, Home, Request, Upstream, eventually, poll_interval, post, run, run_with,
+    with_statements,
+};
 use rustix::process::Signal;
 use tokio::join;
 
-use crate::support::{Database, Deployment, KazooClient};
+use crate::support::{Database, Deployment, KazooClient, WallClock};
 
 const RELOADED: &str = "configuration reloaded";
 const SWITCHED: &str = "key ids switched";
@@ -22,8 +25,9 @@ fn payment(number: usize) -> Request {
 }
 
 fn changed(old: &str) -> String {
-    old.replace("scope: [X-Api-Key]", "scope: [X-Account], previous_scope: [X-Api-Key]")
-        + "key_secret: correct-horse-battery-staple-1234\nprevious_key_secret: none\n"
+    with_statements(
+        &old.replace("scope: [X-Api-Key]", "scope: [X-Account], previous_scope: [X-Api-Key]"),
+    ) + "key_secret: correct-horse-battery-staple-1234\nprevious_key_secret: none\n"
 }
 
 async fn reload(home: &Home, gateway: &Gateway, text: &str) {
@@ -156,7 +160,8 @@ async fn an_operator_ends_the_wait_while_gateways_run() {
     assert!(code == 1 && log.contains("needs both values"), "{log}");
 
     let file = homes[0].file().display().to_string();
-    let ended = run(&["keys", "rebind", "--forget-previous", "--yes", "--config", &file]).await;
+    let ended =
+        run(&["keys", "rebind", "--forget-previous", "--yes", "--force", "--config", &file]).await;
     assert!(ended.status.success(), "{ended:?}");
 
     let with_new = homes[1].start_with(&new).await;
@@ -167,6 +172,39 @@ async fn an_operator_ends_the_wait_while_gateways_run() {
     assert_eq!(upstream.count(), 3);
     let (code, log) = Home::new().fail_with(&old).await;
     assert!(code == 1 && log.contains("`key_secret`"), "{log}");
+}
+
+/// No gateway has moved the date, or has noticed the crash.
+#[tokio::test]
+async fn the_previous_values_outlive_their_date_while_the_key_of_a_crashed_gateway_is_unknown() {
+    for (is_embedded, is_open) in [(false, true), (false, false), (true, true), (true, false)] {
+        let (upstream, home) = (Upstream::holding(), Home::new());
+        let deployment = Deployment::to(upstream.address).await.short_session();
+        let embedded = Config::to(upstream.address).durable().text(home.ledger().to_str().unwrap());
+        let old = if is_embedded { embedded } else { deployment.plan().text() };
+        let gateway = home.start_with(&old).await;
+        let mut client = gateway.send(&payment(0)).await;
+        upstream.received(1).await;
+        if !is_open {
+            upstream.go();
+            client.answer().await;
+        }
+        reload(&home, &gateway, &changed(&old)).await;
+        if !is_embedded {
+            gateway.logged(SWITCHED).await;
+        }
+        gateway.kill();
+
+        let (file, later) = (home.file().display().to_string(), WallClock::off_by("+30d"));
+        let environment = later.environment();
+        let environment: Vec<_> = environment.iter().map(|(name, it)| (*name, &**it)).collect();
+        let forget = ["keys", "rebind", "--forget-previous", "--yes", "--config", &file];
+        let ended = run_with(&forget, &environment, "").await;
+
+        let said = String::from_utf8_lossy(&ended.stderr);
+        assert_eq!(said.contains("has an unknown key"), is_open, "{ended:?}");
+        assert_eq!(ended.status.success(), !is_open, "{ended:?}");
+    }
 }
 
 async fn announcements(deployment: &Deployment, peer: &mut KazooClient) -> usize {

@@ -12,14 +12,14 @@ use std::{
 use oncegate_core::{BoxError, telemetry::Stored};
 use oncegate_ledger::{
     BoxFuture, CurrentRules, Finding, Inventory, KeyRules, Ledger,
-    backend::{Backend, IfInUse, Local, Mismatch, OpenError, Opened, RebindError},
+    backend::{Backend, IfInUse, Local, Mismatch, OpenError, OpenKey, Opened, RebindError},
     stored_rules::Amendment,
 };
 use tokio::{runtime::Handle, sync::oneshot, task::spawn_blocking};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-use crate::{self as embedded, Awaited, Durability, forecast, secrets};
+use crate::{self as embedded, Awaited, Durability, forecast, secrets, store::file::is_missing};
 
 impl Backend for embedded::Settings {
     fn init(&self, importing: bool) -> BoxFuture<'_, Result<Uuid, BoxError>> {
@@ -81,6 +81,10 @@ impl Backend for embedded::Settings {
         Box::pin(async { Ok(embedded::inventory(self)?) })
     }
 
+    fn open_keys(&self) -> BoxFuture<'_, Result<Vec<OpenKey>, BoxError>> {
+        Box::pin(async { embedded::open_keys::list(self) })
+    }
+
     fn rebind<'a>(&'a self, rules: &'a dyn KeyRules) -> BoxFuture<'a, Result<(), RebindError>> {
         Box::pin(async { Ok(embedded::rebind(self, rules)?) })
     }
@@ -91,6 +95,10 @@ impl Backend for embedded::Settings {
 
     fn is_durable(&self) -> bool {
         matches!(self.durability, Durability::Fsync { .. })
+    }
+
+    fn lacks_file(&self) -> bool {
+        matches!(&self.durability, Durability::Fsync { path } if is_missing(path))
     }
 
     fn has_record_store(&self) -> bool {

@@ -3,7 +3,7 @@
 use oncegate_ledger::{Finding, transfer::marked, unseen::SO_NOT_OPENED};
 
 use super::{
-    Durability, Settings,
+    Durability, OpenError, Settings,
     agreement::judge,
     store::file::{Check, check, id, rules_of_keys},
 };
@@ -25,13 +25,10 @@ pub fn examine(settings: &Settings) -> Vec<Finding> {
         Ok(Check::InUse) => {
             Finding::ok(subject, format!("{file}: in use by a running process, {SO_NOT_OPENED}"))
         }
-        Ok(Check::Missing) => Finding::warn(
-            subject,
-            format!(
-                "{file}: does not exist yet or is empty, so a start creates a new ledger; if a \
-                 gateway has run before, correct the path, or its retries run again"
-            ),
-        ),
+        Ok(Check::Missing) => {
+            let path = std::path::absolute(path).unwrap_or_else(|_| path.clone());
+            Finding::fail(subject, OpenError::Missing { path }.to_string())
+        }
         Ok(Check::Killed { bytes }) => Finding::warn(
             subject,
             format!(
@@ -63,6 +60,7 @@ pub(crate) fn examine_id(settings: &Settings) -> Option<Finding> {
     let Durability::Fsync { path } = &settings.durability else { return None };
     let guard = &settings.key_rules.id;
     Some(match (check(path).ok()?, id::of_used(path)) {
+        (Check::Missing, _) if guard.required.is_none() => return None,
         (Check::Missing | Check::Closed { .. }, _) => guard.finding(id::of_closed(path)),
         (Check::InUse, Some(id)) => guard.finding(Some(id)),
         (Check::InUse | Check::Killed { .. }, _) => guard.unreadable(),

@@ -49,10 +49,25 @@ pub fn read(ledger: &Value<'_>) -> Option<Durability> {
     }
 }
 
+impl Durability {
+    /// Adds the warnings that only apply if each start creates a missing file.
+    pub fn warn_about_creation(&self, warnings: &mut Warnings<'_>) {
+        if matches!(self, Self::Fsync { path } if path.is_relative()) {
+            warnings.warn(
+                Name::LedgerRelative,
+                &["ledger", "embedded", "path"],
+                "a start from another folder creates an empty ledger, and retries run again; write \
+                 the absolute path of the file",
+            );
+        }
+    }
+}
+
 impl Section for Durability {
-    fn backend(&self, Common { timeout, clock, key_rules, .. }: Common) -> Box<dyn Backend> {
+    fn backend(&self, common: Common) -> Box<dyn Backend> {
+        let Common { timeout, clock, key_rules, creates_file, .. } = common;
         let (durability, sweep) = (self.clone(), Sweep::default());
-        Box::new(Settings { durability, timeout, clock, sweep, key_rules })
+        Box::new(Settings { durability, timeout, clock, sweep, key_rules, creates_file })
     }
 
     fn session_timeout(&self) -> Option<Duration> {
@@ -73,14 +88,6 @@ impl Section for Durability {
             &["ledger", "kind"],
             "an embedded ledger serves one gateway process; a second one would not know its keys",
         );
-        if matches!(self, Self::Fsync { path } if path.is_relative()) {
-            warnings.warn(
-                Name::LedgerRelative,
-                &["ledger", "embedded", "path"],
-                "a start from another folder creates an empty ledger, and retries run again; write \
-                 the absolute path of the file",
-            );
-        }
         if matches!(self, Self::Fsync { path } if is_temporary(path)) {
             warnings.warn(
                 Name::LedgerTemporary,

@@ -13,6 +13,8 @@ pub struct Settings {
     pub clock: Clock,
     pub sweep: Sweep,
     pub key_rules: CurrentRules,
+    /// Whether a missing or empty file becomes a new ledger. Otherwise it is an error.
+    pub creates_file: bool,
 }
 
 /// What survives the end of the process.
@@ -36,7 +38,7 @@ pub struct Sweep {
 // === impl Settings ===
 
 impl Settings {
-    /// Stores everything in the file at `path`, with the defaults of the configuration file.
+    /// Stores everything in the file at `path`, and creates it if it is missing.
     pub fn file(path: impl Into<PathBuf>) -> Self {
         Self::new(Durability::Fsync { path: path.into() })
     }
@@ -53,6 +55,7 @@ impl Settings {
             clock: Clock::system(),
             sweep: Sweep::default(),
             key_rules: CurrentRules::default(),
+            creates_file: true,
         }
     }
 }

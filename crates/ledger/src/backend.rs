@@ -2,12 +2,16 @@
 
 use std::{any::Any, future::ready, path::PathBuf, sync::Arc, time::Duration};
 
-use oncegate_core::{BoxError, domain::KeyId, telemetry::Stored};
+use oncegate_core::{
+    BoxError,
+    domain::{KeyId, Timestamp},
+    telemetry::Stored,
+};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use super::{
-    BoxFuture, CurrentRules, Finding, Inventory, KeyRules, Ledger, Operator, Watch,
+    BoxFuture, CurrentRules, Finding, Inventory, KeyRules, Ledger, Operator, Watch, codec,
     stored_rules::Amendment, transfer::Transfer,
 };
 
@@ -48,6 +52,10 @@ pub trait Backend: Any + Transfer {
     /// Counts the keys that a [`rebind`](Self::rebind) is about. No gateway may be running.
     fn inventory(&self) -> BoxFuture<'_, Result<Inventory, RebindError>>;
 
+    /// Lists all keys that have no response, also running and expired ones. Fails if a key is unreadable.
+    /// Decides and deletes nothing. Gateways of a shared ledger may be running.
+    fn open_keys(&self) -> BoxFuture<'_, Result<Vec<OpenKey>, BoxError>>;
+
     /// Replaces the stored key rules, whatever they are. No gateway may be running.
     fn rebind<'a>(&'a self, rules: &'a dyn KeyRules) -> BoxFuture<'a, Result<(), RebindError>>;
 
@@ -62,6 +70,11 @@ pub trait Backend: Any + Transfer {
     /// be running.
     fn is_known_empty(&self) -> BoxFuture<'_, bool> {
         Box::pin(ready(false))
+    }
+
+    /// Whether it is in a file that is missing or empty.
+    fn lacks_file(&self) -> bool {
+        false
     }
 
     /// Whether other gateways use the ledger at the same time.
@@ -89,6 +102,13 @@ pub trait Backend: Any + Transfer {
         let reason = "only a shared ledger waits for this command; ledger.kind is `embedded`";
         Box::pin(ready(Err(reason.into())))
     }
+}
+
+/// A key that has an intent, but no response.
+#[derive(Debug, PartialEq, Eq)]
+pub struct OpenKey {
+    pub route: Arc<str>,
+    pub begun_at: Timestamp,
 }
 
 /// Why a ledger can't take the place of a running one.
@@ -149,6 +169,20 @@ pub struct Handover {
     pub format: u32,
     /// How long the gateway may take.
     pub timeout: Duration,
+}
+
+// === impl OpenKey ===
+
+impl OpenKey {
+    /// `None` for a response.
+    pub fn of(stored: codec::Stored) -> Option<Self> {
+        match stored {
+            codec::Stored::Intent { intent, .. } => {
+                Some(Self { route: intent.origin.route, begun_at: intent.begun_at })
+            }
+            codec::Stored::Completed(_) => None,
+        }
+    }
 }
 
 // === impl Opened ===

@@ -51,7 +51,7 @@ pub enum Permit {
 /// Returns the text that replaces the stored rules, or `None` to leave them.
 pub type Amendment<'a> = &'a (dyn Fn(&[u8]) -> Option<Vec<u8>> + Sync);
 
-/// One step shuts out older builds, and one changes the active ids.
+/// One step marks the stored rules, and one changes the active ids. A ledger can be stored between the two.
 pub const SWITCH_STEPS: usize = 2;
 
 /// Makes all steps of a switch, for a ledger that no other gateway uses.

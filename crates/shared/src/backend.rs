@@ -5,7 +5,7 @@ use std::sync::Arc;
 use oncegate_core::BoxError;
 use oncegate_ledger::{
     BoxFuture, CurrentRules, Finding, Inventory, KeyRules, Ledger,
-    backend::{Backend, IfInUse, Mismatch, OpenError, Opened, RebindError},
+    backend::{Backend, IfInUse, Mismatch, OpenError, OpenKey, Opened, RebindError},
     stored_rules::Amendment,
 };
 use tokio::time::timeout;
@@ -79,6 +79,10 @@ impl Backend for shared::Settings {
 
     fn inventory(&self) -> BoxFuture<'_, Result<Inventory, RebindError>> {
         Box::pin(async { Ok(shared::inventory(self).await.map_err(BoxError::from)?) })
+    }
+
+    fn open_keys(&self) -> BoxFuture<'_, Result<Vec<OpenKey>, BoxError>> {
+        Box::pin(crate::operator::admin::open_keys(self))
     }
 
     fn rebind<'a>(&'a self, rules: &'a dyn KeyRules) -> BoxFuture<'a, Result<(), RebindError>> {

@@ -141,7 +141,7 @@ impl Section for Configured {
         }
         if is_remote && store.is_anonymous() && store.tls().is_none_or(|tls| tls.identity.is_none())
         {
-            warnings.warn(
+            warnings.refuse(
                 Name::LedgerAuth,
                 &["ledger", kind],
                 "anyone who reaches the servers can read and change stored responses; write \

@@ -92,7 +92,7 @@ pub(crate) const MAX_STORED_BODY: usize = 512 * 1024;
 
 impl Settings {
     pub(crate) fn new(driver: Arc<dyn Driver>, options: Options, common: Common) -> Self {
-        let Common { timeout, gateway, clock, key_rules, has_receipts } = common;
+        let Common { timeout, gateway, clock, key_rules, has_receipts, .. } = common;
         let roll_call = ROLL_CALL;
         Self { driver, options, timeout, gateway, clock, key_rules, has_receipts, roll_call }
     }

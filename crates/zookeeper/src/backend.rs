@@ -5,7 +5,7 @@ use std::{any::Any, sync::Arc};
 use oncegate_core::{BoxError, domain::KeyId, telemetry::Chain};
 use oncegate_ledger::{
     BoxFuture, CurrentRules, Finding, Inventory, KeyRules, Ledger,
-    backend::{Backend, IfInUse, Mismatch, OpenError, Opened, RebindError},
+    backend::{Backend, IfInUse, Mismatch, OpenError, OpenKey, Opened, RebindError},
     stored_rules::Amendment,
 };
 use tokio::time::timeout;
@@ -83,6 +83,10 @@ impl Backend for zookeeper::Settings {
 
     fn inventory(&self) -> BoxFuture<'_, Result<Inventory, RebindError>> {
         Box::pin(async { Ok(zookeeper::inventory(self).await?) })
+    }
+
+    fn open_keys(&self) -> BoxFuture<'_, Result<Vec<OpenKey>, BoxError>> {
+        Box::pin(zookeeper::open_keys::list(self))
     }
 
     fn rebind<'a>(&'a self, rules: &'a dyn KeyRules) -> BoxFuture<'a, Result<(), RebindError>> {

@@ -39,7 +39,7 @@ pub(super) async fn show(State(api): State<Api>, RawQuery(query): RawQuery) -> A
     }
     let observed = Observed::OF_ROUTES.map(|observed| (observed, observed.take(&mut sum)));
     for (kind, counts) in &observed {
-        // Protected routes count this, too, and scripts expect only watched ones in `routes`.
+        // Protected routes count this, too, and `routes` has only the watched ones.
         if *kind == Observed::EqualWithOtherKey {
             report[kind.member()] = json!(counts);
         } else {

@@ -1,15 +1,10 @@
 //! Divides the requests that did not run by what they got, for the headlines of the report.
-//!
-//! It works on the report's JSON, so that `oncegate report` can do the same for an older gateway.
 
 use oncegate_tower::watch::Row;
 use serde_json::{Map, Value, json};
 
-/// Adds `held_back_sums` and each `own_decline`, unless the report has them.
-pub(crate) fn add_sums(report: &mut Value) {
-    if report.get("held_back_sums").is_some() {
-        return;
-    }
+/// Adds `held_back_sums` and each `own_decline`.
+pub(super) fn add_sums(report: &mut Value) {
     mark_own_declines(report);
     let by_route = ["duplicates_stopped", "held_back"].map(|member| report[member].as_object());
     let routes = by_route.into_iter().flatten().flat_map(Map::keys);
@@ -22,16 +17,21 @@ fn mark_own_declines(report: &mut Value) {
     let routes = report["client_key_routes"].as_array().cloned().unwrap_or_default();
     for route in routes.iter().filter_map(Value::as_str) {
         let rows = report["held_back"].get_mut(route).and_then(Value::as_array_mut);
-        for row in rows.into_iter().flatten().filter(|row| cause(row).starts_with('4')) {
+        for row in rows.into_iter().flatten().filter(|row| is_decline(row)) {
             row["own_decline"] = true.into();
         }
     }
     for key in report["blocked_keys"].as_array_mut().into_iter().flatten() {
         let has_client_key = key["order"] != true && routes.contains(&key["key"]["route"]);
-        if has_client_key && cause(key).starts_with('4') {
+        if has_client_key && is_decline(key) {
             key["own_decline"] = true.into();
         }
     }
+}
+
+/// The client of a 403 often retries with the same key once it has cured the cause.
+fn is_decline(row: &Value) -> bool {
+    cause(row).starts_with('4') && cause(row) != "403"
 }
 
 fn sums_of(report: &Value, route: &str) -> Value {

@@ -24,8 +24,8 @@ pub(super) struct Visitor {
     pub(super) operator: Option<Arc<str>>,
     pub(super) role: Role,
     pub(super) peer: Option<SocketAddr>,
-    /// Whether a response of this operator is stored with the name. Files of earlier releases can
-    /// share a ledger with those releases, which would replay the name.
+    /// Whether a response of this operator is stored with the name. It is if the file has
+    /// `admin.operators`.
     pub(super) signs: bool,
 }
 

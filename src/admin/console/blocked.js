@@ -20,10 +20,10 @@ import { nameOf, requestOf, retriesGet, several } from "./words.js";
  *
  * @typedef {object} Report
  * @property {number} days
- * @property {boolean} [blocked_keys_complete]
- * @property {string | null} [last_blocked_at]
- * @property {boolean} [orders_were_reused]
- * @property {Record<string, number>} [stored_5xx]
+ * @property {boolean} blocked_keys_complete
+ * @property {string | null} last_blocked_at
+ * @property {boolean} orders_were_reused
+ * @property {Record<string, number>} stored_5xx
  * @property {Blocked[]} blocked_keys
  * @property {Record<string, { stored: number, released: number }>} responses
  * @property {Record<string, Row[]>} held_back
@@ -146,9 +146,20 @@ function ofRoute(route, { responses, held_back: held, would_hold_back: watched }
         "A failure and then a success can be a buyer whom protection would block, or a double charge. " +
           "A 200 or a redirect can be a failure, too. Only the shop’s code can tell.",
       ),
+      watched[route].some(isCured403) &&
+        element(
+          "p.note",
+          {},
+          "A success followed a 403 with the same key. If a wrong or expired credential gets 403, return 401. Or write ",
+          element("code", {}, '"403": release'),
+          " in the route’s responses, but only if no 403 can follow a charge.",
+        ),
     ],
   );
 }
+
+/** @param {Row} row */
+const isCured403 = ({ cause, then }) => ["403", "key-reused after 403"].includes(cause) && /^[23]/.test(then ?? "");
 
 /** @param {Row} row */
 const cells = (row) => [

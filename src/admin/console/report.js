@@ -5,7 +5,7 @@ import { Refused, get } from "./api.js";
 import * as blocked from "./blocked.js";
 import { element, fill, find, withCode, write } from "./dom.js";
 import { reasonOf } from "./gateway.js";
-import { countRefusals, watchedRoutes } from "./shadow.js";
+import { countRefusals } from "./shadow.js";
 import { firstDay } from "./time.js";
 import { setReports } from "./verdict.js";
 import { routesNamed } from "./words.js";
@@ -19,7 +19,7 @@ import { routesNamed } from "./words.js";
  * @property {Record<string, Sums>} held_back_sums
  * @property {ByRoute} equal_with_other_key
  * @property {ByRoute} possible_duplicates
- * @property {string[]} [keyless_routes]
+ * @property {string[]} keyless_routes
  *
  * @typedef {import("./blocked.js").Report & import("./shadow.js").Report & Counts} Report
  */
@@ -40,7 +40,7 @@ export async function refresh() {
     const days = await get("report");
     const today = await get("report?days=1");
     // Yesterday's 5xx count, too, because its last minute can be just over.
-    const recent = sum(days.stored_5xx ?? {}) > 0 ? await get("report?days=2") : today;
+    const recent = sum(days.stored_5xx) > 0 ? await get("report?days=2") : today;
     show(days);
     setReports({ days, today, recent });
     return days;
@@ -67,7 +67,7 @@ function show(report) {
     Object.fromEntries(Object.entries(report.held_back_sums).map(([route, sums]) => [route, sums[member]]));
   const [refused, blockedRequests] = [byRoute("refused"), byRoute("blocked")];
   const held = Object.entries(byRoute("duplicates"));
-  const isKeyless = (/** @type {string} */ route) => report.keyless_routes?.includes(route);
+  const isKeyless = (/** @type {string} */ route) => report.keyless_routes.includes(route);
   const stopped = Object.fromEntries(held.filter(([route]) => !isKeyless(route)));
   const equal = Object.fromEntries(held.filter(([route]) => isKeyless(route)));
   fill(
@@ -119,7 +119,7 @@ function show(report) {
 
 /** @param {Report} report */
 function switchAdvice(report) {
-  const watched = watchedRoutes(report);
+  const watched = report.watched_routes;
   if (!watched.length) return "No route is in shadow mode now.";
   // Nothing is known about a route that has had no request.
   const routes = watched.filter((route) => Object.hasOwn(report.routes, route));

@@ -8,7 +8,7 @@ import { routesNamed, several } from "./words.js";
  * @typedef {object} Report
  * @property {number} days
  * @property {Record<string, Record<string, number>>} routes
- * @property {string[]} [watched_routes]
+ * @property {string[]} watched_routes a report keeps the counts of a route after its switch to protection
  *
  * @typedef {import("./verdict.js").Line} Line
  */
@@ -28,13 +28,6 @@ const ADVICE =
   "Requests of strangers, such as scanners, count too.";
 
 /**
- * A report keeps the counts of a route after its switch to protection. An older gateway doesn't say which
- * routes have switched.
- * @param {Report} report
- */
-export const watchedRoutes = (report) => report.watched_routes ?? Object.keys(report.routes);
-
-/**
  * @param {Report} report
  * @param {string} route
  * @returns {{ count: number, reason: string }[]}
@@ -50,7 +43,7 @@ function refusalsOn({ routes }, route) {
  * @param {Report} report
  */
 export function countRefusals(report) {
-  const refusals = watchedRoutes(report).flatMap((route) => refusalsOn(report, route));
+  const refusals = report.watched_routes.flatMap((route) => refusalsOn(report, route));
   return refusals.reduce((sum, { count }) => sum + count, 0);
 }
 
@@ -59,7 +52,7 @@ export function countRefusals(report) {
  * @param {Report} report
  */
 function mayCountTwice(report) {
-  const reasons = watchedRoutes(report).flatMap((route) => refusalsOn(report, route).map(({ reason }) => reason));
+  const reasons = report.watched_routes.flatMap((route) => refusalsOn(report, route).map(({ reason }) => reason));
   return reasons.includes(REASONS.would_refuse) && reasons.some((reason) => reason !== REASONS.would_refuse);
 }
 
@@ -82,7 +75,7 @@ export function refusals(days, today) {
   const title =
     `Protection would have refused ${upTo(today)}${several(countToday, "request")} today, ` +
     `and ${upTo(longest)}${count.toLocaleString("en")} in ${days.days} days`;
-  const routes = watchedRoutes(longest).flatMap((route) => {
+  const routes = longest.watched_routes.flatMap((route) => {
     const reasons = refusalsOn(longest, route).map((it) => `${it.count.toLocaleString("en")} ${it.reason}`);
     if (!reasons.length) return [];
     return ["On route ", element("b", {}, route), `, ${reasons.join(", ")}.`, element("br")];
@@ -98,7 +91,7 @@ export function refusals(days, today) {
  * @param {Report} today
  */
 export function calmNote(days, today) {
-  const routes = watchedRoutes(days);
+  const routes = days.watched_routes;
   if (!routes.length) return "";
   const unprotected = `Shadow mode doesn’t stop duplicates on ${routesNamed(routes)}.`;
   if (countRefusals(days) || countRefusals(today)) return unprotected;

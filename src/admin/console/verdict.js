@@ -19,7 +19,7 @@ import { several } from "./words.js";
  * @property {number} failed_since_success
  * @property {string} last_cause
  *
- * @typedef {{ attempts?: Record<string, Attempts>, attempts_complete?: boolean }} Tally
+ * @typedef {{ attempts: Record<string, Attempts>, attempts_complete: boolean }} Tally
  * @typedef {import("./blocked.js").Report & shadow.Report & Tally} Report
  * @typedef {{ days?: Report, today?: Report, recent?: Report, trouble?: string }} Reports
  * @typedef {{ count?: number, advice?: unknown[], awaiting?: number, trouble?: string }} Unknown
@@ -95,7 +95,7 @@ function create({ id }) {
 }
 
 /** @param {Report} report */
-const count5xx = ({ stored_5xx: counts = {} }) => Object.values(counts).reduce((sum, it) => sum + it, 0);
+const count5xx = ({ stored_5xx: counts }) => Object.values(counts).reduce((sum, it) => sum + it, 0);
 
 /**
  * @param {number} failures the 5xx that were stored today and yesterday
@@ -150,10 +150,10 @@ function failing({ attempts = {} }) {
  */
 function blockedOrders(report) {
   const { orders } = listed();
-  const isComplete = report.blocked_keys_complete === true && !errors.wereFound();
+  const isComplete = report.blocked_keys_complete && !errors.wereFound();
   // An order can also block by `key-reused`, without a stored error.
   const isCleared = errors.areNone(report) && !report.orders_were_reused;
-  const mayBeMore = report.blocked_keys_complete === false && !isCleared;
+  const mayBeMore = !report.blocked_keys_complete && !isCleared;
   if (!orders && !mayBeMore && !errors.isOpen()) return [];
   const blocked = `${several(orders, "order is", "orders are")} blocked`;
   const exactly = orders === 1 ? "An order is blocked" : blocked;
@@ -203,7 +203,7 @@ function otherwise(hasRefusalsToday) {
     const title = unknown ? "Reading the report…" : "Looking for unknown keys…";
     return { id: "otherwise", mood: "unseen", title, text: "" };
   }
-  const routes = Object.entries(today.attempts ?? {});
+  const routes = Object.entries(today.attempts);
   const succeeded = routes.reduce((sum, [, it]) => sum + it.succeeded, 0);
   const all = routes.reduce((sum, [, it]) => sum + it.failed, succeeded);
   const last = routes.flatMap(([, it]) => it.last_success_at ?? []).sort().at(-1);

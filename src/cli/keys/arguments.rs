@@ -81,8 +81,8 @@ pub(crate) enum Keys {
     ///
     /// Stop all gateways first, and wait until the clients have stopped to repeat older requests. A
     /// retry of a request that ran before the change runs again. Prints how many keys that can affect, and
-    /// asks first at a terminal. Refuses while paid orders could be paid again, and names the date on which they
-    /// expire.
+    /// asks first at a terminal. Refuses while paid orders or keys under previous ids could run again, and
+    /// names the date on which they expire.
     Rebind {
         /// The new configuration file.
         #[arg(long, value_name = "FILE", default_value = crate::config::DEFAULT_FILE)]
@@ -94,7 +94,7 @@ pub(crate) enum Keys {
         /// With a shared ledger, the gateways can keep running.
         #[arg(long)]
         forget_previous: bool,
-        /// Also forget paid orders that have not expired. Each of them can then be paid again.
+        /// Also forget such orders and keys. Each of them can then be paid again.
         #[arg(long)]
         force: bool,
     },

@@ -245,7 +245,7 @@ pub(super) fn release_of(decision: &Decision, token: &Value, force: bool) -> Val
     })
 }
 
-/// What the API needs to release a completed key. Older gateways refuse the member.
+/// What the API needs to release a completed key.
 pub(super) fn completed_of(decision: &Decision, token: &Value) -> Value {
     let mut wanted = release_of(decision, token, false);
     wanted["completed"] = true.into();

@@ -17,6 +17,10 @@ const LOOK_UP: &str = "A blocked buyer may have been charged. Look the payment u
 const ONLY_THE_SHOP: &str = "A failure and then a success can be a buyer whom protection would \
     block, or a double charge. A 200 or a redirect can be a failure, too. Only the shop's code can tell.";
 
+const CURED_403: &str = "a success followed a 403 with the same key. Protection would store the 403, and \
+    block that retry.\nIf a wrong or expired credential gets 403, return 401. Or write `\"403\": release` \
+    in `responses`, but only if no 403 can follow a charge.";
+
 /// A line for the refused retries, and one for the blocked requests, if there are any.
 pub(super) fn headlines(report: &Value, days: &str) -> impl Iterator<Item = String> {
     let total = |member| sum(members(&report["held_back_sums"]).map(|(_, sums)| &sums[member]));
@@ -76,8 +80,19 @@ pub(super) fn tables(report: &Value) -> String {
             ["ROUTE", "REQUESTS", "BLOCKED", "THE API RESPONDED"],
             rows(&report["would_hold_back"]),
         ),
+        cured_403s(&report["would_hold_back"]).collect(),
     ]
     .concat()
+}
+
+/// A paragraph for each route on which shadow mode has seen a 403, and then a success.
+fn cured_403s(routes: &Value) -> impl Iterator<Item = String> {
+    let is_cured = |row: &Value| {
+        matches!(row["cause"].as_str(), Some("403" | "key-reused after 403"))
+            && row["then"].as_str().is_some_and(|then| then.starts_with(['2', '3']))
+    };
+    let routes = members(routes).filter(move |(_, rows)| items(rows).any(is_cured));
+    routes.map(|(route, _)| format!("\nOn `{route}`, {CURED_403}\n"))
 }
 
 /// Empty if each first response is a 201. The headline counts those, and any other response can keep a

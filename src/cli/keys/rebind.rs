@@ -10,7 +10,7 @@ use oncegate_core::{
     telemetry::Chain,
 };
 use oncegate_ledger::{Inventory, KeyRules, backend::Backend, conflict::is_about_issuer};
-use oncegate_tower::agreement::Agreement;
+use oncegate_tower::agreement::{Agreement, census::UnknownKeys};
 use parking_lot::Mutex;
 
 use super::{Confirm, Failed, Output, load};
@@ -28,11 +28,12 @@ pub(super) async fn rebind(
     let (backend, new) = (config.plan().backend(), config.agreement());
     let refused = |error| Failed::Refused(Chain(&error).to_string());
     let inventory = backend.inventory().await.map_err(refused)?;
+    let unknown = awaited_keys(&*backend, &inventory.rules, force).await?;
     let now = Clock::system().wall();
-    let orders = new.orders_lost_by_rebind(&*backend, &inventory, now);
+    let lost = new.keys_lost_by_rebind(&*backend, &inventory, &unknown, now);
     let advice = "Keep the old value in `previous_scope` or `previous_key_secret`, or give the old \
         route `mode: retire` until its keys have expired.";
-    let paid = warn_or_refuse(orders, force, advice)?;
+    let paid = warn_or_refuse(lost, force, advice)?;
     let warning = warning(&*backend, &new, &inventory).map(|warning| warning + &paid);
     let effect = match warning.as_deref() {
         None | Some(ISSUER_MOVED) => "no key loses its protection",
@@ -58,23 +59,25 @@ pub(super) async fn forget_previous(
     force: bool,
     confirm: Confirm<'_>,
 ) -> Result<Output, Failed> {
-    const QUESTION: &str = "warning: keys under the previous ids lose their protection, on all routes. \
-        Settle the unknown ones first, and wait until their clients have the response.\n\
+    const QUESTION: &str = "warning: keys under the previous ids lose their protection, on all routes.\n\
         Forget the previous values?";
-    const ADVICE: &str = "Keep the previous values, and run this command again after that time.";
+    const ADVICE: &str = "Keep the previous values, and let the gateways run. Decide about the keys of \
+        `oncegate keys list --state unknown`. Then run this command again after the date that it names.";
     let config = load(file)?;
     let (backend, own) = (config.plan().backend(), config.agreement());
-    let orders = forget(&*backend, &own, |_| false).await?.orders;
-    let note = warn_or_refuse(orders, force, ADVICE)?;
+    let stored = forget(&*backend, &own, &UnknownKeys::new(), |_| false).await?.stored;
+    let unknown = awaited_keys(&*backend, &stored.unwrap_or_default(), force).await?;
+    let lost = forget(&*backend, &own, &unknown, |_| false).await?.lost;
+    let note = warn_or_refuse(lost, force, ADVICE)?;
     if !yes && confirm(&format!("{note}{QUESTION}")) != Some(true) {
         return Err(Failed::Refused(
             "nothing was changed; confirm at a terminal, or add --yes".to_owned(),
         ));
     }
     // A running gateway can have restarted the wait during the question.
-    let waits = forget(&*backend, &own, |waits| force || waits.orders.is_none()).await?;
-    let note = warn_or_refuse(waits.orders, force, ADVICE)?;
-    let text = if waits.exist {
+    let waits = forget(&*backend, &own, &unknown, |waits| force || waits.lost.is_none()).await?;
+    let note = warn_or_refuse(waits.lost, force, ADVICE)?;
+    let text = if waits.stored.is_some() {
         "you can remove the previous values; retries of requests from before the switch run again\n"
     } else {
         "the ledger waits for no previous value; nothing was changed\n"
@@ -85,23 +88,38 @@ pub(super) async fn forget_previous(
 /// The ledger's waits for previous values.
 #[derive(Default)]
 struct Waits {
-    exist: bool,
-    /// Describes the paid orders that still need them.
-    orders: Option<String>,
+    /// The rules that have them. `None` if there are no waits.
+    stored: Option<Vec<u8>>,
+    /// Describes the keys that still need them.
+    lost: Option<String>,
+}
+
+/// Lists the unknown keys that the `stored` rules wait for. With `force`, the command goes on without them if
+/// that fails.
+async fn awaited_keys(
+    backend: &dyn Backend,
+    stored: &[u8],
+    force: bool,
+) -> Result<UnknownKeys, Failed> {
+    match Agreement::awaited_keys(backend, stored).await {
+        Err(_) if force => Ok(UnknownKeys::new()),
+        listed => listed.map_err(|error| Failed::Refused(error.to_string())),
+    }
 }
 
 /// Returns the waits that the ledger had, and ends them if `may_end` agrees.
 async fn forget(
     backend: &dyn Backend,
     own: &Agreement,
+    unknown: &UnknownKeys,
     may_end: impl Fn(&Waits) -> bool + Sync,
 ) -> Result<Waits, Failed> {
     let found = Mutex::new(Waits::default());
     let amend = |stored: &[u8]| {
         let next = Agreement::without_previous(stored)?;
         let mut waits = found.lock();
-        let orders = own.orders_lost(stored, &next, Clock::system().wall());
-        *waits = Waits { exist: true, orders };
+        let lost = own.keys_lost(stored, &next, unknown, Clock::system().wall());
+        *waits = Waits { stored: Some(stored.to_vec()), lost };
         may_end(&waits).then_some(next)
     };
     let amended = backend.amend_rules(&amend).await;
@@ -109,14 +127,14 @@ async fn forget(
     Ok(found.into_inner())
 }
 
-/// Refuses to forget paid `orders`, or with `force` returns a warning. That is empty if there are none.
-fn warn_or_refuse(orders: Option<String>, force: bool, advice: &str) -> Result<String, Failed> {
-    match orders {
+/// Refuses to forget the `lost` keys, or with `force` returns a warning. That is empty if there are none.
+fn warn_or_refuse(lost: Option<String>, force: bool, advice: &str) -> Result<String, Failed> {
+    match lost {
         None => Ok(String::new()),
-        Some(orders) if force => Ok(format!("warning: {orders}. Each can be paid again.\n")),
-        Some(orders) => Err(Failed::Refused(format!(
-            "nothing was changed, because {orders}. Each could be paid again.\n\
-             {advice} To forget the orders anyway, add --force."
+        Some(lost) if force => Ok(format!("warning: {lost}. Each can be paid again.\n")),
+        Some(lost) => Err(Failed::Refused(format!(
+            "nothing was changed, because {lost}. Each could be paid again.\n\
+             {advice} To forget them anyway, add --force."
         ))),
     }
 }

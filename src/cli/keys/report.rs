@@ -12,7 +12,6 @@ use super::{
     held_back, table, verdict,
     would_refuse::WouldRefuse,
 };
-use crate::admin::add_sums;
 
 #[derive(Args, Debug)]
 pub(crate) struct Report {
@@ -73,19 +72,17 @@ const FINDINGS: [(Observed, &str, &str); 6] = [
 
 pub(in crate::cli) async fn report(Report { api, days }: &Report) -> Result<Output, Failed> {
     let client = client(api)?;
-    let mut report = client.get(&format!("/report?days={days}")).await?;
+    let report = client.get(&format!("/report?days={days}")).await?;
     if api.json {
         return Ok(Output::json(&report));
     }
-    // A gateway up to 0.7.0 doesn't do this itself.
-    add_sums(&mut report);
     // Yesterday counts, too, because its last minute can be just over.
     let recent = client.get("/report?days=2").await?;
     // Without the status, the text says that the unknown keys were not counted.
     let status = client.get("/status").await.unwrap_or_default();
-    let mut refused_today = WouldRefuse::of(&report, &status).total();
+    let mut refused_today = WouldRefuse::of(&report).total();
     if refused_today > 0 && *days > 1 {
-        refused_today = WouldRefuse::of(&client.get("/report?days=1").await?, &status).total();
+        refused_today = WouldRefuse::of(&client.get("/report?days=1").await?).total();
     }
     let days = several(u64::from(*days), "day");
     let summary = summary(&report, &recent, &status, refused_today, &days);
@@ -106,7 +103,7 @@ fn summary(
     lines.extend(verdict::stored_failures(recent, status));
     // A client that was repaired before today doesn't keep the good news away.
     let is_calm = lines.is_empty() && refused_today == 0;
-    let would_refuse = WouldRefuse::of(report, status);
+    let would_refuse = WouldRefuse::of(report);
     lines.extend(would_refuse.warning(refused_today, days));
     let stopped = members(&report["held_back_sums"])
         .map(|(route, sums)| (route, sums["duplicates"].as_u64().unwrap_or_default()))
@@ -222,6 +219,8 @@ mod tests {
     fn text(report: &Value, days: u64) -> String {
         let mut report = report.clone();
         report["attempts_complete"] = true.into();
+        report["blocked_keys_complete"] = true.into();
+        report["watched_routes"] = members(&report["routes"]).map(|it| it.0.clone()).collect();
         summary(&report, &Value::Null, &json!({ "unknown_keys": 0 }), 0, &several(days, "day"))
             + &watched(&report)
     }

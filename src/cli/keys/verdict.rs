@@ -9,6 +9,7 @@ use super::{
 
 const CALM: &str = "No payment with a lost response is waiting for your decision.";
 
+/// The ledger can still have the counts that such a gateway stored.
 const TOO_OLD: &str = "In this period, a gateway was too old to count successes and failures, so its \
     requests are missing here.";
 
@@ -55,12 +56,11 @@ fn blocked_orders(report: &Value, days: &str) -> Option<String> {
     let count = keys.filter(|key| key["order"] == true).count() as u64;
     let orders = format!("{} {}", several(count, "order"), if count == 1 { "is" } else { "are" });
     let covered = format!("This covers the orders that blocked a request in {days}.");
-    // An old gateway doesn't know whether its list is complete.
-    let start = match (count, report["blocked_keys_complete"].as_bool()) {
-        (0, Some(true) | None) => return None,
-        (_, Some(true)) => return Some(format!("{orders} blocked; see below. {covered}")),
-        (0, Some(false)) => "More orders may be blocked.".to_owned(),
-        (_, Some(false) | None) => format!("At least {orders} blocked; see below."),
+    let start = match (count, report["blocked_keys_complete"] == true) {
+        (0, true) => return None,
+        (_, true) => return Some(format!("{orders} blocked; see below. {covered}")),
+        (0, false) => "More orders may be blocked.".to_owned(),
+        (_, false) => format!("At least {orders} blocked; see below."),
     };
     Some(format!(
         "{start} {covered} For all stored errors, run `oncegate keys list --state completed \
@@ -137,10 +137,10 @@ mod tests {
     }
 
     #[test]
-    fn an_old_gateway_is_named_and_proves_nothing() {
+    fn stored_counts_without_results_are_named_and_prove_nothing() {
         let status = json!({ "unknown_keys": 0, "keys_awaiting_retry": 2 });
         assert_eq!(
-            evidence(&json!({}), &status, "1 day", true),
+            evidence(&json!({ "attempts_complete": false }), &status, "1 day", true),
             [CALM, "2 unknown keys await a retry.", TOO_OLD]
         );
     }

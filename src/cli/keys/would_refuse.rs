@@ -30,9 +30,9 @@ pub(super) struct WouldRefuse<'a> {
 
 impl<'a> WouldRefuse<'a> {
     /// A report keeps the counts of a route after its switch to protection, so this leaves those out.
-    pub(super) fn of(report: &'a Value, status: &Value) -> Self {
+    pub(super) fn of(report: &'a Value) -> Self {
         let routes = members(&report["routes"]);
-        Self { routes: routes.filter(|(route, _)| is_watched(route, report, status)).collect() }
+        Self { routes: routes.filter(|(route, _)| is_watched(route, report)).collect() }
     }
 
     pub(super) fn total(&self) -> u64 {
@@ -79,13 +79,8 @@ impl<'a> WouldRefuse<'a> {
     }
 }
 
-fn is_watched(route: &str, report: &Value, status: &Value) -> bool {
-    if let Some(watched) = report["watched_routes"].as_array() {
-        return watched.iter().any(|name| name == route);
-    }
-    // An older gateway only says which routes have keys. Without its status, any route may be watched.
-    let mut routes = status["routes"].as_array().into_iter().flatten();
-    !routes.any(|it| it["name"] == route && (it["protected"] == true || it["mode"].is_string()))
+fn is_watched(route: &str, report: &Value) -> bool {
+    report["watched_routes"].as_array().into_iter().flatten().any(|name| name == route)
 }
 
 fn total_of(counts: &Value) -> u64 {
@@ -109,8 +104,8 @@ mod tests {
     #[test]
     fn the_number_is_exact_unless_a_request_can_have_two_reasons() {
         let warning = |counts: Value| {
-            let report = json!({ "routes": { "pay": counts } });
-            WouldRefuse::of(&report, &Value::Null).warning(0, "7 days").join("\n")
+            let report = json!({ "routes": { "pay": counts }, "watched_routes": ["pay"] });
+            WouldRefuse::of(&report).warning(0, "7 days").join("\n")
         };
         for counts in [json!({ "would_refuse": 2 }), json!({ "without_key": 1, "mismatches": 1 })] {
             let text = warning(counts);
@@ -122,15 +117,9 @@ mod tests {
     }
 
     #[test]
-    fn with_an_older_gateway_only_the_routes_that_have_keys_are_left_out() {
-        let report = json!({ "routes": { "watched": { "without_key": 1 },
-            "protected": { "mismatches": 2 }, "retired": { "would_refuse": 4 } } });
-        let status = json!({ "routes": [
-            { "name": "watched", "protected": false },
-            { "name": "protected", "protected": true },
-            { "name": "retired", "protected": false, "mode": "retire" },
-        ] });
-        assert_eq!(WouldRefuse::of(&report, &status).total(), 1);
-        assert_eq!(WouldRefuse::of(&report, &Value::Null).total(), 7);
+    fn a_route_that_has_left_shadow_mode_is_left_out() {
+        let report = json!({ "watched_routes": ["watched"], "routes": {
+            "watched": { "without_key": 1 }, "protected": { "mismatches": 2 } } });
+        assert_eq!(WouldRefuse::of(&report).total(), 1);
     }
 }

@@ -20,7 +20,7 @@ pub(crate) struct RouteModel {
     pub(crate) idempotency: Option<idempotency::Protection>,
     /// The protection that the route only simulates (`mode: watch`). Then `idempotency` is `None`.
     pub(crate) watched: Option<idempotency::Protection>,
-    /// The operator confirmed that this route may be a [`Bypass`](super::Bypass).
+    /// The operator confirmed that this route may take requests for another host than a protected route has.
     pub(crate) allows_unprotected: bool,
 }
 

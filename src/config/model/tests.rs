@@ -168,16 +168,6 @@ fn an_unprotected_route_takes_the_path_of_a_protected_prefix_only_by_naming_it()
 }
 
 #[test]
-fn the_public_reader_refuses_what_a_config_cannot_hold() {
-    for (matching, fits) in
-        [("path: /a", false), ("path_prefix: [/a, /b]", false), ("path_prefix: [/a]", true)]
-    {
-        let text = file(&[(matching, None)]);
-        assert_eq!(config::parse("x.yaml", text.as_bytes(), &BTreeMap::new()).is_ok(), fits);
-    }
-}
-
-#[test]
 fn a_warning_names_the_path_of_a_list_that_no_request_reaches() {
     let text = file(&[("path: /orders/:id", None), ("path: [/orders/7, /a/<id>, /b/:id]", None)]);
     let setup = Setup::parse("x.yaml", text.as_bytes(), &BTreeMap::new()).unwrap();

@@ -157,13 +157,3 @@ fn a_message_that_quotes_the_file_hides_the_headers() {
     let text = config::render_warnings(&warnings);
     assert!(text.contains("headers: *") && !text.contains("hunter2"), "{text}");
 }
-
-#[test]
-fn a_program_with_a_config_gets_an_error_instead_of_plain_http() {
-    let parse = |tracing| config::parse("x.yaml", file(tracing).as_bytes(), &BTreeMap::new());
-    let public = parse("otlp_endpoint: 'http://c:1'").unwrap().config.tracing.unwrap();
-    assert_eq!(public.otlp_endpoint.to_string(), "c:1");
-    for tracing in ["otlp_endpoint: 'https://c'", "otlp_endpoint: 'http://c/otlp'", ""] {
-        assert!(parse(tracing).is_err(), "{tracing}");
-    }
-}

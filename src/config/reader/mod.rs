@@ -42,7 +42,7 @@ pub(super) fn read(
         one_address_each(&listen, admin, public, private);
     }
     let gateway_id = file.get("gateway_id").and_then(|id| id.name());
-    let ledger = file.get("ledger").and_then(|section| LedgerModel::read(&section));
+    let ledger = LedgerModel::read(&file);
     let ledger_id = file.get("ledger").and_then(|section| LedgerModel::read_id(&section));
     let upstreams = file.get("upstreams").map(|upstreams| upstreams::read(&upstreams));
     let names = file.get("upstreams").map(|upstreams| upstreams.entries());

@@ -5,18 +5,19 @@ use std::{collections::BTreeMap, time::Duration};
 use http::Request;
 use oncegate_core::domain::Timestamp;
 use oncegate_ledger::{KeyRules, Side};
-use oncegate_tower::agreement::{Agreement, shared::SharedRules};
+use oncegate_tower::agreement::{Agreement, census::UnknownKeys, shared::SharedRules};
 
 use crate::config;
 
-const PAY: &str = "name: pay, match: { path_prefix: /pay }, idempotency: { scope: none }";
-const REST: &str = "name: rest, match: { path_prefix: / }";
+const PAY: &str = "name: pay, match: { path_prefix: /pay }, \
+    idempotency: { retention: { unknown: 7d }, scope: none }";
+pub(super) const REST: &str = "name: rest, match: { path_prefix: / }";
 
-fn rules(routes: &[&str]) -> SharedRules {
+pub(super) fn rules(routes: &[&str]) -> SharedRules {
     SharedRules::of(model(routes).agreement())
 }
 
-fn model(routes: &[&str]) -> config::Model {
+pub(super) fn model(routes: &[&str]) -> config::Model {
     let routes: Vec<_> = routes.iter().map(|it| format!("{{ upstream: api, {it} }}")).collect();
     let text = format!(
         "listen: {{ address: '127.0.0.1:0' }}\nadmin: {{ address: '127.0.0.1:0' }}\n\
@@ -29,7 +30,7 @@ fn model(routes: &[&str]) -> config::Model {
 }
 
 /// Does what a new session does, on this day. Returns whether the ledger accepts the rules.
-fn agree(stored: &mut Vec<u8>, rules: &SharedRules, day: u64) -> bool {
+pub(super) fn agree(stored: &mut Vec<u8>, rules: &SharedRules, day: u64) -> bool {
     let now = Timestamp::from_millis(0).after(Duration::from_hours(24 * day));
     let Ok(text) = rules.replace(stored, now, now) else { return false };
     rules.follow(&text, now);
@@ -48,7 +49,7 @@ fn outdated(old: &[&str], new: &[&str]) -> (SharedRules, Vec<u8>) {
 }
 
 /// Whether the first route refuses this request with a key header, and without one.
-fn refuses(rules: &SharedRules, method: &str, path: &str) -> [bool; 2] {
+pub(super) fn refuses(rules: &SharedRules, method: &str, path: &str) -> [bool; 2] {
     ["idempotency-key", "other"].map(|name| {
         let request = Request::builder().method(method).uri(path).header(name, "k");
         rules.disputes().of_route(0).include(&request.body(()).unwrap())
@@ -125,12 +126,18 @@ fn only_a_single_prefix_is_stored_in_the_field_that_older_versions_need() {
 
 const BOTH: &str = "scope: [B], previous_scope: none";
 
+/// The route `pay` with these fields, which can include another `retention`.
+fn pay_with(fields: &str) -> String {
+    let own = "retention: { unknown: 7d }, scope: none";
+    PAY.replace(if fields.contains("retention") { own } else { "scope: none" }, fields)
+}
+
 fn scoped(fields: &str) -> Agreement {
-    model(&[&PAY.replace("scope: none", fields)]).agreement()
+    model(&[&pay_with(fields)]).agreement()
 }
 
 fn accepts(stored: &mut Vec<u8>, fields: &str, day: u64) -> bool {
-    agree(stored, &rules(&[&PAY.replace("scope: none", fields)]), day)
+    agree(stored, &rules(&[&pay_with(fields)]), day)
 }
 
 fn active(stored: &[u8], fields: &str) -> Option<Side> {
@@ -203,7 +210,7 @@ fn the_previous_ids_of_orders_stay_for_a_retention_after_their_last_unknown_key(
     let mut stored = switched(scoped(&format!("scope: none, {ORDERS}")).text(), &both);
     let first_day = |stored: &[u8]| {
         let (rules, next) = (scoped(&both), Agreement::without_previous(stored).unwrap());
-        (0..999).find(|day| rules.orders_lost(stored, &next, on(*day)).is_none())
+        (0..999).find(|day| rules.keys_lost(stored, &next, &UnknownKeys::new(), on(*day)).is_none())
     };
     assert_eq!(first_day(&stored), Some(91));
 
@@ -221,7 +228,12 @@ fn retired(route: &str) -> String {
 }
 
 /// Whether `doctor` allows the removal on this day. Checks that the ledger agrees with it.
-fn may_remove(stored: &[u8], retiring: &SharedRules, without: &[&str], day: u64) -> bool {
+pub(super) fn may_remove(
+    stored: &[u8],
+    retiring: &SharedRules,
+    without: &[&str],
+    day: u64,
+) -> bool {
     let now = Timestamp::from_millis(0).after(Duration::from_hours(24 * day));
     let is_over = format!("{:?}", retiring.switch_findings(stored, now)).contains("can remove");
     let without = rules(without);
@@ -273,7 +285,7 @@ fn a_retired_part_of_a_route_waits_for_the_keys_of_the_whole() {
 #[test]
 fn a_retired_route_waits_for_its_unknown_keys() {
     for (unknown, end) in [("never", 11), ("7d", 10)] {
-        let pay = PAY.replace("scope", &format!("retention: {{ unknown: {unknown} }}, scope"));
+        let pay = PAY.replace("7d", unknown);
         let (retiring, mut stored) = (rules(&[&retired(&pay), REST]), rules(&[&pay, REST]).text());
         for (day, route) in [(0, None), (1, Some("pay")), (8, Some("pay")), (9, None)] {
             retiring.note_unknown(

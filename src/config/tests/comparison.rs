@@ -7,7 +7,7 @@ use crate::config::{Setup, render_errors, render_warnings};
 fn warnings(rules: &str) -> String {
     let text = format!(
         "listen: {{ address: ':8080' }}\n\
-         admin: {{ address: 'localhost:9090' }}\n\
+         admin: {{ address: 'localhost:9090', token: only-for-this-test }}\n\
          ledger: {{ kind: embedded, embedded: {{ durability: memory }} }}\n\
          verifiers:\n  \
            anybody: {{ webhook: {{ sender: unverified }} }}\n  \
@@ -16,7 +16,9 @@ fn warnings(rules: &str) -> String {
          routes: [{{ name: all, match: {{ path_prefix: / }}, upstream: api, idempotency: {{ {rules} }} }}]"
     );
     let setup = Setup::parse("x.yaml", text.as_bytes(), &BTreeMap::new());
-    render_warnings(&setup.map_err(|errors| render_errors(&errors)).unwrap().warnings)
+    let setup = setup.map_err(|errors| render_errors(&errors)).unwrap();
+    let dangers: Vec<_> = setup.dangers.into_iter().map(|danger| danger.error).collect();
+    render_warnings(&setup.warnings) + &render_errors(&dangers)
 }
 
 #[test]

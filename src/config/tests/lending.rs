@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use oncegate_tower::common::Lending;
 
-use crate::config::{self, Model, Setup};
+use crate::config::Setup;
 
 const WRITTEN: &str =
     "max_in_flight_per_scope: 1000, buffered_bodies: 512MiB, buffered_bodies_per_scope: 128MiB";
@@ -25,15 +25,11 @@ fn read(text: &str) -> Setup {
 }
 
 #[test]
-fn written_limits_stay_fixed_in_the_effective_configuration_and_in_a_config() {
+fn written_limits_stay_fixed_in_the_effective_configuration() {
     let written = read(&file(WRITTEN));
     assert_ne!(read(&file("")).lending, Lending::default());
     assert_eq!(written.lending, Lending::default());
     assert_eq!(read(&written.effective().to_string()).config, written.config);
-    for limits in ["", WRITTEN] {
-        let loaded = config::parse("x.yaml", file(limits).as_bytes(), &BTreeMap::new()).unwrap();
-        assert_eq!(Model::from(loaded.config), written.config);
-    }
 }
 
 #[test]

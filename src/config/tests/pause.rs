@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::config::{self, Setup, render_errors};
+use crate::config::{Setup, render_errors};
 
 const ZOOKEEPER: &str = "kind: zookeeper, zookeeper: { servers: zk:2181 }";
 
@@ -55,13 +55,4 @@ fn a_route_that_cannot_pause_aborts_by_default_and_refuses_pause() {
         let errors = effective(ledger, &format!("{rules}, on_session_loss: pause")).unwrap_err();
         assert!(errors.contains(reason), "{errors}");
     }
-}
-
-#[test]
-fn a_public_config_loads_the_default_and_refuses_a_written_pause() {
-    let parse =
-        |rules| config::parse("x.yaml", file(ZOOKEEPER, rules).as_bytes(), &BTreeMap::new());
-    parse("scope: X-Api-Key").unwrap();
-    let errors = render_errors(&parse("scope: X-Api-Key, on_session_loss: pause").unwrap_err());
-    assert!(errors.contains("would be ignored"), "{errors}");
 }

@@ -155,6 +155,8 @@ fn risky_settings_get_their_warnings() {
         let setup = section(kind, fields);
         let warnings = setup.warnings.iter().filter(|it| it.field().starts_with("ledger"));
         let names = warnings.filter_map(|it| it.text().rsplit_once('[')?.1.strip_suffix(']'));
+        let dangers = setup.dangers.iter().filter(|it| it.error.field().starts_with("ledger"));
+        let names = names.chain(dangers.map(|it| &*it.name));
         assert_eq!(names.collect::<Vec<_>>().join(" "), expected, "{kind}: {fields}");
     }
 }
@@ -210,13 +212,6 @@ fn a_reload_refuses_other_changes_and_says_whether_a_restart_keeps_the_keys() {
         assert!(conflict.contains(ending), "{fields}: {conflict}");
         assert_eq!(conflict.contains("run again"), ending != "restart to apply", "{conflict}");
     }
-}
-
-#[test]
-fn a_program_with_a_config_gets_an_error_instead_of_another_ledger() {
-    let text = file("kind: etcd, etcd: { hosts: etcd:2379 }");
-    let errors = config::parse("x.yaml", text.as_bytes(), &environment()).unwrap_err();
-    assert_eq!(errors.iter().map(config::ConfigError::field).collect::<Vec<_>>(), ["ledger.etcd"]);
 }
 
 fn errors(ledger: &str) -> String {

@@ -5,6 +5,12 @@ use oncegate_core::settings::{Name, Warnings};
 use crate::config::model::Model;
 
 pub(super) fn admin(warnings: &mut Warnings<'_>, config: &Model) {
+    if !["token", "operators", "sso"].iter().any(|login| warnings.has(&["admin", login])) {
+        let text = "anyone who reaches this address can release a key, so that it is paid again; \
+                    write `token: \"${file:admin-token}\"` here, and put the output of `openssl rand -hex 32` \
+                    into that file, beside this one";
+        warnings.refuse(Name::AdminWithoutToken, &["admin"], text);
+    }
     warnings.secret(&["admin", "token"], config.admin.token.as_ref());
     for account in &config.operators.accounts {
         warnings.secret(&["admin", "operators", &account.name, "token"], Some(&account.token));

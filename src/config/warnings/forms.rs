@@ -4,7 +4,7 @@ use oncegate_core::settings::{Warnings, visible};
 
 use crate::config::model::Model;
 
-/// They are no warnings, because the recipe `form` of 0.5.0 had none.
+/// These are only suggestions, because the file doesn't show whether a script sends the form.
 pub(super) fn suggestions(config: &Model, file: &Warnings<'_>) -> Vec<String> {
     let lacking = config.routes.iter().enumerate().filter(|(index, route)| {
         let rules = route.idempotency.as_ref().or(route.watched.as_ref());

@@ -9,7 +9,7 @@ pub(super) fn methods(warnings: &mut Warnings<'_>, route: &str, methods: &[Metho
     for (index, method) in methods.iter().map(Method::as_str).enumerate() {
         let is_odd = |c: char| c.is_ascii_lowercase() || matches!(c, '*' | '|');
         if method.contains(is_odd) || matches!(method, "ALL" | "ANY") {
-            warnings.warn(
+            warnings.refuse(
                 Name::MethodLiteral,
                 &["routes", route, "match", "methods", &index.to_string()],
                 "this only matches a method of exactly this spelling; write each method as \
@@ -24,7 +24,7 @@ pub(super) fn form_without_post(warnings: &mut Warnings<'_>, index: &str, route:
     let overrides = [Method::PUT, Method::PATCH, Method::DELETE];
     let is_overridden = overrides.iter().any(|method| route.is_keyed(method));
     if route.has_error_pages && is_overridden && !route.is_keyed(&Method::POST) {
-        warnings.warn(
+        warnings.refuse(
             Name::FormMethod,
             &["routes", index, "match", "methods"],
             "a browser sends such a form as a POST with the field `_method`, which this route \

@@ -13,9 +13,8 @@ mod verifiers;
 use std::{collections::HashSet, time::Duration};
 
 use oncegate_core::settings::{
-    Invisible, Name, Shape, Warning, Warnings, is_local, source::Source, tree::Node,
+    Danger, Invisible, Name, Shape, Warning, Warnings, is_local, source::Source, tree::Node,
 };
-use oncegate_ledger::Creation;
 use oncegate_tower::{common::LedgerKindModel, message::headers::TrustedProxies};
 
 use super::{fields, model::Model, otel::GRPC_PORT};
@@ -30,19 +29,16 @@ const LONG_IDLE: Duration = Duration::from_secs(4);
 const NO_HEAP: &str = "the keys can fill ZooKeeper's heap, which also stops its other users; write \
     the smallest server's heap, less what they need, into `ledger.zookeeper.heap` (docs/guide/set-up-zookeeper.md)";
 
-const CREATES_LEDGER: &str = "a gateway creates a missing ledger, so retries run again after a typo \
-    in `root` or a wipe; in production, write `create: false` into `ledger.zookeeper` \
-    (docs/stores/zookeeper-reference.md#a-missing-ledger)";
-
-/// The warnings about `config`, in the order of the file. `ssl_mode` is the variable `PGSSLMODE`.
+/// The warnings and dangers of `config`, in the order of the file. `ssl_mode` is the variable `PGSSLMODE`.
 pub(super) fn of(
     config: &Model,
     tree: &Node,
     source: &Source,
     ssl_mode: Option<&str>,
-) -> (Vec<Warning>, Vec<Invisible>) {
+) -> (Vec<Warning>, Vec<Danger>, Vec<Invisible>) {
     let mut warnings = Warnings::new(tree, source);
     let invisible = warnings.invisible(&Shape::Section(fields::FILE));
+    warnings.bare_references(&Shape::Section(fields::FILE));
     admin::admin(&mut warnings, config);
     config.plan().warn(&mut warnings, ssl_mode.unwrap_or_default());
     proxies(&mut warnings, &config.listen.trusted_proxies);
@@ -52,7 +48,8 @@ pub(super) fn of(
     routes::routes(&mut warnings, config);
     providers::providers(&mut warnings, config);
     verifiers::verifiers(&mut warnings, config);
-    (warnings.finish(), invisible)
+    let (warnings, dangers) = warnings.finish();
+    (warnings, dangers, invisible)
 }
 
 /// What `check` prints as notes.
@@ -64,12 +61,6 @@ pub(super) fn suggestions(config: &Model, tree: &Node, source: &Source) -> Vec<S
     all.extend(keep::suggestion(config, tree, source));
     if matches!(&config.ledger.kind, LedgerKindModel::ZooKeeper(it) if it.heap.is_none()) {
         all.push(NO_HEAP.to_owned());
-    }
-    if let LedgerKindModel::ZooKeeper(zookeeper) = &config.ledger.kind
-        && zookeeper.creation == Creation::Always
-        && config.ledger_id.is_none()
-    {
-        all.push(CREATES_LEDGER.to_owned());
     }
     all
 }

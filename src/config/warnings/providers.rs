@@ -79,14 +79,17 @@ pub(super) fn providers(warnings: &mut Warnings<'_>, config: &Model) {
             ),
         ];
         for (mistake, _) in found.into_iter().filter(|it| it.1 && named.insert(it.0)) {
-            let text =
-                format!("{} (docs/operations/older-releases.md has the steps)", mistake.text());
+            let text = format!(
+                "{} (docs/operations/rollout-and-upgrades.md has the steps)",
+                mistake.text()
+            );
             warnings.warn(Name::RecipeOutdated, &["routes", index, "idempotency"], &text);
         }
     }
 }
 
-/// Names the mistakes of the recipes of 0.5.0. They are no warnings, because those files had none.
+/// Names where a route lacks a setting of its provider's recipe. These are only suggestions, so `allow`
+/// needs no entry for them.
 pub(super) fn suggestions(config: &Model, file: &Warnings<'_>) -> Vec<String> {
     const REUSED: &[u8] = br#"{"error":{"type":"idempotency_error"}}"#;
     const REDIRECT: &[u8] = br#"{"details":[{"issue":"REDIRECT_PAYER_FOR_ALTERNATE_FUNDING"}]}"#;
@@ -112,7 +115,7 @@ pub(super) fn suggestions(config: &Model, file: &Warnings<'_>) -> Vec<String> {
                  timeout"
             ));
         }
-        let head = |status| rules.response_head(status, &headers, 1);
+        let head = |status| rules.response_head(status, &headers, 1, true);
         if provider == Provider::Stripe
             && !rules.has_order_keys()
             && head(StatusCode::BAD_REQUEST).meaning(Ok(REUSED))

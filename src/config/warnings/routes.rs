@@ -126,7 +126,7 @@ fn unreachable(warnings: &mut Warnings<'_>, matches: &MatchIndex, number: usize)
     }
 }
 
-/// Warns about a route's only path, or about an item of its list.
+/// Warns about a route's only path, or about an item of its list. Refuses it for a dangerous `name`.
 fn about_path(
     warnings: &mut Warnings<'_>,
     name: Name,
@@ -135,7 +135,11 @@ fn about_path(
 ) {
     let item = ["routes", index, "match", field, &at.to_string()];
     let path = if warnings.has(&item) { &item[..] } else { &item[..4] };
-    warnings.warn(name, path, text);
+    if name.statement().is_some() {
+        warnings.refuse(name, path, text);
+    } else {
+        warnings.warn(name, path, text);
+    }
 }
 
 fn namespace<'a>(

@@ -99,9 +99,10 @@ mod tests {
         time::Instant,
     };
 
+    use oncegate_tower::call::UpstreamError;
+
     use super::*;
     use crate::gateway::proxy::{
-        UpstreamError,
         framing::Heads,
         link::{Failure, Link},
         rest,

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use http::HeaderName;
-use oncegate_core::domain::ScopeRule;
+use oncegate_core::domain::CallerRule;
 use oncegate_embedded::{self as embedded, Embedded};
 use oncegate_tower::{
     idempotency::{Protection, Shared},
@@ -24,7 +24,7 @@ fn routes() -> Routes {
 fn routes_with(keyed: &str) -> Routes {
     let second = Duration::from_secs(1);
     let upstream = Arc::new(
-        Upstream::new(proxy::Settings {
+        Upstream::for_tests(proxy::Settings {
             name: "payments".into(),
             endpoints: Vec::new(),
             balance: Balance::RoundRobin,
@@ -47,11 +47,13 @@ fn routes_with(keyed: &str) -> Routes {
         methods: None,
     };
     let ledger = Embedded::open(&embedded::Settings::memory()).unwrap();
-    let settings =
-        Protection::new("charges", ScopeRule::headers([HeaderName::from_static("x-api-key")]));
+    let settings = Protection::for_tests(
+        "charges",
+        CallerRule::of_headers([HeaderName::from_static("x-api-key")]),
+    );
     Routes::new(vec![
         Route::forwarding("bulk", below("/v1/charges.bulk"), &upstream, ErrorFormat::default()),
-        Route::protecting(below(keyed), &upstream, Shared::new(Arc::new(ledger)), settings),
+        Route::protecting(below(keyed), &upstream, Shared::for_tests(Arc::new(ledger)), settings),
         Route::forwarding("rest", below("/"), &upstream, ErrorFormat::default()),
     ])
 }

@@ -65,7 +65,7 @@ impl Comparison {
             Ok(answer) => {
                 let Watched { settings, shared, .. } = &*run.watched;
                 let (status, headers) = (answer.status(), answer.headers().clone());
-                let max = settings.response_head(status, &headers, 1).bytes_to_read();
+                let max = settings.response_head(status, &headers, 1, true).bytes_to_read();
                 let body = BodyCopy::empty(answer.body(), max, &shared.buffered);
                 return Some(Box::new(PendingResponse { comparison: self, status, headers, body }));
             }
@@ -99,15 +99,18 @@ impl Drop for PendingResponse {
     fn drop(&mut self) {
         let Some(run) = &mut self.comparison.0 else { return };
         let (settings, body) = (&run.watched.settings, &self.body);
-        let head = settings.response_head(self.status, &self.headers, 1);
-        let max = settings.max_stored_body;
-        run.ending = match head.meaning(body.take().as_deref().ok_or(Overflow::TooLarge)) {
+        let head = |has_key| settings.response_head(self.status, &self.headers, 1, has_key);
+        let (max, bytes) = (settings.max_stored_body, body.take());
+        let meaning = |has_key| head(has_key).meaning(bytes.as_deref().ok_or(Overflow::TooLarge));
+        run.ending = match meaning(true) {
             _ if run.is_late(body.read_at()) => WatchedResult::Unknown,
-            _ if body.broke_within(max.max(head.bytes_to_read())) => WatchedResult::Unknown,
+            _ if body.broke_within(max.max(head(true).bytes_to_read())) => WatchedResult::Unknown,
             Meaning::InUse | Meaning::Answered(Disposition::Unknown) => WatchedResult::Unknown,
             Meaning::Answered(Disposition::Release) => WatchedResult::Released,
             Meaning::Answered(Disposition::Store) => {
                 run.stored_status = Some(self.status);
+                run.is_released_without_key = self.status == StatusCode::FORBIDDEN
+                    && meaning(false) == Meaning::Answered(Disposition::Release);
                 if body.length() > max { WatchedResult::TooLarge } else { WatchedResult::Stored }
             }
         };

@@ -42,9 +42,8 @@ pub(super) fn write(
 ) -> Result<Printout, InitError> {
     let file = files.configuration();
     let host = Host::of(file)?;
-    let has_secrets = files.secrets().next().is_some();
     // The container would see, and could own, files that are not ours.
-    if has_secrets && !files.created().contains(&files.private()) {
+    if !files.created().contains(&files.private()) && !host.has_earlier_token(&files) {
         return Err(InitError::SecretExists(files.private().display().to_string()));
     }
     if !needs.is_shared {
@@ -65,19 +64,13 @@ pub(super) fn write(
     if host.is_in_image {
         steps += "on the host, go to the folder of this file first\n";
     }
-    if needs.is_shared {
-        let init = format!("oncegate ledger init --config {}", Target::FILE);
-        steps += if needs.is_production {
-            "create the ledger once:\n\n"
-        } else {
-            "create the ledger, and write the id that this prints into `ledger.id`:\n\n"
-        };
-        steps += &command(&[&["docker run --rm".to_owned()], &options[..], &[init]].concat());
-        steps += "\n";
-    } else {
+    if !needs.is_shared {
         options.push(host.volume(DATA, Target::DATA, "rw"));
         notes += &host.data_note();
     }
+    let init = format!("oncegate ledger init --config {}", Target::FILE);
+    let init = command(&[&["docker run --rm".to_owned()], &options[..], &[init]].concat());
+    steps.extend(["create the ledger once:\n\n", &init, "\n"]);
     let mut text =
         with_line(text, "admin:", |line| commented(line, "for the health check and `docker exec`"));
     let port = needs.port;
@@ -90,8 +83,10 @@ pub(super) fn write(
             )
         });
     }
+    let token = format!("{CONFIG_FOLDER}/{}/{}", FirstStore::PRIVATE, FirstStore::ADMIN_TOKEN);
+    options.push(format!("--env ONCEGATE_ADMIN_TOKEN_FILE={token}"));
     if needs.is_production {
-        options.extend(for_operators(needs, &mut notes));
+        options.extend(for_prometheus(needs, &mut notes));
     }
     let start = format!(
         "docker run --detach --name oncegate --restart unless-stopped --stop-timeout {}",
@@ -128,6 +123,15 @@ impl Host {
         let user =
             if geteuid().is_root() { IMAGE_USER } else { (geteuid().as_raw(), getegid().as_raw()) };
         Ok(Self { folder, is_in_image: is_container && is_installed, user })
+    }
+
+    /// Whether the folder of the secrets is that of an earlier file for this container.
+    fn has_earlier_token(&self, files: &NewFiles<'_>) -> bool {
+        let is_readable = |path: &Path| path.metadata().is_ok_and(|it| it.uid() == self.user.0);
+        let is_earlier = |secret: &Path| !files.created().iter().any(|it| it == secret);
+        files.has_only_own_secrets()
+            && is_readable(&files.private())
+            && files.secrets().find(|it| is_earlier(it)).is_some_and(is_readable)
     }
 
     /// Keeps the folder of an earlier file, because its keys must not be forgotten.
@@ -168,19 +172,20 @@ impl Host {
         }
         *notes += "note: the container gets only its own files, not their folder, so a reload can \
                    miss an edit; run `docker restart oncegate` instead\n";
-        let mut mounts = vec![self.volume(&name, Target::FILE, "ro")];
-        if files.secrets().next().is_some() {
-            let private = FirstStore::PRIVATE;
-            mounts.push(self.volume(private, &format!("{CONFIG_FOLDER}/{private}"), "ro"));
-        }
-        mounts
+        let private = FirstStore::PRIVATE;
+        vec![
+            self.volume(&name, Target::FILE, "ro"),
+            self.volume(private, &format!("{CONFIG_FOLDER}/{private}"), "ro"),
+        ]
     }
 
     /// Whether the folder has only the gateway's files, and the container can enter it.
     fn is_own_folder(&self, files: &NewFiles<'_>) -> bool {
         let is_ours = |entry: fs::DirEntry| {
             let name = entry.file_name();
-            name == DATA || files.created().contains(&files.configuration().with_file_name(name))
+            name == DATA
+                || name == FirstStore::PRIVATE
+                || files.created().contains(&files.configuration().with_file_name(name))
         };
         let is_open = |it: fs::Metadata| it.uid() == self.user.0 || it.mode() & 0o001 != 0;
         let home = env::home_dir().and_then(|home| home.canonicalize().ok());
@@ -224,10 +229,9 @@ fn network(needs: &Needs, notes: &mut String) -> Option<String> {
     None
 }
 
-/// The options that give commands their token, and let Prometheus reach the admin address.
-fn for_operators(needs: &Needs, notes: &mut String) -> Vec<String> {
-    let token = format!("{CONFIG_FOLDER}/{}/{}", FirstStore::PRIVATE, FirstStore::ADMIN_TOKEN);
-    let mut options = vec![format!("--env ONCEGATE_ADMIN_TOKEN_FILE={token}")];
+/// The options that let Prometheus reach the admin address.
+fn for_prometheus(needs: &Needs, notes: &mut String) -> Vec<String> {
+    let mut options = Vec::new();
     let port = needs.port;
     let how = if needs.local_host().is_some() {
         format!("add `--env LISTEN=0.0.0.0:{port} --env ADMIN=0.0.0.0:9090`")

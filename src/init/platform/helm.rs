@@ -8,7 +8,7 @@ use super::{
 };
 use crate::init::{
     error::InitError,
-    files::{NewFiles, random},
+    files::NewFiles,
     printout::Printout,
     recipe::{FirstStore, is_keyword},
     shell::shell_word,
@@ -23,7 +23,7 @@ pub(super) fn write(
     text: &str,
     needs: &Needs,
     chart: &Chart,
-    mut files: NewFiles<'_>,
+    files: NewFiles<'_>,
 ) -> Result<Printout, InitError> {
     if let Some(host) = needs.local_host() {
         return Err(InitError::Mistake { flag: "--for helm", mistake: unreachable(host) });
@@ -36,8 +36,6 @@ pub(super) fn write(
             "Helm and kubectl can't read this path; name one without `,` and `=`".to_owned();
         return Err(InitError::Mistake { flag: "--config", mistake });
     }
-    // A variable would keep a line break.
-    files.exact_secret(FirstStore::ADMIN_TOKEN, &random()?)?;
     let word = |path: &Path| shell_word(&path.to_string_lossy());
     let mut secret = vec!["kubectl create secret generic oncegate".to_owned()];
     secret.extend(files.secrets().map(|path| {
@@ -63,7 +61,8 @@ pub(super) fn write(
 
 /// The steps from `helm install` until the ledger exists.
 fn install(release: &str, needs: &Needs) -> String {
-    if needs.is_production {
+    // A pod that doesn't start can't run a command.
+    if !needs.waits_for_ledger {
         return format!(
             "  helm install {release} --set initLedger=true --wait
 
@@ -73,17 +72,13 @@ its pods create the ledger; upgrade at once, so that no later pod creates an emp
 "
         );
     }
-    if !needs.is_shared {
-        return format!("  helm install {release}\n");
-    }
     let (program, file) = (Target::Helm.program(), Target::FILE);
     format!(
         "  helm install {release}
 
-when a pod runs, create the ledger, write the id that this prints into `config.ledger.id`, and upgrade:
+when a pod runs, create the ledger once:
 
   {program} ledger init --config {file}
-  helm upgrade {release}
 "
     )
 }

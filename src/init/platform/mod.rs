@@ -121,8 +121,5 @@ fn command(parts: &[String]) -> String {
 /// The sentence that says which files are new.
 fn wrote(files: &NewFiles<'_>) -> String {
     let file = files.configuration().display();
-    if files.secrets().next().is_none() {
-        return format!("wrote {file}\n");
-    }
     format!("wrote {file}, and its secrets into {}; back them up\n", files.private().display())
 }

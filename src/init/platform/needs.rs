@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use oncegate_core::settings::tree::{self, Kind, Node};
+use oncegate_tower::common::LedgerKindModel;
 
 use crate::{config::Setup, init::recipe::FirstStore};
 
@@ -18,6 +19,8 @@ pub(super) struct Needs {
     /// The file with an issuer's keys.
     pub(super) jwks: Option<String>,
     pub(super) is_shared: bool,
+    /// A gateway starts without a ledger, and waits for it.
+    pub(super) waits_for_ledger: bool,
     /// The file is that of `--production`.
     pub(super) is_production: bool,
     pub(super) port: u16,
@@ -32,6 +35,8 @@ impl Needs {
         Self {
             hosts: backend.servers().iter().flat_map(|server| hosts(server)).collect(),
             is_shared: backend.is_shared(),
+            waits_for_ledger: backend.is_shared()
+                && !matches!(setup.ledger.kind, LedgerKindModel::ZooKeeper(_)),
             port: setup.listen.address.port(),
             stop_timeout: setup.plan().drain + setup.ledger.timeout + STOP_MARGIN,
             ..Self::default()

@@ -4,7 +4,7 @@ use std::{cmp::Reverse, collections::BTreeSet, path::Path};
 
 use oncegate_core::{
     settings::{
-        Environment, Name,
+        Environment, Name, Warning,
         tree::{self, Entry, Kind, Node},
     },
     text,
@@ -12,9 +12,10 @@ use oncegate_core::{
 use oncegate_tower::idempotency::Mode;
 
 use super::{
+    allow::Merged,
     edit::Edit,
     mode,
-    names::{free, names},
+    names::{self, free},
     outage,
     place::{ELSEWHERE, place_of},
     site::{self, FirstSite, FirstStore, KEEP},
@@ -25,6 +26,7 @@ use super::{
 use crate::{
     config::{MAX_FILE, RouteModel, Setup, UpstreamModel, render_errors},
     gateway::proxy::Forwarding,
+    init::consent::Findings,
 };
 
 /// A valid configuration file.
@@ -47,9 +49,13 @@ pub(crate) struct Addition {
     pub(crate) variables: Vec<(&'static str, String)>,
     /// The edits name a variable, which a reload would not see.
     pub(crate) needs_restart: bool,
+    /// The file reads the token that `init` has made, so the next commands need it.
+    pub(crate) has_token: bool,
     pub(crate) notes: String,
     /// The note about the addresses that resemble a new path.
     pub(crate) refused: String,
+    /// What the new routes get once they protect. The edits must not be taken while it has a danger.
+    pub(crate) findings: Findings,
 }
 
 const UNUSUAL: &str = "the layout of the file is unusual, so there is no place to name; write the \
@@ -62,7 +68,8 @@ const LONGER_STOP: &str = "note: this provider needs a longer `drain_timeout`, s
 
 impl<'a> Existing<'a> {
     pub(crate) fn load(path: &Path, environment: &'a dyn Environment) -> Result<Self, String> {
-        let setup = Setup::load(path, environment).map_err(|errors| {
+        let setup = Setup::load(path, environment).and_then(Setup::without_dangers);
+        let setup = setup.map_err(|errors| {
             format!(
                 "the file has errors; correct them first\n{}",
                 render_errors(&errors).trim_end()
@@ -115,7 +122,8 @@ impl<'a> Existing<'a> {
         host: Option<&str>,
         is_shadow: bool,
     ) -> Result<Addition, String> {
-        let mut addition = Addition::default();
+        let has_token = self.text.contains(&site::private(FirstStore::ADMIN_TOKEN));
+        let mut addition = Addition { has_token, ..Addition::default() };
         recipe.remove_others();
         // The load balancer and the stop timeout around the file were set for its own timeouts.
         recipe.text = outage::without_timeouts(&recipe.text);
@@ -141,8 +149,7 @@ impl<'a> Existing<'a> {
             addition.notes += "note: add `errors: html` to the other routes of your shop, or buyers \
                                get JSON while it is down\n";
         }
-        addition.notes.extend(self.note_watched_orders(&new.routes[0], upstream));
-        self.rename(&mut recipe, &new, upstream);
+        names::rename(&mut recipe, &new, &self.setup, upstream);
         for variable in [FirstVerifier::CLIENT_SECRET, FirstVerifier::WEBHOOK_SECRET] {
             let free = free(variable, '_', |name| self.text.contains(name));
             addition.needs_restart |= recipe.text.contains(variable);
@@ -163,19 +170,27 @@ impl<'a> Existing<'a> {
                 Some(entry) => edits.extend(Edit::replace(&self.text, &self.tree, entry, drain)),
             }
         }
-        let edits_for = |recipe: &Recipe| -> Result<Vec<Edit>, String> {
+        let edits_for = |recipe: &Recipe, allow: Option<&Merged>| -> Result<Vec<Edit>, String> {
             let mut all = edits.clone();
-            all.extend(self.edits(recipe, index, upstream.is_none(), top.clone()).ok_or(UNUSUAL)?);
+            let more = self.edits(recipe, index, upstream.is_none(), top.clone(), allow);
+            all.extend(more.ok_or(UNUSUAL)?);
             all.sort_by_key(|edit| Reverse(edit.place));
             Ok(all)
         };
-        let mut edits = edits_for(&recipe)?;
+        let unstated = self.edited(&edits_for(&recipe, None)?, &addition.secrets)?;
+        let new_upstream = &unstated.upstream_of(unstated.routes.get(index).ok_or(UNUSUAL)?).name;
+        let allow = Merged::of(self.allowed(), &recipe.allowed(), &unstated, new_upstream);
+        let mut edits = edits_for(&recipe, Some(&allow))?;
         let edited = self.edited(&edits, &addition.secrets)?;
         if is_shadow {
-            edits = edits_for(&Recipe::new(mode::watched(&recipe.text)))?;
+            edits = edits_for(&Recipe::new(mode::watched(&recipe.text)), Some(&allow))?;
             self.check_modes(&self.edited(&edits, &addition.secrets)?)?;
         }
-        addition.notes += &self.new_warnings(&edited);
+        addition.findings.dangers = allow.dangers;
+        for warning in self.new_warnings(&edited) {
+            addition.notes.extend(["warning: ", warning.field(), ": ", warning.text(), "\n"]);
+            addition.findings.warnings.extend(warning.name().map(str::to_owned));
+        }
         let is_new = |new: &RouteModel| self.setup.routes.iter().all(|old| old.name != new.name);
         addition.refused = edited.note_refused(is_new);
         addition.edits = edits.iter().map(ToString::to_string).collect();
@@ -188,68 +203,6 @@ impl<'a> Existing<'a> {
             old.matching == new.matching && Some(&*self.setup.upstream_of(old).name) == upstream
         };
         new.name == "rest" && new.idempotency.is_none() && self.setup.routes.iter().any(is_same)
-    }
-
-    /// The routes of the file that pay the same orders as the `new` one, under the same namespace.
-    fn order_routes(&self, new: &RouteModel, upstream: Option<&str>) -> Vec<&RouteModel> {
-        let Some(rules) = new.idempotency.as_ref().filter(|it| it.order.replaces_key) else {
-            return Vec::new();
-        };
-        let is_same = |old: &&RouteModel| {
-            let old_rules = old.idempotency.as_ref().or(old.watched.as_ref());
-            let has_same_keys = old_rules
-                .is_some_and(|old| old.namespace == rules.namespace && old.order.replaces_key);
-            let is_same_api = Some(&*self.setup.upstream_of(old).name) == upstream;
-            has_same_keys && is_same_api && old.matching.host == new.matching.host
-        };
-        self.setup.routes.iter().filter(is_same).collect()
-    }
-
-    /// Whether the `new` route keeps its namespace, because a protected route pays the same orders.
-    fn shares_orders(&self, new: &RouteModel, upstream: Option<&str>) -> bool {
-        self.order_routes(new, upstream).iter().any(|old| old.idempotency.is_some())
-    }
-
-    /// Beside a watched route, the `new` one gets another namespace, and scripts rely on that.
-    fn note_watched_orders(&self, new: &RouteModel, upstream: Option<&str>) -> Option<String> {
-        if self.shares_orders(new, upstream) {
-            return None;
-        }
-        let old = *self.order_routes(new, upstream).first()?;
-        Some(format!(
-            "warning: the route `{}` pays the same orders, so write `namespace: {}` into the new route; \
-             otherwise each of the two can pay an order once\n",
-            old.name,
-            old.watched.as_ref()?.namespace
-        ))
-    }
-
-    /// Gives the parts of the recipe names that the file doesn't have.
-    fn rename(&self, recipe: &mut Recipe, new: &Setup, upstream: Option<&str>) {
-        let sharing = new.routes.iter().filter(|it| self.shares_orders(it, upstream));
-        let shared: Vec<&str> =
-            sharing.filter_map(|it| Some(&*it.idempotency.as_ref()?.namespace)).collect();
-        let ([old, new], mut changes) = ([&self.setup, new].map(names), Vec::new());
-        for ((setting, old), (_, new)) in old.iter().zip(&new) {
-            for name in new {
-                if *setting == "namespace" && shared.contains(name) {
-                    continue;
-                }
-                let is_taken = |it: &str| old.contains(it) || (it != *name && new.contains(it));
-                let reused = upstream.filter(|_| *setting == "upstream").map(literal);
-                changes.push((setting, name, reused.unwrap_or_else(|| free(name, '-', is_taken))));
-            }
-        }
-        for (setting, name, free) in changes {
-            for end in [" ", ",", "\n"] {
-                recipe.replace_any(
-                    &format!(" {setting}: {name}{end}"),
-                    &format!(" {setting}: {free}{end}"),
-                );
-            }
-            let section = format!("\n{setting}s:\n  ");
-            recipe.replace_any(&format!("{section}{name}:"), &format!("{section}{free}:"));
-        }
     }
 
     /// The settings for the secrets that the file lacks.
@@ -278,6 +231,7 @@ impl<'a> Existing<'a> {
         index: usize,
         needs_upstream: bool,
         mut top: String,
+        allow: Option<&Merged>,
     ) -> Option<Vec<Edit>> {
         let before = |section: &str, index: usize, lines: &str| {
             Edit::before(&self.text, &self.entry(section)?.value, index, lines)
@@ -292,18 +246,15 @@ impl<'a> Existing<'a> {
         } else if !verifiers.is_empty() {
             top.extend(["verifiers:\n", &indented(&verifiers, 2)]);
         }
-        let (entry, old) = (self.entry("allow"), self.allowed());
-        let mut added = recipe.allowed();
-        added.retain(|name| !old.iter().any(|old| old == name));
-        let merged = old.iter().map(String::as_str).chain(added.iter().copied());
-        let merged = format!("[{}]", merged.collect::<Vec<_>>().join(", "));
-        match entry {
-            _ if added.is_empty() => {}
-            None => top.extend(["allow: ", &merged, "\n"]),
-            Some(entry) => edits.push(
-                Edit::replace(&self.text, &self.tree, entry, &merged)
-                    .or_else(|| before("allow", 0, &format!("- {}", added.join("\n- "))))?,
-            ),
+        if let Some(Merged { all, added, .. }) = allow.filter(|it| !it.added.is_empty()) {
+            let all = format!("[{}]", all.join(", "));
+            match self.entry("allow") {
+                None => top.extend(["allow: ", &all, "\n"]),
+                Some(entry) => edits.push(
+                    Edit::replace(&self.text, &self.tree, entry, &all)
+                        .or_else(|| before("allow", 0, &format!("- {}", added.join("\n- "))))?,
+                ),
+            }
         }
         if !top.is_empty() {
             let index = self.entries().iter().position(|it| it.key == "upstreams")?;
@@ -352,13 +303,12 @@ impl<'a> Existing<'a> {
         Ok(())
     }
 
-    fn new_warnings(&self, edited: &Setup) -> String {
+    fn new_warnings<'e>(&self, edited: &'e Setup) -> Vec<&'e Warning> {
         let old: BTreeSet<_> =
             self.setup.warnings.iter().map(|it| (it.name(), it.text())).collect();
         let new = edited.warnings.iter().filter(|it| !old.contains(&(it.name(), it.text())));
         // The notes are about those. The warning would advise to undo the new route.
-        let new = new.filter(|it| it.name() != Some(Name::RouteUnreachable.as_str()));
-        new.flat_map(|it| ["warning: ", it.field(), ": ", it.text(), "\n"]).collect()
+        new.filter(|it| it.name() != Some(Name::RouteUnreachable.as_str())).collect()
     }
 
     fn entries(&self) -> &[Entry] {

@@ -7,6 +7,7 @@ use oncegate_tower::routing::Matcher;
 
 use super::{
     names::free,
+    orders::{differ_only_in_version, order_rules},
     text::{OTHERS, Recipe},
 };
 use crate::config::render_errors;
@@ -21,6 +22,7 @@ pub(crate) struct Routes {
 
 struct Route {
     name: String,
+    namespace: String,
     matching: Matcher,
     text: String,
 }
@@ -37,13 +39,14 @@ impl Routes {
         let setup = recipe.load(environment).map_err(|errors| render_errors(&errors))?;
         let route = &setup.routes[0];
         let name = free(&route.name, '-', |name| self.routes.iter().any(|it| it.name == name));
-        // As in a file that exists: `/v1/pay` and `/v2/pay` must not each pay the same order.
-        if route.idempotency.as_ref().is_some_and(|rules| rules.order.replaces_key) {
-            recipe.set("name", &name);
-        } else {
-            recipe.set_name(&name);
-        }
         let matching = route.matching.clone();
+        let pays_same_orders = |earlier: &&Route| {
+            order_rules(route).is_some() && differ_only_in_version(&earlier.matching, &matching)
+        };
+        let twin = self.routes.iter().find(pays_same_orders);
+        let namespace = twin.map_or(&name, |it| &it.namespace).clone();
+        recipe.set("name", &name);
+        recipe.set("namespace", &namespace);
         // A route for some paths of another must come first, or it would get no request.
         let wider = self.routes.iter().position(|it| it.matching.covers(&matching));
         if self
@@ -55,9 +58,14 @@ impl Routes {
             return Err(format!("{path} has the same requests as an earlier path; leave it out"));
         }
         let text = recipe.text[recipe.first_route()].to_owned();
-        self.routes.insert(wider.unwrap_or(self.routes.len()), Route { name, matching, text });
+        self.routes
+            .insert(wider.unwrap_or(self.routes.len()), Route { name, namespace, matching, text });
         self.takes_all |= setup.routes.len() == 1;
         Ok(())
+    }
+
+    pub(crate) fn has_one_namespace(&self) -> bool {
+        self.routes.windows(2).all(|pair| pair[0].namespace == pair[1].namespace)
     }
 }
 

@@ -5,6 +5,7 @@ use std::{net::SocketAddr, path::Path};
 use oncegate_core::settings::is_local;
 
 use super::{
+    allow::ACCEPTS,
     outage,
     value::{literal, quoted},
 };
@@ -48,6 +49,10 @@ pub(super) const TITLE: &str = "# Runs each Idempotency-Key at most once. After 
 
 /// The setting of each upstream that is the user's own API.
 pub(super) const KEEP: &str = ", forwarded_headers: keep";
+
+/// On a reused connection, a server that stops can leave a key unknown, although it never got the
+/// payment. With HTTPS, a handshake for each payment costs too much to be the default.
+const FRESH: &str = ", keyed_connections: fresh";
 
 // === impl FirstSite ===
 
@@ -166,7 +171,7 @@ listen:
             (Some((name, comment)), []) => (name.to_owned(), comment),
             _ => {
                 let names = own.iter().map(|it| it.0).chain(of_routes.iter().copied());
-                (names.collect::<Vec<_>>().join(", "), "the warnings that this file accepts")
+                (names.collect::<Vec<_>>().join(", "), ACCEPTS)
             }
         };
         format!("allow: [{names}] # {comment}\n\n")
@@ -176,7 +181,8 @@ listen:
     pub(super) fn upstream(&self, url: &str, settings: &str) -> String {
         let health = self.health().map(|it| format!(", {it}")).unwrap_or_default();
         let keep = if self.keeps_forwarded { KEEP } else { "" };
-        format!("{{ endpoints: {}{settings}{keep}{health} }}", self.endpoints(url))
+        let fresh = if url.to_ascii_lowercase().starts_with("http://") { FRESH } else { "" };
+        format!("{{ endpoints: {}{settings}{keep}{fresh}{health} }}", self.endpoints(url))
     }
 
     pub(super) fn endpoints(&self, first: &str) -> String {
@@ -227,8 +233,8 @@ impl FirstStore {
     pub(crate) const KEY_SECRET: &str = "key-secret";
     pub(crate) const ANSWER_SECRET: &str = "answers-1";
     pub(crate) const URL: &str = "ledger-url";
-    pub(crate) const NO_ID: &str = "  # With the id that `oncegate ledger init` prints, no gateway \
-                                    starts on an empty or wrong ledger.\n  # id: ID\n";
+    const NO_ID: &str = "  # With the id that `oncegate ledger init` prints, no gateway \
+                                    starts on another ledger.\n  # id: ID\n";
     pub(crate) const LOGIN: &str = "zookeeper-login";
     pub(crate) const PASSWORD: &str = "ledger-password";
     /// The chart also gives this key of its Secret to `oncegate keys`, as an environment variable.

@@ -15,7 +15,10 @@ use super::{
     value::{literal, quoted},
     verifier::FirstVerifier,
 };
-use crate::{config::Setup, init::error::InitError};
+use crate::{
+    config::Setup,
+    init::{consent, error::InitError},
+};
 
 /// The text of a recipe. A setting is found by its name at the start of a line.
 ///
@@ -91,16 +94,6 @@ impl Recipe {
     pub(crate) fn remove(&mut self, name: &str) {
         if let Some(line) = self.edited_line(name) {
             self.text.replace_range(line, "");
-        }
-    }
-
-    /// Also removes the lines that belong to the setting, and the comments above it.
-    pub(super) fn remove_with_comments(&mut self, name: &str) {
-        if let Some(line) = self.edited_line(name) {
-            let above = self.text[..line.start].split_inclusive('\n').rev();
-            let comments = above.take_while(|it| it.trim_start().starts_with('#'));
-            let start = line.start - comments.map(str::len).sum::<usize>();
-            self.text.replace_range(start..self.end_of(line), "");
         }
     }
 
@@ -317,7 +310,12 @@ impl Recipe {
         let text = self.text_in(FirstSite::embedded(Path::new("/var/lib/oncegate")));
         let text =
             format!("{text}key_secret: {STAND_IN_SECRET}\nanswer_secrets: [{STAND_IN_SECRET}]\n");
-        Setup::parse("", text.as_bytes(), environment).and_then(Setup::strict)
+        let mut setup = Setup::parse("", text.as_bytes(), environment)?;
+        // Only the finished file needs the user's statements.
+        let dangers = std::mem::take(&mut setup.dangers);
+        setup = setup.strict()?;
+        setup.dangers = dangers;
+        Ok(setup)
     }
 
     /// The recipe with `/pay` in place of `/pay,` or `/pay;`. Scripts may pass such a path, so its warning
@@ -337,7 +335,9 @@ impl Recipe {
         match self.load(environment) {
             Ok(loaded) => {
                 let found = loaded.warnings.iter().find(|it| mistakes.contains(&it.name()));
-                let text = found?.text().to_owned();
+                let danger = loaded.dangers.iter().find(|it| it.kind == Name::PathPattern);
+                let text =
+                    danger.map(consent::explain).or_else(|| Some(found?.text().to_owned()))?;
                 self.without_last_sign().map_or(Some(text), |it| it.mistake(environment))
             }
             Err(errors) => errors.first().map(|error| error.text().to_owned()),

@@ -17,7 +17,7 @@ allow:
 - ledger-memory
 - ledger-embedded
 listen: { address: '127.0.0.1:1' }
-admin: { address: '127.0.0.1:2' }
+admin: { address: '127.0.0.1:2', token: 0123456789abcdef0123 }
 ledger: { kind: embedded, embedded: { durability: memory } }
 verifiers:
     stripe: { webhook: { sender: stripe, secrets: ['${WEBHOOK_SECRET}'] } }
@@ -27,11 +27,11 @@ routes:
     match: { path: /events }
     upstream: stripe
     idempotency: { verifier: stripe, namespace: stripe }
-- { name: stripe, match: { path: /old }, upstream: api, idempotency: { scope: [A], namespace: pay } }
+- { name: stripe, match: { path: /old }, upstream: api, idempotency: { scope: [X-Auth], namespace: pay } }
 - { name: rest, match: { path_prefix: / }, upstream: api }";
 
 pub(super) const JSON: &str = r#"{"allow": ["ledger-memory", "ledger-embedded"], "listen": {"address": "127.0.0.1:1"},
-"admin": {"address": "127.0.0.1:2"}, "ledger": {"kind": "embedded", "embedded": {"durability": "memory"}},
+"admin": {"address": "127.0.0.1:2", "token": "0123456789abcdef0123"}, "ledger": {"kind": "embedded", "embedded": {"durability": "memory"}},
 "upstreams": {"api": {"endpoints": "http://127.0.0.1:9000"}},
 "routes": [{"name": "all", "match": {"path_prefix": "/"}, "upstream": "api"}]}"#;
 
@@ -71,12 +71,13 @@ fn each_recipe_can_be_pasted_into_a_file_and_leaves_its_routes_alone() {
             None => drop(talk(&file, KEYS, &[]).1.unwrap()),
         }
         let (text, before) = (fs::read_to_string(&file).unwrap(), load(&file));
+        let names = names_in(folder.path());
         let port = if recipe.contains("--path") { 9000 } else { 9001 };
         let upstream = format!("--upstream http://127.0.0.1:{port}");
         let printed = talk(&file, &format!("--recipe {recipe} {upstream}"), &[]).1;
         let printed = printed.unwrap_or_else(|error| panic!("{recipe}: {error}\n{text}"));
         assert_eq!(fs::read_to_string(&file).unwrap(), text);
-        assert_eq!(names_in(folder.path()), ["old.yaml"]);
+        assert_eq!(names_in(folder.path()), names);
 
         follow(&file, &printed);
         let after = load(&file);
@@ -106,7 +107,7 @@ fn a_file_can_grow_from_watching_to_keys_to_a_provider_and_its_webhook() {
     let file = folder.path().join("old.yaml");
     talk(&file, &format!("--recipe watch {KEYS}"), &[]).1.unwrap();
     for (recipe, wanted) in [
-        ("keys --path /v1/charges --caller X-Id", "delete the route `charges`"),
+        ("keys --path /v1/charges --caller X-Auth", "delete the route `charges`"),
         ("stripe", " reload\n"),
         ("webhook --webhook stripe --path /hooks", "start it with the new variable"),
     ] {
@@ -139,8 +140,8 @@ fn a_provider_raises_a_drain_that_is_too_short_and_shortens_none() {
 #[test]
 fn a_recipe_that_would_take_protected_requests_is_refused() {
     for (old, new, wanted) in [
-        (KEYS, "order --path /v1/charges/{id} --caller X-Id --order path:id", "already protects"),
-        (KEYS, "watch --path /v1/charges --caller X-Id", "already protects"),
+        (KEYS, "order --path /v1/charges/{id} --caller X-Auth --order path:id", "already protects"),
+        (KEYS, "watch --path /v1/charges --caller X-Auth", "already protects"),
         (
             "--recipe stripe --upstream http://127.0.0.1:9000",
             "stripe-order --upstream http://127.0.0.1:9000",
@@ -162,7 +163,7 @@ fn only_a_choice_from_the_menu_goes_on_with_a_file_that_exists() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("old.yaml");
     fs::write(&file, CROWDED).unwrap();
-    for (flags, typed) in [(KEYS, &[][..]), ("", &[]), ("", &[""]), ("", &["http://127.0.0.1"])] {
+    for (flags, typed) in [(KEYS, &[][..]), ("", &[]), ("", &["http://127.0.0.1"])] {
         assert!(talk(&file, flags, typed).1.unwrap_err().contains("exists already"));
     }
     let printed = talk(&file, "", &["webhook", "stripe", "github", ""]).1.unwrap();
@@ -174,7 +175,7 @@ fn only_a_choice_from_the_menu_goes_on_with_a_file_that_exists() {
 #[test]
 fn a_new_route_keeps_names_if_the_other_routes_do_and_nobody_says_no() {
     let always =
-        "--recipe order --upstream http://127.0.0.1:9000 --path /pay --caller A --order /id";
+        "--recipe order --upstream http://127.0.0.1:9000 --path /pay --caller X-Secret --order /id";
     for (old, recipe, typed, wanted) in [
         (always, "keys", &[][..], "always"),
         (always, "watch", &[], "always"),
@@ -185,7 +186,7 @@ fn a_new_route_keeps_names_if_the_other_routes_do_and_nobody_says_no() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("old.yaml");
         talk(&file, old, &[]).1.unwrap();
-        let flags = format!("--recipe {recipe} --path /back --caller A --order /id");
+        let flags = format!("--recipe {recipe} --path /back --caller X-Secret --order /id");
         let printed = talk(&file, &flags, typed).1.unwrap();
         assert!(printed.contains(&format!("      store_key: {wanted} ")), "{printed}");
         assert_eq!(printed.contains("will find no completed"), wanted == "true", "{printed}");
@@ -208,13 +209,13 @@ fn a_retired_route_only_decides_about_names_if_each_route_is_retired() {
         let routes = ["a", "b"].into_iter().zip(old).map(|(name, rules)| {
             format!(
                 "  - {{ name: {name}, match: {{ path: /{name} }}, upstream: api, \
-                 idempotency: {{ scope: [A], {rules} }} }}\n"
+                 idempotency: {{ scope: [X-Auth], {rules} }} }}\n"
             )
         });
         let (top, _) = text.split_once("routes:\n").unwrap();
         fs::write(&file, format!("{top}routes:\n{}", routes.collect::<Vec<_>>().concat())).unwrap();
 
-        let printed = talk(&file, "--recipe keys --path /new --caller A", &[]).1.unwrap();
+        let printed = talk(&file, "--recipe keys --path /new --caller X-Secret", &[]).1.unwrap();
 
         assert!(printed.contains(&format!("      store_key: {wanted} ")), "{old:?}: {printed}");
     }

@@ -1,4 +1,4 @@
-//! Answers as people type and paste them, and as scripts of earlier releases pipe them in.
+//! Answers as people type and paste them.
 
 use std::{cell::RefCell, collections::BTreeMap, fs, path::Path};
 
@@ -7,7 +7,8 @@ use clap::Parser;
 use super::{Command, FOLDER, run};
 use crate::init::{caller, unpaid::Unpaid};
 
-pub(super) const ORDER: &str = "--recipe order --path /pay --method POST --order /id --caller X-Id";
+pub(super) const ORDER: &str =
+    "--recipe order --path /pay --method POST --order /id --caller X-Auth";
 const SHOP: &str = "--recipe order --path /pay --order form:id --caller cookie:sid";
 
 /// Returns the questions, then the output or the error, and then the file. Only an error leaves lines unread.
@@ -100,16 +101,16 @@ fn a_decline_that_could_never_match_or_could_pay_twice_is_refused() {
 #[test]
 fn a_caller_is_understood_or_refused_without_its_credential() {
     for (answer, wanted) in [
-        ("'X-Id', \"X-Shop\"", Some("X-Id, X-Shop")),
-        ("X-Id:", Some("X-Id")),
-        ("header:X-Id", Some("X-Id")),
+        ("'X-Auth', \"X-Shop\"", Some("X-Auth, X-Shop")),
+        ("X-Auth:", Some("X-Auth")),
+        ("header:X-Auth", Some("X-Auth")),
         ("-H 'Authorization: Bearer horse'", Some("Authorization")),
         ("Cookie: sid=horse", Some("cookie:sid")),
         ("optional:cookie:'sid'", Some("optional:cookie:sid")),
         ("Cookie: a=horse; b=2", None),
         ("Bearer horse", None),
-        ("X-Id=horse", None),
-        ("X-Id, None", None),
+        ("X-Auth=horse", None),
+        ("X-Auth, None", None),
         ("n/a", None),
         ("no", None),
         ("PHPSESSID", None),
@@ -133,21 +134,20 @@ fn the_caller_none_is_no_header_in_any_recipe() {
     ] {
         assert_has(file_of(&typed(&format!("{flags} --caller {none}"), &[])), &["scope: none"]);
     }
-    let text = typed("--recipe form --path /pay", &["None", "Authorization"]);
-    assert_has(&text, &["without a caller", "scope: [Authorization]", r#"<input type="hidden""#]);
+    let text = typed("--recipe form --path /pay --allow keyless-scope", &["None", "X-Api-Key"]);
+    assert_has(&text, &["without a caller", "scope: [X-Api-Key]", r#"<input type="hidden""#]);
     assert!(!text.contains("replay_cookies"), "{text}");
 }
 
 #[test]
-fn a_typed_id_gets_a_proposal_and_any_other_a_warning() {
-    let flags = "--recipe order --method POST --caller X-Id --decline 402";
+fn a_typed_id_gets_a_proposal_and_any_other_a_question() {
+    let flags = "--recipe order --method POST --caller X-Auth --decline 402";
     let text = typed(flags, &["/orders/ORD-1234/pay", "", ""]);
     assert_has(&text, &["Protect /orders/{order}/pay instead?", r#"from: "path:order""#]);
     assert!(!text.contains("path-id"), "{text}");
     for text in [
-        typed(flags, &["/orders/1234/pay", "No", "/id"]),
-        talk(flags, &["/orders/1234/pay", "/id"], true),
-        typed("--path /orders/1234/pay --caller X-Id", &[]),
+        typed(flags, &["/orders/1234/pay", "No", "/id", "", "", "", "", "yes"]),
+        typed("--path /orders/1234/pay --caller X-Auth", &["yes"]),
     ] {
         assert_has(&text, &["path-id", "write `{order}` in its place"]);
         assert_has(file_of(&text), &["/orders/1234/pay"]);
@@ -157,8 +157,7 @@ fn a_typed_id_gets_a_proposal_and_any_other_a_warning() {
 
 #[test]
 fn each_other_placeholder_is_asked_about_or_noted() {
-    let flags =
-        "--recipe order --path /{lang}/shops/{shop}/orders/{order}/pay --method POST --caller X-Id";
+    let flags = "--recipe order --path /{lang}/shops/{shop}/orders/{order}/pay --method POST --caller X-Auth";
     let text = typed(flags, &["path:{order}", "", "no", "Yes"]);
     assert_has(&text, &["write `yes` or `no`", r#"from: ["path:order", "path:shop"]"#]);
     assert!(!text.contains("is not a part of the key"), "{text}");
@@ -167,44 +166,45 @@ fn each_other_placeholder_is_asked_about_or_noted() {
 }
 
 #[test]
-fn a_field_with_dots_is_asked_again_or_noted() {
-    let flags = "--recipe order --path /pay --method POST --caller X-Id";
+fn a_field_with_dots_is_refused() {
+    let flags = "--recipe order --path /pay --method POST --caller X-Auth";
     let text = typed(flags, &["/order.id", "'/order/id'"]);
     assert_has(&text, &["for that, write `/order/id`", "from: /order/id,"]);
-    assert_has(&typed(&format!("{flags} --order /a[0].id"), &[]), &["write `/a/0/id`"]);
+    let text = typed(&format!("{flags} --order /a[0].id"), &[]);
+    assert_has(&text, &["--order: ", "write `/a/0/id`", "write it into the file"]);
+    assert_has(&typed(&format!("{flags} --order /\"a.b\""), &[]), &["from: /a.b,"]);
 }
 
 #[test]
 fn a_person_gets_one_question_about_responses_and_nothing_suggests_422() {
     let text = typed(ORDER, &["", "/sum"]);
     assert_has(&text, &["amount: /sum", r#"{ "402": release, "405": release"#, "Nothing-Paid"]);
-    for text in
-        [text, typed(SHOP, &["", "", "", ""]), typed("--path /a --caller A --key-from /id", &[])]
-    {
-        assert!(["422", "--invalid", "html yes"].iter().all(|it| !text.contains(it)), "{text}");
+    for text in [
+        text,
+        typed(SHOP, &["", "", "", ""]),
+        typed("--path /a --caller X-Secret --key-from /id", &[]),
+    ] {
+        assert!(["422", "html yes"].iter().all(|it| !text.contains(it)), "{text}");
     }
     let text = typed(&format!("{ORDER} --decline None"), &[]);
     assert_has(&text, &[r#"responses: { "405": release"#, r#""503": unknown }"#]);
 }
 
 #[test]
-#[ignore = "is slow: run tests/run.sh"]
-fn the_piped_answers_of_release_0_4_0_write_what_its_flags_write() {
-    for (flags, lines, more) in [
-        (ORDER, &["402", "400,422", "/sum"][..], "--invalid 400,422 --amount /sum"),
-        (ORDER, &["", "none", "/sum"], "--amount /sum"),
-        (ORDER, &["", "/sum"], "--amount /sum"),
-        (&format!("{ORDER} --decline 402 --amount /sum"), &["422"], "--invalid 422"),
-        (
-            SHOP,
-            &["", "", "422", "yes", "form:sum"],
-            "--invalid 422 --release-html yes --amount form:sum",
-        ),
-        (SHOP, &["", "", "none", "", "form:sum"], "--amount form:sum"),
-        (&format!("{SHOP} --invalid 400"), &["", "", "yes", "none"], "--release-html yes"),
+fn lines_that_wait_get_the_questions_and_the_file_of_typed_ones() {
+    for (flags, lines, wanted) in [
+        (ORDER, &["400,402", "/sum", "/up"][..], "health: { path: /up }"),
+        (SHOP, &["", "form", "form:sum"], "keyless:"),
+        ("--recipe keys --path /pay", &["", "X-Auth", "/id", "", "", ""], "key_secret:"),
+        ("--path /pay", &["", "X-Auth", "keys", "24h", "yes"], r#""500": unknown"#),
+        ("--path /pay", &["", "X-Auth", "", "", "etcd", "127.0.0.1:1", "yes"], "operators:"),
     ] {
-        let (piped, given) = (talk(flags, lines, true), typed(&format!("{flags} {more}"), &[]));
-        assert_eq!(file_of(&piped), file_of(&given), "{lines:?}");
+        let [waiting, typed] = [true, false].map(|is_piped| {
+            let text = talk(flags, lines, is_piped);
+            text[text.find("\nlisten:").unwrap()..].to_owned()
+        });
+        assert_eq!(waiting, typed, "{lines:?}");
+        assert_has(&waiting, &[wanted]);
     }
 }
 
@@ -214,12 +214,13 @@ fn the_order_of_a_form_offers_the_header_or_the_recipe_form() {
     assert_has(&text, &["will block unpaid orders", "write `header` or `form`", "type=\"hidden\""]);
     let flags = "--recipe form --path /pay --method POST --caller cookie:sid --order form:id --amount form:sum";
     assert_eq!(file_of(&text), file_of(&typed(flags, &[])));
-    let text = typed(SHOP, &["", "header"]);
+    let shop = &format!("{SHOP} --allow order-scope");
+    let text = typed(shop, &["", "header"]);
     assert!(
         text.contains("note: any other refusal") && !text.contains("`--recipe form`"),
         "{text}"
     );
-    let text = typed(SHOP, &[]);
+    let text = typed(shop, &[]);
     assert_has(
         &text,
         &["note: an unchanged shop will block", "`--recipe form`", "\"form:_token\""],
@@ -228,7 +229,7 @@ fn the_order_of_a_form_offers_the_header_or_the_recipe_form() {
 
 #[test]
 fn an_address_with_a_query_is_to_be_sent_alone_to_the_gateway() {
-    for flags in ["--recipe form", "--recipe order", "--recipe watch", "--caller X-Id"] {
+    for flags in ["--recipe form", "--recipe order", "--recipe watch", "--caller X-Auth"] {
         for address in ["/?wc-ajax=checkout", "https://shop.test/?wc-ajax=checkout"] {
             let text = typed(&format!("{flags} --path {address}"), &[]);
             assert_has(&text, &["--path: ", "send only this address", "and then write `/`"]);
@@ -238,7 +239,7 @@ fn an_address_with_a_query_is_to_be_sent_alone_to_the_gateway() {
 
 #[test]
 fn helm_gets_quotes_around_each_word_that_it_would_change() {
-    let flags = "--for helm --recipe order --path /on --order /id --caller Y --decline /a=N|off|No";
+    let flags = "--for helm --recipe order --path /on --order /id --caller header:Y --decline /a=N|off|No --allow scope-forgeable";
     let wanted = [r#"name: "on""#, r#"scope: ["Y"]"#, r#"/a: "N""#, r#"/a: "off""#, r#"/a: "No""#];
     assert_has(&typed(flags, &[]), &wanted);
 }

@@ -1,15 +1,13 @@
-//! What a person must type, what a script may still send, and the addresses of a new file.
+//! What an answer must look like, and the addresses of a new file.
 
 use super::answers::{ORDER, assert_has, talk, typed};
-
-const WARNING: &str = "is taken literally, and may never match";
 
 /// The flag of a question, the flags that answer the earlier ones, and a good answer.
 const QUESTIONS: [(&str, &str, &str); 4] = [
     ("--decline", ORDER, "402"),
-    ("--order", "--recipe order --path /pay --method POST --caller X-Id", "/id"),
-    ("--caller", "--recipe order --path /pay --method POST --order /id", "X-Id"),
-    ("--path", "--recipe order --order /id --caller X-Id", "/pay"),
+    ("--order", "--recipe order --path /pay --method POST --caller X-Auth", "/id"),
+    ("--caller", "--recipe order --path /pay --method POST --order /id", "X-Auth"),
+    ("--path", "--recipe order --order /id --caller X-Auth", "/pay"),
 ];
 
 /// Each row has a question, an answer, and what the file then has, or `-` if the question comes again.
@@ -26,7 +24,8 @@ fn an_answer_as_people_type_it_is_understood_or_asked_again() {
             _ if name == "path" && !wanted.contains(answer) => vec![answer, "yes"],
             _ => vec![answer],
         };
-        let text = typed(flags, &lines);
+        // Shadow mode needs no statement about the caller.
+        let text = typed(&format!("{flags} --shadow"), &lines);
         let mut asked = text.lines().filter(|it| it.ends_with(text.lines().next().unwrap()));
         let is_asked_again = asked.nth(1).is_some() || text.matches("Which path pays").count() > 1;
         assert!(is_asked_again == (wanted == "-") && text.contains(wanted), "{row}\n{text}");
@@ -35,7 +34,7 @@ fn an_answer_as_people_type_it_is_understood_or_asked_again() {
 
 #[test]
 #[ignore = "is slow: run tests/run.sh"]
-fn only_a_person_must_keep_to_the_grammar() {
+fn a_flag_is_refused_for_the_same_reason_as_a_typed_answer() {
     let answers = [
         &["/status=declined/failed", "/status=declined.", "/status=!paid"][..],
         &["/order_id;", "form:order."],
@@ -46,11 +45,9 @@ fn only_a_person_must_keep_to_the_grammar() {
         for &answer in answers {
             let text = typed(flags, &[answer, good]);
             assert_has(&text, &["put quotes around", "wrote "]);
-            assert!(!text.contains(WARNING), "{text}");
             let given = typed(&format!("{flags} {flag} {answer}"), &[]);
-            for text in [given, talk(flags, &[answer], true)] {
-                assert_has(&text, &[&format!("warning: {flag} {WARNING}"), "wrote "]);
-            }
+            let reason = given.split_once(&format!("{flag}: ")).unwrap().1;
+            assert!(text.contains(reason) && !given.contains("\nroutes:"), "{given}");
         }
     }
 }
@@ -66,7 +63,7 @@ fn a_decline_that_describes_a_success_is_always_refused() {
         for text in [
             typed(ORDER, &[answer, "402"]),
             typed(&format!("{ORDER} --decline {answer}"), &[]),
-            talk(ORDER, &["402", answer], true),
+            talk(ORDER, &[answer, "402"], true),
         ] {
             assert_has(&text, &["describes a success"]);
             assert!(!text.contains("  - { status: 2xx, body"), "{text}");
@@ -78,11 +75,11 @@ fn a_decline_that_describes_a_success_is_always_refused() {
 }
 
 #[test]
-fn a_refused_line_ends_a_script_before_its_next_line_can_slip() {
+fn a_refused_line_ends_the_dialogue_before_a_waiting_line_can_slip() {
     for (flags, lines) in [
         (ORDER, &["/s!=paid", "400", "/sum"][..]),
-        ("--caller X-Id", &["orders", "/pay"]),
-        ("--path /pay", &["", "X-Id", "maybe", "receipts"]),
+        ("--caller X-Auth", &["orders", "/pay"]),
+        ("--path /pay", &["", "X-Auth", "maybe", "receipts"]),
     ] {
         let text = talk(flags, lines, true);
         assert!(text.ends_with("because more lines are waiting"), "{text}");
@@ -94,9 +91,13 @@ fn a_note_appears_only_if_it_fits_the_answers() {
     for (flags, note, is_printed) in [
         ("--order /id --caller X-Api-Key", "API key", true),
         ("--order /id --caller cookie:session_key", "API key", false),
-        ("--order /id,/cart --caller X-Id", "all of: /id, /cart", true),
-        ("--order /id --caller X-Id --behind 10.0.0.1", "write 0.0.0.0", true),
-        ("--order /id --caller X-Id --behind 10.0.0.1 --listen 0.0.0.0:80", "write 0.0.0.0", false),
+        ("--order /id,/cart --caller X-Auth", "all of: /id, /cart", true),
+        ("--order /id --caller X-Auth --behind 10.0.0.1", "write 0.0.0.0", true),
+        (
+            "--order /id --caller X-Auth --behind 10.0.0.1 --listen 0.0.0.0:80",
+            "write 0.0.0.0",
+            false,
+        ),
     ] {
         let text = typed(&format!("--recipe order --path /pay {flags}"), &[]);
         assert_eq!(text.contains(note), is_printed, "{text}");
@@ -107,13 +108,13 @@ fn a_note_appears_only_if_it_fits_the_answers() {
 fn listen_and_admin_reach_the_file_or_are_refused() {
     for (flags, wanted) in [
         ("--listen 81 --admin [::1]:91", &["address: 127.0.0.1:81 ", "address: \"[::1]:91\""][..]),
-        ("--admin 91 --ledger etcd --store a:1", &["${ADMIN:-127.0.0.1:91}"]),
+        ("--admin 91 --ledger etcd --store a:1 --allow ledger-auth", &["${ADMIN:-127.0.0.1:91}"]),
         ("--listen 0.0.0.0:81", &["address: 0.0.0.0:81 }", "trusts no proxy"]),
         ("--admin 91 --recipe watch", &["report --admin ", "http://127.0.0.1:91"]),
         ("--listen 81 --for docker", &["--publish 127.0.0.1:81:81"]),
         ("--listen 81 --for helm", &["--listen: has no use"]),
         ("--admin 91 --for docker", &["--admin: the image's health check"]),
     ] {
-        assert_has(&typed(&format!("--path /pay --caller X-Id {flags}"), &[]), wanted);
+        assert_has(&typed(&format!("--path /pay --caller X-Auth {flags}"), &[]), wanted);
     }
 }

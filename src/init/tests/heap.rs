@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::{
-    answers::{ORDER, assert_has, talk, typed},
+    answers::{ORDER, assert_has, typed},
     init_in, names_in,
 };
-use crate::config;
+use crate::config::{Report, Setup};
 
-const KEYS: &str = "--path /pay --caller X-Id";
+const KEYS: &str = "--path /pay --caller X-Auth";
 const ZOOKEEPER: &str = "--ledger zookeeper --store a:1,b:1,c:1";
 const QUESTION: &str = "How large is the smallest server's heap";
 const UNLIMITED: [&str; 2] = ["\n    # heap: 512MiB\n", "can run out of memory"];
@@ -20,7 +20,7 @@ fn the_payments_that_fit_follow_the_heap_and_the_retention() {
         (KEYS, "8GiB", "1,100,000", "1d"),
         (ORDER, "512MiB", "800", "90d"),
         (&format!("{KEYS} --for helm"), "64MiB", "8,700", "1d"),
-        ("--openapi tests/openapi/bank.json --caller X-Id", "1GB", "130,000", "1d"),
+        ("--openapi tests/openapi/bank.json --caller X-Auth", "1GB", "130,000", "1d"),
     ] {
         let text = typed(&format!("{flags} {ZOOKEEPER} --heap {heap}"), &[]);
         let fit = format!("this heap holds about {payments} payments a day");
@@ -37,8 +37,8 @@ fn a_heap_above_that_of_the_guide_comes_with_the_alternatives() {
 }
 
 #[test]
-fn only_a_person_is_asked_for_the_heap_and_none_is_guessed() {
-    let (flags, lines) = (&format!("--path /pay {ZOOKEEPER}"), ["", "X-Id", ""]);
+fn only_a_dialogue_asks_for_the_heap_and_none_is_guessed() {
+    let (flags, lines) = (&format!("--path /pay {ZOOKEEPER}"), ["", "X-Auth", ""]);
     let answered = |more: &[&str]| typed(flags, &[&lines[..], &["/up", "no"], more].concat());
     let text = answered(&["1MiB", "512m", "'1GiB'"]);
     assert_has(&text, &["at least 64MiB", "\n    heap: 1GiB\n", "path: /up"]);
@@ -46,14 +46,16 @@ fn only_a_person_is_asked_for_the_heap_and_none_is_guessed() {
         assert_has(&answered(more), &[QUESTION, UNLIMITED[0], UNLIMITED[1]]);
     }
     for text in [
-        talk(flags, &lines, true),
         typed(&format!("{KEYS} {ZOOKEEPER}"), &[]),
         typed(&format!("{flags} --health /up --heap none"), &lines),
     ] {
         assert_has(&text, &UNLIMITED);
         assert!(!text.contains(QUESTION), "{text}");
     }
-    assert!(!typed("--path /pay --health /up --ledger etcd --store a:1", &lines).contains("heap"));
+    assert!(
+        !typed("--path /pay --health /up --ledger etcd --store a:1 --allow ledger-auth", &lines)
+            .contains("heap")
+    );
 }
 
 #[test]
@@ -81,7 +83,8 @@ fn check_notes_a_missing_heap_without_a_warning() {
     ] {
         let folder = tempfile::tempdir().unwrap();
         init_in(folder.path(), flags).unwrap();
-        let report = config::check(&folder.path().join("new.yaml"), &BTreeMap::new());
+        let file = folder.path().join("new.yaml");
+        let report = Report::of(&file, &Setup::load(&file, &BTreeMap::new()));
         assert!(report.passes && report.text.ends_with("passes, no warnings\n"), "{}", report.text);
         assert_eq!(report.text.contains("`ledger.zookeeper.heap`"), has_note, "{}", report.text);
     }
@@ -96,5 +99,8 @@ fn each_file_for_zookeeper_comes_with_autopurge_and_the_disk() {
             &["requires `autopurge.purgeInterval=1`", &format!("about {disk} GB of disk")],
         );
     }
-    assert!(!typed(&format!("{KEYS} --ledger etcd --store a:1"), &[]).contains("autopurge"));
+    assert!(
+        !typed(&format!("{KEYS} --ledger etcd --store a:1 --allow ledger-auth"), &[])
+            .contains("autopurge")
+    );
 }

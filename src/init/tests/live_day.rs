@@ -8,7 +8,7 @@ use super::{
     recipes::{load, talk},
 };
 
-const KEYS: &str = "--recipe keys --path /pay --caller X-Id";
+const KEYS: &str = "--recipe keys --path /pay --caller X-Auth";
 const API: &str = "--upstream http://api.test";
 const PRODUCTION: &str = "--production --ledger zookeeper --store a:1,b:1,c:1 --heap 1GiB";
 const UNTRUSTED: &str = "trusts no load balancer on another machine";
@@ -33,12 +33,6 @@ fn production_names_the_load_balancer_unless_behind_does() {
     let (printed, _) = init(&format!("{KEYS} {PRODUCTION} --listen 0.0.0.0:8080"));
     assert_has(&printed, &["one address for all clients", "`--behind`"]);
     assert!(!init(KEYS).0.contains(UNTRUSTED));
-}
-
-#[test]
-fn only_a_file_without_create_false_mentions_the_id() {
-    assert!(!init(&format!("{KEYS} {PRODUCTION}")).1.contains("# id"));
-    assert!(init(&format!("{KEYS} --ledger zookeeper --store a:1")).1.contains("\n  # id: ID\n"));
 }
 
 #[test]
@@ -97,12 +91,12 @@ fn production_prints_the_result_then_the_changes_then_the_steps_then_the_rest() 
 #[test]
 fn a_later_path_of_your_api_can_begin_in_shadow_mode_as_its_steps_say() {
     for (recipe, has_step) in [
-        ("keys --path /later --caller X-Id", true),
-        ("keys --path /later --caller X-Id --receipts", true),
-        ("order --path /later --caller X-Id --order /id", true),
+        ("keys --path /later --caller X-Auth", true),
+        ("keys --path /later --caller X-Auth --receipts", true),
+        ("order --path /later --caller X-Auth --order /id", true),
         ("form --path /later --caller cookie:sid", true),
         ("webhook --webhook stripe --path /later", true),
-        ("watch --path /later --caller X-Id", false),
+        ("watch --path /later --caller X-Auth", false),
         ("stripe", false),
     ] {
         let folder = tempfile::tempdir().unwrap();

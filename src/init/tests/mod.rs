@@ -2,6 +2,7 @@
 
 mod adding;
 mod answers;
+mod consent;
 mod flags;
 mod grammar;
 mod heap;
@@ -73,7 +74,7 @@ fn each_way_to_log_in_is_written_and_a_wrong_answer_is_asked_again() {
 fn an_openapi_file_with_oauth_leads_to_a_verifier_on_each_route() {
     let (flags, url) = ("--openapi tests/openapi/bank.json", "https://id.test/a");
     assert!(init(flags, &[]).contains("--issuer"));
-    let text = init(flags, &["", url, "", url, ""]);
+    let text = init(flags, &["jwt", url, "", url, ""]);
     assert!(text.contains("jwt:"), "{text}");
     assert_eq!(text.matches("verifier: callers").count(), text.matches("idempotency:").count());
 }
@@ -83,7 +84,8 @@ fn no_flag_of_a_verifier_is_ignored() {
     let without_audience = "--issuer i --jwks https://id.test/a --audience none --caller claim:sub";
     for (flags, wanted) in [
         ("--caller claim:sub", "--forward-auth is missing"),
-        ("--caller A --require scope=pay", "--forward-auth is missing"),
+        ("--caller X-Secret --require scope=pay", "--forward-auth is missing"),
+        ("--issuer https://id.example.com --audience a", "--issuer: that is only an example"),
         ("--issuer i --audience a", "--jwks: `i` is no URL"),
         ("--issuer https://id.test --audience a --caller claim:sub", "audience: \"a\"\n"),
         ("--forward-auth https://id.test/a --caller Authorization", "--caller: has no claim"),
@@ -135,6 +137,11 @@ fn init_in(folder: &Path, flags: &str) -> Result<String, InitError> {
     )
 }
 
+/// A file of `init` that loads without its folder of secrets.
+fn portable(flags: &str) -> String {
+    init(flags, &[]).replace("${file:private/admin-token}", "0123456789abcdef0123")
+}
+
 fn names_in(folder: &Path) -> Vec<String> {
     let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name());
     let mut names: Vec<_> = entries.map(|name| name.into_string().unwrap()).collect();
@@ -176,8 +183,10 @@ fn a_shared_ledger_gets_private_secrets_and_a_file_without_warnings() {
                 && !fs::read_to_string(file).unwrap().contains("horse")
         );
 
-        let names: Vec<_> =
-            [".gitignore", "answers-1", "key-secret"].into_iter().chain(own).collect();
+        let names: Vec<_> = [".gitignore", "admin-token", "answers-1", "key-secret"]
+            .into_iter()
+            .chain(own)
+            .collect();
         assert_eq!(names_in(&private), names);
         for path in names.iter().map(|name| private.join(name)).chain([private.clone()]) {
             assert_eq!(path.metadata().unwrap().permissions().mode() & 0o077, 0, "{path:?}");
@@ -214,7 +223,7 @@ fn receipts_get_a_private_key_secret_with_an_embedded_ledger_too() {
     assert_eq!(setup.key_secret.as_ref().unwrap().expose(), secret.trim().as_bytes());
     assert_eq!(&*setup.warnings, &[][..]);
     assert_eq!(path.metadata().unwrap().permissions().mode() & 0o077, 0);
-    assert!(printed.contains("back it up"), "{printed}");
+    assert!(printed.contains("back them up"), "{printed}");
     assert!(!(printed + &fs::read_to_string(file).unwrap()).contains(secret.trim()));
 }
 

@@ -3,12 +3,12 @@
 use std::fs;
 
 use super::{
-    answers::{self, ORDER, assert_has, typed},
-    init,
+    answers::{ORDER, assert_has, typed},
+    init, portable,
     recipes::talk,
 };
 
-const KEYS: &str = "--path /pay --caller X-Id";
+const KEYS: &str = "--path /pay --caller X-Auth";
 const BANK: &str = "--openapi tests/openapi/bank.json";
 const HEALTH: &str = "Which path has your API's health check?";
 
@@ -20,13 +20,13 @@ fn an_own_api_gets_long_timeouts_and_a_breaker_if_it_has_callers() {
         (&format!("{KEYS} --key-from /id"), true, true),
         (&format!("{KEYS} --api-keeps-keys 1d"), true, true),
         (ORDER, true, true),
-        (&format!("{BANK} --caller X-Id"), true, true),
+        (&format!("{BANK} --caller X-Auth"), true, true),
         ("--path /pay --caller none", false, true),
-        (&ORDER.replace("X-Id", "None"), false, true),
+        (&ORDER.replace("X-Auth", "None"), false, true),
         (&format!("{BANK} --caller none"), false, true),
         (&format!("{KEYS} --receipts"), true, true),
-        (&format!("{BANK} --caller X-Id --receipts"), true, true),
-        (&format!("--recipe form {KEYS}"), false, false),
+        (&format!("{BANK} --caller X-Auth --receipts"), true, true),
+        ("--recipe form --path /pay --caller cookie:sid", false, false),
         (&format!("--recipe watch {KEYS}"), false, false),
         ("--path /events --webhook stripe", false, false),
     ] {
@@ -44,7 +44,7 @@ fn an_own_api_gets_long_timeouts_and_a_breaker_if_it_has_callers() {
 fn a_file_that_exists_keeps_its_timeouts() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("old.yaml");
-    fs::write(&file, init("--recipe watch --path /old --caller X-Id", &[])).unwrap();
+    fs::write(&file, portable("--recipe watch --path /old --caller X-Auth")).unwrap();
     for recipe in [ORDER, &format!("--recipe keys {KEYS}")] {
         for upstream in ["api", "http://127.0.0.1:9001"] {
             let printed = talk(&file, &format!("{recipe} --upstream {upstream}"), &[]).1.unwrap();
@@ -58,7 +58,7 @@ fn a_file_that_exists_keeps_its_timeouts() {
 fn resends_end_before_the_api_forgets_a_key() {
     for (kept, within) in [("24h", "23h"), ("1h", "57m"), ("5m", "3m"), ("7d", "6d"), ("52w", "6d")]
     {
-        for flags in [KEYS, &format!("{BANK} --caller X-Id --expect-continue")] {
+        for flags in [KEYS, &format!("{BANK} --caller X-Auth --expect-continue")] {
             let text = typed(&format!("{flags} --api-keeps-keys {kept}"), &[]);
             assert_has(&text, &["note: you guarantee"]);
             // One of the bank's keys is in the body, and the API must read it from there.
@@ -97,7 +97,7 @@ fn the_guarantee_is_refused_if_it_is_unclear_or_cannot_hold() {
 
 #[test]
 fn the_guarantee_and_its_duration_are_never_a_default_answer() {
-    let answered = |lines: &[&str]| init("--path /pay", &[&["", "X-Id"], lines].concat());
+    let answered = |lines: &[&str]| init("--path /pay", &[&["", "X-Auth"], lines].concat());
     let wanted = init(&format!("{KEYS} --api-keeps-keys 2h"), &[]);
     assert_eq!(answered(&["keys", "", "2", "2h"]), wanted);
     assert_has(&answered(&["keys", ""]), &["--api-keeps-keys is missing"]);
@@ -108,12 +108,12 @@ fn the_guarantee_and_its_duration_are_never_a_default_answer() {
 
 #[test]
 #[ignore = "is slow: run tests/run.sh"]
-fn only_a_person_is_asked_for_the_health_check() {
+fn only_a_dialogue_asks_for_the_health_check() {
     for (flags, lines) in [
         ("--path /pay", &["", "", ""][..]),
         (&format!("--recipe keys {KEYS}"), &["", "", "", ""]),
         (ORDER, &["", ""]),
-        (BANK, &["header", "X-Id", ""]),
+        (BANK, &["header", "X-Auth", ""]),
     ] {
         let with_flag = &format!("{flags} --health /up");
         let text = init(flags, &[lines, &["up", "'/up'"]].concat());
@@ -121,11 +121,7 @@ fn only_a_person_is_asked_for_the_health_check() {
         assert_eq!(text, init(with_flag, lines));
         let text = typed(flags, &[lines, &[""]].concat());
         assert!(text.contains(HEALTH) && !text.contains("health: "), "{text}");
-        for text in [
-            answers::talk(flags, lines, true),
-            typed(with_flag, lines),
-            typed(flags, &lines[..lines.len() - 1]),
-        ] {
+        for text in [typed(with_flag, lines), typed(flags, &lines[..lines.len() - 1])] {
             assert!(text.contains("\nroutes:") && !text.contains(HEALTH), "{text}");
         }
     }
@@ -141,19 +137,20 @@ fn doctor_is_a_next_step_whenever_a_health_check_is_written() {
         &format!("{KEYS} --receipts"),
         &format!("{KEYS} --for docker"),
         &format!("{KEYS} --for helm"),
-        &format!("{BANK} --caller X-Id"),
+        &format!("{BANK} --caller X-Auth"),
         "--recipe form --path /pay --caller cookie:sid",
     ] {
         let steps = |flags: &str| typed(flags, &[]).matches(STEP).count();
         assert_eq!([steps(flags), steps(&format!("{flags} --health /up"))], [0, 1], "{flags}");
     }
-    let shared = typed(&format!("{KEYS} --health /up --ledger etcd --store a:1"), &[]);
+    let shared =
+        typed(&format!("{KEYS} --health /up --ledger etcd --store a:1 --allow ledger-auth"), &[]);
     assert_eq!(shared.matches(STEP).count(), 1, "{shared}");
     assert_has(&typed("--path /pay", &["", "", "", "/up"]), &[STEP]);
 
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("old.yaml");
-    fs::write(&file, init("--path /old --caller X-Id", &[])).unwrap();
+    fs::write(&file, portable("--path /old --caller X-Auth")).unwrap();
     let flags = format!("--recipe keys {KEYS} --upstream http://127.0.0.1:9001 --health /up");
     assert_has(&talk(&file, &flags, &[]).1.unwrap(), &[STEP]);
 }
@@ -164,7 +161,7 @@ fn each_load_balancer_that_we_show_outwaits_the_file() {
         let rest = text.split_once(name).unwrap_or_else(|| panic!("{name}")).1;
         rest.split(|it: char| !it.is_ascii_digit()).next().unwrap().parse().unwrap()
     };
-    let text = init("--recipe order --path /pay --order form:id --caller cookie:sid", &[]);
+    let text = init("--recipe order --path /pay --order form:id --caller X-Auth", &[]);
     let call = seconds(&text, "request_timeout: ");
     // The ledger can take five seconds before the call, and five after it.
     let whole = seconds(&text, "wait: ") + call + 10;

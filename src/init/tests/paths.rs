@@ -11,8 +11,8 @@ use super::{
 };
 
 const API: &str = "--upstream http://127.0.0.1:9000";
-const KEYS: &str = "--recipe keys --caller X-Id";
-const ORDER: &str = "--recipe order --caller X-Id --order /id";
+const KEYS: &str = "--recipe keys --caller X-Auth";
+const ORDER: &str = "--recipe order --caller X-Auth --order /id";
 
 /// The namespace of a POST to each of the `paths`, or `-` if it has none.
 fn namespaces(file: &Path, paths: &str) -> String {
@@ -32,7 +32,7 @@ fn each_path_gets_a_route_and_a_namespace() {
     let verified = "--issuer https://id.test --audience a --caller claim:sub";
     for (flags, paths, requests, wanted) in [
         (
-            "--caller X-Id",
+            "--caller X-Auth",
             "/v1/charges /v1/refunds",
             "/v1/charges /v1/refunds/1 /",
             "charges refunds -",
@@ -42,8 +42,20 @@ fn each_path_gets_a_route_and_a_namespace() {
         (KEYS, "/pay /pay/{id}/back", "/pay/1 /pay/1/back", "pay back"),
         (KEYS, "/pay/{id}/back /send", "/pay/1/back/x /send/x", "- send"),
         (KEYS, "/pay /", "/pay /other", "pay protected"),
-        (ORDER, "/v1/pay /v2/pay /back", "/v1/pay /v2/pay /back /back/x", "pay pay-2 back -"),
-        ("--recipe watch --caller X-Id", "/pay /back", "/pay /back /", "pay back -"),
+        (ORDER, "/v1/pay /v2/pay /back", "/v1/pay /v2/pay /back /back/x", "pay pay back -"),
+        (
+            ORDER,
+            "/pay /v1.1/pay /api/v2beta1/pay /api/V3/pay",
+            "/pay /v1.1/pay /api/v2beta1/pay /api/V3/pay",
+            "pay pay pay-3 pay-3",
+        ),
+        (
+            ORDER,
+            "/v1/orders/pay /v2/invoices/pay /vip/orders/pay",
+            "/v1/orders/pay /v2/invoices/pay /vip/orders/pay",
+            "pay pay-2 pay-3",
+        ),
+        ("--recipe watch --caller X-Auth", "/pay /back", "/pay /back /", "pay back -"),
         ("--recipe form --caller cookie:sid", "/pay /give", "/pay /give /", "pay give -"),
     ] {
         let folder = tempfile::tempdir().unwrap();
@@ -74,8 +86,9 @@ fn each_route_gets_all_answers() {
 fn each_comment_stands_once_and_a_sign_in_an_answer_is_no_comment() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("new.yaml");
-    let production = "--production --ledger etcd --store a:1 --api-keeps-keys 1d";
-    let flags = format!("{KEYS} --order /no#1 --path /pay --path /back");
+    let production =
+        "--production --ledger etcd --store a:1 --allow ledger-auth --api-keeps-keys 1d";
+    let flags = format!("{KEYS} --order /'no#1' --path /pay --path /back");
     talk(&file, &format!("{API} {flags} {production}"), &[]).1.unwrap();
     let written = std::fs::read_to_string(&file).unwrap();
     let added = talk(&file, &flags.replace("--path /", "--path /v2/"), &[]).1.unwrap();
@@ -111,7 +124,7 @@ fn a_path_that_cannot_get_a_route_is_refused() {
 
 #[test]
 fn several_paths_can_be_added_to_a_file() {
-    for recipe in [KEYS, ORDER] {
+    for (recipe, wanted) in [(KEYS, "pay back pay-2"), (ORDER, "pay back pay")] {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("old.yaml");
         talk(&file, &format!("{API} {recipe} --path /v1/pay"), &[]).1.unwrap();
@@ -119,6 +132,23 @@ fn several_paths_can_be_added_to_a_file() {
         let printed = talk(&file, &format!("{recipe} --path /back --path /v2/pay"), &[]).1;
         follow(&file, &printed.unwrap());
 
-        assert_eq!(namespaces(&file, "/v1/pay /back /v2/pay"), "pay back pay-2");
+        assert_eq!(namespaces(&file, "/v1/pay /back /v2/pay"), wanted);
+    }
+}
+
+#[test]
+fn a_later_version_of_a_path_gets_the_namespace_of_its_own_orders() {
+    for shadow in ["", "--shadow"] {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("old.yaml");
+        let first = "--path /v1/orders/pay --path /v1/invoices/pay";
+        talk(&file, &format!("{API} {ORDER} {first} {shadow}"), &[]).1.unwrap();
+
+        let later = "/v2/invoices/pay /v2/orders/pay /v2/carts/pay";
+        let flags = format!("{ORDER} --path {}", later.replace(' ', " --path "));
+        follow(&file, &talk(&file, &flags, &[]).1.unwrap());
+
+        assert_eq!(namespaces(&file, "/v1/invoices/pay /v1/orders/pay"), "pay-2 pay");
+        assert_eq!(namespaces(&file, later), "pay-2 pay pay-3");
     }
 }

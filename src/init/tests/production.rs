@@ -3,15 +3,15 @@
 use std::{collections::BTreeMap, fs, os::unix::fs::PermissionsExt};
 
 use super::{
-    answers::{self, assert_has, typed},
+    answers::{assert_has, typed},
     init, init_in, names_in,
     recipes::{RECIPES, load, talk},
 };
 use crate::config::Setup;
 
-const KEYS: &str = "--recipe keys --path /pay --caller X-Id --order /id --amount /sum";
+const KEYS: &str = "--recipe keys --path /pay --caller X-Auth --order /id --amount /sum";
 const ZOOKEEPER: &str = "--ledger zookeeper --store a:1,b:1,c:1";
-const ETCD: &str = "--ledger etcd --store a:1";
+const ETCD: &str = "--ledger etcd --store a:1 --allow ledger-auth";
 const QUESTION: &str = "Is this file for production?";
 const NO_ORDER: &str = "`reconcile.py` needs the order";
 const ALWAYS: &str = "      store_key: always";
@@ -35,9 +35,8 @@ fn each_shared_ledger_gets_an_operator_whose_address_can_be_open() {
         assert!(!printed.contains("ledger.id") && !printed.contains("warning"), "{printed}");
         assert!(!printed.contains(secret.trim()) && !text.contains(secret.trim()));
         assert_eq!(token.metadata().unwrap().permissions().mode() & 0o077, 0);
-        for line in ["\n    root: /dedup ", "\n    create: false "] {
-            assert_eq!(text.contains(line), ledger == zookeeper, "{text}");
-        }
+        assert_eq!(text.contains("\n    root: /dedup "), ledger == zookeeper, "{text}");
+        assert!(!text.contains("create:") && !printed.contains("--init"), "{printed}{text}");
         let open = BTreeMap::from([("ADMIN".to_owned(), "0.0.0.0:9090".to_owned())]);
         let setup = Setup::load(&file, &open).unwrap();
         assert!(setup.admin.address.ip().is_unspecified());
@@ -49,8 +48,10 @@ fn each_shared_ledger_gets_an_operator_whose_address_can_be_open() {
 #[test]
 #[ignore = "is slow: run tests/run.sh"]
 fn each_route_of_each_recipe_keeps_its_names() {
-    let others =
-        ["--openapi tests/openapi/bank.json --caller X-Id", "--path /a --path /b --caller X-Id"];
+    let others = [
+        "--openapi tests/openapi/bank.json --caller X-Auth",
+        "--path /a --path /b --caller X-Auth",
+    ];
     let recipes = RECIPES.map(|recipe| format!("--recipe {recipe}"));
     for flags in recipes.iter().map(String::as_str).chain(others) {
         let folder = tempfile::tempdir().unwrap();
@@ -74,8 +75,8 @@ fn only_a_file_of_payments_without_an_order_gets_the_note() {
         (KEYS, false),
         ("--recipe stripe-order", false),
         ("--webhook stripe --path /events", false),
-        ("--recipe keys --path /pay --caller X-Id --amount /sum", true),
-        ("--openapi tests/openapi/bank.json --caller X-Id", true),
+        ("--recipe keys --path /pay --caller X-Auth --amount /sum", true),
+        ("--openapi tests/openapi/bank.json --caller X-Auth", true),
     ] {
         let text = typed(&format!("{flags} --production {ETCD}"), &[]);
         assert_has(&text, &[ALWAYS]);
@@ -107,7 +108,7 @@ fn a_file_that_exists_stays_and_the_error_lists_the_lines() {
     fs::write(&file, "mine").unwrap();
     for flags in ["--production", "--production --recipe keys", "--production --for helm"] {
         let error = init_in(folder.path(), flags).unwrap_err().to_string();
-        assert_has(&error, &["create: false", "root: ", "heap: ", "on-call: ", ALWAYS]);
+        assert_has(&error, &["root: ", "heap: ", "on-call: ", ALWAYS]);
     }
     assert_eq!(names_in(folder.path()), ["new.yaml"]);
     assert_eq!(fs::read_to_string(file).unwrap(), "mine");
@@ -115,10 +116,10 @@ fn a_file_that_exists_stays_and_the_error_lists_the_lines() {
 
 #[test]
 fn a_person_is_offered_production_and_then_must_name_the_heap() {
-    let earlier = ["header", "X-Id", "none", "none"];
+    let earlier = ["header", "X-Auth", "none", "none"];
     let wanted =
-        init(&format!("--path /pay --caller X-Id --production {ZOOKEEPER} --heap 1GiB"), &[]);
-    assert_has(&wanted, &["create: false"]);
+        init(&format!("--path /pay --caller X-Auth --production {ZOOKEEPER} --heap 1GiB"), &[]);
+    assert_has(&wanted, &["on-call: "]);
     for (flags, lines) in [
         ("--path /pay", &["zookeeper", "a:1,b:1,c:1", "", "", "none", "1GiB"][..]),
         ("--path /pay --production", &["embedded", "", "a:1,b:1,c:1", "1GiB"]),
@@ -130,8 +131,7 @@ fn a_person_is_offered_production_and_then_must_name_the_heap() {
     let declined = typed(shared, &[&earlier[..], &["no"]].concat());
     assert!(declined.contains(QUESTION) && !declined.contains("operators:"), "{declined}");
     for text in [
-        answers::talk(shared, &earlier[..3], true),
-        typed(&format!("{shared} --caller X-Id"), &[]),
+        typed(&format!("{shared} --caller X-Auth"), &[]),
         typed("--path /pay --ledger embedded", &earlier),
     ] {
         assert!(text.contains("\nroutes:") && !text.contains(QUESTION), "{text}");
@@ -140,7 +140,7 @@ fn a_person_is_offered_production_and_then_must_name_the_heap() {
 
 #[test]
 fn a_no_to_keeping_names_is_respected() {
-    let flags = format!("--recipe keys --path /pay --caller X-Id --amount /sum {ETCD}");
+    let flags = format!("--recipe keys --path /pay --caller X-Auth --amount /sum {ETCD}");
     for (flag, lines, keeps_names) in [
         (" --production", &["none", "none", ""][..], true),
         (" --production", &["/id", "none", "no"], false),
@@ -185,13 +185,28 @@ fn only_the_first_install_of_the_chart_creates_the_ledger() {
     assert_has(
         values,
         &[
-            "create: false",
             r#"token: "${file:private/admin-token}" }"#,
             r#"image: { repository: "registry.test:5000/oncegate", tag: "1.0" }"#,
             r#"prometheusRule: { enabled: true, labels: { "release": "prometheus" } }"#,
         ],
     );
     assert!(!values.contains("initLedger") && !values.contains("operators:"), "{values}");
+}
+
+#[test]
+fn the_chart_creates_a_ledger_only_if_its_pods_cannot_wait_for_the_command() {
+    for (ledger, waits) in [
+        ("--ledger embedded", false),
+        (ZOOKEEPER, false),
+        (ETCD, true),
+        (&format!("{ETCD} --production"), true),
+    ] {
+        let text = typed(&format!("{KEYS} --for helm {ledger}"), &[]);
+        assert_eq!(text.contains("oncegate ledger init --config"), waits, "{text}");
+        for step in ["--set initLedger=true", "--set initLedger=false"] {
+            assert_eq!(text.contains(step), !waits, "{text}");
+        }
+    }
 }
 
 #[test]

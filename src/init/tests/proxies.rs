@@ -68,7 +68,7 @@ fn a_container_is_asked_last_for_its_proxy_and_never_guesses() {
 
 #[test]
 fn a_complete_command_line_waits_for_no_answer() {
-    let store = "--ledger etcd --store etcd.test:2379";
+    let store = "--ledger etcd --store etcd.test:2379 --allow ledger-auth";
     for (flags, wanted, note) in [
         (format!("--for helm {REMOTE}"), "", NOTE),
         (format!("--for docker {REMOTE}"), "", NOTE),
@@ -99,14 +99,15 @@ fn a_wrong_flag_is_refused_before_the_first_question() {
 fn a_caller_that_a_proxy_names_is_trusted_only_on_request() {
     for caller in [
         "--caller X-Forwarded-User",
-        "--caller x_forwarded_email",
-        "--caller Forwarded",
+        "--caller header:x_forwarded_email",
+        "--caller header:Forwarded",
         "--recipe watch --caller X-Shop,optional:X-Real-IP",
         "--forward-auth http://127.0.0.1:1/who --caller claim:X-Id",
     ] {
         for (behind, wanted) in [("", ""), ("--behind 127.0.0.1", "127.0.0.1")] {
+            let allow = if caller.contains("claim:") { "" } else { "--allow scope-forgeable" };
             let (_, printed, trusted) =
-                trust(&format!("{LOCAL} --path /pay {caller} {behind}"), &[]);
+                trust(&format!("{LOCAL} --path /pay {caller} {behind} {allow}"), &[]);
             assert_eq!(trusted, wanted, "{caller}");
             assert!(printed.contains("a client can choose its caller"), "{printed}");
         }
@@ -140,7 +141,7 @@ fn a_store_without_a_url_gets_a_login_by_following_the_note() {
     for kind in ["postgres", "redis", "etcd"] {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("new.yaml");
-        let flags = format!("{KEYS} {LOCAL} --ledger {kind} --store db.test:5432");
+        let flags = format!("{KEYS} {LOCAL} --ledger {kind} --store 127.0.0.1:5432");
         let printed = talk(&file, &flags, &[]).1.unwrap();
         let (_, rest) = printed.split_once("if it needs one, write it into ").unwrap();
         fs::write(rest.split(',').next().unwrap().trim_matches('\''), "horse\n").unwrap();

@@ -11,10 +11,10 @@ use crate::{
         draft::Draft,
         files::NewFiles,
         input::Input,
+        kind::Kind,
         ledger,
-        menu::Kind,
         recipe::{FirstSite, FirstStore, Recipe, WithClientSecret},
-        run,
+        run, token,
     },
 };
 
@@ -23,8 +23,8 @@ const API: &str = "--upstream http://127.0.0.1:9000";
 /// Each recipe, with the flags that it needs beside `--upstream`.
 pub(super) const RECIPES: [&str; 11] = [
     "keys --path /pay --caller X-Api-Key --order /id --amount /sum",
-    "order --path /pay --caller X-Api-Key --order /id --decline /state=no --invalid 400,422",
-    "order --path /pay --caller X-Account --order form:id --release-html yes --expect-continue",
+    "order --path /pay --caller X-Api-Key --order /id --decline /state=no,400,422",
+    "order --path /pay --caller X-Secret --order form:id --release-html yes --expect-continue",
     "form --path /pay --caller cookie:sid --amount form:sum",
     "stripe --order form:metadata[id]",
     "stripe-order --order form:metadata[id]",
@@ -37,15 +37,6 @@ pub(super) const RECIPES: [&str; 11] = [
 
 /// Returns the prompts, and the output or the error. All `typed` lines must be asked for.
 pub(super) fn talk(file: &Path, flags: &str, typed: &[&str]) -> (String, Result<String, String>) {
-    converse(file, flags, typed, false)
-}
-
-fn converse(
-    file: &Path,
-    flags: &str,
-    typed: &[&str],
-    is_piped: bool,
-) -> (String, Result<String, String>) {
     let start = ["init", "--config", file.to_str().unwrap()];
     let command = match Command::try_parse_from(start.into_iter().chain(flags.split_whitespace())) {
         Ok(command) => command,
@@ -60,14 +51,14 @@ fn converse(
             prompts.borrow_mut().push_str(prompt);
             typed.borrow_mut().next().map(ToString::to_string)
         },
-        &|| is_piped && !typed.borrow().as_slice().is_empty(),
+        &|| false,
     );
     assert_eq!(typed.borrow_mut().next(), None, "{prompts:?} {output:?}");
     (prompts.take(), output.map_err(|error| error.to_string()))
 }
 
 pub(super) fn load(file: &Path) -> Setup {
-    let loaded = Setup::load(file, &WithClientSecret(&BTreeMap::new()));
+    let loaded = Setup::load(file, &WithClientSecret(&BTreeMap::new())).and_then(Setup::strict);
     loaded.unwrap_or_else(|errors| panic!("{}", render_errors(&errors)))
 }
 
@@ -114,7 +105,8 @@ fn each_recipe_works_with_each_ledger_without_warnings() {
             };
             let mut files = NewFiles::next_to(&file);
             ledger::create_secrets(site, &mut files).unwrap();
-            files.finish(&draft.recipe.text_in(site)).unwrap();
+            token::create(None, &mut files).unwrap();
+            files.finish(&token::add(&draft.recipe.text_in(site), false, None)).unwrap();
             let setup = load(&file);
             assert_eq!(setup.warnings, [], "{recipe} {store:?}");
             assert_eq!(setup.upstreams[0].endpoints[0].port, 9000, "{recipe}");
@@ -150,7 +142,7 @@ fn an_edit_that_finds_nothing_is_an_error() {
 fn the_last_step_is_to_try_the_file_or_to_read_the_report() {
     for (recipe, last) in [("keys", "--request pay.http\n"), ("watch", " report\n")] {
         let folder = tempfile::tempdir().unwrap();
-        let flags = format!("--recipe {recipe} {API} --path /pay --caller X-Id");
+        let flags = format!("--recipe {recipe} {API} --path /pay --caller X-Auth");
         let printed = talk(&folder.path().join("new.yaml"), &flags, &[]).1.unwrap();
         assert!(printed.ends_with(last), "{printed}");
     }
@@ -165,19 +157,35 @@ fn the_files_of_the_recipes_for_an_own_api_pass_as_they_are() {
         let recipe = kind.recipe();
         let recipe = recipe.finished().unwrap();
         let text = format!(
-            "listen: {{ address: '127.0.0.1:1' }}\nadmin: {{ address: '127.0.0.1:2' }}\n\
+            "listen: {{ address: '127.0.0.1:1' }}\nadmin: {{ address: '127.0.0.1:2', token: {secret} }}\n\
              allow: [ledger-memory, ledger-embedded]\nledger: {{ kind: embedded, embedded: {{ durability: memory }} }}\n{recipe}"
         );
         let setup = Setup::parse("", text.as_bytes(), &WithClientSecret(&environment));
-        assert_eq!(setup.unwrap().warnings, []);
+        assert_eq!(setup.and_then(Setup::strict).unwrap().warnings, []);
     }
 }
 
 #[test]
-fn scripts_without_a_recipe_get_the_routes_of_earlier_releases() {
+fn key_from_and_webhook_write_the_files_of_their_recipes() {
+    for (short, long) in [
+        ("--caller X-Auth --key-from /id", "--caller X-Auth --recipe order --order /id"),
+        (
+            "--allow order-scope --caller cookie:session_id --key-from form:id --method POST,PUT --decline 400 --amount form:sum",
+            "--allow order-scope --caller cookie:session_id --recipe order --order form:id --method POST,PUT --decline 400 --amount form:sum",
+        ),
+        ("--webhook github", "--recipe webhook --webhook github"),
+    ] {
+        let [short, long] = [short, long].map(|flags| init(&format!("--path /pay {flags}"), &[]));
+        assert!(short.contains("store_key: always"), "{short}");
+        assert_eq!(short, long);
+    }
+}
+
+#[test]
+fn flags_without_a_recipe_write_the_expected_files() {
     for (flags, expected) in [
         (
-            "--path /carts/{cart}/pay --caller X-Id --key-from path:cart --ledger postgres \
+            "--path /carts/{cart}/pay --caller X-Auth --key-from path:cart --ledger postgres \
              --store db:5432 --synchronous-standby",
             include_str!("expected/key-from.yaml"),
         ),
@@ -191,11 +199,12 @@ fn scripts_without_a_recipe_get_the_routes_of_earlier_releases() {
     }
     let expected = init("--path /v1/charges --caller X-Api-Key", &[]);
     for (flags, typed) in [
-        ("", &["http://127.0.0.1:9000", "/v1/charges", "header", "X-Api-Key", "none"][..]),
-        ("", &["", "", "", "", ""]),
-        ("", &["127.0.0.1:9000", "http://127.0.0.1:9000", "", "", ""]),
-        (API, &["/v1/charges", "", "", ""]),
-        ("--path /v1/charges --caller X-Api-Key", &["http://127.0.0.1:9000", ""]),
+        ("", &["", "", "", "", ""][..]),
+        (
+            "",
+            &["http://127.0.0.1:9000", "1", "127.0.0.1:9000", "http://127.0.0.1:9000", "", "", ""],
+        ),
+        (API, &["[keys]", "/v1/charges", "header", "X-Api-Key"]),
         ("", &["keys", "", "", "", "", "", "", ""]),
     ] {
         assert_eq!(written(flags, typed).1, expected, "{flags} {typed:?}");
@@ -210,6 +219,7 @@ fn the_installed_file_has_what_init_writes() {
     // An upgrade replaces an unedited file, and must not let a key run again that was stored before.
     let text = text.replace("responses: { \"428\"", "# ");
     let [installed, written] = [include_str!("../../../config/oncegate.yaml"), &text]
+        .map(|text| text.replace("${file:private/admin-token}", "0123456789abcdef0123"))
         .map(|text| Setup::parse("", text.as_bytes(), &BTreeMap::new()).unwrap().config);
     assert_eq!(installed, written);
 }
@@ -223,7 +233,7 @@ fn a_recipe_keeps_names_unless_a_key_may_be_a_secret() {
         assert_eq!(text.contains("store_key: always"), !may_be_secret, "{recipe}: {text}");
         assert!(!prompts.contains("Keep them?"), "{prompts}");
     }
-    let flags = format!("--recipe keys {API} --path /pay --caller X-Id");
+    let flags = format!("--recipe keys {API} --path /pay --caller X-Auth");
     for (answer, wanted) in [("", "store_key: true"), ("yes", "store_key: always")] {
         let (_, text) = written(&flags, &["", "", "", answer]);
         assert!(text.contains(wanted) && text.matches("store_key").count() == 1, "{text}");
@@ -284,9 +294,10 @@ fn only_a_placeholder_that_names_an_order_is_suggested_as_the_key() {
 
 #[test]
 fn a_200_with_html_frees_an_order_only_after_a_yes() {
-    let flags = "--recipe order --path /pay --order form:id --caller cookie:sid";
-    for (answer, frees) in [(&[][..], false), (&[""], false), (&["yes"], true)] {
-        let text = super::answers::talk(flags, &[&["", "", "422"], answer].concat(), true);
+    let flags = "--recipe order --path /pay --order form:id --caller X-Auth";
+    for (flag, frees) in [("", false), (" --release-html no", false), (" --release-html yes", true)]
+    {
+        let text = super::answers::typed(&format!("{flags}{flag}"), &[]);
         assert!(text.contains("upstreams:") && !text.contains("HTML"), "{text}");
         assert_eq!(text.contains("text/html"), frees, "{text}");
     }
@@ -295,13 +306,12 @@ fn a_200_with_html_frees_an_order_only_after_a_yes() {
 #[test]
 #[ignore = "is slow: run tests/run.sh"]
 fn an_answer_never_becomes_another_setting() {
-    let flags = format!("--recipe order {API} --path /pay --caller X-Id --method POST");
+    let flags = format!("--recipe order {API} --path /pay --caller X-Auth --method POST");
     for odd in [r#"a" } # b"#, r"${HOME}: {\", "null"] {
         let folder = tempfile::tempdir().unwrap();
         let (file, pointer) = (folder.path().join("new.yaml"), &*format!("/{odd}"));
-        converse(&file, &flags, &[pointer, &format!("/state='{odd}'"), "none", pointer], true)
-            .1
-            .unwrap();
+        let quoted = &format!("/'{odd}'");
+        talk(&file, &flags, &[quoted, &format!("/state='{odd}'"), quoted]).1.unwrap();
         let shown = load(&file).effective();
         let rules = &shown["routes"][0]["idempotency"];
         // The effective configuration is written as a file would have it.
@@ -316,8 +326,8 @@ fn an_answer_never_becomes_another_setting() {
 fn a_flag_that_a_recipe_cannot_use_is_an_error() {
     for (flags, wanted) in [
         ("--recipe stripe --path /pay", "can't use --path"),
-        ("--recipe paypal --caller X-Id", "can't use --caller"),
-        ("--recipe form --issuer https://id.test", "can't use a verifier"),
+        ("--recipe paypal --caller X-Auth", "can't use --caller"),
+        ("--recipe form --issuer https://id.test", "can't use --issuer"),
         ("--recipe keys --key-from /id", "only for: order, stripe-order"),
         ("--recipe order --receipts", "can't use --receipts"),
         ("--recipe order --webhook stripe", "can't use --webhook"),
@@ -325,9 +335,12 @@ fn a_flag_that_a_recipe_cannot_use_is_an_error() {
         ("--recipe keys --decline 402", "can't use --decline"),
         ("--recipe stripe --host a.test", "only for a file that exists"),
         ("--recipe form --path /pay --caller none", "--caller: without a caller"),
-        ("--recipe order --path /pay --caller X-Id", "--order is missing"),
-        ("--recipe order --path /a --caller A --order /id --release-html yes", "in a form"),
-        ("--path /pay --caller X-Id --amount /sum", "--recipe"),
+        ("--recipe order --path /pay --caller X-Auth", "--order is missing"),
+        ("--recipe order --path /a --caller X-Secret --order /id --release-html yes", "in a form"),
+        ("--path /pay --caller X-Auth --amount /sum", "--amount: needs --recipe"),
+        ("--order /id", "--order: needs --recipe"),
+        ("--key-from /id --key X-Key", "can't use --key"),
+        ("--webhook stripe --decline 402", "can't use --decline"),
     ] {
         let (_, error) = written(&format!("{flags} {API}"), &[]);
         assert!(error.contains(wanted), "{flags}: {error}");

@@ -4,12 +4,12 @@ use std::fs;
 
 use super::{
     adding::{JSON, follow},
-    answers::{self, assert_has, typed},
-    init,
+    answers::{assert_has, typed},
+    init, portable,
     recipes::{load, talk},
 };
 
-const KEYS: &str = "--path /pay --caller X-Id";
+const KEYS: &str = "--path /pay --caller X-Auth";
 const BOTH: &str = "--api-keeps-keys 24h --resend-500";
 const RULE: &str = r#"responses: { "428": release, "500": unknown }"#;
 const GUARANTEE: &str = "has either done nothing, or returns that 500 again without running";
@@ -21,7 +21,7 @@ fn each_protected_route_gets_the_rule_and_only_with_the_flag() {
         KEYS,
         &format!("--recipe keys {KEYS} --expect-continue"),
         &format!("{KEYS} --for helm"),
-        "--openapi tests/openapi/bank.json --caller X-Id",
+        "--openapi tests/openapi/bank.json --caller X-Auth",
     ] {
         let text = typed(&format!("{start} {BOTH}"), &[]);
         let routes = text.matches("idempotency:\n").count();
@@ -52,26 +52,20 @@ fn the_flag_is_refused_before_any_question_unless_the_api_keeps_keys() {
 }
 
 #[test]
-fn only_a_person_is_asked_and_the_default_is_no() {
-    let before = ["", "X-Id", "keys", "24h"];
+fn a_dialogue_asks_and_the_default_is_no() {
+    let before = ["", "X-Auth", "keys", "24h"];
     let answered = |lines: &[&str]| init("--path /pay", &[&before, lines].concat());
     assert_eq!(answered(&["maybe", "yes"]), init(&format!("{KEYS} {BOTH}"), &[]));
     for lines in [&[][..], &[""], &["no"]] {
         assert_eq!(answered(lines), init(&format!("{KEYS} --api-keeps-keys 24h"), &[]));
     }
     assert_has(&typed("--path /pay", &before), &[QUESTION]);
-    assert!(!typed("--path /pay", &["", "X-Id", "keys", "none"]).contains(QUESTION));
-
-    // This `yes` is a script's answer about keeping the names of keys.
-    let piped = ["", "X-Id", "none", "none", "keys", "24h", "yes"];
-    let text = answers::talk("--recipe keys --path /pay", &piped, true);
-    assert_has(&text, &["within: 23h", "store_key: always"]);
-    assert!(!text.contains(QUESTION) && !text.contains(RULE), "{text}");
+    assert!(!typed("--path /pay", &["", "X-Auth", "keys", "none"]).contains(QUESTION));
 }
 
 #[test]
 fn a_route_with_the_rule_can_be_added_to_a_file() {
-    for old in [&init("--path /old --caller X-Id", &[]), JSON] {
+    for old in [&portable("--path /old --caller X-Auth"), JSON] {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("old.yaml");
         fs::write(&file, old).unwrap();

@@ -9,21 +9,22 @@ use super::{
 };
 
 const API: &str = "--upstream http://api.test";
-const KEYS: &str = "--recipe keys --path /pay --caller X-Id";
-const OPENAPI: &str = "--openapi tests/openapi/bank.json --caller X-Id";
+const KEYS: &str = "--recipe keys --path /pay --caller X-Auth";
+const OPENAPI: &str = "--openapi tests/openapi/bank.json --caller X-Auth";
 const PRODUCTION: &str = "--production --ledger zookeeper --store a:1,b:1,c:1 --heap 1GiB";
+const LIVE: &str = "Does your API already take payments?";
 const SWITCH: &str = "change `mode: watch` to `mode: protect`";
 
 /// The ways to a new file that [`RECIPES`] lacks.
 const OTHER_WAYS: [&str; 9] = [
     OPENAPI,
-    "--openapi tests/openapi/shop.yaml --caller X-Id --receipts",
-    "--path /pay --caller X-Id --expect-continue",
-    "--path /pay --caller X-Id --key-from /order",
+    "--openapi tests/openapi/shop.yaml --caller X-Auth --receipts",
+    "--path /pay --caller X-Auth --expect-continue",
+    "--path /pay --caller X-Auth --key-from /order",
     "--path /events --webhook github",
-    "--recipe keys --path /pay --path /pay/{id}/capture --caller X-Id --receipts",
-    "--recipe keys --path /pay --caller X-Id --api-keeps-keys 24h --resend-500",
-    "--recipe order --path /v1/pay --path /v2/pay --caller X-Id --order /id",
+    "--recipe keys --path /pay --path /pay/{id}/capture --caller X-Auth --receipts",
+    "--recipe keys --path /pay --caller X-Auth --api-keeps-keys 24h --resend-500",
+    "--recipe order --path /v1/pay --path /v2/pay --caller X-Auth --order /id",
     "--recipe stripe-order --path /v1/refunds",
 ];
 
@@ -112,7 +113,7 @@ fn the_flag_changes_nothing_with_the_recipe_watch() {
 
 #[test]
 fn the_dialogue_asks_the_same_questions_and_says_that_refusals_come_later() {
-    let typed = ["keys", "/pay", "", "X-Id", "none", "none", "none", "no"];
+    let typed = ["keys", "/pay", "", "X-Auth", "none", "none", "none", "no"];
     let [prompts, _, protecting] = init("", &typed);
     let [shadow_prompts, printed, watching] = init("--shadow", &typed);
     assert_eq!(shadow_prompts, prompts);
@@ -153,7 +154,7 @@ fn a_verifier_comes_with_the_note_that_shadow_mode_does_not_enforce_it() {
         ("--path /pay --caller claim:sub --issuer https://id.test --audience a --shadow", true),
         ("--path /events --webhook unverified --shadow", false),
         ("--path /events --webhook stripe", false),
-        ("--path /pay --caller X-Id --shadow", false),
+        ("--path /pay --caller X-Auth --shadow", false),
     ] {
         let [_, printed, _] = init(flags, &[]);
         assert_eq!(printed.contains("must keep its own check"), has_note, "{flags}: {printed}");
@@ -225,7 +226,7 @@ fn a_protected_route_never_gets_the_mode_through_an_anchor_of_the_same_name() {
     let (top, _) = text.split_once("routes:\n").unwrap();
     let routes = "\
 routes:
-  - { name: a, match: { host: a.test, path: /a }, upstream: api, idempotency: &stripe { scope: [A] } }
+  - { name: a, match: { host: a.test, path: /a }, upstream: api, idempotency: &stripe { scope: [X-Auth] } }
   - { name: pages, match: { path_prefix: /pages }, upstream: api }
   - { name: b, match: { path: /b }, upstream: api, idempotency: { <<: *stripe, namespace: b } }
 ";
@@ -237,8 +238,8 @@ routes:
 }
 
 #[test]
-fn a_second_path_for_the_orders_of_a_watched_route_gets_the_advice_to_share_its_namespace() {
-    for (flag, has_note) in [("--shadow", true), ("", false)] {
+fn a_second_path_for_the_same_orders_shares_the_namespace_also_of_a_watched_route() {
+    for flag in ["--shadow", ""] {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("old.yaml");
         talk(&file, &format!("--recipe stripe-order {flag}"), &[]).1.unwrap();
@@ -246,7 +247,31 @@ fn a_second_path_for_the_orders_of_a_watched_route_gets_the_advice_to_share_its_
         let flags = "--recipe stripe-order --path /v1/charges --shadow";
         let printed = talk(&file, flags, &[]).1.unwrap();
 
-        assert_eq!(printed.contains("write `namespace: stripe` into"), has_note, "{printed}");
-        assert_eq!(printed.contains("      namespace: stripe\n"), !has_note, "{printed}");
+        assert_has(&printed, &["      namespace: stripe\n"]);
+    }
+}
+
+#[test]
+fn a_person_whose_api_takes_payments_gets_the_file_of_the_flag() {
+    let flags = format!("{KEYS} --order /id --health /up {PRODUCTION}");
+    let answered = |answer| init(&flags, &["none", "none", "yes", answer]);
+    let [prompts, printed, file] = answered("yes");
+    assert!(prompts.ends_with(&format!("{LIVE} [no] ")), "{prompts}");
+    assert_has(&printed, &["nothing is protected yet"]);
+    assert_eq!(file, init(&format!("{flags} --shadow"), &["none", "none", "yes"])[2]);
+
+    let [_, printed, file] = answered("");
+    assert!(!printed.contains("--shadow"), "{printed}");
+    assert!(!file.contains("mode: watch"), "{file}");
+}
+
+#[test]
+fn nobody_is_asked_about_shadow_mode_after_a_whole_command_line_or_for_a_provider() {
+    for (flags, typed) in [
+        (KEYS, &[][..]),
+        ("--recipe stripe", &["none", "embedded"]),
+        ("--recipe watch --caller X-Auth", &["/pay", "embedded"]),
+    ] {
+        assert!(!init(flags, typed)[0].contains(LIVE), "{flags}");
     }
 }

@@ -1,12 +1,12 @@
 //! The question for the store.
 
 use super::{
-    answers::{assert_has, talk, typed},
+    answers::{assert_has, typed},
     init,
 };
 
 const QUESTION: &str = "Which store keeps the keys?";
-const EARLIER: [&str; 4] = ["header", "X-Id", "none", "/up"];
+const EARLIER: [&str; 4] = ["header", "X-Auth", "none", "/up"];
 
 #[test]
 fn a_person_gets_the_file_that_the_flags_write() {
@@ -22,25 +22,27 @@ fn a_person_gets_the_file_that_the_flags_write() {
             &["postgres", "db:1", "yes"],
             "postgres --store db:1 --synchronous-standby",
         ),
-        ("--path /pay --for docker", &["redis", "a:1"], "redis --store a:1"),
-        ("--openapi tests/openapi/bank.json", &["etcd", "a:1"], "etcd --store a:1"),
+        ("--path /pay --for docker --allow ledger-auth", &["redis", "a:1"], "redis --store a:1"),
+        (
+            "--openapi tests/openapi/bank.json --allow ledger-auth",
+            &["etcd", "a:1"],
+            "etcd --store a:1",
+        ),
     ] {
         let text = init(start, &[&EARLIER, lines].concat());
         assert_has(&text, &["\nroutes:"]);
         assert_eq!(
             text,
-            init(&format!("{start} --caller X-Id --health /up --ledger {flags}"), &[])
+            init(&format!("{start} --caller X-Auth --health /up --ledger {flags}"), &[])
         );
     }
 }
 
 #[test]
-fn a_script_or_a_flag_is_not_asked_for_the_store() {
+fn only_a_dialogue_without_the_flag_asks_for_the_store() {
     assert_has(&typed("--path /pay", &EARLIER), &[QUESTION, "kind: embedded"]);
     for text in [
-        talk("--path /pay", &EARLIER[..3], true),
-        talk("--path /pay --for helm", &["header", "X-Id", "none", "10.0.0.7"], true),
-        typed("--path /pay --caller X-Id", &[]),
+        typed("--path /pay --caller X-Auth", &[]),
         typed("--path /pay --ledger embedded", &EARLIER),
     ] {
         assert!(text.contains("kind: embedded") && !text.contains(QUESTION), "{text}");

@@ -47,8 +47,8 @@ fn each_stop_timeout_outlasts_the_slowest_call() {
         after(include_str!("../../../examples/compose/compose.yaml"), "stop_grace_period: "),
     ];
     for (recipe, seconds) in [
-        ("keys --upstream http://api.test --path /pay --caller X-Id", 80),
-        ("order --upstream http://api.test --path /pay --caller X-Id --order /id", 80),
+        ("keys --upstream http://api.test --path /pay --caller X-Auth", 80),
+        ("order --upstream http://api.test --path /pay --caller X-Auth --order /id", 80),
         ("stripe", 80),
         ("stripe-order", 80),
         ("stripe-order --path /v1/refunds", 80),
@@ -97,7 +97,7 @@ fn a_container_shares_the_network_only_for_a_server_on_loopback() {
 #[test]
 fn a_server_that_a_pod_cannot_reach_is_asked_for_again() {
     let typed = ["", "http://api", "none", "none", "", "etcd:2379"];
-    let text = init(&format!("--for helm {KEYS} --ledger etcd"), &typed);
+    let text = init(&format!("--for helm {KEYS} --ledger etcd --allow ledger-auth"), &typed);
     assert_eq!(text.matches("127.0.0.1 is the pod itself").count(), 2, "{text}");
     assert!(text.contains("helm install"), "{text}");
 }

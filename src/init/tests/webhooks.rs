@@ -14,7 +14,7 @@ fn file(sender: &str, line: &str) -> String {
     let upstream = "http://127.0.0.1:9000".into();
     let first = FirstConfig { upstream, path: "/events".into(), caller: sender.into() };
     let site = FirstSite::embedded(Path::new("/data"));
-    first.webhook(site).text_in(site).replace("store_key: true", line)
+    first.webhook(site).text_in(site).replace("store_key: always", line)
 }
 
 fn load(text: &str) -> Result<Setup, String> {

@@ -17,11 +17,12 @@ use super::support::{
     DRAIN, SOON, connect, draining, echo, read_to_end, read_until, settings, slot, start,
 };
 use crate::server::{
-    Drain, Drained, Settings,
+    Drain, Settings,
     accept::Acceptor,
     connection::{Client, Common, Protocol},
     dispatch::serve,
     first_bytes::recognize,
+    listener::Drained,
 };
 
 #[tokio::test]

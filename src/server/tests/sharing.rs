@@ -12,7 +12,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::support::{SOON, echo, for_one_connection, read_to_end, read_until, settings};
-use crate::server::{Drained, Server, Settings};
+use crate::server::{Server, Settings, listener::Drained};
 
 /// A server that runs until its sender is dropped.
 type Serving = (oneshot::Sender<()>, JoinHandle<Drained>);

@@ -27,9 +27,10 @@ use tokio_util::sync::CancellationToken;
 use tower::Service;
 
 use crate::server::{
-    ClientBody, Drain, Drained, Limits, Server, Settings, StaticResponses,
+    ClientBody, Drain, Limits, Server, Settings, StaticResponses,
     connection::{Client as Connected, Common, HangUp, Transport},
     dispatch::serve,
+    listener::Drained,
     room::{Room, Slot},
 };
 

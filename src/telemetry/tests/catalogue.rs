@@ -33,7 +33,7 @@ fn rendered() -> String {
     let recorder = recorder::recorder();
     let metrics = Metrics::new(recorder.handle(), log::DroppedLines::default());
     ::metrics::with_local_recorder(&recorder, || {
-        oncegate_core::telemetry::names::describe();
+        names::describe();
         metrics::register();
         AttemptMetrics::new("charges").succeeded();
         BlockedRequests::new("charges", true).count();
@@ -54,7 +54,7 @@ fn rendered() -> String {
         ensemble::locks_of_a_key("charges", 2.0);
         ensemble::ensemble(2, 3);
         handshake_ended(Handshake::Ok);
-        metrics::spans_dropped().collector.increment(1);
+        spans_dropped().collector.increment(1);
         certificates_reloaded(ReloadResult::Applied);
         certificate_expires("listen.tls.certificate", Some(Timestamp::from_millis(1)));
         ensemble::register("/dedup");
@@ -63,7 +63,7 @@ fn rendered() -> String {
         ensemble::SessionMetrics::new(0).state(ensemble::SessionState::Connected);
         ensemble::OperationMetrics::new()
             .answered(ensemble::Operation::MultiBegin, Duration::from_millis(1));
-        oncegate_core::telemetry::stray::server_has_left("etcd-1:2379", false);
+        stray::server_has_left("etcd-1:2379", false);
         shared::register();
         shared::batch(2, Duration::from_millis(1), shared::BatchResult::Applied);
         shared::size(1, None);
@@ -77,12 +77,12 @@ fn rendered() -> String {
         record_census(Some(Census::default()));
         record_census(None);
         keys_unknown(3);
-        metrics::circuit_open("charges", false);
-        metrics::route_mode("charges", "bypass", false);
+        circuit_open("charges", false);
+        route_mode("charges", "bypass", false);
         setting_suspended("charges", "receipts", false);
         route.resent(0);
-        oncegate_core::telemetry::compared_as_bytes("charges", 0);
-        oncegate_core::telemetry::key_only_in_path("charges");
+        compared_as_bytes("charges", 0);
+        key_only_in_path("charges");
         route.stored_failures(0);
         metrics.render()
     })

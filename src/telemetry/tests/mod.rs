@@ -11,7 +11,7 @@ use std::{
 use http::{Method, StatusCode};
 use oncegate_core::{
     domain::{FencingToken, IdempotencyKey, KeyFormat, KeyId, KeyRules, Timestamp},
-    telemetry::capture,
+    telemetry::*,
 };
 use tracing::level_filters::LevelFilter;
 
@@ -62,7 +62,7 @@ fn access() -> Access<'static> {
 fn the_access_log_has_its_fields_at_the_top_level() {
     let lines = logged(LevelFilter::INFO, || {
         assert!(Access::is_enabled());
-        access().log();
+        access().log("executed");
     });
 
     let [line] = &lines[..] else { panic!("{lines:?}") };
@@ -83,7 +83,7 @@ fn the_access_log_has_its_fields_at_the_top_level() {
 fn the_access_log_is_silent_above_its_level() {
     let lines = logged(LevelFilter::WARN, || {
         assert!(!Access::is_enabled());
-        access().log();
+        access().log("executed");
     });
     assert_eq!(lines, Vec::<serde_json::Value>::new());
 }
@@ -107,9 +107,10 @@ fn the_info_lines_of_the_zookeeper_library_appear_only_at_debug() {
     }
 }
 
-fn decision() -> Decision {
-    Decision {
-        action: Action::Resolve,
+fn decision() -> Audit {
+    Audit {
+        action: Act::Resolve,
+        operator: None,
         key: KeyId::from_bytes([0xab; 32]),
         attempt: Some(FencingToken::new(7)),
         actor: Some("alice".to_owned()),
@@ -193,8 +194,8 @@ fn long_paths_and_methods_are_cut_between_characters_and_marked() {
     let path = format!("/{}{}", "x".repeat(1022), "é".repeat(5000));
     let longest = Access { method: &Method::POST, path: &path[..1023], ..access() };
     let lines = logged(LevelFilter::INFO, || {
-        Access { method: &method, path: &path, ..access() }.log();
-        longest.log();
+        Access { method: &method, path: &path, ..access() }.log("executed");
+        longest.log("executed");
     });
 
     assert_eq!(lines[0]["method"], format!("{}…", "M".repeat(32)));
@@ -256,7 +257,7 @@ fn an_unread_log_blocks_no_request_and_is_bounded_in_bytes() {
 
     capture::during(&dispatch, || {
         for _ in 0..requests {
-            Access { path: &path, ..access() }.log();
+            Access { path: &path, ..access() }.log("executed");
         }
         decision().log("done");
     });

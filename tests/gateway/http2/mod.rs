@@ -49,6 +49,7 @@ async fn a_cookie_in_two_parts_is_the_same_caller() {
     let upstream = Upstream::start();
     let mut config = Config::to(upstream.address);
     config.rules = "scope: [Cookie]".into();
+    config = config.allow("scope-authorization");
     let (gateway, _home) = Gateway::start(&config).await;
     assert_eq!(gateway.ask(&post("k").header("Cookie", "a=1; b=2")).await.status, 201);
 

@@ -52,6 +52,7 @@ fn delivery(caller: &str, _key: Option<&str>) -> Request {
 #[tokio::test(flavor = "multi_thread")]
 async fn try_predicts_the_runs_and_statuses_of_the_real_gateway() {
     let form = "scope: ['cookie:session'], keyless: { window: 1m }, fingerprint: { body: form }";
+    let form = || file(form).allow("scope-authorization");
     let key = Some("k-1");
     let webhook = || for_webhook(SECRET).rules("in_progress: { wait: 60s }");
     let scenes: [(Config, Make, Option<&str>); 19] = [
@@ -69,11 +70,11 @@ async fn try_predicts_the_runs_and_statuses_of_the_real_gateway() {
         (file("key: { from: /order, client_key: ignore }"), order, key),
         (file("key: { from: /idempotency_key }, required: false"), key_in_body, key),
         (file("key: { from: 'query:key' }"), key_in_query, key),
-        (file(form).errors("html"), browser, None),
+        (form().errors("html"), browser, None),
         (webhook(), delivery, None),
         (file(""), |caller, key| in_parts(plain(caller, key)), key),
         (file("fingerprint: { body: multipart }"), |caller, key| in_parts(plain(caller, key)), key),
-        (file(form), |caller, key| in_parts(browser(caller, key)), None),
+        (form(), |caller, key| in_parts(browser(caller, key)), None),
     ];
     for scene in scenes.map(|(config, make, key)| tokio::spawn(compare(config, make, key))) {
         scene.await.unwrap();

@@ -95,6 +95,16 @@ async fn a_corrected_request_is_not_called_blocked_after_a_response_that_frees_i
 }
 
 #[tokio::test]
+async fn a_403_is_final_only_for_a_request_with_a_key() {
+    let config = file("keyless: { window: 1m }");
+    for (request, runs, effect) in [(post("k"), 1, "store"), (without_key(), 2, "release")] {
+        let tried = try_response(&config, request, "HTTP/1.1 403 Forbidden").await;
+        assert_eq!(tried.json()["response"], effect);
+        assert_eq!(tried.case("response")["runs"], runs, "{}", tried.text);
+    }
+}
+
+#[tokio::test]
 async fn a_resend_after_a_response_is_no_release() {
     let config = file("unknown_outcome: { retry: { within: 1h } }");
     let tried = try_response(&config, post("k"), "HTTP/1.1 504 Gateway Timeout").await;

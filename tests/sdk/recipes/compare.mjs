@@ -60,7 +60,10 @@ export async function listen(server) {
   return server.address().port;
 }
 
-/** Runs `init` once for each list of flags, and makes the edits that it prints for a file that exists. */
+/**
+ * Runs `init` once for each list of flags, and makes the edits that it prints for a file that exists.
+ * Then creates the ledger.
+ */
 function initialize(home, upstream, runs) {
   const file = join(home, "oncegate.yaml");
   for (const flags of runs) {
@@ -73,7 +76,8 @@ function initialize(home, upstream, runs) {
     writeFileSync(file, lines.join("\n"));
   }
   // Only the ports change, so that tests can run side by side.
-  writeFileSync(file, readFileSync(file, "utf8").replaceAll(/:(8080|9090) /g, ":0 "));
+  writeFileSync(file, readFileSync(file, "utf8").replaceAll(/:(8080|9090)\b/g, ":0"));
+  execFileSync(process.env.ONCEGATE, ["ledger", "init"], { cwd: home, stdio: "pipe" });
 }
 
 async function portOf(gateway) {

@@ -118,7 +118,7 @@ compare({
 const UNAVAILABLE = error(503, "api_error", "unavailable");
 
 compare({
-  init: ["--recipe keys --path /v1 --caller Authorization --api-keeps-keys 24h"],
+  init: ["--recipe keys --path /v1 --caller Authorization --api-keeps-keys 24h --allow scope-authorization"],
   Mock,
   connect,
   good: {

@@ -11,6 +11,10 @@ use oncegate_tower::{
 use super::{Aim, World};
 
 /// The headers of the first scope, and of the one that replaces it.
+/// The dangers that some plans have.
+const ALLOWED: [&str; 5] =
+    ["keyless-bytes", "keyless-scope", "scope-forgeable", "zookeeper-auth", "zookeeper-version"];
+
 pub(super) const CALLER: [&str; 2] = ["x-api-key", "x-account"];
 
 #[derive(Debug)]
@@ -249,6 +253,7 @@ impl Plan {
         let pauses = self.recovery == Recovery::Pause;
         let mut builder = IdempotencyLayer::builder("payments")
             .scope([CALLER[usize::from(file.has_new_scope)]])
+            .set("allow", ALLOWED)
             .set("drain_timeout", text(self.drain_timeout))
             .set("ledger.timeout", text(self.ledger_timeout))
             .set("idempotency.on_session_loss", if pauses { "pause" } else { "abort" });
@@ -277,7 +282,9 @@ impl Plan {
             Recovery::Abort | Recovery::Pause | Recovery::Settle => builder,
         };
         if self.keys == Keys::Keyless {
-            let builder = builder.keyless(self.completed_for);
+            // No simulated operator decides, so the wait for an earlier route must end by itself.
+            let builder =
+                builder.set("idempotency.retention.unknown", "7d").keyless(self.completed_for);
             return builder.set("idempotency.keyless.unknown", text(self.unknown_for));
         }
         builder

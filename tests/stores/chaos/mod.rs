@@ -170,9 +170,7 @@ impl Run {
             Kind::Redis if is_trusting => plan.section("after_restart: trust, min_replicas: 1"),
             Kind::Postgres | Kind::Redis | Kind::Etcd | Kind::ZooKeeper => plan,
         };
-        if kind != Kind::ZooKeeper {
-            plan.succeeds(&["ledger", "init"]).await;
-        }
+        plan.succeeds(&["ledger", "init"]).await;
         let (mut gateways, mut relays) = (Vec::new(), Vec::new());
         for _ in 0..GATEWAYS {
             let relay = Relay::to(&store.servers()).await;

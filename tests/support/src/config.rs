@@ -1,6 +1,6 @@
 //! The configuration of a test: a small valid file with changes.
 
-use std::{fmt::Write as _, net::SocketAddr};
+use std::{collections::BTreeSet, fmt::Write as _, net::SocketAddr};
 
 /// A file with a protected route `charges` at `/v1/charges`, and a plain route for everything else.
 ///
@@ -97,6 +97,11 @@ impl Config {
         self
     }
 
+    /// Adds names to `allow`, separated by commas.
+    pub fn allow(self, names: &str) -> Self {
+        self.top(&format!("allow: [{names}]"))
+    }
+
     /// The text of the file, with the ledger at `path`.
     pub fn text(&self, path: &str) -> String {
         let scheme = if self.upstream.contains("tls: {") { "https" } else { "http" };
@@ -127,6 +132,47 @@ impl Config {
             "    upstream: payments".into(),
             self.top.clone(),
         ];
-        lines.join("\n")
+        with_statements(&lines.join("\n"))
     }
+}
+
+/// The headers that tests use as "another scope". None is a credential.
+const PLAIN_SCOPES: [&str; 6] =
+    ["Host", "X-Account", "X-Forwarded-For", "X-Other", "X-Tenant", "X-User"];
+
+/// Adds what most tests state to the `allow` of a file that has each section on one line: the admin
+/// address is open, a proxy sets the [`PLAIN_SCOPES`], and retries without a key are equal.
+pub fn with_statements(file: &str) -> String {
+    let mut names = Vec::new();
+    for line in file.lines() {
+        let has_any = |parts: &[&str]| parts.iter().any(|part| line.contains(part));
+        if line.starts_with("admin: {") && !has_any(&["token:", "operators:", "sso:"]) {
+            names.push("admin-without-token");
+        }
+        if PLAIN_SCOPES.iter().any(|header| line.contains(&format!(" scope: [{header}]"))) {
+            names.push("scope-forgeable");
+        }
+        if line.contains("keyless: {") && !has_any(&[" body:"]) {
+            names.push("keyless-bytes");
+        }
+        if line.contains("keyless: {") && !has_any(&["cookie:", "claim:"]) {
+            names.push("keyless-scope");
+        }
+    }
+    allowing(file, &names.join(", "))
+}
+
+/// Adds `names` to the `allow` of a file. Joins all lines `allow: [NAMES]` into one, at the end.
+pub fn allowing(file: &str, names: &str) -> String {
+    fn list(line: &str) -> Option<&str> {
+        Some(line.strip_prefix("allow: [")?.split_once(']')?.0)
+    }
+    let lists = file.lines().filter_map(list).chain([names]);
+    let all = lists.flat_map(|list| list.split(',')).map(str::trim).filter(|it| !it.is_empty());
+    let all = Vec::from_iter(all.collect::<BTreeSet<_>>());
+    if all.is_empty() {
+        return file.to_owned();
+    }
+    let others: Vec<_> = file.lines().filter(|line| list(line).is_none()).collect();
+    format!("{}\nallow: [{}]\n", others.join("\n"), all.join(", "))
 }

@@ -68,7 +68,9 @@ impl Dns {
 
     /// Writes the name `host` for each of these servers into a configuration.
     pub fn name(text: &str, servers: &[SocketAddr], host: &str) -> String {
-        servers.iter().fold(text.to_owned(), |text, server| {
+        // A name looks like another machine.
+        let text = crate::allowing(text, "ledger-auth, zookeeper-auth, zookeeper-version");
+        servers.iter().fold(text, |text, server| {
             text.replace(&server.to_string(), &format!("{host}:{}", server.port()))
         })
     }

@@ -14,7 +14,9 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tokio::sync::watch;
 
-use super::{Answer, Client, Config, Request, ask, eventually, get, poll_interval, soon};
+use super::{
+    Answer, Client, Config, Request, ask, eventually, get, poll_interval, soon, with_statements,
+};
 
 /// The folder of the configuration file and the ledger. It outlives its gateways.
 pub struct Home(TempDir);
@@ -94,11 +96,11 @@ impl Home {
         std::fs::write(self.path().join(name), contents).unwrap();
     }
 
-    /// Replaces a part of the configuration file.
+    /// Replaces a part of the configuration file, and adds [the usual statements](with_statements).
     pub fn change(&self, from: &str, to: &str) {
         let text = std::fs::read_to_string(self.file()).unwrap();
         assert!(text.contains(from), "{text}");
-        std::fs::write(self.file(), text.replacen(from, to, 1)).unwrap();
+        std::fs::write(self.file(), with_statements(&text.replacen(from, to, 1))).unwrap();
     }
 
     /// Lets gateways with this home's file use its ledger. Returns the exit code and the errors.
@@ -147,14 +149,31 @@ impl Home {
         gateway
     }
 
-    /// Starts a gateway with the file as it is, and does not wait for it.
+    /// Starts a gateway with the file as it is, and does not wait for it. Like each start, it first
+    /// creates a missing ledger file, unless the environment has `WITHOUT_INIT`.
     pub fn spawn(&self, environment: &[(&'static str, String)]) -> Gateway {
         self.spawn_with(environment, Stdio::null())
+    }
+
+    /// Runs `ledger init` if the configuration names a ledger file that is missing or empty. If that
+    /// fails, the start reports why.
+    fn create_ledger_file(&self, environment: &[(&'static str, String)]) {
+        let text = std::fs::read_to_string(self.file()).unwrap_or_default();
+        let mut words = text.split([' ', '\n', '\'', '"', ',', '}']);
+        let Some(path) = words.find(|word| word.contains(".redb")) else { return };
+        if !std::fs::metadata(path).is_ok_and(|file| file.len() > 0) {
+            let mut command = Command::new(binary());
+            command.args(["ledger", "init", "--config"]).arg(self.file());
+            command.envs(environment.iter().map(|(name, value)| (name, value))).output().unwrap();
+        }
     }
 
     fn spawn_with(&self, environment: &[(&'static str, String)], stdin: Stdio) -> Gateway {
         if environment.iter().any(|(name, _)| *name == "HOSTS") {
             crate::needs("user namespaces");
+        }
+        if environment.iter().all(|(name, _)| *name != "WITHOUT_INIT") {
+            self.create_ledger_file(environment);
         }
         // Tests simulate a full disk by a limit on the size of files, whose signal must not kill.
         // `LIMIT` holds arguments of `ulimit`. `HOSTS` is a file that replaces /etc/hosts.

@@ -190,18 +190,19 @@ async fn a_redirect_that_never_expires_is_followed_from_postgresql() {
         .await
         .short_session()
         .ledger(database.records(&[1, 2], ""))
-        .rules("retention: { unknown: never }");
+        .rules("key: { from: /order, client_key: ignore }");
+    let order = |number| post("k").body(format!(r#"{{"order":"{number}"}}"#));
     let gateway = deployment.gateway().await;
     // This many records leave ZooKeeper without delay.
     for number in 0..20 {
-        assert_eq!(gateway.ask(&post(&format!("k{number}"))).await.status, 307);
+        assert_eq!(gateway.ask(&order(number)).await.status, 307);
     }
     moved(&[&gateway], 20).await;
 
     let gateway = deployment.gateway().await;
     for is_replay in [false, true] {
-        let paid = gateway.ask(&post("k0").to("/v1/charges/")).await;
+        let paid = gateway.ask(&order(0).to("/v1/charges/")).await;
         assert_eq!((paid.status, paid.is_replay()), (201, is_replay));
     }
-    assert_eq!(upstream.executions("k0"), 2);
+    assert_eq!(upstream.count(), 21);
 }

@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, net::SocketAddr, sync::Mutex};
 
 use http::{HeaderMap, HeaderName};
-use oncegate::domain::{IdempotencyKey, KeyFormat, KeyId, KeyRules, Scope, ScopeRule, ScopeSource};
-use oncegate_testing::{Gateway, Home};
+use oncegate_core::domain::{CallerRule, IdempotencyKey, KeyFormat, KeyId, KeyRules};
+use oncegate_testing::{Gateway, Home, with_statements};
 
 use super::{Ensemble, KazooClient, Link, Node, WallClock};
 
@@ -27,6 +27,8 @@ pub(crate) struct Deployment {
     admin: &'static str,
     top: &'static str,
     zookeeper: String,
+    /// The line that lets the first gateway create the ledger.
+    create: &'static str,
 }
 
 /// A gateway that has not started yet.
@@ -91,6 +93,7 @@ impl Deployment {
             admin: "",
             top: "",
             zookeeper: String::new(),
+            create: "create: true",
         }
     }
 
@@ -147,6 +150,11 @@ impl Deployment {
         Self { zookeeper: line.into(), ..self }
     }
 
+    /// Leaves `create` out, so that the gateways need `ledger init`.
+    pub(crate) fn needing_init(self) -> Self {
+        Self { create: "", ..self }
+    }
+
     /// Prepares one more gateway.
     pub(crate) fn plan(&self) -> Plan<'_> {
         let servers = self.ensemble.servers().to_vec();
@@ -171,8 +179,8 @@ impl Deployment {
             (scope.clone(), "alice-secret".parse().unwrap()),
             (name.clone(), key.parse().unwrap()),
         ]);
-        let rule = ScopeRule { source: ScopeSource::Headers(vec![scope]), anonymous: false };
-        let scope = Scope::read(&headers, &rule).unwrap();
+        let rule = CallerRule::of_headers([scope]);
+        let scope = rule.scope_of(&headers).unwrap();
         let rules = KeyRules { max_length: 255, format: KeyFormat::Any };
         let key = IdempotencyKey::read(&headers, &name, rules).unwrap().unwrap();
         let id = KeyId::new(None, "charges", &scope, &key).to_string();
@@ -269,13 +277,13 @@ impl Plan<'_> {
     }
 
     pub(crate) fn text(&self) -> String {
-        let Deployment { root, session_timeout, tick_time, sessions, .. } = self.deployment;
+        let Deployment { root, session_timeout, tick_time, sessions, create, .. } = self.deployment;
         let Deployment { rules, limits, upstream, admin, top, .. } = self.deployment;
         let servers: Vec<_> = self.servers.iter().map(|server| format!("'{server}'")).collect();
         let servers = servers.join(", ");
         let Self { endpoint, timeout, ledger, zookeeper, .. } = self;
         let waiting = if rules.contains("in_progress") { "" } else { WAITING };
-        format!(
+        with_statements(&format!(
             "
 listen: {{ address: '127.0.0.1:0' }}
 admin: {{ address: '127.0.0.1:0', {admin} }}
@@ -289,6 +297,7 @@ ledger:
     session_timeout: {session_timeout}
     tick_time: {tick_time}
     sessions: {sessions}
+    {create}
     {zookeeper}
   {ledger}
 limits: {{ {limits} }}
@@ -304,6 +313,6 @@ routes:
     upstream: payments
 {top}
 "
-        )
+        ))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, net::SocketAddr, process::Stdio};
 
-use oncegate::domain::Timestamp;
+use oncegate_core::domain::Timestamp;
 use oncegate_testing::soon;
 use serde_json::{Value, json};
 use tokio::{

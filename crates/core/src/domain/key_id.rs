@@ -131,16 +131,16 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::domain::{KeyFormat, KeyRules, ScopeRule, ScopeSource};
+    use crate::domain::{CallerRule, KeyFormat, KeyRules};
 
     const NAME: HeaderName = HeaderName::from_static("n");
 
     fn id(secret: Option<&[u8]>, namespace: &str, scope: &str, key: &str) -> KeyId {
         let secret = secret.map(Secret::new);
-        let rule = ScopeRule { source: ScopeSource::Headers(vec![NAME]), anonymous: false };
+        let rule = CallerRule::of_headers([NAME]);
         let one =
             |value: &str| HeaderMap::from_iter([(NAME, value.parse::<HeaderValue>().unwrap())]);
-        let scope = Scope::read(&one(scope), &rule).unwrap();
+        let scope = rule.scope_of(&one(scope)).unwrap();
         let rules = KeyRules { max_length: 255, format: KeyFormat::Any };
         let key = IdempotencyKey::read(&one(key), &NAME, rules).unwrap().unwrap();
         KeyId::new(secret.as_ref(), namespace, &scope, &key)

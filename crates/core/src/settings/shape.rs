@@ -18,7 +18,7 @@ pub struct Field {
     pub shape: Shape,
     /// The description for `docs/reference/configuration.md` and for editors.
     pub about: &'static str,
-    /// Whether the public `Config` has no field for it.
+    /// Whether the table alone shows the setting, and compares it at a reload.
     pub is_extra: bool,
     /// The field beside which this one is not mandatory and has no default.
     pub stand_in: Option<&'static str>,
@@ -111,7 +111,7 @@ impl Field {
         Self::optional(key, Shape::NotBuilt(what), what)
     }
 
-    /// Marks a setting that the public `Config` has no field for. Every new one is.
+    /// Marks a setting that the effective configuration and a reload take from the table. Every new one is.
     pub const fn extra(self) -> Self {
         Self { is_extra: true, ..self }
     }

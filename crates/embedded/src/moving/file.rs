@@ -1,6 +1,9 @@
 //! Opens the file for a step of a move, in whatever phase it is.
 
-use std::{fs, io::ErrorKind, path::Path, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use oncegate_core::BoxError;
 use oncegate_ledger::transfer::{Phase, Refusal, Standing, marked};
@@ -12,7 +15,7 @@ use crate::{
     open_in_any_phase,
     store::{
         Store,
-        file::{FileStore, Opener},
+        file::{FileStore, Opener, is_missing},
     },
 };
 
@@ -44,18 +47,24 @@ fn path_of(settings: &Settings) -> Result<&Path, BoxError> {
 impl LedgerFile {
     /// Fails if there is no file.
     pub(super) async fn open(settings: &Settings) -> Result<Self, BoxError> {
-        let length = fs::metadata(path_of(settings)?).map(|file| file.len());
-        if let Ok(0) | Err(ErrorKind::NotFound) = length.map_err(|error| error.kind()) {
+        if is_missing(path_of(settings)?) {
             return Err(Refusal::NoLedger.into());
         }
-        Self::create(settings).await
+        Self::open_with(settings, Opener::existing).await
     }
 
     /// Creates a missing file.
     pub(super) async fn create(settings: &Settings) -> Result<Self, BoxError> {
+        Self::open_with(settings, Opener::file).await
+    }
+
+    async fn open_with(
+        settings: &Settings,
+        opener_of: fn(PathBuf) -> Opener,
+    ) -> Result<Self, BoxError> {
         let (path, until) = (path_of(settings)?, Instant::now() + PATIENCE);
         let store = loop {
-            match open_in_any_phase(settings, Opener::file(path.to_owned())) {
+            match open_in_any_phase(settings, opener_of(path.to_owned())) {
                 Err(OpenError::InUse { .. }) if Instant::now() < until => {}
                 Err(OpenError::InUse { path }) => {
                     let reason = format!(

@@ -27,7 +27,7 @@ async fn examine_reports_what_a_start_would_find() {
     let folder = TempDir::new().unwrap();
     let path = folder.path().join("ledger.redb");
     let missing = examined(&path);
-    assert!(missing.detail.contains("does not exist yet"), "{missing:?}");
+    assert!(missing.detail.contains("is missing or empty"), "{missing:?}");
 
     std::fs::write(&path, "").unwrap();
     assert_eq!(examined(&path).detail, missing.detail);
@@ -42,7 +42,7 @@ async fn examine_reports_what_a_start_would_find() {
 
     let closed = examined(&path);
     assert!(closed.detail.contains("can be opened"), "{closed:?}");
-    assert_eq!(missing.severity, Severity::Warn);
+    assert_eq!(missing.severity, Severity::Fail);
     assert!([held, closed].iter().all(|finding| finding.severity == Severity::Ok));
     let killed = examined(&killed);
     assert_eq!(killed.severity, Severity::Warn);

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use oncegate_core::domain::{Cause, Clock, FencingToken, KeyId};
 use oncegate_ledger::{
-    Begin, Begun, Effect, EndError, Ledger, LedgerError,
+    Begin, Begun, EndError, Ledger, LedgerError,
     suite::{
         Harness,
         requests::{answer, begin, completed, executing, other, owner, patient, request},
@@ -101,7 +101,6 @@ async fn an_answer_that_cannot_be_stored_is_stored_later() {
     let error = hold.commit(answer("receipt")).await.unwrap_err();
 
     assert!(matches!(error, EndError::NotStored { .. }));
-    assert_eq!(error.effect(), Effect::Possible);
     assert!(matches!(sooner_or_later(&ledger, request(1)).await, Begun::InProgress));
     disk.fail(false);
     completed(sooner_or_later(&ledger, patient(1)).await);

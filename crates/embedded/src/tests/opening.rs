@@ -4,11 +4,12 @@ use std::{os::unix::fs::PermissionsExt, path::Path, sync::Arc};
 
 use oncegate_core::domain::Clock;
 use oncegate_ledger::{
-    Ledger, Operator,
+    Ledger, Operator, Severity,
     suite::{
         operator::left_unknown,
         requests::{answer, begin, completed, executing, request},
     },
+    transfer::Transfer,
 };
 use redb::{Database, ReadableTable, TableDefinition};
 use tempfile::TempDir;
@@ -17,7 +18,7 @@ use super::{
     disk::Disk,
     harness::{START, on_disk, settings},
 };
-use crate::{Durability, Embedded, OpenError, store::file::wait_until_free};
+use crate::{Durability, Embedded, OpenError, Settings, store::file::wait_until_free};
 
 fn open(path: &Path) -> Result<Embedded, OpenError> {
     let clock = Clock::manual(START).0;
@@ -47,6 +48,26 @@ async fn a_missing_file_is_created_for_its_owner_only() {
     // Only the reserve is beside it.
     assert!(path.with_added_extension("reserve").exists());
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 2);
+}
+
+#[tokio::test]
+async fn a_file_without_a_ledger_becomes_one_only_by_init() {
+    let folder = TempDir::new().unwrap();
+    let [missing, empty, blank] = ["missing", "empty", "blank"].map(|it| folder.path().join(it));
+    std::fs::write(&empty, "").unwrap();
+    // An `init` that is killed can leave this.
+    Database::create(&blank).unwrap().close().unwrap();
+    for path in [missing, empty, blank] {
+        let settings = Settings { creates_file: false, ..Settings::file(&path) };
+        for _twice in 0..2 {
+            assert!(matches!(Embedded::open(&settings), Err(OpenError::Missing { .. })));
+            assert!(matches!(crate::inventory(&settings), Err(OpenError::Missing { .. })));
+            assert!(settings.standing().await.is_err());
+            assert_eq!(crate::examine(&settings)[0].severity, Severity::Fail);
+        }
+        crate::init(&settings, false).await.unwrap();
+        Embedded::open(&settings).unwrap().close().await;
+    }
 }
 
 #[tokio::test]

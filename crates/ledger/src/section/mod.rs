@@ -48,6 +48,8 @@ pub struct Common {
     pub key_rules: CurrentRules,
     /// Whether the API of every protected route notices a second run by its receipt.
     pub has_receipts: bool,
+    /// Whether opening a ledger in a file creates it if the file is missing or empty.
+    pub creates_file: bool,
 }
 
 /// A limit of `max_stored_body`, with the message for a route that exceeds it.

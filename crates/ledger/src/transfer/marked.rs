@@ -1,12 +1,12 @@
-//! Stores a phase in front of the key rules. Older builds can't parse that, and so don't start.
+//! Stores a phase in front of the key rules. This is the stored form of a ledger that is closed for a move.
 
 use uuid::Uuid;
 
 use super::phase::{Phase, Refusal, Standing};
 use crate::Finding;
 
-/// The phase follows as a line of JSON, and then the rules. Older builds quote this in their error,
-/// which would otherwise only advise `keys rebind`.
+/// The phase follows as a line of JSON, and then the rules. Ledgers have these bytes, so they must not
+/// change.
 const PREFIX: &[u8] = b"\"closed for a move to or from another ledger; do not rebind it\" ";
 
 /// Whether the ledger with these `stored` rules is closed to gateways.

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use oncegate_core::domain::jitter;
-use oncegate_ledger::{Inventory, KeyRules, stored_rules::Amendment, transfer::Phase};
+use oncegate_core::{BoxError, domain::jitter};
+use oncegate_ledger::{
+    Inventory, KeyRules, backend::OpenKey, stored_rules::Amendment, transfer::Phase,
+};
 use tokio::time::sleep;
 use uuid::Uuid;
 
@@ -16,6 +18,7 @@ use crate::{
         Range, Status, StoreError,
         connection::{Connection, Contact, Pages},
         rows::{self, Head, KEYS},
+        value::Value,
     },
     trouble::{ACCEPTING, Trouble},
 };
@@ -123,6 +126,21 @@ pub(crate) async fn inventory(settings: &Settings) -> Result<Inventory, Trouble>
     let (_, rules) = rules::read(&mut admin.connection).await?;
     let keys = admin.count(rows::all(KEYS)).await?;
     Ok(Inventory { rules: rules.into(), keys, unknown: admin.count(rows::intents(false)).await? })
+}
+
+/// Lists the keys without a response, also while gateways are running.
+pub(crate) async fn open_keys(settings: &Settings) -> Result<Vec<OpenKey>, BoxError> {
+    let mut admin = Admin::new(settings);
+    admin.contact().await?.head.ensure_whole()?;
+    let (mut pages, mut open) = (Pages::new(rows::intents(true)), Vec::new());
+    while let Some(page) = pages.next(&mut admin.connection).await? {
+        for (name, row) in page {
+            let Some(key) = rows::key_of(&name) else { continue };
+            let value = Value::decode(settings, &key, &row);
+            open.extend(OpenKey::of(value.map_err(|error| format!("key {key}: {error}"))?.stored));
+        }
+    }
+    Ok(open)
 }
 
 /// Whether the ledger has no key. Fails if it is known to have lost some.

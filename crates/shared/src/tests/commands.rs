@@ -102,6 +102,18 @@ async fn rules_are_rebound_only_once_no_gateway_runs() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_command_lists_the_keys_without_a_response_while_gateways_run() {
+    let world = World::new().await;
+    let gateway = world.gateway().await;
+    let _running = executing(&gateway.ledger, request(1)).await;
+    let lost = executing(&gateway.ledger, request(2)).await;
+    lost.abandon(oncegate_core::domain::Cause::HolderGone).await.unwrap();
+    executing(&gateway.ledger, request(3)).await.commit(answer("paid")).await.unwrap();
+
+    assert_eq!(crate::operator::admin::open_keys(&world.settings()).await.unwrap().len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_move_stops_the_source_and_opens_the_target_with_higher_tokens() {
     let (source, target) = (World::new().await, World::empty());
     let id = init(&target.settings(), true).await.unwrap();

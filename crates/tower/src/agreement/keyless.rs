@@ -1,7 +1,6 @@
 //! The key rule of `keyless`.
 //!
-//! It is stored as a part of `key_from`, because earlier releases drop fields that they don't know.
-//! They see another place of the key, and refuse the requests without its header.
+//! Its stored form is a part of `key_from`. Ledgers have that text, so it must not change.
 
 use std::time::Duration;
 

@@ -1,12 +1,14 @@
 //! What decides which key a request has. Gateways that share a ledger must agree on it.
 
 mod added;
+pub mod census;
 mod disputed;
 pub mod index;
 mod keyless;
 mod order;
 mod paid;
 mod paths;
+mod retentions;
 mod retire;
 mod route;
 pub mod shared;
@@ -29,9 +31,9 @@ use sha2::{Digest, Sha256};
 
 use self::{
     added::Addition,
+    census::{Census, UnknownKeys},
     index::MatchIndex,
-    paid::Retentions,
-    retire::{Census, UnknownKeys},
+    retentions::Retentions,
     route::{Keys, RouteRules, names},
     switch::{ActiveIds, Switch},
 };
@@ -64,10 +66,11 @@ pub struct Agreement {
     /// What the last change of a shared ledger's routes has newly protected.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     added: Vec<Addition>,
-    /// The longest `retention.completed` that each namespace of orders has had. It only lists those with
-    /// `unknown: never`, whose routes don't say how long they keep keys.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    orders_kept: BTreeMap<String, Duration>,
+    /// The longest `retention.completed` that each namespace has had. It only lists those with
+    /// `unknown: never`, whose routes don't say how long they keep keys. Releases up to 0.11.0 list only
+    /// namespaces of orders, and drop the others.
+    #[serde(rename = "orders_kept", default, skip_serializing_if = "BTreeMap::is_empty")]
+    responses_kept: BTreeMap<String, Duration>,
     /// The same routes with the previous values of the file.
     #[serde(skip)]
     previous: Option<Box<Self>>,
@@ -154,7 +157,7 @@ impl Agreement {
         let routes: Vec<_> = routes.collect();
         Self {
             sample: KeyId::sample(secret).to_string(),
-            orders_kept: retentions.of_orders(&routes),
+            responses_kept: retentions.of_unbounded(&routes),
             routes,
             former: Vec::new(),
             history: Vec::new(),
@@ -308,8 +311,7 @@ impl KeyRules for Agreement {
         if !conflicts.is_empty() {
             return Err([conflicts, stored.early_removals(&own)].concat());
         }
-        let own = self.with_unknown_orders(own, now);
-        Ok(Self { former: self.reviewed(stored.former_after(&own, now), now), ..own }.text())
+        Ok(self.reviewed(Self { former: stored.former_after(&own, now), ..own }, now).text())
     }
 
     fn announcement(&self) -> Vec<u8> {
@@ -328,8 +330,15 @@ impl KeyRules for Agreement {
         Self::prolonged(stored, basis, now)
     }
 
+    fn needs_census(&self) -> bool {
+        // A switch comes after the rules were replaced, so the census doesn't know it yet.
+        (self.has_previous() && !self.responses_kept.is_empty())
+            || self.census.is_awaited()
+            || self.routes.iter().any(RouteRules::is_retired)
+    }
+
     fn note_unknown(&self, routes: UnknownKeys) {
-        *self.census.0.lock() = Some(routes);
+        self.census.note(routes);
     }
 
     fn switch_findings(&self, stored: &[u8], past: Timestamp) -> Vec<Finding> {

@@ -11,12 +11,11 @@ use super::{
 };
 use crate::idempotency::Protection;
 
-/// Precedes the stored header with `client_key: ignore`. Earlier releases would drop a new field. This
-/// way they see another header, and refuse all requests of the route.
+/// Precedes the stored header with `client_key: ignore`. This is the stored form of that setting.
 const IGNORED: &str = "ignored:";
 
-/// Does the same with `forward_key: replace`, because they would resend an unknown key without its UUID.
-/// Later releases check that for each key, so they see no conflict.
+/// Does the same with `forward_key: replace`. A change of that setting is no conflict, because the
+/// gateway checks it for each key.
 const REPLACED: &str = "replaced:";
 
 /// Joins the names of the ids before and after a move.
@@ -58,7 +57,7 @@ impl Keys {
         Self { header: format!("{IGNORED}{}", self.header_name()), ..self.clone() }
     }
 
-    /// The stored form. Without a `key_from`, earlier releases refuse only requests with that header.
+    /// The stored form, which always has a `key_from`, even an empty one.
     pub(super) fn marked_as_replaced(&self) -> Self {
         Self {
             header: format!("{REPLACED}{}", self.header),

@@ -1,80 +1,30 @@
-//! Finds the paid orders that a command would forget, and knows when they expire.
+//! Finds the keys that a command would forget too early, and knows when they expire.
 //!
-//! An ordinary key is needed until its client stops retrying. An order can be paid again at any time,
-//! so its key is needed for its whole retention.
+//! An ordinary key is needed until its client stops retrying, which an operator can know. But an order can
+//! be paid again at any time, and a key under a previous id costs nothing to keep. So these two are needed
+//! for their whole retention.
 
-use std::{collections::BTreeMap, ptr, time::Duration};
+use std::{
+    collections::{BTreeMap, HashMap},
+    ptr,
+};
 
-use oncegate_core::domain::Timestamp;
+use oncegate_core::{BoxError, domain::Timestamp, telemetry::Chain};
 use oncegate_ledger::{Inventory, KeyRules, backend::Backend, conflict::is_about_issuer};
 
 use super::{
-    Agreement, ROLLING_RESTART, RouteView,
+    Agreement, ROLLING_RESTART,
+    census::{self, UnknownKeys},
+    retentions::Longest,
     route::RouteRules,
     switch::{PROLONG_INTERVAL, Switch},
 };
 
 const FORGET: &str = "run `oncegate keys rebind --forget-previous`";
 
-/// The name, the namespace and `retention.completed` of each protected route. They are no key rules, so
-/// all are equal.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Retentions(Vec<(String, String, Duration)>);
-
-impl PartialEq for Retentions {
-    fn eq(&self, _other: &Self) -> bool {
-        true
-    }
-}
-
-impl Eq for Retentions {}
-
-fn lengthen(longest: &mut BTreeMap<String, Duration>, namespace: &str, retention: Duration) {
-    let known = longest.entry(namespace.to_owned()).or_default();
-    *known = retention.max(*known);
-}
-
-// === impl Retentions ===
-
-impl Retentions {
-    pub(super) fn of(routes: &[RouteView<'_>]) -> Self {
-        let protected = routes.iter().filter_map(|route| {
-            let rules = route.protection?;
-            let completed = rules.policy.retention.completed;
-            Some((route.name.to_owned(), rules.namespace.to_string(), completed))
-        });
-        Self(protected.collect())
-    }
-
-    /// By their namespaces, for those of the same `routes` whose orders can stay unknown for ever.
-    pub(super) fn of_orders(&self, routes: &[RouteRules]) -> BTreeMap<String, Duration> {
-        let mut longest = BTreeMap::new();
-        let protected = routes.iter().filter_map(|route| Some((route, route.keys.as_ref()?)));
-        for ((route, keys), (_, namespace, completed)) in protected.zip(&self.0) {
-            if keys.kept.is_none() && route.has_orders() {
-                lengthen(&mut longest, namespace, *completed);
-            }
-        }
-        longest
-    }
-
-    /// `None` if the file has neither this stored route nor its namespace.
-    fn longest(&self, route: &RouteRules) -> Option<Duration> {
-        let own = &route.keys.as_ref()?.namespace;
-        let successors =
-            self.0.iter().filter(|(name, other, _)| *name == route.name || other == own);
-        successors.map(|(_, _, completed)| *completed).max()
-    }
-}
-
 // === impl Agreement ===
 
 impl Agreement {
-    /// Whether the file has a route of orders, and previous values. Then the wait needs the census.
-    pub fn may_change_order_ids(&self) -> bool {
-        self.has_previous() && self.routes.iter().any(RouteRules::has_orders)
-    }
-
     /// The rules that a rebind stores. They remember each removed route of orders that they don't contradict,
     /// so that it can't come back with other ids.
     pub fn rebound(self, stored: &[u8], now: Timestamp) -> Self {
@@ -92,44 +42,82 @@ impl Agreement {
         if former.is_empty() { own } else { Self { former, ..active.clone() } }
     }
 
-    /// Describes the paid orders that a rebind to these rules would forget. `None` if there are none.
-    pub fn orders_lost_by_rebind(
+    /// Lists the unknown keys, if a switch in the `stored` rules waits for them. The date of such a switch
+    /// proves nothing without this list, because only running gateways move it.
+    ///
+    /// # Errors
+    ///
+    /// The ledger is unavailable, or a key is unreadable.
+    pub async fn awaited_keys(
+        backend: &dyn Backend,
+        stored: &[u8],
+    ) -> Result<UnknownKeys, BoxError> {
+        let switches = Self::parse(stored).ok().and_then(|stored| stored.switches);
+        let mut unknown = UnknownKeys::new();
+        if switches.iter().flatten().any(|switch| switch.ends_at().is_none()) {
+            let open = backend.open_keys().await.map_err(|error| {
+                let cause = Chain(&*error);
+                format!("nothing was changed, because the unknown keys can't be listed: {cause}")
+            })?;
+            for key in open {
+                census::count(&mut unknown, key);
+            }
+        }
+        Ok(unknown)
+    }
+
+    /// Like [`keys_lost`](Self::keys_lost), for a rebind to these rules.
+    pub fn keys_lost_by_rebind(
         &self,
         backend: &dyn Backend,
         Inventory { rules, keys, .. }: &Inventory,
+        unknown: &UnknownKeys,
         now: Timestamp,
     ) -> Option<String> {
         if (*keys == 0 && !backend.has_record_store()) || self.replace(rules, now, now).is_ok() {
             return None;
         }
-        self.orders_lost(rules, &self.clone().rebound(rules, now).text(), now)
+        let next = self.clone().rebound(rules, now).text();
+        self.keys_lost(rules, &next, unknown, now)
     }
 
-    /// Describes the paid orders that would be forgotten if `next` replaced the `stored` rules. `None` if
-    /// there are none.
-    pub fn orders_lost(&self, stored: &[u8], next: &[u8], now: Timestamp) -> Option<String> {
+    /// Describes the paid orders, and the keys under previous ids, that would be forgotten if `next` replaced
+    /// the `stored` rules. `None` if there are none. `unknown` are the [awaited keys](Self::awaited_keys).
+    pub fn keys_lost(
+        &self,
+        stored: &[u8],
+        next: &[u8],
+        unknown: &UnknownKeys,
+        now: Timestamp,
+    ) -> Option<String> {
         let (stored, next) = (Self::read(stored, now).ok()?, Self::parse(next).ok()?);
+        let (retentions, switched) = (self.retentions_in(&stored), stored.routes_by_ids());
         let stays = |switch: &Switch| next.switches.iter().flatten().any(|own| own.is_same(switch));
         let ended = stored.switches.iter().flatten().filter(|switch| !stays(switch));
-        let switched = ended.flat_map(|switch| {
-            stored
-                .orders_of(switch)
-                .map(|route| (route, self.end_of_previous(&stored, route, switch)))
-        });
-        let changed = stored.orders_changed_by(&next).into_iter();
-        let changed = changed.map(|route| (route, self.end_of_keys(&stored, route, now)));
-        let mut ends = BTreeMap::new();
-        for (route, end) in switched.chain(changed) {
-            if end.is_none_or(|end| now < end) {
-                let latest = ends.entry(&route.name).or_insert(end);
-                *latest = latest.zip(end).map(|(one, other)| one.max(other));
+        let (mut ends, mut sentences) = (Vec::new(), BTreeMap::new());
+        for switch in ended {
+            for route in switched.get(&switch.active).into_iter().flatten() {
+                ends.push((*route, end_of_previous(&retentions, route, switch)));
+                if stored.has_open_key(route, switch, unknown) {
+                    let text = "has an unknown key that can be from before the switch";
+                    sentences.insert(&route.name, text.to_owned());
+                }
             }
         }
-        let sentences = ends.into_iter().map(|(name, end)| {
-            let unknown = "its `retention.completed` has passed, which this file doesn't have";
+        for route in stored.orders_changed_by(&next) {
+            ends.push((route, stored.end_of_keys(&retentions, route, now)));
+        }
+        // The latest end of each name comes last, and replaces its other sentences.
+        ends.retain(|(_, end)| end.is_none_or(|end| now < end));
+        ends.sort_by_key(|(_, end)| (end.is_none(), *end));
+        for (route, end) in ends {
+            let keys = if route.has_orders() { "paid orders" } else { "keys" };
+            let unknown = "its `retention.completed` has passed, which this file doesn't have \
+                (to get a date, add the route again, with `mode: retire`)";
             let end = end.map_or_else(|| unknown.to_owned(), |end| end.to_string());
-            format!("route `{name}` can have paid orders under its old ids until {end}")
-        });
+            sentences.insert(&route.name, format!("can have {keys} under its old ids until {end}"));
+        }
+        let sentences = sentences.into_iter().map(|(name, text)| format!("route `{name}` {text}"));
         Some(sentences.collect::<Vec<_>>().join(", and ")).filter(|text| !text.is_empty())
     }
 
@@ -138,75 +126,81 @@ impl Agreement {
         if let Some(end) = switch.ends_at() {
             return format!("until {end}");
         }
-        match stored
-            .orders_of(switch)
-            .filter_map(|old| self.end_of_previous(stored, old, switch))
-            .max()
-        {
-            Some(end) => format!("until its paid orders expire on {end}, and then {FORGET}"),
+        let switch = stored.entries_of(switch).max_by_key(|it| it.since).unwrap_or(switch);
+        let retentions = self.retentions_in(stored);
+        let routes = stored.routes_by_ids().remove(&switch.active).unwrap_or_default();
+        match routes.iter().filter_map(|route| end_of_previous(&retentions, route, switch)).max() {
+            Some(end) => {
+                format!("until {end} (later if an old key is still unknown), and then {FORGET}")
+            }
             None => format!("until you {FORGET}"),
         }
     }
 
-    /// Returns `next` with a new wait for the orders that may have an unknown key under a previous id.
-    /// Once that is resolved, it is stored for a whole retention.
-    pub(super) fn with_unknown_orders(&self, mut next: Self, now: Timestamp) -> Self {
-        let census = self.census.0.lock();
-        let (Some(unknown), Some(mut switches)) = (&*census, next.switches.clone()) else {
-            return next;
-        };
-        for switch in switches.iter_mut().filter(|switch| switch.ends_at().is_none()) {
-            let last_attempt = switch.since.after(PROLONG_INTERVAL);
-            let is_open = next.orders_of(switch).any(|orders| {
-                unknown.iter().filter(|(_, oldest)| **oldest < last_attempt).any(|(name, _)| {
-                    // A route that is gone can be this one under its old name.
-                    let route = next.routes.iter().find(|route| *route.name == **name);
-                    route.is_none_or(|route| route.shares_namespace(orders))
-                })
-            });
-            if is_open && now >= last_attempt {
-                switch.since = now;
+    /// Starts the wait of each switch again that may have an `unknown` key under a previous id. Once that
+    /// is resolved, it is stored for a whole retention.
+    ///
+    /// The new wait is a second entry of the switch, because the time of the first tells old keys from new
+    /// ones. If that moved, each new unknown key would count as an old one, and the wait might never end.
+    pub(super) fn review_switches(&mut self, unknown: &UnknownKeys, now: Timestamp) {
+        let Some(mut switches) = self.switches.clone() else { return };
+        let by_ids = self.routes_by_ids();
+        for switch in self.switches.iter().flatten() {
+            let mut routes = by_ids.get(&switch.active).into_iter().flatten();
+            if now >= switch.since.after(PROLONG_INTERVAL)
+                && routes.any(|route| self.has_open_key(route, switch, unknown))
+            {
+                let second = switches.iter_mut().filter(|it| it.is_same(switch)).nth(1);
+                if let Some(second) = second {
+                    second.since = now.max(second.since);
+                } else {
+                    let mut second = switch.clone();
+                    second.since = now;
+                    switches.push(second);
+                }
             }
         }
-        next.switches = Some(switches);
-        next
+        self.switches = Some(switches);
     }
 
-    /// Takes over the longer retentions of `stored`, because a shorter one doesn't apply to earlier orders.
-    pub(super) fn inherit_retentions(&mut self, stored: &Self) {
-        for keys in stored.all_orders().filter_map(|route| route.keys.as_ref()) {
-            let bounded = keys.kept.filter(|_| self.orders_kept.contains_key(&keys.namespace));
-            if let Some(kept) = stored.orders_kept.get(&keys.namespace).copied().max(bounded) {
-                lengthen(&mut self.orders_kept, &keys.namespace, kept);
+    fn entries_of<'a>(&'a self, switch: &'a Switch) -> impl Iterator<Item = &'a Switch> {
+        self.switches.iter().flatten().filter(|it| it.is_same(switch))
+    }
+
+    /// Whether an `unknown` key can be one of `route` with an id from before a `switch` that has no end.
+    fn has_open_key(&self, route: &RouteRules, switch: &Switch, unknown: &UnknownKeys) -> bool {
+        let first = self.entries_of(switch).next().unwrap_or(switch);
+        let last_attempt = first.since.after(PROLONG_INTERVAL);
+        let mut older = unknown.iter().filter(|(_, oldest)| **oldest < last_attempt);
+        switch.ends_at().is_none() && older.any(|(name, _)| self.can_be_of(name, route))
+    }
+
+    /// Whether a key that was used on the route with this `name` can be one of the stored `route`.
+    pub(super) fn can_be_of(&self, name: &str, route: &RouteRules) -> bool {
+        // A route that is gone can be this one under its old name.
+        let named = self.routes.iter().find(|named| named.name == name);
+        name == route.name || named.is_none_or(|named| named.shares_namespace(route))
+    }
+
+    pub(super) fn all_routes(&self) -> impl Iterator<Item = &RouteRules> {
+        self.routes.iter().chain(self.former.iter().map(|former| &former.rules))
+    }
+
+    /// The protected routes in these stored rules, by the name of their active ids.
+    fn routes_by_ids(&self) -> HashMap<String, Vec<&RouteRules>> {
+        let mut routes: HashMap<_, Vec<_>> = HashMap::new();
+        for route in self.all_routes() {
+            if let Some(keys) = &route.keys {
+                routes.entry(keys.basis(&self.sample)).or_default().push(route);
             }
         }
-        if let Some(previous) = &mut self.previous {
-            previous.inherit_retentions(stored);
-        }
-    }
-
-    /// How long a route of `stored` keeps a paid order, by this file or by an earlier one.
-    fn retention_of(&self, stored: &Self, route: &RouteRules) -> Option<Duration> {
-        let earlier = stored.orders_kept.get(&route.keys.as_ref()?.namespace);
-        self.retentions.longest(route).max(earlier.copied())
-    }
-
-    fn all_orders(&self) -> impl Iterator<Item = &RouteRules> {
-        let former = self.former.iter().map(|former| &former.rules);
-        self.routes.iter().chain(former).filter(|route| route.has_orders())
-    }
-
-    /// The routes of orders in these stored rules whose ids `switch` has changed.
-    fn orders_of<'a>(&'a self, switch: &'a Switch) -> impl Iterator<Item = &'a RouteRules> {
-        self.all_orders().filter(move |route| {
-            route.keys.as_ref().is_some_and(|keys| keys.basis(&self.sample) == switch.active)
-        })
+        routes
     }
 
     /// The routes of orders in these stored rules whose keys `next` neither finds nor remembers.
     fn orders_changed_by(&self, next: &Self) -> Vec<&RouteRules> {
         if self.sample != next.sample {
-            return self.all_orders().filter(|route| !route.is_retired()).collect();
+            return self.all_routes().filter(|it| it.has_orders() && !it.is_retired()).collect();
         }
         let conflicts = self.route_conflicts(next).into_iter().filter(|conflict| {
             let of_successors = conflict.successors.iter().flat_map(|(_, changes)| changes);
@@ -217,22 +211,25 @@ impl Agreement {
         changed.filter(|route| route.has_orders() && !is_remembered(route)).collect()
     }
 
-    /// When the last order of a stored route expires that has an id from before `switch`.
-    fn end_of_previous(
+    /// When the last order of one of these stored routes expires, if it gets no more.
+    fn end_of_keys(
         &self,
-        stored: &Self,
+        retentions: &Longest<'_>,
         route: &RouteRules,
-        switch: &Switch,
+        now: Timestamp,
     ) -> Option<Timestamp> {
-        let by_retention =
-            || Some(switch.since.after(self.retention_of(stored, route)? + ROLLING_RESTART));
-        switch.ends_at().or_else(by_retention)
-    }
-
-    /// When the last order of a route of `stored` expires, if it gets no more.
-    fn end_of_keys(&self, stored: &Self, route: &RouteRules, now: Timestamp) -> Option<Timestamp> {
-        let former = stored.former.iter().find(|old| ptr::eq(&raw const old.rules, route));
-        let kept = route.keys.as_ref()?.kept.or_else(|| self.retention_of(stored, route));
+        let former = self.former.iter().find(|old| ptr::eq(&raw const old.rules, route));
+        let kept = route.keys.as_ref()?.kept.or_else(|| retentions.of(route));
         former.and_then(|former| former.expires_at).or(kept.map(|kept| now.after(kept)))
     }
+}
+
+/// When the last response of a stored route expires that has an id from before `switch`.
+fn end_of_previous(
+    retentions: &Longest<'_>,
+    route: &RouteRules,
+    switch: &Switch,
+) -> Option<Timestamp> {
+    let by_retention = || Some(switch.since.after(retentions.of(route)? + ROLLING_RESTART));
+    switch.ends_at().or_else(by_retention)
 }

@@ -1,4 +1,4 @@
-//! Knows how long a retired route can still have keys.
+//! Knows how long a retired or removed route can still have keys.
 //!
 //! The ledger stores a retired route as one that keeps its keys for no time. As after any shorter
 //! retention, its earlier rules become a former route, which refuses changes until its keys have
@@ -7,33 +7,19 @@
 //!
 //! A bypassed route is stored as a protected one, so that it needs no ledger to come and go.
 
-use std::{collections::HashMap, mem, sync::Arc, time::Duration};
+use std::{collections::HashSet, mem, time::Duration};
 
 use oncegate_core::domain::Timestamp;
 use oncegate_ledger::{Finding, KeyRules, unseen::CANNOT_BE_READ};
-use parking_lot::Mutex;
 
 use super::{
-    Agreement, FormerRoute, ROLLING_RESTART, RouteView, index_of,
+    Agreement, FormerRoute, ROLLING_RESTART, RouteView,
+    census::UnknownKeys,
+    index_of,
     route::{RouteRules, Standing},
     successors_of,
 };
 use crate::idempotency::Mode;
-
-/// Each route that has unknown keys, with the start of its oldest.
-pub(super) type UnknownKeys = HashMap<Arc<str>, Timestamp>;
-
-/// The last look at the unknown keys, until it is used. Clones share it, and all are equal.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Census(pub(super) Arc<Mutex<Option<UnknownKeys>>>);
-
-impl PartialEq for Census {
-    fn eq(&self, _other: &Self) -> bool {
-        true
-    }
-}
-
-impl Eq for Census {}
 
 pub(super) fn standing(route: &RouteView<'_>, all: &[RouteView<'_>]) -> Standing {
     let Some(own) = route.protection else { return Standing::AsStored };
@@ -83,38 +69,63 @@ impl Agreement {
         own
     }
 
-    /// Corrects the wait for retired routes by the census. Unknown keys can stay for ever, and one that
-    /// is resent or resolved is stored for another retention.
-    pub(super) fn reviewed(
-        &self,
-        mut former: Vec<FormerRoute>,
-        now: Timestamp,
-    ) -> Vec<FormerRoute> {
-        let Some(unknown) = self.census.0.lock().take() else { return former };
-        let by_name: HashMap<_, _> = self.routes.iter().map(|it| (&*it.name, it)).collect();
-        for retired in &self.routes {
+    /// Corrects the waits in `next` by the census. Unknown keys can stay for ever, and one that is resent or
+    /// resolved is stored for another retention.
+    pub(super) fn reviewed(&self, mut next: Self, now: Timestamp) -> Self {
+        let awaiting = self.awaiting_decisions(&next);
+        let has_open_switch = next.switches.iter().flatten().any(|it| it.ends_at().is_none());
+        self.census.set_awaited(has_open_switch || !awaiting.is_empty());
+        let Some(unknown) = self.census.take() else { return next };
+        next.review_switches(&unknown, now);
+        for (at, retention) in awaiting {
+            let old = &mut next.former[at];
+            let end = old.expires_at.unwrap_or(now.after(retention + ROLLING_RESTART));
+            old.expires_at = (!self.awaits_decision(old, retention, &unknown)).then_some(end);
+        }
+        for retired in self.routes.iter().filter(|it| unknown.contains_key(&*it.name)) {
             let Standing::Retired { completed } = retired.standing else { continue };
             let end = now.after(completed + ROLLING_RESTART);
-            for old in former.iter_mut().filter(|it| it.rules.shares_namespace(retired)) {
-                if old.rules.keys.as_ref().is_some_and(|keys| keys.kept.is_some()) {
-                    if unknown.contains_key(&*retired.name) {
-                        old.expires_at = old.expires_at.map(|at| at.max(end));
-                    }
-                    continue;
+            for old in next.former.iter_mut().filter(|it| it.rules.shares_namespace(retired)) {
+                old.expires_at = old.expires_at.map(|at| at.max(end));
+                // `never` also applies to earlier keys, and a date would pass while no gateway runs.
+                if let Some(keys) = &mut old.rules.keys
+                    && self.responses_kept.contains_key(&keys.namespace)
+                {
+                    (keys.kept, old.expires_at) = (None, None);
                 }
-                let is_open = unknown.iter().any(|(name, oldest)| match by_name.get(&**name) {
-                    Some(route) if !route.shares_namespace(retired) => false,
-                    // The rest of a route goes on creating keys. Only its earlier ones count.
-                    Some(route) if !route.is_retired() => {
-                        old.expires_at.is_none_or(|at| oldest.after(completed) < at)
-                    }
-                    // A route that is gone can be this one under its old name.
-                    Some(_) | None => true,
-                });
-                old.expires_at = (!is_open).then(|| old.expires_at.unwrap_or(end));
             }
         }
-        former
+        next
+    }
+
+    /// The former routes of `next` that get their date once their unknown keys are decided, by index, each
+    /// with the retention of its responses. A route of orders gets one only if it is retired.
+    fn awaiting_decisions(&self, next: &Self) -> Vec<(usize, Duration)> {
+        let retentions = self.retentions_in(next);
+        let retired = self.routes.iter().filter(|route| route.is_retired());
+        let retired: HashSet<_> =
+            retired.filter_map(|route| Some(&route.keys.as_ref()?.namespace)).collect();
+        let awaiting = next.former.iter().enumerate().filter_map(|(at, old)| {
+            let keys = old.rules.keys.as_ref().filter(|keys| keys.kept.is_none())?;
+            let may_end = !old.rules.has_orders() || retired.contains(&keys.namespace);
+            Some((at, retentions.of(&old.rules).filter(|_| may_end)?))
+        });
+        awaiting.collect()
+    }
+
+    /// Whether an `unknown` key can be one of the `old` route, which keeps responses for `retention`.
+    fn awaits_decision(
+        &self,
+        old: &FormerRoute,
+        retention: Duration,
+        unknown: &UnknownKeys,
+    ) -> bool {
+        unknown.iter().filter(|(name, _)| self.can_be_of(name, &old.rules)).any(|(name, oldest)| {
+            // The rest of a route goes on creating keys. Only its earlier ones count.
+            let goes_on =
+                self.routes.iter().any(|it| *it.name == **name && it.new_keys().is_some());
+            !goes_on || old.expires_at.is_none_or(|at| oldest.after(retention) < at)
+        })
     }
 
     /// Returns these stored rules with a new wait for the retired routes that `own` still protects. It is

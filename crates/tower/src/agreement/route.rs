@@ -55,7 +55,7 @@ pub(super) struct Keys {
     /// The methods of protected requests.
     pub(super) methods: Vec<String>,
     pub(super) header: String,
-    /// Where else requests have the key. Always one text, so that earlier releases see each change.
+    /// Where else requests have the key. The stored form is always one text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) key_from: Option<String>,
     #[serde(skip)]
@@ -80,8 +80,7 @@ fn default_retention() -> Option<Duration> {
     Some(Duration::from_hours(8 * 24))
 }
 
-/// A scope as it is stored. Verifier and issuer are among its parts, because earlier releases drop
-/// fields that they don't know.
+/// A scope as it is stored. Verifier and issuer are among its parts, and have no fields of their own.
 pub(super) fn scope_of(rule: &CallerRule, verifier: Option<&RouteVerifier>) -> Value {
     if rule.is_none() {
         return "none".into();

@@ -10,7 +10,7 @@ use oncegate_ledger::{Basis, Finding, Generation, KeyRules, MAX_RULES_BYTES};
 use parking_lot::Mutex;
 
 use super::{
-    Agreement, Conflict, added::Delays, disputed::disputes_at, retire::UnknownKeys, short_digest,
+    Agreement, Conflict, added::Delays, census::UnknownKeys, disputed::disputes_at, short_digest,
     switch::ActiveIds,
 };
 use crate::routing::Disputes;
@@ -117,9 +117,8 @@ impl KeyRules for SharedRules {
             added.retain(|it| it.is_recent(past));
             added.extend(new);
         }
-        let own = self.own.with_unknown_orders(own, now);
-        let former = self.own.reviewed(stored.former_after(&own, now), now);
-        let next = Agreement { former, history, added, ..own };
+        let former = stored.former_after(&own, now);
+        let next = self.own.reviewed(Agreement { former, history, added, ..own }, now);
         let text = next.text();
         // Without the list, only this gateway delays the requests.
         let fits = text.len() <= MAX_RULES_BYTES;
@@ -168,6 +167,10 @@ impl KeyRules for SharedRules {
         Agreement::prolonged(stored, basis, now)
     }
 
+    fn needs_census(&self) -> bool {
+        self.own.needs_census()
+    }
+
     fn note_unknown(&self, routes: UnknownKeys) {
         self.own.note_unknown(routes);
     }
@@ -190,7 +193,8 @@ fn history_after(stored: &Agreement, own: &Agreement) -> Vec<String> {
 }
 
 fn digest(rules: &Agreement) -> String {
-    let (former, history, added, orders_kept) = Default::default();
-    let routes = Agreement { former, history, added, orders_kept, switches: None, ..rules.clone() };
+    let (former, history, added, responses_kept) = Default::default();
+    let routes =
+        Agreement { former, history, added, responses_kept, switches: None, ..rules.clone() };
     short_digest(&routes.text())
 }

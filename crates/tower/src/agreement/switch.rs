@@ -25,6 +25,9 @@ use super::{
 pub(super) const PROLONG_INTERVAL: Duration = Duration::from_hours(1);
 
 /// Keys can exist under two ids. Each is named by [`Keys::basis`].
+///
+/// The list can have a switch twice. Attempts move the time of its first entry, and the census that of its
+/// second. The later one ends the wait.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Switch {
     pub(super) active: String,
@@ -151,9 +154,8 @@ impl Agreement {
         self.previous.is_some()
     }
 
-    fn all_keys(&self) -> impl Iterator<Item = &Keys> {
-        let former = self.former.iter().map(|former| &former.rules);
-        self.routes.iter().chain(former).filter_map(|route| route.keys.as_ref())
+    pub(super) fn all_keys(&self) -> impl Iterator<Item = &Keys> {
+        self.all_routes().filter_map(|route| route.keys.as_ref())
     }
 
     /// These rules with only the values that are active in `stored`, and with its switches.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use http::{Method, Request};
-use oncegate_core::domain::{KeyPart, KeySources, ScopeRule, Timestamp};
+use oncegate_core::domain::{CallerRule, KeyPart, KeySources, Timestamp};
 use oncegate_ledger::KeyRules;
 use tokio::time::{Instant, advance};
 
@@ -35,8 +35,8 @@ fn rules(change: Change) -> SharedRules {
 
 /// A protected route at `/pay` with this change, and a route for all other requests.
 fn agreement(change: Change) -> Agreement {
-    let scope = ScopeRule::headers([http::HeaderName::from_static("x-api-key")]);
-    let (mut rules, mut paths) = (Protection::new("pay", scope), vec!["/pay"]);
+    let scope = CallerRule::of_headers([http::HeaderName::from_static("x-api-key")]);
+    let (mut rules, mut paths) = (Protection::for_tests("pay", scope), vec!["/pay"]);
     change(&mut rules, &mut paths);
     let below = |paths: &[&str]| Matcher {
         host: None,

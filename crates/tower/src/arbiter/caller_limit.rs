@@ -9,7 +9,7 @@ use std::time::Duration;
 use oncegate_core::domain::Clock;
 
 use super::{
-    KeyedCall,
+    KeyedCall, TIME_TO_DECIDE,
     stored::{StoredBytes, StoredLimits},
 };
 
@@ -35,11 +35,11 @@ impl CallerLimit {
         self.0.add(call.permit.scope(), BYTES_PER_KEY + response_bytes, retention);
     }
 
-    /// Counts a key whose outcome is unknown. One that never expires counts as long as a response would,
-    /// because an operator is expected to decide about it.
+    /// Counts a key whose outcome is unknown. One that never expires counts until somebody has probably
+    /// decided about it, and at least as long as a response would.
     pub(super) fn add_unknown(&self, call: &KeyedCall) {
         let retention = call.policy.retention;
-        let kept_for = retention.unknown.unwrap_or(retention.completed);
+        let kept_for = retention.unknown.unwrap_or(retention.completed.max(TIME_TO_DECIDE));
         self.0.add(call.permit.scope(), BYTES_PER_KEY, kept_for);
     }
 

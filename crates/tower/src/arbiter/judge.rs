@@ -33,13 +33,17 @@ enum WaitResult<L> {
 // === impl Arbiter ===
 
 impl Arbiter {
-    /// Like [`judge`](Self::judge), but hands `execute` back unused if the key belongs to a different request. A
-    /// client that follows a redirect sends a different request with the same key. The caller checks for that case,
-    /// and then still needs `execute` to run the request.
+    /// Decides about `call`, and runs `execute` if this call may run. That happens at most once, in a task of its
+    /// own, after the ledger has stored the intent. Waits for other requests until the call's `wait_until`.
+    ///
+    /// Hands `execute` back unused if the key belongs to a different request. A client that follows a redirect sends
+    /// a different request with the same key. The caller checks for that case, and then still needs `execute` to run
+    /// the request.
+    ///
+    /// Cancel safe: if this is dropped, an attempt that has begun goes on, and its answer is stored for the retry.
     pub(crate) async fn judge_or_return<L, E, F>(
         &self,
         call: &Arc<KeyedCall>,
-
         execute: E,
     ) -> Judged<L, E>
     where

@@ -170,7 +170,7 @@ fn columns(scope: &Scope) -> impl Iterator<Item = usize> {
 #[cfg(test)]
 mod tests {
     use http::{HeaderMap, HeaderName, HeaderValue};
-    use oncegate_core::domain::{ScopeRule, Timestamp};
+    use oncegate_core::domain::{CallerRule, Timestamp};
 
     use super::*;
 
@@ -179,7 +179,7 @@ mod tests {
     fn scope(value: &str) -> Option<Scope> {
         let name = HeaderName::from_static("x-api-key");
         let headers = HeaderMap::from_iter([(name.clone(), HeaderValue::from_str(value).unwrap())]);
-        Scope::read(&headers, &ScopeRule::headers([name])).ok()
+        CallerRule::of_headers([name]).scope_of(&headers).ok()
     }
 
     #[tokio::test(start_paused = true)]

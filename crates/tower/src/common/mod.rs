@@ -30,10 +30,10 @@ pub use self::{
 pub const ALLOW: Field = Field::optional(
     "allow",
     Shape::List(&Shape::Text(Text {
-        pattern: "[a-z-]+",
+        pattern: "[a-z-]+(/[^/]+)?",
         form: "the name of a warning, like `ledger-embedded`",
     })),
-    "Warnings that you accept. `oncegate check` no longer prints them.",
+    "Warnings and [dangers](#warnings) that you accept.",
 );
 
 pub const GATEWAY_ID: Field = Field::default(

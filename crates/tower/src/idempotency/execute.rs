@@ -9,7 +9,7 @@ use http_body_util::BodyExt;
 use hyper::ext::ReasonPhrase;
 use oncegate_core::{
     BoxError,
-    domain::{KeyId, NextHop, Receipt, StoredBody, StoredResponse, Subject},
+    domain::{KeyId, NextHop, Receipt, Recipe, StoredBody, StoredResponse, Subject},
 };
 use oncegate_ledger::Replacement;
 use tower::Service;
@@ -49,6 +49,8 @@ pub(super) enum Captured<B> {
 pub(super) struct Sent<'a> {
     pub(super) key: &'a KeyId,
     pub(super) subject: &'a Subject,
+    /// That of the key's stored fingerprint.
+    pub(super) recipe: &'a Arc<Recipe>,
     pub(super) attempt: &'a Attempt,
     /// Whether the connection broke during an earlier send of this attempt.
     pub(super) is_resend: bool,
@@ -79,7 +81,8 @@ where
         Err(error) => return failed(&error.into()),
     };
     let head = take_head(&mut parts, sent, route);
-    let rules = settings.response_head(parts.status, &parts.headers, attempt.number);
+    let has_key = !key.is_keyless();
+    let rules = settings.response_head(parts.status, &parts.headers, attempt.number, has_key);
     let bound = settings.max_stored_body.max(rules.bytes_to_read());
     let mut captured = capture(body, bound, sent.room).await;
     if matches!(captured, Ok(Captured::Cut(..))) {
@@ -97,9 +100,10 @@ where
     if let Execution::Answered { stored, live, .. } | Execution::InUse { response: stored, live } =
         &mut execution
         && let Some(location) = NextHop::location(&subject.method, live.status(), live.headers())
-        && !key.is_keyless()
+        && has_key
     {
-        let next = redirect::next_hop(subject, location, sent.in_flight.scope(), route);
+        let next =
+            redirect::next_hop(subject, sent.recipe, location, sent.in_flight.scope(), route);
         Box::pin(next).await.write(&mut stored.headers);
     }
     execution

@@ -10,7 +10,7 @@ use oncegate_core::{domain::NextHop, telemetry::RouteMetrics};
 use super::{
     Attempts, ByteCounter, Protection, Recovery, Shared, graphql::GraphqlNotice, held_back,
 };
-use crate::watch::LogLimit;
+use crate::{arbiter::TIME_TO_DECIDE, watch::LogLimit};
 
 /// What all requests of a route need. Behind one pointer, because each request clones the service.
 #[derive(Debug)]
@@ -35,9 +35,19 @@ pub(super) struct KeyedRoute {
 // === impl KeyedRoute ===
 
 impl KeyedRoute {
-    /// How long a key of this route can be stored.
+    /// How long the redirects before a hop must still be stored when it begins.
+    pub(super) fn hop_life(&self) -> Duration {
+        let retention = self.settings.policy.retention;
+        retention.unknown.unwrap_or(TIME_TO_DECIDE) + retention.completed
+    }
+
+    /// For how long new redirects must lead to a key of this route. It is at least the [`hop_life`](Self::hop_life).
+    /// Only an order, which anybody can pay again, is worth a redirect that never expires.
     pub(super) fn max_key_life(&self) -> Duration {
-        NextHop::max_life(self.settings.policy.retention.longest())
+        if self.settings.has_order_keys() {
+            return NextHop::max_life(self.settings.policy.retention.longest());
+        }
+        self.hop_life()
     }
 
     /// The same for all routes of its namespace. A redirect can lead to any of them.

@@ -28,6 +28,7 @@ pub struct ResponseRule {
 }
 
 /// The head of a response, with what its route says about it.
+#[derive(Debug)]
 pub struct ResponseHead<'a> {
     pub(super) status: StatusCode,
     pub(super) headers: &'a HeaderMap,

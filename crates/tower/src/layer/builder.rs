@@ -7,7 +7,7 @@ use super::{
     options::{Error, Options},
     service::IdempotencyLayer,
 };
-use crate::common::Surroundings;
+use crate::{agreement::Agreement, common::Surroundings};
 
 /// Builds an [`IdempotencyLayer`]. It needs a [`scope`](Self::scope) and a ledger. All other settings
 /// have the defaults of the configuration file.
@@ -45,6 +45,7 @@ impl Builder {
 
     /// Protects requests without a key: an equal request of the same caller gets the first one's
     /// response for `window`, from a second to an hour. **That also stops a second purchase that was meant.**
+    /// It also needs the setting `idempotency.fingerprint.body`, and a scope with a claim or a cookie.
     pub fn keyless(self, window: std::time::Duration) -> Self {
         self.set("idempotency.keyless.window", format!("{}ms", window.as_millis()))
     }
@@ -65,6 +66,9 @@ impl Builder {
     }
 
     /// Stores keys in a file, for a service with one process. The path must be UTF-8.
+    ///
+    /// [`build`](Self::build) creates a missing file, and **retries then run again**. So set
+    /// [`ledger_id`](Self::ledger_id) in production.
     #[cfg(feature = "embedded")]
     pub fn file(self, path: impl AsRef<std::path::Path>) -> Self {
         self.set("ledger.kind", "embedded")
@@ -72,6 +76,7 @@ impl Builder {
     }
 
     /// Stores keys in ZooKeeper below `root`, for any number of processes. Each server is `host:port`.
+    /// Call [`init`](Self::init) first.
     #[cfg(feature = "zookeeper")]
     pub fn zookeeper(self, servers: impl IntoIterator<Item: AsRef<str>>, root: &str) -> Self {
         self.set("ledger.kind", "zookeeper")
@@ -132,9 +137,8 @@ impl Builder {
         self
     }
 
-    /// Creates the ledger unless it exists, like `oncegate ledger init`. A ledger in PostgreSQL, Redis or
-    /// etcd needs this once, and so does one in ZooKeeper with `ledger.zookeeper.create` set to false.
-    /// Several processes can call it at the same time.
+    /// Creates the ledger unless it exists, like `oncegate ledger init`. A ledger in ZooKeeper,
+    /// PostgreSQL, Redis or etcd needs this once. Several processes can call it at the same time.
     ///
     /// A store that has lost all its data looks like a new one, and **retries then run again**. So if
     /// you call this at each start, set [`ledger_id`](Self::ledger_id) in production.
@@ -178,13 +182,15 @@ impl Builder {
     ///
     /// # Errors
     ///
-    /// A setting is invalid, or the ledger is unavailable or in use. It also fails if keys are orders that
-    /// could then be paid again, and names the date on which they expire.
+    /// A setting is invalid, or the ledger is unavailable or in use. It also fails while paid orders, or keys
+    /// from before a change of the scope or `key_secret`, could run again, and names the date on which they
+    /// expire.
     pub async fn rebind(&self) -> Result<(), Error> {
         self.replace_rules(false).await
     }
 
-    /// Like [`rebind`](Self::rebind), but also forgets paid orders. **They can then be paid again.**
+    /// Like [`rebind`](Self::rebind), but also forgets paid orders and keys under previous ids. **They can
+    /// then be paid again.**
     ///
     /// # Errors
     ///
@@ -193,15 +199,18 @@ impl Builder {
         self.replace_rules(true).await
     }
 
-    async fn replace_rules(&self, forgets_orders: bool) -> Result<(), Error> {
+    async fn replace_rules(&self, is_forced: bool) -> Result<(), Error> {
         let (settings, _) = self.options.read(&self.name)?;
         let plan = settings.plan();
         let (backend, rules) = (plan.backend(), plan.agreement());
         let inventory = backend.inventory().await.map_err(|error| Error::of(&error))?;
         let now = Clock::system().wall();
-        let orders = rules.orders_lost_by_rebind(&*backend, &inventory, now);
-        if let Some(orders) = orders.filter(|_| !forgets_orders) {
-            return Err(Error(format!("{orders}; to forget them, call `Builder::force_rebind`")));
+        if !is_forced {
+            let unknown = Agreement::awaited_keys(&*backend, &inventory.rules).await;
+            let unknown = unknown.map_err(|error| Error::of(&*error))?;
+            if let Some(lost) = rules.keys_lost_by_rebind(&*backend, &inventory, &unknown, now) {
+                return Err(Error(format!("{lost}; to forget them, call `Builder::force_rebind`")));
+            }
         }
         let rules = rules.rebound(&inventory.rules, now);
         backend.rebind(&rules).await.map_err(|error| Error::of(&error))

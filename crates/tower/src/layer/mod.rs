@@ -7,6 +7,9 @@ mod service;
 mod settle;
 #[cfg(feature = "testing")]
 mod testing;
+#[cfg(test)]
+#[cfg(feature = "embedded")]
+mod tests;
 
 pub use self::{
     builder::Builder,

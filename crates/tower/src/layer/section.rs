@@ -36,7 +36,7 @@ section! {
     pub(super) struct LayerSettings {
         gateway_id: String = Field { presence: Presence::Default("layer"), ..common::GATEWAY_ID }
             => file.get("gateway_id").and_then(|id| id.name()),
-        ledger: LedgerModel = common::LEDGER => file.get("ledger").and_then(|it| LedgerModel::read(&it)),
+        ledger: LedgerModel = common::LEDGER => LedgerModel::read(file),
         ledger_id: Option<Uuid> => file.get("ledger").map(|it| LedgerModel::read_id(&it)),
         limits: Limits = common::LIMITS => read_limits(file, route.as_ref().map(|it| &it.1)),
         lending: Lending => Some(lending),
@@ -128,6 +128,8 @@ impl LayerSettings {
             gateway_id: &self.gateway_id,
             ledger: &self.ledger,
             ledger_id: self.ledger_id,
+            // A library has no command that could create it.
+            creates_file: true,
             limits: &self.limits,
             lending: self.lending,
             host: Host::Program,

@@ -9,7 +9,7 @@ use axum_core::body::Body as RequestBody;
 use bytes::Bytes;
 use http::{Request, Response};
 use http_body::Body;
-use oncegate_core::BoxError;
+use oncegate_core::{BoxError, in_process};
 use oncegate_ledger::{
     CurrentRules, Ledger,
     backend::{IfInUse, OpenError, Opened},
@@ -21,6 +21,7 @@ use tower::{Layer, Service};
 
 use super::{options::Error, section::LayerSettings, settle::UnknownKeys};
 use crate::{
+    agreement::census,
     arbiter::Arbiter,
     common::{Deadlines, Surroundings},
     idempotency::{self, Protection, ResponseFuture},
@@ -76,6 +77,10 @@ impl IdempotencyLayer {
                     None => Error::of(&error),
                 },
             })?;
+        if let Some(rules) = rules.get() {
+            let sides = (Arc::downgrade(&ledger), Arc::downgrade(&operator));
+            tokio::spawn(in_process(census::review(sides, rules)));
+        }
         let arbiter = plan.arbiter((&ledger, &operator), &rules, around.clock.clone());
         let shared = plan.shared(arbiter.clone(), id);
         let unknown = UnknownKeys {

@@ -18,7 +18,7 @@ use crate::{
 
 /// The keys of a layer whose requests may have run, but whose responses are lost.
 ///
-/// By default, their retries get 409 until you decide, or until `idempotency.retention.unknown` ends.
+/// By default, their retries get 409 until you decide. To let them expire, set `idempotency.retention.unknown`.
 /// Each decision is logged with the target `audit`. Any process that shares the ledger can make it.
 ///
 /// The list has the keys of all layers and gateways that share the ledger. This example needs

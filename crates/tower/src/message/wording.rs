@@ -66,10 +66,17 @@ fn key_reused(differs: Option<Part>, topic: Topic) -> String {
     let request = match differs {
         None => "different request".to_owned(),
         Some(Part::Headers) => "request with other headers".to_owned(),
+        Some(Part::HeadersWithAuthorization) => {
+            "request with other headers, such as another Authorization".to_owned()
+        }
         Some(part) => format!("request with another {}", part.as_str()),
     };
     let advice = match topic {
         Topic::Order => "",
+        // The token of the original request may have expired.
+        Topic::Key | Topic::EqualRequest if differs == Some(Part::HeadersWithAuthorization) => {
+            " If this is a retry with a renewed token, look the payment up at the API."
+        }
         Topic::Key | Topic::EqualRequest => {
             " Send the original request again, or use a new key for a new operation."
         }

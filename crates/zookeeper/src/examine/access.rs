@@ -89,7 +89,7 @@ impl Examination<'_> {
         let (parent, _) = self.layout.root().rsplit_once('/').unwrap_or_default();
         if parent.len() > base.len() && !self.settings.ensemble.auth.is_empty() {
             let detail = format!(
-                "{parent} does not exist, and the first gateway would close it to other users; if \
+                "{parent} does not exist, and creating the ledger would close it to other users; if \
                  they need it, create it first"
             );
             self.push(Severity::Warn, "parent", detail);

@@ -22,11 +22,11 @@ pub(super) fn ledger_id(settings: &Settings, found: &Result<Option<Uuid>, OpenEr
     }
 }
 
-/// `None` if `create: false` or `ledger.id` keeps gateways from creating a ledger.
+/// `None` unless `create: true` lets gateways create a ledger.
 pub(super) fn warning(settings: &Settings) -> Option<Finding> {
     let rules = &settings.key_rules;
     let detail = "a gateway creates a missing ledger, so retries run again after a typo in root or \
-                  a wipe; write `create: false` into ledger.zookeeper";
+                  a wipe; remove `create: true` from ledger.zookeeper";
     let creates = rules.id.required.is_none() && rules.creation() == Creation::Always;
     creates.then(|| Finding::warn("create", detail))
 }

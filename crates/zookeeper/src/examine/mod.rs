@@ -23,6 +23,7 @@ mod rules;
 pub(super) mod server_status;
 mod servers;
 mod ticks;
+pub(super) mod versions;
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 

@@ -18,6 +18,7 @@ use uuid::Uuid;
 use self::{site::Site, source::Export, target::Import};
 use super::{
     agreement::count_keys,
+    examine::versions::ensure_recent_servers,
     session::{
         id,
         prepare::{create_root, prepare, refused},
@@ -30,6 +31,7 @@ use super::{
 /// Creates the nodes unless they exist, and returns the id.
 pub(crate) async fn init(settings: &Settings, importing: bool) -> Result<Uuid, BoxError> {
     let (client, layout) = visit(settings).await?;
+    ensure_recent_servers(&client, &layout, settings).await?;
     if importing && settings.key_rules.id.required.is_none() {
         match client.get(layout.root()).await {
             Ok(Some(_)) => {}

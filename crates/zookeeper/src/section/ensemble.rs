@@ -68,11 +68,11 @@ section! {
     also [HEAP, CREATE]
 }
 
-/// It has no default in the table, so that the effective configuration of an older file stays the same.
-const CREATE: Field = Field::optional(
+const CREATE: Field = Field::default(
     "create",
+    "false",
     Shape::Flag,
-    "Whether a gateway creates a missing ledger. By default it does, so retries run again after a typo in `root` or a wipe. Write `false` in production. Then a gateway doesn't start without a ledger, and you create it once with `oncegate ledger init`.",
+    "Lets a gateway create a missing ledger. Only for tests, because retries then run again after a typo in `root` or a wipe. Otherwise create the ledger once, with `oncegate ledger init`.",
 )
 .extra();
 

@@ -30,6 +30,8 @@ pub struct Configured {
     pub heap: Option<u64>,
     /// From the setting `create`, for which the public [`Ensemble`] has no field either.
     pub creation: Creation,
+    /// Whether `allow` has `zookeeper-version`.
+    allows_old_servers: bool,
     /// Without its password.
     pub records: Option<Box<RecordSettings>>,
     /// Taken out of the record store's settings, because those are public and can't share it.
@@ -56,15 +58,16 @@ impl Configured {
             sasl_password: ensemble.sasl_credentials().cloned().map(Password::new),
             ensemble,
             heap: None,
-            creation: Creation::Always,
+            allows_old_servers: false,
+            creation: Creation::Never,
             records,
             records_password: password.map(Password::new),
             records_name_check: NameCheck::Host,
         }
     }
 
-    /// Reads `zookeeper` and `records` of the section `ledger`.
-    pub fn read(ledger: &Value<'_>) -> Option<Self> {
+    /// Reads `zookeeper` and `records` of the section `ledger`. `allowed` has the items of `allow`.
+    pub fn read(ledger: &Value<'_>, allowed: &[Value<'_>]) -> Option<Self> {
         let Some(section) = ledger.get("zookeeper") else {
             let right = "write a section with `servers`, like `{ servers: [zk1:2181, zk2:2181, zk3:2181] }`";
             ledger.error("`kind: zookeeper` has no `zookeeper` section", right);
@@ -86,11 +89,14 @@ impl Configured {
         let records_name_check = name_check.unwrap_or_default();
         let heap = section.size("heap");
         let creation = match section.flag("create") {
-            Some(false) => Creation::Never,
-            Some(true) | None => Creation::Always,
+            Some(true) => Creation::Always,
+            Some(false) | None => Creation::Never,
         };
         Some(Self {
             heap,
+            allows_old_servers: allowed
+                .iter()
+                .any(|it| it.text() == Some(Name::ZooKeeperVersion.as_str())),
             creation,
             records_name_check,
             ..Self::new(ensemble, records.map(Box::new))
@@ -121,6 +127,7 @@ impl Section for Configured {
         let Common { timeout, gateway, clock, mut key_rules, .. } = common;
         key_rules.password.clone_from(&self.sasl_password);
         key_rules.set_heap(self.heap);
+        key_rules.allows_old_servers = self.allows_old_servers;
         key_rules.set_creation(self.creation);
         let (ensemble, sweep, records) =
             (self.ensemble.clone(), Sweep::default(), self.record_store());
@@ -166,24 +173,34 @@ impl Section for Configured {
 
     fn forget_reloadable(&mut self) {
         self.heap = None;
+        self.allows_old_servers = false;
         self.ensemble.forget_sasl_password();
     }
 }
 
 fn warn_about(warnings: &mut Warnings<'_>, ensemble: &Ensemble) {
     let section = ["ledger", "zookeeper"];
+    let mut unprotected = |path: &[&str], text: &str| {
+        if are_local(&ensemble.servers) {
+            warnings.warn(Name::ZookeeperAuth, path, text);
+        } else {
+            // Gateways with the old identity can't read what the others write.
+            let text = format!(
+                "{text}. If gateways have used this root, stop them all first, and follow \
+                 docs/stores/zookeeper-reference.md#change-the-identity"
+            );
+            warnings.refuse(Name::ZookeeperAuth, path, &text);
+        }
+    };
     if ensemble.auth.is_empty() {
-        warnings.warn(
-            Name::ZookeeperAuth,
-            &section,
-            "anyone who reaches the ensemble can read and change stored responses; write `auth`",
-        );
+        let text =
+            "anyone who reaches the ensemble can read and change stored responses; write `auth`";
+        unprotected(&section, text);
     }
     for (index, auth) in ensemble.auth.iter().enumerate() {
         if auth.credentials.expose().ends_with(b"change-me") {
             let index = index.to_string();
-            warnings.warn(
-                Name::ZookeeperAuth,
+            unprotected(
                 &["ledger", "zookeeper", "auth", &index, "credentials"],
                 "this is the password of the public examples; take your own from the environment",
             );

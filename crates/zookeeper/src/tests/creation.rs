@@ -1,4 +1,4 @@
-//! What gateways and commands do about a missing ledger with `create: false`, on servers in memory.
+//! What gateways and commands do about a missing ledger without `create: true`, on servers in memory.
 
 use std::{sync::Arc, time::Duration};
 

@@ -36,6 +36,9 @@ pub(super) fn settings(root: &str) -> Settings {
 }
 
 pub(crate) fn settings_with(root: &str, servers: Vec<String>, clock: Clock) -> Settings {
+    // Servers in memory have no version.
+    let mut key_rules = CurrentRules::default();
+    key_rules.allows_old_servers = true;
     Settings {
         ensemble: Ensemble {
             servers,
@@ -50,7 +53,7 @@ pub(crate) fn settings_with(root: &str, servers: Vec<String>, clock: Clock) -> S
         gateway: format!("gateway-{}", &Uuid::new_v4().simple().to_string()[..8]).into(),
         clock,
         sweep: Sweep::default(),
-        key_rules: CurrentRules::default(),
+        key_rules,
         records: None,
     }
 }

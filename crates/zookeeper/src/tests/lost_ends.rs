@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use oncegate_ledger::{
-    Begin, Effect, EndError, Ended, Hold, Ledger, Operator,
+    Begin, EndError, Ended, Hold, Ledger, Operator,
     suite::requests::{answer, begin, completed, executing, owner, patient, request},
 };
 use tokio::{
@@ -44,7 +44,7 @@ async fn a_release_whose_reply_is_lost_with_the_session_may_have_been_stored() {
 
     let (ended, ()) = join!(biased; soon(hold.release()), expiry);
 
-    assert_eq!(ended.unwrap_err().effect(), Effect::Possible);
+    assert!(matches!(ended, Err(EndError::NotStored { .. })), "{ended:?}");
     sleep(4 * TICK).await;
     assert_eq!(zookeeper.unsettled().await.unwrap(), []);
     assert_eq!(owner(begin(&ledger, patient(1)).await).attempt(), 1);
@@ -77,13 +77,13 @@ async fn releases_that_still_wait_for_their_turn_when_the_session_is_lost_report
 #[tokio::test(start_paused = true)]
 async fn a_release_without_a_reply_reports_a_lost_lock_only_if_it_began_without_a_lease() {
     let cases = [
-        // Whether the attempt pauses, whether it still has its lease, and what its end may have done.
-        (false, true, Effect::Possible),
-        (false, false, Effect::None),
-        (true, true, Effect::Possible),
-        (true, false, Effect::None),
+        // Whether the attempt pauses, whether it still has its lease, and whether its lock counts as lost.
+        (false, true, false),
+        (false, false, true),
+        (true, true, false),
+        (true, false, true),
     ];
-    for (pauses, has_lease, effect) in cases {
+    for (pauses, has_lease, is_lost) in cases {
         let rig = Rig::start();
         let ledger = rig.gateway(0).await;
         let mut hold = settling(&ledger, 1, Duration::from_mins(1)).await;
@@ -96,7 +96,8 @@ async fn a_release_without_a_reply_reports_a_lost_lock_only_if_it_began_without_
 
         let ended = soon(hold.release()).await;
 
-        assert_eq!(ended.unwrap_err().effect(), effect, "pauses: {pauses}, lease: {has_lease}");
+        let has_lost = matches!(ended.unwrap_err(), EndError::LockLost);
+        assert_eq!(has_lost, is_lost, "pauses: {pauses}, lease: {has_lease}");
     }
 }
 
@@ -142,7 +143,7 @@ async fn a_response_without_a_session_is_refused_after_the_timeout_and_stored_la
 
     let ended = soon(hold.commit(answer("paid"))).await;
 
-    assert_eq!(ended.unwrap_err().effect(), Effect::Possible);
+    assert!(matches!(ended, Err(EndError::NotStored { .. })), "{ended:?}");
     let waited = lapsed_at.elapsed();
     assert!((patience..patience + TICK).contains(&waited), "{waited:?}");
 

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use http::StatusCode;
 use oncegate_core::{
-    domain::{Clock, Code, Fingerprint, ScopeRule},
+    domain::{CallerRule, Clock, Code, Fingerprint},
     telemetry::Outcome,
 };
 use oncegate_ledger::{BoxFuture, Counts, Day, LedgerError, Watch, WatchedRequest};
@@ -56,7 +56,7 @@ impl World {
         let gateways = ["a", "b"].map(|id| {
             let tally = Tally::start(stored.clone(), &id.into(), clock.clone());
             let settings =
-                Protection::new("pay", ScopeRule::headers([http::header::AUTHORIZATION]));
+                Protection::for_tests("pay", CallerRule::of_headers([http::header::AUTHORIZATION]));
             let attempts = idempotency::Attempts::new(&tally, &settings);
             (tally, attempts)
         });

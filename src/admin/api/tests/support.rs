@@ -31,6 +31,7 @@ pub(super) const TOKEN: &str = "operator-token";
 pub(super) struct Harness {
     pub(super) ledger: Arc<Embedded>,
     pub(super) api: Api,
+    token: Option<Secret>,
     pub(super) operators: Operators,
     pub(super) metrics: Metrics,
     pub(super) asked: Arc<Mutex<Vec<KeyName>>>,
@@ -135,16 +136,16 @@ impl Harness {
         let api = Api {
             operator: Arc::clone(&ledger) as _,
             directory: Arc::new(Numbered(Arc::clone(&asked))),
-            token: token.map(|token| Secret::new(token.as_bytes())),
         };
+        let token = token.map(|token| Secret::new(token.as_bytes()));
         let recorder = PrometheusBuilder::new().build_recorder();
         let metrics = Metrics::new(recorder.handle(), DroppedLines::default());
-        Self { ledger, api, operators: Operators::default(), metrics, asked }
+        Self { ledger, api, token, operators: Operators::default(), metrics, asked }
     }
 
     pub(super) fn router(&self) -> Router {
         let readiness = Readiness::new(Arc::clone(&self.ledger) as _);
-        let access = Access { token: self.api.token.clone(), operators: self.operators.clone() };
+        let access = Access { token: self.token.clone(), operators: self.operators.clone() };
         router(self.api.clone(), Arc::new(move || access.clone()), readiness, self.metrics.clone())
     }
 

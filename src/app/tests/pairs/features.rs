@@ -266,7 +266,6 @@ pub(super) const WITHOUT_ROW: &[(&str, &str)] = &[
     ("retention", EXPIRES),
     ("retention.completed", EXPIRES),
     ("retention.unknown", EXPIRES),
-    ("retention.unknown: never", EXPIRES),
     ("max_stored_body", "is a limit"),
     ("probe.headers", "only words the probe's question"),
     ("probe.more", "only reads the probe's answer"),

@@ -35,6 +35,7 @@ pub(super) const SESSION_TIMEOUT: Duration = Duration::from_secs(3);
 /// Nothing listens at these addresses, and nothing connects to them.
 const FILE: &str = r#"listen: { address: "127.0.0.1:8080" }
 admin: { address: "127.0.0.1:9090" }
+allow: [admin-without-token, keyless-bytes, keyless-scope, order-scope, scope-forgeable]
 ledger: { kind: redis, timeout: 1s, redis: { hosts: ["127.0.0.1:1"], sessions: 1, session_timeout: 3s } }
 key_secret: Qm7vXc2LpR9sKd4WnYt6HbZa8JfEu3Gi
 upstreams: { api: { endpoints: ["http://127.0.0.1:2"], request_timeout: 4s } }

@@ -107,7 +107,8 @@ pub(super) async fn start(config: Setup, route: Arc<Route>) -> (Arc<World>, Cont
     let recorder = PrometheusBuilder::new().build_recorder();
     let starting = Starting::new(Metrics::new(recorder.handle(), DroppedLines::default()));
     let admin = starting.service();
-    starting.end(running.readiness.clone(), Some(api));
+    let changes = running.in_effect.subscribe();
+    starting.end(running.readiness.clone(), api, move || build::access(&changes.borrow()));
     let world = World {
         api: Api::start(Arc::clone(&route), clock),
         route,

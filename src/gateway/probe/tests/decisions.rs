@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use oncegate_core::domain::{
-    AttemptId, BodyMode, ClientRequest, Clock, FencingToken, Fingerprint, IdempotencyKey, Intent,
-    KeyId, Origin, Probed, Recipe, Record, Retention, Scope, ScopeRule, ScopeSource, StoredKey,
+    AttemptId, BodyMode, CallerRule, ClientRequest, Clock, FencingToken, Fingerprint,
+    IdempotencyKey, Intent, KeyId, Origin, Probed, Recipe, Record, Retention, StoredKey,
     StoredResponse, Timestamp,
 };
 use oncegate_ledger::{
@@ -162,7 +162,7 @@ async fn start(count: usize, rule: Rule) -> (Prober, Arc<Slow>, JoinHandle<()>) 
         }
     });
     let limit = LIMIT;
-    let upstream = Upstream::new(proxy::Settings {
+    let upstream = Upstream::for_tests(proxy::Settings {
         name: "payments".into(),
         endpoints: vec![Endpoint { host: "127.0.0.1".into(), port }],
         balance: Balance::RoundRobin,
@@ -177,10 +177,10 @@ async fn start(count: usize, rule: Rule) -> (Prober, Arc<Slow>, JoinHandle<()>) 
         not_sent_header: None,
         health: None,
     });
-    let scope_rule = ScopeRule { source: ScopeSource::None, anonymous: false };
-    let scope = Scope::read(&HeaderMap::new(), &scope_rule).unwrap();
+    let scope_rule = CallerRule::of_headers([]);
+    let scope = scope_rule.scope_of(&HeaderMap::new()).unwrap();
     let settings =
-        Protection { probe: Some(Arc::new(rule)), ..Protection::new("charges", scope_rule) };
+        Protection { probe: Some(Arc::new(rule)), ..Protection::for_tests("charges", scope_rule) };
     let keys = (0..count).map(|number| {
         let value = HeaderValue::from_str(&format!("order-{number}")).unwrap();
         let line = HeaderMap::from_iter([(settings.header.clone(), value.clone())]);

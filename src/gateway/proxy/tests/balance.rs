@@ -13,7 +13,7 @@ async fn endpoints_take_turns() {
         for balance in [Balance::RoundRobin, Balance::LeastRequests] {
             let mut settings = settings(&[first, second]);
             settings.balance = balance;
-            let upstream = Upstream::new(settings).unwrap();
+            let upstream = Upstream::for_tests(settings).unwrap();
             let (before_one, before_two) = (one.count(), two.count());
             for _ in 0..6 {
                 text(upstream.forward(get("/")).await).await.unwrap();
@@ -34,7 +34,7 @@ async fn the_endpoint_with_the_fewest_requests_in_flight_is_chosen() {
         })
         .await;
         let (free, two) = upstream(echo).await;
-        let upstream = Upstream::new(settings(&[busy, free])).unwrap();
+        let upstream = Upstream::for_tests(settings(&[busy, free])).unwrap();
         // Its answer is still arriving, so it stays in flight.
         let held = upstream.forward(get("/")).await.unwrap();
         assert_eq!((one.count(), two.count()), (1, 0));
@@ -52,7 +52,7 @@ async fn an_endpoint_that_refuses_connections_is_skipped() {
     within(async {
         let down = refusing().await;
         let (up, received) = upstream(echo).await;
-        let upstream = Upstream::new(settings(&[down, up])).unwrap();
+        let upstream = Upstream::for_tests(settings(&[down, up])).unwrap();
         for _ in 0..10 {
             let (request, gate) = keyed("/", "x");
             text(upstream.forward(request).await).await.unwrap();
@@ -70,7 +70,7 @@ async fn a_request_tries_each_endpoint_once() {
         let closing = |connection: Accepted| async move { connection.reset() };
         let (first, one) = upstream(closing).await;
         let (second, two) = upstream(closing).await;
-        let upstream = Upstream::new(settings(&[first, second, refusing().await])).unwrap();
+        let upstream = Upstream::for_tests(settings(&[first, second, refusing().await])).unwrap();
         for _ in 0..50 {
             let (request, gate) = keyed("/", "x");
             match upstream.forward(request).await.unwrap_err() {

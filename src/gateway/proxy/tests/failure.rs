@@ -187,7 +187,7 @@ async fn a_name_without_an_address_sends_nothing() {
         let mut settings = settings(&["127.0.0.1:1".parse().unwrap()]);
         settings.endpoints[0].host = "nowhere.invalid".to_owned();
         let (request, gate) = keyed("/", "x");
-        let error = Upstream::new(settings).unwrap().forward(request).await.unwrap_err();
+        let error = Upstream::for_tests(settings).unwrap().forward(request).await.unwrap_err();
         assert!(matches!(error, UpstreamError::NotSent(_)), "{error:?}");
         assert!(!gate.is_passed());
     })
@@ -223,7 +223,7 @@ async fn an_upstream_that_does_not_answer_in_time_may_have_run_the_request() {
         .await;
         let mut settings = settings(&[address]);
         settings.request_timeout = Duration::from_secs(3);
-        let upstream = Upstream::new(settings).unwrap();
+        let upstream = Upstream::for_tests(settings).unwrap();
         let (request, gate) = keyed("/", "x");
         let both = async { tokio::join!(upstream.forward(request), upstream.forward(get("/"))) };
         // The timers of one runtime fire in order, however late.
@@ -255,7 +255,7 @@ async fn the_time_of_a_keyed_request_ends_with_the_last_byte_of_the_answer() {
         let mut settings = settings(&[address]);
         settings.request_timeout = Duration::from_millis(2500);
         settings.stream_timeout = Duration::from_millis(2500);
-        let upstream = Upstream::new(settings).unwrap();
+        let upstream = Upstream::for_tests(settings).unwrap();
         let with_key = async { text(upstream.forward(keyed("/", "x").0).await).await };
         // Without a key, only a pause of `stream_timeout` ends the answer.
         let without_key = async {
@@ -281,7 +281,7 @@ async fn an_unkeyed_answer_that_pauses_for_too_long_fails() {
         .await;
         let mut settings = settings(&[address]);
         settings.stream_timeout = Duration::from_millis(50);
-        let answer = Upstream::new(settings).unwrap().forward(get("/")).await;
+        let answer = Upstream::for_tests(settings).unwrap().forward(get("/")).await;
         assert!(matches!(text(answer).await, Err(UpstreamError::TimedOut)));
     })
     .await;

@@ -180,7 +180,7 @@ async fn a_request_that_was_lost_on_a_reused_connection_is_not_sent_again() {
         };
         let (first, one) = upstream(script).await;
         let (second, two) = upstream(script).await;
-        let upstream = Upstream::new(settings(&[first, second])).unwrap();
+        let upstream = Upstream::for_tests(settings(&[first, second])).unwrap();
         for _ in 0..2 {
             text(upstream.forward(keyed("/", "x").0).await).await.unwrap();
         }
@@ -247,7 +247,7 @@ async fn connections_that_are_idle_for_too_long_are_closed() {
         .await;
         let mut settings = settings(&[address]);
         settings.idle_timeout = Duration::from_millis(20);
-        let upstream = Upstream::new(settings).unwrap();
+        let upstream = Upstream::for_tests(settings).unwrap();
         for sent in 1..=3 {
             text(upstream.forward(get("/")).await).await.unwrap();
             // The pool closes it without another request.
@@ -265,7 +265,7 @@ async fn a_connection_that_was_idle_for_too_long_is_not_reused_even_if_it_is_sti
         let mut settings = settings(&[address]);
         // Nothing waits between the requests, so the pool has no time to close it.
         settings.idle_timeout = Duration::ZERO;
-        let upstream = Upstream::new(settings).unwrap();
+        let upstream = Upstream::for_tests(settings).unwrap();
         for sent in 1..=3 {
             text(upstream.forward(get("/")).await).await.unwrap();
             assert_eq!(received.connections(), sent);
@@ -293,7 +293,7 @@ async fn the_number_of_idle_connections_is_bounded() {
         .await;
         let mut settings = settings(&[address]);
         settings.max_idle = 1;
-        let upstream = Upstream::new(settings).unwrap();
+        let upstream = Upstream::for_tests(settings).unwrap();
         let one = || Box::pin(async { text(upstream.forward(get("/")).await).await.unwrap() });
         tokio::join!(one(), one(), one(), one());
         gone.acquire_many(3).await.unwrap().forget();

@@ -8,7 +8,7 @@ use http_body::Body;
 use http_body_util::{BodyExt, Full};
 use oncegate_core::{
     BoxError,
-    domain::{Clock, ScopeRule},
+    domain::{CallerRule, Clock},
 };
 use oncegate_embedded::{self as embedded, Embedded};
 use oncegate_tower::{
@@ -78,8 +78,8 @@ fn ledger() -> Arc<Embedded> {
 
 pub(super) fn gateway(kind: Kind, upstream: &Arc<Upstream>, shared: &Shared) -> Gateway {
     let all = Matcher { host: None, paths: [PathPattern::prefix("/")].into(), methods: None };
-    let scope = ScopeRule::headers([HeaderName::from_static("x-api-key")]);
-    let mut protection = Protection::new("charges", scope);
+    let scope = CallerRule::of_headers([HeaderName::from_static("x-api-key")]);
+    let mut protection = Protection::for_tests("charges", scope);
     let plain = |all| Route::forwarding("charges", all, upstream, ErrorFormat::default());
     let route = match kind {
         Kind::Unprotected => plain(all),
@@ -114,7 +114,7 @@ impl Rig {
         spawn_blocking(move || stopped.recv_timeout(Duration::from_mins(1)));
         let listener =
             Listener::Tcp { listener: socket.listen(8).unwrap(), _stops_time: stops_time };
-        Self::new(kind, Upstream::new(settings).unwrap(), listener)
+        Self::new(kind, Upstream::for_tests(settings).unwrap(), listener)
     }
 
     /// Paused time goes on when nothing else does.
@@ -128,7 +128,7 @@ impl Rig {
 
     fn new(kind: Kind, upstream: Upstream, listener: Listener) -> Self {
         let ledger = ledger();
-        let (upstream, shared) = (Arc::new(upstream), Shared::new(Arc::clone(&ledger) as _));
+        let (upstream, shared) = (Arc::new(upstream), Shared::for_tests(Arc::clone(&ledger) as _));
         Self { gateway: gateway(kind, &upstream, &shared), shared, ledger, upstream, listener }
     }
 

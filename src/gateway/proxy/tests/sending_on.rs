@@ -176,7 +176,7 @@ async fn a_response_is_stored_however_sending_on_ends_and_no_byte_follows() {
         if let Some(mut api) = api {
             assert!(api.rest().await.0.len() < LARGE, "{end}");
         }
-        let other = gateway(Kind::Protected, &rig.upstream, &Shared::new(rig.ledger));
+        let other = gateway(Kind::Protected, &rig.upstream, &Shared::for_tests(rig.ledger));
         let retry = other.oneshot(payment(bytes(LARGE))).await.unwrap();
         assert_eq!(retry.headers()["idempotent-replayed"], "true", "{end}");
     }

@@ -98,7 +98,7 @@ async fn a_slow_upstream_slows_down_the_client() {
         let piece = Bytes::from(vec![0; PIECE]);
         let body = RequestBody::stream(Endless { piece, taken: Arc::clone(&taken) });
         let request = Request::post("/").header("host", "a").body(body).unwrap();
-        let error = Upstream::new(settings).unwrap().forward(request).await.unwrap_err();
+        let error = Upstream::for_tests(settings).unwrap().forward(request).await.unwrap_err();
         assert!(matches!(error, UpstreamError::TimedOut), "{error:?}");
         // Not much more than the kernel's buffers hold.
         assert!(taken.load(Ordering::SeqCst) < 64 * 1024 * 1024);
@@ -188,7 +188,7 @@ async fn a_long_upload_does_not_use_up_the_time_for_the_answer() {
         .await;
         let mut settings = settings(&[address]);
         settings.request_timeout = Duration::from_secs(3);
-        let upstream = Upstream::new(settings).unwrap();
+        let upstream = Upstream::for_tests(settings).unwrap();
         let (request, pieces) = streamed(SizeHint::with_exact(10));
         let feeding = async move {
             let mut pause = tokio::time::interval(Duration::from_millis(400));

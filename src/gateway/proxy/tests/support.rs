@@ -194,7 +194,7 @@ pub(super) fn settings(addresses: &[SocketAddr]) -> Settings {
 }
 
 pub(super) fn to(address: SocketAddr) -> Upstream {
-    Upstream::new(settings(&[address])).unwrap()
+    Upstream::for_tests(settings(&[address])).unwrap()
 }
 
 pub(super) fn get(path: &str) -> Request<RequestBody> {

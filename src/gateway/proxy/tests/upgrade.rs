@@ -87,7 +87,7 @@ async fn upgraded_connections_are_closed_when_they_are_idle() {
         .await;
         let mut settings = settings(&[address]);
         settings.stream_timeout = Duration::from_millis(50);
-        let address = gateway(Upstream::new(settings).unwrap()).await;
+        let address = gateway(Upstream::for_tests(settings).unwrap()).await;
         let mut client = TcpStream::connect(address).await.unwrap();
         let ask =
             b"GET /ws HTTP/1.1\r\nhost: a\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n";

@@ -1,4 +1,5 @@
-# Runs each Idempotency-Key at most once. After a change, run `oncegate check --config FILE`.
+# Requests that name an order: each order is paid once, with any key or none.
+# Never release a response that can follow a timeout, or a payment that the buyer can still finish (3-D Secure).
 
 allow: [ledger-trust] # no warning about `after_restart`
 
@@ -6,11 +7,11 @@ listen:
   address: "${LISTEN:-127.0.0.1:8080}" # for clients; 0.0.0.0 lets other machines connect
   # A proxy or tunnel on this machine must overwrite Forwarded, X-Forwarded-* and X-Real-Ip, or clients can forge them.
   trusted_proxies: ["127.0.0.1", "::1"]
-admin: { address: "${ADMIN:-127.0.0.1:9090}" } # metrics, health checks and `oncegate keys`
+admin: { address: "${ADMIN:-127.0.0.1:9090}", token: "${file:private/admin-token}" } # metrics, health checks and `oncegate keys`
 
 ledger:
   kind: postgres
-  # With the id that `oncegate ledger init` prints, no gateway starts on an empty or wrong ledger.
+  # With the id that `oncegate ledger init` prints, no gateway starts on another ledger.
   # id: ID
   postgres:
     hosts: ["db:5432"]
@@ -26,24 +27,31 @@ key_secret: "${file:private/key-secret}" # keeps others from guessing keys
 answer_secrets: ["${file:private/answers-1}"] # encrypts stored responses
 
 upstreams:
-  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, request_timeout: 80s }
+  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, keyed_connections: fresh, request_timeout: 80s }
 drain_timeout: 90s # lets the slowest call finish; docs/operations/reloads-and-restarts.md has the stop timeout for it
 
 routes:
-  # Pays each order once for each caller, so the scope must be an account. See docs/use-cases/pay-each-order-once.md.
+  # Pays each order once for each caller, so the scope must never change. See docs/use-cases/pay-each-order-once.md.
   - name: pay
-    match: { path: "/carts/{cart}/pay" }
+    match: { path: "/carts/{cart}/pay", methods: [POST] }
     upstream: api
     idempotency:
-      scope: [X-Id] # each caller has keys of its own
+      scope: [X-Auth] # each caller has keys of its own
       namespace: pay # stays the same if you rename the route
       # While the API fails, new keys are refused and stay free. With only one caller, a bad batch can block everybody.
       circuit_breaker: true
       key: { from: "path:cart", client_key: ignore }
-      # Another card may follow a decline. Any other response is final for its order.
-      responses: { "402": release }
+      # A decline frees the order, and so does a refusal that comes before your handler runs.
+      responses: { "402": release, "405": release, "413": release, "415": release, "419": release, "428": release, "431": release, "503": unknown }
+      # So does a response with `Nothing-Paid: true`. Any other response is final for its order.
+      response_rules:
+        - { status: 408, then: unknown } # the handler may still be running
+        - { status: 2xx, header: { Nothing-Paid: "true" }, then: release }
+        - { status: 3xx, header: { Nothing-Paid: "true" }, then: release }
+        - { status: 4xx, header: { Nothing-Paid: "true" }, then: release }
       retention: { completed: 90d, unknown: never } # after that, an order can be paid again
-      store_key: true # shows operators the key of a payment that needs a decision
+      references: { order: "path:cart" } # shows operators which payment a key is
+      store_key: always # lets operators find a payment, also a completed one
   # All other requests are only forwarded.
   - name: everything-else
     match: { path_prefix: / }

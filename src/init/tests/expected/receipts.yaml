@@ -6,7 +6,7 @@ listen:
   address: 127.0.0.1:8080 # for clients; 0.0.0.0 lets other machines connect
   # A proxy or tunnel on this machine must overwrite Forwarded, X-Forwarded-* and X-Real-Ip, or clients can forge them.
   trusted_proxies: ["127.0.0.1", "::1"]
-admin: { address: 127.0.0.1:9090 } # metrics, health checks and `oncegate keys`
+admin: { address: 127.0.0.1:9090, token: "${file:private/admin-token}" } # metrics, health checks and `oncegate keys`
 
 ledger:
   kind: embedded # keys and responses are in a file; several gateways need a shared store
@@ -16,7 +16,7 @@ ledger:
 key_secret: "${file:private/key-secret}" # keeps others from guessing keys and receipts
 
 upstreams:
-  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, health: { path: /up }, request_timeout: 80s }
+  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, keyed_connections: fresh, health: { path: /up }, request_timeout: 80s }
 drain_timeout: 90s # lets the slowest call finish; docs/operations/reloads-and-restarts.md has the stop timeout for it
 
 routes:

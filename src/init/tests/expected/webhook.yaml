@@ -6,14 +6,14 @@ listen:
   address: 127.0.0.1:8080 # for clients; 0.0.0.0 lets other machines connect
   # A proxy or tunnel on this machine must overwrite Forwarded, X-Forwarded-* and X-Real-Ip, or clients can forge them.
   trusted_proxies: ["127.0.0.1", "::1"]
-admin: { address: 127.0.0.1:9090 } # metrics, health checks and `oncegate keys`
+admin: { address: 127.0.0.1:9090, token: "${file:private/admin-token}" } # metrics, health checks and `oncegate keys`
 
 ledger:
   kind: embedded # keys and responses are in a file; several gateways need a shared store
   embedded: { path: /srv/oncegate/oncegate.redb }
 
 upstreams:
-  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep }
+  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, keyed_connections: fresh }
 
 routes:
   # Each POST and PATCH needs a signature. After a 2xx, the event no longer reaches the handler.
@@ -24,7 +24,7 @@ routes:
       verifier: hmac
       key: { from: /event_id } # where your sender puts the event's id; or `header: NAME`
       namespace: hmac # stays the same if you rename the route
-      store_key: true # shows operators the id of an event that needs a decision
+      store_key: always # lets operators find a payment, also a completed one
   # All other requests are only forwarded.
   - name: everything-else
     match: { path_prefix: / }

@@ -44,6 +44,20 @@ fn an_id_with_a_secret_leads_to_a_verifier_and_a_version_is_never_suggested() {
 }
 
 #[test]
+fn a_constant_credential_is_suggested_before_a_token() {
+    let header = |name| json!({ "type": "apiKey", "in": "header", "name": name });
+    let (oauth, paths) = (json!({ "type": "oauth2" }), json!({ "/pay": { "post": keyed(&[]) } }));
+    let schemes = json!({ "a": oauth, "b": header("X-Session-Token"), "c": header("X-Api-Key") });
+    let api = secured(&schemes, &paths);
+    let text = api.callers().suggestion().unwrap();
+    assert!(text.starts_with("`--caller X-Api-Key`\nnote: this API also takes tokens"), "{text}");
+    assert_eq!(api.callers().verifier(), None);
+
+    let api = secured(&json!({ "a": oauth, "b": header("X-Session-Token") }), &paths);
+    assert!(api.callers().suggestion().unwrap().starts_with("a verifier: `--issuer"));
+}
+
+#[test]
 fn a_header_that_the_routes_ignore_is_named_and_an_account_is_suggested() {
     let tenant = header("Tenant-Id", true);
     let more = [

@@ -87,7 +87,7 @@ fn each_operation_gets_the_settings_that_it_declares() {
     {
         assert!(skipped.contains(text), "{skipped}");
     }
-    assert_eq!(api.callers().headers().unwrap(), "optional:Authorization,optional:X-Api-Key");
+    assert_eq!(api.callers().headers().unwrap(), "X-Api-Key");
     assert!(written(&api).contains("host_header: endpoint"));
 }
 

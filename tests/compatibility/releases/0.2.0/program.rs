@@ -4,14 +4,12 @@
 
 use std::{
     convert::Infallible,
-    error::Error,
     fs::{self, File},
     io,
     path::{Path, PathBuf},
     sync::mpsc,
 };
 
-use axum::{Router, http::StatusCode, routing::post};
 use bytes::Bytes;
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
 use http::{Request, Response};
@@ -138,21 +136,4 @@ async fn a_service_settles_the_unknown_keys_that_the_release_stored() {
     keys.release(&missing.id, missing.fencing_token, "not paid").await.unwrap();
     assert_eq!(pay(&once, "missing", 200).await, (200, "got 200".into(), vec![String::new()]));
     once.shutdown().await.unwrap();
-}
-
-/// The program of the tutorial.
-#[expect(dead_code, reason = "it only has to compile")]
-async fn serve(url: &str, listener: tokio::net::TcpListener) -> Result<(), Box<dyn Error>> {
-    let builder = IdempotencyLayer::builder("payments")
-        .scope(["x-api-key"])
-        .set("idempotency.store_key", true)
-        .postgres(url);
-    builder.init().await?;
-    let once = builder.build().await?;
-    let charge = async |amount: String| (StatusCode::CREATED, format!("paid {amount}\n"));
-    let app = Router::new().route("/payments", post(charge)).layer(once.clone());
-    let interrupted = async { drop(tokio::signal::ctrl_c().await) };
-    axum::serve(listener, app).with_graceful_shutdown(interrupted).await?;
-    once.shutdown().await?;
-    Ok(())
 }

@@ -26,6 +26,7 @@ fn builder(file: &Path) -> Builder {
     IdempotencyLayer::builder("checkout")
         .scope(["cookie:sid"])
         .keyless(Duration::from_hours(1))
+        .set("allow", "keyless-bytes")
         .set("idempotency.keyless.unknown", "3650d")
         .file(file)
 }

@@ -139,7 +139,8 @@ async fn the_layer_refuses_other_key_rules_than_the_release_stored() {
             ("methods", json!(["PATCH"])),
             ("key_secret", json!("another-secret-of-this-recording")),
         ] {
-            let other = same.clone().set(setting, value).build().await;
+            let allowed = same.clone().set("allow", "scope-authorization");
+            let other = allowed.set(setting, value).build().await;
             let refusal = other.err().map(|error| error.to_string()).unwrap_or_default();
             assert!(refusal.contains("rebind"), "{ledger}, {setting}: {refusal}");
         }
@@ -147,7 +148,7 @@ async fn the_layer_refuses_other_key_rules_than_the_release_stored() {
     }
 }
 
-/// Calls the methods with type parameters, which `items.rs` leaves out.
+/// Calls the methods with type parameters, whose types `cargo semver-checks` doesn't compare.
 #[expect(dead_code, reason = "it only has to compile")]
 async fn serve(url: &str, hosts: Vec<String>) -> Result<Router, Error> {
     let builder = IdempotencyLayer::builder("payments")

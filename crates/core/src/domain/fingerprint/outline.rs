@@ -11,6 +11,8 @@ pub enum Part {
     Query,
     Headers,
     Body,
+    /// Takes the place of `Headers` if `Authorization` is one of the compared headers.
+    HeadersWithAuthorization,
 }
 
 /// Short digests, one for each part before the body.
@@ -36,7 +38,7 @@ impl Part {
             Self::Host => "host",
             Self::Path => "path",
             Self::Query => "query",
-            Self::Headers => "headers",
+            Self::Headers | Self::HeadersWithAuthorization => "headers",
             Self::Body => "body",
         }
     }

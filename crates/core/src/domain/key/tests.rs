@@ -47,10 +47,9 @@ fn the_keys_that_sdks_make_are_accepted() {
 
 #[test]
 fn a_key_from_elsewhere_has_the_same_limits() {
-    let read = |text: &str, rules| IdempotencyKey::from_text(text, rules).map(drop);
+    let read = |text: &str, rules| IdempotencyKey::from_content(text, rules).map(drop);
     assert_eq!(read("", RULES), Err(KeyError::Empty));
     assert_eq!(read("a\tb", RULES), Err(KeyError::Control { at: 1 }));
-    assert_eq!(read("é", RULES), Err(KeyError::NotAscii { at: 0 }));
     let max = KeyRules { max_length: 2, ..RULES };
     assert_eq!(read("abc", max), Err(KeyError::TooLong { length: 3, max: 2 }));
     let uuid = KeyRules { format: KeyFormat::Uuid, ..RULES };
@@ -180,7 +179,7 @@ proptest! {
 
     #[test]
     fn a_key_from_elsewhere_equals_the_header_with_it(key in "[ -~]{1,255}") {
-        let other = IdempotencyKey::from_text(&key, RULES).unwrap();
+        let other = IdempotencyKey::from_content(&key, RULES).unwrap();
         prop_assert_eq!(other.as_str(), &*key);
         prop_assert_eq!(read(&other.to_header()), Ok(key));
     }

@@ -5,17 +5,19 @@ use super::*;
 const KEY: HeaderName = HeaderName::from_static("x-api-key");
 const TENANT: HeaderName = HeaderName::from_static("x-tenant");
 
-fn scope(lines: &[(HeaderName, &'static str)], rule: &ScopeRule) -> Result<Scope, ScopeMissing> {
+fn scope(lines: &[(HeaderName, &'static str)], rule: &CallerRule) -> Result<Scope, Unidentified> {
     let lines = lines.iter().map(|(name, line)| (name.clone(), HeaderValue::from_static(line)));
     let mut headers = HeaderMap::new();
     for (name, line) in lines {
         headers.append(name, line);
     }
-    Scope::read(&headers, rule)
+    rule.scope_of(&headers)
 }
 
-fn by(names: &[HeaderName], anonymous: bool) -> ScopeRule {
-    ScopeRule { source: ScopeSource::Headers(names.to_vec()), anonymous }
+fn by(names: &[HeaderName], anonymous: bool) -> CallerRule {
+    let mut rule = CallerRule::of_headers(names.to_vec());
+    rule.anonymous = anonymous;
+    rule
 }
 
 /// Elsewhere, callers without a scope got each other's answers (paveg/hono-idempotency#126).
@@ -44,8 +46,11 @@ fn callers_with_different_values_have_different_scopes() {
 #[test]
 fn a_request_without_the_header_is_refused() {
     let rule = by(&[KEY, TENANT], false);
-    assert_eq!(scope(&[(KEY, "a")], &rule), Err(ScopeMissing::Header(TENANT)));
-    assert_eq!(scope(&[(KEY, ""), (TENANT, "a")], &rule), Err(ScopeMissing::Header(KEY)));
+    assert_eq!(scope(&[(KEY, "a")], &rule), Err(Unidentified::Part(ScopeMissing::Header(TENANT))));
+    assert_eq!(
+        scope(&[(KEY, ""), (TENANT, "a")], &rule),
+        Err(Unidentified::Part(ScopeMissing::Header(KEY)))
+    );
 }
 
 #[test]
@@ -56,7 +61,7 @@ fn anonymous_requests_share_a_scope_that_no_caller_has() {
     for value in ["anonymous", "none", "0", "1"] {
         assert_ne!(scope(&[(KEY, value)], &rule), Ok(anonymous));
     }
-    let nobody = ScopeRule { source: ScopeSource::None, anonymous: true };
+    let nobody = by(&[], true);
     assert_ne!(scope(&[], &nobody), Ok(anonymous));
 }
 

@@ -36,9 +36,9 @@ impl<'a> Allowed<'a> {
         Self(items.collect())
     }
 
-    /// Whether the file allows the warning `name`, which it would get now.
-    pub(super) fn takes(&mut self, name: Name) -> bool {
-        let found = self.0.iter_mut().find(|item| item.value == name.as_str());
+    /// Whether the file allows `name`, which it would get now as a warning or an error.
+    pub(super) fn takes(&mut self, name: &str) -> bool {
+        let found = self.0.iter_mut().find(|item| item.value == name);
         found.map(|item| item.is_used = true).is_some()
     }
 
@@ -46,12 +46,21 @@ impl<'a> Allowed<'a> {
     /// another version can have other warnings.
     pub(super) fn unused(&self, source: &Source) -> Vec<Warning> {
         let known: Vec<&str> = Name::ALL.iter().map(|name| name.as_str()).collect();
-        let unused = self.0.iter().enumerate().filter(|(_, item)| !item.is_used);
+        // Only the servers know whether their version needs the name.
+        let is_unused =
+            |item: &Item<'_>| !item.is_used && item.value != Name::ZooKeeperVersion.as_str();
+        let unused = self.0.iter().enumerate().filter(|(_, item)| is_unused(item));
         let warnings = unused.map(|(index, item)| {
             let shown = quote(item.written);
-            let text = if known.contains(&item.value) {
+            let name = item.value.split_once('/').map_or(item.value, |(name, _upstream)| name);
+            let is_replaced = |other: &Item<'_>| {
+                other.is_used && other.value.split_once('/').is_some_and(|it| it.0 == item.value)
+            };
+            let text = if self.0.iter().any(is_replaced) {
+                format!("{shown} has no effect beside the same name with an upstream; leave it out")
+            } else if known.contains(&name) {
                 format!("this file has no warning {shown}; leave it out")
-            } else if let Some(meant) = meant(item.value, &known) {
+            } else if let Some(meant) = meant(name, &known) {
                 format!("{shown} is not the name of a warning; did you mean `{meant}`?")
             } else {
                 format!(

@@ -1,6 +1,6 @@
 //! Finds names and pointers with invisible characters, which text copied from a web page often has.
 //!
-//! Such a name matches nothing. Earlier releases accepted it, so the reader of a file only warns, and
+//! Such a name matches nothing. A gateway may be running with it, so the reader of a file only warns, and
 //! each user of the file decides whether to refuse it. Free text, like an API's message or the path of
 //! a file, can need such characters, so it is never refused.
 
@@ -57,7 +57,9 @@ impl Warnings<'_> {
                 Role::Free => stray_invisible(text),
             };
             let Some(character) = character else { return };
-            if found.len() >= MAX_DIAGNOSTICS || self.allowed.takes(Name::InvisibleCharacter) {
+            if found.len() >= MAX_DIAGNOSTICS
+                || self.allowed.takes(Name::InvisibleCharacter.as_str())
+            {
                 return;
             }
             let message = format!(

@@ -1,15 +1,20 @@
 //! Collects warnings about valid settings that are usually an error.
 
 mod allowed;
+mod dangers;
 mod invisible;
 mod name;
+mod references;
+mod statement;
 
-use self::allowed::Allowed;
-pub use self::{invisible::Invisible, name::Name};
+use std::collections::HashSet;
+
+use self::{allowed::Allowed, dangers::Suspect};
+pub use self::{dangers::Danger, invisible::Invisible, name::Name};
 use super::{
     diagnostic::{MAX_DIAGNOSTICS, WHOLE_FILE, Warning},
     source::{Source, Span},
-    tree::{Entry, Kind, Node},
+    tree::{Kind, Node},
 };
 use crate::{
     domain::{Clock, Secret},
@@ -25,6 +30,9 @@ pub struct Warnings<'a> {
     tree: &'a Node,
     source: &'a Source,
     found: Vec<Warning>,
+    suspects: Vec<Suspect<'a>>,
+    /// The names of the risks that the file writes out.
+    written: HashSet<Name>,
     allowed: Allowed<'a>,
 }
 
@@ -32,18 +40,32 @@ pub struct Warnings<'a> {
 
 impl<'a> Warnings<'a> {
     pub fn new(tree: &'a Node, source: &'a Source) -> Self {
-        Self { tree, source, found: Vec::new(), allowed: Allowed::of(tree) }
+        Self {
+            tree,
+            source,
+            found: Vec::new(),
+            suspects: Vec::new(),
+            written: HashSet::new(),
+            allowed: Allowed::of(tree),
+        }
     }
 
     /// All warnings in the order of the file, with those about names in `allow` that had no effect.
-    pub fn finish(mut self) -> Vec<Warning> {
+    /// The dangers are not among them.
+    pub fn finish(mut self) -> (Vec<Warning>, Vec<Danger>) {
+        let dangers = self.dangers();
         self.found.extend(self.allowed.unused(self.source));
         self.found.sort_by_key(Warning::place);
-        self.found
+        (self.found, dangers)
     }
 
     /// Warns about the field at `path`, which has a step for each key and each index of a list.
     pub fn warn(&mut self, name: Name, path: &[&str], text: &str) {
+        self.add(name, place_of(self.tree, path), &self.field(path), text);
+    }
+
+    /// The name of the field at `path`, like `routes[0].match`.
+    fn field(&self, path: &[&str]) -> String {
         let mut field = String::new();
         for (at, step) in path.iter().enumerate() {
             let parts = match find(self.tree, &path[..at]) {
@@ -52,7 +74,7 @@ impl<'a> Warnings<'a> {
             };
             field.extend(parts);
         }
-        self.add(name, place_of(self.tree, path), &field, text);
+        field
     }
 
     /// Whether the file has the field at `path`, or a default for it.
@@ -75,9 +97,12 @@ impl<'a> Warnings<'a> {
 
     /// Adds a warning, unless the file allows it.
     fn add(&mut self, name: Name, span: Span, field: &str, text: &str) {
-        if self.allowed.takes(name) {
-            return;
+        if !self.allowed.takes(name.as_str()) {
+            self.push(name, span, field, text);
         }
+    }
+
+    fn push(&mut self, name: Name, span: Span, field: &str, text: &str) {
         if self.found.len() >= MAX_DIAGNOSTICS {
             return self.skip();
         }
@@ -104,33 +129,6 @@ impl<'a> Warnings<'a> {
         }
     }
 
-    /// Finds references without braces. They are plain text, even where a secret is expected.
-    pub fn bare_references(&mut self) {
-        self.references(self.tree, "");
-    }
-
-    fn references(&mut self, node: &Node, path: &str) {
-        match &node.kind {
-            Kind::Scalar(scalar) if holds_bare_reference(&scalar.written) => {
-                let text = "`$NAME` without braces is plain text; write `${NAME}` to take it from \
-                            the environment";
-                self.add(Name::PlainReference, node.span, path, text);
-            }
-            Kind::Scalar(_) | Kind::Invalid => {}
-            Kind::Sequence(items) => {
-                for (index, item) in items.iter().enumerate() {
-                    self.references(item, &format!("{path}[{index}]"));
-                }
-            }
-            Kind::Mapping(entries) => {
-                for Entry { key, value, .. } in entries {
-                    let dot = if path.is_empty() { "" } else { "." };
-                    self.references(value, &format!("{path}{dot}{key}"));
-                }
-            }
-        }
-    }
-
     /// Warns about certificates that expire soon, and about revocation lists that can't be used.
     pub fn certificates(&mut self, files: &Files) {
         let now = Clock::system().wall();
@@ -154,15 +152,6 @@ impl<'a> Warnings<'a> {
             }
         }
     }
-}
-
-/// Whether the text has a shell reference such as `$NAME`. A `$` inside a word doesn't count: that
-/// is more likely a part of a random secret.
-fn holds_bare_reference(written: &str) -> bool {
-    written.match_indices('$').any(|(at, _)| {
-        let is_start = !written[..at].ends_with(|last: char| last.is_alphanumeric());
-        is_start && written[at + 1..].starts_with(|first: char| first.is_ascii_uppercase())
-    })
 }
 
 /// The node at `path`, and the place to point at.

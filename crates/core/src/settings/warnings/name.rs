@@ -4,7 +4,7 @@
 macro_rules! names {
     ($($name:ident $text:literal $about:literal)+) => {
         /// The name of a warning, which is printed in brackets after its text.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         pub enum Name {
             $(#[doc = $about] $name,)+
         }
@@ -25,6 +25,8 @@ macro_rules! names {
 names! {
     // name                 text                      when
     AdminWithoutTls         "admin-without-tls"       "The tokens of operators travel to the admin address in clear text."
+    AdminWithoutToken       "admin-without-token"     "Anyone who reaches the admin address can release keys."
+    AuthorizationNotCompared "authorization-not-compared" "Users who share an API key can get each other's responses."
     BasePathTwice           "base-path-twice"         "The path of a route begins with the base path of its upstream."
     BodyNotCompared         "body-not-compared"       "A retry can have another body than the first request."
     CertificateExpires      "certificate-expires"     "A certificate expires soon, or has expired."
@@ -46,7 +48,7 @@ names! {
     LedgerAuth              "ledger-auth"             "Others can read and change the keys in Redis or etcd."
     LedgerEmbedded          "ledger-embedded"         "The ledger serves only one gateway."
     LedgerMemory            "ledger-memory"           "A restart forgets all keys."
-    LedgerRelative          "ledger-relative"         "A start from another folder creates an empty ledger."
+    LedgerRelative          "ledger-relative"         "A layer that starts in another folder creates an empty ledger."
     LedgerTemporary         "ledger-temporary"        "A reboot can delete the ledger file."
     LedgerTrust             "ledger-trust"            "A failover that loses writes can go unnoticed."
     LedgerUnchecked         "ledger-unchecked"        "Redis may lose keys in a crash, or evict them."
@@ -67,7 +69,7 @@ names! {
     ProbeReleases           "probe-releases"          "`release_after` can run a payment twice if the API is slower than that, or its search misses it."
     ProxyHeaders            "proxy-headers"           "`proxy_headers` has no effect without `trusted_proxies`."
     ReceiptsGuessable       "receipts-guessable"      "Anyone who reads the API's receipts can test guesses about keys and credentials."
-    RecipeOutdated          "recipe-outdated"         "A route to Stripe, Square or PayPal blocks good calls, as the recipes of 0.4.0 did."
+    RecipeOutdated          "recipe-outdated"         "A route to Stripe, Square or PayPal blocks good calls, unlike the provider's recipe."
     RecordsWithoutTls       "records-without-tls"     "Stored responses travel to PostgreSQL in clear text."
     ReferenceSensitive      "reference-sensitive"     "A reference looks like card data or a credential."
     ResponsesRelease        "responses-release"       "A retry can run although the first request may have run."
@@ -90,4 +92,5 @@ names! {
     VerifierWithoutTls      "verifier-without-tls"    "A verifier calls another machine in clear text."
     ZookeeperAuth           "zookeeper-auth"          "Others can read and change the keys in ZooKeeper, or know the password."
     ZookeeperServers        "zookeeper-servers"       "One server less would survive as many failures."
+    ZooKeeperVersion        "zookeeper-version"       "A server of the ensemble is older than 3.9.4."
 }

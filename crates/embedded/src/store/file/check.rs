@@ -10,7 +10,7 @@ use oncegate_ledger::transfer::marked::is_marked;
 use redb::{Builder, DatabaseError, ReadableDatabase, ReadableTableMetadata};
 use rustix::fs::{Access, access};
 
-use super::open::{OpenError, Trouble, refusal};
+use super::error::{OpenError, Trouble, refusal};
 use crate::store::layout::{FileKind, IDENTITY, INDEX, Identity, RULES};
 
 /// The state of the file, as a start would find it.
@@ -22,8 +22,16 @@ pub(crate) enum Check {
     Killed { bytes: u64 },
     /// A process uses it.
     InUse,
-    /// It does not exist, or is empty. A start creates a new ledger.
+    /// It does not exist, or has no ledger yet.
     Missing,
+}
+
+/// Whether there is no file at `path`, or an empty one.
+pub(crate) fn is_missing(path: &Path) -> bool {
+    match fs::metadata(path) {
+        Ok(file) => file.is_file() && file.len() == 0,
+        Err(error) => error.kind() == io::ErrorKind::NotFound,
+    }
 }
 
 /// # Errors
@@ -31,25 +39,18 @@ pub(crate) enum Check {
 /// The same as those of a start.
 pub(crate) fn check(path: &Path) -> Result<Check, OpenError> {
     let io_error = |source| OpenError::Io { path: path.to_owned(), source };
-    let bytes = match fs::metadata(path) {
-        Ok(file) => file.len(),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-            may_write(folder.unwrap_or(Path::new("."))).map_err(io_error)?;
-            return Ok(Check::Missing);
-        }
-        Err(error) => return Err(io_error(error)),
-    };
-    may_write(path).map_err(io_error)?;
-    if bytes == 0 && path.is_file() {
+    if is_missing(path) {
         return Ok(Check::Missing);
     }
+    let bytes = fs::metadata(path).map_err(io_error)?.len();
+    may_write(path).map_err(io_error)?;
     let corrupt = |_panic| {
         let reason = "its pages contradict each other".to_owned();
         Err(Trouble::Open(OpenError::Corrupt { path: path.to_owned(), reason }))
     };
     match catch_unwind(AssertUnwindSafe(|| read(path))).unwrap_or_else(corrupt) {
         Ok(()) => Ok(Check::Closed { bytes }),
+        Err(Trouble::Open(OpenError::Missing { .. })) => Ok(Check::Missing),
         Err(Trouble::Open(OpenError::InUse { .. })) => Ok(Check::InUse),
         Err(Trouble::Open(error)) => Err(error),
         Err(Trouble::Store(redb::Error::RepairAborted)) => Ok(Check::Killed { bytes }),
@@ -64,7 +65,8 @@ fn read(path: &Path) -> Result<(), Trouble> {
         Err(error) => return Err(refusal(path.to_owned(), error).into()),
     };
     match Identity::read(&database.begin_read().map_err(redb::Error::from)?)? {
-        FileKind::Ours(_) | FileKind::Blank => Ok(()),
+        FileKind::Ours(_) => Ok(()),
+        FileKind::Blank => Err(OpenError::Missing { path: path.to_owned() }.into()),
         FileKind::Format(format) => {
             Err(OpenError::Version { path: path.to_owned(), format }.into())
         }

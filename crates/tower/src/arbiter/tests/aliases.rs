@@ -1,12 +1,12 @@
 //! An alias stops the other spellings for as long as its key exists.
 
 use super::*;
-use crate::arbiter::{Granted, KeyedCall};
+use crate::arbiter::Granted;
 
 /// Sends another spelling of the request `a` with the key `k`, and loses its response.
 pub(super) async fn lose_other_spelling(world: &World) {
-    let mut call = KeyedCall::from(world.call("other", "a"));
-    call.set_alias(world.call("k", "a").into());
+    let mut call = world.call("other", "a");
+    call.set_alias(world.call("k", "a"));
     let executions = Arc::clone(&world.executions);
     let execute = move |granted: Granted| async move {
         granted.attempt.gate.pass();

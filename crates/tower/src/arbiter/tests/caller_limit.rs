@@ -52,7 +52,7 @@ fn nearly_full() -> World {
 }
 
 fn call(world: &World, key: &str) -> KeyedCall {
-    world.call(key, "a").into()
+    world.call(key, "a")
 }
 
 fn declined(number: u32) -> Execution<u32> {
@@ -86,7 +86,7 @@ async fn a_loop_is_stopped_by_the_cost_of_its_keys_and_loses_no_response() {
 
     let name = HeaderName::from_static("x-api-key");
     let headers = HeaderMap::from_iter([(name.clone(), HeaderValue::from_static("bob"))]);
-    let bob = Scope::read(&headers, &ScopeRule::headers([name])).unwrap();
+    let bob = CallerRule::of_headers([name]).scope_of(&headers).unwrap();
     let permit = Arc::new(world.in_flight.take(Some(bob), 1).unwrap());
     let of_bob = KeyedCall { permit, ..call(&world, "of-bob") };
     assert_eq!(answer_of(&send(&world, of_bob, declined).await), 5);
@@ -127,6 +127,22 @@ async fn unknown_keys_count_but_freed_ones_do_not() {
     assert_eq!(world.executions(), 10);
     run_loop(&world, |_| Execution::Interrupted).await;
     assert_eq!(world.executions(), 14);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unknown_key_that_never_expires_counts_for_a_week_or_as_long_as_a_response() {
+    let day = Duration::from_hours(24);
+    for (completed, counted) in [(1, 7), (30, 30)] {
+        let mut world = nearly_full();
+        world.policy.retention = Retention { completed: completed * day, unknown: None };
+        run_loop(&world, |_| Execution::Interrupted).await;
+
+        for (days, executions) in [(counted - 1, 4), (4, 5)] {
+            sleep(days * day).await;
+            drop(send(&world, call(&world, "new"), declined).await);
+            assert_eq!(world.executions(), executions, "{completed}");
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]

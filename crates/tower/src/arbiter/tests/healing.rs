@@ -38,7 +38,7 @@ impl Ledger for WithClock {
 
 /// Begins the key `k` like another gateway, and sends its request.
 async fn sent(world: &World) -> Hold {
-    let call = Arc::new(KeyedCall::from(world.call("k", "a")));
+    let call = Arc::new(world.call("k", "a"));
     let Ok(Begun::Owner(hold)) = world.arbiter.begin(&call).await.1 else { unreachable!() };
     hold.gate().open().unwrap();
     hold
@@ -49,7 +49,7 @@ async fn lose(world: &World, cause: Cause) {
 }
 
 fn retry(world: &World) -> KeyedCall {
-    KeyedCall { heals_within: Some(WINDOW), ..world.call("k", "a").into() }
+    KeyedCall { heals_within: Some(WINDOW), ..world.call("k", "a") }
 }
 
 /// Sends a retry, which must be refused without a run.

@@ -47,7 +47,7 @@ async fn lost(takes: Duration, answer: Option<&'static str>) -> (World, Arc<Upst
 }
 
 async fn send(world: &World, upstream: &Arc<Upstream>, ends: Execution<u32>) -> Verdict<u32> {
-    let call = Call {
+    let call = KeyedCall {
         stored_key: Some(HeaderValue::from_static("k")),
         inquiry: Some(Arc::clone(upstream) as _),
         ..world.call("k", "a")
@@ -86,7 +86,7 @@ async fn a_retry_is_told_to_come_back_if_the_upstream_does_not_know_yet() {
 #[tokio::test(start_paused = true)]
 async fn a_client_whose_call_panics_is_told_to_come_back() {
     let (world, upstream) = lost(WORK, None).await;
-    let call = Call { inquiry: Some(upstream), ..world.call("panics", "a") };
+    let call = KeyedCall { inquiry: Some(upstream), ..world.call("panics", "a") };
     let execute = async |attempt: Attempt| -> Execution<u32> {
         attempt.gate.open().unwrap();
         panic!("a bug in the handler")
@@ -138,7 +138,7 @@ async fn a_retry_is_told_to_come_back_only_if_the_api_can_be_asked_about_its_key
         (Inquired::Settled, Refusal::AskingUpstream),
     ] {
         let (world, _) = lost(WORK, None).await;
-        let call = Call { inquiry: Some(Arc::new(Always(inquired))), ..world.call("k", "a") };
+        let call = KeyedCall { inquiry: Some(Arc::new(Always(inquired))), ..world.call("k", "a") };
 
         let verdict = world.arbiter.judge(call, |_| async { answered(2, 201) }).await;
 

@@ -2,10 +2,7 @@
 
 use std::future::{pending, ready};
 
-use oncegate_core::{
-    domain::Intent,
-    telemetry::{Happened, remembered},
-};
+use oncegate_core::{domain::Intent, telemetry::Happened};
 use oncegate_ledger::{BoxFuture, End, EndError, Ended, Gate, Held, Hold, Lease};
 
 use super::*;
@@ -173,7 +170,7 @@ async fn an_answer_that_comes_after_a_second_lease_has_ended_is_stored() {
     let verdict = world.arbiter.judge(call, execute).await;
     assert!(matches!(refusal_of(&verdict), Refusal::Unanswered { .. }), "{verdict:?}");
     world.arbiter.idle().await;
-    let last = remembered(&key).events.pop().map(|event| event.what);
+    let last = events_of(&key).pop().map(|event| event.what);
     assert_eq!(last, Some(Happened::Answered(StatusCode::CREATED)));
 }
 
@@ -237,6 +234,6 @@ async fn a_call_without_its_lock_reads_its_response_after_a_suspend_beyond_its_t
     let key = call.key;
     drop(world.arbiter.judge(call, execute).await);
     world.arbiter.idle().await;
-    let last = remembered(&key).events.pop().map(|event| event.what);
+    let last = events_of(&key).pop().map(|event| event.what);
     assert_eq!(last, Some(Happened::Answered(StatusCode::CREATED)));
 }

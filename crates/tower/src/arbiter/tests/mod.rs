@@ -43,18 +43,18 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use oncegate_core::{
     domain::{
-        BodyMode, Clock, IdempotencyKey, KeyFormat, KeyId, KeyRules, Origin, Recipe, Retention,
-        Scope, ScopeRule, ScopeSource, StoredBody, StoredResponse, Subject, Timestamp,
+        BodyMode, CallerRule, Clock, IdempotencyKey, KeyFormat, KeyId, KeyRules, Origin, Recipe,
+        Retention, Scope, StoredBody, StoredResponse, Subject, Timestamp,
     },
-    telemetry::{KeyNaming, RouteMetrics, trace::Trace},
+    telemetry::{KeyEvent, KeyNaming, Noted, RouteMetrics, noted, trace::Trace},
 };
 use oncegate_embedded::{Embedded, Settings};
 use oncegate_ledger::Takeover;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    Arbiter, Attempt, Call, Disposition, Execution, Limits, Policy, Quota, Refusal, Responses,
-    StoredLimits, Verdict,
+    Arbiter, Attempt, Client, Disposition, Execution, Granted, KeyedCall, Limits, Policy, Quota,
+    Refusal, Responses, StoredLimits, Verdict,
 };
 
 /// How long the ledger takes for each step, the upstream for its work, and a request waits.
@@ -115,13 +115,13 @@ impl World {
         self.executions.load(Ordering::SeqCst)
     }
 
-    fn call(&self, key: &str, body: &'static str) -> Call {
+    fn call(&self, key: &str, body: &'static str) -> KeyedCall {
         let name = HeaderName::from_static("idempotency-key");
         let headers = HeaderMap::from_iter([(name.clone(), HeaderValue::from_str(key).unwrap())]);
         let rules = KeyRules { max_length: 255, format: KeyFormat::Any };
         let key = IdempotencyKey::read(&headers, &name, rules).unwrap().unwrap();
-        let rule = ScopeRule { source: ScopeSource::None, anonymous: false };
-        let scope = Scope::read(&headers, &rule).unwrap();
+        let rule = CallerRule::of_headers([]);
+        let scope = rule.scope_of(&headers).unwrap();
         let subject = Subject {
             method: Method::POST,
             authority: "".into(),
@@ -131,7 +131,7 @@ impl World {
             body: Bytes::from_static(body.as_bytes()),
             secret: None,
         };
-        Call {
+        KeyedCall {
             key: KeyId::new(None, "charges", &scope, &key),
             fingerprint: subject.fingerprint(&self.recipe),
             subject: Arc::new(subject),
@@ -142,6 +142,15 @@ impl World {
                 trace: None,
             },
             stored_key: None,
+            annex: None,
+            link: None,
+            basis: None,
+            arrived_at: None,
+            pauses_within: None,
+            heals_within: None,
+            client: Client::default(),
+            previous: None,
+            alias: None,
             policy: Arc::new(self.policy.clone()),
             wait_until: self.wait.map(|wait| Instant::now() + wait),
             permit: Arc::new(self.in_flight.take(Some(scope), 1).unwrap()),
@@ -174,6 +183,25 @@ impl World {
     async fn request(&self, body: &'static str) -> Verdict<u32> {
         self.request_ending(body, |number| answered(number, 201)).await
     }
+}
+
+impl Arbiter {
+    /// Decides about `call`, for a test that has no use for an `execute` that didn't run.
+    async fn judge<L, E, F>(&self, call: KeyedCall, execute: E) -> Verdict<L>
+    where
+        L: Send + 'static,
+        E: FnOnce(Attempt) -> F + Send + 'static,
+        F: Future<Output = Execution<L>> + Send + 'static,
+    {
+        let execute = move |granted: Granted| execute(granted.attempt);
+        self.judge_or_return(&Arc::new(call), execute).await.verdict
+    }
+}
+
+/// What has happened to a key in this process, the oldest first.
+fn events_of(key: &KeyId) -> Vec<KeyEvent> {
+    let event = |noted| if let Noted::Event(event) = noted { Some(event) } else { None };
+    noted(key).1.into_iter().filter_map(event).collect()
 }
 
 /// A new arbiter with an empty cache, on the ledger of `world`.

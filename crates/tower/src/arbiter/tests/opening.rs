@@ -54,7 +54,7 @@ async fn a_request_waits_until_the_ledger_opens() {
 #[tokio::test]
 async fn a_look_up_waits_until_the_ledger_opens() {
     let waiting = Waiting::start();
-    let call = waiting.world.call("k", "a").into();
+    let call = waiting.world.call("k", "a");
     let mut look_up = task::spawn(waiting.world.arbiter.may_have(&call));
     assert_pending!(look_up.poll());
 

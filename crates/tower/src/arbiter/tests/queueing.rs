@@ -34,8 +34,8 @@ async fn a_stop_tells_a_queued_request_that_its_key_is_in_progress() {
             }
             Box::pin(pending())
         });
-        let previous = Some(PreviousCall::new(world.call("previous", "a").into()));
-        let call = Arc::new(KeyedCall { previous, ..world.call("k", "a").into() });
+        let previous = Some(PreviousCall::new(world.call("previous", "a")));
+        let call = Arc::new(KeyedCall { previous, ..world.call("k", "a") });
         let request = world.arbiter.judge_or_return(&call, |_: Granted| async { answered(1, 201) });
         let stop = async {
             sleep(WORK).await;

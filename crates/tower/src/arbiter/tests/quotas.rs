@@ -6,7 +6,7 @@ use crate::arbiter::{Bounds, Full};
 fn caller(name: &'static str) -> Scope {
     let header = HeaderName::from_static("x-api-key");
     let headers = HeaderMap::from_iter([(header.clone(), HeaderValue::from_static(name))]);
-    Scope::read(&headers, &ScopeRule::headers([header])).unwrap()
+    CallerRule::of_headers([header]).scope_of(&headers).unwrap()
 }
 
 #[test]

@@ -138,7 +138,7 @@ async fn only_attempts_that_reach_the_api_use_up_the_limit() {
 async fn an_attempt_that_sent_nothing_says_whether_an_earlier_one_can_still_be_settled() {
     let mut world = World::new();
     world.policy.takeover = Takeover::UpTo(3);
-    let call = || KeyedCall::from(world.call("k", "a"));
+    let call = || world.call("k", "a");
 
     let of_new_key = fail_to_connect(&world, call()).await;
     lose(&world, call()).await;

@@ -58,7 +58,7 @@ async fn send(
     ends: fn(u32) -> Execution<u32>,
 ) -> (Result<u32, Refusal>, u64) {
     let pauses_within = (on_loss == Pause).then_some(LONGEST_CALL);
-    let call = KeyedCall { pauses_within, ..world.call("k", "a").into() };
+    let call = KeyedCall { pauses_within, ..world.call("k", "a") };
     let executions = Arc::clone(&world.executions);
     let execute = move |granted: Granted| async move {
         sleep(PART).await;

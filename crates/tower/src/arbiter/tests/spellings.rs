@@ -139,7 +139,7 @@ async fn an_alias_refuses_a_different_request_only_until_its_key_expires() {
     let mut world = gateway(&World::new(), Quirks::default());
     world.policy.takeover = Takeover::UpTo(2);
     send(&world, odd(&world), broken).await;
-    let different = || send(&world, KeyedCall::from(world.call("plain", "b")), paid);
+    let different = || send(&world, world.call("plain", "b"), paid);
     assert!(matches!(refusal_of(&different().await), Refusal::KeyReused(..)));
 
     sleep(Duration::from_mins(61)).await;

@@ -164,7 +164,7 @@ async fn a_name_that_a_key_keeps_counts_against_the_limit_of_the_ledger() {
     for keeps_name in [false, true] {
         let world = with_room_for(2 * stored.stored_bytes());
         let annex = Some(Arc::new(Annex { keeps_name, ..Annex::default() }));
-        assert!(is_stored(&world, KeyedCall { annex, ..world.call("first", "a").into() }).await);
+        assert!(is_stored(&world, KeyedCall { annex, ..world.call("first", "a") }).await);
 
         let has_room = is_stored(&world, world.call("second", "a")).await;
 

@@ -57,7 +57,7 @@ pub(super) fn operator(world: &World) -> Aliases {
 
 /// The request `a` with this key.
 pub(super) fn keyed(world: &World, key: &str) -> KeyedCall {
-    world.call(key, "a").into()
+    world.call(key, "a")
 }
 
 /// Sends `call` to an API that works for a moment, and then ends as `ends` says.

@@ -2,7 +2,7 @@
 
 use oncegate_core::{
     domain::{Annex, Cause},
-    telemetry::{Happened, remembered},
+    telemetry::Happened,
 };
 use oncegate_ledger::{Ledger, Operator, Side};
 use tokio::task::JoinSet;
@@ -74,8 +74,8 @@ async fn duplicates_that_are_refused_because_of_another_spelling_name_its_id() {
     let plain = Arc::new(keyed(&world, "k"));
     send(&world, &plain, answered(1, 201)).await;
     let [first, duplicate] = [(); 2].map(|()| {
-        let mut spelled = KeyedCall::from(world.call("spelled", "b"));
-        spelled.set_alias(world.call("k", "b").into());
+        let mut spelled = world.call("spelled", "b");
+        spelled.set_alias(world.call("k", "b"));
         Arc::new(spelled)
     });
 
@@ -122,7 +122,7 @@ async fn the_history_of_a_key_says_what_each_attempt_has_done() {
     sleep(2 * WAIT).await;
     send(&world, &request, answered(2, 201)).await;
 
-    let events = remembered(&request.key).events;
+    let events = events_of(&request.key);
     let history: Vec<_> = events.into_iter().map(|it| (it.attempt.unwrap(), it.what)).collect();
     let expected = [
         (1, Happened::Begun),
@@ -154,7 +154,7 @@ async fn the_history_of_a_key_shows_a_wait_for_another_gateway_and_one_for_this_
 
     tokio::join!(world.request("a"), world.request("a"));
 
-    let events = remembered(&keyed(&world, "k").key).events;
+    let events = events_of(&keyed(&world, "k").key);
     let history: Vec<_> = events.into_iter().map(|it| it.what).collect();
     let expected = [
         Happened::Waited,

@@ -12,7 +12,7 @@ async fn a_click_that_has_waited_for_longer_than_the_window_gets_the_response() 
     let mut world = World::new();
     world.policy.retention.completed = Duration::from_secs(10);
     world.request("form").await;
-    let click = KeyedCall { arrived_at: Some(Instant::now()), ..world.call("k", "form").into() };
+    let click = KeyedCall { arrived_at: Some(Instant::now()), ..world.call("k", "form") };
     sleep(Duration::from_secs(14)).await;
 
     let pay = |_| async { answered(2, 201) };
@@ -25,7 +25,7 @@ async fn a_click_that_has_waited_for_longer_than_the_window_gets_the_response() 
 async fn a_click_that_has_waited_until_a_response_can_be_swept_does_not_run() {
     let mut world = World::new();
     world.wait = Some(Duration::from_hours(1));
-    let click = KeyedCall { arrived_at: Some(Instant::now()), ..world.call("k", "form").into() };
+    let click = KeyedCall { arrived_at: Some(Instant::now()), ..world.call("k", "form") };
     sleep(Duration::from_mins(6)).await;
 
     let pay = |_| async { answered(7, 201) };

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::idempotency::{
     FairSemaphore, Keyless, Protection, Shared,
-    fingerprint::{fingerprint, fingerprint_or_bytes, rewrite},
+    fingerprint::{fingerprint, fingerprint_or_bytes, own_recipe, rewrite},
 };
 
 /// All ids of a request.
@@ -174,8 +174,11 @@ impl Sources<'_> {
         let Self { payer, settings, threads, .. } = *self;
         let id = self.rules(&settings.scope, &subject).id(&payer.scope, &key);
         let caller = settings.limited(payer.scope);
+        let own = own_recipe(&subject, settings, &settings.scope);
+        let recipe = own.as_ref().unwrap_or(&settings.recipe);
+        let once = subject.with_one_authorization(recipe).map(Arc::new);
         let (fingerprint, is_by_bytes) =
-            fingerprint_or_bytes(&subject, &settings.recipe, caller, threads).await;
+            fingerprint_or_bytes(once.as_ref().unwrap_or(&subject), recipe, caller, threads).await;
         (Id { id, key, subject, fingerprint }, is_by_bytes)
     }
 
@@ -273,7 +276,9 @@ impl Sources<'_> {
         };
         let id = self.rules(&rules.scope, &subject).id(&scope, &key);
         let fingerprint = if has_other_secret {
-            fingerprint(&subject, &settings.recipe, settings.limited(payer.scope), threads).await
+            let own = own_recipe(&subject, settings, &rules.scope);
+            let recipe = own.as_ref().unwrap_or(&settings.recipe);
+            fingerprint(&subject, recipe, settings.limited(payer.scope), threads).await
         } else {
             current.fingerprint.clone()
         };

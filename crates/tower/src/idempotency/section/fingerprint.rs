@@ -1,7 +1,8 @@
 //! Reads what a retry must repeat, and what it may change.
 
+use http::header::{AUTHORIZATION, COOKIE};
 use oncegate_core::{
-    domain::{BodyMode, Recipe},
+    domain::{BodyMode, CallerRule, Identity, Recipe},
     settings::{Field, Shape, Text, Value, forms::HEADERS},
 };
 
@@ -25,7 +26,11 @@ pub(super) const FINGERPRINT: &[Field] = &[
         })),
         "What a retry may change: parameters of the query, fields of a form (with `body: raw` or `form`), and parts of the JSON (with `body: json`).",
     ),
-    Field::optional("headers", HEADERS, "More headers that a retry must repeat."),
+    Field::optional(
+        "headers",
+        HEADERS,
+        "More headers that a retry must repeat. The default is `[Authorization]` if `scope` has a credential like `X-Api-Key`, but no `Authorization`, cookie or certificate, and the route has neither `verifier` nor `keyless`. `[]` compares none.",
+    ),
     Field::default(
         "host",
         "compare",
@@ -45,6 +50,7 @@ pub(super) fn read(fingerprint: &Value<'_>, facts: &Facts<'_>) -> Option<Recipe>
             facts.about(header).check(table::COMPARED_HEADER)?;
             Some(name)
         }),
+        None if implies_authorization(facts) => Some(vec![AUTHORIZATION]),
         None => Some(Vec::new()),
     };
     let mode = fingerprint.get("body")?.text()?;
@@ -72,6 +78,27 @@ pub(super) fn read(fingerprint: &Value<'_>, facts: &Facts<'_>) -> Option<Recipe>
     };
     let compares_host = fingerprint.word("host", &[("compare", true), ("ignore", false)]);
     Some(Recipe::new(body, headers?, compares_host?).ignoring(fields))
+}
+
+/// Whether the route compares `Authorization` without saying so.
+pub(super) fn implies_authorization(facts: &Facts<'_>) -> bool {
+    let has_keyless = facts.get("keyless").is_some_and(|it| it.is_section());
+    facts.get("fingerprint.headers").is_none()
+        && facts.scope.is_some_and(|scope| hides_users(scope, facts.proof.is_some(), has_keyless))
+}
+
+/// Whether several users can be one caller, so that only their `Authorization` keeps their responses apart.
+/// That is the case with the API key of an app.
+///
+/// A verifier, a cookie, a certificate or a proxy's `X-Account-Id` names the user, whose token may then be
+/// renewed. With `keyless`, the fingerprint is a part of key ids and of the key rules, which must not change.
+pub(super) fn hides_users(scope: &CallerRule, has_verifier: bool, has_keyless: bool) -> bool {
+    let identities = || scope.parts().iter().map(|part| &part.identity);
+    let names_user = identities().any(|identity| match identity {
+        Identity::Header(name) => name == AUTHORIZATION || name == COOKIE,
+        Identity::Claim(_) | Identity::Certificate(_) | Identity::Cookie(_) => true,
+    });
+    identities().any(Identity::is_credential) && !names_user && !has_verifier && !has_keyless
 }
 
 fn read_ignored<'a>(item: &Value<'a>, facts: &Facts<'_>) -> Option<&'a str> {

@@ -11,6 +11,7 @@ pub mod policy;
 mod probe;
 mod probe_fields;
 pub mod protection;
+pub mod receipt_defaults;
 mod references;
 pub mod resend;
 mod responses;

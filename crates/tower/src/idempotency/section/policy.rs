@@ -59,12 +59,12 @@ pub(super) const RETENTION: &[Field] = &[
     ),
     Field::default(
         "unknown",
-        "7d",
+        "never",
         Shape::AnyOf(&[
             Shape::Number(Measure::Duration, SECOND..=3650 * DAY),
             Shape::OneOf(&["never"]),
         ]),
-        "How long an unknown outcome is remembered. With `never`, until an operator decides.",
+        "How long an unknown outcome is remembered. With `never`, until it is decided. With `receipts` or a webhook, the default is `7d`.",
     ),
 ];
 

@@ -41,7 +41,7 @@ use crate::{
 section! {
     fn read(rules, route: &RouteParts<'_>, facts: &Facts<'_>, first: &First);
 
-    /// One route's settings. [`Protection::new`] has the defaults of the configuration file.
+    /// One route's settings.
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub struct Protection {
         /// The route's name, for logs, metrics and records.
@@ -121,6 +121,8 @@ section! {
             Shape::Section(FINGERPRINT),
             "What a retry must repeat, in addition to the method, host, path and query.",
         ) => read_recipe(facts),
+        /// Whether `recipe` has `Authorization` by default, and not because the route lists it.
+        pub implies_authorization: bool => Some(fingerprint::implies_authorization(facts)),
         /// How long a request waits while another one with its key is running. `None` refuses it at
         /// once.
         pub wait: Option<Duration> = Field::default(

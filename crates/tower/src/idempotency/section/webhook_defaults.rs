@@ -14,9 +14,10 @@ use oncegate_core::{
 use crate::webhook::Scheme;
 
 /// Senders redeliver for days and then give up, and wait only a few seconds for each response.
-const COMMON: [(&[&str], &str); 4] = [
+const COMMON: [(&[&str], &str); 5] = [
     (&["unknown_outcome"], "{ retry: { attempts: 100 } }"),
     (&["retention", "completed"], "7d"),
+    (&["retention", "unknown"], "7d"),
     (&["in_progress"], "{ wait: 3s }"),
     (&["fingerprint", "host"], "ignore"),
 ];
@@ -84,7 +85,7 @@ pub(super) fn is_id_signed(is_standard: bool, header: &str, from: &[String]) -> 
 }
 
 /// Sets the field at `path`, unless the file has it.
-fn assume(section: &mut Node, path: &[&str], value: &str, span: Span) {
+pub(super) fn assume(section: &mut Node, path: &[&str], value: &str, span: Span) {
     let (Kind::Mapping(entries), [key, rest @ ..]) = (&mut section.kind, path) else { return };
     let index = entries.iter().position(|entry| entry.key == *key).unwrap_or_else(|| {
         let value = Node::assumed(if rest.is_empty() { value } else { "{}" }, span);
@@ -94,7 +95,7 @@ fn assume(section: &mut Node, path: &[&str], value: &str, span: Span) {
     assume(&mut entries[index].value, rest, value, span);
 }
 
-fn at<'a>(node: &'a mut Node, path: &[&str]) -> Option<&'a mut Node> {
+pub(super) fn at<'a>(node: &'a mut Node, path: &[&str]) -> Option<&'a mut Node> {
     path.iter().try_fold(node, |node, key| {
         let Kind::Mapping(entries) = &mut node.kind else { return None };
         entries.iter_mut().find(|entry| entry.key == *key).map(|entry| &mut entry.value)
@@ -102,14 +103,14 @@ fn at<'a>(node: &'a mut Node, path: &[&str]) -> Option<&'a mut Node> {
 }
 
 /// The only item of a list can stand alone.
-fn items(list: &mut Node) -> &mut [Node] {
+pub(super) fn items(list: &mut Node) -> &mut [Node] {
     match list {
         Node { kind: Kind::Sequence(items), .. } => items,
         only => std::slice::from_mut(only),
     }
 }
 
-fn text(node: &Node, references: &References<'_>) -> Option<String> {
+pub(super) fn text(node: &Node, references: &References<'_>) -> Option<String> {
     let Kind::Scalar(scalar) = &node.kind else { return None };
     references.substitute(&scalar.written).ok()
 }

@@ -60,8 +60,10 @@ async fn a_maintenance_page_or_the_limit_of_an_api_frees_its_key() {
 #[tokio::test(start_paused = true)]
 async fn an_entry_in_responses_wins_over_the_error_page_of_varnish() {
     let mut world = World::new();
-    let responses =
-        Responses::default().status(StatusCode::SERVICE_UNAVAILABLE, Disposition::Release);
+    let responses = Responses {
+        statuses: [(StatusCode::SERVICE_UNAVAILABLE, Disposition::Release)].into(),
+        ..Responses::default()
+    };
     let policy = (*world.settings.policy).clone();
     world.settings.policy = Arc::new(Policy { responses: Arc::new(responses), ..policy });
     assert_eq!(runs(world, VARNISH).await, 2);

@@ -154,9 +154,9 @@ async fn no_loan_takes_the_total_beyond_the_memory_limit() {
 fn admitted(limits: &str, memory: u64, bytes: u64) -> [usize; 2] {
     let shop = Shop::new(limits, memory);
     let (slots, bodies) = (&shop.world.shared.in_flight, &shop.world.shared.buffered);
-    let rule = ScopeRule::headers([http::header::AUTHORIZATION]);
+    let rule = CallerRule::of_headers([http::header::AUTHORIZATION]);
     let headers = [(http::header::AUTHORIZATION, HeaderValue::from_static("a"))];
-    let caller = oncegate_core::domain::Scope::read(&headers.into_iter().collect(), &rule).unwrap();
+    let caller = rule.scope_of(&headers.into_iter().collect()).unwrap();
     [Some(caller), None].map(|scope| {
         let (slots, bodies) = (slots.share(scope), bodies.share(scope));
         let fits = |&count: &u64| slots.grow_to(count).and(bodies.grow_to(count * bytes)).is_ok();

@@ -33,7 +33,7 @@ use http::{HeaderValue, Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
 use oncegate_core::{
     BoxError,
-    domain::{BodyMode, Clock, Recipe, ScopeRule, ScopeSource, Timestamp},
+    domain::{BodyMode, CallerRule, Clock, Recipe, Timestamp},
     telemetry::{KeyNaming, Outcome, trace::Tracer},
 };
 use oncegate_embedded::{self as embedded, Embedded};
@@ -68,10 +68,7 @@ impl World {
             replay_cache: 1 << 20,
             stored: StoredLimits::default(),
         };
-        let scope = ScopeRule {
-            source: ScopeSource::Headers(vec![http::HeaderName::from_static("x-api-key")]),
-            anonymous: false,
-        };
+        let scope = CallerRule::of_headers([http::HeaderName::from_static("x-api-key")]);
         Self {
             shared: Shared {
                 arbiter: Arbiter::sealing(
@@ -91,7 +88,7 @@ impl World {
                 tracer: Tracer::default(),
                 tally: None,
             },
-            settings: Protection::new("charges", scope),
+            settings: Protection::for_tests("charges", scope),
             calls: Arc::default(),
         }
     }

@@ -49,7 +49,7 @@ async fn a_retry_must_keep_its_key_if_changed_rules_refuse_it() {
         ("key-invalid", |new| new.key = KeyRules { max_length: 3, ..new.key }),
         ("key-missing", |new| new.header = HeaderName::from_static("x-request-key")),
         ("scope-missing", |new| {
-            new.scope = ScopeRule::headers([HeaderName::from_static("x-shop")]).into();
+            new.scope = CallerRule::of_headers([HeaderName::from_static("x-shop")]);
         }),
         ("request-too-large", |new| new.max_request_body = 1),
     ];

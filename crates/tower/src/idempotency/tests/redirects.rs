@@ -1,6 +1,6 @@
 //! Clients that follow redirects with the same key.
 
-use oncegate_core::domain::Secret;
+use oncegate_core::domain::{KeyPart, KeySources, Secret};
 use tokio::time::advance;
 
 use super::{arrival::before_the_switch, *};
@@ -115,14 +115,53 @@ async fn a_late_hop_stays_unknown_for_its_whole_retention() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_redirect_never_expires_if_unknown_keys_do_not() {
+async fn a_redirect_expires_even_if_unknown_keys_do_not() {
     let mut world = World::new();
     Arc::make_mut(&mut world.settings.policy).retention.unknown = None;
     world.redirect(to("/a"), 307, "/b").await;
-    world.redirect(to("/b"), 307, "/c").await;
-    world.send_to(to("/c"), |_| Err("broken".into())).await;
+    world.send_to(to("/b"), |_| Err("broken".into())).await;
+    advance(15 * DAY).await;
+    assert_eq!((world.status("/a").await.as_u16(), world.calls()), (307, 2));
+
+    advance(2 * DAY).await;
+    world.redirect(to("/a"), 307, "/b").await;
+
+    assert_eq!(world.calls(), 3);
+    assert_eq!((world.status("/b").await.as_u16(), world.calls()), (409, 3));
+}
+
+/// Takes the order from the query, and keeps its unknown keys this long.
+fn keep_orders(world: &mut World, unknown: Option<Duration>) {
+    world.settings.order.ignores_client_key = true;
+    world.settings.key_from = Some(KeySources::new(vec![KeyPart::parse("query:order").unwrap()]));
+    Arc::make_mut(&mut world.settings.policy).retention.unknown = unknown;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_redirect_of_an_order_never_expires_if_unknown_keys_do_not() {
+    let mut world = World::new();
+    keep_orders(&mut world, None);
+    world.redirect(to("/a?order=7"), 307, "/b?order=7").await;
+    world.redirect(to("/b?order=7"), 307, "/c?order=7").await;
+    world.send_to(to("/c?order=7"), |_| Err("broken".into())).await;
     advance(100 * DAY).await;
-    assert_eq!((world.status("/c").await.as_u16(), world.calls()), (409, 3));
+    assert_eq!((world.status("/c?order=7").await.as_u16(), world.calls()), (409, 3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_redirect_is_still_followed_after_a_change_to_never() {
+    for has_orders in [false, true] {
+        let mut world = World::new();
+        if has_orders {
+            keep_orders(&mut world, Some(7 * DAY));
+        }
+        world.redirect(to("/a?order=7"), 307, "/b?order=7").await;
+        advance(7 * DAY).await;
+
+        Arc::make_mut(&mut world.settings.policy).retention.unknown = None;
+
+        assert_eq!((world.status("/b?order=7").await.as_u16(), world.calls()), (201, 2));
+    }
 }
 
 #[tokio::test(start_paused = true)]

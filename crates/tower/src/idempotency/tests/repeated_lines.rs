@@ -8,7 +8,7 @@ use super::*;
 #[tokio::test(start_paused = true)]
 async fn a_layer_without_an_operator_stores_nothing_but_the_key_of_a_request() {
     let ledger = Arc::new(Embedded::open(&embedded::Settings::memory()).unwrap());
-    let world = World { shared: Shared::new(ledger.clone()), ..World::new() };
+    let world = World { shared: Shared::for_tests(ledger.clone()), ..World::new() };
     let twice = || {
         let mut request = keyed("k", "{}");
         request.headers_mut().append("x-api-key", HeaderValue::from_static("secret"));

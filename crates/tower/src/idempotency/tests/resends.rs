@@ -88,8 +88,10 @@ async fn a_declined_retry_uses_up_an_attempt_unless_the_gateway_has_made_the_key
     for (replaces_key, calls, status) in [(false, 9, 409), (true, 14, 201)] {
         let mut world = limited(false);
         world.settings.order.replaces_key = replaces_key;
-        let responses =
-            Responses::default().status(StatusCode::PAYMENT_REQUIRED, Disposition::Release);
+        let responses = Responses {
+            statuses: [(StatusCode::PAYMENT_REQUIRED, Disposition::Release)].into(),
+            ..Responses::default()
+        };
         Arc::make_mut(&mut world.settings.policy).responses = Arc::new(responses);
         lose(&world).await;
 

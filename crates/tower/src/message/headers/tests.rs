@@ -263,22 +263,20 @@ fn the_gateway_is_the_last_entry_of_via() {
 
 #[test]
 fn a_good_request_id_is_kept_and_any_other_is_replaced() {
-    let mut headers = map(&[("x-request-id", "order/7!")]);
-    assert_eq!(request_id(&mut headers), "order/7!");
+    let headers = map(&[("x-request-id", "order/7!")]);
+    assert_eq!(read_request_id(&headers), "order/7!");
 
     let longest: &str = &"a".repeat(128);
     let long: &str = &"a".repeat(129);
     let mut headers = HeaderMap::new();
     headers.insert(REQUEST_ID, longest.parse().unwrap());
-    assert_eq!(request_id(&mut headers), longest);
+    assert_eq!(read_request_id(&headers), longest);
     for bad in ["", "two words", long] {
         headers.insert(REQUEST_ID, bad.parse().unwrap());
-        let id = request_id(&mut headers);
-        assert_eq!(id.len(), 32, "{bad:?}");
-        assert_eq!(headers.get_all(REQUEST_ID).iter().collect::<Vec<_>>(), [&id]);
+        assert_eq!(read_request_id(&headers).len(), 32, "{bad:?}");
     }
-    let mut two = map(&[("x-request-id", "a"), ("x-request-id", "b")]);
-    assert_eq!(request_id(&mut two).len(), 32);
+    let two = map(&[("x-request-id", "a"), ("x-request-id", "b")]);
+    assert_eq!(read_request_id(&two).len(), 32);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! When failed protected calls take an address out.
 
 use http::{HeaderMap, HeaderName};
-use oncegate_core::domain::{Scope, ScopeRule};
+use oncegate_core::domain::CallerRule;
 use oncegate_tower::call::FailedCall;
 
 use super::*;
@@ -17,7 +17,7 @@ fn two() -> (Endpoints, Arc<Address>) {
 fn payment_of(caller: u32) -> FailedCall {
     let name = HeaderName::from_static("x-api-key");
     let headers = HeaderMap::from_iter([(name.clone(), caller.into())]);
-    let caller = Some(Scope::read(&headers, &ScopeRule::headers([name])).unwrap());
+    let caller = Some(CallerRule::of_headers([name]).scope_of(&headers).unwrap());
     FailedCall { caller, operation: "POST /pay".into(), is_first_in_a_row: true }
 }
 

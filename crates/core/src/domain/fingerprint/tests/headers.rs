@@ -1,4 +1,7 @@
-//! Version 5, which also compares the headers that a recipe doesn't list.
+//! Repeated lines of `Authorization`, and version 5, which also compares the headers that a recipe
+//! doesn't list.
+
+use http::header::AUTHORIZATION;
 
 use super::*;
 use crate::domain::{KeyId, Part};
@@ -16,6 +19,26 @@ fn sent(lines: Lines<'_>) -> Subject {
 
 fn are_equal(one: Lines<'_>, other: Lines<'_>) -> bool {
     same(&comparing(BodyMode::Raw), &sent(one), &sent(other))
+}
+
+#[test]
+fn a_retry_with_equal_lines_of_authorization_matches_a_digest_of_one_line_or_of_all_its_lines() {
+    let recipe = Arc::new(Recipe::new(BodyMode::Raw, vec![AUTHORIZATION], true));
+    let (ann, bob) = (("authorization", "ann"), ("authorization", "bob"));
+    let cases: [(Lines<'_>, Lines<'_>, bool); 6] = [
+        (&[ann], &[ann, ann, ann], true),
+        (&[ann, ann], &[ann, ann], true),
+        (&[ann], &[ann, bob], false),
+        (&[ann], &[ann, ann, bob], false),
+        (&[ann], &[bob, bob], false),
+        (&[], &[ann, ann], false),
+    ];
+    for (first, retry, is_equal) in cases {
+        let (stored, request) = (sent(first).fingerprint(&recipe), sent(retry));
+        let own = request.with_one_authorization(&recipe).unwrap_or_else(|| request.clone());
+        let is_retry = own.fingerprint(&recipe).is_retry_of(&stored, &request);
+        assert_eq!((is_retry, request.matches(&stored)), (is_equal, is_equal), "{retry:?}");
+    }
 }
 
 #[test]

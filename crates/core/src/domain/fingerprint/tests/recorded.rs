@@ -45,7 +45,7 @@ fn key_ids_are_those_of_release_0_7() {
     let (mut random, raw, scope) = (Random::new(), recipe(BodyMode::Raw), Scope::anonymous());
     let results = requests().take(500).map(|request| {
         let secret = request.secret.as_deref();
-        let key = IdempotencyKey::from_text(&"k".repeat(1 + random.below(255)), KeyRules::ANY);
+        let key = IdempotencyKey::from_content(&"k".repeat(1 + random.below(255)), KeyRules::ANY);
         let keyed = KeyId::new(secret, "charges", &scope, &key.unwrap());
         let keyless = KeyId::keyless(secret, "charges", &scope, None, &request.fingerprint(&raw));
         [keyed, keyless, KeyId::sample(secret)].map(|id| *id.as_bytes()).concat()

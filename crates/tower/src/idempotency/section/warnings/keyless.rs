@@ -26,22 +26,23 @@ impl RouteWarnings<'_, '_> {
         let parts = rules.scope.parts();
         // A request has at least one part, even if all are optional.
         if !parts.iter().all(is_payer) && !parts.iter().any(|it| is_payer(it) && !it.is_optional) {
-            self.warn(
+            self.refuse(
                 Name::KeylessScope,
                 &["keyless"],
                 "unless the scope or the body names the payer, the equal requests of two customers \
-                 become one; add a claim or a cookie to `scope`, like `claim:sub`",
+                 become one; add a claim or a cookie to `scope`, like `claim:sub`. If the route \
+                 has stored keys, keep the present scope as `previous_scope`",
             );
         }
         if *rules.recipe.mode() == BodyMode::Raw
             && self.all.is_default(&[self.section, &["fingerprint", "body"]].concat())
         {
-            self.warn(
+            self.refuse(
                 Name::KeylessBytes,
                 &["keyless"],
                 "bodies are compared byte for byte, so a retry runs again if its members or fields \
-                 have another order; set `fingerprint.body` to `json` or `form` (docs/use-cases/requests-without-a-key.md has \
-                 the steps for a route in use), or to `raw` if retries repeat the bytes",
+                 have another order; set `fingerprint.body` to `json` or `form`. For a route in use, \
+                 follow docs/use-cases/requests-without-a-key.md#change-what-it-compares",
             );
         }
         if rules.recipe.ignored().any(is_csrf_token) {

@@ -1,5 +1,6 @@
 //! Warns about the `idempotency` of one route.
 
+mod authorization;
 mod keyless;
 mod keys;
 mod orders;
@@ -36,6 +37,7 @@ impl RouteWarnings<'_, '_> {
     ) {
         self.keys(rules, naming);
         self.scope(rules);
+        self.authorization(rules);
         self.keyless(rules);
         self.orders(rules);
         self.duplicates(rules);
@@ -43,7 +45,6 @@ impl RouteWarnings<'_, '_> {
         self.retention(rules, upstream);
         self.responses(&rules.policy.responses);
         self.response_rules(rules);
-        self.verified_scope(rules);
     }
 
     /// Finds what matters only if the route stores keys.
@@ -85,5 +86,9 @@ impl RouteWarnings<'_, '_> {
 
     fn warn(&mut self, name: Name, path: &[&str], text: &str) {
         self.all.warn(name, &[self.section, path].concat(), text);
+    }
+
+    fn refuse(&mut self, name: Name, path: &[&str], text: &str) {
+        self.all.refuse(name, &[self.section, path].concat(), text);
     }
 }

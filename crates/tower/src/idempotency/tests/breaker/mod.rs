@@ -161,7 +161,7 @@ async fn one_callers_failures_keep_no_other_caller_out() {
 #[tokio::test(start_paused = true)]
 async fn a_route_without_callers_is_open_for_all() {
     let mut shop = Shop::new();
-    shop.world.settings.scope = ScopeRule { source: ScopeSource::None, anonymous: false }.into();
+    shop.world.settings.scope = CallerRule::of_headers([]);
     shop.fail(11, &["a"], 500).await;
     assert_eq!((shop.pay("b", 201).await, shop.is_open()), (REFUSED, true));
 }
@@ -302,7 +302,10 @@ async fn the_refusal_is_a_503_with_retry_after_in_each_format() {
 async fn a_status_below_400_is_a_success_even_if_it_leaves_the_key_unknown() {
     use crate::arbiter::Disposition::Unknown;
     let mut shop = Shop::new();
-    shop.set_responses(Responses::default().class(2, Unknown).class(3, Unknown));
+    shop.set_responses(Responses {
+        classes: [(2, Unknown), (3, Unknown)].into(),
+        ..Responses::default()
+    });
     for status in [202, 200, 303, 307, 308] {
         shop.fail(30, &["a", "b"], status).await;
         assert!(!shop.is_open(), "{status}");

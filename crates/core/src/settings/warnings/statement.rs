@@ -1,0 +1,33 @@
+//! What a user states by writing the name of an error into `allow`.
+
+use super::Name;
+
+/// Each text completes a sentence that begins with "If".
+const STATEMENTS: [(Name, &str); 16] = [
+    (
+        Name::AdminWithoutToken,
+        "only operators can reach this address, also through proxies and from this machine",
+    ),
+    (Name::AuthorizationNotCompared, "users who share a credential never choose the same key"),
+    (Name::FormMethod, "no browser sends a form to this route"),
+    (Name::KeylessBytes, "each retry repeats the bytes of its body"),
+    (Name::KeylessScope, "the scope or the body always names the payer"),
+    (Name::LedgerAuth, "only the gateways can reach these servers"),
+    (Name::MethodLiteral, "clients send exactly this method"),
+    (Name::OrderScope, "this value stays the same for as long as an order can be paid"),
+    (Name::PathId, "this segment is the same in each request"),
+    (Name::PathPattern, "clients send exactly these characters"),
+    (Name::PlainReference, "this very text is the secret"),
+    (Name::ScopeAuthorization, "this credential never changes between a request and its retries"),
+    (Name::ScopeForgeable, "your proxy sets this value and removes the client's"),
+    (Name::ScopeNone, "no two callers have the same value"),
+    (Name::ZookeeperAuth, "only the gateways can reach these servers"),
+    (Name::ZooKeeperVersion, "you accept that risk"),
+];
+
+impl Name {
+    /// The fact that makes such a setting safe. `None` for a name that is never an error.
+    pub fn statement(self) -> Option<&'static str> {
+        STATEMENTS.iter().find(|(name, _)| *name == self).map(|(_, statement)| *statement)
+    }
+}

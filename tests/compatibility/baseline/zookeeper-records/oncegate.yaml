@@ -1,0 +1,14 @@
+listen: { address: "127.0.0.1:0" }
+admin: { address: "127.0.0.1:0" }
+gateway_id: released
+log: { level: "${LOG:-info}" }
+key_secret: the-secret-of-this-recording
+answer_secrets:
+  - "${FIRST_SECRET:-dGhlIG5ld2VyIHNlY3JldCwgb25seSBmb3IgdGVzdHM=}"
+  - "${SECOND_SECRET:-dGhlIG9sZGVyIHNlY3JldCwgb25seSBmb3IgdGVzdHM=}"
+tracing: { otlp_endpoint: "${API}" }
+ledger:
+  kind: zookeeper
+  timeout: "${TIMEOUT:-30s}"
+  zookeeper: { servers: ["${ZOOKEEPER}"], root: "${ROOT}", session_timeout: 10s, tick_time: 500ms, heap: 128MiB, create: false }
+  records: { postgres: { hosts: ["${POSTGRES}"], database: "${DATABASE}" }, overlap: 20s, timeout: 10s }

@@ -1,0 +1,203 @@
+//! A setting that can pay twice or leak is refused unless `allow` names it, and similar safe ones pass.
+
+use crate::{MINIMAL, REPORTS, Report, check_text, folder};
+
+const LEDGER: &str = "{ kind: embedded, embedded: { path: ledger.redb } }";
+
+impl Report {
+    /// The names that the errors ask for.
+    fn names(&self) -> Vec<&str> {
+        let errors = self.messages.lines().filter(|line| !line.contains(": warning: "));
+        errors.filter_map(|line| line.rsplit_once(" instead [")?.1.strip_suffix(']')).collect()
+    }
+}
+
+/// The names that `check` asks for, after it has shown that they suffice.
+fn needed(file: &str) -> String {
+    let report = check_text(file);
+    let mut names = report.names();
+    names.dedup();
+    assert_eq!(report.passes, names.is_empty(), "{}", report.messages);
+    let allowed = check_text(&format!("{file}\nallow: [{}]", names.join(", ")));
+    assert!(allowed.passes && !allowed.messages.contains("allow["), "{}", allowed.messages);
+    names.join(" ")
+}
+
+fn with_rules(rules: &str) -> String {
+    MINIMAL.replace("scope: [X-Api-Key]", rules)
+}
+
+/// A second route, to `upstream`.
+fn with_route(file: &str, upstream: &str, rules: &str) -> String {
+    let stripe = "  stripe: { endpoints: ['http://127.0.0.1:9001'] }\nroutes:";
+    format!(
+        "{}  - {{ name: other, match: {{ path: /other }}, upstream: {upstream}, idempotency: {{ {rules} }} }}",
+        file.replace("routes:", stripe)
+    )
+}
+
+#[test]
+fn a_file_passes_with_the_names_that_its_errors_give() {
+    let file = std::fs::read_to_string(folder().join("dangers.yaml")).unwrap();
+    let names = REPORTS["dangers.yaml"].names();
+    let report = check_text(&format!("{file}allow: [{}]", names.join(", ")));
+    assert!(names.len() > 12 && report.passes, "{}", report.messages);
+}
+
+#[test]
+fn a_scope_needs_a_credential_that_is_not_renewed() {
+    for (scope, expected) in [
+        ("X-Api-Key", ""),
+        ("X-Api-Key, X-Account-Id", ""),
+        ("X-Api-Key, User-Agent", ""),
+        ("'optional:X-Api-Key', 'optional:cookie:sid'", ""),
+        ("'cookie:sessionid'", ""),
+        ("X-Account-Id", "scope-forgeable"),
+        ("X-Public-Key", "scope-forgeable"),
+        ("'cookie:user'", "scope-forgeable"),
+        ("X-Account-Id, 'optional:X-Api-Key'", "scope-forgeable"),
+        ("'optional:X-Account-Id', 'optional:X-Api-Key'", "scope-forgeable"),
+        ("Authorization", "scope-authorization"),
+        ("X-Api-Key, X-JWT", "scope-authorization"),
+        ("X-SessionId", "scope-authorization"),
+        ("Cookie", "scope-authorization"),
+        ("'cookie:accessToken'", "scope-authorization"),
+        ("'cookie:shop_session'", "scope-authorization"),
+    ] {
+        assert_eq!(needed(&with_rules(&format!("scope: [{scope}]"))), expected, "{scope}");
+    }
+}
+
+#[test]
+fn the_cure_for_a_token_keeps_the_other_parts_and_the_stored_keys() {
+    let scope = "scope: [Authorization, 'optional:X-Shop']";
+    let error = check_text(&with_rules(scope)).messages;
+    let written = |key: &str| error.split('`').find(|it| it.starts_with(key)).unwrap();
+    let rules = [written("verifier: "), written("scope: "), written("previous_scope: ")].join(", ");
+    assert!(rules.contains(r#"["claim:sub", "optional:x-shop"]"#), "{rules}");
+    assert!(rules.ends_with(r#"["authorization", "optional:x-shop"]"#), "{rules}");
+    let verifiers = written("verifiers: ").replace("ISS", "'https://id.test'");
+    assert_eq!(needed(&(with_rules(&rules) + &verifiers)), "");
+}
+
+#[test]
+fn keyless_needs_a_payer_in_each_request() {
+    for (scope, expected) in [
+        ("X-Api-Key", "keyless-scope"),
+        ("X-Api-Key, 'optional:cookie:id'", "keyless-scope"),
+        ("X-Api-Key, 'cookie:id'", ""),
+    ] {
+        let rules =
+            format!("scope: [{scope}], keyless: {{ window: 9s }}, fingerprint: {{ body: raw }}");
+        assert_eq!(needed(&with_rules(&rules)), expected, "{scope}");
+    }
+}
+
+#[test]
+fn what_protects_nothing_or_is_written_out_gets_only_a_warning() {
+    for (rules, warning) in [
+        ("scope: [Authorization], mode: watch", "switch to `mode: protect` will be refused"),
+        ("scope: [Authorization], mode: bypass", "[scope-authorization]"),
+        ("scope: [X-Api-Key], previous_scope: [Authorization]", "[scope-authorization]"),
+        ("scope: none", "[scope-none]"),
+    ] {
+        let report = check_text(&with_rules(rules));
+        assert!(report.passes && report.messages.contains(warning), "{}", report.messages);
+    }
+    assert_eq!(needed(&with_rules("scope: [Authorization], mode: retire")), "scope-authorization");
+}
+
+#[test]
+fn a_statement_about_one_upstream_does_not_cover_another() {
+    let token = "scope: [Authorization]";
+    let own = with_rules(token);
+    assert_eq!(needed(&with_route(&own, "payments", token)), "scope-authorization");
+    let both = with_route(&own, "stripe", token);
+    assert_eq!(needed(&both), "scope-authorization/payments scope-authorization/stripe");
+    for (allowed, missing) in [
+        (
+            "scope-authorization",
+            &["scope-authorization/payments", "scope-authorization/stripe"][..],
+        ),
+        ("scope-authorization, scope-authorization/stripe", &["scope-authorization/payments"]),
+    ] {
+        assert_eq!(check_text(&format!("{both}\nallow: [{allowed}]")).names(), missing);
+    }
+
+    let watched = with_route(&own, "stripe", "scope: [Authorization], mode: watch");
+    let report = check_text(&format!("{watched}\nallow: [scope-authorization]"));
+    let is_warned = report.messages.contains("write `scope-authorization/stripe`");
+    assert!(report.passes && is_warned, "{}", report.messages);
+}
+
+#[test]
+fn a_recipe_without_a_scope_makes_no_statement_about_a_claim_that_all_callers_have() {
+    let verifier = "verifiers: { shops: { jwt: { issuer: 'https://id.test', audience: pay } } }";
+    let own = with_rules("verifier: shops, scope: ['claim:aud']");
+    let file = format!("{}\n{verifier}", with_route(&own, "stripe", "scope: none"));
+    let names = |allowed| check_text(&format!("{file}\nallow: [{allowed}]")).names().join(" ");
+    assert_eq!(names("scope-none"), "scope-none/payments");
+    assert_eq!(names("scope-none, scope-none/payments"), "");
+}
+
+#[test]
+fn a_store_on_another_machine_needs_a_login() {
+    for (ledger, expected) in [
+        ("zookeeper, zookeeper: { servers: [localhost:1, '[::1]:2', 127.0.0.1:3] }", ""),
+        ("zookeeper, zookeeper: { servers: [localhost:1, localhost:2, zk:3] }", "zookeeper-auth"),
+        (
+            "zookeeper, zookeeper: { servers: zk:1, auth: { scheme: digest, credentials: 'a:b' } }",
+            "",
+        ),
+        (
+            "zookeeper, zookeeper: { servers: zk:1, auth: { scheme: digest, credentials: 'a:change-me' } }",
+            "zookeeper-auth",
+        ),
+        ("redis, redis: { hosts: localhost:1 }", ""),
+        ("redis, redis: { hosts: redis:1 }", "ledger-auth"),
+    ] {
+        let file = MINIMAL.replace(LEDGER, &format!("{{ kind: {ledger} }}"));
+        assert_eq!(needed(&file), expected, "{ledger}");
+    }
+}
+
+#[test]
+fn only_a_whole_secret_without_braces_is_refused() {
+    for (lines, expected) in [
+        ("key_secret: $KEY_SECRET", "plain-reference"),
+        ("key_secret: $Rand0m-and-long-enough", ""),
+        ("key_secret: the-new-long-secret\nprevious_key_secret: $KEY_SECRET", ""),
+    ] {
+        assert_eq!(needed(&format!("{MINIMAL}{lines}")), expected, "{lines}");
+    }
+    assert_eq!(needed(&MINIMAL.replace("only-for-this-test", "$TOKEN")), "plain-reference");
+    assert_eq!(needed(&MINIMAL.replace("ledger.redb", "$LEDGER")), "");
+}
+
+#[test]
+fn check_accepts_the_name_for_old_servers_silently() {
+    let report = check_text(&format!("{MINIMAL}allow: [zookeeper-version]"));
+    assert!(report.passes && !report.messages.contains("zookeeper-version"), "{}", report.messages);
+}
+
+#[test]
+fn no_error_is_cut_off() {
+    let paths: Vec<_> = (0..250).map(|number| format!("'/v{number}/:id'")).collect();
+    let unused = |number| format!("  u{number}: {{ endpoints: ['http://127.0.0.1'] }}\n");
+    let unused: String = (0..250).map(unused).collect();
+    let routes: String = paths
+        .iter()
+        .enumerate()
+        .flat_map(|(number, path)| {
+            [
+                format!(
+                    "  - {{ name: r{number}, match: {{ path_prefix: {path} }}, upstream: payments, "
+                ),
+                "idempotency: { scope: [X-Api-Key] } }\n".to_owned(),
+            ]
+        })
+        .collect();
+    let report = check_text(&MINIMAL.replace("routes:\n", &format!("{unused}routes:\n{routes}")));
+    assert_eq!(report.names(), ["path-pattern"; 250]);
+    assert_eq!(report.summary, "x.yaml: 250 errors");
+}
