@@ -2,8 +2,11 @@
 # public CAs, and runs as a non-root user.
 #
 #   docker build -t oncegate .
-#   docker run --read-only --stop-timeout 120 -v "$PWD/conf:/etc/oncegate:ro" oncegate
+#   docker run --rm -v "$PWD/conf:/etc/oncegate:ro" -v ledger:/var/lib/oncegate oncegate \
+#     ledger init --config /etc/oncegate/oncegate.yaml
+#   docker run --read-only --stop-timeout 120 -v "$PWD/conf:/etc/oncegate:ro" -v ledger:/var/lib/oncegate oncegate
 #
+# Run `ledger init` only before the very first start. Only an embedded ledger needs the volume.
 # The folder `conf` has your oncegate.yaml. With a mount of the file alone, a reload can miss an edit.
 # `oncegate init --for docker` writes that file, and prints the whole command.
 #

@@ -33,8 +33,8 @@ config:
     # For `operators`, `sso` and `tls`, see README.md.
   ledger:
     kind: zookeeper
-    # After the first start, set this to `ledger_id` from the log. Then no gateway starts with an
-    # empty or wrong ledger, where retries would run again.
+    # Set this to `ledger_id` from the log. Then no gateway starts with another
+    # ledger, where retries would run again.
     # id: 6f1c2a9e-4b7d-4e0a-9c35-d81f0b62a7e4
     # Left out with another `kind`.
     zookeeper:
@@ -89,9 +89,9 @@ config:
   # Must be above every request_timeout.
   drain_timeout: 40s
 
-# Lets each pod create a missing ledger when it starts (`serve --init`). A wiped store looks like a
-# new one, so set this only on the command line of the first install, and then upgrade without it.
-# With ZooKeeper, also set `config.ledger.zookeeper.create: false`, or pods always create one.
+# Lets each pod create a missing ledger when it starts (`serve --init`). A wiped store or a lost
+# volume looks like a new one, so set this only on the command line of the first install, and then
+# upgrade without it.
 initLedger: false
 
 # Lets pods start while their ledger waits for an import. Set it only during a move: see README.md.

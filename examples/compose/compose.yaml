@@ -32,6 +32,7 @@ x-gateway: &gateway
   depends_on: [zk1, zk2, zk3, api]
   environment:
     ONCEGATE_ADMIN_TOKEN: ${ONCEGATE_ADMIN_TOKEN:?set it to a random text, as README.md shows}
+    ZK_AUTH: ${ZK_AUTH:?set it to USER:PASSWORD, as README.md shows}
   # The folder, because a mount of the file alone keeps the old one after an editor replaces it.
   volumes: ["./config:/etc/oncegate:ro"]
   # Long enough to finish the payments in flight, also with a provider's recipe.

@@ -21,12 +21,12 @@ recipes=(
   "--recipe stripe"
   "--recipe webhook $api --path /events --webhook stripe"
   "--recipe watch $api --path /on --caller X-Api-Key" # to Helm, this name is a boolean
-  "--recipe order $api --path /orders/{order}/pay --order path:order --caller X-Account-Id
+  "--recipe order $api --path /orders/{order}/pay --order path:order --caller X-Api-Key
     --decline /approved=N"
   "--recipe stripe-order" "--recipe paypal" "--recipe adyen" "--recipe square"
 )
 ledgers=(
-  embedded "zookeeper --store zk-0:2181,zk-1:2181,zk-2:2181" "etcd --store etcd:2379"
+  embedded "zookeeper --store zk-0:2181,zk-1:2181,zk-2:2181" "etcd --store etcd:2379 --allow ledger-auth"
   "postgres --store postgres://me:hunter2@db/keys" "redis --store redis://:hunter2@redis"
 )
 
@@ -71,6 +71,13 @@ takes() {
 takes_production() {
   local step set text
   takes --production --image registry.test/oncegate:1.0 --alerts=release=prometheus "$@"
+  if [[ $* != *zookeeper* ]]; then
+    grep -qF 'oncegate ledger init' said || fail "$*: no step creates the ledger"
+    if grep -qF -e initLedger -e 'args: [serve, --init,' said rendered; then
+      fail "$*: a pod can create a ledger"
+    fi
+    return
+  fi
   for step in install upgrade; do
     set=$(sed -n "s/^  helm $step .* --set \([^ ]*\) .*/\1/p" said)
     "$helm" template oncegate "$repository/charts/oncegate" --values values.yaml --set "$set" >"$step"
@@ -83,7 +90,7 @@ takes_production() {
     'registry.test/oncegate:1.0' 'store_key: always'; do
     grep -qF "$text" upgrade || fail "$*: the release lacks '$text'"
   done
-  if [[ $* == *zookeeper* ]] && ! grep -qF 'create: false' upgrade; then
+  if grep -qF 'create: true' upgrade; then
     fail "$*: a pod creates a missing ledger"
   fi
 }

@@ -2,7 +2,7 @@
 config:
   key_secret: ${KEY_SECRET}
   answer_secrets: ["${ANSWER_SECRET}"]
-  allow: [mode-bypass, mode-retire]
+  allow: [mode-bypass, mode-retire, scope-forgeable]
   routes:
     - name: carts
       match: { path: "/carts/{cart}/complete" }

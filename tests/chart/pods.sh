@@ -26,7 +26,7 @@ config:
 END
   case $1 in
   embedded) printf '%s\n' '  ledger: { kind: embedded, embedded: { path: /var/lib/oncegate/oncegate.redb } }' \
-    'replicas: 1' 'persistence: { enabled: true }' ;;
+    'replicas: 1' 'persistence: { enabled: true }' 'initLedger: true' ;;
   etcd) printf '%s\n' '  ledger: { kind: etcd, etcd: { hosts: ["10.88.0.1:2389"] } }' 'initLedger: true' ;;
   esac >>"$work/values.yaml"
 }

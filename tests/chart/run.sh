@@ -139,6 +139,8 @@ for kind in embedded zookeeper postgres redis etcd; do
   grep -q 'ONCEGATE_ADMIN_TOKEN$' "$work/example-$kind.yaml" || fail "$example: scripts and older images get no token"
   grep -A1 ONCEGATE_ADMIN_TOKEN_FILE "$work/example-$kind.yaml" | grep -q /etc/oncegate/secrets/admin-token ||
     fail "$example: commands in the pod don't read the token's file"
+  grep -E 'WARNING|--init,|create: true' "$work/notes" && fail "$example: a pod creates a missing ledger"
+  grep -qE 'oncegate ledger init|--set initLedger=true' "$work/notes" || fail "$example: the notes omit how to create the ledger"
   ok "$example is complete"
 done
 tests/chart/init.sh "$oncegate" "$helm"
@@ -407,14 +409,15 @@ ok "the notes say how to create a ledger"
 
 zookeeper=(--values "$chart/examples/zookeeper.yaml")
 "$helm" install api "$chart" --dry-run=client "${zookeeper[@]}" --set initLedger=true >"$work/notes"
-[[ $(<"$work/notes") == *'create: false'*'args: [serve, --init, '* ]] || fail "the first pods can't create a ledger in ZooKeeper"
+[[ $(<"$work/notes") == *'args: [serve, --init, '* ]] || fail "the first pods can't create a ledger in ZooKeeper"
 [[ $(<"$work/notes") == *'WARNING: initLedger is on'* ]] || fail "the notes don't warn about initLedger with ZooKeeper"
 "$helm" install api "$chart" --dry-run=client "${postgres[@]}" >"$work/notes"
 [[ $(<"$work/notes") == *'WARNING: initLedger is on'* ]] || fail "the notes don't warn about initLedger with PostgreSQL"
-"$helm" install api "$chart" --dry-run=client "${zookeeper[@]}" >"$work/notes"
-[[ $(<"$work/notes") == *"don't start without a ledger"* ]] || fail "the notes omit how to create a ledger in ZooKeeper"
-grep -E 'WARNING|--init,' "$work/notes" && fail "initLedger is on by default"
-ok "initLedger creates a ledger in ZooKeeper, and the notes warn while it is on"
+"$helm" install api "$chart" --dry-run=client "${embedded[@]}" --set initLedger=true >"$work/notes"
+[[ $(<"$work/notes") == *'WARNING: initLedger is on'* ]] || fail "the notes don't warn about initLedger with a file"
+"$helm" install api "$chart" --dry-run=client "${zookeeper[@]}" --set config.ledger.zookeeper.create=true >"$work/notes"
+[[ $(<"$work/notes") == *'A pod creates a missing ledger'* ]] || fail "the notes don't warn about create: true"
+ok "the notes warn while pods can create a ledger"
 
 "$helm" install api "$chart" --dry-run=client "${files[@]}" >"$work/notes"
 [[ $(<"$work/notes") == *'kill -HUP 1'*'health --admin https://localhost:9090 --admin-ca'* ]] ||

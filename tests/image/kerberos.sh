@@ -106,7 +106,7 @@ within 30 "the KDC" is_used "$(port 50)"
 
 cat >"$work/oncegate.yaml" <<END
 listen: { address: $listen }
-admin: { address: $admin }
+admin: { address: $admin, token: 0123456789abcdef0123456789abcdef }
 ledger:
   kind: zookeeper
   timeout: 5s
@@ -115,6 +115,7 @@ ledger:
     session_timeout: 20s
     tick_time: 500ms
     auth: { scheme: kerberos }
+    create: true # the first gateway starts before it can log in
 upstreams:
   payments: { endpoints: [http://$api] }
 routes:

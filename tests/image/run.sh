@@ -150,6 +150,8 @@ start() {
     --volume "$work/oncegate.yaml:/etc/oncegate/oncegate.yaml:ro" "$@" 2>"$work/podman.log"
 }
 
+start --rm --network none --volume "$work/data:/var/lib/oncegate" localhost/oncegate \
+  ledger init --config /etc/oncegate/oncegate.yaml >/dev/null || fail "$(cat "$work/podman.log")"
 start --detach --name gateway --network none --volume "$work/data:/var/lib/oncegate" \
   localhost/oncegate >/dev/null || fail "$(cat "$work/podman.log")"
 pid=$(podman inspect --format '{{.State.Pid}}' gateway)

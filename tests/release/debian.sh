@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the Debian package, and installs, upgrades and removes it on a small Debian with a systemd of
-# its own. Needs root on Debian. Takes a minute.
+# its own. Needs root on Debian. Takes three minutes.
 #
 #   tests/release/debian.sh [BINARY]      by default, it builds the gateway
 #
@@ -69,6 +69,14 @@ cp "$second" "$root/second.deb"
 
 chroot "$root" dpkg --install first.deb >"$work/dpkg.log" 2>&1 || fail "$(cat "$work/dpkg.log")"
 grep -qF 'systemctl enable --now oncegate' "$work/dpkg.log" || fail "it does not say how to go on"
+! grep -q 'WILL FAIL' "$work/dpkg.log" || fail "it warns about its own configuration: $(cat "$work/dpkg.log")"
+create_ledger=$(sed -n '/^  systemd-run /,/[^\\]$/p' "$work/dpkg.log")
+for file in docs/stores/choose-a-store.md config/oncegate.{yaml,service}; do
+  [[ $(tr -d ' #\\\n' <"$file") == *"$(tr -d ' \\\n' <<<"$create_ledger")"* ]] || fail "$file creates the ledger in another way"
+done
+token=etc/oncegate/private/admin-token
+[[ $(chroot "$root" stat --format '%a %U %G %s' "/$token") == '640 root oncegate 64' ]] || fail "it makes no private token"
+cp "$root/$token" "$work/token"
 chroot "$root" oncegate check --config /etc/oncegate/oncegate.yaml >/dev/null ||
   fail "its configuration has a mistake"
 [[ -e $root/usr/share/man/man1/oncegate.1.gz ]] || fail "there is no manual page"
@@ -166,6 +174,14 @@ main_pid() { inside systemctl show --property MainPID --value oncegate; }
 nsenter --target "$init" --net "$work/oncegate" demo --listen 127.0.0.1:18080 --admin 127.0.0.1:19090 --api 127.0.0.1:9000 \
   >"$work/api.log" 2>&1 &
 api=$!
+# The gateway reports to systemd before it opens the ledger, so this can succeed.
+inside systemctl start oncegate || true
+names_causes() { log | grep -q 'volume is mounted.*ledger init'; }
+within 20 names_causes || fail "it does not refuse a missing ledger: $(log)"
+inside systemctl stop oncegate
+! inside test -e /var/lib/oncegate/oncegate.redb || fail "a start creates a ledger"
+inside sh -c "$create_ledger" >"$work/command.log" 2>&1 </dev/null || fail "$(cat "$work/command.log")"
+ok "the service needs a ledger, which the printed command creates"
 inside systemctl enable --quiet --now oncegate || fail "$(log)"
 within 20 ready || fail "it is not ready: $(log)"
 inside grep -q $'^CapEff:\t0000000000000000' "/proc/$(main_pid)/status" || fail "it has capabilities"
@@ -227,6 +243,7 @@ under_load upgrade inside dpkg --force-confold --install /second.deb </dev/null
 cmp "$root/$conffile" "$work/edited.yaml" || fail "the upgrade changes an edited configuration"
 grep -q 'a new default' "$root/$conffile.dpkg-dist" || fail "the new default is not beside the edited file"
 [[ $(main_pid) != "$old" ]] || fail "the old version still runs: $(log)"
+cmp "$root/$token" "$work/token" || fail "the upgrade replaces the token"
 gone() { ! inside test -e "/proc/$old"; }
 within 20 gone || fail "the old process does not end"
 
@@ -241,6 +258,18 @@ within 20 ready || fail "it is not ready after the rollback: $(log)"
 cmp "$root/$conffile" "$work/edited.yaml" || fail "the rollback changes an edited configuration"
 ok "--force-confold keeps an edited configuration without a question, in both directions"
 
+old=$(main_pid)
+rm "$root/$token"
+sed -i '/^ *token: /d' "$root/$conffile"
+under_load refusal inside dpkg --force-confold --install /second.deb </dev/null
+[[ $(<"$work/command.log") == *admin-without-token*'NEXT START WILL FAIL'* ]] ||
+  fail "an upgrade doesn't warn about a file that can't start: $(cat "$work/command.log")"
+[[ $(main_pid) == "$old" ]] || fail "a refused file replaces the gateway: $(log)"
+[[ -s $root/$token ]] || fail "an upgrade makes no token"
+inside systemctl reload oncegate || fail "the new binary blocks a reload of the old process: $(log)"
+cp "$work/edited.yaml" "$root/$conffile"
+ok "an upgrade makes a missing token, and warns if the next start will fail"
+
 inside systemctl reload oncegate || fail "$(log)"
 old=$(main_pid)
 inside sh -c "kill -KILL $old"
@@ -248,17 +277,17 @@ restarted() { [[ $(main_pid) != "$old" ]] && ready; }
 within 20 restarted || fail "systemd does not restart the new process: $(log)"
 [[ $(inside systemctl show --value --property RestartUSec oncegate) == 2s ]] ||
   fail "quick failures would use up systemd's limit on starts"
+sed -i '/^ *token: /d' "$root/$conffile"
+! inside systemctl reload oncegate 2>/dev/null || fail "a reload succeeds although the gateway refuses the file"
+cp "$work/edited.yaml" "$root/$conffile"
 ok "systemd reloads the new process, and restarts it after a crash"
 
 # save TOKEN: writes the admin token as docs/operations/systemd-and-containers.md says.
 save() { inside sh -c "umask 027 && echo $1 >/etc/oncegate/private/admin-token"; }
 accepts() { near curl -sf -H "Authorization: Bearer $1" http://127.0.0.1:9090/api/v1/status; }
 save the-first-token-of-the-test
-# shellcheck disable=SC2016 # the gateway expands it
-inside sed -i 's|^admin:$|&\n  token: ${file:private/admin-token}|' /etc/oncegate/oncegate.yaml
 inside systemctl reload oncegate || fail "$(log)"
-refuses() { ! accepts "$1"; }
-within 20 refuses the-second-token-of-the-test || fail "a reload does not apply a token: $(log)"
+within 20 accepts the-first-token-of-the-test || fail "a reload does not apply a token: $(log)"
 save the-second-token-of-the-test
 under_load rotation inside systemctl reload oncegate
 accepts the-second-token-of-the-test >/dev/null || fail "a reload does not read the file again: $(log)"
@@ -277,6 +306,8 @@ inside systemctl start oncegate
 within 20 ready || fail "it does not start with the socket: $(log)"
 under_load restart inside systemctl restart oncegate
 accepts the-token-in-the-environment >/dev/null || fail "it ignores the environment file: $(log)"
+under_load reinstall inside dpkg --force-confold --install /second.deb </dev/null
+! grep -q 'WILL FAIL' "$work/command.log" || fail "the check lacks the service's variables: $(cat "$work/command.log")"
 inside rm /etc/oncegate/secrets
 
 printf '[Service]\nExecStart=sleep infinity\n' >"$root/etc/systemd/system/postgresql.service"

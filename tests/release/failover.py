@@ -81,6 +81,7 @@ def main(old: str, new: str, kind: str, settings: str, port: str, folder: str) -
     with contextlib.ExitStack() as stack:
         for gateway, (version, binary) in zip(gateways, releases, strict=True):
             stack.callback(gateway.kill)
+            gateway.prepare(binary)
             gateway.install(version, binary)
         results, end = Results(), threading.Event()
         with ThreadPoolExecutor(CLIENTS) as pool:

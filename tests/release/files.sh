@@ -60,6 +60,7 @@ mknod empty/dev/urandom c 1 9
 tar -xzf "$release"/oncegate-*-linux.tar.gz -C empty --strip-components=1
 "$checkout/tests/release/manual.sh" empty empty/oncegate
 replays empty /oncegate empty
+install -D -m 600 <(echo the-admin-token-of-the-test) empty/config/private/admin-token
 chroot empty /oncegate check --config /config/oncegate.yaml >/dev/null
 [[ -s empty/LICENSE-MIT && -s empty/docs/README.md ]] || fail "the archive lacks a licence or the manual"
 ok "the archive's binary replays a charge, on a system without any library"

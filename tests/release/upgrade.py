@@ -1,4 +1,6 @@
-"""Replaces the binaries of three gateways while clients pay. upgrade.sh starts the ledger.
+"""Upgrades gateways by the changelog's steps while clients pay, and rolls them back.
+
+upgrade.sh starts the ledger.
 
 upgrade.py OLD NEW KIND SETTINGS PORT FOLDER
 """
@@ -8,6 +10,7 @@ import contextlib
 import filecmp
 import http.client
 import http.server
+import json
 import os
 import random
 import signal
@@ -16,11 +19,12 @@ import sys
 import threading
 import time
 import uuid
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
-from harness import FRESH_HEADERS, PATIENCE, ask, run, until
+from harness import FRESH_HEADERS, PATIENCE, allow_errors, allowed_in, ask, run, until, with_allow
 
 CLIENTS = 8
 
@@ -30,6 +34,15 @@ PAUSE = 3
 # Only replays have the second header.
 UNEQUAL_HEADERS = FRESH_HEADERS | {"idempotency-expires", "idempotent-replayed"}
 
+CALLER = {"Host": "api.example.com", "Authorization": "Bearer shop-1"}
+BODY = b'{"amount": 5}'
+
+# The API loses its response to this key, before the upgrade.
+LOST_KEY = "lost"
+
+ADMIN_TOKEN = uuid.uuid4().hex
+
+# A start needs `allow` for the scope, and for the admin address without a token.
 CONFIG = """\
 listen: {{ address: "127.0.0.1:{port}" }}
 admin: {{ address: "{admin}" }}
@@ -40,7 +53,7 @@ routes:
   - name: charges
     match: {{ path_prefix: /v1/charges }}
     upstream: payments
-    idempotency: {{ scope: [X-Api-Key], namespace: charges }}
+    idempotency: {{ scope: [Authorization], namespace: charges }}
 """
 
 
@@ -52,6 +65,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["Content-Length"]))
         self.server.runs.append((self.headers["Idempotency-Key"], self.headers["X-Request-Id"]))
+        if self.headers["Idempotency-Key"] == LOST_KEY:
+            return
         time.sleep(random.uniform(0.02, 0.06))
         charge = str(uuid.uuid4())
         self.send_response_only(201)
@@ -98,6 +113,11 @@ class Gateway:
             return bool(ask(self.admin, "GET", "/readyz")[0].status == 200)
         return False
 
+    def prepare(self, binary: str) -> None:
+        """Changes nothing but `allow`, so that this binary accepts the file."""
+        allow_errors(binary, self.config)
+        run(binary, "check", "--config", self.config)
+
     def install(self, version: str, binary: str) -> None:
         """Starts the gateway with this binary, by a hot restart if it runs."""
         run(binary, "check", "--config", self.config)
@@ -115,6 +135,28 @@ class Gateway:
         [pid] = self.processes()
         assert filecmp.cmp(f"/proc/{pid}/exe", binary, shallow=False), f"{binary} doesn't run"
         self.version = version
+
+    def command(self, *words: str) -> str:
+        token = f"ONCEGATE_ADMIN_TOKEN={ADMIN_TOKEN}"
+        return str(run("env", token, self.binary, *words, "--admin", f"http://{self.admin}"))
+
+    def add_admin_token(self) -> None:
+        """Cures the error `admin-without-token` as its text says, and removes that name."""
+        self.config.with_name("admin-token").write_text(f"{ADMIN_TOKEN}\n")
+        text = self.config.read_text()
+        text = text.replace("admin: { ", 'admin: { token: "${file:admin-token}", ')
+        self.config.write_text(with_allow(text, allowed_in(text) - {"admin-without-token"}))
+        self.command("reload")
+        assert ask(self.admin, "GET", "/api/v1/keys")[0].status == 401
+
+    def pay_lost_key(self) -> int:
+        headers = CALLER | {"Idempotency-Key": LOST_KEY}
+        return int(ask(f"127.0.0.1:{self.port}", "POST", "/v1/charges", headers, BODY)[0].status)
+
+    def decide_lost_key(self) -> None:
+        [key] = json.loads(self.command("keys", "list", "--state", "unknown", "--json"))["keys"]
+        flags = ["--status", "201", "--no-body", "--reason", "paid", "--yes"]
+        self.command("keys", "resolve", key["id"], *flags)
 
     def kill(self) -> None:
         for pid in self.processes():
@@ -154,11 +196,10 @@ class Connection:
 
     def send(self, key: str) -> Answer:
         request_id, version = str(uuid.uuid4()), self.gateway.version
-        headers = {"Host": "api.example.com", "X-Api-Key": "shop-1"}
-        headers |= {"Idempotency-Key": key, "X-Request-Id": request_id}
+        headers = CALLER | {"Idempotency-Key": key, "X-Request-Id": request_id}
         is_reused = self.http.sock is not None
         try:
-            self.http.request("POST", "/v1/charges", b'{"amount": 5}', headers)
+            self.http.request("POST", "/v1/charges", BODY, headers)
             response = self.http.getresponse()
         except ConnectionError:
             if not is_reused:
@@ -195,16 +236,37 @@ def replay_all(gateway: Gateway, results: Results, keys: set[str]) -> None:
         connection.pay(key)
 
 
+def steps(gateways: list[Gateway], old: str, new: str) -> Iterator[None]:
+    """Takes the changelog's steps, and yields after each replacement or reload."""
+    assert gateways[0].pay_lost_key() == 502
+    for gateway in gateways:
+        gateway.prepare(new)
+        # The old release must survive a restart before its upgrade.
+        run(old, "check", "--config", gateway.config)
+    for gateway in gateways:
+        gateway.install("new", new)
+        assert gateway.pay_lost_key() == 409
+        yield
+    # The scope needs no cure, because the credential of these clients never changes.
+    for gateway in gateways:
+        gateway.add_admin_token()
+    yield
+    gateways[0].decide_lost_key()
+    for gateway in gateways:
+        gateway.install("old", old)
+        yield
+
+
 def upgrade(gateways: list[Gateway], old: str, new: str, api: Api) -> Results:
     results, end = Results(), threading.Event()
-    steps = [(gateway, "new", new) for gateway in gateways] + [(gateways[0], "old", old)]
+    # A client needs three connections, also if there is only one gateway.
+    targets = (gateways * 3)[:3]
     with ThreadPoolExecutor(CLIENTS) as pool:
         # Clients without keep-alive show whether the port is ever closed.
-        work = [pool.submit(client, gateways, results, n % 2 == 0, end) for n in range(CLIENTS)]
+        work = [pool.submit(client, targets, results, n % 2 == 0, end) for n in range(CLIENTS)]
         try:
             time.sleep(PAUSE)
-            for gateway, version, binary in steps:
-                gateway.install(version, binary)
+            for _ in steps(gateways, old, new):
                 time.sleep(PAUSE)
         finally:
             end.set()
@@ -251,12 +313,13 @@ def main(old: str, new: str, kind: str, settings: str, port: str, folder: str) -
     assert not filecmp.cmp(old, new, shallow=False), "OLD and NEW are the same binary"
     api, ledger = Api(int(port)), f"{{ kind: {kind}, {kind}: {{ {settings} }} }}"
     work = Path(folder).resolve()
-    gateways = [Gateway(work / f"{kind}-{n}", int(port) + n, ledger, api) for n in (1, 2, 3)]
-    if kind != "zookeeper":
-        run(old, "ledger", "init", "--config", gateways[0].config)
+    numbers = (1,) if kind == "embedded" else (1, 2, 3)
+    gateways = [Gateway(work / f"{kind}-{n}", int(port) + n, ledger, api) for n in numbers]
+    run(old, "ledger", "init", "--config", gateways[0].config)
     with contextlib.ExitStack() as stack:
         for gateway in gateways:
             stack.callback(gateway.kill)
+            gateway.prepare(old)
             gateway.install("old", old)
         return judge(kind, upgrade(gateways, old, new, api), api)
 

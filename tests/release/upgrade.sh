@@ -1,7 +1,10 @@
 #!/usr/bin/env bash
-# Upgrades three gateways one by one under load, as docs/operations/rollout-and-upgrades.md says, and takes one back. Run it
-# before a release, with the binary of the previous one. Then it sends requests that have an alias to both
-# releases, in turn and at once. An embedded ledger has one gateway, so it gets only those, in turn.
+# Upgrades three gateways one by one under load, and rolls them back. Run it before a release, with the binary of the
+# previous one. It takes the steps of docs/operations/rollout-and-upgrades.md and of the changelog, with a file that has
+# `scope: [Authorization]` and no admin token. If the changelog gets a new step, add it to `steps` in upgrade.py.
+#
+# Then it sends requests that have an alias to both releases, in turn and at once. An embedded ledger has only one
+# gateway, so it gets them only in turn.
 # With PostgreSQL and Redis, it finally fails over to a standby that lacks keys, while both releases serve.
 #
 #   tests/release/upgrade.sh OLD NEW [zookeeper] [postgres] [redis] [etcd] [embedded]      by default, with all
@@ -79,6 +82,7 @@ start_store() {
 
 for kind in "$@"; do
   if [[ $kind == embedded ]]; then
+    python3 tests/release/upgrade.py "$old" "$new" "$kind" "path: '$work/ledger'" "$port" "$work"
     python3 tests/release/upgrade_spellings.py "$old" "$new" "$kind" "path: '$work/ledger'" "$port" "$work"
     continue
   fi

@@ -132,6 +132,7 @@ class Site:
     def at(self, version: str) -> Gateway:
         gateway = self.gateways[version]
         if gateway.version != version:
+            gateway.prepare(self.binaries[version])
             gateway.install(version, self.binaries[version])
         return gateway
 

@@ -1,5 +1,6 @@
 # One gateway, with its keys on a volume.
 # The Secret `oncegate` needs the keys admin-token, key-secret and answers-1.
+# Pods don't start without a ledger. The chart's README shows how to create it once.
 image:
   repository: registry.example.com/oncegate
 replicas: 1

@@ -1,10 +1,8 @@
 # Two gateways, with their keys in etcd.
 # The Secret `oncegate` needs the keys admin-token, key-secret, answers-1 and etcd-password.
+# Pods wait until the ledger exists. The chart's README shows how to create it once.
 image:
   repository: registry.example.com/oncegate
-# The first pod creates the ledger. Then remove this line, or set `config.ledger.id`: a wiped store
-# looks like a new one, and retries would run again.
-initLedger: true
 secretFiles:
   - { secret: oncegate, path: /etc/oncegate/secrets }
 config:

@@ -1,5 +1,6 @@
 # Two gateways, with their keys in ZooKeeper.
 # The Secret `oncegate` needs the keys admin-token, key-secret, answers-1 and zookeeper-auth.
+# Pods don't start without a ledger. The chart's README shows how to create it once.
 image:
   repository: registry.example.com/oncegate
 secretFiles:
@@ -14,8 +15,6 @@ config:
     zookeeper:
       servers: [zk-0.zk-hs:2181, zk-1.zk-hs:2181, zk-2.zk-hs:2181]
       root: /payments
-      # Pods don't start without a ledger. The chart's README shows how to create it once.
-      create: false
       # The smallest server's heap, less what its other users need.
       # Without it, the keys can fill the heap.
       # heap: 512MiB

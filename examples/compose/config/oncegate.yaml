@@ -9,6 +9,7 @@ ledger:
   zookeeper:
     servers: [zk1:2181, zk2:2181, zk3:2181]
     root: /payments
+    auth: [{ scheme: digest, credentials: "${ZK_AUTH}" }]
     tick_time: 2s
     heap: 1000MiB # the same as ZK_SERVER_HEAP in compose.yaml
 upstreams:
