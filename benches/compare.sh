@@ -108,10 +108,13 @@ start_proxy() {
       sed -i -e 's|# @RULES@|key: { from: "path:id", client_key: ignore }|' \
         -e 's|path_prefix: /v1/charges|path: "/v1/charges/{id}/pay"|' "$file"
       ;;
-    *-content) sed -i 's|# @RULES@|keyless: { window: 1h }|' "$file" ;;
+    *-content)
+      sed -i -e 's|# @RULES@|keyless: { window: 1h }|' -e 's|^allow: \[|&keyless-bytes, keyless-scope, |' "$file"
+      ;;
     *-logged) sed -i '/^log:/d' "$file" ;;
     *-expect) sed -i 's|# @RULES@|expect_continue: true|' "$file" ;;
     esac
+    [[ $1 != durable* ]] || quietly "$binary" ledger init --config "$file" >/dev/null
     "$binary" serve --config "$file" >"$dir/log" 2>&1 &
     ;;
   esac

@@ -9,10 +9,12 @@
 #   --case NAME     counts only this case, and can be repeated. `plain` is a POST without a key, and `replay`
 #                   a retry. `memory`, `file`, `zookeeper` and `postgres` are a new key on that ledger.
 #                   `stored` is a retry whose response comes from PostgreSQL, and not from the cache.
+#                   `token` is `memory` with 500 bytes in `Authorization`, beside the API key.
 #                   `breaker` is `memory` with a closed circuit breaker.
 #                   `bytes` and `json` are `memory` with a body of 1 KB, without and with `body: json`.
 #                   `production` is a new key with the file of `init --production` for ZooKeeper, which has an
-#                   access log, secrets and references. Its payment and its response have 1 KB of JSON.
+#                   access log, secrets and references, and connects to the API for each payment. Its payment
+#                   and its response have 1 KB of JSON. Of two programs, both get the file of AFTER.
 #   --functions N   lists the N functions that cost most, or that changed most
 #   --callers N     lists the N dearest calls of libc (such as memcpy) and of the allocator, with their callers
 #

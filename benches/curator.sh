@@ -15,9 +15,10 @@
 # The first rounds measure the rate and the CPU time with IN_FLIGHT payments at once. The later ones measure the
 # latency at RATE payments a second. Every other round reverses the order of the sides, so choose an even number.
 #
-# The file of `init` writes an access log, encrypts responses, compares bodies as JSON, and stores each payment's
-# order and amount. With Curator, the client takes an InterProcessMutex for the key, looks for a record, calls the
-# API, stores the response and releases the lock. The servers take no snapshots during the run.
+# The file of `init` writes an access log, encrypts responses, compares bodies as JSON, stores each payment's order
+# and amount, and opens a new connection to the API for each payment. With Curator, the client takes an
+# InterProcessMutex for the key, looks for a record, calls the API, stores the response and releases the lock. The
+# servers take no snapshots during the run.
 #
 # Each figure is the median of the rounds, and the brackets have the lowest and the highest ratio. The added
 # latency is a side's median, minus that of the direct calls. On two shared cores, the ratios can differ by a third
@@ -27,7 +28,7 @@
 # WARM=120           the seconds in which Java first compiles the code of the servers and the client
 # SESSIONS=2         Curator's sessions with ZooKeeper; a gateway has two
 # ONCEGATE=FILE      the program; by default the script builds it
-# BEFORE=FILE        an earlier program, which gets the sides `old-init` and `old-plain`
+# BEFORE=FILE        an earlier program, which gets the sides `old-plain` and, with its own `init`, `old-init`
 # FIRST_PORT=18080   the first of 140 ports on loopback
 # ONCEGATE_ZK_HEAP=4g, ONCEGATE_ZK_CLASSPATH, ...   see tests/servers/ensemble.sh; the default is ZooKeeper 3.9
 #
@@ -61,14 +62,10 @@ declare -A port_of=([direct]=$upstream [curator]=$upstream) pid_of=()
 
 # write_init_file PROGRAM FILE PORT
 write_init_file() {
-  local writer=$1 heap=${ONCEGATE_ZK_HEAP/g/GiB} root
-  # Version 0.7.0 lacks `--production`, so it gets the file of the newer program.
-  [[ $("$1" init --help) == *--production* ]] || writer=$program
-  quietly "$writer" init --production --config "$2" --recipe keys --path /v1/charges --caller X-Api-Key \
+  local heap=${ONCEGATE_ZK_HEAP/g/GiB} root
+  quietly "$1" init --production --config "$2" --recipe keys --path /v1/charges --caller X-Api-Key \
     --order /order_id --amount /amount --upstream "http://127.0.0.1:$upstream" --listen "$3" --admin $(($3 + 1)) \
     --ledger zookeeper --store "$servers" --heap "${heap/m/MiB}" </dev/null >/dev/null
-  # Version 0.7.0 also lacks this setting, which matters only at the start.
-  [[ $writer == "$1" ]] || sed -i '/^ *create: false/d' "$2"
   # The gateways share the servers, so each needs its own root.
   root=/$(basename "$2" .yaml)
   sed -i -E "s|^( *root:) [^ ]+|\1 $root|" "$2"

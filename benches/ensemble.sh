@@ -55,6 +55,7 @@ run() {
     # Gateways without the store can't share its nodes.
     local ledger="{ kind: zookeeper, zookeeper: { servers: [$servers], root: /with-records, session_timeout: 10s }, \
       records: { postgres: { hosts: [$postgres] }, overlap: 20s } }"
+    init_ledger
     through 1 "$in_flight" fresh
     ;;
   gateways-hot) through 3 "$in_flight" hot ;;
@@ -71,6 +72,7 @@ build_bare_client
 run=$(date +%s)-$$
 start_servers
 ledger="{ kind: zookeeper, zookeeper: { servers: [$servers] } }"
+init_ledger
 "$bare" "$servers" "$in_flight" "${WARM:-20}" read >/dev/null
 for round in $(seq "$rounds"); do
   echo "round $round of $rounds" >&2

@@ -44,6 +44,9 @@ filled() {
   echo "$dir/$1-$2"
 }
 
+# Creates the ledger in `ledger`, unless it exists.
+init_ledger() { quietly "$program" ledger init --config "$(filled "$first_port" oncegate.yaml)" >/dev/null; }
+
 # start_gateways NUMBER: starts gateways with the ledger in `ledger`.
 start_gateways() {
   local number port

@@ -9,16 +9,11 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
-use oncegate::{
-    domain::{
-        BodyMode, Fingerprint, KeyId, Origin, Recipe, Retention, StoredBody, StoredResponse,
-        Subject,
-    },
-    ledger::{
-        Begin, Begun, Ledger, Takeover,
-        embedded::{Embedded, Settings},
-    },
+use oncegate_core::domain::{
+    BodyMode, Fingerprint, KeyId, Origin, Recipe, Retention, StoredBody, StoredResponse, Subject,
 };
+use oncegate_embedded::{Embedded, Settings};
+use oncegate_ledger::{Begin, Begun, Ledger, Takeover};
 use tokio::time::Instant;
 
 /// The same allocator as in the gateway.

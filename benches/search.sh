@@ -239,6 +239,7 @@ build_gateway
 start_upstream
 store_key always
 use embedded template
+init_ledger
 start_gateways 1
 curl -fso "$dir/answer" -H 'Idempotency-Key: wanted' -H 'X-Api-Key: bench' --json '{"to": "order-1234"}' \
   "127.0.0.1:$first_port/v1/charges"

@@ -53,6 +53,7 @@ start_servers
 start_record_store
 ledger="{ kind: zookeeper, zookeeper: { servers: [$servers], session_timeout: 10s }, \
 records: { postgres: { hosts: [$postgres] }, overlap: 20s } }"
+init_ledger
 start_gateways 1
 log_start=$(sql "SELECT pg_current_wal_lsn()")
 before=$(executed)

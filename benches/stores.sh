@@ -36,17 +36,11 @@ use() {
   mv "$(filled "$first_port" oncegate.yaml)" "$config"
 }
 
-# quietly COMMAND...: shows the errors of the command only if it fails.
-quietly() {
-  local errors
-  errors=$(mktemp "$dir/errors.XXXXXX")
-  "$@" 2>"$errors" || fail "$*: $(cat "$errors")"
-}
-
 # fill KEYS: lets the ledger `template` grow to this size, or a little more. An embedded ledger is the
 # quickest to fill, and can be copied.
 fill() {
   use embedded template
+  init_ledger
   start_gateways 1
   local before
   before=$(($(executed) - stored))

@@ -11,6 +11,13 @@ fail() {
   exit 1
 }
 
+# quietly COMMAND...: shows the errors of the command only if it fails.
+quietly() {
+  local errors
+  errors=$(mktemp "$dir/errors.XXXXXX")
+  "$@" 2>"$errors" || fail "$*: $(cat "$errors")"
+}
+
 # stop [PID]: ends a process that the script has started.
 stop() {
   [ -n "$1" ] || return 0

@@ -7,6 +7,8 @@ listen:
 admin:
   address: 127.0.0.1:@ADMIN@
 
+allow: [admin-without-token]
+
 ledger: @LEDGER@
 
 upstreams:

@@ -24,6 +24,8 @@ ITEM = b'{"sku":"A-%04d","name":"A thing that is for sale","quantity":2,"price":
 # 1 KB, with 51 members that are not in alphabetical order.
 CART = b'{"currency":"eur","amount":1250,"items":[%s]}' % b",".join(ITEM % n for n in range(12))
 ORDER = b'{"order_id":"order-0001",' + CART[1:]
+# As long as a small JWT.
+TOKEN = "Authorization: Bearer " + "x" * 500 + "\r\n"
 NEW_KEY = "00000000-0000-4000-8000-{:012}"
 # One session with a long timeout has few timers.
 FEW_TIMERS = ("sessions: 1", "session_timeout: 40s")
@@ -65,6 +67,7 @@ class Case:
     name: str
     ledger: str
     key: str | None = NEW_KEY  # `{}` becomes the request's number
+    headers: str = ""  # more lines of the request
     body: bytes = BODY
     response_body: bytes = b'{"id":"ch_1"}\n'
     settings: str = ""  # more of `idempotency`
@@ -84,7 +87,8 @@ class Case:
         key = f"Idempotency-Key: {self.key.format(number)}\r\n" if self.key else ""
         head = (
             f"POST {path} HTTP/1.1\r\nHost: api.example.com\r\nX-Api-Key: caller-0001\r\n"
-            f"{key}Content-Type: application/json\r\nContent-Length: {len(self.body)}\r\n\r\n"
+            f"{self.headers}{key}"
+            f"Content-Type: application/json\r\nContent-Length: {len(self.body)}\r\n\r\n"
         )
         return head.encode() + self.body
 
@@ -93,6 +97,7 @@ CASES = (
     Case("plain", "memory", key=None),
     Case("replay", "memory", key="11111111-1111-4111-8111-111111111111"),
     Case("memory", "memory"),
+    Case("token", "memory", headers=TOKEN),
     Case("breaker", "memory", settings="circuit_breaker: true"),
     Case("bytes", "memory", body=CART),
     Case("json", "memory", body=CART, settings="fingerprint: { body: json }"),
@@ -158,11 +163,10 @@ def write_production_file(config: Path, program: Path, listen: int, api: int, st
         "config": config,
     }
     run(str(program), "init", "--production", *(f"--{name}={it}" for name, it in options.items()))
-    # Release 0.7.0 doesn't know `create`, which costs a request nothing.
     few_timers = "".join(rf"\1{setting}\n" for setting in FEW_TIMERS)
-    text, found = re.subn(r"(?m)^( +)create: false.*\n", few_timers, config.read_text())
+    text, found = re.subn(r"(?m)^( +)root: .*\n", rf"\g<0>{few_timers}", config.read_text())
     if found != 1:
-        raise Failure("the file of `init --production` has no line `create: false`")
+        raise Failure("the file of `init --production` has no line `root`")
     config.write_text(text)
 
 
@@ -179,7 +183,7 @@ class Gateway:
             write_production_file(config, newest, listen, api.getsockname()[1], store)
         else:
             write_own_file(config, case, listen, api.getsockname()[1], store)
-        if case.has_store:
+        if case.ledger != "memory":
             run(str(program), "ledger", "init", "--config", str(config))
         command = [str(program), "serve", "--config", str(config)]
         self.server = stack.enter_context(counted(command, folder))

@@ -1,6 +1,7 @@
 # The gateway of cost.sh, which fills in the words in capitals.
 listen: { address: "127.0.0.1:$LISTEN" }
 admin: { address: "127.0.0.1:$ADMIN" }
+allow: [admin-without-token]
 ledger: $LEDGER
 limits: { replay_cache: $CACHE }
 upstreams:
